@@ -1,4 +1,4 @@
-//! Benchmarks of sealing, opening and parsing a packet of 1 KB with the cryptography of RustCrypto.
+//! Benchmarks of encrypting, decrypting and parsing a 1 KB packet between two nodes, using RustCrypto.
 
 use std::hint::black_box;
 
@@ -10,7 +10,7 @@ mod common;
 use common::node;
 use symbolon_core::envelope::Sealed;
 
-fn envelope(c: &mut Criterion) {
+fn bench_envelope(c: &mut Criterion) {
     let (alice, bob) = (node(1), node(2));
     let packet = alice.packet_to(&bob, &[0x5a; 1024]);
     let frame = alice.seal_to(&bob, &packet);
@@ -19,5 +19,5 @@ fn envelope(c: &mut Criterion) {
     c.bench_function("envelope/parse 1 KB", |b| b.iter(|| Sealed::parse(black_box(&frame)).is_ok()));
 }
 
-criterion_group!(benches, envelope);
+criterion_group!(benches, bench_envelope);
 criterion_main!(benches);

@@ -53,17 +53,17 @@ impl Random for NoopCrypto {
 }
 
 /// Builds a fixture with 10,000 additional clients.
-fn world() -> World {
+fn large_fixture() -> World {
     let crypto = Crypto { ecdsa: Arc::new(NoopCrypto), random: Arc::new(NoopCrypto), ..soft_crypto(1) };
-    let mut world = World::with(crypto);
+    let mut world = World::with_crypto(crypto);
     for i in 0..10_000 {
         world.register(&format!("client-{i}"), client(ClientAuthMethod::SecretPost, &["read"]));
     }
     world
 }
 
-fn bench(criterion: &mut Criterion) {
-    let world = world();
+fn bench_tokens(criterion: &mut Criterion) {
+    let world = large_fixture();
     let header = basic("app", SECRET);
     let authorization = Some(header.as_str());
     let token_body = b"grant_type=client_credentials&scope=read+write";
@@ -72,19 +72,20 @@ fn bench(criterion: &mut Criterion) {
         bencher.iter(|| {
             let form = Form::parse(black_box(token_body)).expect("a form");
             let question = IssueToken(ClientRequest::new(authorization, form));
-            let issued = try_from_view(&question, &world.view, world.reading(), &world.crypto).expect("an answer");
+            let issued =
+                try_from_view(&question, &world.view, world.clock_reading(), &world.crypto).expect("an answer");
             issued.expect("a token").sign()
         });
     });
-    let introspection_body = format!("token={}", world.issued("").access_token);
+    let introspection_body = format!("token={}", world.issue_token("").access_token);
     criterion.bench_function("introspect, verification free", |bencher| {
         bencher.iter(|| {
             let form = Form::parse(black_box(introspection_body.as_bytes())).expect("a form");
             let question = Introspect::new(ClientRequest::new(authorization, form));
-            try_from_view(&question, &world.view, world.reading(), &world.crypto).expect("an answer")
+            try_from_view(&question, &world.view, world.clock_reading(), &world.crypto).expect("an answer")
         });
     });
 }
 
-criterion_group!(benches, bench);
+criterion_group!(benches, bench_tokens);
 criterion_main!(benches);

@@ -1,5 +1,5 @@
-//! Benchmarks of the dotted store: a delta of 100 changed cells among many, a write while a view is held, and the
-//! memory for each entry.
+//! Benchmarks of `DottedStore`, the CRDT map that contains the replicated state. They measure the time to collect 100
+//! changes for a peer, the time to write while a snapshot exists, and the memory for each entry.
 
 use std::hint::black_box;
 
@@ -30,7 +30,7 @@ impl Fingerprint for Value {
     }
 }
 
-fn key(number: u64) -> CellId {
+fn cell_id(number: u64) -> CellId {
     let mut bytes = [0; 24];
     bytes[..8].copy_from_slice(&number.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_be_bytes());
     bytes[16..].copy_from_slice(&number.to_be_bytes());
@@ -44,7 +44,7 @@ fn replica(node: u8) -> ReplicaId {
 fn populated_store(entries: u64) -> Store {
     let mut store = Store::new();
     for number in 0..entries {
-        store.write(replica((number % 3) as u8), key(number), Value([7; 16]), Hlc(number));
+        store.write(replica((number % 3) as u8), cell_id(number), Value([7; 16]), Hlc(number));
     }
     store
 }
@@ -52,7 +52,7 @@ fn populated_store(entries: u64) -> Store {
 fn with_changes(store: &Store, entries: u64) -> Store {
     let mut ahead = store.clone();
     for number in 0..CHANGED_CELLS {
-        ahead.write(replica(0), key(number * (entries / CHANGED_CELLS)), Value([8; 16]), Hlc(entries + number));
+        ahead.write(replica(0), cell_id(number * (entries / CHANGED_CELLS)), Value([8; 16]), Hlc(entries + number));
     }
     ahead
 }
@@ -104,7 +104,7 @@ fn bench_writes(criterion: &mut Criterion) {
         group.bench_function(BenchmarkId::from_parameter(entries), |bencher| {
             bencher.iter(|| {
                 number += 1;
-                store.write(replica(1), key(number % entries), Value([9; 16]), Hlc(entries + number));
+                store.write(replica(1), cell_id(number % entries), Value([9; 16]), Hlc(entries + number));
                 view = store.clone();
             });
         });

@@ -19,14 +19,15 @@ impl SuspiciousChar {
         let previous = std::iter::once(' ').chain(value.chars());
         let unjoined =
             value.chars().zip(previous).filter(|(char, previous)| previous.is_ascii() || !is_joiner(*char));
-        let mut hidden = unjoined.map(|(char, _)| char).filter(|char| is_hidden(*char));
+        let mut hidden = unjoined.map(|(char, _)| char).filter(|char| is_invisible_or_unicode_space(*char));
         // Each distinct character is searched for once, which keeps the time linear.
         let mut escaped = std::collections::BTreeSet::new();
         hidden.find(|char| escaped.insert(*char) && source.contains(*char)).map(SuspiciousChar)
     }
 
-    /// The first suspect in a name, URL, path or hash: a [hidden](Suspect::hidden) character, a line break, or a
-    /// typographic quote at either end. A single quote at only one end may be an apostrophe.
+    /// The first suspicious character in a name, URL, path or hash: an [invisible](SuspiciousChar::find_invisible)
+    /// character, a line break, or a typographic quote at either end. A single quote at only one end may be an
+    /// apostrophe.
     pub fn in_identifier(value: &str, source: &str) -> Option<SuspiciousChar> {
         let breaks = ['\r', '\n'].into_iter().filter(|char| value.contains(*char));
         let ends = [value.chars().next(), value.chars().next_back()].into_iter().flatten();
@@ -50,7 +51,7 @@ impl SuspiciousChar {
         ['"', '\''].into_iter().find(encloses).map(SuspiciousChar)
     }
 
-    /// The first suspect of any kind in text that is already known to be invalid.
+    /// The first suspicious character of any kind in text that is already known to be invalid.
     pub fn in_invalid_text(text: &str) -> Option<SuspiciousChar> {
         SuspiciousChar::in_identifier(text, text)
             .or_else(|| text.chars().find(|char| is_quote(*char)).map(SuspiciousChar))
@@ -75,7 +76,7 @@ pub fn explain_syntax(text: &str, offset: usize, message: &str) -> String {
     }
     // Control characters are invalid even in strings and comments.
     let control = || line.chars().find(|char| char.is_ascii_control() && *char != '\t');
-    if let Some(char) = outside_strings(line).or_else(control) {
+    if let Some(char) = find_outside_strings(line).or_else(control) {
         return format!("{message}: the line contains {}", SuspiciousChar(char));
     }
     // In an array, the parser takes a hidden character for a value, and fails only at the next value. Its errors
@@ -85,7 +86,7 @@ pub fn explain_syntax(text: &str, offset: usize, message: &str) -> String {
         .lines()
         .rev()
         .find(has_content)
-        .and_then(outside_strings)
+        .and_then(find_outside_strings)
         .filter(|_| message.contains("comma"))
     {
         Some(char) => format!("{message}: the preceding line contains {}", SuspiciousChar(char)),
@@ -93,15 +94,17 @@ pub fn explain_syntax(text: &str, offset: usize, message: &str) -> String {
     }
 }
 
-/// The first suspect in a line of TOML outside its strings and its comment, or else the typographic quote that was meant
-/// to close a string.
-fn outside_strings(line: &str) -> Option<char> {
+/// The first suspicious character in a line of TOML outside its strings and its comment, or else the typographic
+/// quote that was meant to close a string.
+fn find_outside_strings(line: &str) -> Option<char> {
     let (mut chars, mut open, mut closing) = (line.chars(), None, None);
     while let Some(char) = chars.next() {
         match (open, char) {
             (None, '#') => break,
             (None, '"' | '\'') => open = Some(char),
-            (None, _) if is_hidden(char) || is_quote(char) || is_lookalike(char) => return Some(char),
+            (None, _) if is_invisible_or_unicode_space(char) || is_quote(char) || is_lookalike(char) => {
+                return Some(char);
+            }
             (Some('"'), '\\') => _ = chars.next(),
             (Some(quote), _) if char == quote => {
                 (open, closing) = (None, closing.filter(|_| is_followed_by_text(&chars)))
@@ -118,7 +121,7 @@ fn is_followed_by_text(rest: &std::str::Chars<'_>) -> bool {
     rest.as_str().starts_with(char::is_alphanumeric)
 }
 
-fn is_hidden(char: char) -> bool {
+fn is_invisible_or_unicode_space(char: char) -> bool {
     is_invisible(char) || char.is_whitespace() && !char.is_ascii()
 }
 
@@ -207,7 +210,7 @@ mod tests {
             ("a = \"l\u{2019}app\u{202f}: \\\"\u{a0}\" x", None),
             ("a = x # \u{201c}b\u{201d}\u{a0}", None),
         ] {
-            assert_eq!(outside_strings(line), expected, "{line:?}");
+            assert_eq!(find_outside_strings(line), expected, "{line:?}");
         }
     }
 }

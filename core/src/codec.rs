@@ -9,7 +9,7 @@ use minicbor::{Decoder, Encoder, decode, encode};
 use crate::time::Wall;
 
 /// An encoder into memory, which cannot fail.
-pub(crate) type Enc<'a> = Encoder<&'a mut Vec<u8>>;
+pub(crate) type VecEncoder<'a> = Encoder<&'a mut Vec<u8>>;
 /// The outcome of one encoding step.
 pub(crate) type EncodeResult = Result<(), encode::Error<Infallible>>;
 
@@ -108,12 +108,12 @@ impl From<decode::Error> for WireFault {
 }
 
 /// The bytes that `write` produces.
-pub(crate) fn encode_with(write: impl FnOnce(&mut Enc<'_>) -> EncodeResult) -> Vec<u8> {
+pub(crate) fn encode_with(write: impl FnOnce(&mut VecEncoder<'_>) -> EncodeResult) -> Vec<u8> {
     encode_into(Vec::with_capacity(INITIAL_CAPACITY), write)
 }
 
 /// Appends the bytes that `write` produces to `out`, whose capacity the caller may have reserved.
-pub(crate) fn encode_into(mut out: Vec<u8>, write: impl FnOnce(&mut Enc<'_>) -> EncodeResult) -> Vec<u8> {
+pub(crate) fn encode_into(mut out: Vec<u8>, write: impl FnOnce(&mut VecEncoder<'_>) -> EncodeResult) -> Vec<u8> {
     write(&mut Encoder::new(&mut out))
         .expect("writing into memory does not fail, and no field has an encoder that does");
     out
@@ -152,7 +152,7 @@ pub(crate) fn read_map_len(d: &mut Decoder<'_>) -> Result<usize, WireFault> {
 
 /// Decodes a definite-length array of at most `max` items. The declared length is untrusted, so preallocation is
 /// capped.
-pub(crate) fn list<'b, T>(
+pub(crate) fn read_list<'b, T>(
     d: &mut Decoder<'b>,
     max: usize,
     mut item: impl FnMut(&mut Decoder<'b>) -> Result<T, WireFault>,
@@ -170,7 +170,7 @@ pub(crate) fn read_byte_array<const N: usize>(d: &mut Decoder<'_>) -> Result<[u8
     d.bytes()?.try_into().map_err(|_| WireFault("a byte string has the wrong length"))
 }
 
-/// A text of at most `max` bytes.
+/// Reads a string of at most `max` bytes.
 pub(crate) fn read_text<'b>(d: &mut Decoder<'b>, max: usize) -> Result<&'b str, WireFault> {
     let text = d.str()?;
     if text.len() > max { Err(WireFault("a string is too long")) } else { Ok(text) }

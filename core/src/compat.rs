@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::admin::{Review, SetPolicies};
 use crate::apps::AppIdentity;
-use crate::apps::ldap::{AppNames, LdapResult, ResultCode};
+use crate::apps::ldap::{Bind, DnBuilder, LdapResult, ResultCode};
 use crate::apps::saml::{IdentityProvider, NameIdSource};
 use crate::characters::Suspect;
 use crate::config::{Config, GossipConfig, Policies, Upstream};
@@ -15,7 +15,7 @@ use crate::crdt::{
     Cell, Cursor, Cut, Digest, DottedStore, Entry, Epoch, ExpiringMap, Fingerprint, Hlc, Loading, NodeId, ReplicaId,
     VersionVector,
 };
-use crate::crypto::{Crypto, JwsAlgorithm, PublicPoint};
+use crate::crypto::{Crypto, DecapsulationKey, JwsAlgorithm, PublicPoint};
 use crate::fault::Reject;
 use crate::gossip::{BrokenOff, Comparison, Complete, ExchangeId, Flight, Gossip, Local, Peer, Sent, Staging, Taken};
 use crate::link::{Admitted, Asked, HandshakeFrame, Initiator, Met, Party, Place, SecretProof, Secrets, Status};
@@ -28,17 +28,20 @@ use crate::replica::recording::Head;
 use crate::replica::{Audit, BootError, Content, IdentityKeys, Recovered, Row};
 use crate::request::{ArbiterReply, Attested, Known, Outcome, Refusal, Stop, UrlSource, Worked};
 use crate::state::{
-    Alias, Aliases, AppIndex, CellId, Client, Collection, Consent, DataKey, DenialReason, EmailChange, EntryId,
-    EntryKind, EntryValue, GrantId, JwsSigner, Kind, KnownCutoffs, McpClientKind, Membership, MissingData, Names,
-    Namespace, OwnClaims, Passkey, PeopleIndex, PeopleSlice, PlainKind, Roster, Rotation, SessionClients,
-    SettingsIndex, SiteOrigin, Statement, Sub, Subject, TrustedIssuer, Unconfirmed, UpstreamIdentity, UserCode,
-    UserInvitation, Value, View,
+    Alias, Aliases, AppIndex, AppRule, CellId, Client, Collection, Consent, DataKey, DenialReason, EmailChange,
+    Enrolments, EntryId, EntryKind, EntryValue, FactorResets, GrantId, JwsSigner, Kind, KnownCutoffs, McpClientKind,
+    Membership, MissingData, Names, Namespace, OwnClaims, Passkey, PeopleIndex, PeopleSlice, PlainKind, Roster,
+    Rotation, SessionClients, SettingsIndex, SiteOrigin, Statement, Sub, Subject, SubjectUse, TokenAccess,
+    TokenDenial, TrustedIssuer, Unconfirmed, UpstreamIdentity, UserCode, UserInvitation, Value, View,
 };
 use crate::time::{Tick, Wall};
 use crate::wire::message::{Nonce, Part};
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Known {
+    pub fn wait_since(&mut self, asked: Wall) { self.record_arrival_time(asked) }
+    pub fn waits_since(&self) -> Option<Wall> { self.arrival_time() }
     pub fn learn(&mut self, worked: Worked) { self.record_result(worked) }
     pub fn verified(&self, hash: &str) -> Option<bool> { self.password_matches(hash) }
     pub fn hashed(&self) -> Option<&str> { self.new_password_hash() }
@@ -54,12 +57,14 @@ impl Known {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Policies {
     pub fn covers(&self, view: &View, user: &str) -> bool { self.applies_to_user(view, user) }
     pub const LAXEST: Policies = Self::LEAST_STRICT;
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Gossip {
     pub fn relays(&self) -> bool { self.must_relay() }
     pub fn due(&mut self, view: &View, record_digest: Digest, awaited: bool, now: Tick) -> Vec<NodeId> { self.due_peers(view, record_digest, awaited, now) }
@@ -77,6 +82,7 @@ impl Gossip {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Peer {
     pub fn presume(&mut self, local: &Local<'_>, sent: Sent) { self.assume_delivered(local, sent) }
     pub fn presume_records(&mut self, records: impl IntoIterator<Item = (NodeId, u64)>) { self.assume_records_delivered(records) }
@@ -104,11 +110,13 @@ impl Peer {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Admitted {
     pub fn answers(&self, answer: &[u8]) -> [u8; 32] { self.sign_response(answer) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Secrets {
     pub fn admit(&self, place: Place<'_>, header: Option<&[u8]>) -> Result<Option<Admitted>, Status> { self.verify_request(place, header) }
     pub fn asks(&self, place: Place<'_>, body: &[u8]) -> Option<Asked> { self.sign_request(place, body) }
@@ -116,17 +124,20 @@ impl Secrets {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Session {
     pub fn may_empower(&self, state: &View, now: Wall) -> bool { self.may_grant_privileges(state, now) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Vouched {
     pub fn has_untold_groups(&self, upstream: &Upstream) -> bool { self.has_group_overage(upstream) }
     pub const STAYS_OUT: &str = Self::DENIAL_CLAIM;
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Row {
     pub fn is_former(&self) -> bool { self.is_previous_version() }
     pub fn brought_up(self) -> Result<Row, BootError> { self.upgrade() }
@@ -134,6 +145,7 @@ impl Row {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl AppIndex {
     pub fn of(view: &View, now: Wall) -> AppIndex { Self::from_view(view, now) }
     pub fn signed_in(&mut self, value1: (&View, Wall), is_wanted: impl Fn(&str) -> bool, after: &str, most: usize) -> Vec<Arc<str>> { self.signed_in_users(value1, is_wanted, after, most) }
@@ -144,6 +156,7 @@ impl AppIndex {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Client {
     pub fn addresses(&self) -> [(&'static str, &Option<String>); 8] { self.url_fields() }
     pub fn is_provable(&self) -> bool { self.has_private_credentials() }
@@ -151,33 +164,39 @@ impl Client {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl EntryId {
     pub fn values(self) -> RangeInclusive<EntryId> { self.value_id_range() }
     pub fn arrived(kind: EntryKind, id: [u8; 16], value: &EntryValue, known: bool) -> EntryId { Self::for_received(kind, id, value, known) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl EntryKind {
     pub fn known(config: &Config) -> u64 { Self::known_kinds_mask(config) }
     pub fn is_unhurried(self) -> bool { self.is_best_effort() }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl GrantId {
     pub fn over() -> EntryValue { Self::revoked_value() }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl OwnClaims<'_> {
     pub fn told(&self, name: &str) -> Option<serde_json::Value> { self.json_value(name) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Passkey {
     pub fn finder(credential: &[u8]) -> String { Self::lookup_id(credential) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl PeopleIndex {
     pub fn of(view: &View) -> PeopleIndex { Self::from_view(view) }
     pub fn keep_up(&mut self, view: &View) { self.update(view) }
@@ -185,6 +204,7 @@ impl PeopleIndex {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Roster {
     pub fn has(&self, statement: [u8; 16]) -> bool { self.has_statement(statement) }
     pub fn out_len(&self) -> usize { self.removed_count() }
@@ -204,12 +224,22 @@ impl Roster {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl TrustedIssuer {
     pub fn vouches(&self, subject: &str, client: &str) -> bool { self.allows_subject(subject, client) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl View {
+    pub fn older_members(&self) -> BTreeSet<&str> { self.members_ignoring_restrictions() }
+    pub fn after_reset(&self, user: &str, sub: Sub) -> Option<FactorResets> { self.incremented_resets(user, sub) }
+    pub fn after_enrolment(&self, user: &str, sub: Sub) -> Option<Enrolments> { self.incremented_enrolments(user, sub) }
+    pub fn subject_use(&self, subject: &str) -> Option<SubjectUse> { self.subject_ownership(subject) }
+    pub fn is_address_of_another(&self, address: &str, user: &str) -> bool { self.is_other_users_email(address, user) }
+    pub fn may_preset_group(&self, group: &str) -> bool { self.may_invite_to_group(group) }
+    pub fn unstored_client(&self, id: &str) -> Option<McpClientKind> { self.unstored_client_kind(id) }
+    pub fn protects_sites(&self) -> bool { self.has_forward_auth_apps() }
     pub fn newcomer_may_use(&self, groups: &BTreeSet<String>, client: &str) -> Result<(), DenialReason> { self.new_user_may_use(groups, client) }
     pub fn denied_at(&self, client: &str) -> Vec<&str> { self.denied_users(client) }
     pub fn finds(&self, namespace: Namespace, alias: &Alias, key: &str) -> bool { self.alias_resolves(namespace, alias, key) }
@@ -238,41 +268,49 @@ impl View {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Review {
     pub fn of(state: &View) -> Review { Self::from_view(state) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl SetPolicies {
     pub fn result(&self, state: &View) -> Result<Policies, Refusal> { self.resulting_policies(state) }
 }
 
 #[doc(hidden)]
-impl AppNames {
-    pub fn of(app: &str) -> AppNames { Self::for_app(app) }
+#[rustfmt::skip]
+impl DnBuilder {
+    pub fn of(app: &str) -> DnBuilder { Self::for_app(app) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl ResultCode {
     pub const fn with(self, message: &'static str) -> LdapResult { self.with_message(message) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl IdentityProvider {
     pub fn of(view: &View, app: &str) -> Option<IdentityProvider> { Self::for_app(view, app) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl NameIdSource {
     pub fn of(client: &Client) -> Option<NameIdSource> { Self::for_client(client) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl UrlSource {
     pub fn of(client: &Client) -> UrlSource { Self::for_client(client) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Suspect {
     pub fn hidden(value: &str, source: &str) -> Option<Suspect> { Self::find_invisible(value, source) }
     pub fn enclosing(value: &str) -> Option<Suspect> { Self::find_enclosing_quote(value) }
@@ -280,16 +318,19 @@ impl Suspect {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Epoch {
     pub fn of(expiry: Wall) -> Epoch { Self::containing(expiry) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl JwsAlgorithm {
     pub const FURTHER: [JwsAlgorithm; 3] = Self::OPTIONAL;
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Staging {
     pub fn bounded(bound: usize) -> Staging { Self::with_max_cells(bound) }
     pub fn take(&mut self, vector: &VersionVector, part: Part, now: Tick) -> Result<Taken, Reject> { self.stage_part(vector, part, now) }
@@ -298,57 +339,68 @@ impl Staging {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Asked {
     pub fn check(&self, header: Option<&[u8]>, answer: &[u8]) -> Result<(), Status> { self.verify_response(header, answer) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Initiator<'_> {
     pub fn take(self, answer: &HandshakeFrame) -> Result<Met, Status> { self.verify_reply(answer) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl NegotiateToken {
     pub fn authenticator(&self) -> [u8; 32] { self.authenticator_hash() }
     pub fn reply(&self, output: &[u8]) -> Vec<u8> { self.response_token(output) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Recheck {
     pub fn pause(view: &View, now: Wall, interval: Duration) -> Duration { Self::time_until_next(view, now, interval) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Scheme {
     pub fn work(self) -> u64 { self.relative_cost() }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl SlowestHashes {
     pub fn of(view: &View) -> SlowestHashes { Self::from_view(view) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl RelyingParty {
     pub fn of(issuer: &str) -> Option<RelyingParty> { Self::for_issuer(issuer) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Authorization {
     pub fn refusal(&self) -> Option<String> { self.describe_refusal() }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Authorize {
     pub fn refusal(query: &str) -> String { Self::denial_query(query) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl LogoutSchedule {
     pub fn note_failure(&mut self, sid: [u8; 16], now: Tick) { self.record_failure(sid, now) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl QueryParty<'_> {
     pub fn ask(&self, member: NodeId, kind: &str, question: &[u8]) -> Result<(Vec<u8>, Nonce), Reject> { self.encode_request(member, kind, question) }
     pub fn answer(&self, query: &Query, answer: Result<&[u8], &str>) -> Result<Vec<u8>, Reject> { self.encode_response(query, answer) }
@@ -356,39 +408,47 @@ impl QueryParty<'_> {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Audit {
     pub fn take(&mut self, row: Row) -> Result<(), BootError> { self.check_row(row) }
     pub fn is_sound(&self) -> bool { self.is_consistent() }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Content {
     pub fn of(value0: Row) -> Content { Self::decode(value0) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl IdentityKeys {
+    pub fn shared_opener(&self) -> Arc<dyn DecapsulationKey> { self.shared_decapsulation_key() }
     pub fn clear_row(&self, crypto: &Crypto, sealed: &Row) -> Option<Row> { self.decrypt_cell_row(crypto, sealed) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Recovered {
     pub fn take(&mut self, value1: Content) { self.add_row(value1) }
     pub fn note_damaged_copy(&mut self) { self.record_damaged_copy() }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Head {
     pub fn of(view: &View) -> Head { Self::from_view(view) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Aliases {
     pub fn of(cells: &DottedStore<CellId, Value>) -> Aliases { Self::from_cells(cells) }
     pub fn note(&mut self, cells: &DottedStore<CellId, Value>, changed: &CellId) { self.update_user(cells, changed) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Consent {
     pub fn prefix(user: &str) -> String { Self::id_prefix(user) }
     pub fn subjects<'a>(user: &'a str, client: &'a str) -> [Subject<'a>; 4] { Self::cutoff_subjects(user, client) }
@@ -396,109 +456,135 @@ impl Consent {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl EmailChange {
     pub fn subjects(user: &str) -> [Subject<'_>; 3] { Self::cutoff_subjects(user) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl JwsSigner {
     pub fn jwt(&self, typ: &str, claims: &impl serde::Serialize) -> UnsignedJwt { self.build_jwt(typ, claims) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Kind {
     pub fn of(collection: Collection) -> Option<&'static Kind> { Self::lookup(collection) }
     pub fn plain() -> impl Iterator<Item = (&'static Kind, &'static PlainKind)> { Self::crud_collections() }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl KnownCutoffs {
     pub fn of_origin(&self) -> KnownCutoffs { self.for_original_client() }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl McpClientKind {
     pub fn of(id: &str) -> Option<McpClientKind> { Self::from_client_id(id) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Membership {
     pub fn prefix(user: &str) -> String { Self::id_prefix(user) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Names {
     pub fn one(replica: ReplicaId, number: u64) -> Names { Self::singleton(replica, number) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Rotation {
     pub fn entry(grant: GrantId) -> EntryId { Self::entry_id(grant) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl SessionClients {
     pub const fn entry(sid: [u8; 16]) -> EntryId { Self::entry_id(sid) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl SettingsIndex {
     pub fn of(cells: &DottedStore<CellId, Value>) -> SettingsIndex { Self::from_cells(cells) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl SiteOrigin {
     pub fn of_url(url: &str) -> Option<SiteOrigin> { Self::from_url(url) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Statement {
     pub fn of_entry(id: [u8; 16], value: &EntryValue) -> Option<Statement> { Self::from_entry(id, value) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Sub {
     pub fn of_file(cluster: &str, user: &str) -> Sub { Self::for_file_user(cluster, user) }
     pub fn of_upstream(cluster: &str, identity: &str, before: Option<(Sub, u32)>) -> Sub { Self::for_upstream_user(cluster, identity, before) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl UpstreamIdentity {
+    pub fn groups_id(account: &str) -> String { Self::groups_cell_id(account) }
+    pub fn source_id(account: &str) -> String { Self::profile_source_cell_id(account) }
+    pub fn revocation_id(account: &str) -> String { Self::revocation_cell_id(account) }
     pub fn listing(user: &str, account: &str) -> CellId { Self::listing_cell_id(user, account) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl UserCode {
     pub fn entry(self) -> EntryId { self.entry_id() }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl UserInvitation {
+    pub fn hash_of(secret: &str) -> [u8; 32] { Self::hash_secret(secret) }
+    pub fn id_of(secret: &str) -> String { Self::id_from_secret(secret) }
     pub fn excess(&self, uses: usize) -> usize { self.excess_uses(uses) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl<'a> AppIdentity<'a> {
     pub fn of(view: &'a View, client: &Client, user: &'a str) -> Option<AppIdentity<'a>> { Self::for_user(view, client, user) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl<'a> Party<'a> {
     pub fn calls(own: NodeId, peer: NodeId) -> bool { Self::is_initiator(own, peer) }
     pub fn answer(self, hello: &HandshakeFrame) -> (HandshakeFrame, Result<Met, Status>) { self.respond_to_hello(hello) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl<'a> Presented<'a> {
     pub fn judge(&self, view: &View, now: Wall, proof: &Proof) -> Result<(), Flaw> { self.validate(view, now, proof) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl<E> Stop<E> {
     pub fn outcome<A>(self, answer: impl FnOnce(E) -> A) -> Outcome<A> { self.into_outcome::<A>(answer) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     pub fn cut(&self, peer: &VersionVector) -> Cut<K, V> { self.cut_delta(peer) }
     pub fn recompute(&self) -> [Digest; 256] { self.recompute_digests() }
@@ -506,21 +592,25 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> Loading<K, V> {
     pub fn take(&mut self, key: K, cell: Cell<V>) { self.add_cell(key, cell) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl<K: Ord + Clone, V: Clone> Cut<K, V> {
     pub fn produced(&self) -> usize { self.parts_produced() }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
     pub fn uncovered(&self, peer: &VersionVector) -> Vec<K> { self.uncovered_keys(peer) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl<T: Entry> ExpiringMap<T> {
     pub fn beyond(&self, latest: Wall) -> Vec<T> { self.expiring_after(latest) }
     pub fn is_expired_for_ever(&self, expiry: Wall) -> bool { self.is_permanently_expired(expiry) }
@@ -528,6 +618,25 @@ impl<T: Entry> ExpiringMap<T> {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl<V> Cell<V> {
     pub fn touched(&self) -> Hlc { self.last_modified() }
+}
+
+#[doc(hidden)]
+#[rustfmt::skip]
+impl Bind {
+    pub fn guessed_name(&self) -> Option<&str> { self.name_to_throttle() }
+}
+
+#[doc(hidden)]
+#[rustfmt::skip]
+impl AppRule {
+    pub fn followed_by(&self, next: AppRule) -> AppRule { self.replace_with(next) }
+}
+
+#[doc(hidden)]
+#[rustfmt::skip]
+impl TokenAccess {
+    pub fn check_link_for(&self, state: &View, user: &str) -> Result<(), TokenDenial> { self.check_may_create_link(state, user) }
 }

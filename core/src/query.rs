@@ -70,7 +70,7 @@ impl QueryParty<'_> {
         if !self.view.is_caught_up {
             return Err(Reject::Unavailable);
         }
-        let (from, packet) = self.open(frame, Purpose::Query, FRAME_WINDOW)?;
+        let (from, packet) = self.decrypt_frame(frame, Purpose::Query, FRAME_WINDOW)?;
         let (kind, request) = query::decode_request(&packet.body)?;
         if request.len() > MAX_QUERY_BYTES {
             return Err(Reject::Oversized);
@@ -104,9 +104,9 @@ impl QueryParty<'_> {
         frame: &[u8],
     ) -> Result<Result<Vec<u8>, String>, Reject> {
         // The response repeats our nonce, which proves freshness regardless of clock skew.
-        let (from, packet) = self.open(frame, Purpose::QueryAnswer, Duration::MAX)?;
-        let (answers, response) = query::decode_response(&packet.body)?;
-        if (from, answers) == (member, request_nonce) { Ok(response) } else { Err(Reject::Mismatched) }
+        let (from, packet) = self.decrypt_frame(frame, Purpose::QueryAnswer, Duration::MAX)?;
+        let (echoed_nonce, response) = query::decode_response(&packet.body)?;
+        if (from, echoed_nonce) == (member, request_nonce) { Ok(response) } else { Err(Reject::Mismatched) }
     }
 
     fn seal_frame(&self, member: NodeId, purpose: Purpose, body: Vec<u8>) -> Result<(Vec<u8>, Nonce), Reject> {
@@ -123,12 +123,13 @@ impl QueryParty<'_> {
             nonce: *self.crypto.bytes::<16>(),
             body,
         };
-        let reader = record.map_or(&pinned.kem_key, |record| &record.kem_key);
-        let frame = envelope::seal(self.crypto, self.signer, reader, &packet).map_err(|_| Reject::Malformed)?;
+        let recipient_key = record.map_or(&pinned.kem_key, |record| &record.kem_key);
+        let frame =
+            envelope::seal(self.crypto, self.signer, recipient_key, &packet).map_err(|_| Reject::Malformed)?;
         Ok((frame, packet.nonce))
     }
 
-    fn open(&self, frame: &[u8], purpose: Purpose, window: Duration) -> Result<(NodeId, Packet), Reject> {
+    fn decrypt_frame(&self, frame: &[u8], purpose: Purpose, window: Duration) -> Result<(NodeId, Packet), Reject> {
         let sealed = Sealed::parse(frame)?;
         let peer = admission::sender(self.view, &sealed.signer())?;
         let key = self.crypto.ecdsa.verifying_key(&peer.gossip_key).ok_or(Reject::BadSignature)?;
@@ -144,8 +145,8 @@ impl QueryParty<'_> {
             purposes: &[purpose],
         };
         packet.check(&expected, self.now, window)?;
-        let known = self.view.nodes.get(&peer.node).map_or(0, |record| record.incarnation.0);
-        if packet.incarnation < known { Err(Reject::Superseded) } else { Ok((peer.node, packet)) }
+        let latest = self.view.nodes.get(&peer.node).map_or(0, |record| record.incarnation.0);
+        if packet.incarnation < latest { Err(Reject::Superseded) } else { Ok((peer.node, packet)) }
     }
 }
 

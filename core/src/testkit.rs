@@ -12,7 +12,7 @@ use crate::request::{ArbiterReply, ArbiterRequest, DirectoryResponse, Work, Work
 use crate::state::{ClaimStatus, PinnedPeer};
 use crate::wire::row;
 
-/// The issuer that all nodes name.
+/// The issuer URL of all test nodes.
 pub const ISSUER: &str = "https://issuer.example";
 /// The login name of the administrator that every node has in its users file.
 pub const USER: &str = "alice";

@@ -82,14 +82,16 @@ pub(crate) fn after_any_port<'a>(uri: &'a str, origin: &str) -> Option<&'a str> 
 /// The WebAuthn relying party ID and origin of an issuer. `None` if its host is an IP address.
 pub(crate) fn domain_and_origin(issuer: &str) -> Option<(String, String)> {
     let (scheme, rest) = issuer.split_once("://")?;
-    let (scheme, place) = (scheme.to_ascii_lowercase(), rest.split('/').next()?.to_ascii_lowercase());
-    let (host, port) = place.split_once(':').map_or((place.as_str(), None), |(host, port)| (host, Some(port)));
-    let is_usual = matches!((scheme.as_str(), port), (_, None) | ("https", Some("443")) | ("http", Some("80")));
+    let (scheme, host_port) = (scheme.to_ascii_lowercase(), rest.split('/').next()?.to_ascii_lowercase());
+    let (host, port) =
+        host_port.split_once(':').map_or((host_port.as_str(), None), |(host, port)| (host, Some(port)));
+    let has_default_port =
+        matches!((scheme.as_str(), port), (_, None) | ("https", Some("443")) | ("http", Some("80")));
     // Browsers take a host for an IPv4 address if its last part is a number (URL Standard, section 3.5).
     let last = host.rsplit('.').next().unwrap_or_default();
-    let is_name = !host.starts_with('[') && !last.bytes().all(|byte| byte.is_ascii_digit());
-    let origin = format!("{scheme}://{}", if is_usual { host } else { &place });
-    is_name.then(|| (host.to_owned(), origin))
+    let is_domain = !host.starts_with('[') && !last.bytes().all(|byte| byte.is_ascii_digit());
+    let origin = format!("{scheme}://{}", if has_default_port { host } else { &host_port });
+    is_domain.then(|| (host.to_owned(), origin))
 }
 
 /// The components of a URI (RFC 3986, section 3), as written.
@@ -115,9 +117,9 @@ impl<'a> UriComponents<'a> {
             return Some(UriComponents { scheme, user: "", host: None, port: None, path: rest, suffix });
         };
         let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-        let (user, place) = authority.split_at(authority.rfind('@').map_or(0, |at| at + 1));
-        let split = place.rsplit_once(':').filter(|(_, port)| port.bytes().all(|byte| byte.is_ascii_digit()));
-        let (host, port) = split.map_or((place, None), |(host, port)| (host, Some(port)));
+        let (user, host_port) = authority.split_at(authority.rfind('@').map_or(0, |at| at + 1));
+        let split = host_port.rsplit_once(':').filter(|(_, port)| port.bytes().all(|byte| byte.is_ascii_digit()));
+        let (host, port) = split.map_or((host_port, None), |(host, port)| (host, Some(port)));
         Some(UriComponents { scheme, user, host: Some(host), port, path, suffix })
     }
 
@@ -136,22 +138,23 @@ pub fn normalize_url(url: &str) -> Option<String> {
     let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')?.parse::<core::net::Ipv6Addr>().ok());
     let host = match address {
         Some(address) => format!("[{address}]"),
-        None => with_normal_escapes(host)?.to_ascii_lowercase(),
+        None => normalize_percent_encoding(host)?.to_ascii_lowercase(),
     };
     let port = url.port.filter(|port| !port.is_empty()).map_or(Ok(default_port), str::parse).ok()?;
     let port = if port == default_port { String::new() } else { format!(":{port}") };
-    let (path, suffix) = (without_dot_segments(&with_normal_escapes(url.path)?), with_normal_escapes(url.suffix)?);
+    let (path, suffix) =
+        (without_dot_segments(&normalize_percent_encoding(url.path)?), normalize_percent_encoding(url.suffix)?);
     Some(format!("{}://{}{host}{port}{path}{suffix}", url.scheme.to_ascii_lowercase(), url.user))
 }
 
-/// Whether two texts are identical, or are http or https URLs with the same [normal form](normalized). Redirect URIs
-/// and the claims of a JWT must not be compared in this way.
+/// Whether two strings are identical, or are http or https URLs with the same [normal form](normalize_url). Redirect
+/// URIs and the claims of a JWT must not be compared in this way.
 pub fn are_equivalent(one: &str, other: &str) -> bool {
     one == other || normalize_url(one).is_some_and(|one| Some(one) == normalize_url(other))
 }
 
 /// Decodes unreserved characters, and writes all other escapes in upper case. `None` if an escape is malformed.
-fn with_normal_escapes(text: &str) -> Option<String> {
+fn normalize_percent_encoding(text: &str) -> Option<String> {
     let mut pieces = text.split('%');
     let mut normal = pieces.next()?.to_owned();
     for piece in pieces {
@@ -186,7 +189,7 @@ pub(crate) fn dpop_target(address: &str) -> Option<String> {
 /// The host that identifies a sector. Pairwise subjects are derived from it, so the result must never change.
 pub(crate) fn sector_host(address: &str) -> Option<&str> {
     let authority = address.split_once("://")?.1.split(['/', '?']).next()?;
-    // Ports belong to no sector; an IPv6 address has colons within brackets.
+    // The port is not part of a sector. Colons inside brackets belong to an IPv6 address.
     let end = authority.rfind(':').filter(|colon| authority.rfind(']').is_none_or(|bracket| bracket < *colon));
     Some(&authority[..end.unwrap_or(authority.len())])
 }
@@ -208,7 +211,7 @@ pub fn is_loopback_or_private_scheme(uri: &str) -> bool {
     }
 }
 
-/// The scheme in small letters, and what follows its colon.
+/// The scheme in lowercase, and the text after its colon.
 pub(crate) fn split_scheme(uri: &str) -> Option<(String, &str)> {
     let (scheme, rest) = uri.split_once(':').filter(|(scheme, _)| is_scheme(scheme))?;
     Some((scheme.to_ascii_lowercase(), rest))
@@ -226,7 +229,7 @@ pub(crate) fn with_lowercase_host(uri: &str) -> String {
     format!("{scheme}:{}{path}", host.to_ascii_lowercase())
 }
 
-/// RFC 3986, section 3.1.
+/// Whether the text is a valid URI scheme (RFC 3986, section 3.1).
 fn is_scheme(scheme: &str) -> bool {
     let mut bytes = scheme.bytes();
     bytes.next().is_some_and(|first| first.is_ascii_alphabetic())

@@ -1,4 +1,5 @@
-//! The verdict of `why` matches the actual access, for any rules, groups, factors and denials.
+//! Property test: the explanation of a user's access (`why`) matches their actual access, for random rules, groups,
+//! factors and denials.
 
 use std::collections::BTreeSet;
 
@@ -16,16 +17,16 @@ use crate::oauth_fixture::flow::{EVA, Flow};
 use crate::oauth_fixture::*;
 
 const GROUPS: [&str; 3] = ["staff", "family", "guests"];
-const STATES: usize = 2_000;
+const RANDOM_STATE_COUNT: usize = 2_000;
 
 struct RandomState {
-    chance: ChaCha8Rng,
+    rng: ChaCha8Rng,
     flow: Flow,
 }
 
 impl RandomState {
     fn once_in(&mut self, times: u32) -> bool {
-        self.chance.next_u32().is_multiple_of(times)
+        self.rng.next_u32().is_multiple_of(times)
     }
 
     /// Stores a value, or removes it if `value` is `None`.
@@ -38,7 +39,7 @@ impl RandomState {
         }
     }
 
-    fn groups(&mut self) -> Option<BTreeSet<String>> {
+    fn random_groups(&mut self) -> Option<BTreeSet<String>> {
         let named = GROUPS.into_iter().filter(|_| self.once_in(2)).map(str::to_owned).collect();
         (!self.once_in(4)).then_some(named)
     }
@@ -52,7 +53,7 @@ impl RandomState {
             self.set(&Membership::id("eva", group), belongs.then_some(&Membership { sub }));
         }
         let second_factor = self.once_in(3).then_some(SecondFactor::Required);
-        let rule = AppRule { groups: self.groups(), second_factor, ..AppRule::default() };
+        let rule = AppRule { groups: self.random_groups(), second_factor, ..AppRule::default() };
         self.set("web", (!rule.is_open()).then_some(&rule));
         for sub in [EVA, Sub([8; 16])] {
             let denial = AppDenial { user: "eva".into(), by: "user ada".into() };
@@ -75,7 +76,7 @@ impl RandomState {
             ("a code", matches!(flow.authorize(&flow.query(""), true), Authorization::Back(_))),
             ("a refresh", flow.refresh(&basic("web", SECRET), refresh, "").is_ok()),
             ("userinfo", flow.userinfo(tokens).is_ok()),
-            ("introspection", flow.world.introspected(&tokens.access_token)["active"] == true),
+            ("introspection", flow.world.introspect_json(&tokens.access_token)["active"] == true),
         ]
     }
 }
@@ -85,9 +86,9 @@ fn access_explanation_matches_actual_access() {
     let mut flow = Flow::new();
     let code = flow.code();
     let tokens = flow.redeem(&code, "").expect("everybody may use it");
-    let mut drawn = RandomState { chance: ChaCha8Rng::seed_from_u64(1), flow };
+    let mut drawn = RandomState { rng: ChaCha8Rng::seed_from_u64(1), flow };
     let mut seen = BTreeSet::new();
-    for number in 0..STATES {
+    for number in 0..RANDOM_STATE_COUNT {
         drawn.randomize();
         let why = ExplainAccess { user: "eva".into(), client: "web".into() };
         let Outcome::Done { answer: Ok(Told { barred, .. }), .. } = drawn.flow.world.decide(&why) else {

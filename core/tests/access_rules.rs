@@ -13,7 +13,7 @@ use symbolon_core::oauth::{
     Authorization, Authorize, ClientRequest, Form, GrantedTokens, IssueToken, TokenReply, pkce_challenge,
 };
 use symbolon_core::request::{Change, Context, Outcome, Question, Refusal};
-use symbolon_core::state::{AppRule, CellId, DenialReason, RESTRICTIONS, Value};
+use symbolon_core::state::{AppRule, CellId, DenialReason, RESTRICTING_COLLECTIONS, Value};
 
 use crate::common::cluster::Cluster;
 
@@ -25,7 +25,7 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Fixture {
-        let mut cluster = Cluster::of(2);
+        let mut cluster = Cluster::with_nodes(2);
         let app = cluster.create_client(0);
         let mut world = Fixture { cluster, app };
         world.add_group("staff");
@@ -45,7 +45,7 @@ impl Fixture {
         self.cluster.run_ms(1_000);
     }
 
-    fn set(&mut self, index: usize, fields: Json) -> Result<(), Refusal> {
+    fn edit_app(&mut self, index: usize, fields: Json) -> Result<(), Refusal> {
         let question = EditClient { id: self.app.clone(), profile: fields };
         self.cluster.ask(index, question).map(drop)
     }
@@ -57,10 +57,10 @@ impl Fixture {
 
     /// Lets both nodes act while they are partitioned.
     fn partitioned(&mut self, act: impl FnOnce(&mut Fixture)) {
-        self.cluster.split(0, 1, true);
+        self.cluster.set_partitioned(0, 1, true);
         act(self);
         self.cluster.run_ms(1_000);
-        self.cluster.split(0, 1, false);
+        self.cluster.set_partitioned(0, 1, false);
         self.cluster.run_ms(60_000);
         self.cluster.assert_converged();
     }
@@ -88,15 +88,15 @@ fn in_no_group(groups: &[&str]) -> Option<DenialReason> {
 fn missing_rule_allows_all_users_and_empty_list_denies_all() {
     let mut world = Fixture::new();
     assert_eq!(world.denial(), None);
-    world.set(0, json!({ "for": ["family"] })).expect("all nodes obey");
+    world.edit_app(0, json!({ "for": ["family"] })).expect("all nodes obey");
     assert_eq!(world.denial(), in_no_group(&["family"]));
-    world.set(1, json!({ "for": ["family", "staff"] })).expect("all nodes obey");
+    world.edit_app(1, json!({ "for": ["family", "staff"] })).expect("all nodes obey");
     assert_eq!(world.denial(), None);
-    world.set(1, json!({ "for": [] })).expect("all nodes obey");
+    world.edit_app(1, json!({ "for": [] })).expect("all nodes obey");
     assert_eq!(world.denial(), in_no_group(&[]));
-    world.set(0, json!({ "client_name": "Renamed" })).expect("it is another field");
+    world.edit_app(0, json!({ "client_name": "Renamed" })).expect("it is another field");
     assert_eq!(world.denial(), in_no_group(&[]));
-    world.set(0, json!({ "for": null })).expect("anybody can be let in");
+    world.edit_app(0, json!({ "for": null })).expect("anybody can be let in");
     assert_eq!(world.denial(), None);
 }
 
@@ -104,7 +104,7 @@ fn missing_rule_allows_all_users_and_empty_list_denies_all() {
 fn disabled_app_remembers_its_former_groups() {
     let mut world = Fixture::new();
     let mut former = |fields| {
-        world.set(0, fields).expect("all nodes obey");
+        world.edit_app(0, fields).expect("all nodes obey");
         world.cluster.run_ms(1_000);
         let rules = world.cluster.nodes[1].view.app_rules(&world.app);
         rules.first().and_then(|rule| rule.expect("this build wrote it").former_groups.clone())
@@ -122,27 +122,27 @@ fn disabled_app_remembers_its_former_groups() {
 fn user_must_satisfy_both_concurrent_rules() {
     let mut world = Fixture::new();
     world.partitioned(|world| {
-        world.set(0, json!({ "for": ["staff"] })).expect("all nodes obey");
-        world.set(1, json!({ "for": ["family"] })).expect("all nodes obey");
+        world.edit_app(0, json!({ "for": ["staff"] })).expect("all nodes obey");
+        world.edit_app(1, json!({ "for": ["family"] })).expect("all nodes obey");
     });
     assert_eq!(world.denial(), in_no_group(&["family"]));
-    let refused = world.set(0, json!({ "second_factor": "required" })).expect_err("for whom is it?").to_string();
+    let refused = world.edit_app(0, json!({ "second_factor": "required" })).expect_err("for whom is it?").to_string();
     assert!(refused.contains("conflicting access rules"), "{refused}");
     let join = SetMembership { user: "eva".into(), group: "family".into(), belongs: true };
     world.cluster.ask(1, join).expect("both are there");
     assert_eq!(world.denial(), None, "she is in one group of each list");
-    world.set(0, json!({ "for": ["staff"], "second_factor": "required" })).expect("it says for whom");
+    world.edit_app(0, json!({ "for": ["staff"], "second_factor": "required" })).expect("it says for whom");
     assert_eq!(world.denial(), Some(DenialReason::NoSecondFactor));
 }
 
 #[test]
 fn removing_a_rule_keeps_a_concurrent_rule() {
     let mut world = Fixture::new();
-    world.set(0, json!({ "for": ["staff"] })).expect("all nodes obey");
+    world.edit_app(0, json!({ "for": ["staff"] })).expect("all nodes obey");
     world.cluster.run_ms(1_000);
     world.partitioned(|world| {
-        world.set(0, json!({ "for": null })).expect("anybody can be let in");
-        world.set(1, json!({ "for": ["family"] })).expect("all nodes obey");
+        world.edit_app(0, json!({ "for": null })).expect("anybody can be let in");
+        world.edit_app(1, json!({ "for": ["family"] })).expect("all nodes obey");
     });
     assert_eq!(world.denial(), in_no_group(&["family"]));
 }
@@ -150,7 +150,7 @@ fn removing_a_rule_keeps_a_concurrent_rule() {
 #[test]
 fn deleted_group_grants_no_access_and_is_empty_when_recreated() {
     let mut world = Fixture::new();
-    world.set(0, json!({ "for": ["staff"] })).expect("all nodes obey");
+    world.edit_app(0, json!({ "for": ["staff"] })).expect("all nodes obey");
     world.cluster.ask(0, DeleteGroup { name: "staff".into() }).expect("it is there");
     assert_eq!(world.denial(), in_no_group(&["staff"]));
     world.add_group("staff");
@@ -160,7 +160,7 @@ fn deleted_group_grants_no_access_and_is_empty_when_recreated() {
 #[test]
 fn member_added_during_concurrent_deletion_is_not_in_recreated_group() {
     let mut world = Fixture::new();
-    world.set(0, json!({ "for": ["family"] })).expect("all nodes obey");
+    world.edit_app(0, json!({ "for": ["family"] })).expect("all nodes obey");
     world.partitioned(|world| {
         world.cluster.ask(0, DeleteGroup { name: "family".into() }).expect("it is there");
         let join = SetMembership { user: "eva".into(), group: "family".into(), belongs: true };
@@ -215,23 +215,23 @@ fn restriction_is_rejected_while_a_member_would_ignore_it() {
         cluster.boot(1).expect("the disk of another version is sound");
         cluster.run_ms(5_000);
     };
-    let collections = RESTRICTIONS.map(|collection| collection.0).into();
+    let collections = RESTRICTING_COLLECTIONS.map(|collection| collection.0).into();
     becomes(&mut world.cluster, Without { collections, ..Without::default() });
     let name = world.cluster.nodes[1].config.name.clone();
-    for refused in [world.set(0, json!({ "for": ["staff"] })), world.deny(0, true)] {
+    for refused in [world.edit_app(0, json!({ "for": ["staff"] })), world.deny(0, true)] {
         let refused = refused.expect_err("one member is older").to_string();
         assert!(refused.contains(&format!("this access rule: {name}. Upgrade them")), "{refused}");
     }
-    world.set(0, json!({ "for": null, "client_name": "Renamed" })).expect("this keeps out nobody");
+    world.edit_app(0, json!({ "for": null, "client_name": "Renamed" })).expect("this keeps out nobody");
     becomes(&mut world.cluster, Without::default());
-    world.set(0, json!({ "for": ["family"] })).expect("all nodes obey by now");
+    world.edit_app(0, json!({ "for": ["family"] })).expect("all nodes obey by now");
     assert_eq!(world.denial(), in_no_group(&["family"]));
 }
 
 /// Puts a rule as a newer build might have written it.
-struct PutNewer(String, Value);
+struct PutNewerBuildRule(String, Value);
 
-impl Question for PutNewer {
+impl Question for PutNewerBuildRule {
     type Answer = ();
 
     const NAME: &'static str = "put_newer";
@@ -249,10 +249,10 @@ fn unreadable_rule_denies_all_users() {
     let another_factor = [&[0xa2, 0x00][..], &staff, &[0x01, 0x07]].concat();
     for newer in [another_field, another_factor, vec![0xa0], vec![0xff]] {
         let mut world = Fixture::new();
-        world.cluster.ask(0, PutNewer(world.app.clone(), Value::from_bytes(&newer)));
+        world.cluster.ask(0, PutNewerBuildRule(world.app.clone(), Value::from_bytes(&newer)));
         assert_eq!(world.denial(), Some(DenialReason::Unreadable), "{newer:02x?}");
-        world.set(0, json!({ "second_factor": null })).expect_err("nobody knows what that would open");
-        world.set(0, json!({ "for": ["staff"] })).expect("it says for whom");
+        world.edit_app(0, json!({ "second_factor": null })).expect_err("nobody knows what that would open");
+        world.edit_app(0, json!({ "for": ["staff"] })).expect("it says for whom");
         assert_eq!(world.denial(), None);
     }
 }
@@ -284,7 +284,7 @@ fn node_missing_a_membership_queries_peers_before_denying_access() {
         "token_endpoint_auth_method": "none", "redirect_uris": ["https://app.example/back"],
         "grant_types": ["authorization_code", "refresh_token"], "for": ["staff"],
     });
-    world.set(0, fields).expect("all nodes obey");
+    world.edit_app(0, fields).expect("all nodes obey");
     let password = Some(Password::Plain("a good secret".to_owned().into()));
     let ben = AddUser { name: "ben".into(), profile: json!({}), groups: ["staff".to_owned()].into(), password };
     world.cluster.ask(0, ben).expect("he is new");
@@ -298,7 +298,7 @@ fn node_missing_a_membership_queries_peers_before_denying_access() {
     let mut refresh = world.token(1, &form).expect("tokens").refresh_token.expect("it may refresh");
 
     for (index, joined) in [(1, "family"), (0, "staff")] {
-        world.set(0, json!({ "for": [joined] })).expect("all nodes obey");
+        world.edit_app(0, json!({ "for": [joined] })).expect("all nodes obey");
         let set = |group: &str, belongs| SetMembership { user: "ben".into(), group: group.into(), belongs };
         for group in ["family", "staff"] {
             world.cluster.ask(0, set(group, false)).expect("both are there");
@@ -306,9 +306,9 @@ fn node_missing_a_membership_queries_peers_before_denying_access() {
         world.cluster.run_ms(5_000);
         assert!(matches!(world.authorize(index, &cookie), Authorization::Barred(_)), "he is in neither");
         world.cluster.run_ms(5_000);
-        world.cluster.split(0, 1, true);
+        world.cluster.set_partitioned(0, 1, true);
         world.cluster.ask(1 - index, set(joined, true)).expect("both are there");
-        world.cluster.split(0, 1, false);
+        world.cluster.set_partitioned(0, 1, false);
         let form = format!("grant_type=refresh_token&refresh_token={refresh}");
         refresh = world.token(index, &form).expect("he joined").refresh_token.expect("another one");
         assert!(matches!(world.authorize(index, &cookie), Authorization::Back(_)));

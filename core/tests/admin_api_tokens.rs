@@ -1,4 +1,4 @@
-//! API tokens: what ends them, what they may change, and how concurrent changes to them merge.
+//! Tests API tokens: which events revoke them, what they may change, and how concurrent changes to them merge.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ fn new_user(name: &str, groups: &[&str]) -> AddUser {
 
 /// A cluster with the administrators ada and ben, and the user eva.
 fn cluster(nodes: usize) -> Cluster {
-    let mut cluster = Cluster::of(nodes);
+    let mut cluster = Cluster::with_nodes(nodes);
     for user in [new_user("ada", &[ADMINS]), new_user("ben", &[ADMINS]), new_user("eva", &[])] {
         cluster.ask(0, user).expect("a new user");
     }
@@ -33,28 +33,28 @@ fn cluster(nodes: usize) -> Cluster {
     cluster
 }
 
-fn request(name: &str) -> CreateApiToken {
+fn creation_request(name: &str) -> CreateApiToken {
     let (owner, creator) = (Some("ada".into()), Actor::Operator);
     CreateApiToken { name: name.into(), role: TokenRole::Admin, grants: [].into(), lifetime: YEAR, owner, creator }
 }
 
-fn create(cluster: &mut Cluster, index: usize) -> CreatedApiToken {
-    cluster.ask(index, request("deploy")).expect("a valid request")
+fn create_token(cluster: &mut Cluster, index: usize) -> CreatedApiToken {
+    cluster.ask(index, creation_request("deploy")).expect("a valid request")
 }
 
-fn presented(token: &CreatedApiToken) -> AuthenticateApiToken {
+fn auth_request(token: &CreatedApiToken) -> AuthenticateApiToken {
     AuthenticateApiToken { token: token.token.clone() }
 }
 
 fn access(cluster: &mut Cluster, index: usize, token: &CreatedApiToken) -> Result<TokenAccess, ApiTokenFault> {
-    cluster.ask(index, presented(token))
+    cluster.ask(index, auth_request(token))
 }
 
 /// The answer of a view at a later time, when all cutoffs have been forgotten.
-fn later(cluster: &Cluster, token: &CreatedApiToken, after: Duration) -> Result<TokenAccess, ApiTokenFault> {
+fn access_after(cluster: &Cluster, token: &CreatedApiToken, after: Duration) -> Result<TokenAccess, ApiTokenFault> {
     let (node, now) = (&cluster.nodes[0], cluster.now(0));
     let view = View { entries: ExpiringMap::new(now.wall.after(CUTOFF_TTL)), ..View::clone(&node.view) };
-    try_from_view(&presented(token), &view, Now { wall: now.wall.after(after), ..now }, &node.crypto)
+    try_from_view(&auth_request(token), &view, Now { wall: now.wall.after(after), ..now }, &node.crypto)
         .expect("a known token")
 }
 
@@ -69,15 +69,15 @@ fn transfer(token: &CreatedApiToken, owner: &str) -> TransferApiToken {
 }
 
 fn heal(cluster: &mut Cluster) {
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(20_000);
     cluster.assert_converged();
 }
 
-type Ending = fn(&mut Cluster, &str);
+type RevokingEvent = fn(&mut Cluster, &str);
 
 /// The events on the first node that end ada's token with the given ID.
-const ENDINGS: [(&str, Ending); 4] = [
+const REVOKING_EVENTS: [(&str, RevokingEvent); 4] = [
     ("revocation", |cluster, id| cluster.ask(0, RevokeApiToken { id: id.into() }).expect("it exists")),
     ("disabling", |cluster, _| disable_and_enable(cluster, 0, "ada")),
     ("deletion", |cluster, _| {
@@ -90,7 +90,7 @@ const ENDINGS: [(&str, Ending); 4] = [
 #[test]
 fn token_works_on_any_node_until_it_expires_and_only_its_hash_is_stored() {
     let mut cluster = cluster(2);
-    let token = create(&mut cluster, 0);
+    let token = create_token(&mut cluster, 0);
     assert_eq!(access(&mut cluster, 1, &token).expect("the peer looks it up").owner, "ada");
     let (prefix, secret) = token.token.split_at(token.token.len() - 43);
     assert_eq!(prefix, format!("{API_TOKEN_PREFIX}{}_", token.id));
@@ -102,17 +102,17 @@ fn token_works_on_any_node_until_it_expires_and_only_its_hash_is_stored() {
     }
     cluster.ask(0, EndSessions { user: "ada".into() }).expect("she exists");
     assert!(access(&mut cluster, 0, &token).is_ok(), "signing out does not end a token");
-    assert!(later(&cluster, &token, YEAR - Duration::from_secs(60)).is_ok());
-    assert_eq!(later(&cluster, &token, YEAR), Err(ApiTokenFault::Expired));
+    assert!(access_after(&cluster, &token, YEAR - Duration::from_secs(60)).is_ok());
+    assert_eq!(access_after(&cluster, &token, YEAR), Err(ApiTokenFault::Expired));
 }
 
 #[test]
 fn ended_token_stays_ended_after_a_later_concurrent_transfer_and_without_cutoffs() {
-    for (event, end) in ENDINGS {
+    for (event, end) in REVOKING_EVENTS {
         let mut cluster = cluster(2);
-        let token = create(&mut cluster, 0);
+        let token = create_token(&mut cluster, 0);
         cluster.run_ms(2_000);
-        cluster.split(0, 1, true);
+        cluster.set_partitioned(0, 1, true);
         end(&mut cluster, &token.id);
         assert!(cluster.ask(0, transfer(&token, "ben")).is_err(), "{event}");
         cluster.run_ms(1_000);
@@ -121,30 +121,30 @@ fn ended_token_stays_ended_after_a_later_concurrent_transfer_and_without_cutoffs
         for index in [0, 1] {
             assert_eq!(access(&mut cluster, index, &token), Err(ApiTokenFault::Revoked), "{event}");
         }
-        assert_eq!(later(&cluster, &token, 2 * CUTOFF_TTL), Err(ApiTokenFault::Revoked), "{event}");
-        let successor = create(&mut cluster, 0);
+        assert_eq!(access_after(&cluster, &token, 2 * CUTOFF_TTL), Err(ApiTokenFault::Revoked), "{event}");
+        let successor = create_token(&mut cluster, 0);
         assert!(access(&mut cluster, 0, &successor).is_ok(), "{event}");
     }
 }
 
 #[test]
 fn token_that_is_created_and_transferred_across_a_partition_ends_too() {
-    for (event, end) in &ENDINGS[1..] {
+    for (event, end) in &REVOKING_EVENTS[1..] {
         let mut cluster = cluster(2);
-        cluster.split(0, 1, true);
+        cluster.set_partitioned(0, 1, true);
         end(&mut cluster, "");
-        let token = create(&mut cluster, 1);
+        let token = create_token(&mut cluster, 1);
         cluster.ask(1, transfer(&token, "ben")).expect("it is active on this side");
         heal(&mut cluster);
-        assert_eq!(later(&cluster, &token, 2 * CUTOFF_TTL), Err(ApiTokenFault::Revoked), "{event}");
+        assert_eq!(access_after(&cluster, &token, 2 * CUTOFF_TTL), Err(ApiTokenFault::Revoked), "{event}");
     }
 }
 
 #[test]
 fn transferred_token_survives_its_former_owner_but_not_its_new_one() {
-    for (event, end) in &ENDINGS[1..3] {
+    for (event, end) in &REVOKING_EVENTS[1..3] {
         let mut cluster = cluster(1);
-        let token = create(&mut cluster, 0);
+        let token = create_token(&mut cluster, 0);
         assert!(cluster.ask(0, transfer(&token, "eva")).is_err(), "she has no role");
         cluster.ask(0, transfer(&token, "ben")).expect("he is an administrator");
         end(&mut cluster, "");
@@ -157,9 +157,9 @@ fn transferred_token_survives_its_former_owner_but_not_its_new_one() {
 #[test]
 fn both_owners_of_concurrent_transfers_limit_the_token_until_another_transfer() {
     let mut cluster = cluster(2);
-    let token = create(&mut cluster, 0);
+    let token = create_token(&mut cluster, 0);
     cluster.run_ms(2_000);
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     cluster.ask(0, transfer(&token, "ben")).expect("an administrator");
     cluster.run_ms(1_000);
     cluster.ask(1, transfer(&token, USER)).expect("an administrator");
@@ -174,7 +174,7 @@ fn both_owners_of_concurrent_transfers_limit_the_token_until_another_transfer() 
 #[test]
 fn accepting_a_backup_ends_its_tokens() {
     let mut cluster = cluster(2);
-    let token = create(&mut cluster, 0);
+    let token = create_token(&mut cluster, 0);
     cluster.run_ms(2_000);
     (0..2).for_each(|index| cluster.kill(index));
     let meta: Row =
@@ -186,30 +186,33 @@ fn accepting_a_backup_ends_its_tokens() {
     assert_eq!(access(&mut cluster, 0, &token), Err(ApiTokenFault::NotReady));
     cluster.ask(0, AcceptDatabase).expect("it is unconfirmed");
     cluster.run_ms(40_000);
-    assert_eq!(later(&cluster, &token, 2 * CUTOFF_TTL), Err(ApiTokenFault::Revoked));
+    assert_eq!(access_after(&cluster, &token, 2 * CUTOFF_TTL), Err(ApiTokenFault::Revoked));
 }
 
 #[test]
 fn invalid_requests_name_their_field() {
     let mut cluster = cluster(1);
     let invalid = [
-        ("name", request("")),
-        ("name", request(&"x".repeat(65))),
-        ("expires_in", CreateApiToken { lifetime: Duration::from_secs(59), ..request("a") }),
-        ("expires_in", CreateApiToken { lifetime: Duration::MAX, ..request("a") }),
-        ("owner", CreateApiToken { owner: None, ..request("a") }),
-        ("owner", CreateApiToken { owner: Some("eva".into()), role: TokenRole::HelpDesk, ..request("a") }),
-        ("grants", CreateApiToken { role: TokenRole::ReadOnly, grants: [TokenGrant::Nodes].into(), ..request("a") }),
+        ("name", creation_request("")),
+        ("name", creation_request(&"x".repeat(65))),
+        ("expires_in", CreateApiToken { lifetime: Duration::from_secs(59), ..creation_request("a") }),
+        ("expires_in", CreateApiToken { lifetime: Duration::MAX, ..creation_request("a") }),
+        ("owner", CreateApiToken { owner: None, ..creation_request("a") }),
+        ("owner", CreateApiToken { owner: Some("eva".into()), role: TokenRole::HelpDesk, ..creation_request("a") }),
+        (
+            "grants",
+            CreateApiToken { role: TokenRole::ReadOnly, grants: [TokenGrant::Nodes].into(), ..creation_request("a") },
+        ),
     ];
     for (field, request) in invalid {
         let refusal = cluster.ask(0, request).expect_err(field);
         assert!(matches!(&refusal, Refusal::Invalid(invalid) if invalid.field == field), "{refusal}");
     }
-    let token = create(&mut cluster, 0);
-    assert!(matches!(cluster.ask(0, request("deploy")), Err(Refusal::Exists { .. })));
+    let token = create_token(&mut cluster, 0);
+    assert!(matches!(cluster.ask(0, creation_request("deploy")), Err(Refusal::Exists { .. })));
     let actor = Actor::ApiToken(Arc::new(access(&mut cluster, 0, &token).expect("it is active")));
     let never = Some(Refusal::Forbidden(TokenDenial::Never));
-    assert_eq!(cluster.ask(0, CreateApiToken { creator: actor.clone(), ..request("b") }).err(), never);
+    assert_eq!(cluster.ask(0, CreateApiToken { creator: actor.clone(), ..creation_request("b") }).err(), never);
     assert_eq!(cluster.ask(0, TransferApiToken { by: actor, ..transfer(&token, "ben") }).err(), never);
 }
 
@@ -221,18 +224,22 @@ fn older_member_prevents_creation() {
     cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
     cluster.boot(1).expect("an intact disk");
     cluster.run_ms(10_000);
-    assert!(matches!(cluster.ask(0, request("a")), Err(Refusal::Invalid(invalid)) if invalid.field == "nodes"));
+    assert!(
+        matches!(cluster.ask(0, creation_request("a")), Err(Refusal::Invalid(invalid)) if invalid.field == "nodes")
+    );
 }
 
 #[test]
 fn numbers_of_active_and_of_listed_tokens_are_limited() {
     let mut cluster = cluster(1);
     for number in 0..MAX_ACTIVE_TOKENS {
-        cluster.ask(0, request(&number.to_string())).expect("there is room");
+        cluster.ask(0, creation_request(&number.to_string())).expect("there is room");
     }
-    assert!(matches!(cluster.ask(0, request("a")), Err(Refusal::Invalid(invalid)) if invalid.field == "tokens"));
+    assert!(
+        matches!(cluster.ask(0, creation_request("a")), Err(Refusal::Invalid(invalid)) if invalid.field == "tokens")
+    );
     disable_and_enable(&mut cluster, 0, "ada");
-    create(&mut cluster, 0);
+    create_token(&mut cluster, 0);
     assert_eq!(cluster.nodes[0].view.all::<ApiToken>("").count(), MAX_INACTIVE_TOKENS + 1);
 }
 
@@ -253,7 +260,7 @@ fn lacks_grant<T: Send + 'static>(
 fn changes_to_roles_and_their_credentials_need_the_grant() {
     for grants in [vec![], vec![TokenGrant::Administrators]] {
         let (cluster, is_refused) = (&mut cluster(1), grants.is_empty());
-        let token = cluster.ask(0, CreateApiToken { grants: grants.into_iter().collect(), ..request("a") });
+        let token = cluster.ask(0, CreateApiToken { grants: grants.into_iter().collect(), ..creation_request("a") });
         let actor = &Actor::ApiToken(Arc::new(access(cluster, 0, &token.expect("valid")).expect("it is active")));
         for (name, is_refused) in [("eva", false), ("ben", is_refused)] {
             let edit = |profile, password| EditUser { name: name.into(), profile, password };
@@ -286,7 +293,7 @@ fn changes_to_roles_and_their_credentials_need_the_grant() {
 #[test]
 fn link_of_a_token_without_the_grant_never_opens_an_administrator_account() {
     let mut cluster = cluster(1);
-    let token = create(&mut cluster, 0);
+    let token = create_token(&mut cluster, 0);
     let maker = Actor::ApiToken(Arc::new(access(&mut cluster, 0, &token).expect("it is active")));
     let make = |user: &str| MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker: maker.clone() };
     assert!(matches!(cluster.ask(0, make("ben")), Err(Refusal::Forbidden(_))));

@@ -1,4 +1,5 @@
-//! Imports: what is refused, what stays closed, and what a repeated import leaves alone.
+//! Tests imports of users and apps: which records are rejected, which access stays denied, and what a repeated import
+//! leaves unchanged.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -67,17 +68,17 @@ fn import(groups: &[&str], users: Vec<UserRecord>, apps: Vec<AppRecord>) -> Impo
     Import { options: Options { source: "csv".into(), ..Options::default() }, records, is_partial: false }
 }
 
-fn with(mut import: Import, change: impl FnOnce(&mut Options)) -> Import {
+fn with_options(mut import: Import, change: impl FnOnce(&mut Options)) -> Import {
     change(&mut import.options);
     import
 }
 
-fn map(old: &str, new: &str) -> Selection {
+fn name_mapping(old: &str, new: &str) -> Selection {
     Selection { map: [(old.into(), new.into())].into(), ..Selection::default() }
 }
 
 fn cluster(nodes: usize) -> Cluster {
-    let mut cluster = Cluster::of(nodes);
+    let mut cluster = Cluster::with_nodes(nodes);
     cluster.run_ms(2_000);
     cluster
 }
@@ -93,7 +94,7 @@ fn plan(cluster: &Cluster, import: &Import) -> Report {
         .expect("a valid batch")
 }
 
-fn codes(report: &Report, name: &str) -> Vec<&'static str> {
+fn notice_codes(report: &Report, name: &str) -> Vec<&'static str> {
     report.notices.iter().filter(|notice| notice.name == name).map(|notice| notice.consequence.code()).collect()
 }
 
@@ -104,13 +105,16 @@ fn any_error_is_located_in_the_plan_and_prevents_the_whole_write() {
     let with_passkey =
         |name: &str, id| UserRecord { passkeys: passkey(id, "issuer.example", false), ..user(name, &[]) };
     let earlier = import(&["crew"], vec![with_sub("old", SUB), with_passkey("keyed", 1)], vec![app("wiki", None)]);
-    cluster.ask(0, with(earlier, |options| options.source = "ldif".into())).expect("valid records");
+    cluster.ask(0, with_options(earlier, |options| options.source = "ldif".into())).expect("valid records");
     let users = |users| import(&[], users, Vec::new());
     let cases = [
         ("row of eva", users(vec![UserRecord { profile: json!({ "email": "none" }), ..user("eva", &[]) }])),
         ("row of eva", users(vec![UserRecord { profile: json!({ "colour": "red" }), ..user("eva", &[]) }])),
         ("row of EVA ", users(vec![user("eva", &[]), user("EVA ", &[])])),
-        ("row of eva", with(users(vec![user("ben", &[]), user("eva", &[])]), |o| o.users = map("eva", "Ben"))),
+        (
+            "row of eva",
+            with_options(users(vec![user("ben", &[]), user("eva", &[])]), |o| o.users = name_mapping("eva", "Ben")),
+        ),
         ("row of eva", users(vec![with_sub("ben", "7"), with_sub("eva", "7")])),
         ("row of eva", users(vec![with_sub("eva", &SUB.to_uppercase())])),
         ("row of eva", users(vec![with_passkey("ben", 2), with_passkey("eva", 2)])),
@@ -118,10 +122,18 @@ fn any_error_is_located_in_the_plan_and_prevents_the_whole_write() {
         ("row of eva", users(vec![user("eva", &["unlisted"])])),
         ("row of Alice", users(vec![user("Alice", &[])])),
         ("row of old", users(vec![user("old", &[])])),
-        ("row of eva", with(users(vec![user("eva", &[])]), |options| options.users = map("eva", USER))),
-        ("--map-user", with(users(Vec::new()), |options| options.users = map("absent", "other"))),
+        (
+            "row of eva",
+            with_options(users(vec![user("eva", &[])]), |options| options.users = name_mapping("eva", USER)),
+        ),
+        ("--map-user", with_options(users(Vec::new()), |options| options.users = name_mapping("absent", "other"))),
         ("row of crew", import(&["crew"], Vec::new(), Vec::new())),
-        ("row of b", with(import(&["a", "b"], Vec::new(), Vec::new()), |options| options.groups = map("b", "a"))),
+        (
+            "row of b",
+            with_options(import(&["a", "b"], Vec::new(), Vec::new()), |options| {
+                options.groups = name_mapping("b", "a")
+            }),
+        ),
         ("row of wiki", import(&[], Vec::new(), vec![app("wiki", None)])),
         ("row of shop", import(&[], vec![with_sub("eva", "shop")], vec![app("shop", None)])),
     ];
@@ -142,18 +154,18 @@ fn mapped_group_is_joined_and_skipped_group_closes_its_app() {
     let records = || import(&["staff", "sales"], vec![user("eva", &["staff", "sales"]), user(USER, &[])], apps());
     assert_eq!(plan(&cluster, &records()).joinable_groups, ["staff"]);
     let options = |options: &mut Options| {
-        options.groups = Selection { skip: names(&["sales"]), ..map("staff", "staff") };
+        options.groups = Selection { skip: names(&["sales"]), ..name_mapping("staff", "staff") };
         options.users.skip = names(&[USER]);
     };
-    let report = cluster.ask(0, with(records(), options)).expect("no conflicts remain");
+    let report = cluster.ask(0, with_options(records(), options)).expect("no conflicts remain");
     assert_eq!((report.groups.existing, report.groups.skipped, report.users.skipped), (1, 1, 1));
-    assert_eq!(codes(&report, "shop"), ["app_admits_nobody"]);
+    assert_eq!(notice_codes(&report, "shop"), ["app_admits_nobody"]);
     assert_eq!(view(&cluster).may_use("eva", "wiki"), Ok(()));
     assert_eq!(view(&cluster).may_use("eva", "shop"), Err(DenialReason::InNoGroup([].into())));
 
     cluster.ask(0, DeleteGroup { name: "staff".into() }).expect("it exists");
-    let namesake = with(import(&["staff"], Vec::new(), Vec::new()), |options| options.source = "ldif".into());
-    assert_eq!(codes(&plan(&cluster, &namesake), "staff"), ["group_opens_app"]);
+    let namesake = with_options(import(&["staff"], Vec::new(), Vec::new()), |options| options.source = "ldif".into());
+    assert_eq!(notice_codes(&plan(&cluster, &namesake), "staff"), ["group_opens_app"]);
 }
 
 #[test]
@@ -166,24 +178,28 @@ fn roles_require_the_option_in_every_import() {
     for refused in [
         records(ADMINS, "eva"),
         records("Admins", "eva"),
-        with(records(ADMINS, "eva"), allowed),
-        with(records(ADMINS, "eva"), |options| options.groups = map(ADMINS, ADMINS)),
-        with(records("ops", "eva"), |options| options.groups = map("ops", ADMINS)),
+        with_options(records(ADMINS, "eva"), allowed),
+        with_options(records(ADMINS, "eva"), |options| options.groups = name_mapping(ADMINS, ADMINS)),
+        with_options(records("ops", "eva"), |options| options.groups = name_mapping("ops", ADMINS)),
     ] {
         assert!(plan(&cluster, &refused).joinable_groups.is_empty() && cluster.ask(0, refused).is_err());
     }
-    cluster.ask(0, with(records(ADMINS, "eva"), |options| options.groups = map(ADMINS, "theirs"))).expect("renamed");
+    cluster
+        .ask(0, with_options(records(ADMINS, "eva"), |options| options.groups = name_mapping(ADMINS, "theirs")))
+        .expect("renamed");
     assert!(!view(&cluster).is_admin("eva") && view(&cluster).may_use(USER, "eva-app").is_err());
 
-    let mapped = with(with(records("ops", "ben"), allowed), |options| options.groups = map("ops", ADMINS));
-    assert_eq!(codes(&cluster.ask(0, mapped).expect("allowed"), "ben"), ["administrator"]);
+    let mapped = with_options(with_options(records("ops", "ben"), allowed), |options| {
+        options.groups = name_mapping("ops", ADMINS)
+    });
+    assert_eq!(notice_codes(&cluster.ask(0, mapped).expect("allowed"), "ben"), ["administrator"]);
     let later = cluster.ask(0, records("ops", "kim")).expect("the mapping is remembered");
-    assert_eq!(codes(&later, "kim"), ["role_withheld"]);
+    assert_eq!(notice_codes(&later, "kim"), ["role_withheld"]);
     assert!(view(&cluster).may_use(USER, "kim-app").is_err());
 
     let flagged = |name: &str| import(&[], vec![UserRecord { administrator: true, ..user(name, &[]) }], Vec::new());
     cluster.ask(0, flagged("lea")).expect("a new user");
-    cluster.ask(0, with(flagged("max"), allowed)).expect("a new user");
+    cluster.ask(0, with_options(flagged("max"), allowed)).expect("a new user");
     assert_eq!(["ben", "kim", "lea", "max"].map(|name| view(&cluster).is_admin(name)), [true, false, false, true]);
 
     let (lifetime, owner) = (std::time::Duration::from_secs(3600), Some(USER.into()));
@@ -191,7 +207,7 @@ fn roles_require_the_option_in_every_import() {
     let token = cluster.ask(0, CreateApiToken { name, role, grants: [].into(), lifetime, owner, creator });
     let access = cluster.ask(0, AuthenticateApiToken { token: token.expect("a token").token });
     let actor = Actor::ApiToken(access.expect("it is active").into());
-    let escalation = cluster.ask(0, OnBehalfOf(actor.clone(), with(flagged("zoe"), allowed)));
+    let escalation = cluster.ask(0, OnBehalfOf(actor.clone(), with_options(flagged("zoe"), allowed)));
     assert!(matches!(escalation, Err(Refusal::Forbidden(_))));
     cluster.ask(0, OnBehalfOf(actor, flagged("zoe"))).expect("an ordinary user");
 }
@@ -239,7 +255,7 @@ fn user_who_loses_a_factor_has_no_password_and_no_reset_link() {
         let report = cluster.ask(0, import(&[], vec![record], Vec::new())).expect("a valid record");
         let has_link = cluster.ask(0, ForgotPassword { typed: name.clone() }).is_some();
         let found = [view(&cluster).credential(&name).is_some(), view(&cluster).has_second_factor(&name), has_link];
-        assert_eq!((codes(&report, &name).pop(), found), (notice, expected), "{name}");
+        assert_eq!((notice_codes(&report, &name).pop(), found), (notice, expected), "{name}");
     }
     assert!(view(&cluster).passkeys("a").is_empty());
 }
@@ -284,7 +300,7 @@ fn repeated_import_on_another_node_restores_nothing_and_adds_new_records() {
     let mut later = records();
     later.records.users.push(user("kim", &["crew"]));
     let report = cluster.ask(0, later).expect("valid records");
-    assert_eq!((report.users.created, codes(&report, "kim")), (1, vec!["group_deleted"]));
+    assert_eq!((report.users.created, notice_codes(&report, "kim")), (1, vec!["group_deleted"]));
     let namesake = UserRecord { profile: json!({ "email": "other@example.org" }), ..user("kim", &[]) };
     assert!(cluster.ask(0, import(&[], vec![namesake], Vec::new())).is_err());
 }
@@ -298,7 +314,10 @@ fn later_export_names_users_who_are_disabled_only_in_the_source() {
     };
     cluster.ask(0, export([false, true, false])).expect("valid records");
     let report = plan(&cluster, &export([true, true, false]));
-    assert_eq!((codes(&report, "eva"), report.notices.len(), report.has_changes), (vec!["still_enabled"], 1, false));
+    assert_eq!(
+        (notice_codes(&report, "eva"), report.notices.len(), report.has_changes),
+        (vec!["still_enabled"], 1, false)
+    );
 }
 
 #[test]
@@ -310,7 +329,7 @@ fn plan_suggests_a_link_only_for_an_enabled_user_without_a_password() {
         ..UserRecord::default()
     };
     let report = plan(&cluster(1), &import(&[], vec![bare("eva", false), bare("ben", true)], Vec::new()));
-    assert_eq!((codes(&report, "eva"), codes(&report, "ben")), (vec!["no_password"], vec!["disabled"]));
+    assert_eq!((notice_codes(&report, "eva"), notice_codes(&report, "ben")), (vec!["no_password"], vec!["disabled"]));
 }
 
 #[test]
@@ -318,14 +337,14 @@ fn verified_address_that_is_shared_within_a_batch_has_a_notice() {
     let twin =
         UserRecord { profile: json!({ "email": "EVA@example.org", "email_verified": true }), ..user("ben", &[]) };
     let report = plan(&cluster(1), &import(&[], vec![user("eva", &[]), twin, user("kim", &[])], Vec::new()));
-    assert_eq!((codes(&report, "ben"), report.notices.len()), (vec!["shared_email"], 1));
+    assert_eq!((notice_codes(&report, "ben"), report.notices.len()), (vec!["shared_email"], 1));
 }
 
 #[test]
 fn shared_claim_has_a_notice_only_while_it_is_a_name_id() {
     let with_id = |name: &str, id: &str| UserRecord { profile: json!({ "claims": { "id": id } }), ..user(name, &[]) };
     let mut cluster = saml::cluster(1);
-    saml::add(&mut cluster, 0, "crm");
+    saml::add_saml_app(&mut cluster, 0, "crm");
     cluster.ask(0, import(&[], vec![with_id("eva", "e1")], Vec::new())).expect("a valid import");
     let users = vec![with_id("eva", "e1"), with_id("ben", "E1"), with_id("kim", "e2"), with_id("max", "e2")];
     let later = import(&[], users, Vec::new());
@@ -346,8 +365,10 @@ fn denial_is_written_before_its_app_also_for_a_user_of_an_earlier_import() {
         app_subjects: [("wiki".into(), format!("former-{name}"))].into(),
         ..user(name, &[])
     };
-    let batch =
-        |users, apps| Import { is_partial: true, ..with(import(&[], users, apps), |o| o.apps = map("wiki", "w")) };
+    let batch = |users, apps| Import {
+        is_partial: true,
+        ..with_options(import(&[], users, apps), |o| o.apps = name_mapping("wiki", "w"))
+    };
     cluster.ask(0, batch(vec![denied("eva"), denied("ben"), user("kim", &[])], Vec::new())).expect("valid records");
     cluster.ask(0, batch(Vec::new(), vec![app("wiki", None)])).expect("a valid record");
     let view = view(&cluster);
@@ -359,12 +380,12 @@ fn denial_is_written_before_its_app_also_for_a_user_of_an_earlier_import() {
 #[test]
 fn concurrent_imports_of_one_source_create_the_same_user() {
     let mut cluster = cluster(2);
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     for place in [0, 1] {
         let eva = UserRecord { totp: totp("SHA1"), denied_apps: names(&["wiki"]), ..user("eva", &["crew"]) };
         cluster.ask(place, import(&["crew"], vec![eva], vec![app("wiki", None)])).expect("valid records");
     }
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(20_000);
     let view = view(&cluster);
     assert!(view.is_member("eva", "crew") && view.totp_secret("eva").is_some() && view.passwords("eva").len() == 1);
@@ -408,8 +429,9 @@ fn batches_and_shared_addresses_have_limits() {
 #[test]
 fn recreated_app_and_group_belong_only_to_the_source_that_created_them_again() {
     let mut cluster = cluster(2);
-    let from =
-        |source: &str, users| with(import(&["crew"], users, vec![app("wiki", None)]), |o| o.source = source.into());
+    let from = |source: &str, users| {
+        with_options(import(&["crew"], users, vec![app("wiki", None)]), |o| o.source = source.into())
+    };
     cluster.ask(0, from("first", Vec::new())).expect("valid records");
     cluster.ask(0, DeleteClient { id: "wiki".into() }).expect("it exists");
     cluster.ask(0, DeleteGroup { name: "crew".into() }).expect("it exists");
@@ -419,7 +441,7 @@ fn recreated_app_and_group_belong_only_to_the_source_that_created_them_again() {
         let record = UserRecord { app_subjects: [("wiki".into(), subject.clone())].into(), ..user(name, &["crew"]) };
         cluster.ask(0, from(name, vec![record])).expect("valid records");
         assert_eq!(
-            [view(&cluster).is_member(name, "crew"), view(&cluster).subject_use(&subject).is_some()],
+            [view(&cluster).is_member(name, "crew"), view(&cluster).subject_ownership(&subject).is_some()],
             [is_owner; 2]
         );
     }

@@ -1,4 +1,5 @@
-//! Repeating an administrator's request writes nothing, unless only a write can win against another node's change.
+//! Tests that admin requests are idempotent: a repeat writes nothing, unless a write is needed to override another
+//! node's concurrent change.
 
 use serde_json::json;
 use symbolon_core::admin::{AddUser, EditUser, Password, SetDisabled};
@@ -7,11 +8,11 @@ use symbolon_core::login::LogIn;
 use crate::common::cluster::Cluster;
 
 /// The test kit uses a password as its own hash.
-const FORMS: [fn(&str) -> Password; 2] =
+const PASSWORD_FORMS: [fn(&str) -> Password; 2] =
     [|password| Password::Plain(password.to_owned().into()), |hash| Password::Hash(hash.to_owned())];
 
 fn cluster(nodes: usize) -> Cluster {
-    let mut cluster = Cluster::of(nodes);
+    let mut cluster = Cluster::with_nodes(nodes);
     let password = Some(Password::Hash("first".into()));
     let eva = AddUser { name: "eva".into(), profile: json!({}), groups: Default::default(), password };
     cluster.ask(0, eva).expect("she is new");
@@ -33,12 +34,12 @@ fn signs_in(cluster: &mut Cluster, password: &str) -> bool {
 
 #[test]
 fn current_password_is_written_only_to_resolve_a_conflict() {
-    for (form, chosen) in FORMS.into_iter().flat_map(|form| [(form, "second"), (form, "third")]) {
+    for (form, chosen) in PASSWORD_FORMS.into_iter().flat_map(|form| [(form, "second"), (form, "third")]) {
         let mut cluster = cluster(2);
         assert!(!set_password(&mut cluster, 0, form("first")));
-        cluster.split(0, 1, true);
+        cluster.set_partitioned(0, 1, true);
         assert!(set_password(&mut cluster, 0, form("second")) && set_password(&mut cluster, 1, form("third")));
-        cluster.split(0, 1, false);
+        cluster.set_partitioned(0, 1, false);
         cluster.run_ms(20_000);
         assert!(!signs_in(&mut cluster, chosen));
         assert!(set_password(&mut cluster, 0, form(chosen)) && signs_in(&mut cluster, chosen), "{chosen}");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use symbolon_core::crdt::{Incarnation, MAX_ARRIVALS, NodeId, ReplicaId};
 use symbolon_core::state::{
     AppIndex, ClientAuthMethod, Consent, CutoffSubject, CutoffVector, EntryId, ListedSession, Profile,
-    RefreshTokenListing, Sub, list_entry_id, listed_until,
+    RefreshTokenListing, Sub, list_entry_expiry, list_entry_id,
 };
 use symbolon_core::time::Wall;
 
@@ -15,7 +15,7 @@ const APPS: [&str; 4] = ["mail", "wiki", "chat", "desk"];
 
 struct Fixture {
     world: World,
-    drawn: u64,
+    rng_state: u64,
     /// Users by number, with the sessions that they have had.
     sessions: Vec<(u64, [u8; 16])>,
 }
@@ -26,15 +26,16 @@ impl Fixture {
         for app in APPS {
             world.register(app, client(ClientAuthMethod::None, &[]));
         }
-        Fixture { world, drawn: 1, sessions: Vec::new() }
+        Fixture { world, rng_state: 1, sessions: Vec::new() }
     }
 
     fn random_below(&mut self, below: u64) -> u64 {
-        self.drawn = self.drawn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.drawn >> 33) % below
+        self.rng_state =
+            self.rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (self.rng_state >> 33) % below
     }
 
-    fn add(&mut self, number: u64) {
+    fn add_user(&mut self, number: u64) {
         self.world.put(&name(number), &Profile::default());
         self.world.put(&name(number), &sub(number));
     }
@@ -46,7 +47,7 @@ impl Fixture {
         let (now, ends) = (self.world.now, self.world.now.after(Duration::from_secs(3600)));
         let known = self.world.view.cutoffs(&Consent::cutoff_subjects(&name(number), client));
         let line = RefreshTokenListing { client, sid, is_device: false, stays_connected }.write(now, ends, &known);
-        self.world.view.entries.insert(listed_until(ends), list_entry_id(sub(number)), line);
+        self.world.view.entries.insert(list_entry_expiry(ends), list_entry_id(sub(number)), line);
     }
 
     /// Opens a browser session that lasts a few minutes.
@@ -56,12 +57,12 @@ impl Fixture {
         let (since, expires) = (self.world.now, self.world.now.after(Duration::from_secs(600)));
         let known = self.world.view.cutoffs(&[CutoffSubject::Everybody, CutoffSubject::User(&name(number))]);
         let list = ListedSession { sid, since, expires, browser: 0, address: None }.write(&known);
-        self.world.view.entries.insert(listed_until(expires), list_entry_id(sub(number)), list);
+        self.world.view.entries.insert(list_entry_expiry(expires), list_entry_id(sub(number)), list);
     }
 
-    fn cut_off(&mut self, subject: CutoffSubject<'_>) {
+    fn add_cutoff(&mut self, subject: CutoffSubject<'_>) {
         let writer = ReplicaId { node: NodeId([1; 16]), incarnation: Incarnation(1) };
-        let (expiry, number) = (self.world.now.after(Duration::from_secs(99_999)), self.drawn);
+        let (expiry, number) = (self.world.now.after(Duration::from_secs(99_999)), self.rng_state);
         self.world.view.entries.insert(expiry, subject.entry(), CutoffVector::singleton(writer, number).write());
     }
 
@@ -69,14 +70,14 @@ impl Fixture {
     fn random_step(&mut self) {
         let (number, app) = (self.random_below(100), APPS[self.random_below(3) as usize]);
         match self.random_below(14) {
-            0 | 1 => self.add(number),
+            0 | 1 => self.add_user(number),
             2 => {
                 let known = self.world.view.cutoffs(&Consent::cutoff_subjects(&name(number), app)).to_text();
                 let consent = Consent { known, given: self.world.now, sub: Some(sub(number)), ..Consent::default() };
                 self.world.put(&Consent::id(&name(number), app), &consent);
             }
-            3 => self.cut_off(CutoffSubject::Access { user: &name(number), client: app }),
-            4 => self.cut_off(CutoffSubject::User(&name(number))),
+            3 => self.add_cutoff(CutoffSubject::Access { user: &name(number), client: app }),
+            4 => self.add_cutoff(CutoffSubject::User(&name(number))),
             5 if !self.sessions.is_empty() => {
                 let at = self.random_below(self.sessions.len() as u64) as usize;
                 let (expiry, (_, sid)) = (self.world.now.after(Duration::from_secs(99_999)), self.sessions[at]);
@@ -136,45 +137,45 @@ fn sub(number: u64) -> Sub {
 
 #[test]
 fn index_matches_full_scan_after_random_operations() {
-    let mut people = Fixture::new();
-    let mut index = AppIndex::from_view(&people.world.view, people.world.now);
-    people.assert_matches(&mut index);
+    let mut fixture = Fixture::new();
+    let mut index = AppIndex::from_view(&fixture.world.view, fixture.world.now);
+    fixture.assert_matches(&mut index);
     for _ in 0..60 {
-        (0..25).for_each(|_| people.random_step());
-        people.assert_matches(&mut index);
-        people.assert_matches(&mut AppIndex::from_view(&people.world.view, people.world.now));
+        (0..25).for_each(|_| fixture.random_step());
+        fixture.assert_matches(&mut index);
+        fixture.assert_matches(&mut AppIndex::from_view(&fixture.world.view, fixture.world.now));
     }
-    assert!(people.users_of(&APPS[..1]).len() > 10, "somebody uses it");
-    (0..100).for_each(|number| people.open_browser(number));
-    people.assert_matches(&mut index);
+    assert!(fixture.users_of(&APPS[..1]).len() > 10, "somebody uses it");
+    (0..100).for_each(|number| fixture.open_browser(number));
+    fixture.assert_matches(&mut index);
 }
 
 #[test]
 fn sign_in_replicated_before_its_user_is_indexed() {
-    let mut people = Fixture::new();
-    let mut index = AppIndex::from_view(&people.world.view, people.world.now);
-    people.sign_in(7, "wiki", false);
-    people.assert_matches(&mut index);
+    let mut fixture = Fixture::new();
+    let mut index = AppIndex::from_view(&fixture.world.view, fixture.world.now);
+    fixture.sign_in(7, "wiki", false);
+    fixture.assert_matches(&mut index);
     assert_eq!(index.count_users(&["wiki"]), 0);
-    people.add(7);
-    people.assert_matches(&mut index);
+    fixture.add_user(7);
+    fixture.assert_matches(&mut index);
     assert_eq!(index.count_users(&["wiki"]), 1);
-    let at = people.world.now.seconds();
+    let at = fixture.world.now.seconds();
     assert_eq!(index.latest_sign_in(&["wiki"]), Some(Wall::from_seconds(at)));
-    assert_eq!(people.world.view.last_sign_in(&name(7)), Some(Wall::from_seconds(at)));
-    assert_eq!((index.latest_sign_in(&["mail"]), people.world.view.last_sign_in("nobody")), (None, None));
+    assert_eq!(fixture.world.view.last_sign_in(&name(7)), Some(Wall::from_seconds(at)));
+    assert_eq!((index.latest_sign_in(&["mail"]), fixture.world.view.last_sign_in("nobody")), (None, None));
 }
 
 #[test]
 fn index_stays_complete_when_arrival_log_overflows() {
-    let mut people = Fixture::new();
-    people.add(7);
-    let mut index = AppIndex::from_view(&people.world.view, people.world.now);
-    people.sign_in(7, "wiki", false);
-    let expiry = people.world.now.after(Duration::from_secs(99_999));
+    let mut fixture = Fixture::new();
+    fixture.add_user(7);
+    let mut index = AppIndex::from_view(&fixture.world.view, fixture.world.now);
+    fixture.sign_in(7, "wiki", false);
+    let expiry = fixture.world.now.after(Duration::from_secs(99_999));
     for number in 0..=MAX_ARRIVALS as u128 {
-        people.world.view.entries.insert(expiry, EntryId::token(number.to_be_bytes()), Default::default());
+        fixture.world.view.entries.insert(expiry, EntryId::token(number.to_be_bytes()), Default::default());
     }
-    people.assert_matches(&mut index);
+    fixture.assert_matches(&mut index);
     assert_eq!(index.count_users(&["wiki"]), 1);
 }

@@ -16,7 +16,8 @@ use crate::oauth_fixture::flow::Flow;
 use crate::oauth_fixture::{SECRET, Verdict, World, basic};
 use crate::saml::cluster;
 
-const OTHERS: [AppProtocol; 4] = [AppProtocol::ForwardAuth, AppProtocol::Ldap, AppProtocol::Saml, AppProtocol::Mcp];
+const NON_OIDC_PROTOCOLS: [AppProtocol; 4] =
+    [AppProtocol::ForwardAuth, AppProtocol::Ldap, AppProtocol::Saml, AppProtocol::Mcp];
 
 /// The least profile of a protocol, with further fields.
 fn profile(protocol: AppProtocol, more: &Json) -> Json {
@@ -41,7 +42,7 @@ fn create(cluster: &mut Cluster, mut profile: Json) -> Result<NewClientCredentia
 }
 
 /// An app as it is stored.
-fn stored(protocol: AppProtocol) -> Client {
+fn stored_app(protocol: AppProtocol) -> Client {
     let mut profile = profile(protocol, &json!({}));
     ClientOptions::take(&mut profile).expect("an ID");
     new_client(&profile).expect("a valid profile")
@@ -97,7 +98,7 @@ fn field_of_another_protocol_is_refused_by_name() {
         ("token_endpoint_auth_method", json!("client_secret_jwt")),
     ];
     let mut cases: Vec<_> =
-        OTHERS.into_iter().flat_map(|protocol| oauth.clone().map(|one| (protocol, one))).collect();
+        NON_OIDC_PROTOCOLS.into_iter().flat_map(|protocol| oauth.clone().map(|one| (protocol, one))).collect();
     cases.extend([
         (AppProtocol::OpenId, ("origins", json!(["https://wiki.example"]))),
         (AppProtocol::OpenId, ("saml_acs_urls", json!(["https://crm.example/acs"]))),
@@ -145,13 +146,13 @@ fn older_member_prevents_creation_and_is_named() {
     let mut cluster = cluster(2);
     cluster.kill(1);
     let capabilities =
-        OTHERS.into_iter().filter_map(AppProtocol::capability).map(|capability| capability.0).collect();
+        NON_OIDC_PROTOCOLS.into_iter().filter_map(AppProtocol::capability).map(|capability| capability.0).collect();
     let without = Without { capabilities, ..Without::default() };
     cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
     cluster.boot(1).expect("an intact disk");
     cluster.run_ms(10_000);
     let name = format!(": {}.", cluster.nodes[1].config.name);
-    for protocol in OTHERS {
+    for protocol in NON_OIDC_PROTOCOLS {
         let refused = create(&mut cluster, profile(protocol, &json!({})));
         let Err(Refusal::Invalid(invalid)) = refused else { panic!("{protocol:?}: {refused:?}") };
         assert!(invalid.field == "nodes" && invalid.problem.contains(&name), "{invalid}");
@@ -177,11 +178,12 @@ fn final_answer<Q: Question>(world: &World, question: &Q) -> Q::Answer {
 fn oauth_endpoints_refuse_other_protocols_except_introspection_by_an_mcp_server() {
     const REFUSED: Option<&str> = Some("unauthorized_client");
     let mut flow = Flow::new();
-    let token = flow.world.issued("scope=read").access_token;
-    for protocol in OTHERS {
+    let token = flow.world.issue_token("scope=read").access_token;
+    for protocol in NON_OIDC_PROTOCOLS {
         // Even a record with grant types and a redirect URI must not be usable.
         let grants = ["client_credentials", "authorization_code"].map(str::to_owned).into();
-        let client = Client { grants, redirect_uris: vec!["https://app.example/back".into()], ..stored(protocol) };
+        let client =
+            Client { grants, redirect_uris: vec!["https://app.example/back".into()], ..stored_app(protocol) };
         let id = protocol.name();
         let header = client.is_confidential().then(|| basic(id, SECRET));
         flow.world.register(id, client);
@@ -207,7 +209,7 @@ fn oauth_endpoints_refuse_other_protocols_except_introspection_by_an_mcp_server(
 fn dynamic_registration_cannot_select_a_protocol() {
     let mut cluster = cluster(1);
     cluster.reconfigure(0, Config { registration: Registration::Open, ..(*cluster.nodes[0].config).clone() });
-    for protocol in OTHERS {
+    for protocol in NON_OIDC_PROTOCOLS {
         let mut document = profile(protocol, &json!({ "redirect_uris": ["https://app.example/back"] }));
         document.as_object_mut().expect("an object").remove("scope");
         let record = cluster.ask(0, Register::new(document.clone(), None)).expect("unknown fields are ignored");
@@ -258,12 +260,12 @@ fn identity_omits_an_address_that_is_unverified_or_shared() {
     let verified = |address: &str| json!({ "email": address, "email_verified": true });
     add(&mut cluster, 0, "own", verified("own@example.org"));
     add(&mut cluster, 0, "unverified", json!({ "email": "unverified@example.org" }));
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     add(&mut cluster, 0, "first", verified("shared@example.org"));
     add(&mut cluster, 1, "second", verified("shared@example.org"));
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(20_000);
-    let (view, client) = (cluster.nodes[0].view.clone(), stored(AppProtocol::Ldap));
+    let (view, client) = (cluster.nodes[0].view.clone(), stored_app(AppProtocol::Ldap));
     for (user, email) in [("own", Some("own@example.org")), ("unverified", None), ("first", None), ("second", None)] {
         assert_eq!(AppIdentity::for_user(&view, &client, user).expect("the user exists").email, email, "{user}");
     }

@@ -20,7 +20,7 @@ const SECRET: &str = "a-secret-of-sufficient-length";
 
 /// Makes a change that must be accepted.
 #[track_caller]
-fn make<T, Q: Question<Answer = Result<T, Refusal>>>(world: &mut World, question: &Q) {
+fn apply_request<T, Q: Question<Answer = Result<T, Refusal>>>(world: &mut World, question: &Q) {
     let changes = match world.decide(question) {
         Outcome::Done { answer: Ok(_), changes } => changes,
         Outcome::Done { answer: Err(refusal), .. } => panic!("{refusal}"),
@@ -39,7 +39,7 @@ fn make<T, Q: Question<Answer = Result<T, Refusal>>>(world: &mut World, question
     }
 }
 
-fn run(flags: &str) -> ApplyRun {
+fn run_with_flags(flags: &str) -> ApplyRun {
     let [adopt, delete, overwrite] = ["adopt", "delete", "overwrite"].map(|flag| flags.contains(flag));
     let configuration = if flags.contains("other") { "other" } else { "main" }.to_owned();
     let actor = if flags.contains("ada") { Actor::User("ada".into()) } else { Actor::Operator };
@@ -60,13 +60,17 @@ fn objects(files: &Json) -> Vec<DesiredObject> {
 }
 
 fn try_plan(world: &World, run: &ApplyRun, objects: &[DesiredObject]) -> Result<Plan, Refusal> {
-    let on =
-        Context { state: &world.view, known: &WorkResults::default(), now: world.reading(), crypto: &world.crypto };
+    let on = Context {
+        state: &world.view,
+        known: &WorkResults::default(),
+        now: world.clock_reading(),
+        crypto: &world.crypto,
+    };
     apply::plan(&on, run, objects)
 }
 
 fn plan(world: &World, files: &Json, flags: &str) -> Plan {
-    try_plan(world, &run(flags), &objects(files)).expect("a plan")
+    try_plan(world, &run_with_flags(flags), &objects(files)).expect("a plan")
 }
 
 fn steps(plan: &Plan, files: &Json, flags: &str) -> ApplySteps {
@@ -75,7 +79,7 @@ fn steps(plan: &Plan, files: &Json, flags: &str) -> ApplySteps {
         let object = index.and_then(|index| listed[index].take());
         (object.unwrap_or_else(|| DesiredObject::new(step.kind, &step.name, None)), step.digest.clone())
     });
-    ApplySteps { run: run(flags), steps: steps.collect() }
+    ApplySteps { run: run_with_flags(flags), steps: steps.collect() }
 }
 
 /// Applies the files, checks that a second run would write nothing, and returns the codes of the notes.
@@ -83,7 +87,7 @@ fn steps(plan: &Plan, files: &Json, flags: &str) -> ApplySteps {
 fn apply(world: &mut World, files: &Json, flags: &str) -> Vec<&'static str> {
     let planned = plan(world, files, flags);
     assert!(planned.problems.is_empty(), "{:?}", planned.problems);
-    make(world, &steps(&planned, files, flags));
+    apply_request(world, &steps(&planned, files, flags));
     let again = plan(world, files, flags);
     assert!(again.problems.is_empty() && again.steps.iter().all(|(_, it)| it.action == Action::None), "{again:?}");
     planned.steps.iter().flat_map(|(_, step)| &step.notes).map(|(code, _)| *code).collect()
@@ -100,7 +104,9 @@ fn problem(world: &World, files: &Json, flags: &str) -> String {
 }
 
 fn export(world: &World) -> Json {
-    apply::export(&world.view).map(|(kind, key, fields)| (format!("{}/{key}", kind.name()), json!(fields))).collect()
+    apply::export_objects(&world.view)
+        .map(|(kind, key, fields)| (format!("{}/{key}", kind.name()), json!(fields)))
+        .collect()
 }
 
 fn files() -> Json {
@@ -118,7 +124,7 @@ fn files() -> Json {
 }
 
 /// The files with other objects. Null removes an object.
-fn with(changes: Json) -> Json {
+fn files_with(changes: Json) -> Json {
     let mut all = files().as_object().expect("objects").clone();
     all.extend(changes.as_object().expect("objects").clone());
     all.retain(|_, fields| !fields.is_null());
@@ -131,7 +137,7 @@ fn with_wiki(field: &str, value: Json) -> Json {
     all
 }
 
-fn applied() -> World {
+fn applied_world() -> World {
     let mut world = World::new();
     apply(&mut world, &files(), "");
     assert_eq!(world.view.may_use("ada", "wiki"), Ok(()));
@@ -151,9 +157,9 @@ fn reverting_a_removal_restores_the_objects() {
         json!({ "app/wiki": null, "user/ada": null, "group/staff": null, "scope/pages": null }),
     ];
     for (removal, flags) in removals.iter().flat_map(|removal| [(removal, ""), (removal, "delete")]) {
-        let mut world = applied();
+        let mut world = applied_world();
         let before = (export(&world), secret(&world));
-        apply(&mut world, &with(removal.clone()), flags);
+        apply(&mut world, &files_with(removal.clone()), flags);
         let exists = world.view.get::<Client>("wiki").is_some();
         assert!(!exists || world.view.may_use("ada", "wiki").is_err(), "{removal} {flags}");
         assert_eq!(exists, flags.is_empty() || removal.get("app/wiki").is_none());
@@ -165,9 +171,9 @@ fn reverting_a_removal_restores_the_objects() {
 #[test]
 fn app_whose_rule_names_a_deleted_group_can_be_restored() {
     for flags in ["", "delete"] {
-        let mut world = applied();
-        make(&mut world, &DeleteGroup { name: "guests".into() });
-        let mut files = with(json!({ "group/guests": null, "user/bob": {} }));
+        let mut world = applied_world();
+        apply_request(&mut world, &DeleteGroup { name: "guests".into() });
+        let mut files = files_with(json!({ "group/guests": null, "user/bob": {} }));
         let wiki = files.as_object_mut().expect("objects").remove("app/wiki").expect("the app");
         apply(&mut world, &files, flags);
         files["app/wiki"] = wiki;
@@ -212,7 +218,7 @@ fn apps_get_the_defaults_of_app_add_and_an_export_keeps_other_values() {
 fn app_whose_secret_is_not_in_the_files_is_restored_after_a_rotation() {
     let (mut world, files) = (World::new(), json!({ "app/job": { "for": "everyone" } }));
     apply(&mut world, &files, "");
-    make(&mut world, &RotateSecret { id: "job".into() });
+    apply_request(&mut world, &RotateSecret { id: "job".into() });
     apply(&mut world, &json!({}), "delete");
     assert_eq!(apply(&mut world, &files, ""), ["secret_generated"]);
 }
@@ -232,41 +238,44 @@ fn removed_service_loses_its_grant_until_it_returns() {
 #[test]
 fn changes_of_administrators_stay_unless_overwritten() {
     fn edit(world: &mut World, profile: Json) {
-        make(world, &EditClient { id: "wiki".into(), profile });
+        apply_request(world, &EditClient { id: "wiki".into(), profile });
     }
     fn deny(world: &mut World) {
-        make(world, &SetDenial { user: "ada".into(), client: "wiki".into(), denied: true, by: "operator".into() });
+        apply_request(
+            world,
+            &SetDenial { user: "ada".into(), client: "wiki".into(), denied: true, by: "operator".into() },
+        );
     }
-    fn join(world: &mut World, group: &str, belongs: bool) {
-        make(world, &SetMembership { user: "ada".into(), group: group.into(), belongs });
+    fn set_membership(world: &mut World, group: &str, belongs: bool) {
+        apply_request(world, &SetMembership { user: "ada".into(), group: group.into(), belongs });
     }
     let cases: [(&str, fn(&mut World)); 11] = [
-        ("disabled", |world| make(world, &SetDisabled { name: "ada".into(), disabled: true })),
+        ("disabled", |world| apply_request(world, &SetDisabled { name: "ada".into(), disabled: true })),
         ("disabled", |world| edit(world, json!({ "for": [] }))),
-        ("deleted", |world| make(world, &DeleteUser { name: "ada".into() })),
-        ("deleted", |world| make(world, &DeleteClient { id: "wiki".into() })),
-        ("deleted", |world| make(world, &DeleteGroup { name: "staff".into() })),
-        ("membership_removed", |world| join(world, "staff", false)),
-        ("membership_added", |world| join(world, "guests", true)),
+        ("deleted", |world| apply_request(world, &DeleteUser { name: "ada".into() })),
+        ("deleted", |world| apply_request(world, &DeleteClient { id: "wiki".into() })),
+        ("deleted", |world| apply_request(world, &DeleteGroup { name: "staff".into() })),
+        ("membership_removed", |world| set_membership(world, "staff", false)),
+        ("membership_added", |world| set_membership(world, "guests", true)),
         ("access_removed", |world| edit(world, json!({ "for": ["guests"] }))),
         ("second_factor_required", |world| edit(world, json!({ "second_factor": "required" }))),
         ("denied", deny),
-        ("secret_rotated", |world| make(world, &RotateSecret { id: "wiki".into() })),
+        ("secret_rotated", |world| apply_request(world, &RotateSecret { id: "wiki".into() })),
     ];
     for (code, change) in cases {
-        let mut world = applied();
+        let mut world = applied_world();
         let original = (export(&world), secret(&world));
         change(&mut world);
         let changed = (export(&world), secret(&world));
         assert!(apply(&mut world, &files(), "").contains(&code), "{code}");
         assert_eq!((export(&world), secret(&world)), changed, "{code}");
-        apply(&mut world, &with(json!({ "app/wiki": null, "user/ada": null })), "");
+        apply(&mut world, &files_with(json!({ "app/wiki": null, "user/ada": null })), "");
         assert!(apply(&mut world, &files(), "").contains(&code), "{code} after a revert");
         assert_eq!((export(&world), secret(&world)), changed, "{code} after a revert");
         apply(&mut world, &files(), "overwrite");
         assert_eq!((export(&world), secret(&world)), original, "{code}");
         change(&mut world);
-        apply(&mut world, &with(json!({ "app/wiki": null, "user/ada": null })), "delete");
+        apply(&mut world, &files_with(json!({ "app/wiki": null, "user/ada": null })), "delete");
         let is_kept_deleted = apply(&mut world, &files(), "").contains(&"deleted");
         assert_eq!(is_kept_deleted, code != "membership_added", "{code} after reverting a deletion");
         apply(&mut world, &files(), "overwrite");
@@ -280,12 +289,12 @@ fn renamed_objects_stay_deleted_unless_the_files_deleted_them() {
     for by_administrator in [true, false] {
         let (mut world, renamed) = (World::new(), listing("lovelace", "crew"));
         apply(&mut world, &listing("ada", "staff"), "");
-        make(&mut world, &RenameUser { user: "ada".into(), name: "lovelace".into() });
-        make(&mut world, &RenameGroup { group: "staff".into(), name: "crew".into() });
+        apply_request(&mut world, &RenameUser { user: "ada".into(), name: "lovelace".into() });
+        apply_request(&mut world, &RenameGroup { group: "staff".into(), name: "crew".into() });
         apply(&mut world, &renamed, "");
         if by_administrator {
-            make(&mut world, &DeleteUser { name: "ada".into() });
-            make(&mut world, &DeleteGroup { name: "staff".into() });
+            apply_request(&mut world, &DeleteUser { name: "ada".into() });
+            apply_request(&mut world, &DeleteGroup { name: "staff".into() });
             assert_eq!(apply(&mut world, &renamed, ""), ["deleted", "deleted"]);
             assert!(world.view.user("lovelace").is_none() && world.view.get::<Group>("crew").is_none());
         } else {
@@ -298,24 +307,24 @@ fn renamed_objects_stay_deleted_unless_the_files_deleted_them() {
 
 #[test]
 fn administrator_can_take_over_a_disabling() {
-    let mut world = applied();
-    apply(&mut world, &with(json!({ "app/wiki": null, "user/ada": null })), "");
-    make(&mut world, &SetDisabled { name: "ada".into(), disabled: true });
-    make(&mut world, &EditClient { id: "wiki".into(), profile: json!({ "for": [] }) });
+    let mut world = applied_world();
+    apply(&mut world, &files_with(json!({ "app/wiki": null, "user/ada": null })), "");
+    apply_request(&mut world, &SetDisabled { name: "ada".into(), disabled: true });
+    apply_request(&mut world, &EditClient { id: "wiki".into(), profile: json!({ "for": [] }) });
     assert_eq!(apply(&mut world, &files(), ""), ["disabled", "disabled"]);
-    apply(&mut world, &with(json!({ "app/wiki": null, "user/ada": null })), "delete");
+    apply(&mut world, &files_with(json!({ "app/wiki": null, "user/ada": null })), "delete");
     assert_eq!(apply(&mut world, &files(), ""), ["deleted", "deleted"]);
 }
 
 #[test]
 fn update_from_a_file_takes_over_a_disabling() {
-    let mut world = applied();
-    apply(&mut world, &with(json!({ "user/ada": null })), "");
+    let mut world = applied_world();
+    apply(&mut world, &files_with(json!({ "user/ada": null })), "");
     let update =
         |world: &World| BulkEdit::plan(&world.view, "ada", Default::default(), None, true).unwrap().steps("ada");
     let planned = update(&world);
     let [BulkStep::Status(disable)] = planned.as_slice() else { panic!("{planned:?}") };
-    make(&mut world, disable);
+    apply_request(&mut world, disable);
     assert!(update(&world).is_empty());
     assert_eq!(apply(&mut world, &files(), ""), ["disabled"]);
     assert!(world.view.user("ada").unwrap().is_disabled);
@@ -323,17 +332,17 @@ fn update_from_a_file_takes_over_a_disabling() {
 
 #[test]
 fn deleted_user_with_a_scheduled_offboarding_is_not_created_again() {
-    let mut world = applied();
+    let mut world = applied_world();
     let at = NOW.after(std::time::Duration::from_secs(3600));
-    make(&mut world, &ScheduleOffboarding { name: "ada".into(), at, by: Actor::Operator });
-    apply(&mut world, &with(json!({ "user/ada": null, "user/bob": null })), "delete");
+    apply_request(&mut world, &ScheduleOffboarding { name: "ada".into(), at, by: Actor::Operator });
+    apply(&mut world, &files_with(json!({ "user/ada": null, "user/bob": null })), "delete");
     assert_eq!(apply(&mut world, &files(), ""), ["deleted"]);
     assert!(world.view.user("ada").is_none() && world.view.user("bob").is_some());
 }
 
 #[test]
 fn files_change_their_own_denials_and_secret() {
-    let mut world = applied();
+    let mut world = applied_world();
     let first = secret(&world);
     apply(&mut world, &with_wiki("denied", json!(["Ada"])), "");
     assert!(world.view.may_use("ada", "wiki").is_err());
@@ -343,14 +352,14 @@ fn files_change_their_own_denials_and_secret() {
 
 #[test]
 fn denial_is_written_with_the_user_who_gains_access() {
-    let user = json!({ "groups": ["staff"], apply::DENIED_AT: ["wiki"] });
+    let user = json!({ "groups": ["staff"], apply::DENIED_APPS_FIELD: ["wiki"] });
     for name in ["eve", "bob"] {
-        let (mut world, mut files) = (applied(), with_wiki("denied", json!([name])));
+        let (mut world, mut files) = (applied_world(), with_wiki("denied", json!([name])));
         files["app/wiki"]["client_name"] = json!("Wiki");
         files[format!("user/{name}")] = user.clone();
         let mut interrupted = steps(&plan(&world, &files, ""), &files, "");
         interrupted.steps.retain(|(object, _)| object.kind == ObjectKind::User);
-        make(&mut world, &interrupted);
+        apply_request(&mut world, &interrupted);
         assert!(world.view.is_member(name, "staff") && world.view.may_use(name, "wiki").is_err(), "{name}");
         apply(&mut world, &files, "");
         files["app/wiki"]["denied"] = json!([]);
@@ -358,16 +367,16 @@ fn denial_is_written_with_the_user_who_gains_access() {
         apply(&mut world, &files, "");
         assert_eq!(world.view.may_use(name, "wiki"), Ok(()), "{name}");
     }
-    let mut world = applied();
+    let mut world = applied_world();
     apply(&mut world, &json!({ "user/eve": user }), "other");
     assert_eq!(world.view.may_use("eve", "wiki"), Ok(()), "another configuration owns the app");
 }
 
 #[test]
 fn export_matches_for_any_configuration_and_differences_need_adoption() {
-    let mut world = applied();
-    make(&mut world, &RenameUser { user: "ada".into(), name: "lovelace".into() });
-    make(&mut world, &SetDisabled { name: "bob".into(), disabled: true });
+    let mut world = applied_world();
+    apply_request(&mut world, &RenameUser { user: "ada".into(), name: "lovelace".into() });
+    apply_request(&mut world, &SetDisabled { name: "bob".into(), disabled: true });
     world.put("registered", &Client { name: "R".into(), is_self_registered: Some(true), ..Client::default() });
     let exported = export(&world);
     assert!(exported.get("app/registered").is_none() && exported["group/staff"]["claims"]["quota"] == 5);
@@ -389,9 +398,9 @@ fn export_matches_for_any_configuration_and_differences_need_adoption() {
 
 #[test]
 fn user_that_an_administrator_created_again_is_not_owned() {
-    let mut world = applied();
-    make(&mut world, &DeleteUser { name: "bob".into() });
-    make(&mut world, &AddUser { name: "bob".into(), profile: json!({}), groups: [].into(), password: None });
+    let mut world = applied_world();
+    apply_request(&mut world, &DeleteUser { name: "bob".into() });
+    apply_request(&mut world, &AddUser { name: "bob".into(), profile: json!({}), groups: [].into(), password: None });
     apply(&mut world, &json!({}), "delete");
     assert!(world.view.user("bob").is_some());
     assert!(world.view.user("ada").is_none());
@@ -399,23 +408,23 @@ fn user_that_an_administrator_created_again_is_not_owned() {
 
 #[test]
 fn invalid_configurations_are_reported() {
-    let world = applied();
+    let world = applied_world();
     for (files, expected) in [
-        (with(json!({ "app/new": { "redirect_uris": ["https://new.example/"] } })), "for"),
+        (files_with(json!({ "app/new": { "redirect_uris": ["https://new.example/"] } })), "for"),
         (with_wiki("for", json!(["staf"])), "group"),
         (with_wiki("denied", json!(["eve"])), "user"),
-        (with(json!({ "scope/pages": null })), "scope"),
-        (with(json!({ "group/guests": null, "user/bob": {} })), "for"),
-        (with(json!({ "settings/policies": { "two_factor_groups": ["staf"] } })), "group"),
-        (with(json!({ "user/Bob": { "groups": ["guests"] } })), "name"),
-        (with(json!({ "user/eve": { "disabled": "yes" } })), "disabled"),
-        (with(json!({ format!("scope/{}", "s".repeat(250)): {} })), "name"),
+        (files_with(json!({ "scope/pages": null })), "scope"),
+        (files_with(json!({ "group/guests": null, "user/bob": {} })), "for"),
+        (files_with(json!({ "settings/policies": { "two_factor_groups": ["staf"] } })), "group"),
+        (files_with(json!({ "user/Bob": { "groups": ["guests"] } })), "name"),
+        (files_with(json!({ "user/eve": { "disabled": "yes" } })), "disabled"),
+        (files_with(json!({ format!("scope/{}", "s".repeat(250)): {} })), "name"),
     ] {
         assert_eq!(problem(&world, &files, ""), expected, "{files}");
     }
     let many: Vec<DesiredObject> =
         (0..=MAX_OBJECTS).map(|_| DesiredObject::new(ObjectKind::Group, "g", None)).collect();
-    assert!(try_plan(&world, &run(""), &many).is_err());
+    assert!(try_plan(&world, &run_with_flags(""), &many).is_err());
     let groups: Json = (0..=MAX_BATCH_STEPS).map(|number| (format!("group/{number}"), json!({}))).collect();
     let batch = steps(&plan(&world, &groups, "other"), &groups, "other");
     assert!(matches!(world.decide(&batch), Outcome::Done { answer: Err(_), .. }));
@@ -447,10 +456,10 @@ fn caller_and_last_administrator_keep_their_role() {
 
 #[test]
 fn step_that_differs_from_the_plan_writes_nothing() {
-    let mut world = applied();
-    let files = with(json!({ "group/new": {}, "user/bob": { "name": "Bob", "groups": ["guests"] } }));
+    let mut world = applied_world();
+    let files = files_with(json!({ "group/new": {}, "user/bob": { "name": "Bob", "groups": ["guests"] } }));
     let planned = steps(&plan(&world, &files, ""), &files, "");
-    make(&mut world, &EditUser { name: "bob".into(), profile: json!({ "name": "Robert" }), password: None });
+    apply_request(&mut world, &EditUser { name: "bob".into(), profile: json!({ "name": "Robert" }), password: None });
     let Outcome::Done { answer: Err(Refusal::Invalid(invalid)), changes } = world.decide(&planned) else { panic!() };
     assert!(invalid.field == ApplySteps::OUTDATED && changes.is_empty());
 }
@@ -469,14 +478,18 @@ fn protective_changes_stay_until_the_files_edit_the_same_field() {
             view.get::<Client>("shop").unwrap().redirect_uris
         ])
     };
-    let ([a, b, c], mut world) = (["https://a.example/", "https://b.example/", "https://c.example/"], applied());
+    let ([a, b, c], mut world) =
+        (["https://a.example/", "https://b.example/", "https://c.example/"], applied_world());
     apply(&mut world, &files("old@example.org", 13, &[a, b]), "other");
-    make(
+    apply_request(
         &mut world,
         &EditUser { name: "eva".into(), profile: json!({ "email": "new@example.org" }), password: None },
     );
-    make(&mut world, &SetPolicies { values: json!({ "min_password_length": 20 }), replaces: false, author: None });
-    make(&mut world, &EditClient { id: "shop".into(), profile: json!({ "redirect_uris": [b, c] }) });
+    apply_request(
+        &mut world,
+        &SetPolicies { values: json!({ "min_password_length": 20 }), replaces: false, author: None },
+    );
+    apply_request(&mut world, &EditClient { id: "shop".into(), profile: json!({ "redirect_uris": [b, c] }) });
     assert!(apply(&mut world, &files("old@example.org", 13, &[a, b]), "other").contains(&"replacement_kept"));
     assert_eq!(state(&world), json!(["new@example.org", 20, [b, c]]));
     for (flags, uris) in [("other", &[b, c][..]), ("other overwrite", &[a, b, c])] {
@@ -488,9 +501,9 @@ fn protective_changes_stay_until_the_files_edit_the_same_field() {
 #[test]
 fn first_audience_outside_the_files_stays() {
     let files = json!({ "app/shop": { "for": "everyone", "redirect_uris": ["https://a.example/"] } });
-    let mut world = applied();
+    let mut world = applied_world();
     apply(&mut world, &files, "other");
-    make(&mut world, &EditClient { id: "shop".into(), profile: json!({ "audience": ["y"] }) });
+    apply_request(&mut world, &EditClient { id: "shop".into(), profile: json!({ "audience": ["y"] }) });
     assert_eq!(apply(&mut world, &files, "other"), ["replacement_kept"]);
     assert_eq!(world.view.get::<Client>("shop").unwrap().audience, ["y"]);
 }
@@ -498,10 +511,10 @@ fn first_audience_outside_the_files_stays() {
 #[test]
 fn cleared_audience_is_a_replacement_and_a_narrowed_one_is_a_restriction() {
     let files = with_wiki("audience", json!(["x", "y"]));
-    let mut world = applied();
+    let mut world = applied_world();
     apply(&mut world, &files, "");
     for (audience, note) in [(json!(["x"]), "field_changed"), (json!([]), "replacement_kept")] {
-        make(&mut world, &EditClient { id: "wiki".into(), profile: json!({ "audience": audience }) });
+        apply_request(&mut world, &EditClient { id: "wiki".into(), profile: json!({ "audience": audience }) });
         assert_eq!(apply(&mut world, &files, ""), [note]);
         assert_eq!(json!(world.view.get::<Client>("wiki").unwrap().audience), audience);
     }
@@ -510,10 +523,10 @@ fn cleared_audience_is_a_replacement_and_a_narrowed_one_is_a_restriction() {
 #[test]
 fn outside_relaxations_are_reversed_and_do_not_block_edits_to_the_files() {
     let files = |uri: &str| json!({ "app/shop": { "for": "everyone", "redirect_uris": [uri], "audience": ["x"] } });
-    let mut world = applied();
+    let mut world = applied_world();
     apply(&mut world, &files("https://a.example/"), "other");
     let profile = json!({ "audience": ["y"], "token_endpoint_auth_method": "none", "access_token_ttl_s": 3600 });
-    make(&mut world, &EditClient { id: "shop".into(), profile });
+    apply_request(&mut world, &EditClient { id: "shop".into(), profile });
     assert_eq!(apply(&mut world, &files("https://b.example/"), "other"), ["replacement_kept"]);
     let app = world.view.get::<Client>("shop").unwrap();
     assert!(app.is_confidential() && app.access_token_ttl_s.is_none());
@@ -524,11 +537,14 @@ fn outside_relaxations_are_reversed_and_do_not_block_edits_to_the_files() {
 fn first_run_after_an_upgrade_applies_edits_unless_the_object_has_changed() {
     let files = |email: &str| json!({ "user/eva": { "email": email } });
     for (outside, expected) in [("a@example.org", "b@example.org"), ("c@example.org", "c@example.org")] {
-        let (mut world, id) = (applied(), Ownership::id(ObjectKind::User, "eva", "other"));
+        let (mut world, id) = (applied_world(), Ownership::id(ObjectKind::User, "eva", "other"));
         apply(&mut world, &files("a@example.org"), "other");
         let older = Ownership { applied: None, ..world.view.get::<Ownership>(&id).unwrap().clone() };
         world.put_value(Ownership::COLLECTION, &id, Value::of(&older).unwrap());
-        make(&mut world, &EditUser { name: "eva".into(), profile: json!({ "email": outside }), password: None });
+        apply_request(
+            &mut world,
+            &EditUser { name: "eva".into(), profile: json!({ "email": outside }), password: None },
+        );
         if outside == expected {
             for _ in 0..2 {
                 assert_eq!(apply(&mut world, &files("b@example.org"), "other"), ["current_kept"]);
@@ -543,11 +559,14 @@ fn first_run_after_an_upgrade_applies_edits_unless_the_object_has_changed() {
 #[test]
 fn lifetime_set_outside_the_files_stays_only_below_the_default_of_the_node() {
     for (default_s, outside_s, stays) in [(60, 300, false), (3600, 900, true)] {
-        let mut world = applied();
+        let mut world = applied_world();
         let mut config = (*world.view.config).clone();
         config.tokens.access_ttl = std::time::Duration::from_secs(default_s);
         world.view.config = config.into();
-        make(&mut world, &EditClient { id: "wiki".into(), profile: json!({ "access_token_ttl_s": outside_s }) });
+        apply_request(
+            &mut world,
+            &EditClient { id: "wiki".into(), profile: json!({ "access_token_ttl_s": outside_s }) },
+        );
         assert_eq!(apply(&mut world, &files(), "") == ["field_changed"], stays);
         assert_eq!(world.view.get::<Client>("wiki").unwrap().access_token_ttl_s, stays.then_some(outside_s));
     }
@@ -555,42 +574,46 @@ fn lifetime_set_outside_the_files_stays_only_below_the_default_of_the_node() {
 
 #[test]
 fn withheld_role_is_noted_until_the_credentials_are_accepted() {
-    let mut world = applied();
+    let mut world = applied_world();
     let (admins, sub) = (world.view.admin_group().to_owned(), world.view.user("bob").map(|user| user.sub));
     world.put(&Exposure::id("bob", sub.unwrap()), &Exposure { password: true, ..Exposure::default() });
     assert!(apply(&mut world, &files(), "").is_empty());
-    let files = with(json!({ format!("group/{admins}"): {}, "user/bob": { "groups": [admins] } }));
+    let files = files_with(json!({ format!("group/{admins}"): {}, "user/bob": { "groups": [admins] } }));
     for _ in 0..2 {
         assert_eq!(apply(&mut world, &files, ""), ["role_withheld"]);
     }
-    let on =
-        Context { state: &world.view, known: &WorkResults::default(), now: world.reading(), crypto: &world.crypto };
+    let on = Context {
+        state: &world.view,
+        known: &WorkResults::default(),
+        now: world.clock_reading(),
+        crypto: &world.crypto,
+    };
     let Outcome::Done { answer: Ok(to_reset), .. } = RevokeEverything.decide(&on) else { panic!("it cannot fail") };
     assert!(to_reset.contains(&"bob".to_owned()), "a compromise also affects a withheld role");
-    make(&mut world, &SetMembership { user: "bob".into(), group: admins, belongs: true });
+    apply_request(&mut world, &SetMembership { user: "bob".into(), group: admins, belongs: true });
     assert!(apply(&mut world, &files, "").is_empty());
 }
 
 #[test]
 fn groups_that_differ_in_case_are_both_created() {
-    let mut world = applied();
-    apply(&mut world, &with(json!({ "group/Qa": {}, "group/qa": {} })), "");
+    let mut world = applied_world();
+    apply(&mut world, &files_with(json!({ "group/Qa": {}, "group/qa": {} })), "");
     assert_eq!(Vec::from_iter(world.view.similar_groups()), [["Qa", "qa"]]);
 }
 
 #[test]
 fn released_objects_are_unchanged_and_deleted_ones_stay_deleted() {
-    let mut world = applied();
+    let mut world = applied_world();
     let release = |object| apply::ReleaseObjects { configuration: "main".into(), object };
-    make(&mut world, &RenameUser { user: "ada".into(), name: "lovelace".into() });
-    apply(&mut world, &with(json!({ "user/ada": null, "user/lovelace": {} })), "");
+    apply_request(&mut world, &RenameUser { user: "ada".into(), name: "lovelace".into() });
+    apply(&mut world, &files_with(json!({ "user/ada": null, "user/lovelace": {} })), "");
     apply(&mut world, &json!({ "user/eva": {} }), "other");
-    make(&mut world, &DeleteUser { name: "bob".into() });
+    apply_request(&mut world, &DeleteUser { name: "bob".into() });
     let before = export(&world);
-    make(&mut world, &release(Some((ObjectKind::User, "Lovelace".into()))));
+    apply_request(&mut world, &release(Some((ObjectKind::User, "Lovelace".into()))));
     assert!(["ada", "lovelace"].iter().all(|name| world.view.ownership_ids(ObjectKind::User, name).is_empty()));
     assert_eq!(apply::managed_by(&world.view, ObjectKind::App, "wiki"), ["main"]);
-    make(&mut world, &release(None));
+    apply_request(&mut world, &release(None));
     assert_eq!(apply::managed_by(&world.view, ObjectKind::User, "eva"), ["other"]);
     assert_eq!(apply(&mut world, &json!({ "user/bob": {} }), "delete"), ["deleted"]);
     assert_eq!(export(&world), before);
@@ -602,10 +625,10 @@ fn related_edit_restores_neither_a_claim_value_nor_an_address() {
         let eva = json!({ "email": "old@example.org", "email_verified": is_verified });
         json!({ "group/ops": { "claims": { "roles": roles } }, "user/eva": eva })
     };
-    let mut world = applied();
+    let mut world = applied_world();
     apply(&mut world, &files(&["read", "admin"], false), "other");
-    make(&mut world, &EditGroup { name: "ops".into(), fields: json!({ "claims": { "roles": ["read"] } }) });
-    make(
+    apply_request(&mut world, &EditGroup { name: "ops".into(), fields: json!({ "claims": { "roles": ["read"] } }) });
+    apply_request(
         &mut world,
         &EditUser { name: "eva".into(), profile: json!({ "email": "new@example.org" }), password: None },
     );
@@ -618,7 +641,7 @@ fn related_edit_restores_neither_a_claim_value_nor_an_address() {
 
 #[test]
 fn suspended_provider_is_skipped() {
-    let (mut cluster, section) = (Cluster::of(2), SectionName::Upstream("work".into()));
+    let (mut cluster, section) = (Cluster::with_nodes(2), SectionName::Upstream("work".into()));
     let update = |group: &str| {
         let mut settings = SectionSettings::default();
         for (key, value) in [("issuer", "https://work.example"), ("client_id", "id")] {
@@ -628,15 +651,15 @@ fn suspended_provider_is_skipped() {
         SectionUpdate { section: section.clone(), settings, logo: None, dark_logo: None, based_on: None }
     };
     cluster.run_ms(5_000);
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     for (place, group) in ["x", "y"].into_iter().enumerate() {
         cluster.ask(place, SaveSettings { updates: vec![update(group)], same_users: false }).unwrap();
     }
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
     let node = &cluster.nodes[0];
     let on = Context { state: &node.view, known: &WorkResults::default(), now: cluster.now(0), crypto: &node.crypto };
     let files = objects(&json!({ "settings/upstream.work": { "title": "New" } }));
-    let step = &apply::plan(&on, &run("adopt"), &files).unwrap().steps[0].1;
+    let step = &apply::plan(&on, &run_with_flags("adopt"), &files).unwrap().steps[0].1;
     assert_eq!((step.action, step.notes[0].0), (Action::None, "suspended"));
 }

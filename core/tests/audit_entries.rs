@@ -28,8 +28,8 @@ fn put<T: CollectionValue>(id: &str, value: &T) -> Change {
     Change::Put(CellId::of::<T>(id), Value::from_bytes(&minicbor::to_vec(value).expect("CBOR")))
 }
 
-fn with_eva() -> Cluster {
-    let mut cluster = Cluster::of(1);
+fn cluster_with_eva() -> Cluster {
+    let mut cluster = Cluster::with_nodes(1);
     let eva = AddUser { name: "eva".into(), profile: json!({}), groups: BTreeSet::new(), password: None };
     cluster.ask(0, eva).expect("a new user");
     cluster
@@ -37,7 +37,7 @@ fn with_eva() -> Cluster {
 
 #[test]
 fn renamed_and_deleted_user_keeps_sub_and_both_names() {
-    let mut cluster = with_eva();
+    let mut cluster = cluster_with_eva();
     let renamed = entries_of(&mut cluster, RenameUser { user: "eva".into(), name: "berg".into() }).remove(0);
     let expected = json!([{ "object": "users/eva", "field": "username", "old": "eva", "new": "berg" }]);
     assert_eq!(json!(renamed.changes), expected);
@@ -49,7 +49,7 @@ fn renamed_and_deleted_user_keeps_sub_and_both_names() {
 
 #[test]
 fn sign_out_stays_local_but_revocation_is_replicated() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     for (sid, expires) in [([1; 16], Some(Wall(0))), ([2; 16], None)] {
         let entry = entries_of(&mut cluster, EndSession { sid, expires }).remove(0);
         assert_eq!(entry.entry_id.map(|id| id.len()), expires.is_none().then_some(32));
@@ -58,7 +58,7 @@ fn sign_out_stays_local_but_revocation_is_replicated() {
 
 #[test]
 fn large_change_is_split_and_names_each_user_beside_their_change() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let members = (0..2000).map(|n| put(&Membership::id(&format!("user{n}"), "crew"), &Membership::default()));
     cluster.ask(0, Write(members.chain([put("crew", &Group::default())]).collect()));
     let entries = entries_of(&mut cluster, DeleteGroup { name: "crew".into() });
@@ -76,7 +76,7 @@ fn large_change_is_split_and_names_each_user_beside_their_change() {
 
 #[test]
 fn long_list_is_reduced_to_its_differences() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let save = |count: usize| {
         let mut section = StoredSection::default();
         let items = (0..count).map(|n| format!("{n:050}")).collect();
@@ -93,7 +93,7 @@ fn name_that_looks_like_an_image_is_recorded() {
     let name = "data:image/png;base64,AAAA";
     let eva =
         AddUser { name: "eva".into(), profile: json!({ "name": name }), groups: BTreeSet::new(), password: None };
-    let entry = entries_of(&mut Cluster::of(1), eva).remove(0);
+    let entry = entries_of(&mut Cluster::with_nodes(1), eva).remove(0);
     assert!(entry.changes.iter().any(|change| change.field == "name" && change.new == name), "{entry:?}");
 }
 
@@ -125,7 +125,7 @@ fn secret_values() -> Vec<Change> {
 
 #[test]
 fn secrets_hashes_and_images_are_redacted() {
-    let (mut cluster, values) = (with_eva(), secret_values());
+    let (mut cluster, values) = (cluster_with_eva(), secret_values());
     let cells = Vec::from_iter(values.iter().filter_map(Change::cell).cloned());
     for kind in COLLECTIONS.iter().filter(|kind| kind.is_secret) {
         assert!(cells.iter().any(|cell| cell.collection == kind.collection), "add a sample of {kind:?}");
@@ -142,7 +142,7 @@ fn secrets_hashes_and_images_are_redacted() {
 
 #[test]
 fn no_collection_records_a_field_that_is_not_declared_public() {
-    let mut cluster = with_eva();
+    let mut cluster = cluster_with_eva();
     let value = minicbor::to_vec(std::collections::BTreeMap::from([(200, SECRET)])).unwrap();
     for collection in COLLECTIONS.iter().map(|kind| kind.collection).chain([Collection(250)]) {
         let change = Change::Put(CellId::new(collection, "eva"), Value::from_bytes(&value));

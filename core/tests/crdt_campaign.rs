@@ -8,14 +8,14 @@ const SEEDS: u64 = 3000;
 #[test]
 fn every_history_converges_on_what_survived() {
     for seed in 0..SEEDS {
-        let wrong = run(HistorySize::of(seed), None);
-        assert!(wrong.is_none(), "{:?}: {wrong:?}", HistorySize::of(seed));
+        let wrong = run(HistorySize::from_seed(seed), None);
+        assert!(wrong.is_none(), "{:?}: {wrong:?}", HistorySize::from_seed(seed));
     }
 }
 
 /// The first seed at which the oracle notices the mistake.
-fn caught(mistake: InjectedBug) -> Option<u64> {
-    (0..SEEDS).find(|&seed| run(HistorySize::of(seed), Some(mistake)).is_some())
+fn first_detecting_seed(mistake: InjectedBug) -> Option<u64> {
+    (0..SEEDS).find(|&seed| run(HistorySize::from_seed(seed), Some(mistake)).is_some())
 }
 
 #[test]
@@ -29,8 +29,11 @@ fn a_harness_that_leaves_out_a_rule_is_caught() {
         InjectedBug::LateVector,
     ];
     for mistake in mistakes {
-        let seed = caught(mistake);
+        let seed = first_detecting_seed(mistake);
         assert!(seed.is_some(), "{mistake:?} went unnoticed in {SEEDS} histories");
-        println!("{mistake:?}: seed {seed:?}, {:?}", seed.map(|seed| run(HistorySize::of(seed), Some(mistake))));
+        println!(
+            "{mistake:?}: seed {seed:?}, {:?}",
+            seed.map(|seed| run(HistorySize::from_seed(seed), Some(mistake)))
+        );
     }
 }

@@ -47,7 +47,7 @@ impl Fingerprint for Level {
 
 type StoredItem = (Wall, Item, Level);
 
-fn all(_: u8) -> bool {
+fn any_kind(_: u8) -> bool {
     true
 }
 
@@ -84,8 +84,8 @@ fn union_is_commutative_associative_and_idempotent() {
         assert_eq!(items(&union(&union(&a, &b), &c)), items(&union(&a, &union(&b, &c))));
         let mut both = union(&a, &b);
         assert!(!merge(&mut both, items(&b)));
-        assert_eq!(both.epoch_digests(all), union(&b, &a).epoch_digests(all));
-        assert_eq!(items(&a) == items(&b), a.epoch_digests(all) == b.epoch_digests(all));
+        assert_eq!(both.epoch_digests(any_kind), union(&b, &a).epoch_digests(any_kind));
+        assert_eq!(items(&a) == items(&b), a.epoch_digests(any_kind) == b.epoch_digests(any_kind));
     }
 }
 
@@ -126,7 +126,7 @@ fn kinds_that_one_side_does_not_know_are_not_compared() {
     one.insert(Wall(EPOCH_MS), Item(2), Level(0));
     other.insert(Wall(EPOCH_MS), Item(2), Level(0));
     let even = |kind: u8| kind == 0;
-    assert_eq!(one.differing_epochs(&other.epoch_digests(all), Wall(0), all), [(1, Epoch(1))]);
+    assert_eq!(one.differing_epochs(&other.epoch_digests(any_kind), Wall(0), any_kind), [(1, Epoch(1))]);
     assert_eq!(one.differing_epochs(&other.epoch_digests(even), Wall(0), even), [] as [Span; 0]);
 }
 
@@ -197,14 +197,14 @@ fn comparing_epochs_finds_items_that_the_fast_path_lost() {
         let mark = a.purge_mark().max(b.purge_mark());
         // The second pass covers items that moved to a later epoch in the first one.
         for _ in 0..2 {
-            for span in a.differing_epochs(&b.epoch_digests(all), b.purge_mark(), all) {
+            for span in a.differing_epochs(&b.epoch_digests(any_kind), b.purge_mark(), any_kind) {
                 assert!(span.1.start() > mark);
-                let (ours, theirs): (Vec<_>, Vec<_>) = (span_of(&a, span), span_of(&b, span));
+                let (ours, theirs): (Vec<_>, Vec<_>) = (items_in_span(&a, span), items_in_span(&b, span));
                 merge(&mut a, theirs);
                 merge(&mut b, ours);
             }
         }
-        assert!(a.differing_epochs(&b.epoch_digests(all), b.purge_mark(), all).is_empty());
+        assert!(a.differing_epochs(&b.epoch_digests(any_kind), b.purge_mark(), any_kind).is_empty());
         let above = |set: &Set| {
             items(set).into_iter().filter(|(e, _, _)| Epoch::containing(*e).start() > mark).collect::<Vec<_>>()
         };
@@ -212,6 +212,6 @@ fn comparing_epochs_finds_items_that_the_fast_path_lost() {
     }
 }
 
-fn span_of(set: &Set, span: Span) -> Vec<StoredItem> {
+fn items_in_span(set: &Set, span: Span) -> Vec<StoredItem> {
     set.epoch_items(span).map(|(expiry, item, level)| (expiry, *item, *level)).collect()
 }

@@ -6,13 +6,13 @@ use std::collections::{BTreeSet, VecDeque};
 
 use symbolon_core::crdt::{Delta, Dot, Hlc, VersionVector};
 
-use crate::crdt_common::{Key, Live, Store, Value, full_delta, hlc, live, replica, sync};
+use crate::crdt_common::{Key, LiveValues, Store, Value, full_delta, hlc, live_values, replica, sync};
 
 /// A few stores, and at most one delta in transfer.
 #[derive(Clone)]
 struct Model {
     stores: Vec<Store>,
-    flying: Option<(usize, Delta<Key, Value>)>,
+    in_flight: Option<(usize, Delta<Key, Value>)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -20,9 +20,9 @@ enum Action {
     Write(usize, Key),
     Remove(usize, Key),
     Send(usize, usize),
-    Hold(usize, usize),
-    Land,
-    Forget(usize),
+    StartDelayedSend(usize, usize),
+    DeliverDelayed,
+    DropTombstones(usize),
 }
 
 /// Identifies a state: every cell with its ops, the version vectors, the GC floors, and the delta in transfer.
@@ -30,17 +30,17 @@ type StateKey = (Vec<(Vec<(Key, Vec<(Dot, bool)>)>, Vec<u64>, Vec<u64>)>, Option
 
 impl Model {
     fn new(nodes: usize) -> Model {
-        Model { stores: vec![Store::new(); nodes], flying: None }
+        Model { stores: vec![Store::new(); nodes], in_flight: None }
     }
 
     fn actions(&self, keys: u8) -> Vec<Action> {
         let nodes = 0..self.stores.len();
-        let mut acts = vec![Action::Land];
+        let mut acts = vec![Action::DeliverDelayed];
         for node in nodes.clone() {
-            acts.push(Action::Forget(node));
+            acts.push(Action::DropTombstones(node));
             acts.extend((0..keys).flat_map(|key| [Action::Write(node, Key(key)), Action::Remove(node, Key(key))]));
             let others = nodes.clone().filter(|other| *other != node);
-            acts.extend(others.flat_map(|other| [Action::Send(node, other), Action::Hold(node, other)]));
+            acts.extend(others.flat_map(|other| [Action::Send(node, other), Action::StartDelayedSend(node, other)]));
         }
         acts
     }
@@ -57,16 +57,16 @@ impl Model {
                 let delta = self.stores[from].cut_delta(self.stores[to].vector()).delta();
                 self.merge(to, delta);
             }
-            Action::Hold(from, to) => {
+            Action::StartDelayedSend(from, to) => {
                 let delta = self.stores[from].cut_delta(self.stores[to].vector()).delta();
-                self.flying = Some((to, delta));
+                self.in_flight = Some((to, delta));
             }
-            Action::Land => {
-                if let Some((to, delta)) = self.flying.take() {
+            Action::DeliverDelayed => {
+                if let Some((to, delta)) = self.in_flight.take() {
                     self.merge(to, delta);
                 }
             }
-            Action::Forget(who) => {
+            Action::DropTombstones(who) => {
                 self.stores[who].drop_before_horizon(Hlc(u64::MAX));
             }
         }
@@ -79,7 +79,7 @@ impl Model {
         let before = store.clone();
         store.merge(delta).expect("an honest delta");
         assert!(store.vector().covers(before.vector()) && store.floor().covers(before.floor()));
-        let (old, new) = (dots(&live(&before)), dots(&live(store)));
+        let (old, new) = (dots(&live_values(&before)), dots(&live_values(store)));
         let returned: Vec<&Dot> = new.difference(&old).filter(|dot| before.vector().knows(**dot)).collect();
         assert!(returned.is_empty(), "removed values came back: {returned:?}");
     }
@@ -94,14 +94,14 @@ impl Model {
             });
             (cells.collect::<Vec<_>>(), marks(store.vector()), marks(store.floor()))
         });
-        let flying = self.flying.as_ref().map(|(to, delta)| {
+        let flying = self.in_flight.as_ref().map(|(to, delta)| {
             (*to, marks(&delta.vector), delta.cells.iter().map(|(key, _)| *key).collect(), delta.full)
         });
         (stores.collect(), flying)
     }
 }
 
-fn dots(live: &Live) -> BTreeSet<Dot> {
+fn dots(live: &LiveValues) -> BTreeSet<Dot> {
     live.values().flat_map(|siblings| siblings.keys()).copied().collect()
 }
 
@@ -112,7 +112,7 @@ fn joined(store: &Store, others: &[&Store]) -> Store {
 }
 
 fn assert_same(a: &Store, b: &Store, law: &str) {
-    assert_eq!(live(a), live(b), "{law}");
+    assert_eq!(live_values(a), live_values(b), "{law}");
     assert_eq!(a.vector(), b.vector(), "{law}");
     assert_eq!(a.root(), b.root(), "{law}");
 }

@@ -19,8 +19,11 @@ fn oracle_detects_every_store_mutant() {
         InjectedBug::PartsAsTheyCome,
     ];
     for mistake in mistakes {
-        let seed = (0..SEEDS).find(|&seed| run(HistorySize::of(seed), Some(mistake)).is_some());
+        let seed = (0..SEEDS).find(|&seed| run(HistorySize::from_seed(seed), Some(mistake)).is_some());
         assert!(seed.is_some(), "{mistake:?} went unnoticed in {SEEDS} histories");
-        println!("{mistake:?}: seed {seed:?}, {:?}", seed.map(|seed| run(HistorySize::of(seed), Some(mistake))));
+        println!(
+            "{mistake:?}: seed {seed:?}, {:?}",
+            seed.map(|seed| run(HistorySize::from_seed(seed), Some(mistake)))
+        );
     }
 }

@@ -7,7 +7,7 @@ use symbolon_core::crdt::{
 };
 use symbolon_core::time::Wall;
 
-use crate::crdt_common::{Key, Store, TestRng, Value, full_delta, hlc, live, replica, sync};
+use crate::crdt_common::{Key, Store, TestRng, Value, full_delta, hlc, live_values, replica, sync};
 
 const ADA: Key = Key(1);
 const BOB: Key = Key(2);
@@ -32,7 +32,7 @@ fn concurrent_denial_and_edit_are_kept_until_overwritten() {
     sync(&a, &mut b);
     sync(&b, &mut a);
     assert_eq!(values(&a, ADA), [2, 3]);
-    assert_eq!(live(&a), live(&b));
+    assert_eq!(live_values(&a), live_values(&b));
     let cell = a.get(&ADA).expect("written");
     assert_eq!(latest(cell.siblings(), Wall(u64::MAX)).map(|s| s.value.0), Some(3));
 
@@ -84,7 +84,7 @@ fn a_member_that_was_away_beyond_the_horizon_resurrects_nothing() {
     assert_eq!(values(&c, BOB), [5]);
     assert!(c.floor().covers(a.floor()));
     sync(&c, &mut b);
-    assert_eq!(live(&b), live(&c));
+    assert_eq!(live_values(&b), live_values(&c));
     [&a, &b, &c].iter().for_each(|store| store.assert_invariants());
 }
 
@@ -249,8 +249,8 @@ fn digests_are_equal_exactly_if_the_live_states_are() {
     }
     for a in &shown {
         for b in &shown {
-            assert_eq!(live(a) == live(b), a.root() == b.root());
-            assert_eq!(live(a) == live(b), a.buckets() == b.buckets());
+            assert_eq!(live_values(a) == live_values(b), a.root() == b.root());
+            assert_eq!(live_values(a) == live_values(b), a.buckets() == b.buckets());
         }
     }
 }
@@ -290,16 +290,16 @@ fn values_of_closed_incarnations_remain_until_overwritten() {
     a.close(replica(0, 2));
     assert_eq!(a.vector().len(), 2);
     sync(&a, &mut b);
-    assert_eq!((live(&b), b.vector()), (live(&a), a.vector()), "nothing changed but the vector");
+    assert_eq!((live_values(&b), b.vector()), (live_values(&a), a.vector()), "nothing changed but the vector");
     let mut late = Store::new();
     sync(&b, &mut late);
-    assert_eq!(live(&late), live(&a), "whoever comes later gets them, too");
+    assert_eq!(live_values(&late), live_values(&a), "whoever comes later gets them, too");
     b.remove(replica(1, 1), &Key(1), hlc(4)).expect("it is live");
     sync(&b, &mut a);
-    assert!(!live(&a).contains_key(&Key(1)));
+    assert!(!live_values(&a).contains_key(&Key(1)));
     a.drop_empty(&[b.vector()]);
     sync(&a, &mut late);
-    assert_eq!(live(&late), live(&a));
+    assert_eq!(live_values(&late), live_values(&a));
     late.assert_invariants();
 }
 

@@ -7,27 +7,27 @@ use symbolon_core::crdt::{MAX_SEQ, ReplicaId, VersionVector};
 use crate::crdt_common::{TestRng, replica};
 
 /// The naive model: the sequence number of each author, where an absent author counts as 0.
-type Marks = BTreeMap<ReplicaId, u64>;
+type NaiveVector = BTreeMap<ReplicaId, u64>;
 
-fn marks(vector: &VersionVector) -> Marks {
+fn marks(vector: &VersionVector) -> NaiveVector {
     vector.iter().collect()
 }
 
 /// Random entries in no order, with repeated authors and zeros. They use only a few authors, so that most vectors
 /// overlap.
-fn entries(rng: &mut TestRng) -> Vec<(ReplicaId, u64)> {
+fn random_entries(rng: &mut TestRng) -> Vec<(ReplicaId, u64)> {
     let count = rng.below(9);
     (0..count).map(|_| (replica(rng.below(5) as u8, 1 + rng.below(2) as u64), rng.below(6) as u64)).collect()
 }
 
-fn greatest(marks: &mut Marks, entries: &[(ReplicaId, u64)]) {
+fn merge_max(marks: &mut NaiveVector, entries: &[(ReplicaId, u64)]) {
     for (author, seq) in entries.iter().filter(|(_, seq)| *seq > 0) {
         let mark = marks.entry(*author).or_default();
         *mark = (*mark).max(*seq);
     }
 }
 
-fn mark(marks: &Marks, author: &ReplicaId) -> u64 {
+fn mark(marks: &NaiveVector, author: &ReplicaId) -> u64 {
     marks.get(author).copied().unwrap_or_default()
 }
 
@@ -52,10 +52,10 @@ fn a_vector_behaves_like_a_map_of_sequence_numbers() {
     let mut rng = TestRng::new(11);
     let (mut covered, mut apart) = (0, 0);
     for _ in 0..20_000 {
-        let (ours, theirs) = (entries(&mut rng), entries(&mut rng));
-        let (mut one, mut other) = (Marks::new(), Marks::new());
-        greatest(&mut one, &ours);
-        greatest(&mut other, &theirs);
+        let (ours, theirs) = (random_entries(&mut rng), random_entries(&mut rng));
+        let (mut one, mut other) = (NaiveVector::new(), NaiveVector::new());
+        merge_max(&mut one, &ours);
+        merge_max(&mut other, &theirs);
         let left: VersionVector = ours.iter().copied().collect();
         let mut right: VersionVector = theirs.iter().copied().collect();
         assert_eq!((marks(&left), marks(&right)), (one.clone(), other.clone()), "{ours:?} {theirs:?}");
@@ -73,10 +73,10 @@ fn a_vector_behaves_like_a_map_of_sequence_numbers() {
         met.meet(&right);
         extended.extend(theirs.iter().copied());
         let mut union = one.clone();
-        greatest(&mut union, &theirs);
+        merge_max(&mut union, &theirs);
         let both = one.iter().map(|(author, seq)| (*author, (*seq).min(mark(&other, author))));
         assert_eq!((marks(&joined), marks(&extended)), (union.clone(), union), "{one:?} {other:?}");
-        assert_eq!(marks(&met), both.filter(|(_, seq)| *seq > 0).collect::<Marks>(), "{one:?} {other:?}");
+        assert_eq!(marks(&met), both.filter(|(_, seq)| *seq > 0).collect::<NaiveVector>(), "{one:?} {other:?}");
 
         for (author, seq) in &ours {
             right.raise(*author, *seq);
@@ -111,9 +111,9 @@ fn a_closed_incarnation_stands_for_all_earlier_ones() {
         let (ours, theirs) = (entries(), entries());
         let left: VersionVector = ours.iter().copied().collect();
         let right: VersionVector = theirs.iter().copied().collect();
-        let says = |vector: &VersionVector| all.iter().map(|replica| vector.get(*replica)).collect::<Vec<_>>();
+        let seqs_of = |vector: &VersionVector| all.iter().map(|replica| vector.get(*replica)).collect::<Vec<_>>();
         let naive = |entries: &[_]| all.iter().map(|replica| expected_seq(entries, *replica)).collect::<Vec<_>>();
-        assert_eq!(says(&left), naive(&ours), "{ours:?}");
+        assert_eq!(seqs_of(&left), naive(&ours), "{ours:?}");
         let covers = naive(&ours).iter().zip(naive(&theirs)).all(|(ours, theirs)| *ours >= theirs);
         assert_eq!(left.covers(&right), covers, "{ours:?} {theirs:?}");
         assert_eq!(left.changes_since(&right).is_empty(), right.covers(&left));
@@ -124,10 +124,10 @@ fn a_closed_incarnation_stands_for_all_earlier_ones() {
         joined.join(&right);
         theirs.iter().for_each(|(replica, seq)| raised.raise(*replica, *seq));
         told.extend(left.changes_since(&right));
-        assert_eq!(says(&joined), naive(&union), "{ours:?} {theirs:?}");
+        assert_eq!(seqs_of(&joined), naive(&union), "{ours:?} {theirs:?}");
         assert_eq!((&joined, &joined, &joined), (&whole, &raised, &told), "whatever the way, the vector is the same");
         let (mut met, least) = (left.clone(), naive(&ours).into_iter().zip(naive(&theirs)).map(|(a, b)| a.min(b)));
         met.meet(&right);
-        assert!(says(&met).into_iter().zip(least).all(|(met, least)| met <= least), "only what both cover");
+        assert!(seqs_of(&met).into_iter().zip(least).all(|(met, least)| met <= least), "only what both cover");
     }
 }

@@ -1,4 +1,5 @@
-//! Credentials that a lesser role could have chosen do not carry a role that is gained automatically.
+//! Tests that a user who joins a role group automatically does not gain the role while they have a credential that a
+//! less privileged caller, such as the help desk, could have chosen.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,7 @@ const PASSWORD: &str = "quiet maple harbor lantern";
 
 /// Two nodes with the help desk member hal and a provider's user eva. The provider maps `it` to the administrators.
 fn cluster() -> Cluster {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let provider = Upstream {
         name: "work".into(),
         issuer: "https://work.example".into(),
@@ -35,7 +36,7 @@ fn cluster() -> Cluster {
     cluster.ask(0, EditGroup { name: "helpdesk".into(), fields: json!({}) }).expect("a new group");
     let groups = ["helpdesk".into()].into();
     cluster.ask(0, AddUser { name: "hal".into(), profile: json!({}), groups, password: None }).expect("a new user");
-    at_provider(&mut cluster, 0, "eva", "staff");
+    sign_in_upstream(&mut cluster, 0, "eva", "staff");
     cluster.run_ms(2_000);
     cluster
 }
@@ -45,7 +46,7 @@ fn account(name: &str, group: &str) -> ExternalIdentity {
     ExternalIdentity { upstream: "work".into(), subject: name.into(), claims, authenticated: None }
 }
 
-fn at_provider(cluster: &mut Cluster, index: usize, name: &str, group: &str) -> IssuedSession {
+fn sign_in_upstream(cluster: &mut Cluster, index: usize, name: &str, group: &str) -> IssuedSession {
     cluster.ask(index, LogInFromUpstream(account(name, group))).expect("a sign-in").signed_in().expect("one factor")
 }
 
@@ -67,7 +68,7 @@ fn token(cluster: &mut Cluster, grants: &[TokenGrant]) -> Actor {
 }
 
 /// Sets eva's password with a link, which is shown to its creator unless it is mailed.
-fn reset(cluster: &mut Cluster, maker: Actor, mailed_to: Option<&str>) -> IssuedSession {
+fn reset_password(cluster: &mut Cluster, maker: Actor, mailed_to: Option<&str>) -> IssuedSession {
     let like = MakeLink { user: "eva".into(), purpose: LinkPurpose::Reset, maker };
     let link = match mailed_to {
         Some(address) => cluster.ask(0, MakeMailedLink { like, address: address.into() }),
@@ -78,7 +79,12 @@ fn reset(cluster: &mut Cluster, maker: Actor, mailed_to: Option<&str>) -> Issued
 
 fn use_link(cluster: &mut Cluster, index: usize, link: &Link) -> IssuedSession {
     let link = link.address.rsplit('/').next().expect("a value").to_owned();
-    let form = UseLink { link: link.into(), user: "eva".into(), session: None, password: PASSWORD.to_owned().into() };
+    let form = SetPasswordByLink {
+        link: link.into(),
+        user: "eva".into(),
+        session: None,
+        password: PASSWORD.to_owned().into(),
+    };
     let session = cluster.ask(index, form).expect("a valid link");
     cluster.ask(index, ContinueSession { session }).expect("a session")
 }
@@ -95,7 +101,7 @@ fn promote_by_apply(cluster: &mut Cluster) {
     assert!(cluster.nodes[0].view.is_member("eva", ADMINS));
 }
 
-fn by_hand(group: &str) -> SetMembership {
+fn manual_membership(group: &str) -> SetMembership {
     SetMembership { user: "eva".into(), group: group.into(), belongs: true }
 }
 
@@ -104,7 +110,7 @@ fn is_admin(cluster: &Cluster) -> bool {
 }
 
 fn heal(cluster: &mut Cluster) {
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
     cluster.assert_converged();
 }
@@ -119,7 +125,7 @@ fn rename_by_a_restricted_token_withholds_a_later_role() {
         assert_eq!(is_admin(&cluster), !grants.is_empty());
         let (.., status) = cluster.nodes[0].view.roles_of("eva")[0];
         assert_eq!(status.name(), if grants.is_empty() { "withheld" } else { "active" });
-        reset(&mut cluster, Actor::Operator, None);
+        reset_password(&mut cluster, Actor::Operator, None);
         assert!(is_admin(&cluster));
     }
 }
@@ -128,16 +134,16 @@ fn rename_by_a_restricted_token_withholds_a_later_role() {
 fn mapping_removes_a_help_desk_password_and_its_sessions_even_after_a_partition() {
     for is_partitioned in [false, true] {
         let mut cluster = cluster();
-        cluster.split(0, 1, is_partitioned);
-        let taken = reset(&mut cluster, hal(), None);
+        cluster.set_partitioned(0, 1, is_partitioned);
+        let taken = reset_password(&mut cluster, hal(), None);
         if is_partitioned {
-            at_provider(&mut cluster, 1, "eva", "it");
+            sign_in_upstream(&mut cluster, 1, "eva", "it");
             heal(&mut cluster);
             assert!(cluster.nodes.iter().all(|node| !node.view.is_admin("eva")));
             let policies = Policies { two_factor: TwoFactorScope::Administrators, ..Policies::default() };
             assert!(policies.applies_to_user(&cluster.nodes[0].view, "eva"), "apps still receive the group");
         }
-        let own = at_provider(&mut cluster, 0, "eva", "it");
+        let own = sign_in_upstream(&mut cluster, 0, "eva", "it");
         assert!(is_admin(&cluster) && cluster.nodes[0].view.credential("eva").is_none());
         assert!(cluster.ask(0, OpenSession { cookie: own.cookie }).is_ok());
         assert!(cluster.ask(0, OpenSession { cookie: taken.cookie }).is_err());
@@ -147,27 +153,27 @@ fn mapping_removes_a_help_desk_password_and_its_sessions_even_after_a_partition(
 #[test]
 fn credentials_added_with_an_exposed_password_withhold_the_role_until_a_link_from_the_host() {
     let mut cluster = cluster();
-    let session = reset(&mut cluster, hal(), None).session;
+    let session = reset_password(&mut cluster, hal(), None).session;
     cluster.ask(0, LinkUpstream { session: session.clone(), who: account("hal", "") }).expect("it is linked");
     cluster.ask(0, ChangePassword { session, password: format!("{PASSWORD}s").into() }).expect("it is changed");
-    at_provider(&mut cluster, 0, "eva", "it");
+    sign_in_upstream(&mut cluster, 0, "eva", "it");
     assert!(!is_admin(&cluster));
-    reset(&mut cluster, Actor::User(USER.into()), None);
+    reset_password(&mut cluster, Actor::User(USER.into()), None);
     assert!(!is_admin(&cluster));
-    reset(&mut cluster, Actor::Operator, None);
+    reset_password(&mut cluster, Actor::Operator, None);
     assert!(is_admin(&cluster) && cluster.nodes[0].view.upstream_identities("eva").len() == 1);
 }
 
 #[test]
 fn account_linked_concurrently_with_a_reset_withholds_the_role() {
     let mut cluster = cluster();
-    let session = reset(&mut cluster, hal(), None).session;
+    let session = reset_password(&mut cluster, hal(), None).session;
     promote_by_apply(&mut cluster);
     cluster.run_ms(2_000);
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     cluster.run_ms(120_000);
     cluster.ask(1, LinkUpstream { session, who: account("hal", "") }).expect("it is linked");
-    reset(&mut cluster, Actor::Operator, None);
+    reset_password(&mut cluster, Actor::Operator, None);
     heal(&mut cluster);
     assert!(!is_admin(&cluster));
 }
@@ -182,13 +188,13 @@ fn password_link_or_address_from_a_token_carries_an_applied_role_only_with_the_g
             let edit = EditUser { name: "eva".into(), profile: json!({ "email": address }), password };
             cluster.ask(0, OnBehalfOf(token.clone(), edit)).expect("eva has no role");
             match way {
-                "link" => drop(reset(&mut cluster, token, None)),
-                "address" => drop(reset(&mut cluster, hal(), Some(address))),
+                "link" => drop(reset_password(&mut cluster, token, None)),
+                "address" => drop(reset_password(&mut cluster, hal(), Some(address))),
                 _ => {}
             }
             promote_by_apply(&mut cluster);
             assert_eq!(is_admin(&cluster), !grants.is_empty(), "{way}");
-            reset(&mut cluster, Actor::User(USER.into()), None);
+            reset_password(&mut cluster, Actor::User(USER.into()), None);
             assert!(is_admin(&cluster), "{way}");
         }
     }
@@ -197,14 +203,14 @@ fn password_link_or_address_from_a_token_carries_an_applied_role_only_with_the_g
 #[test]
 fn promotion_by_hand_accepts_the_credentials_for_that_role_and_requires_the_grant() {
     let mut cluster = cluster();
-    reset(&mut cluster, hal(), None);
-    cluster.ask(0, by_hand("helpdesk")).expect("she exists");
+    reset_password(&mut cluster, hal(), None);
+    cluster.ask(0, manual_membership("helpdesk")).expect("she exists");
     assert!(cluster.nodes[0].view.is_helper("eva"));
     promote_by_apply(&mut cluster);
     assert!(!is_admin(&cluster));
     let token = token(&mut cluster, &[]);
-    assert!(cluster.ask(0, OnBehalfOf(token, by_hand(ADMINS))).is_err());
-    cluster.ask(0, by_hand(ADMINS)).expect("she exists");
+    assert!(cluster.ask(0, OnBehalfOf(token, manual_membership(ADMINS))).is_err());
+    cluster.ask(0, manual_membership(ADMINS)).expect("she exists");
     assert!(is_admin(&cluster));
 }
 
@@ -218,26 +224,31 @@ fn set_address() -> EditUser {
 fn mailed_links_do_not_work_for_an_administrator_whose_role_is_withheld() {
     let mut cluster = cluster();
     cluster.ask(0, set_address()).expect("she exists");
-    reset(&mut cluster, hal(), None);
+    reset_password(&mut cluster, hal(), None);
     let forgot = || ForgotPasswordForApp { typed: "eva".into(), app: None };
     let mailed = cluster.ask(0, forgot()).expect("she has no role");
     promote_by_apply(&mut cluster);
     assert!(cluster.ask(0, forgot()).is_none());
     let link = mailed.link.address.rsplit('/').next().expect("a value").to_owned();
-    let form = UseLink { link: link.into(), user: "eva".into(), session: None, password: PASSWORD.to_owned().into() };
+    let form = SetPasswordByLink {
+        link: link.into(),
+        user: "eva".into(),
+        session: None,
+        password: PASSWORD.to_owned().into(),
+    };
     assert!(cluster.ask(0, form).is_err() && !is_admin(&cluster));
 }
 
 #[test]
 fn account_with_a_withheld_role_is_protected_but_cannot_act() {
     let mut cluster = cluster();
-    reset(&mut cluster, hal(), None);
+    reset_password(&mut cluster, hal(), None);
     promote_by_apply(&mut cluster);
     let token = token(&mut cluster, &[]);
     let edit = EditUser { name: "eva".into(), profile: json!({}), password: Some(Password::Hash("hash".into())) };
     assert!(cluster.ask(0, OnBehalfOf(token.clone(), edit)).is_err());
     assert!(cluster.ask(0, OnBehalfOf(token, set_address())).is_err());
-    let own = cluster.ask(0, OnBehalfOf(Actor::User("eva".into()), by_hand(ADMINS)));
+    let own = cluster.ask(0, OnBehalfOf(Actor::User("eva".into()), manual_membership(ADMINS)));
     assert_eq!(own, Err(UserDenial::RoleWithheld.into()));
     let view = &cluster.nodes[0].view;
     assert!(!view.may_let_in("hal", "eva") && !view.may_let_in("eva", "hal"));
@@ -248,9 +259,9 @@ fn promotion_by_hand_does_not_accept_an_exposed_address() {
     let mut cluster = cluster();
     let token = token(&mut cluster, &[]);
     cluster.ask(0, OnBehalfOf(token, set_address())).expect("she has no role");
-    cluster.ask(0, by_hand("helpdesk")).expect("she exists");
+    cluster.ask(0, manual_membership("helpdesk")).expect("she exists");
     assert!(cluster.nodes[0].view.is_helper("eva"));
-    reset(&mut cluster, Actor::User(USER.into()), Some(ADDRESS));
+    reset_password(&mut cluster, Actor::User(USER.into()), Some(ADDRESS));
     assert!(!cluster.nodes[0].view.is_helper("eva"));
 }
 
@@ -258,13 +269,13 @@ fn promotion_by_hand_does_not_accept_an_exposed_address() {
 fn acceptance_ends_with_the_membership() {
     for by_mapping in [false, true] {
         let mut cluster = cluster();
-        reset(&mut cluster, hal(), None);
-        cluster.ask(0, by_hand(ADMINS)).expect("she exists");
+        reset_password(&mut cluster, hal(), None);
+        cluster.ask(0, manual_membership(ADMINS)).expect("she exists");
         assert!(is_admin(&cluster));
-        cluster.ask(0, SetMembership { belongs: false, ..by_hand(ADMINS) }).expect("she exists");
+        cluster.ask(0, SetMembership { belongs: false, ..manual_membership(ADMINS) }).expect("she exists");
         cluster.run_ms(2_000);
         if by_mapping {
-            at_provider(&mut cluster, 0, "eva", "it");
+            sign_in_upstream(&mut cluster, 0, "eva", "it");
             assert!(cluster.nodes[0].view.credential("eva").is_none());
         } else {
             promote_by_apply(&mut cluster);
@@ -282,11 +293,11 @@ fn set_mail(cluster: &mut Cluster, index: usize, actor: Actor, key: &str, value:
 }
 
 /// A cluster without a help desk in which eva can request links, and a token with these grants.
-fn with_mail(grants: &[TokenGrant]) -> (Cluster, Actor) {
+fn cluster_with_mail(grants: &[TokenGrant]) -> (Cluster, Actor) {
     let mut cluster = cluster();
     cluster.ask(0, DeleteUser { name: "hal".into() }).expect("he exists");
     cluster.ask(0, set_address()).expect("she exists");
-    reset(&mut cluster, Actor::Operator, None);
+    reset_password(&mut cluster, Actor::Operator, None);
     set_mail(&mut cluster, 0, Actor::Operator, "server", "smtp.example.org");
     let token = token(&mut cluster, grants);
     cluster.run_ms(2_000);
@@ -300,8 +311,8 @@ fn request_link(cluster: &mut Cluster) -> Link {
 #[test]
 fn link_sent_with_a_tokens_mail_settings_carries_a_role_only_with_the_grant_even_across_a_partition() {
     for grants in [&[TokenGrant::Settings][..], &TokenGrant::ALL] {
-        let ((mut cluster, token), is_trusted) = (with_mail(grants), grants.len() > 1);
-        cluster.split(0, 1, true);
+        let ((mut cluster, token), is_trusted) = (cluster_with_mail(grants), grants.len() > 1);
+        cluster.set_partitioned(0, 1, true);
         set_mail(&mut cluster, 0, token, "server", "smtp.other.example");
         set_mail(&mut cluster, 1, Actor::Operator, "from", "id@example.org");
         let link = request_link(&mut cluster);
@@ -310,14 +321,14 @@ fn link_sent_with_a_tokens_mail_settings_carries_a_role_only_with_the_grant_even
         heal(&mut cluster);
         promote_by_apply(&mut cluster);
         assert_eq!((is_admin(&cluster), cluster.nodes[1].view.is_mail_exposed()), (is_trusted, !is_trusted));
-        reset(&mut cluster, Actor::Operator, None);
+        reset_password(&mut cluster, Actor::Operator, None);
         assert!(is_admin(&cluster));
     }
 }
 
 #[test]
 fn only_new_links_are_trusted_after_the_mail_settings_are_entered_again() {
-    let (mut cluster, token) = with_mail(&[TokenGrant::Settings]);
+    let (mut cluster, token) = cluster_with_mail(&[TokenGrant::Settings]);
     set_mail(&mut cluster, 0, token, "from", "bounces@other.example");
     set_mail(&mut cluster, 0, Actor::Operator, "server", "relay.example.org");
     let kept = request_link(&mut cluster);
@@ -327,35 +338,35 @@ fn only_new_links_are_trusted_after_the_mail_settings_are_entered_again() {
     set_mail(&mut cluster, 0, Actor::Operator, "server", "smtp.example.org");
     use_link(&mut cluster, 0, &kept);
     assert!(cluster.nodes[0].view.withholds_role("eva", ADMINS));
-    reset(&mut cluster, Actor::Operator, Some(ADDRESS));
+    reset_password(&mut cluster, Actor::Operator, Some(ADDRESS));
     promote_by_apply(&mut cluster);
     assert!(is_admin(&cluster));
 }
 
 #[test]
 fn exposed_mail_survives_a_tokens_removal_and_sends_no_links_to_the_help_desk() {
-    let (mut cluster, token) = with_mail(&[TokenGrant::Settings]);
+    let (mut cluster, token) = cluster_with_mail(&[TokenGrant::Settings]);
     set_mail(&mut cluster, 0, token.clone(), "server", "smtp.other.example");
     cluster.ask(0, OnBehalfOf(token, RemoveSettings { section: SectionName::Mail })).expect("it is removed");
     set_mail(&mut cluster, 0, Actor::Operator, "server", "smtp.other.example");
     assert!(!request_link(&mut cluster).needs_trusted_mail);
-    cluster.ask(0, by_hand("helpdesk")).expect("she exists");
+    cluster.ask(0, manual_membership("helpdesk")).expect("she exists");
     assert!(cluster.ask(0, ForgotPassword { typed: "eva".into() }).is_none());
 }
 
 #[test]
 fn unlinked_account_withholds_the_role_until_a_trusted_reset_ends_its_session() {
     let mut cluster = cluster();
-    let session = reset(&mut cluster, hal(), None).session;
+    let session = reset_password(&mut cluster, hal(), None).session;
     cluster.ask(0, LinkUpstream { session, who: account("hal", "") }).expect("it is linked");
-    reset(&mut cluster, Actor::Operator, None);
-    let session = at_provider(&mut cluster, 0, "hal", "").session;
+    reset_password(&mut cluster, Actor::Operator, None);
+    let session = sign_in_upstream(&mut cluster, 0, "hal", "").session;
     promote_by_apply(&mut cluster);
     let account = cluster.nodes[0].view.exposure("eva").unwrap().accounts.pop_first().unwrap();
     cluster.ask(0, UnlinkUpstream { session: session.clone(), account }).expect("she has a password");
     let taken = cluster.ask(0, ContinueSession { session }).expect("a session");
     assert!(!is_admin(&cluster));
-    let own = reset(&mut cluster, Actor::User(USER.into()), None);
+    let own = reset_password(&mut cluster, Actor::User(USER.into()), None);
     assert!(is_admin(&cluster) && cluster.ask(0, OpenSession { cookie: own.cookie }).is_ok());
     assert!(cluster.ask(0, OpenSession { cookie: taken.cookie }).is_err());
 }
@@ -364,18 +375,18 @@ fn unlinked_account_withholds_the_role_until_a_trusted_reset_ends_its_session() 
 fn exposed_session_gains_nothing_on_a_node_without_the_record() {
     for is_partitioned in [false, true] {
         let mut cluster = cluster();
-        cluster.split(0, 1, is_partitioned);
+        cluster.set_partitioned(0, 1, is_partitioned);
         cluster.run_ms(120_000);
-        let (mut taken, index) = (reset(&mut cluster, hal(), None), usize::from(is_partitioned));
+        let (mut taken, index) = (reset_password(&mut cluster, hal(), None), usize::from(is_partitioned));
         if !is_partitioned {
             // The reset falls between a change and the continuation of its session.
-            reset(&mut cluster, Actor::Operator, None);
+            reset_password(&mut cluster, Actor::Operator, None);
             taken = cluster.ask(0, ContinueSession { session: taken.session }).expect("a session");
         }
         let session = taken.session;
         assert!(cluster.ask(index, LinkUpstream { session: session.clone(), who: account("hal", "") }).is_err());
         assert!(cluster.ask(index, ChangePassword { session, password: format!("{PASSWORD}s").into() }).is_err());
-        at_provider(&mut cluster, index, "eva", "it");
+        sign_in_upstream(&mut cluster, index, "eva", "it");
         assert!(cluster.nodes[index].view.is_admin("eva"));
         assert!(!matches!(cluster.try_ask(index, OpenSession { cookie: taken.cookie }), Ok(Ok(_))));
     }
@@ -393,7 +404,7 @@ fn former_addresses_stay_exposed_even_beyond_the_limit() {
         }
         assert_eq!(cluster.nodes[0].view.exposure("eva").unwrap().has_address("other@example.org"), count > 1);
         cluster.ask(0, set_address()).expect("she exists");
-        reset(&mut cluster, Actor::Operator, Some(ADDRESS));
+        reset_password(&mut cluster, Actor::Operator, Some(ADDRESS));
         promote_by_apply(&mut cluster);
         assert!(!is_admin(&cluster));
     }
@@ -402,7 +413,7 @@ fn former_addresses_stay_exposed_even_beyond_the_limit() {
 #[test]
 fn record_survives_deletion_and_does_not_apply_to_the_next_user_of_the_name() {
     let mut cluster = cluster();
-    let (sub, token) = (reset(&mut cluster, hal(), None).session.sub, token(&mut cluster, &[]));
+    let (sub, token) = (reset_password(&mut cluster, hal(), None).session.sub, token(&mut cluster, &[]));
     cluster.ask(0, OnBehalfOf(token.clone(), DeleteUser { name: "eva".into() })).expect("she has no role");
     let again = AddUser { name: "eva".into(), profile: set_address().profile, groups: [].into(), password: None };
     cluster.ask(0, OnBehalfOf(token, again)).expect("the name is free");

@@ -175,7 +175,7 @@ fn a_packet_is_stale_outside_the_window_on_both_sides() {
 }
 
 /// Extracts the encrypted content of a frame, alters it, and signs it with this node's key.
-fn signed_again(frame: &[u8], by: &Node, alter: impl FnOnce(&mut [u8])) -> Vec<u8> {
+fn alter_and_sign(frame: &[u8], by: &Node, alter: impl FnOnce(&mut [u8])) -> Vec<u8> {
     let mut info = ContentInfo::from_der(frame).expect("a ContentInfo");
     let mut signed: SignedData = info.content.decode_as().expect("a SignedData");
     let content: OctetString = signed.encap_content_info.econtent.expect("content").decode_as().expect("octets");
@@ -203,7 +203,7 @@ fn signed_again(frame: &[u8], by: &Node, alter: impl FnOnce(&mut [u8])) -> Vec<u
 
 fn content_bytes(frame: &[u8]) -> usize {
     let mut length = 0;
-    signed_again(frame, &node(1), |content| length = content.len());
+    alter_and_sign(frame, &node(1), |content| length = content.len());
     length
 }
 
@@ -213,10 +213,10 @@ fn content_bytes(frame: &[u8]) -> usize {
 fn a_frame_altered_and_signed_again_by_its_sender_is_refused() {
     let (alice, bob) = (node(1), node(2));
     let frame = alice.seal_to(&bob, &alice.packet_to(&bob, b"hello"));
-    assert!(bob.read(&[&alice], &signed_again(&frame, &alice, |_| ())).is_ok());
+    assert!(bob.read(&[&alice], &alter_and_sign(&frame, &alice, |_| ())).is_ok());
     let mut refusals = BTreeMap::new();
     for at in 0..content_bytes(&frame) {
-        let altered = signed_again(&frame, &alice, |content| content[at] ^= 1 << (at % 8));
+        let altered = alter_and_sign(&frame, &alice, |content| content[at] ^= 1 << (at % 8));
         let reject = bob.read(&[&alice], &altered).expect_err("an altered content passed");
         *refusals.entry(reject).or_insert(0_usize) += 1;
     }
@@ -229,7 +229,7 @@ fn a_frame_altered_and_signed_again_by_its_sender_is_refused() {
 fn content_signed_again_by_an_outsider_has_an_unknown_sender() {
     let (alice, bob, mallory) = (node(1), node(2), node(4));
     let frame = alice.seal_to(&bob, &alice.packet_to(&bob, b"hello"));
-    let forged = signed_again(&frame, &mallory, |_| ());
+    let forged = alter_and_sign(&frame, &mallory, |_| ());
     assert_eq!(bob.read(&[&alice], &forged), Err(Reject::UnknownSender));
 }
 
@@ -237,7 +237,7 @@ fn content_signed_again_by_an_outsider_has_an_unknown_sender() {
 fn content_signed_again_by_another_member_is_mismatched() {
     let (alice, bob, mallory) = (node(1), node(2), node(4));
     let frame = alice.seal_to(&bob, &alice.packet_to(&bob, b"hello"));
-    let forged = signed_again(&frame, &mallory, |_| ());
+    let forged = alter_and_sign(&frame, &mallory, |_| ());
     assert_eq!(bob.read(&[&alice, &mallory], &forged), Err(Reject::Mismatched));
 }
 
@@ -251,9 +251,9 @@ fn a_frame_verifies_under_the_named_key_only() {
 }
 
 /// Signs with the inner key, then replaces s by the other value that plain ECDSA accepts.
-struct HighS(Arc<dyn SigningKey>);
+struct HighSSigner(Arc<dyn SigningKey>);
 
-impl SigningKey for HighS {
+impl SigningKey for HighSSigner {
     fn sign(&self, message: &[u8]) -> Signature {
         high_s(&self.0.sign(message))
     }
@@ -275,7 +275,7 @@ fn a_high_s_signature_is_refused() {
 
     let (alice, bob) = (node(1), node(2));
     let packet = alice.packet_to(&bob, b"hello");
-    let frame = seal(&alice.crypto, &HighS(alice.signing.clone()), &bob.kem_public(), &packet).expect("sealed");
+    let frame = seal(&alice.crypto, &HighSSigner(alice.signing.clone()), &bob.kem_public(), &packet).expect("sealed");
     assert_eq!(bob.read(&[&alice], &frame), Err(Reject::BadSignature));
 
     let (low, high) = (alice.signing.sign(b"hello"), high_s(&alice.signing.sign(b"hello")));

@@ -33,7 +33,7 @@ fn is_reader_available() -> bool {
 }
 
 /// Sends a command to the reader and returns its answer, or its error output.
-fn ask(question: &Value) -> Result<Value, String> {
+fn call_python_reader(question: &Value) -> Result<Value, String> {
     let mut child = python()
         .arg(READER)
         .stdin(Stdio::piped())
@@ -84,7 +84,7 @@ fn other_software_opens_our_frames() {
             "verifying_key": hex(&alice.signing.public()),
             "kem_seed": bob_kem_seed,
         });
-        let answer = ask(&question).expect("it opens");
+        let answer = call_python_reader(&question).expect("it opens");
         assert_eq!(unhex(&answer["plaintext"]), *packet::encode(&packet), "{length} bytes");
     }
 }
@@ -104,7 +104,7 @@ fn other_software_refuses_what_we_refuse() {
         "verifying_key": hex(&alice.signing.public()),
         "kem_seed": bob_kem_seed,
     });
-    let complaint = ask(&question).expect_err("it was altered");
+    let complaint = call_python_reader(&question).expect_err("it was altered");
     assert!(complaint.contains("the signed attributes belong to other content"), "{complaint}");
 }
 
@@ -122,7 +122,7 @@ fn we_open_frames_of_other_software() {
             "kem_public": hex(&bob.kem_public()),
             "plaintext": hex(&packet::encode(&packet)),
         });
-        let answer = ask(&question).expect("it seals");
+        let answer = call_python_reader(&question).expect("it seals");
         assert_eq!(bob.read(&[&alice], &unhex(&answer["frame"])), Ok(packet), "{length} bytes");
     }
 }

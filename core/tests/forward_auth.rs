@@ -45,7 +45,7 @@ fn typed_origins_are_normalized_or_refused() {
     }
 }
 
-fn add(cluster: &mut Cluster, index: usize, id: &str, origins: &[&str]) -> Result<(), Refusal> {
+fn add_app(cluster: &mut Cluster, index: usize, id: &str, origins: &[&str]) -> Result<(), Refusal> {
     let client = new_client(&json!({ "client_name": id, "protect": true, "origins": origins }))?;
     cluster
         .ask(
@@ -65,10 +65,10 @@ fn owner(cluster: &Cluster, origin: &str) -> Result<String, SiteLookupError> {
 
 #[test]
 fn most_specific_app_owns_a_site_and_taken_origins_are_refused() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let issuer = cluster.nodes[0].view.config.issuer.clone();
     for (id, origin) in [("all", "*.home.example"), ("lab", "*.lab.home.example"), ("nas", "nas.lab.home.example")] {
-        add(&mut cluster, 0, id, &[origin, &origin.to_uppercase()]).expect("a free origin");
+        add_app(&mut cluster, 0, id, &[origin, &origin.to_uppercase()]).expect("a free origin");
     }
     for (origin, expected) in [
         ("https://a.b.home.example", None),
@@ -85,29 +85,29 @@ fn most_specific_app_owns_a_site_and_taken_origins_are_refused() {
     let many: Vec<String> = (0..=MAX_APP_ORIGINS).map(|number| format!("host{number}.example")).collect();
     let many: Vec<&str> = many.iter().map(String::as_str).collect();
     for origins in [&["NAS.lab.home.example:443"][..], &["*.home.example"], &[issuer.as_str()], &[], &many] {
-        let refusal = add(&mut cluster, 0, "other", origins);
+        let refusal = add_app(&mut cluster, 0, "other", origins);
         assert!(matches!(refusal, Err(Refusal::Invalid(invalid)) if invalid.field == "origins"), "{origins:?}");
     }
-    add(&mut cluster, 0, "other", &many[1..]).expect("within the limit");
+    add_app(&mut cluster, 0, "other", &many[1..]).expect("within the limit");
 
     edit(&mut cluster, 0, "nas", json!({ "origins": ["nas.example"] }));
     assert_eq!(owner(&cluster, "https://nas.lab.home.example").as_deref(), Ok("lab"));
     for id in ["all", "lab", "nas", "other"] {
         cluster.ask(0, DeleteClient { id: id.into() }).expect("it exists");
     }
-    assert!(!cluster.nodes[0].view.protects_sites());
+    assert!(!cluster.nodes[0].view.has_forward_auth_apps());
 }
 
 #[test]
 fn origin_that_was_registered_twice_concurrently_is_served_by_no_app_until_one_releases_it() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(5_000);
-    add(&mut cluster, 0, "all", &["*.home.example"]).expect("a free origin");
-    cluster.split(0, 1, true);
+    add_app(&mut cluster, 0, "all", &["*.home.example"]).expect("a free origin");
+    cluster.set_partitioned(0, 1, true);
     for (index, id) in [(0, "one"), (1, "two")] {
-        add(&mut cluster, index, id, &["wiki.home.example"]).expect("it is free on this side");
+        add_app(&mut cluster, index, id, &["wiki.home.example"]).expect("it is free on this side");
     }
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(20_000);
     assert_eq!(owner(&cluster, "https://wiki.home.example"), Err(SiteLookupError::Contested));
     edit(&mut cluster, 0, "one", json!({ "client_name": "still editable" }));
@@ -159,7 +159,7 @@ impl Site {
     }
 
     /// Opens a page, and returns the query of its callback.
-    fn begin(&mut self, path: &str) -> String {
+    fn begin_sign_in(&mut self, path: &str) -> String {
         let ProxyVerdict::SignIn(cookie, location) = self.check(path) else { panic!("no redirect for {path}") };
         self.store(cookie);
         let query = |url: &str| url.split_once('?').expect("a query").1.to_owned();
@@ -169,7 +169,7 @@ impl Site {
     }
 
     /// Returns the URL at which the browser continues; `None` if the sign-in fails.
-    fn finish(&mut self, query: &str) -> Option<String> {
+    fn finish_sign_in(&mut self, query: &str) -> Option<String> {
         let answer = self.ask(Callback { query: query.to_owned().into(), headers: self.headers("/") });
         let Ok(CallbackResult::Continue { location, cookies, .. }) = answer else { return None };
         cookies.into_iter().for_each(|cookie| self.store(cookie));
@@ -194,8 +194,8 @@ fn browser_returns_to_its_page_and_never_leaves_the_site() {
         (&long_path, "/"),
     ] {
         site.cookies.clear();
-        let query = site.begin(requested);
-        assert_eq!(site.finish(&query), Some(format!("{WIKI}{expected}")), "{requested:?}");
+        let query = site.begin_sign_in(requested);
+        assert_eq!(site.finish_sign_in(&query), Some(format!("{WIKI}{expected}")), "{requested:?}");
         assert_eq!((site.check("/").result(), site.cookies.len()), (CheckResult::Session, 1));
     }
 }
@@ -203,26 +203,26 @@ fn browser_returns_to_its_page_and_never_leaves_the_site() {
 #[test]
 fn tabs_sign_in_independently_and_their_cookies_are_bounded() {
     let mut site = Site::new();
-    let tabs: Vec<String> = (0..100).map(|tab| site.begin(&format!("/tab/{tab}"))).collect();
+    let tabs: Vec<String> = (0..100).map(|tab| site.begin_sign_in(&format!("/tab/{tab}"))).collect();
     let size: usize = site.cookies.iter().map(|cookie| cookie.name.len() + cookie.value.len()).sum();
     assert!((MAX_PENDING_COOKIE_BYTES - 100..MAX_PENDING_COOKIE_BYTES + 100).contains(&size), "{size}");
-    assert_eq!(site.finish(&tabs[98]), None, "its cookie was replaced");
+    assert_eq!(site.finish_sign_in(&tabs[98]), None, "its cookie was replaced");
     for tab in [99, 0, 20] {
-        assert_eq!(site.finish(&tabs[tab]), Some(format!("{WIKI}/tab/{tab}")));
+        assert_eq!(site.finish_sign_in(&tabs[tab]), Some(format!("{WIKI}/tab/{tab}")));
     }
-    assert_eq!(site.finish(&tabs[98]), Some(format!("{WIKI}/")), "the browser is signed in by now");
+    assert_eq!(site.finish_sign_in(&tabs[98]), Some(format!("{WIKI}/")), "the browser is signed in by now");
 }
 
 #[test]
 fn code_expires_and_is_not_a_cookie() {
     for (age, is_valid) in [(SITE_CODE_TTL - Duration::from_secs(1), true), (SITE_CODE_TTL, false)] {
         let mut site = Site::new();
-        let query = site.begin("/");
+        let query = site.begin_sign_in("/");
         let value = query.split_once("code=").expect("a code").1.to_owned();
         site.store(SiteCookie { name: "__Host-symbolon_site".into(), value, max_age_s: None, is_secure: true });
         assert_eq!(site.check("/").result(), CheckResult::SignIn);
         site.flow.world.now = site.flow.world.now.after(age);
-        assert_eq!(site.finish(&query).is_some(), is_valid);
+        assert_eq!(site.finish_sign_in(&query).is_some(), is_valid);
     }
 }
 
@@ -232,9 +232,9 @@ fn cached_cookie_expires_with_its_session_and_opens_no_other_site() {
     site.flow.world.put(&AppOrigin::id("https://other.example", "wiki"), &AppOrigin {});
     let origins = vec![WIKI.into(), "https://other.example".into()];
     site.flow.world.put("wiki", &Client { name: "Wiki".into(), protect: Some(true), origins, ..Client::default() });
-    let query = site.begin("/");
-    site.finish(&query).expect("a sign-in");
-    let (admissions, known, headers) = (AdmissionCache::default(), WorkResults::default(), site.headers("/"));
+    let query = site.begin_sign_in("/");
+    site.finish_sign_in(&query).expect("a sign-in");
+    let (admissions, known, headers) = (ValidCookieCache::default(), WorkResults::default(), site.headers("/"));
     let year = Duration::from_secs(366 * 86_400);
     for (host, wait, expected) in [
         ("wiki.example", Duration::ZERO, CheckResult::Session),
@@ -244,7 +244,7 @@ fn cached_cookie_expires_with_its_session_and_opens_no_other_site() {
     ] {
         let world = &mut site.flow.world;
         world.now = world.now.after(wait);
-        let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+        let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
         let sent =
             headers.iter().map(|(name, own)| (name, if name.ends_with("-host") { host.as_bytes() } else { own }));
         let Outcome::Done { answer, .. } = check(&on, &admissions, "wiki", sent) else { panic!("{host}") };
@@ -261,8 +261,8 @@ fn groups_header_is_bounded_and_keeps_the_groups_of_the_rule() {
         site.flow.world.put(&Membership::id("eva", &group), &Membership::default());
     }
     site.flow.world.put("wiki", &AppRule { groups: Some(["z".repeat(100)].into()), ..AppRule::default() });
-    let query = site.begin("/");
-    site.finish(&query).expect("she is in the group");
+    let query = site.begin_sign_in("/");
+    site.finish_sign_in(&query).expect("she is in the group");
     let ProxyVerdict::Session(user) = site.check("/") else { panic!("she is signed in") };
     assert!(
         user.lacks_groups && (MAX_REMOTE_GROUPS_BYTES - 101..=MAX_REMOTE_GROUPS_BYTES).contains(&user.groups.len())
@@ -274,8 +274,8 @@ fn groups_header_is_bounded_and_keeps_the_groups_of_the_rule() {
 #[test]
 fn stale_node_admits_no_request() {
     let mut site = Site::new();
-    let query = site.begin("/");
-    site.finish(&query).expect("a valid code");
+    let query = site.begin_sign_in("/");
+    site.finish_sign_in(&query).expect("a valid code");
     site.flow.world.view.is_caught_up = false;
     assert_eq!(site.check("/").result(), CheckResult::Unavailable);
 }

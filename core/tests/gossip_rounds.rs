@@ -16,7 +16,7 @@ use crate::common::cluster::Cluster;
 const PEER: NodeId = NodeId([7; 16]);
 const INCARNATION: Incarnation = Incarnation(1);
 
-fn records_of(_: &View) -> Digest {
+fn fixed_record_digest(_: &View) -> Digest {
     Digest([1; 16])
 }
 
@@ -38,7 +38,7 @@ fn message_for(view: &View, number: u64) -> Message {
         your_incarnation: view.identity.incarnation,
         changes: view.cells.vector().iter().collect(),
         digest: view.cells.root(),
-        record_digest: records_of(view),
+        record_digest: fixed_record_digest(view),
         your_record: own.version,
         ..Message::default()
     }
@@ -51,11 +51,11 @@ fn receive(peer: &mut Peer, view: &View, message: Message) {
 }
 
 /// Runs one gossip round, and returns whether another follows at once.
-fn round(gossip: &mut Gossip, held: &Arc<View>, view: &View, meanwhile: impl FnOnce(&mut Gossip)) -> bool {
-    round_of(gossip, held, view, false, meanwhile)
+fn run_round(gossip: &mut Gossip, held: &Arc<View>, view: &View, meanwhile: impl FnOnce(&mut Gossip)) -> bool {
+    run_round_with(gossip, held, view, false, meanwhile)
 }
 
-fn round_of(
+fn run_round_with(
     gossip: &mut Gossip,
     held: &Arc<View>,
     view: &View,
@@ -66,29 +66,32 @@ fn round_of(
     meanwhile(gossip);
     let flight = gossip.complete_round(PEER, exchange, Tick(0)).expect("it is in flight");
     let peer = gossip.peers.get_mut(&PEER).expect("it is known");
-    peer.needs_another_round(&flight, view, records_of(view), eager)
+    peer.needs_another_round(&flight, view, fixed_record_digest(view), eager)
 }
 
 #[test]
 fn rounds_continue_only_while_they_make_progress() {
     let (cluster, mut gossip) = node_with_peer();
     let view = cluster.nodes[0].view.clone();
-    let goes_on = |gossip: &mut Gossip| round(gossip, &view, &view, |_| {});
+    let goes_on = |gossip: &mut Gossip| run_round(gossip, &view, &view, |_| {});
     let times = (0..10).take_while(|_| goes_on(&mut gossip)).count();
     assert_eq!(times, 3, "it never says that it holds what we hold");
     assert!(!goes_on(&mut gossip));
 
     let news = |gossip: &mut Gossip| {
         gossip.push_within(Duration::ZERO, Tick(0));
-        assert!(gossip.due_peers(&view, records_of(&view), false, Tick(0)).is_empty(), "a round is in flight");
+        assert!(
+            gossip.due_peers(&view, fixed_record_digest(&view), false, Tick(0)).is_empty(),
+            "a round is in flight"
+        );
     };
-    assert!(round(&mut gossip, &view, &view, news), "what is new here by now waits for nothing");
+    assert!(run_round(&mut gossip, &view, &view, news), "what is new here by now waits for nothing");
     assert!(!goes_on(&mut gossip), "once");
 }
 
 #[test]
 fn changes_merged_during_a_round_are_not_relayed() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let mut gossip = Gossip::new([1; 32], &cluster.nodes[0].config.gossip, Tick(0));
     gossip.add_peer(PEER, &"https://them".into(), Tick(0));
     let before = cluster.nodes[0].view.clone();
@@ -98,12 +101,12 @@ fn changes_merged_during_a_round_are_not_relayed() {
     assert!(after.get::<Scope>("theirs").is_some());
     let goes_on = |gossip: &mut Gossip, held: &Arc<View>, eager| {
         receive(gossip.peers.get_mut(&PEER).expect("it is known"), &after, message_for(&before, 1));
-        round_of(gossip, held, &after, eager, |_| {})
+        run_round_with(gossip, held, &after, eager, |_| {})
     };
     assert!(!goes_on(&mut gossip, &before, false), "it holds what was held when the round was opened");
     assert!(goes_on(&mut gossip, &after, false), "here it does not");
     assert!(goes_on(&mut gossip, &before, true), "unless its author cannot reach everybody");
-    assert!(!gossip.peers[&PEER].is_equal(&after, records_of(&after)), "and is asked again in an interval");
+    assert!(!gossip.peers[&PEER].is_equal(&after, fixed_record_digest(&after)), "and is asked again in an interval");
 }
 
 #[test]
@@ -117,7 +120,7 @@ fn local_write_during_a_round_starts_another_even_if_a_reply_carried_it() {
     receive(peer, &after, message_for(&before, 1)); // The peer sent this before it received our change.
     let flight = gossip.complete_round(PEER, exchange, Tick(0)).expect("it is in flight");
     let peer = gossip.peers.get_mut(&PEER).expect("it is known");
-    assert!(peer.needs_another_round(&flight, &after, records_of(&after), false));
+    assert!(peer.needs_another_round(&flight, &after, fixed_record_digest(&after), false));
 }
 
 /// Whether gossip continues after the peer lists these record versions. `listed` is whether we sent it our list.
@@ -128,12 +131,17 @@ fn continues_after(view: &Arc<View>, listed: bool, versions: Vec<(NodeId, u64)>)
     let lists = Message { record_versions: versions, record_digest: Digest([2; 16]), ..message_for(view, 1) };
     receive(gossip.peers.get_mut(&PEER).expect("it is known"), view, lists);
     let flight = gossip.complete_round(PEER, exchange, Tick(0)).expect("it is in flight");
-    gossip.peers.get_mut(&PEER).expect("it is known").needs_another_round(&flight, view, records_of(view), false)
+    gossip.peers.get_mut(&PEER).expect("it is known").needs_another_round(
+        &flight,
+        view,
+        fixed_record_digest(view),
+        false,
+    )
 }
 
 #[test]
 fn differing_record_list_triggers_a_push_or_a_pull() {
-    let cluster = Cluster::of(2);
+    let cluster = Cluster::with_nodes(2);
     let view = cluster.nodes[0].view.clone();
     let all: Vec<(NodeId, u64)> = view.nodes.values().map(|record| (record.node, record.version)).collect();
     assert!(!continues_after(&view, true, all.clone()), "both hold the same, whatever the digest was a moment ago");
@@ -190,7 +198,7 @@ fn ignored_records_do_not_block_other_records() {
     let local = LocalState {
         view: &view,
         number: 1,
-        record_digest: records_of(&view),
+        record_digest: fixed_record_digest(&view),
         expiring: Digest::default(),
         kinds: view.entry_kinds(),
         marks: &marks,

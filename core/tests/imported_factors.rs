@@ -42,7 +42,7 @@ fn ticket(cluster: &mut Cluster, name: &str) -> Option<Zeroizing<String>> {
 }
 
 /// Signs in with the password and the code of this many steps from now.
-fn with_code(cluster: &mut Cluster, name: &str, key: &TotpKey, steps: u64) -> Option<Session> {
+fn sign_in_with_code(cluster: &mut Cluster, name: &str, key: &TotpKey, steps: u64) -> Option<Session> {
     let ticket = ticket(cluster, name).expect("the password alone is not enough");
     let code = totp::code_for(key, Wall(cluster.now(0).wall.0 + steps * u64::from(key.period_s) * 1000));
     Some(cluster.ask(0, VerifySecondFactor { ticket, proof: FactorProof::Code(code.into()) }).ok()?.session)
@@ -59,7 +59,7 @@ fn codes_match_rfc_6238_for_all_hash_functions() {
 #[test]
 fn imported_codes_work_once_and_older_builds_still_demand_a_factor() {
     use TotpAlgorithm::*;
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let cases = [
         (key(10, Sha1, 6, 30), false),
         (key(20, Sha1, 6, 30), false),
@@ -72,7 +72,7 @@ fn imported_codes_work_once_and_older_builds_still_demand_a_factor() {
         cluster.ask(0, with_totp(&name, key)).expect("a new user");
         assert_eq!(cluster.nodes[0].view.totp_key_cell(&name).is_some(), *is_stored, "{name}");
         assert!(as_older_build(&cluster.nodes[0].view).has_second_factor(&name));
-        assert!(with_code(&mut cluster, &name, key, 3).is_none(), "{name}");
+        assert!(sign_in_with_code(&mut cluster, &name, key, 3).is_none(), "{name}");
         let code = totp::code_for(key, cluster.now(0).wall);
         for is_accepted in [true, false] {
             let (ticket, proof) =
@@ -84,10 +84,10 @@ fn imported_codes_work_once_and_older_builds_still_demand_a_factor() {
 
 #[test]
 fn replacing_or_removing_an_imported_authenticator_removes_its_key() {
-    let (mut cluster, key) = (Cluster::of(1), key(32, TotpAlgorithm::Sha256, 8, 60));
+    let (mut cluster, key) = (Cluster::with_nodes(1), key(32, TotpAlgorithm::Sha256, 8, 60));
     for name in ["replace", "stop", "reset", "delete"] {
         cluster.ask(0, with_totp(name, &key)).expect("a new user");
-        let session = with_code(&mut cluster, name, &key, 0).expect("a valid code");
+        let session = sign_in_with_code(&mut cluster, name, &key, 0).expect("a valid code");
         match name {
             "replace" => {
                 let started =
@@ -96,8 +96,8 @@ fn replacing_or_removing_an_imported_authenticator_removes_its_key() {
                 let code = totp::code_for(&new, cluster.now(0).wall);
                 let codes = cluster.ask(0, ConfirmAuthenticator { session, hidden: started.hidden, code });
                 assert!(!codes.expect("a valid code").is_empty());
-                assert!(with_code(&mut cluster, name, &key, 1).is_none());
-                assert!(with_code(&mut cluster, name, &new, 1).is_some());
+                assert!(sign_in_with_code(&mut cluster, name, &key, 1).is_none());
+                assert!(sign_in_with_code(&mut cluster, name, &new, 1).is_some());
             }
             "stop" => cluster.ask(0, DisableSecondFactor { session }).expect("a fresh session"),
             "reset" => cluster.ask(0, ResetFactors { name: name.into() }).expect("the user exists"),
@@ -110,31 +110,31 @@ fn replacing_or_removing_an_imported_authenticator_removes_its_key() {
 
 #[test]
 fn concurrent_imports_of_different_keys_accept_neither() {
-    let (mut cluster, keys) = (Cluster::of(2), [32, 33].map(|bytes| key(bytes, TotpAlgorithm::Sha1, 6, 30)));
-    cluster.split(0, 1, true);
+    let (mut cluster, keys) = (Cluster::with_nodes(2), [32, 33].map(|bytes| key(bytes, TotpAlgorithm::Sha1, 6, 30)));
+    cluster.set_partitioned(0, 1, true);
     for (place, own) in keys.iter().enumerate() {
         cluster.ask(place, with_totp("same", &keys[0])).expect("a new user");
         cluster.ask(place, with_totp("different", own)).expect("a new user");
     }
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
-    assert!(with_code(&mut cluster, "same", &keys[0], 0).is_some());
-    assert!(keys.iter().all(|key| with_code(&mut cluster, "different", key, 0).is_none()));
+    assert!(sign_in_with_code(&mut cluster, "same", &keys[0], 0).is_some());
+    assert!(keys.iter().all(|key| sign_in_with_code(&mut cluster, "different", key, 0).is_none()));
 }
 
-fn text(bytes: &[u8]) -> String {
+fn base64url(bytes: &[u8]) -> String {
     BASE64URL_NOPAD.encode(bytes)
 }
 
 /// A passkey at the source, with the UUID as text for its user handle.
 fn source_key(fill: u8, rp_id: &str) -> SoftwareKey {
     let mut key = SoftwareKey::new(fill, rp_id);
-    (key.origin, key.handle) = (format!("https://{HOST}"), Some(text(UUID.as_bytes())));
+    (key.origin, key.handle) = (format!("https://{HOST}"), Some(base64url(UUID.as_bytes())));
     key
 }
 
 fn with_passkey(name: &str, key: &SoftwareKey, is_second_factor: bool) -> ImportUser {
-    let (id, public, rp_id) = (text(&key.credential), text(&key.public()), key.site.clone());
+    let (id, public, rp_id) = (base64url(&key.credential), base64url(&key.public()), key.site.clone());
     let handle = key.handle.clone().unwrap_or_default();
     let factors = move |on: &Context<'_>, name: &str, sub: Sub| -> Vec<Change> {
         let source = SourcePasskey {
@@ -151,7 +151,7 @@ fn with_passkey(name: &str, key: &SoftwareKey, is_second_factor: bool) -> Import
     ImportUser { factors: Box::new(factors), ..user(name, None) }
 }
 
-fn with_key(cluster: &mut Cluster, browser: &str, key: &SoftwareKey) -> Option<Session> {
+fn sign_in_with_passkey(cluster: &mut Cluster, browser: &str, key: &SoftwareKey) -> Option<Session> {
     let options = cluster.ask(0, BeginPasskeyLogin { browser: browser.to_owned().into() }).expect("a challenge");
     let question = LogInWithPasskey { browser: browser.to_owned().into(), answer: key.get(&options) };
     Some(cluster.ask(0, question).ok()?.session)
@@ -159,7 +159,7 @@ fn with_key(cluster: &mut Cluster, browser: &str, key: &SoftwareKey) -> Option<S
 
 #[test]
 fn imported_passkeys_work_with_their_handle_and_relying_party_until_removed() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     cluster.kill(0);
     let issuer = format!("https://{HOST}");
     cluster.nodes[0].config = Config { issuer, ..Config::clone(&cluster.nodes[0].config) }.into();
@@ -173,16 +173,16 @@ fn imported_passkeys_work_with_their_handle_and_relying_party_until_removed() {
     let mut own = source_key(1, HOST);
     cluster.ask(0, with_passkey("eva", &own, false)).expect("a new user");
     assert_eq!(rp_ids(&mut cluster, "any"), json!([HOST, null]));
-    assert!(ticket(&mut cluster, "eva").is_none() && with_key(&mut cluster, "any", &own).is_some());
-    own.handle = Some(text(b"another handle"));
-    assert!(with_key(&mut cluster, "any", &own).is_none());
+    assert!(ticket(&mut cluster, "eva").is_none() && sign_in_with_passkey(&mut cluster, "any", &own).is_some());
+    own.handle = Some(base64url(b"another handle"));
+    assert!(sign_in_with_passkey(&mut cluster, "any", &own).is_none());
 
     // The source does not export the handle.
     let mut unknown = source_key(3, HOST);
     let handle = unknown.handle.take();
     cluster.ask(0, with_passkey("cy", &unknown, false)).expect("a new user");
     unknown.handle = handle;
-    assert!(with_key(&mut cluster, "any", &unknown).is_some());
+    assert!(sign_in_with_passkey(&mut cluster, "any", &unknown).is_some());
     cluster.ask(0, ResetFactors { name: "cy".into() }).expect("the user exists");
 
     // A security key that neither verifies its user nor stores a handle.
@@ -193,9 +193,9 @@ fn imported_passkeys_work_with_their_handle_and_relying_party_until_removed() {
     let half = ticket(&mut cluster, "ben").expect("the password alone is not enough");
     assert_eq!(rp_ids(&mut cluster, "any"), json!([PARENT, [PARENT, HOST]]));
     assert_eq!(rp_ids(&mut cluster, &half), json!([PARENT, null]));
-    assert!(with_key(&mut cluster, "any", &second).is_none());
-    assert!(with_key(&mut cluster, &half, &source_key(2, HOST)).is_none());
-    let session = with_key(&mut cluster, &half, &second).expect("both factors");
+    assert!(sign_in_with_passkey(&mut cluster, "any", &second).is_none());
+    assert!(sign_in_with_passkey(&mut cluster, &half, &source_key(2, HOST)).is_none());
+    let session = sign_in_with_passkey(&mut cluster, &half, &second).expect("both factors");
 
     cluster.ask(0, RemovePasskey { session, credential: second.credential }).expect("a fresh session");
     assert!(ticket(&mut cluster, "ben").is_none());
@@ -207,7 +207,7 @@ fn imported_passkeys_work_with_their_handle_and_relying_party_until_removed() {
 #[test]
 fn unusable_factors_are_reported_and_store_nothing() {
     let (world, known, sub) = (World::new(), WorkResults::default(), Sub([7; 16]));
-    let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+    let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
     let [short, valid, long] = [9, 20, 129].map(|bytes| BASE32_NOPAD.encode(&vec![1; bytes]));
     let totp = SourceTotp { secret: &valid, algorithm: "SHA1", digits: 6, period_s: 30 };
     let secrets = [&*short, &*long, "not base32"].map(|secret| SourceTotp { secret, ..totp });
@@ -217,7 +217,7 @@ fn unusable_factors_are_reported_and_store_nothing() {
         assert!(imported::import_authenticator(&on, "eva", sub, source).is_err());
     }
 
-    let (public, handle) = (text(&SoftwareKey::new(1, HOST).public()), text(&sub.0));
+    let (public, handle) = (base64url(&SoftwareKey::new(1, HOST).public()), base64url(&sub.0));
     let key = SourcePasskey {
         name: "",
         credential_id: "AQID",
@@ -227,7 +227,7 @@ fn unusable_factors_are_reported_and_store_nothing() {
         is_second_factor: true,
         is_synced: false,
     };
-    let (es384, long) = (text(&cose(2, -35, Some(2), &[(-2, &[1; 48]), (-3, &[2; 48])])), text(&[1; 65]));
+    let (es384, long) = (base64url(&cose(2, -35, Some(2), &[(-2, &[1; 48]), (-3, &[2; 48])])), base64url(&[1; 65]));
     let hosts = ["other.example", "example", "d.example", "a.id.example"];
     let others = [
         SourcePasskey { public_key: &es384, ..key },
@@ -240,8 +240,10 @@ fn unusable_factors_are_reported_and_store_nothing() {
         assert!(result.lost_second_factor && result.changes.is_empty() && result.skipped.len() == 1, "{source:?}");
     }
     let twice = imported::import_passkeys(&on, "eva", sub, &[key, key]);
-    assert!(twice.skipped.len() == 1 && !twice.lost_second_factor && !imported::needs_capability(&twice.changes));
-    let ids: Vec<String> = (0..=MAX_PASSKEYS).map(|number| text(&number.to_be_bytes())).collect();
+    assert!(
+        twice.skipped.len() == 1 && !twice.lost_second_factor && !imported::needs_import_capability(&twice.changes)
+    );
+    let ids: Vec<String> = (0..=MAX_PASSKEYS).map(|number| base64url(&number.to_be_bytes())).collect();
     let many: Vec<SourcePasskey<'_>> = ids.iter().map(|id| SourcePasskey { credential_id: id, ..key }).collect();
     assert_eq!(imported::import_passkeys(&on, "eva", sub, &many).credentials.len(), MAX_PASSKEYS);
 }

@@ -14,8 +14,8 @@ use crate::common::cluster::Cluster;
 /// Base64 for 16 and for 32 bytes.
 const SALT: &str = "c2FsdHNhbHRzYWx0c2FsdA";
 const OUTPUT: &str = "b3V0cHV0b3V0cHV0b3V0cHV0b3V0cHV0b3V0cHV0b3U";
-const OLD: &str = "$pbkdf2-sha256$10$c2FsdA$b3V0cHV0b3V0cHV0b3V0cHV0";
-const NEW: &str = "a new and long password";
+const IMPORTED_HASH: &str = "$pbkdf2-sha256$10$c2FsdA$b3V0cHV0b3V0cHV0b3V0cHV0";
+const NEW_PASSWORD: &str = "a new and long password";
 
 fn phc(prefix: &str) -> String {
     format!("{prefix}${SALT}${OUTPUT}")
@@ -45,7 +45,7 @@ impl Decision for ImportUser {
     }
 }
 
-/// Replaces a client's secret with the imported hash [`OLD`].
+/// Replaces a client's secret with the imported hash [`IMPORTED_HASH`].
 struct ImportSecret(String);
 
 impl Decision for ImportSecret {
@@ -56,7 +56,7 @@ impl Decision for ImportSecret {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let client = on.state.get::<Client>(&self.0).expect("the client exists");
-        Ok(((), foreign_hash::secret_changes(on, &self.0, client, &parse(OLD)?)?))
+        Ok(((), foreign_hash::secret_changes(on, &self.0, client, &parse(IMPORTED_HASH)?)?))
     }
 }
 
@@ -141,35 +141,40 @@ fn refusal_names_the_scheme_and_no_part_of_the_hash() {
 
 #[test]
 fn upgrade_ends_no_session_and_loses_to_concurrent_changes() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     for name in ["kept", "changed", "replaced"] {
-        cluster.ask(0, ImportUser(name, OLD.into())).expect("a new user");
+        cluster.ask(0, ImportUser(name, IMPORTED_HASH.into())).expect("a new user");
     }
     let credential = cluster.nodes[0].view.credential("kept").expect("a password").clone();
     assert!(parse(&credential.password).is_err(), "an older build finds no hash");
     assert!(cluster.ask(0, log_in("kept", &credential.password)).is_err());
-    set_password(&mut cluster, "kept", plain(OLD));
-    set_password(&mut cluster, "kept", Some(Password::Hash(OLD.into())));
+    set_password(&mut cluster, "kept", plain(IMPORTED_HASH));
+    set_password(&mut cluster, "kept", Some(Password::Hash(IMPORTED_HASH.into())));
     cluster.run_ms(2_000);
     assert_eq!(cluster.nodes[1].view.foreign_passwords().count(), 3);
 
-    cluster.split(0, 1, true);
-    set_password(&mut cluster, "changed", plain(NEW));
+    cluster.set_partitioned(0, 1, true);
+    set_password(&mut cluster, "changed", plain(NEW_PASSWORD));
     cluster.ask(0, DeleteUser { name: "replaced".into() }).expect("the user exists");
-    cluster.ask(0, add("replaced", plain(NEW))).expect("the name is free");
+    cluster.ask(0, add("replaced", plain(NEW_PASSWORD))).expect("the name is free");
     assert_eq!(cluster.nodes[0].view.ids(ImportedPassword::COLLECTION, "").count(), 1, "replaced hashes are removed");
-    let session = cluster.ask(0, log_in("kept", OLD)).expect("the password").signed_in().expect("one factor");
+    let session =
+        cluster.ask(0, log_in("kept", IMPORTED_HASH)).expect("the password").signed_in().expect("one factor");
     cluster.run_ms(1_000);
     for name in ["kept", "changed", "replaced"] {
-        cluster.ask(1, log_in(name, OLD)).expect("this side has the imported password");
+        cluster.ask(1, log_in(name, IMPORTED_HASH)).expect("this side has the imported password");
     }
     assert_eq!(cluster.nodes[1].view.foreign_passwords().count(), 0);
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(20_000);
     cluster.assert_converged();
 
     for place in [0, 1] {
-        for (name, valid, invalid) in [("kept", OLD, NEW), ("changed", NEW, OLD), ("replaced", NEW, OLD)] {
+        for (name, valid, invalid) in [
+            ("kept", IMPORTED_HASH, NEW_PASSWORD),
+            ("changed", NEW_PASSWORD, IMPORTED_HASH),
+            ("replaced", NEW_PASSWORD, IMPORTED_HASH),
+        ] {
             assert!(cluster.ask(place, log_in(name, valid)).is_ok(), "{name}");
             assert!(cluster.ask(place, log_in(name, invalid)).is_err(), "{name}");
         }
@@ -180,7 +185,7 @@ fn upgrade_ends_no_session_and_loses_to_concurrent_changes() {
 
 #[test]
 fn slowest_hashes_follow_imports_and_upgrades() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let mut slowest = SlowestHashes::from_view(&cluster.nodes[0].view);
     let costs = |slowest: &SlowestHashes| -> Vec<(&str, u64)> {
         slowest.hashes().map(|hash| (hash.scheme().name(), hash.scheme().relative_cost())).collect()
@@ -211,7 +216,7 @@ fn authenticate(cluster: &mut Cluster, id: &str, secret: &str) -> (usize, bool) 
 
 #[test]
 fn imported_secret_is_upgraded_once_and_revoked_like_any_other() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let [rotated, deleted] = [(); 2].map(|()| {
         let id = cluster.create_client(0);
         cluster.ask(0, ImportSecret(id.clone())).expect("the client has a secret");
@@ -224,14 +229,14 @@ fn imported_secret_is_upgraded_once_and_revoked_like_any_other() {
     assert_eq!(authenticate(&mut cluster, &rotated, &new), (0, true));
     for id in [&rotated, &deleted] {
         assert_eq!(authenticate(&mut cluster, id, "wrong"), (0, false));
-        assert_eq!(authenticate(&mut cluster, id, OLD), (1, true));
-        assert_eq!(authenticate(&mut cluster, id, OLD), (0, true));
+        assert_eq!(authenticate(&mut cluster, id, IMPORTED_HASH), (1, true));
+        assert_eq!(authenticate(&mut cluster, id, IMPORTED_HASH), (0, true));
         assert_eq!(authenticate(&mut cluster, id, "wrong"), (0, false));
     }
     rotate(&mut cluster);
     cluster.ask(0, DeleteClient { id: deleted.clone() }).expect("the client exists");
     for id in [&rotated, &deleted] {
-        assert_eq!(authenticate(&mut cluster, id, OLD), (0, false));
+        assert_eq!(authenticate(&mut cluster, id, IMPORTED_HASH), (0, false));
     }
     assert_eq!(cluster.nodes[0].view.ids(ImportedSecret::COLLECTION, "").count(), 0);
 }

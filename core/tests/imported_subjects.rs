@@ -7,11 +7,11 @@ use symbolon_core::admin::{AddUser, DeleteUser, RenameUser, SetDisabled};
 use symbolon_core::apps::AppIdentity;
 use symbolon_core::config::Config;
 use symbolon_core::login::imported::{self, SourceSubjects};
-use symbolon_core::oauth::{Authorize, NotifyApps};
+use symbolon_core::oauth::{Authorize, SendLogoutTokens};
 use symbolon_core::request::{Change, Context, Decision, DecisionResult, Outcome, Refusal, Work};
 use symbolon_core::state::{
-    Capability, Client, CollectionValue, Credential, FormerSubjects, MAX_SUBJECT_BYTES, Profile, Sub, SubjectUse,
-    UserRange, View,
+    Capability, Client, CollectionValue, Credential, FormerSubjects, MAX_SUBJECT_BYTES, Profile, Sub,
+    SubjectOwnership, UserRange, View,
 };
 
 use crate::common::cluster::Cluster;
@@ -55,7 +55,7 @@ impl Decision for ImportUser {
         changes.push(Change::put(name, &sub)?);
         changes.push(Change::put(name, &Credential::new("secret".into(), on.now.wall, sub))?);
         changes.extend((self.factors)(on, name, sub));
-        imported::check_members(on.state, &changes)?;
+        imported::check_cluster_support(on.state, &changes)?;
         Ok((sub, changes))
     }
 }
@@ -69,10 +69,10 @@ pub fn refused_field<T>(answer: Result<T, Refusal>) -> Option<String> {
 
 /// The view of a build from before imports.
 pub fn as_older_build(view: &View) -> View {
-    View { config: older(&view.config).into(), ..view.clone() }
+    View { config: older_build_config(&view.config).into(), ..view.clone() }
 }
 
-fn older(config: &Config) -> Config {
+fn older_build_config(config: &Config) -> Config {
     let mut config = config.clone();
     config.without.capabilities.insert(Capability::IMPORTED_IDENTITIES.0);
     config.without.collections.extend(61..=64);
@@ -94,7 +94,7 @@ fn is_disabled(view: &View, name: &str) -> bool {
 
 #[test]
 fn any_valid_subject_is_kept_and_only_lowercase_uuids_need_no_capability() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let longest = "x".repeat(MAX_SUBJECT_BYTES);
     let cases = [
         (UUID, false),
@@ -111,7 +111,7 @@ fn any_valid_subject_is_kept_and_only_lowercase_uuids_need_no_capability() {
         assert_eq!(view.public_subject(&name, sub), subject);
         assert_eq!(view.former_subjects(&name, sub).is_some(), is_stored, "{subject}");
         assert_eq!((is_disabled(view, &name), is_disabled(&as_older_build(view), &name)), (false, is_stored));
-        assert_eq!(view.subject_use(subject), Some(SubjectUse::User(name)));
+        assert_eq!(view.subject_ownership(subject), Some(SubjectOwnership::User(name)));
     }
     for subject in ["", " a", "a\n", "é", &"y".repeat(MAX_SUBJECT_BYTES + 1), &UUID.to_uppercase(), FEDERATED] {
         assert_eq!(refused_field(cluster.ask(0, user("other", Some(subject)))).as_deref(), Some("sub"), "{subject}");
@@ -124,15 +124,15 @@ fn any_valid_subject_is_kept_and_only_lowercase_uuids_need_no_capability() {
 
 #[test]
 fn subjects_survive_renames_and_are_never_inherited_or_reused() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let by_app = [("wiki".to_owned(), "sector-1".to_owned())].into();
     let sub = cluster.ask(0, ImportUser { by_app, ..user("eva", Some(FEDERATED)) }).expect("valid subjects");
     // The first lookup of a UUID builds the index, and the second finds a user who was added to it later.
     for name in ["early", "late"] {
         let native = add(&mut cluster, name).to_string();
-        assert_eq!(cluster.nodes[0].view.subject_use(&native), Some(SubjectUse::User(name.into())));
+        assert_eq!(cluster.nodes[0].view.subject_ownership(&native), Some(SubjectOwnership::User(name.into())));
         delete(&mut cluster, name);
-        assert_eq!(cluster.nodes[0].view.subject_use(&native), Some(SubjectUse::Deleted));
+        assert_eq!(cluster.nodes[0].view.subject_ownership(&native), Some(SubjectOwnership::Deleted));
     }
     cluster.ask(0, RenameUser { user: "eva".into(), name: "eve".into() }).expect("the name is free");
     for disabled in [true, false] {
@@ -159,8 +159,8 @@ fn subjects_survive_renames_and_are_never_inherited_or_reused() {
 
 #[test]
 fn concurrent_imports_give_one_user_or_disable_both() {
-    let mut cluster = Cluster::of(2);
-    cluster.split(0, 1, true);
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.set_partitioned(0, 1, true);
     let mut derived = Vec::new();
     for (place, names) in [["a1", "b1"], ["a2", "b2"]].into_iter().enumerate() {
         derived.push(cluster.ask(place, user("ben", None)).expect("a new user"));
@@ -168,7 +168,7 @@ fn concurrent_imports_give_one_user_or_disable_both() {
             cluster.ask(place, user(name, Some(subject))).expect("this side knows no conflict");
         }
     }
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
     assert_eq!(derived[0], derived[1]);
     cluster.kill(1);
@@ -185,16 +185,16 @@ fn concurrent_imports_give_one_user_or_disable_both() {
     cluster.run_ms(10_000);
     for node in &cluster.nodes {
         assert_eq!(disabled(&node.view), ["b1"]);
-        assert_eq!(node.view.subject_use(UUID), Some(SubjectUse::User("a1".into())));
+        assert_eq!(node.view.subject_ownership(UUID), Some(SubjectOwnership::User("a1".into())));
     }
 }
 
 #[test]
 fn older_member_blocks_only_former_subjects_and_is_outdated_while_they_exist() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.ask(0, user("eva", Some(FEDERATED))).expect("all members are current");
     cluster.kill(1);
-    cluster.nodes[1].config = older(&cluster.nodes[1].config).into();
+    cluster.nodes[1].config = older_build_config(&cluster.nodes[1].config).into();
     cluster.boot(1).expect("an intact disk");
     cluster.run_ms(120_000);
     assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 1);
@@ -232,7 +232,7 @@ fn tokens_hints_and_logout_tokens_use_the_former_subject() {
 
         let tokens = flow.redeem(&flow.code(), "").expect("a valid code");
         let hint = tokens.id_token.clone().expect("an ID token");
-        let introspected = flow.world.introspected(&tokens.access_token);
+        let introspected = flow.world.introspect_json(&tokens.access_token);
         let userinfo = flow.userinfo(&tokens).expect("a valid token");
         for claims in [claims(&hint), claims(&tokens.access_token), introspected, userinfo] {
             assert_eq!(claims["sub"], expected, "{claims}");
@@ -244,7 +244,7 @@ fn tokens_hints_and_logout_tokens_use_the_former_subject() {
 
         let sid = flow.session().sid;
         delete_eva(&mut flow);
-        let Outcome::Work(Work::Tell { text, .. }) = flow.world.decide(&NotifyApps { sid }) else {
+        let Outcome::Work(Work::Tell { text, .. }) = flow.world.decide(&SendLogoutTokens { sid }) else {
             panic!("the app gets a logout token")
         };
         assert_eq!(claims(&text)["sub"], expected);

@@ -22,7 +22,7 @@ use crate::members_common::World;
 const PASSWORD: &str = "violet harbor quartz 41";
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-fn creation(max_uses: u32, groups: &[&str]) -> CreateInvitation {
+fn creation_request(max_uses: u32, groups: &[&str]) -> CreateInvitation {
     let groups = groups.iter().map(|group| (*group).to_owned()).collect();
     CreateInvitation { description: "class".into(), lifetime: DAY, max_uses, groups, creator: Actor::Operator }
 }
@@ -77,10 +77,10 @@ impl Decision for Write {
 
 #[test]
 fn invalid_forms_use_nothing_and_valid_ones_create_users_up_to_the_limit() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     add_group(&mut cluster, "staff");
     ["tom", "tim"].into_iter().for_each(|name| add_user(&mut cluster, name, "shared@example.org", &[]));
-    let invitation = cluster.ask(0, creation(2, &["staff"])).expect("a valid invitation");
+    let invitation = cluster.ask(0, creation_request(2, &["staff"])).expect("a valid invitation");
     let eva = || form(&invitation, "Eva");
     let flawed = [
         ("user", form(&invitation, "")),
@@ -112,13 +112,13 @@ fn invalid_forms_use_nothing_and_valid_ones_create_users_up_to_the_limit() {
 
 #[test]
 fn visitor_cannot_choose_a_former_reserved_or_misleading_name() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     ["boss", "gmay"].into_iter().for_each(|name| add_user(&mut cluster, name, "shared@example.org", &[]));
     let profile = json!({ "name": "Gina May-Berg" });
     cluster.ask(0, EditUser { name: "gmay".into(), profile, password: None }).expect("a valid name");
     cluster.ask(0, RenameUser { user: "boss".into(), name: "chief".into() }).expect("a free name");
     cluster.ask(0, DeleteUser { name: "boss".into() }).expect("the user exists");
-    let invitation = cluster.ask(0, creation(9, &[])).expect("a valid invitation");
+    let invitation = cluster.ask(0, creation_request(9, &[])).expect("a valid invitation");
     cluster.run_ms(2_000);
     for name in ["Boss", "chief", "root", "*", "../etc", "-rf", "a b", "gina.may_berg", "gm\u{430}y", "\u{1d5c0}may"]
     {
@@ -135,17 +135,18 @@ fn visitor_cannot_choose_a_former_reserved_or_misleading_name() {
 
 #[test]
 fn creation_is_refused_beyond_each_limit_and_for_roles() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     cluster.reconfigure(0, Config { helper_group: "desk".into(), ..config("n1") });
     let groups: Vec<String> = (0..=MAX_INVITATION_GROUPS).map(|number| format!("g{number}")).collect();
     groups.iter().map(String::as_str).chain(["desk"]).for_each(|group| add_group(&mut cluster, group));
     add_user(&mut cluster, "hal", "hal@example.org", &["desk"]);
-    let longest = || CreateInvitation { lifetime: MAX_USER_INVITATION_TTL, ..creation(MAX_INVITATION_USES, &[]) };
+    let longest =
+        || CreateInvitation { lifetime: MAX_USER_INVITATION_TTL, ..creation_request(MAX_INVITATION_USES, &[]) };
     for (field, question) in [
-        ("max_uses", creation(0, &[])),
-        ("max_uses", creation(MAX_INVITATION_USES + 1, &[])),
-        ("groups", creation(1, &[ADMINS])),
-        ("groups", creation(1, &["desk"])),
+        ("max_uses", creation_request(0, &[])),
+        ("max_uses", creation_request(MAX_INVITATION_USES + 1, &[])),
+        ("groups", creation_request(1, &[ADMINS])),
+        ("groups", creation_request(1, &["desk"])),
         ("groups", CreateInvitation { groups: groups.into_iter().collect(), ..longest() }),
         ("expires_in_s", CreateInvitation { lifetime: Duration::ZERO, ..longest() }),
         (
@@ -157,7 +158,7 @@ fn creation_is_refused_beyond_each_limit_and_for_roles() {
         let refusal = cluster.ask(0, question).expect_err(field);
         assert!(matches!(&refusal, Refusal::Invalid(invalid) if invalid.field == field), "{field}: {refusal}");
     }
-    assert_eq!(cluster.ask(0, creation(1, &["absent"])).err(), Some(Refusal::not_found("group", "absent")));
+    assert_eq!(cluster.ask(0, creation_request(1, &["absent"])).err(), Some(Refusal::not_found("group", "absent")));
     let ids: Vec<_> = (0..MAX_OPEN_USER_INVITATIONS).map(|_| cluster.ask(0, longest()).expect("room").id).collect();
     assert!(cluster.ask(0, longest()).is_err());
     cluster.ask(0, RevokeInvitation { id: ids[0].clone() }).expect("it exists");
@@ -166,14 +167,14 @@ fn creation_is_refused_beyond_each_limit_and_for_roles() {
 
 #[test]
 fn creation_is_refused_while_a_member_lacks_the_capability() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let mut older = (*cluster.nodes[1].config).clone();
     older.without.capabilities.insert(Capability::USER_INVITATIONS.0);
     cluster.kill(1);
     cluster.nodes[1].config = older.into();
     cluster.boot(1).expect("the disk is sound");
     cluster.run_ms(10_000);
-    let refusal = cluster.ask(0, creation(1, &[])).expect_err("n2 is older");
+    let refusal = cluster.ask(0, creation_request(1, &[])).expect_err("n2 is older");
     assert!(
         matches!(&refusal, Refusal::Invalid(invalid) if invalid.field == "nodes" && invalid.problem.contains("n2"))
     );
@@ -181,14 +182,14 @@ fn creation_is_refused_while_a_member_lacks_the_capability() {
 
 #[test]
 fn new_user_gets_no_role_no_recreated_group_and_no_leftover_membership() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let groups = ["desk", "edited", "owners", "recreated"];
     groups.into_iter().for_each(|group| add_group(&mut cluster, group));
-    let invitation = cluster.ask(0, creation(1, &groups)).expect("none grants a role yet");
+    let invitation = cluster.ask(0, creation_request(1, &groups)).expect("none grants a role yet");
     cluster.ask(0, EditGroup { name: "edited".into(), fields: json!({ "description": "new" }) }).expect("valid");
     cluster.ask(0, DeleteGroup { name: "recreated".into() }).expect("it exists");
     add_group(&mut cluster, "recreated");
-    let later = cluster.ask(0, creation(1, &["recreated"])).expect("it exists again");
+    let later = cluster.ask(0, creation_request(1, &["recreated"])).expect("it exists again");
     let leftover = Change::put(Membership::id("eva", ADMINS), &Membership { sub: None }).expect("valid");
     cluster.ask(0, Write(leftover)).expect("it is written");
     cluster.reconfigure(0, Config { admin_group: "owners".into(), helper_group: "desk".into(), ..config("n1") });
@@ -204,9 +205,9 @@ fn invitation_ends_permanently_with_its_creators_role() {
     let role = |belongs| SetMembership { user: "ben".into(), group: ADMINS.into(), belongs };
     let status_of = |disabled| SetDisabled { name: "ben".into(), disabled };
     for cause in ["demoted", "disabled", "deleted"] {
-        let mut cluster = Cluster::of(1);
+        let mut cluster = Cluster::with_nodes(1);
         add_user(&mut cluster, "ben", "ben@example.org", &[ADMINS]);
-        let by = |user: &str| CreateInvitation { creator: Actor::User(user.into()), ..creation(1, &[]) };
+        let by = |user: &str| CreateInvitation { creator: Actor::User(user.into()), ..creation_request(1, &[]) };
         let [own, other] = ["ben", USER].map(|user| cluster.ask(0, by(user)).expect("an administrator").id);
         for is_undone in [false, true] {
             match (cause, is_undone) {
@@ -224,24 +225,24 @@ fn invitation_ends_permanently_with_its_creators_role() {
 
 #[test]
 fn accepting_a_database_ends_the_invitations_that_only_a_peer_has() {
-    let mut cluster = Cluster::of(2);
-    let invitation = cluster.ask(1, creation(1, &[])).expect("a valid invitation");
+    let mut cluster = Cluster::with_nodes(2);
+    let invitation = cluster.ask(1, creation_request(1, &[])).expect("a valid invitation");
     cluster.run_ms(2_000);
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     cluster.lose_disk(0);
     cluster.kill(0);
     cluster.boot(0).expect("an empty disk");
     cluster.run_ms(60_000);
     cluster.ask(0, AcceptDatabase).expect("it is unconfirmed");
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
     assert_eq!([0, 1].map(|index| status(&cluster, index, &invitation.id)), [Invalidated; 2]);
 }
 
 #[test]
 fn expired_invitation_is_refused_and_removed_after_the_retention_period() {
-    let mut cluster = Cluster::of(1);
-    let invitation = cluster.ask(0, creation(2, &[])).expect("a valid invitation");
+    let mut cluster = Cluster::with_nodes(1);
+    let invitation = cluster.ask(0, creation_request(2, &[])).expect("a valid invitation");
     cluster.ask(0, form(&invitation, "eva")).expect("it is open");
     let read = ReadInvitation { secret: secret(&invitation).to_owned().into() };
     assert!(decide(&cluster, DAY / 2, Vec::new(), &read).is_ok());
@@ -250,16 +251,17 @@ fn expired_invitation_is_refused_and_removed_after_the_retention_period() {
         Err(EarlyExit::Refused(InvitationFault::Closed(Expired)))
     ));
     for (after, removed) in [(USER_INVITATION_RETENTION, 0), (USER_INVITATION_RETENTION + DAY, 3)] {
-        let (_, changes) = decide(&cluster, after, Vec::new(), &creation(1, &[])).expect("a valid invitation");
+        let (_, changes) =
+            decide(&cluster, after, Vec::new(), &creation_request(1, &[])).expect("a valid invitation");
         assert_eq!(changes.iter().filter(|change| matches!(change, Change::Remove(_))).count(), removed);
     }
 }
 
 #[test]
 fn username_is_accepted_only_if_the_directory_confirms_that_it_is_unused() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     cluster.reconfigure(0, Config { directory: Some(Upstream::default()), ..config("n1") });
-    let invitation = cluster.ask(0, creation(1, &[])).expect("a valid invitation");
+    let invitation = cluster.ask(0, creation_request(1, &[])).expect("a valid invitation");
     let person = DirectoryResponse::Person { subject: "7".into(), claims: Default::default() };
     for (answer, is_accepted) in
         [(DirectoryResponse::Nobody, true), (person, false), (DirectoryResponse::Silent, false)]
@@ -275,11 +277,12 @@ fn username_is_accepted_only_if_the_directory_confirms_that_it_is_unused() {
 
 #[test]
 fn partitioned_sides_each_admit_the_remaining_uses_and_a_revocation_wins() {
-    let mut cluster = Cluster::of(2);
-    let [shared, revoked] = [2, 5].map(|uses| cluster.ask(0, creation(uses, &[])).expect("a valid invitation"));
+    let mut cluster = Cluster::with_nodes(2);
+    let [shared, revoked] =
+        [2, 5].map(|uses| cluster.ask(0, creation_request(uses, &[])).expect("a valid invitation"));
     cluster.ask(0, form(&shared, "early")).expect("it is open");
     cluster.run_ms(2_000);
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     for index in 0..2 {
         assert!(cluster.ask(index, form(&shared, &format!("first{index}"))).is_ok());
         assert_eq!(cluster.ask(index, form(&shared, "second")), Err(InvitationFault::Closed(UsedUp)));
@@ -287,7 +290,7 @@ fn partitioned_sides_each_admit_the_remaining_uses_and_a_revocation_wins() {
     cluster.ask(0, RevokeInvitation { id: revoked.id.clone() }).expect("it exists");
     cluster.run_ms(1_000);
     cluster.ask(1, form(&revoked, "racer")).expect("this side lacks the revocation");
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(20_000);
     for index in 0..2 {
         assert_eq!([status(&cluster, index, &shared.id), status(&cluster, index, &revoked.id)], [UsedUp, Revoked]);
@@ -297,7 +300,7 @@ fn partitioned_sides_each_admit_the_remaining_uses_and_a_revocation_wins() {
     }
 }
 
-fn listed(world: &World, index: usize) -> Vec<ListedInvitation> {
+fn list_node_invitations(world: &World, index: usize) -> Vec<ListedInvitation> {
     let node = &world.cluster.nodes[index];
     node_invitations(&node.view, world.cluster.now(index).wall, &node.crypto)
 }
@@ -308,7 +311,10 @@ fn revoked_node_invitation_is_refused_on_every_member_and_is_no_statement_for_ol
     let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.add_unjoined());
     let id = invitation.id(&world.cluster.nodes[0].crypto);
     world.settle();
-    assert_eq!(listed(&world, 1).iter().map(|one| (&one.id, one.status)).collect::<Vec<_>>(), [(&id, Open)]);
+    assert_eq!(
+        list_node_invitations(&world, 1).iter().map(|one| (&one.id, one.status)).collect::<Vec<_>>(),
+        [(&id, Open)]
+    );
     for unknown in ["x".to_owned(), "0".repeat(32)] {
         assert!(matches!(world.cluster.ask(1, RevokeNodeInvitation { id: unknown }), Err(Refusal::NotFound { .. })));
     }
@@ -317,7 +323,10 @@ fn revoked_node_invitation_is_refused_on_every_member_and_is_no_statement_for_ol
     let entry = EntryId::new(EntryKind::INVITATION, u128::from_str_radix(&id, 16).expect("hex").to_be_bytes());
     for index in 0..2 {
         assert!(world.request_join(index, newcomer, &invitation).is_err());
-        assert_eq!((listed(&world, index)[0].status, listed(&world, index)[0].inviter), (Revoked, world.id(0)));
+        assert_eq!(
+            (list_node_invitations(&world, index)[0].status, list_node_invitations(&world, index)[0].inviter),
+            (Revoked, world.id(0))
+        );
         let value = world.cluster.nodes[index].view.entries.get(&entry).expect("it is kept");
         assert_eq!(Statement::from_bytes(value.bytes()), None);
     }
@@ -332,14 +341,14 @@ fn node_that_joins_concurrently_with_a_revocation_stays_a_member_and_is_listed()
     let mut world = World::of(2);
     let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.add_unjoined());
     world.settle();
-    world.cluster.split(0, 1, true);
+    world.cluster.set_partitioned(0, 1, true);
     let id = invitation.id(&world.cluster.nodes[0].crypto);
     world.cluster.ask(1, RevokeNodeInvitation { id }).expect("it is unused here");
     world.request_join(0, newcomer, &invitation).expect("the inviter lacks the revocation");
-    world.cluster.split(0, 1, false);
+    world.cluster.set_partitioned(0, 1, false);
     world.cluster.run_ms(20_000);
     for index in 0..2 {
-        let ListedInvitation { status, joined, .. } = listed(&world, index).remove(0);
+        let ListedInvitation { status, joined, .. } = list_node_invitations(&world, index).remove(0);
         assert_eq!((status, joined), (Revoked, vec![world.id(newcomer)]));
         assert!(world.members(index).contains(&world.id(newcomer)));
     }

@@ -12,10 +12,10 @@ use symbolon_core::keys::signing::*;
 use symbolon_core::state::KeyStage;
 use symbolon_core::time::{Now, Wall};
 
-use crate::oauth_fixture::{NOW, at, config, soft_crypto};
+use crate::oauth_fixture::{NOW, clock_at, config, soft_crypto};
 
 /// A node that carries out the steps of the key life cycle as they come due.
-struct Owner {
+struct KeyOwner {
     algorithm: JwsAlgorithm,
     keys: Vec<OwnKey>,
     config: Config,
@@ -24,10 +24,10 @@ struct Owner {
     withdrawn: Vec<Arc<str>>,
 }
 
-impl Owner {
-    fn new() -> Owner {
+impl KeyOwner {
+    fn new() -> KeyOwner {
         let peers_know = Box::new(|_: &str| true);
-        Owner {
+        KeyOwner {
             algorithm: JwsAlgorithm::Es256,
             keys: Vec::new(),
             config: config(),
@@ -80,59 +80,59 @@ impl Owner {
 }
 
 /// A clock reading whose wall time differs from its monotonic time.
-fn split(tick_s: u64, wall_s: i64) -> Now {
-    Now { wall: Wall(NOW.0.saturating_add_signed(wall_s * 1000)), ..at(tick_s) }
+fn skewed_now(tick_s: u64, wall_s: i64) -> Now {
+    Now { wall: Wall(NOW.0.saturating_add_signed(wall_s * 1000)), ..clock_at(tick_s) }
 }
 
 #[test]
 fn a_lone_node_signs_at_once() {
-    let mut owner = Owner::new();
-    assert_eq!(owner.plan(at(0)), [KeyStep::Mint(JwsAlgorithm::Es256)]);
-    owner.settle(at(0));
+    let mut owner = KeyOwner::new();
+    assert_eq!(owner.plan(clock_at(0)), [KeyStep::Mint(JwsAlgorithm::Es256)]);
+    owner.settle(clock_at(0));
     assert_eq!(owner.active().len(), 1);
     let signer = active_key(&owner.keys, JwsAlgorithm::Es256).and_then(OwnKey::signer).expect("a signer");
     assert_eq!(signer.kid, owner.active()[0]);
-    assert!(owner.plan(at(1)).is_empty());
+    assert!(owner.plan(clock_at(1)).is_empty());
 }
 
 #[test]
 fn first_key_waits_only_for_reachable_peers() {
-    let mut owner = Owner::new();
+    let mut owner = KeyOwner::new();
     owner.peers_know = Box::new(|_| false);
-    owner.settle(at(0));
+    owner.settle(clock_at(0));
     assert!(owner.active().is_empty() && active_key(&owner.keys, owner.algorithm).is_none());
-    owner.settle(at(3600));
+    owner.settle(clock_at(3600));
     assert_eq!(owner.keys.len(), 1, "it mints no second one while it waits");
     owner.peers_know = Box::new(|_| true);
-    owner.settle(at(3601));
+    owner.settle(clock_at(3601));
     assert_eq!(owner.active().len(), 1);
 }
 
 /// OIDCCServerRotateKeys
 #[test]
 fn a_rotated_key_waits_for_caches_and_the_old_one_retires_after_its_last_token() {
-    let mut owner = Owner::new();
-    owner.settle(at(0));
+    let mut owner = KeyOwner::new();
+    owner.settle(clock_at(0));
     let old = owner.active();
-    owner.rotate(at(10));
+    owner.rotate(clock_at(10));
     owner.peers_know = Box::new(|_| false);
-    owner.settle(at(100));
+    owner.settle(clock_at(100));
     assert_eq!(owner.active(), old, "peers do not know the new one");
     owner.peers_know = Box::new(|_| true);
-    owner.settle(at(110));
-    owner.settle(at(169));
+    owner.settle(clock_at(110));
+    owner.settle(clock_at(169));
     assert_eq!(owner.active(), old, "caches do not");
-    owner.settle(at(170));
+    owner.settle(clock_at(170));
     assert_ne!(owner.active(), old);
 
     let drift = config().gossip.max_clock_drift;
-    let until = at(170).wall.after(MAX_ACCESS_TTL).after(drift * 2);
+    let until = clock_at(170).wall.after(MAX_ACCESS_TTL).after(drift * 2);
     assert_eq!(owner.in_stage(|stage| stage == KeyStage::Retiring(until)), old);
-    owner.settle(Now { wall: Wall(until.0 - 1), ..at(200) });
+    owner.settle(Now { wall: Wall(until.0 - 1), ..clock_at(200) });
     assert_eq!(owner.keys.len(), 2);
-    owner.settle(Now { wall: until, ..at(201) });
+    owner.settle(Now { wall: until, ..clock_at(201) });
     assert_eq!(owner.keys.len(), 1);
-    owner.settle(split(202, -1000));
+    owner.settle(skewed_now(202, -1000));
     assert!(
         owner.keys.iter().all(|key| key.published.kid != old[0]),
         "what is forgotten does not come back with the clock"
@@ -141,79 +141,79 @@ fn a_rotated_key_waits_for_caches_and_the_old_one_retires_after_its_last_token()
 
 #[test]
 fn peer_appearing_without_the_key_restarts_the_wait() {
-    let mut owner = Owner::new();
-    owner.settle(at(0));
+    let mut owner = KeyOwner::new();
+    owner.settle(clock_at(0));
     let old = owner.active();
-    owner.rotate(at(0));
-    owner.settle(at(1));
+    owner.rotate(clock_at(0));
+    owner.settle(clock_at(1));
     owner.peers_know = Box::new(|_| false);
-    owner.settle(at(50));
+    owner.settle(clock_at(50));
     owner.peers_know = Box::new(|_| true);
-    owner.settle(at(55));
-    owner.settle(at(114));
+    owner.settle(clock_at(55));
+    owner.settle(clock_at(114));
     assert_eq!(owner.active(), old);
-    owner.settle(at(115));
+    owner.settle(clock_at(115));
     assert_ne!(owner.active(), old);
 }
 
 #[test]
 fn a_wall_clock_that_jumps_does_not_cut_the_wait_short() {
-    let mut owner = Owner::new();
-    owner.settle(at(0));
+    let mut owner = KeyOwner::new();
+    owner.settle(clock_at(0));
     let old = owner.active();
-    owner.rotate(at(0));
-    owner.settle(at(0));
-    owner.settle(split(59, 86_400));
+    owner.rotate(clock_at(0));
+    owner.settle(clock_at(0));
+    owner.settle(skewed_now(59, 86_400));
     assert_eq!(owner.active(), old);
-    owner.settle(split(60, -86_400));
+    owner.settle(skewed_now(60, -86_400));
     assert_ne!(owner.active(), old);
 }
 
 #[test]
 fn old_key_is_rotated_automatically() {
-    let mut owner = Owner::new();
-    owner.settle(at(0));
+    let mut owner = KeyOwner::new();
+    owner.settle(clock_at(0));
     let old = owner.active();
     let lifetime = config().tokens.key_lifetime.as_secs();
-    assert!(owner.plan(at(lifetime - 1)).is_empty());
-    owner.settle(at(lifetime));
+    assert!(owner.plan(clock_at(lifetime - 1)).is_empty());
+    owner.settle(clock_at(lifetime));
     assert_eq!(owner.active(), old);
-    owner.settle(at(lifetime + 60));
+    owner.settle(clock_at(lifetime + 60));
     assert_ne!(owner.active(), old);
     assert_eq!(owner.active().len(), 1);
 }
 
 #[test]
 fn future_dated_key_is_rotated() {
-    let mut owner = Owner::new();
-    owner.settle(split(0, 10 * 365 * 86_400));
+    let mut owner = KeyOwner::new();
+    owner.settle(skewed_now(0, 10 * 365 * 86_400));
     let old = owner.active();
-    owner.settle(at(1));
-    owner.settle(at(61));
+    owner.settle(clock_at(1));
+    owner.settle(clock_at(61));
     assert_ne!(owner.active(), old);
-    owner.settle(at(62));
+    owner.settle(clock_at(62));
     assert_eq!(owner.keys.len(), 2, "once");
 }
 
 #[test]
 fn a_withdrawn_key_is_dropped_and_replaced_without_waiting_for_caches() {
-    let mut owner = Owner::new();
-    owner.settle(at(0));
+    let mut owner = KeyOwner::new();
+    owner.settle(clock_at(0));
     owner.withdrawn = owner.active();
-    owner.settle(at(1));
+    owner.settle(clock_at(1));
     assert_eq!((owner.keys.len(), owner.active().len()), (1, 1));
     assert_ne!(owner.active(), owner.withdrawn);
 }
 
 #[test]
 fn a_rotation_under_way_is_not_begun_again_and_keys_are_bounded() {
-    let mut owner = Owner::new();
-    owner.settle(at(0));
+    let mut owner = KeyOwner::new();
+    owner.settle(clock_at(0));
     for i in 0..40 {
-        owner.rotate(at(i * 100));
-        owner.rotate(at(i * 100));
-        owner.settle(at(i * 100));
-        owner.settle(at(i * 100 + 60));
+        owner.rotate(clock_at(i * 100));
+        owner.rotate(clock_at(i * 100));
+        owner.settle(clock_at(i * 100));
+        owner.settle(clock_at(i * 100 + 60));
         assert_eq!(owner.active().len(), 1);
         assert!(owner.keys.len() <= MAX_TOKEN_KEYS);
     }
@@ -238,12 +238,12 @@ proptest! {
     /// only move forward.
     #[test]
     fn stages_only_move_forward(events in proptest::collection::vec((0u8..5, 0u64..200, -100_000i64..100_000), 1..60)) {
-        let mut owner = Owner::new();
+        let mut owner = KeyOwner::new();
         owner.config.tokens.key_lifetime = Duration::from_secs(1000);
         let mut tick_s = 0;
         for (what, ticks, wall_s) in events {
             tick_s += ticks;
-            let now = split(tick_s, wall_s);
+            let now = skewed_now(tick_s, wall_s);
             match what {
                 0 => owner.peers_know = Box::new(|_| false),
                 1 => owner.peers_know = Box::new(|_| true),

@@ -2,7 +2,7 @@
 
 use symbolon_core::admin::SignInObstacle;
 use symbolon_core::apps::ldap::{
-    AppNames, BindFault, Dn, Filter, LdapIndex, ResultCode, Scope, Search, SearchRequest, SearchStep, Tree,
+    BindFault, Dn, DnBuilder, Filter, LdapIndex, ResultCode, Scope, Search, SearchRequest, SearchStep, Tree,
     TreePosition,
 };
 use symbolon_core::config::{MAX_LDAP_DN_BYTES, Upstream};
@@ -12,7 +12,7 @@ use symbolon_core::state::{
 };
 use symbolon_core::time::Wall;
 
-use crate::oauth_fixture::ldap::{Directory, SERVICE, bind};
+use crate::oauth_fixture::ldap::{Directory, SERVICE_DN, bind};
 use crate::oauth_fixture::{NOW, SECRET};
 
 const BASE: &str = "dc=mail,dc=symbolon";
@@ -29,7 +29,7 @@ fn prefix<'a>(attribute: &'a str, first: &'a str) -> Filter<'a> {
 fn search(directory: &Directory, index: &LdapIndex, filter: Filter<'_>) -> Result<(Vec<String>, usize), ResultCode> {
     let Directory { world, service } = directory;
     assert!(index.is_current(&world.view));
-    let tree = Tree::open(&world.view, index, Some(service), world.reading()).map_err(|result| result.code)?;
+    let tree = Tree::open(&world.view, index, Some(service), world.clock_reading()).map_err(|result| result.code)?;
     let (scope, attributes) = (Scope::Subtree, vec![&b"1.1"[..]]);
     let request =
         SearchRequest { base: BASE, scope, size_limit: 0, types_only: false, filter, attributes, page: None };
@@ -144,7 +144,7 @@ fn stale_node_and_disabled_app_return_errors_instead_of_empty_results() {
         let mut directory = Directory::new();
         change(&mut directory);
         assert_eq!(find(&directory, equal("uid", "eva")), Err(ResultCode::Unavailable));
-        assert_eq!(bind(&directory.world, SERVICE, SECRET).err(), Some(BindFault::Unavailable));
+        assert_eq!(bind(&directory.world, SERVICE_DN, SECRET).err(), Some(BindFault::Unavailable));
     }
     let mut directory = Directory::new();
     directory.world.put("mail", &AppRule { groups: Some([].into()), ..AppRule::default() });
@@ -173,7 +173,7 @@ fn connection_bound_with_a_former_secret_ends_with_that_secret() {
     assert!(find(&directory, equal("uid", "eva")).is_ok());
     directory.world.now = Wall(NOW.0 + 1000);
     assert_eq!(find(&directory, equal("uid", "eva")), Err(ResultCode::InsufficientAccessRights));
-    assert_eq!(bind(&directory.world, SERVICE, SECRET).err(), Some(BindFault::WrongSecret));
+    assert_eq!(bind(&directory.world, SERVICE_DN, SECRET).err(), Some(BindFault::WrongSecret));
 }
 
 #[test]
@@ -185,12 +185,12 @@ fn secret_of_an_openid_connect_app_does_not_bind() {
 #[test]
 fn dns_are_escaped_and_invalid_ones_are_rejected() {
     let name = r#"#a,cn=admins+"ü"\;<>"#;
-    let dn = AppNames::for_app("mail").group(name);
+    let dn = DnBuilder::for_app("mail").group(name);
     assert_eq!(dn.split(',').count(), 4);
     assert_eq!(Dn::parse(&dn), Some(Dn::InApp("mail".into(), TreePosition::Group(name.into()))));
     assert_eq!(
         Dn::parse(r"UID = \45va\, X ,ou=People,DC=Mail,dc=symbolon"),
-        Dn::parse(&AppNames::for_app("mail").user("eva, x"))
+        Dn::parse(&DnBuilder::for_app("mail").user("eva, x"))
     );
     let longest = format!("o={}", "x".repeat(MAX_LDAP_DN_BYTES - 2));
     assert_eq!(Dn::parse(&longest), Some(Dn::Foreign));
@@ -212,7 +212,7 @@ fn user_whose_directory_account_has_ended_is_not_listed() {
             [equal("uid", "eva"), equal("member", "uid=eva,ou=people,dc=mail,dc=symbolon"), equal("uid", "jan")];
         filters.map(|filter| find(directory, filter).expect("a valid search").len())
     };
-    let id = UpstreamIdentity::revocation_id(&UpstreamIdentity::id("directory", "eva"));
+    let id = UpstreamIdentity::revocation_cell_id(&UpstreamIdentity::id("directory", "eva"));
     let record = UpstreamIdentity {
         user: "eva".into(),
         sub: Sub::for_file_user("ldap", "eva"),

@@ -1,4 +1,4 @@
-//! App passwords: what they open, what revokes them, and that nothing revives them.
+//! Tests app passwords: which apps accept them, which events revoke them, and that a revocation is permanent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,7 +37,7 @@ fn add_eva(cluster: &mut Cluster) {
 
 /// A cluster with the user eva, and the LDAP apps mail and calendar.
 fn cluster(nodes: usize) -> Cluster {
-    let mut cluster = Cluster::of(nodes);
+    let mut cluster = Cluster::with_nodes(nodes);
     add_eva(&mut cluster);
     add_ldap_app(&mut cluster, "mail");
     add_ldap_app(&mut cluster, "calendar");
@@ -96,10 +96,10 @@ fn add_authenticator(cluster: &mut Cluster) -> String {
         .to_string()
 }
 
-type Ending = fn(&mut Cluster);
+type RevokingEvent = fn(&mut Cluster);
 
 /// The events on the first node that revoke all of eva's passwords for mail. Each is undone where that is possible.
-const ENDINGS: [(&str, Ending); 11] = [
+const REVOKING_EVENTS: [(&str, RevokingEvent); 11] = [
     ("revoking all", |cluster| {
         cluster.ask(0, RevokeAppPasswords { user: "eva".into(), id: None }).expect("she exists");
     }),
@@ -168,15 +168,15 @@ fn password_opens_one_app_for_one_user_in_any_spelling_and_only_its_hash_is_stor
 
 #[test]
 fn each_ending_is_permanent_and_reaches_a_password_that_is_created_concurrently() {
-    for (name, end) in ENDINGS {
+    for (name, end) in REVOKING_EVENTS {
         let mut cluster = cluster(2);
         let earlier = create(&mut cluster, 0);
         cluster.run_ms(2_000);
-        cluster.split(0, 1, true);
+        cluster.set_partitioned(0, 1, true);
         end(&mut cluster);
         let concurrent = create(&mut cluster, 1);
         assert!(check_later(&cluster, 1, &concurrent.password).is_ok(), "{name}");
-        cluster.split(0, 1, false);
+        cluster.set_partitioned(0, 1, false);
         cluster.run_ms(20_000);
         for (index, created) in [(0, &earlier), (1, &earlier), (0, &concurrent), (1, &concurrent)] {
             assert!(check(&cluster, index, &created.password).is_err(), "{name}");

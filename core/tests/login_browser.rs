@@ -7,7 +7,7 @@ use symbolon_core::admin::{EndSession, EndSessions};
 use symbolon_core::config::{Config, TokenConfig, Without};
 use symbolon_core::login::{IssueBrowserSession, IssuedSession, LogIn, OpenSession};
 use symbolon_core::request::try_from_view;
-use symbolon_core::state::RESTRICTIONS;
+use symbolon_core::state::RESTRICTING_COLLECTIONS;
 use symbolon_core::testkit::{PASSWORD, USER};
 
 use crate::common::cluster::Cluster;
@@ -17,7 +17,7 @@ const HOUR_MS: u64 = 60 * MINUTE_MS;
 
 /// Two nodes whose sessions last a minute, or an hour if the user stays signed in.
 fn cluster() -> Cluster {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let (session_ttl, stay_ttl) = (Duration::from_millis(MINUTE_MS), Duration::from_millis(HOUR_MS));
     for place in 0..2 {
         let tokens = TokenConfig { session_ttl, stay_ttl, ..TokenConfig::default() };
@@ -33,7 +33,7 @@ fn sign_in(cluster: &mut Cluster, stays: bool) -> IssuedSession {
 }
 
 /// Whether the second node accepts the cookie.
-fn opens(cluster: &Cluster, IssuedSession { cookie, .. }: &IssuedSession) -> bool {
+fn is_cookie_accepted(cluster: &Cluster, IssuedSession { cookie, .. }: &IssuedSession) -> bool {
     let (node, question) = (&cluster.nodes[1], OpenSession { cookie: cookie.clone() });
     try_from_view(&question, &node.view, cluster.now(1), &node.crypto).is_some_and(|session| session.is_ok())
 }
@@ -43,13 +43,13 @@ fn stay_signed_in_extends_session_until_user_is_signed_out_everywhere() {
     let mut cluster = cluster();
     let (usual, staying) = (sign_in(&mut cluster, false), sign_in(&mut cluster, true));
     cluster.run_ms(HOUR_MS - MINUTE_MS);
-    assert!(!opens(&cluster, &usual) && opens(&cluster, &staying));
+    assert!(!is_cookie_accepted(&cluster, &usual) && is_cookie_accepted(&cluster, &staying));
     let later = sign_in(&mut cluster, true);
     cluster.run_ms(2 * MINUTE_MS);
-    assert!(!opens(&cluster, &staying) && opens(&cluster, &later));
+    assert!(!is_cookie_accepted(&cluster, &staying) && is_cookie_accepted(&cluster, &later));
     cluster.ask(0, EndSessions { user: USER.into() }).expect("it is a name");
     cluster.run_ms(1_000);
-    assert!(!opens(&cluster, &later));
+    assert!(!is_cookie_accepted(&cluster, &later));
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn a_session_that_was_ended_by_its_id_alone_stays_ended() {
     let (ended, other) = (sign_in(&mut cluster, true), sign_in(&mut cluster, true));
     cluster.ask(1, EndSession { sid: ended.session.sid, expires: None }).expect("any id can be ended");
     cluster.run_ms(HOUR_MS - MINUTE_MS);
-    assert!(!opens(&cluster, &ended) && opens(&cluster, &other));
+    assert!(!is_cookie_accepted(&cluster, &ended) && is_cookie_accepted(&cluster, &other));
 }
 
 #[cfg(feature = "mutants")]
@@ -74,12 +74,13 @@ fn a_mutant_that_forgets_an_ended_session_too_soon_is_caught() {
 fn stay_signed_in_is_unavailable_with_an_older_member() {
     let mut cluster = cluster();
     cluster.kill(1);
-    let without = Without { collections: RESTRICTIONS.map(|collection| collection.0).into(), ..Without::default() };
+    let without =
+        Without { collections: RESTRICTING_COLLECTIONS.map(|collection| collection.0).into(), ..Without::default() };
     cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
     cluster.boot(1).expect("the disk of another version is sound");
     cluster.run_ms(5_000);
     let asked = sign_in(&mut cluster, true);
-    assert!(opens(&cluster, &asked));
+    assert!(is_cookie_accepted(&cluster, &asked));
     cluster.run_ms(2 * MINUTE_MS);
-    assert!(!opens(&cluster, &asked));
+    assert!(!is_cookie_accepted(&cluster, &asked));
 }

@@ -24,7 +24,7 @@ fn plain(password: &str) -> Option<Password> {
 }
 
 fn cluster() -> Cluster {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let profile = json!({ "email": OLD_ADDRESS, "email_verified": true });
     let eva = AddUser { name: "eva".into(), profile, groups: Default::default(), password: plain(LEAKED) };
     cluster.ask(0, eva).expect("she is new");
@@ -38,11 +38,11 @@ fn partitioned<T>(
     first: impl FnOnce(&mut Cluster),
     later: impl FnOnce(&mut Cluster) -> T,
 ) -> T {
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     first(cluster);
     cluster.run_ms(1_000);
     let result = later(cluster);
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(20_000);
     cluster.assert_converged();
     result
@@ -52,7 +52,7 @@ fn edit(cluster: &mut Cluster, index: usize, profile: Value, password: Option<Pa
     cluster.ask(index, EditUser { name: "eva".into(), profile, password }).expect("she exists");
 }
 
-fn reset(cluster: &mut Cluster) {
+fn reset_factors(cluster: &mut Cluster) {
     cluster.ask(0, ResetFactors { name: "eva".into() }).expect("she exists");
 }
 
@@ -83,7 +83,7 @@ fn enrol(cluster: &mut Cluster, index: usize, code: &str) -> (Vec<u8>, PlainReco
     (secret, codes)
 }
 
-fn accepts_app(cluster: &mut Cluster, index: usize, secret: &[u8]) -> bool {
+fn accepts_totp_secret(cluster: &mut Cluster, index: usize, secret: &[u8]) -> bool {
     let code = totp::code(secret, cluster.now(index).wall);
     sign_in(cluster, index, &code).is_some_and(|session| session.amr.len() > 1)
 }
@@ -138,7 +138,7 @@ fn reset_invalidates_factors_that_were_written_concurrently() {
     let mut cluster = cluster();
     let (_, codes) = enrol(&mut cluster, 0, "");
     let mut key = SoftwareKey::new(7, "issuer.example");
-    partitioned(&mut cluster, reset, |cluster| {
+    partitioned(&mut cluster, reset_factors, |cluster| {
         enrol(cluster, 1, &codes[0]);
         let session = sign_in(cluster, 1, &codes[1]).expect("this side still has the codes");
         let answer = key
@@ -160,12 +160,12 @@ fn factors_enrolled_after_a_reset_beat_those_that_did_not_know_of_it() {
     let (_, old_codes) = enrol(&mut cluster, 0, "");
     let mut own = Default::default();
     let recover = |cluster: &mut Cluster| {
-        reset(cluster);
+        reset_factors(cluster);
         own = enrol(cluster, 0, "");
     };
     let (stolen, _) = partitioned(&mut cluster, recover, |cluster| enrol(cluster, 1, &old_codes[0]));
-    assert!(!accepts_app(&mut cluster, 1, &stolen) && sign_in(&mut cluster, 1, &old_codes[1]).is_none());
-    assert!(accepts_app(&mut cluster, 1, &own.0) && sign_in(&mut cluster, 1, &own.1[0]).is_some());
+    assert!(!accepts_totp_secret(&mut cluster, 1, &stolen) && sign_in(&mut cluster, 1, &old_codes[1]).is_none());
+    assert!(accepts_totp_secret(&mut cluster, 1, &own.0) && sign_in(&mut cluster, 1, &own.1[0]).is_some());
 }
 
 #[test]
@@ -178,9 +178,9 @@ fn neither_of_two_concurrent_authenticator_apps_works() {
         |cluster| own = enrol(cluster, 0, &codes[0]).0,
         |cluster| enrol(cluster, 1, &codes[1]),
     );
-    assert!(!accepts_app(&mut cluster, 0, &own) && !accepts_app(&mut cluster, 0, &stolen));
+    assert!(!accepts_totp_secret(&mut cluster, 0, &own) && !accepts_totp_secret(&mut cluster, 0, &stolen));
     let (new, _) = enrol(&mut cluster, 0, &codes[2]);
-    assert!(accepts_app(&mut cluster, 1, &new));
+    assert!(accepts_totp_secret(&mut cluster, 1, &new));
 }
 
 #[test]
@@ -190,10 +190,10 @@ fn factor_enrolled_on_an_older_build_after_a_reset_is_required_everywhere() {
     let without = Without { collections: [FactorResets::COLLECTION.0].into(), ..Without::default() };
     cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
     cluster.boot(1).expect("an intact disk");
-    reset(&mut cluster);
+    reset_factors(&mut cluster);
     cluster.run_ms(5_000);
     let (secret, _) = enrol(&mut cluster, 1, "");
-    assert!(sign_in(&mut cluster, 0, "").is_none() && accepts_app(&mut cluster, 0, &secret));
+    assert!(sign_in(&mut cluster, 0, "").is_none() && accepts_totp_secret(&mut cluster, 0, &secret));
 }
 
 #[test]

@@ -24,9 +24,9 @@ const EVA: Sub = Sub([7; 16]);
 
 struct Fixture {
     world: World,
-    says: DirectoryResponse,
+    directory_response: DirectoryResponse,
     /// Names that the directory was asked about.
-    asked: Vec<String>,
+    directory_queries: Vec<String>,
 }
 
 fn ada(groups: &[&str]) -> DirectoryResponse {
@@ -51,14 +51,14 @@ impl Fixture {
         world.put("eva", &Profile::default());
         world.put("eva", &EVA);
         world.put("eva", &Credential { password: "eva's".into(), changed: NOW, sub: None, by_link: None });
-        Fixture { world, says: ada(&["it"]), asked: Vec::new() }
+        Fixture { world, directory_response: ada(&["it"]), directory_queries: Vec::new() }
     }
 
     fn decide<Q: Question>(&mut self, question: &Q) -> Q::Answer {
         let mut known = WorkResults::default();
         for _ in 0..9 {
             let (state, crypto) = (&self.world.view, &self.world.crypto);
-            match question.decide(&Context { state, known: &known, now: self.world.reading(), crypto }) {
+            match question.decide(&Context { state, known: &known, now: self.world.clock_reading(), crypto }) {
                 Outcome::Done { answer, changes } => {
                     self.apply(changes);
                     return answer;
@@ -66,13 +66,13 @@ impl Fixture {
                 Outcome::Missing(wanted, answer) if known.is_not_found(&wanted) => return answer,
                 Outcome::Missing(wanted, _) => known.record_not_found(wanted),
                 Outcome::Work(Work::AskDirectory(inquiry)) => {
-                    self.asked.push(match inquiry {
+                    self.directory_queries.push(match inquiry {
                         DirectoryQuery::Password { username, .. } | DirectoryQuery::Named { username } => username,
                         DirectoryQuery::Person { subject: name } | DirectoryQuery::Principal { principal: name } => {
                             name
                         }
                     });
-                    known.record_result(WorkResult::Attested(self.says.clone()));
+                    known.record_result(WorkResult::Attested(self.directory_response.clone()));
                 }
                 Outcome::Work(Work::VerifyPassword { password, hash }) => {
                     known.record_result(WorkResult::Verified { matches: *password == hash, hash });
@@ -107,95 +107,95 @@ impl Fixture {
 
 #[test]
 fn directory_sign_in_creates_an_ordinary_user() {
-    let mut play = Fixture::new();
-    let first = play.log_in("ada", "hers").expect("the directory knows her");
+    let mut fixture = Fixture::new();
+    let first = fixture.log_in("ada", "hers").expect("the directory knows her");
     assert_eq!((first.user.as_str(), first.amr.as_slice()), ("ada", &["pwd".to_owned()][..]));
-    assert!(play.world.view.is_admin("ada"));
-    assert_eq!(play.world.view.get::<Profile>("ada").expect("a profile").name.as_deref(), Some("Ada"));
+    assert!(fixture.world.view.is_admin("ada"));
+    assert_eq!(fixture.world.view.get::<Profile>("ada").expect("a profile").name.as_deref(), Some("Ada"));
     // In the directory, ada leaves the group and gets another name.
-    play.says = ada(&[]);
-    let again = play.log_in("ada@example.org", "hers").expect("it is still she");
+    fixture.directory_response = ada(&[]);
+    let again = fixture.log_in("ada@example.org", "hers").expect("it is still she");
     assert_eq!((again.user, again.sub), (first.user, first.sub));
-    assert!(!play.world.view.is_admin("ada"));
-    play.world.put_value(status::USERS, "ada", status::denied_value());
-    assert_eq!(play.log_in("ada", "hers").expect_err("she is disabled"), LoginFault::BadCredentials);
+    assert!(!fixture.world.view.is_admin("ada"));
+    fixture.world.put_value(status::USERS, "ada", status::denied_value());
+    assert_eq!(fixture.log_in("ada", "hers").expect_err("she is disabled"), LoginFault::BadCredentials);
 }
 
 #[test]
 fn directory_is_not_queried_for_local_users() {
-    let mut play = Fixture::new();
-    play.log_in("eva", "eva's").expect("she has a password here");
-    play.log_in("eva", "hers").expect_err("it is wrong");
-    play.world.put_value(status::USERS, "eva", status::denied_value());
-    play.log_in("eva", "hers").expect_err("she is disabled");
-    play.log_in("ada", "").expect_err("no password is none");
-    play.log_in("", "hers").expect_err("no name is none");
-    assert_eq!(play.asked, [""; 0]);
+    let mut fixture = Fixture::new();
+    fixture.log_in("eva", "eva's").expect("she has a password here");
+    fixture.log_in("eva", "hers").expect_err("it is wrong");
+    fixture.world.put_value(status::USERS, "eva", status::denied_value());
+    fixture.log_in("eva", "hers").expect_err("she is disabled");
+    fixture.log_in("ada", "").expect_err("no password is none");
+    fixture.log_in("", "hers").expect_err("no name is none");
+    assert_eq!(fixture.directory_queries, [""; 0]);
 
-    play.says = DirectoryResponse::Nobody;
-    assert_eq!(play.log_in("ada", "wrong").expect_err("it is wrong"), LoginFault::BadCredentials);
-    play.says = DirectoryResponse::Silent;
-    assert_eq!(play.log_in("ada", "hers").expect_err("nobody can tell"), LoginFault::DirectorySilent);
-    assert_eq!(play.asked, ["ada"; 2]);
+    fixture.directory_response = DirectoryResponse::Nobody;
+    assert_eq!(fixture.log_in("ada", "wrong").expect_err("it is wrong"), LoginFault::BadCredentials);
+    fixture.directory_response = DirectoryResponse::Silent;
+    assert_eq!(fixture.log_in("ada", "hers").expect_err("nobody can tell"), LoginFault::DirectorySilent);
+    assert_eq!(fixture.directory_queries, ["ada"; 2]);
 }
 
 #[test]
 fn directory_account_cannot_take_over_user_with_same_name() {
-    let mut play = Fixture::new();
-    play.world.put("ada", &Profile::default());
-    play.world.put("ada", &EVA);
-    assert_eq!(play.log_in("ada", "hers").expect("she is somebody else").user, "ada-2");
+    let mut fixture = Fixture::new();
+    fixture.world.put("ada", &Profile::default());
+    fixture.world.put("ada", &EVA);
+    assert_eq!(fixture.log_in("ada", "hers").expect("she is somebody else").user, "ada-2");
 }
 
 #[test]
 fn directory_manages_password_until_administrator_sets_a_local_one() {
-    let mut play = Fixture::new();
-    let session = play.log_in("ada", "hers").expect("the directory knows her");
+    let mut fixture = Fixture::new();
+    let session = fixture.log_in("ada", "hers").expect("the directory knows her");
     let ada = session.sub;
     let change = ChangePassword { session, password: "a long password".to_owned().into() };
-    let refused = play.decide(&change).expect_err("she would leave the directory");
+    let refused = fixture.decide(&change).expect_err("she would leave the directory");
     assert!(
         matches!(refused, AccountFault::Invalid(_)) && refused.to_string().contains("change it there"),
         "{refused}"
     );
 
-    play.world.put("ada", &Credential { password: "new".into(), changed: NOW, sub: None, by_link: None });
-    play.log_in("ada", "new").expect("it counts from now on");
-    play.log_in("ada", "hers").expect_err("and the other one does not");
-    play.log_in("ada@example.org", "hers").expect_err("nor under another name");
+    fixture.world.put("ada", &Credential { password: "new".into(), changed: NOW, sub: None, by_link: None });
+    fixture.log_in("ada", "new").expect("it counts from now on");
+    fixture.log_in("ada", "hers").expect_err("and the other one does not");
+    fixture.log_in("ada@example.org", "hers").expect_err("nor under another name");
 
     // A node without a directory does not accept the directory marker as a password.
-    play.world.put("ada", &Credential::in_directory("id of ada", ada, NOW));
-    Arc::make_mut(&mut play.world.view.config).directory = None;
-    play.log_in("ada", "directory").expect_err("that is no password");
+    fixture.world.put("ada", &Credential::in_directory("id of ada", ada, NOW));
+    Arc::make_mut(&mut fixture.world.view.config).directory = None;
+    fixture.log_in("ada", "directory").expect_err("that is no password");
 }
 
 #[test]
 fn removed_directory_user_is_denied_by_every_sign_in_method() {
-    let mut play = Fixture::new();
+    let mut fixture = Fixture::new();
     let work = Upstream { name: "work".into(), issuer: "https://work.example".into(), ..Upstream::default() };
-    Arc::make_mut(&mut play.world.view.config).upstreams = vec![work];
-    let session = play.log_in("ada", "hers").expect("the directory knows her");
+    Arc::make_mut(&mut fixture.world.view.config).upstreams = vec![work];
+    let session = fixture.log_in("ada", "hers").expect("the directory knows her");
     let mut key = SoftwareKey::new(7, "id.example");
     let options =
-        play.decide(&BeginPasskeyRegistration { session: session.clone() }).expect("she has just signed in");
+        fixture.decide(&BeginPasskeyRegistration { session: session.clone() }).expect("she has just signed in");
     let new = AddPasskey { session: session.clone(), name: "Laptop".into(), answer: key.create(&options) };
-    play.decide(&new).expect("it is hers");
+    fixture.decide(&new).expect("it is hers");
     let at_work = ExternalIdentity {
         upstream: "work".into(),
         subject: "1".into(),
         claims: json!({}).as_object().expect("an object").clone(),
         authenticated: None,
     };
-    play.decide(&LinkUpstream { who: at_work.clone(), session }).expect("it is hers");
+    fixture.decide(&LinkUpstream { who: at_work.clone(), session }).expect("it is hers");
 
     let mut come = |says: &DirectoryResponse| {
-        play.says = says.clone();
+        fixture.directory_response = says.clone();
         let browser = || "a browser".to_owned().into();
-        let options = play.decide(&BeginPasskeyLogin { browser: browser() }).expect("the issuer has a name");
-        let by_key = play.decide(&LogInWithPasskey { browser: browser(), answer: key.get(&options) });
-        let from_work = play.decide(&LogInFromUpstream(at_work.clone()));
-        (by_key.map(|_| play.world.view.is_admin("ada")), from_work.map(|_| play.world.view.is_admin("ada")))
+        let options = fixture.decide(&BeginPasskeyLogin { browser: browser() }).expect("the issuer has a name");
+        let by_key = fixture.decide(&LogInWithPasskey { browser: browser(), answer: key.get(&options) });
+        let from_work = fixture.decide(&LogInFromUpstream(at_work.clone()));
+        (by_key.map(|_| fixture.world.view.is_admin("ada")), from_work.map(|_| fixture.world.view.is_admin("ada")))
     };
     assert_eq!(come(&ada(&["it"])), (Ok(true), Ok(true)));
     assert_eq!(come(&ada(&[])), (Ok(false), Ok(false)), "the directory says the groups, however she comes");
@@ -208,20 +208,20 @@ fn removed_directory_user_is_denied_by_every_sign_in_method() {
     assert_eq!(come(&other), gone);
     let silent = (Err(LoginFault::DirectorySilent), Err(UpstreamFault::NotReady));
     assert_eq!(come(&DirectoryResponse::Silent), silent);
-    assert_eq!(play.asked[1..], ["id of ada"; 10]);
+    assert_eq!(fixture.directory_queries[1..], ["id of ada"; 10]);
 }
 
 #[test]
 fn email_address_may_match_both_local_and_directory_user() {
-    let mut play = Fixture::new();
+    let mut fixture = Fixture::new();
     let profile = Profile { email: Some("Eva@example.org".into()), email_verified: Some(true), ..Profile::default() };
-    play.world.put("eva", &profile);
-    assert_eq!(play.log_in("eva@example.org ", "eva's").expect("it is her password here").user, "eva");
-    assert_eq!(play.log_in("Eva ", "eva's").expect("it is her name").user, "eva");
-    assert_eq!(play.asked, [""; 0]);
-    assert_eq!(play.log_in("eva@example.org", "hers there").expect("the directory knows her").user, "ada");
-    play.log_in("EVA", "hers there").expect_err("her name leads to the password here alone");
-    assert_eq!(play.asked, ["eva@example.org"]);
+    fixture.world.put("eva", &profile);
+    assert_eq!(fixture.log_in("eva@example.org ", "eva's").expect("it is her password here").user, "eva");
+    assert_eq!(fixture.log_in("Eva ", "eva's").expect("it is her name").user, "eva");
+    assert_eq!(fixture.directory_queries, [""; 0]);
+    assert_eq!(fixture.log_in("eva@example.org", "hers there").expect("the directory knows her").user, "ada");
+    fixture.log_in("EVA", "hers there").expect_err("her name leads to the password here alone");
+    assert_eq!(fixture.directory_queries, ["eva@example.org"]);
 }
 
 /// The directory's answer for ada, with groups that keep their directory names on this server.
@@ -232,35 +232,39 @@ fn ada_in(groups: &[&str]) -> DirectoryResponse {
 
 #[test]
 fn directory_groups_keep_their_names_and_preserve_manual_memberships() {
-    let mut play = Fixture::new();
-    let come = |play: &mut Fixture, groups: &[&str]| {
-        play.says = ada_in(groups);
-        play.log_in("ada", "hers").expect("the directory knows her");
-        play.world.view.groups_of("ada").map(str::to_owned).collect::<Vec<_>>()
+    let mut fixture = Fixture::new();
+    let come = |fixture: &mut Fixture, groups: &[&str]| {
+        fixture.directory_response = ada_in(groups);
+        fixture.log_in("ada", "hers").expect("the directory knows her");
+        fixture.world.view.groups_of("ada").map(str::to_owned).collect::<Vec<_>>()
     };
     assert_eq!(
-        come(&mut play, &["Wiki", "Domain Users"]),
+        come(&mut fixture, &["Wiki", "Domain Users"]),
         ["Domain Users", "Wiki"],
         "groups that are missing are made"
     );
-    assert_eq!(come(&mut play, &["Wiki"]), ["Wiki"]);
+    assert_eq!(come(&mut fixture, &["Wiki"]), ["Wiki"]);
     // An administrator adds ada to two groups by hand, and one of them is in the directory, too.
     for group in ["chess", "choir"] {
-        play.world.put(group, &Group::default());
-        play.world.put(&Membership::id("ada", group), &Membership::default());
+        fixture.world.put(group, &Group::default());
+        fixture.world.put(&Membership::id("ada", group), &Membership::default());
     }
-    assert_eq!(come(&mut play, &["Choir"]), ["chess", "choir"], "a group that is here in small letters is the same");
-    assert_eq!(come(&mut play, &[]), ["chess", "choir"]);
+    assert_eq!(
+        come(&mut fixture, &["Choir"]),
+        ["chess", "choir"],
+        "a group that is here in small letters is the same"
+    );
+    assert_eq!(come(&mut fixture, &[]), ["chess", "choir"]);
     // A group's name alone makes nobody an administrator, and invalid group names are ignored.
-    assert_eq!(come(&mut play, &["admins", "Admins", "", "a\nb"]), ["chess", "choir"]);
-    assert!(!play.world.view.is_admin("ada"));
+    assert_eq!(come(&mut fixture, &["admins", "Admins", "", "a\nb"]), ["chess", "choir"]);
+    assert!(!fixture.world.view.is_admin("ada"));
 }
 
 #[test]
 fn directory_groups_apply_only_to_directory_accounts() {
-    let mut play = Fixture::new();
-    play.says = ada_in(&["Wiki"]);
-    play.log_in("ada", "hers").expect("the directory knows her");
+    let mut fixture = Fixture::new();
+    fixture.directory_response = ada_in(&["Wiki"]);
+    fixture.log_in("ada", "hers").expect("the directory knows her");
     // The directory's claims have no effect when another provider sends them.
     let work = Upstream {
         name: "work".into(),
@@ -268,24 +272,24 @@ fn directory_groups_apply_only_to_directory_accounts() {
         adds_users: true,
         ..Upstream::default()
     };
-    Arc::make_mut(&mut play.world.view.config).upstreams = vec![work];
+    Arc::make_mut(&mut fixture.world.view.config).upstreams = vec![work];
     let claims = json!({ ExternalIdentity::OWN_GROUPS: ["Wiki"], ExternalIdentity::DENIAL_CLAIM: "has_ended", "preferred_username": "mallory" });
     let claims = claims.as_object().expect("an object").clone();
     let who = ExternalIdentity { upstream: "work".into(), subject: "1".into(), claims, authenticated: None };
-    let passed = play.decide(&LogInFromUpstream(who)).expect("the provider vouches for him");
+    let passed = fixture.decide(&LogInFromUpstream(who)).expect("the provider vouches for him");
     let user = passed.signed_in().expect("no second factor").session.user;
-    assert_eq!(play.world.view.groups_of(&user).count(), 0);
+    assert_eq!(fixture.world.view.groups_of(&user).count(), 0);
 }
 
 #[test]
 fn denied_sign_in_with_correct_password_creates_no_user() {
     for why in [ExternalIdentity::MUST_CHANGE, ExternalIdentity::HAS_ENDED, "something newer"] {
-        let mut play = Fixture::new();
+        let mut fixture = Fixture::new();
         let claims = json!({ ExternalIdentity::DENIAL_CLAIM: why, "preferred_username": "ada" });
         let claims = claims.as_object().expect("an object").clone();
-        play.says = DirectoryResponse::Person { subject: "id of ada".into(), claims };
-        play.log_in("ada", "hers").expect_err(why);
-        assert!(play.world.view.user("ada").is_none(), "{why}");
+        fixture.directory_response = DirectoryResponse::Person { subject: "id of ada".into(), claims };
+        fixture.log_in("ada", "hers").expect_err(why);
+        assert!(fixture.world.view.user("ada").is_none(), "{why}");
     }
 }
 
@@ -297,9 +301,9 @@ fn a_mutant_whose_directory_takes_away_all_groups_is_caught() {
 
 #[test]
 fn why_predicts_the_next_sign_in_of_a_directory_user() {
-    let mut play = Fixture::new();
-    play.world.put("app", &AppRule { groups: Some(["admins".to_owned()].into()), ..AppRule::default() });
-    let member = play.says.clone();
+    let mut fixture = Fixture::new();
+    fixture.world.put("app", &AppRule { groups: Some(["admins".to_owned()].into()), ..AppRule::default() });
+    let member = fixture.directory_response.clone();
     for (entry, reason) in [
         (member.clone(), None),
         (ada(&["cooks"]), Some("in_no_group")),
@@ -307,26 +311,30 @@ fn why_predicts_the_next_sign_in_of_a_directory_user() {
         (DirectoryResponse::Silent, Some("directory_silent")),
         (DirectoryResponse::Nobody, Some("ended_in_directory")),
     ] {
-        play.says = entry;
+        fixture.directory_response = entry;
         let verdict =
-            play.decide(&ExplainAccess { user: "ada".into(), client: "app".into() }).expect("the app exists");
-        let is_admitted = play.log_in("ada", "lovelace").is_ok_and(|it| it.may_use(&play.world.view, "app").is_ok());
+            fixture.decide(&ExplainAccess { user: "ada".into(), client: "app".into() }).expect("the app exists");
+        let is_admitted =
+            fixture.log_in("ada", "lovelace").is_ok_and(|it| it.may_use(&fixture.world.view, "app").is_ok());
         assert_eq!((verdict.reason(), is_admitted), (reason, reason.is_none()));
     }
 }
 
 #[test]
 fn access_explanation_queries_directory_for_unknown_users() {
-    let mut play = Fixture::new();
+    let mut fixture = Fixture::new();
     let only = |group: &str| AppRule { groups: Some([group.to_owned()].into()), ..AppRule::default() };
-    let why = |play: &mut Fixture, user: &str| {
-        play.decide(&ExplainAccess { user: user.into(), client: "app".into() }).expect("there is such an app").barred
+    let why = |fixture: &mut Fixture, user: &str| {
+        fixture
+            .decide(&ExplainAccess { user: user.into(), client: "app".into() })
+            .expect("there is such an app")
+            .barred
     };
-    assert_eq!(why(&mut play, "ada"), None);
-    play.world.put("app", &only("admins"));
-    assert_eq!(why(&mut play, "ada"), None, "the directory has her in a group that means this one");
-    play.says = ada(&["cooks"]);
-    let barred = why(&mut play, "ada").expect("she would be in no such group");
+    assert_eq!(why(&mut fixture, "ada"), None);
+    fixture.world.put("app", &only("admins"));
+    assert_eq!(why(&mut fixture, "ada"), None, "the directory has her in a group that means this one");
+    fixture.directory_response = ada(&["cooks"]);
+    let barred = why(&mut fixture, "ada").expect("she would be in no such group");
     assert_eq!(barred, DenialReason::InNoGroup(["admins".to_owned()].into()));
     let ended = json!({ ExternalIdentity::DENIAL_CLAIM: ExternalIdentity::HAS_ENDED });
     let ended =
@@ -336,41 +344,46 @@ fn access_explanation_queries_directory_for_unknown_users() {
         (DirectoryResponse::Nobody, DenialReason::Unknown),
         (DirectoryResponse::Silent, DenialReason::DirectorySilent),
     ] {
-        play.says = says;
-        assert_eq!(why(&mut play, "ada"), Some(barred));
+        fixture.directory_response = says;
+        assert_eq!(why(&mut fixture, "ada"), Some(barred));
     }
-    assert_eq!(play.asked, ["ada"; 6]);
-    assert!(matches!(why(&mut play, "eva"), Some(DenialReason::InNoGroup(_))));
-    assert_eq!(play.asked.len(), 6, "whoever is known here is judged by what is known here");
+    assert_eq!(fixture.directory_queries, ["ada"; 6]);
+    assert!(matches!(why(&mut fixture, "eva"), Some(DenialReason::InNoGroup(_))));
+    assert_eq!(fixture.directory_queries.len(), 6, "whoever is known here is judged by what is known here");
 }
 
 #[test]
 fn directory_reports_whether_an_account_is_inactive() {
-    let mut play = Fixture::new();
-    play.log_in("ada", "hers").expect("the directory knows her");
+    let mut fixture = Fixture::new();
+    fixture.log_in("ada", "hers").expect("the directory knows her");
     let ended = json!({ ExternalIdentity::DENIAL_CLAIM: ExternalIdentity::HAS_ENDED });
     let ended =
         DirectoryResponse::Person { subject: "id of ada".into(), claims: ended.as_object().expect("it is").clone() };
     for (says, has_ended) in
         [(ada(&[]), false), (ended, true), (DirectoryResponse::Nobody, true), (DirectoryResponse::Silent, false)]
     {
-        play.says = says;
-        assert_eq!(play.decide(&IsDirectoryAccountInactive { user: "ada".into() }), has_ended, "{:?}", play.says);
+        fixture.directory_response = says;
+        assert_eq!(
+            fixture.decide(&IsDirectoryAccountInactive { user: "ada".into() }),
+            has_ended,
+            "{:?}",
+            fixture.directory_response
+        );
     }
-    let asked = play.asked.len();
-    assert!(!play.decide(&IsDirectoryAccountInactive { user: "eva".into() }));
-    assert_eq!(play.asked.len(), asked, "her password is here");
+    let asked = fixture.directory_queries.len();
+    assert!(!fixture.decide(&IsDirectoryAccountInactive { user: "eva".into() }));
+    assert_eq!(fixture.directory_queries.len(), asked, "her password is here");
 }
 
 #[test]
 fn directory_group_that_becomes_a_role_group_keeps_its_members_but_gains_none() {
-    let mut play = Fixture::new();
-    play.says = ada_in(&["ops"]);
-    play.log_in("ada", "hers").expect("the directory knows her");
-    Arc::make_mut(&mut play.world.view.config).admin_group = "ops".into();
+    let mut fixture = Fixture::new();
+    fixture.directory_response = ada_in(&["ops"]);
+    fixture.log_in("ada", "hers").expect("the directory knows her");
+    Arc::make_mut(&mut fixture.world.view.config).admin_group = "ops".into();
     for (group, is_admin) in [("ops", true), ("ops", true), ("wiki", false), ("ops", false)] {
-        play.says = ada_in(&[group]);
-        play.log_in("ada", "hers").expect("the directory knows her");
-        assert_eq!(play.world.view.is_admin("ada"), is_admin);
+        fixture.directory_response = ada_in(&[group]);
+        fixture.log_in("ada", "hers").expect("the directory knows her");
+        assert_eq!(fixture.world.view.is_admin("ada"), is_admin);
     }
 }

@@ -8,7 +8,7 @@ use symbolon_core::state::{Profile, Sub};
 
 use crate::common::cluster::*;
 
-fn add(cluster: &mut Cluster, index: usize, typed: &str, surname: &str, groups: &[&str]) -> Sub {
+fn add_user(cluster: &mut Cluster, index: usize, typed: &str, surname: &str, groups: &[&str]) -> Sub {
     let profile = json!({ "name": surname, "email": format!("{surname}@example.org"), "email_verified": true });
     let groups = groups.iter().map(|&group| group.to_owned()).collect();
     let password = Some(Password::Plain(format!("of {surname}").into()));
@@ -22,18 +22,18 @@ fn signs_in(cluster: &mut Cluster, index: usize, typed: &str, surname: &str) -> 
 
 #[test]
 fn concurrent_users_with_one_name_share_no_data() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     for group in ["berlin", "vienna"] {
         cluster.ask(0, EditGroup { name: group.into(), fields: json!({}) }).expect("a new group");
     }
     cluster.run_ms(5_000);
-    cluster.split(0, 1, true);
-    let schmidt = add(&mut cluster, 0, "eva", "schmidt", &["berlin"]);
+    cluster.set_partitioned(0, 1, true);
+    let schmidt = add_user(&mut cluster, 0, "eva", "schmidt", &["berlin"]);
     cluster.run_ms(1_000);
-    add(&mut cluster, 1, "Eva", "müller", &["vienna"]);
+    add_user(&mut cluster, 1, "Eva", "müller", &["vienna"]);
     let joins = SetMembership { user: "eva".into(), group: "berlin".into(), belongs: true };
     cluster.ask(1, joins).expect("she and the group are there");
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(10_000);
     for index in [0, 1] {
         let view = cluster.nodes[index].view.clone();
@@ -57,8 +57,8 @@ fn concurrent_users_with_one_name_share_no_data() {
 
 #[test]
 fn user_without_a_surviving_profile_still_exists() {
-    let mut cluster = Cluster::of(1);
-    add(&mut cluster, 0, "eva", "schmidt", &[]);
+    let mut cluster = Cluster::with_nodes(1);
+    add_user(&mut cluster, 0, "eva", "schmidt", &[]);
     let mut view = (*cluster.nodes[0].view).clone();
     let theirs = Profile { sub: Some(Sub([9; 16])), ..view.user("eva").expect("she is there").profile.clone() };
     let writer = cluster.replica_id(0);
@@ -71,8 +71,8 @@ fn user_without_a_surviving_profile_still_exists() {
 
 #[test]
 fn user_just_added_on_a_peer_signs_in_with_unnormalized_name() {
-    let mut cluster = Cluster::of(2);
-    add(&mut cluster, 0, "Eva ", "schmidt", &[]);
+    let mut cluster = Cluster::with_nodes(2);
+    add_user(&mut cluster, 0, "Eva ", "schmidt", &[]);
     assert!(cluster.nodes[1].view.user("eva").is_none(), "nobody told the other node yet");
     assert_eq!(signs_in(&mut cluster, 1, "EVA", "schmidt").as_deref(), Some("eva"));
 }

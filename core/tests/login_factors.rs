@@ -18,15 +18,15 @@ use crate::software_key::{SoftwareKey, cose};
 
 const SITE: &str = "issuer.example";
 
-fn typed(text: &str) -> Zeroizing<String> {
+fn secret_text(text: &str) -> Zeroizing<String> {
     text.to_owned().into()
 }
 
 /// A cluster of two, with eva and adam.
 fn two_nodes() -> Cluster {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     for name in ["eva", "adam"] {
-        let password = Some(Password::Plain(typed("secret")));
+        let password = Some(Password::Plain(secret_text("secret")));
         let user = AddUser {
             name: name.into(),
             profile: Value::Object(Default::default()),
@@ -39,28 +39,31 @@ fn two_nodes() -> Cluster {
     cluster
 }
 
-fn password(cluster: &mut Cluster, index: usize, user: &str) -> FirstFactorResult {
-    cluster.ask(index, LogIn { username: user.into(), password: typed("secret") }).expect("the password is right")
+fn submit_password(cluster: &mut Cluster, index: usize, user: &str) -> FirstFactorResult {
+    cluster
+        .ask(index, LogIn { username: user.into(), password: secret_text("secret") })
+        .expect("the password is right")
 }
 
 fn sign_in(cluster: &mut Cluster, index: usize, user: &str) -> Session {
-    password(cluster, index, user).signed_in().expect("no second factor is asked for").session
+    submit_password(cluster, index, user).signed_in().expect("no second factor is asked for").session
 }
 
 fn pending_ticket(cluster: &mut Cluster, index: usize, user: &str) -> Zeroizing<String> {
-    match password(cluster, index, user) {
+    match submit_password(cluster, index, user) {
         FirstFactorResult::Half(ticket) => ticket.0,
         FirstFactorResult::In(_) => panic!("the password alone is enough"),
     }
 }
 
 fn submit_code(cluster: &mut Cluster, index: usize, ticket: &str, code: &str) -> Result<IssuedSession, LoginFault> {
-    cluster.ask(index, VerifySecondFactor { ticket: typed(ticket), proof: FactorProof::Code(typed(code)) })
+    cluster
+        .ask(index, VerifySecondFactor { ticket: secret_text(ticket), proof: FactorProof::Code(secret_text(code)) })
 }
 
-fn is_open(cluster: &Cluster, index: usize, cookie: &str) -> bool {
+fn is_session_valid(cluster: &Cluster, index: usize, cookie: &str) -> bool {
     let node = &cluster.nodes[index];
-    let question = OpenSession { cookie: typed(cookie) };
+    let question = OpenSession { cookie: secret_text(cookie) };
     try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|session| session.is_ok())
 }
 
@@ -74,7 +77,7 @@ impl TotpApp {
 }
 
 /// The user sets an app up, and gets recovery codes.
-fn set_up(cluster: &mut Cluster, index: usize, session: &Session) -> (TotpApp, PlainRecoveryCodes) {
+fn set_up_totp(cluster: &mut Cluster, index: usize, session: &Session) -> (TotpApp, PlainRecoveryCodes) {
     let started = cluster.ask(index, SetUpAuthenticator { session: session.clone() }).expect("a fresh session");
     let app = TotpApp(BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32"));
     assert!(started.address.contains(&format!("secret={}&issuer={SITE}", *started.secret)));
@@ -97,7 +100,7 @@ fn codes_are_those_of_rfc_6238() {
         (2_000_000_000, 69_279_037),
         (20_000_000_000, 65_353_130),
     ] {
-        assert_eq!(totp::hotp_value(secret, unix_s / totp::STEP_S) % 100_000_000, expected, "at {unix_s}");
+        assert_eq!(totp::hotp_value(secret, unix_s / totp::TIME_STEP_S) % 100_000_000, expected, "at {unix_s}");
     }
     assert_eq!(totp::code(secret, symbolon_core::time::Wall(1_111_111_109_000)), "081804");
 }
@@ -106,7 +109,7 @@ fn codes_are_those_of_rfc_6238() {
 fn any_node_accepts_second_factor_after_password() {
     let mut cluster = two_nodes();
     let session = sign_in(&mut cluster, 0, "eva");
-    let (app, codes) = set_up(&mut cluster, 0, &session);
+    let (app, codes) = set_up_totp(&mut cluster, 0, &session);
     assert_eq!(codes.len(), 8);
 
     let ticket = pending_ticket(&mut cluster, 0, "eva");
@@ -118,7 +121,7 @@ fn any_node_accepts_second_factor_after_password() {
     let opened = submit_code(&mut cluster, 1, &ticket, &code).expect("the code is right");
     assert_eq!(opened.session.amr, ["pwd", "otp", "mfa"]);
     cluster.run_ms(100);
-    assert!(is_open(&cluster, 0, &opened.cookie));
+    assert!(is_session_valid(&cluster, 0, &opened.cookie));
 
     // A code works only once, even across nodes. Another user's code never works.
     for index in [1, 0] {
@@ -129,7 +132,7 @@ fn any_node_accepts_second_factor_after_password() {
         );
     }
     let adam = sign_in(&mut cluster, 0, "adam");
-    let (adams, _) = set_up(&mut cluster, 0, &adam);
+    let (adams, _) = set_up_totp(&mut cluster, 0, &adam);
     let (evas, code) = (pending_ticket(&mut cluster, 0, "eva"), adams.code(&cluster, 0));
     assert_eq!(submit_code(&mut cluster, 0, &evas, &code).err(), Some(LoginFault::WrongCode));
 
@@ -145,17 +148,17 @@ fn any_node_accepts_second_factor_after_password() {
 fn recovery_codes_stay_used_after_a_partition() {
     let mut cluster = two_nodes();
     let session = sign_in(&mut cluster, 0, "eva");
-    let (_, codes) = set_up(&mut cluster, 0, &session);
+    let (_, codes) = set_up_totp(&mut cluster, 0, &session);
     let ticket = pending_ticket(&mut cluster, 0, "eva");
     assert!(submit_code(&mut cluster, 0, &ticket, &codes[0].to_uppercase()).is_ok(), "however it is typed");
     cluster.run_ms(1_000);
     assert_eq!(submit_code(&mut cluster, 1, &ticket, &codes[0]).err(), Some(LoginFault::WrongCode));
 
     // Each side of a partition uses a different code. After healing, both codes are used up on both sides.
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     assert!(submit_code(&mut cluster, 0, &ticket, &codes[1]).is_ok());
     assert!(submit_code(&mut cluster, 1, &ticket, &codes[2]).is_ok());
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(40_000);
     for index in [0, 1] {
         assert_eq!(cluster.nodes[index].view.recovery_codes("eva").expect("some are left").len(), 5);
@@ -169,12 +172,12 @@ fn recovery_codes_stay_used_after_a_partition() {
 #[test]
 fn factor_change_revokes_all_but_the_current_session() {
     let mut cluster = two_nodes();
-    let elsewhere = password(&mut cluster, 1, "eva").signed_in().expect("no second factor").cookie;
+    let elsewhere = submit_password(&mut cluster, 1, "eva").signed_in().expect("no second factor").cookie;
     let session = sign_in(&mut cluster, 0, "eva");
-    set_up(&mut cluster, 0, &session);
-    assert!(!is_open(&cluster, 1, &elsewhere));
+    set_up_totp(&mut cluster, 0, &session);
+    assert!(!is_session_valid(&cluster, 1, &elsewhere));
     let goes_on = cluster.ask(0, ContinueSession { session: session.clone() }).expect("she made the change");
-    assert!(is_open(&cluster, 0, &goes_on.cookie) && is_open(&cluster, 1, &goes_on.cookie));
+    assert!(is_session_valid(&cluster, 0, &goes_on.cookie) && is_session_valid(&cluster, 1, &goes_on.cookie));
     assert_eq!(goes_on.session.authenticated, session.authenticated, "it is no new sign-in");
 
     // A further change is rejected with the former session, one without the second factor, or an old one.
@@ -184,7 +187,7 @@ fn factor_change_revokes_all_but_the_current_session() {
     cluster.ask(1, EndSessions { user: "eva".into() }).expect("a user");
     cluster.run_ms(100);
     let later = cluster.ask(0, ContinueSession { session }).expect("it seals");
-    assert!(!is_open(&cluster, 0, &later.cookie), "nobody goes on whom another node ended");
+    assert!(!is_session_valid(&cluster, 0, &later.cookie), "nobody goes on whom another node ended");
 }
 
 #[test]
@@ -194,8 +197,11 @@ fn revocation_between_a_change_and_its_response_ends_the_continued_session() {
         let session = sign_in(&mut cluster, 0, "eva");
         let started = cluster.ask(0, SetUpAuthenticator { session: session.clone() }).unwrap();
         let code = TotpApp(BASE32_NOPAD.decode(started.secret.as_bytes()).unwrap()).code(&cluster, 0);
-        let call =
-            cluster.begin(0, ConfirmAuthenticator { session: session.clone(), hidden: started.hidden, code }, None);
+        let call = cluster.begin_request(
+            0,
+            ConfirmAuthenticator { session: session.clone(), hidden: started.hidden, code },
+            None,
+        );
         cluster.run_ms(1_000);
         let (_, receipt) = cluster.answers.remove(&call).unwrap();
         if is_revoked {
@@ -203,7 +209,7 @@ fn revocation_between_a_change_and_its_response_ends_the_continued_session() {
         }
         let cookie = cluster.ask(0, ReissueSession { session, receipt }).unwrap().cookie;
         cluster.run_ms(1_000);
-        assert_eq!([0, 1].map(|node| is_open(&cluster, node, &cookie)), [!is_revoked; 2]);
+        assert_eq!([0, 1].map(|node| is_session_valid(&cluster, node, &cookie)), [!is_revoked; 2]);
     }
 }
 
@@ -211,8 +217,10 @@ fn revocation_between_a_change_and_its_response_ends_the_continued_session() {
 fn factor_changes_require_a_recent_full_sign_in() {
     let mut cluster = two_nodes();
     let session = sign_in(&mut cluster, 0, "eva");
-    let new =
-        |password: &str, session: &Session| ChangePassword { session: session.clone(), password: typed(password) };
+    let new = |password: &str, session: &Session| ChangePassword {
+        session: session.clone(),
+        password: secret_text(password),
+    };
     let short = cluster.ask(0, new("too short", &session)).expect_err("nine characters");
     assert!(short.to_string().contains("at least 12 characters"), "{short}");
     cluster.run_ms(5 * 60_000);
@@ -220,9 +228,9 @@ fn factor_changes_require_a_recent_full_sign_in() {
     let session = sign_in(&mut cluster, 0, "eva");
     cluster.ask(0, new("a much longer one", &session)).expect("a fresh session");
     cluster.run_ms(100);
-    let former = cluster.ask(1, LogIn { username: "eva".into(), password: typed("secret") });
+    let former = cluster.ask(1, LogIn { username: "eva".into(), password: secret_text("secret") });
     assert_eq!(former.err(), Some(LoginFault::BadCredentials));
-    let password = typed("a much longer one");
+    let password = secret_text("a much longer one");
     assert!(cluster.ask(1, LogIn { username: "eva".into(), password }).is_ok());
 }
 
@@ -231,7 +239,7 @@ fn a_trusted_browser_is_trusted_for_one_user_until_something_changes() {
     let mut cluster = two_nodes();
     for name in ["eva", "adam"] {
         let session = sign_in(&mut cluster, 0, name);
-        set_up(&mut cluster, 0, &session);
+        set_up_totp(&mut cluster, 0, &session);
     }
     let cookie = cluster.ask(0, TrustBrowser { user: "eva".into() }).expect("there is a wrapping key");
     let shown = |cluster: &mut Cluster, index, user| {
@@ -246,24 +254,29 @@ fn a_trusted_browser_is_trusted_for_one_user_until_something_changes() {
 }
 
 /// Eva adds a passkey.
-fn add(cluster: &mut Cluster, index: usize, session: &Session, key: &mut SoftwareKey) -> Result<(), AccountFault> {
+fn add_passkey(
+    cluster: &mut Cluster,
+    index: usize,
+    session: &Session,
+    key: &mut SoftwareKey,
+) -> Result<(), AccountFault> {
     let options = cluster.ask(index, BeginPasskeyRegistration { session: session.clone() })?;
     let answer = key.create(&options);
     cluster.ask(index, AddPasskey { session: session.clone(), name: "Laptop".into(), answer })
 }
 
-fn ask(cluster: &mut Cluster, index: usize, browser: &str) -> Value {
-    cluster.ask(index, BeginPasskeyLogin { browser: typed(browser) }).expect("the issuer has a name")
+fn begin_passkey_login(cluster: &mut Cluster, index: usize, browser: &str) -> Value {
+    cluster.ask(index, BeginPasskeyLogin { browser: secret_text(browser) }).expect("the issuer has a name")
 }
 
-fn use_key(
+fn passkey_login(
     cluster: &mut Cluster,
     index: usize,
     browser: &str,
     key: &SoftwareKey,
 ) -> Result<IssuedSession, LoginFault> {
-    let options = ask(cluster, index, browser);
-    cluster.ask(1 - index, LogInWithPasskey { browser: typed(browser), answer: key.get(&options) })
+    let options = begin_passkey_login(cluster, index, browser);
+    cluster.ask(1 - index, LogInWithPasskey { browser: secret_text(browser), answer: key.get(&options) })
 }
 
 #[test]
@@ -271,27 +284,30 @@ fn a_passkey_signs_its_owner_in() {
     let mut cluster = two_nodes();
     let session = sign_in(&mut cluster, 0, "eva");
     let mut key = SoftwareKey::new(7, SITE);
-    add(&mut cluster, 0, &session, &mut key).expect("a fresh session");
+    add_passkey(&mut cluster, 0, &session, &mut key).expect("a fresh session");
     cluster.run_ms(100);
-    let opened = use_key(&mut cluster, 0, "a browser", &key).expect("her passkey");
+    let opened = passkey_login(&mut cluster, 0, "a browser", &key).expect("her passkey");
     assert_eq!((opened.session.user.as_str(), opened.session.amr.join(" ")), ("eva", "hwk mfa".into()));
     assert!(
-        password(&mut cluster, 0, "eva").signed_in().is_some(),
+        submit_password(&mut cluster, 0, "eva").signed_in().is_some(),
         "a passkey alone changes nothing about the password"
     );
 
     // A passkey's answer is valid once, for the browser that got the challenge, within five minutes.
-    let options = ask(&mut cluster, 0, "a browser");
+    let options = begin_passkey_login(&mut cluster, 0, "a browser");
     let refused = |cluster: &mut Cluster, index, browser: &str, key: &SoftwareKey, options: &Value, why: &str| {
-        let answered = cluster.ask(index, LogInWithPasskey { browser: typed(browser), answer: key.get(options) });
+        let answered =
+            cluster.ask(index, LogInWithPasskey { browser: secret_text(browser), answer: key.get(options) });
         let fault = answered.expect_err(why).to_string();
         assert!(fault.contains(why), "{fault}");
     };
     refused(&mut cluster, 0, "another", &key, &options, "another browser");
-    assert!(cluster.ask(0, LogInWithPasskey { browser: typed("a browser"), answer: key.get(&options) }).is_ok());
+    assert!(
+        cluster.ask(0, LogInWithPasskey { browser: secret_text("a browser"), answer: key.get(&options) }).is_ok()
+    );
     cluster.run_ms(100);
     refused(&mut cluster, 1, "a browser", &key, &options, "already been used");
-    let options = ask(&mut cluster, 0, "a browser");
+    let options = begin_passkey_login(&mut cluster, 0, "a browser");
     let registration =
         cluster.ask(0, BeginPasskeyRegistration { session: opened.session.clone() }).expect("a full sign-in");
     refused(&mut cluster, 0, "a browser", &key, &registration, "challenge is invalid");
@@ -336,7 +352,7 @@ fn a_passkey_signs_its_owner_in() {
 }
 
 /// Two nodes that support other algorithms beside ES256.
-fn two_nodes_with_toys() -> Cluster {
+fn two_nodes_with_fake_jws() -> Cluster {
     let mut cluster = two_nodes();
     for index in [0, 1] {
         cluster.kill(index);
@@ -349,7 +365,7 @@ fn two_nodes_with_toys() -> Cluster {
 
 #[test]
 fn a_passkey_may_have_a_key_for_ed25519_or_rsa() {
-    let mut cluster = two_nodes_with_toys();
+    let mut cluster = two_nodes_with_fake_jws();
     let session = sign_in(&mut cluster, 0, "eva");
     let options = cluster.ask(0, BeginPasskeyRegistration { session }).expect("a fresh session");
     let offered = options["pubKeyCredParams"].as_array().expect("a list").iter().map(|one| one["alg"].as_i64());
@@ -358,22 +374,22 @@ fn a_passkey_may_have_a_key_for_ed25519_or_rsa() {
         let toy = |seed| ToyJws::default().signing_key(algorithm, &[seed; 40]).expect("toys are easily made");
         let session = sign_in(&mut cluster, 0, "eva");
         let mut key = SoftwareKey::with_key(fill, SITE, toy(fill));
-        add(&mut cluster, 0, &session, &mut key).expect("a key that is known here");
+        add_passkey(&mut cluster, 0, &session, &mut key).expect("a key that is known here");
         cluster.run_ms(100);
-        let opened = use_key(&mut cluster, 0, "a browser", &key).expect("her passkey");
+        let opened = passkey_login(&mut cluster, 0, "a browser", &key).expect("her passkey");
         assert_eq!(opened.session.user, "eva", "{algorithm:?}");
         let mut forged = SoftwareKey::with_key(fill, SITE, toy(9));
         let fault = |answer: Result<IssuedSession, LoginFault>| answer.expect_err("it is another key").to_string();
-        assert!(fault(use_key(&mut cluster, 0, "a browser", &forged)).contains("signature is invalid"));
+        assert!(fault(passkey_login(&mut cluster, 0, "a browser", &forged)).contains("signature is invalid"));
         // A key verifies nothing but its own algorithm.
         forged = SoftwareKey::new(fill, SITE);
-        assert!(fault(use_key(&mut cluster, 0, "a browser", &forged)).contains("signature is invalid"));
+        assert!(fault(passkey_login(&mut cluster, 0, "a browser", &forged)).contains("signature is invalid"));
     }
 }
 
 #[test]
 fn passkey_with_mismatched_algorithm_is_rejected() {
-    let mut cluster = two_nodes_with_toys();
+    let mut cluster = two_nodes_with_fake_jws();
     let session = sign_in(&mut cluster, 0, "eva");
     let (x, odd, e) = (&[7; 32][..], &[7; 31][..], &[1, 0, 1][..]);
     let rsa = |bytes: usize, exponent: &[u8]| cose(3, -257, None, &[(-1, &vec![0xc1; bytes]), (-2, exponent)]);
@@ -398,17 +414,17 @@ fn passkey_with_mismatched_algorithm_is_rejected() {
         ("nothing", Vec::new()),
     ] {
         let mut key = SoftwareKey::with_cose_key(7, SITE, spoilt);
-        let fault = add(&mut cluster, 0, &session, &mut key).expect_err(what).to_string();
+        let fault = add_passkey(&mut cluster, 0, &session, &mut key).expect_err(what).to_string();
         assert!(fault.contains("its key must use ES256"), "{what}: {fault}");
     }
     let nowhere = cose(2, -7, Some(1), &[(-2, x), (-3, x)]);
     let mut key = SoftwareKey::with_cose_key(7, SITE, nowhere);
-    let fault = add(&mut cluster, 0, &session, &mut key).expect_err("no point of the curve").to_string();
+    let fault = add_passkey(&mut cluster, 0, &session, &mut key).expect_err("no point of the curve").to_string();
     assert!(fault.contains("public key is invalid"), "{fault}");
     for (fill, bytes) in [(1, 256), (2, 512)] {
         let mut key = SoftwareKey::with_cose_key(fill, SITE, rsa(bytes, e));
         let session = sign_in(&mut cluster, 0, "eva");
-        add(&mut cluster, 0, &session, &mut key).expect("2048 and 4096 bits are right");
+        add_passkey(&mut cluster, 0, &session, &mut key).expect("2048 and 4096 bits are right");
     }
 }
 
@@ -420,34 +436,34 @@ fn a_passkey_can_be_the_second_factor() {
     assert!(codes.expect_err("there is nothing to recover").to_string().contains("require a second factor"));
     let mut key = SoftwareKey::new(7, SITE);
     key.verifies = false;
-    add(&mut cluster, 0, &session, &mut key).expect("a fresh session");
+    add_passkey(&mut cluster, 0, &session, &mut key).expect("a fresh session");
     let session = cluster.ask(0, ContinueSession { session }).expect("it seals").session;
     assert_eq!(cluster.ask(0, NewRecoveryCodes { session }).expect("a fresh session").len(), 8);
     cluster.run_ms(100);
 
     let ticket = pending_ticket(&mut cluster, 0, "eva");
-    let options = ask(&mut cluster, 1, &ticket);
+    let options = begin_passkey_login(&mut cluster, 1, &ticket);
     assert_eq!(options["allowCredentials"].as_array().map(Vec::len), Some(1));
-    let opened = use_key(&mut cluster, 0, &ticket, &key).expect("her passkey");
+    let opened = passkey_login(&mut cluster, 0, &ticket, &key).expect("her passkey");
     assert_eq!(opened.session.amr, ["pwd", "hwk", "mfa"]);
 
     // Another user's passkey is not accepted.
     let adam = sign_in(&mut cluster, 0, "adam");
     let mut adams = SoftwareKey::new(8, SITE);
-    add(&mut cluster, 0, &adam, &mut adams).expect("a fresh session");
+    add_passkey(&mut cluster, 0, &adam, &mut adams).expect("a fresh session");
     cluster.run_ms(100);
-    let fault = use_key(&mut cluster, 0, &ticket, &adams).expect_err("she has another");
+    let fault = passkey_login(&mut cluster, 0, &ticket, &adams).expect_err("she has another");
     assert!(fault.to_string().contains("another user"), "{fault}");
     // Nor can adam take over eva's passkey.
     let adam = sign_in(&mut cluster, 0, "adam");
-    assert!(add(&mut cluster, 0, &adam, &mut SoftwareKey::new(7, SITE)).is_err());
+    assert!(add_passkey(&mut cluster, 0, &adam, &mut SoftwareKey::new(7, SITE)).is_err());
 
     // Removing the last passkey turns the second factor off.
     let credential = key.credential.clone();
     cluster.ask(0, RemovePasskey { session: opened.session, credential }).expect("a full sign-in");
     cluster.run_ms(100);
-    assert!(use_key(&mut cluster, 0, "a browser", &key).is_err());
-    assert!(password(&mut cluster, 1, "eva").signed_in().is_some());
+    assert!(passkey_login(&mut cluster, 0, "a browser", &key).is_err());
+    assert!(submit_password(&mut cluster, 1, "eva").signed_in().is_some());
 }
 
 #[test]
@@ -456,15 +472,15 @@ fn factors_are_removed_by_user_deletion_or_administrator_reset() {
     let mut key = SoftwareKey::new(7, SITE);
     for end in ["reset", "delete"] {
         let session = sign_in(&mut cluster, 0, "eva");
-        add(&mut cluster, 0, &session, &mut key).expect("a fresh session");
+        add_passkey(&mut cluster, 0, &session, &mut key).expect("a fresh session");
         let session = cluster.ask(0, ContinueSession { session }).expect("it seals").session;
-        set_up(&mut cluster, 0, &session);
+        set_up_totp(&mut cluster, 0, &session);
         pending_ticket(&mut cluster, 1, "eva");
         match end {
             "reset" => cluster.ask(1, ResetFactors { name: "eva".into() }).expect("a user"),
             _ => {
                 cluster.ask(1, DeleteUser { name: "eva".into() }).expect("a user");
-                let password = Some(Password::Plain(typed("secret")));
+                let password = Some(Password::Plain(secret_text("secret")));
                 let profile = Value::Object(Default::default());
                 let eva = AddUser { name: "eva".into(), profile, groups: Default::default(), password };
                 cluster.ask(1, eva).map(drop).expect("the name is free");
@@ -472,8 +488,8 @@ fn factors_are_removed_by_user_deletion_or_administrator_reset() {
         }
         cluster.run_ms(1_000);
         assert!(cluster.nodes[0].view.factor_cells("eva").is_empty(), "after {end}");
-        assert!(use_key(&mut cluster, 0, "a browser", &key).is_err(), "after {end}");
-        assert!(password(&mut cluster, 0, "eva").signed_in().is_some(), "after {end}");
+        assert!(passkey_login(&mut cluster, 0, "a browser", &key).is_err(), "after {end}");
+        assert!(submit_password(&mut cluster, 0, "eva").signed_in().is_some(), "after {end}");
     }
 }
 
@@ -482,7 +498,7 @@ fn totp_secret_is_stored_encrypted_and_survives_restart() {
     let mut cluster = two_nodes();
     cluster.frames.clear();
     let session = sign_in(&mut cluster, 0, "eva");
-    let (app, _) = set_up(&mut cluster, 0, &session);
+    let (app, _) = set_up_totp(&mut cluster, 0, &session);
     let shows = |bytes: &[u8]| bytes.windows(app.0.len()).any(|part| part == app.0);
     assert!(!cluster.frames.is_empty() && !cluster.frames.iter().any(|(_, _, frame)| shows(frame)));
     for node in &cluster.nodes {

@@ -1,4 +1,4 @@
-//! Kerberos tokens, the sign-ins that they open, and the settings of Kerberos and HBAC on real replicas.
+//! Tests Kerberos tokens, Kerberos sign-ins, and the settings for Kerberos and host-based access control (HBAC).
 
 use std::collections::BTreeMap;
 
@@ -14,12 +14,12 @@ use symbolon_core::testkit::{self, kerberos::TokenFraming};
 
 use crate::common::cluster::Cluster;
 
-const ENABLED: [(&str, &str); 2] = [("kerberos_realm", "EXAMPLE.ORG"), ("hbac_group", "web")];
+const KERBEROS_SETTINGS: [(&str, &str); 2] = [("kerberos_realm", "EXAMPLE.ORG"), ("hbac_group", "web")];
 
 /// A question whose directory lookup has this answer.
-struct WithAnswer<Q>(Q, DirectoryResponse);
+struct WithDirectoryResponse<Q>(Q, DirectoryResponse);
 
-impl<Q: Question> Question for WithAnswer<Q> {
+impl<Q: Question> Question for WithDirectoryResponse<Q> {
     type Answer = Q::Answer;
 
     const NAME: &'static str = Q::NAME;
@@ -35,7 +35,7 @@ impl<Q: Question> Question for WithAnswer<Q> {
     }
 }
 
-fn save(cluster: &mut Cluster, index: usize, values: &[(&str, &str)]) -> Result<(), String> {
+fn save_directory(cluster: &mut Cluster, index: usize, values: &[(&str, &str)]) -> Result<(), String> {
     let values = [("people", "dc=example")].iter().chain(values);
     let values = values.map(|(key, value)| ((*key).to_owned(), SettingValue::Text((*value).to_owned()))).collect();
     let (section, settings) = (SectionName::Directory, SectionSettings { values, ..SectionSettings::default() });
@@ -47,10 +47,10 @@ fn save(cluster: &mut Cluster, index: usize, values: &[(&str, &str)]) -> Result<
     })
 }
 
-fn enabled(nodes: usize) -> Cluster {
-    let mut cluster = Cluster::of(nodes);
+fn kerberos_cluster(nodes: usize) -> Cluster {
+    let mut cluster = Cluster::with_nodes(nodes);
     cluster.run_ms(5_000);
-    save(&mut cluster, 0, &ENABLED).expect("all members support Kerberos");
+    save_directory(&mut cluster, 0, &KERBEROS_SETTINGS).expect("all members support Kerberos");
     cluster.run_ms(5_000);
     cluster
 }
@@ -67,7 +67,9 @@ fn log_in(
     answer: DirectoryResponse,
 ) -> Result<Session, KerberosFault> {
     let question = LogInWithKerberos { principal: principal.into(), authenticator: [number; 32] };
-    cluster.ask(0, WithAnswer(question, answer)).map(|passed| passed.signed_in().expect("one factor").session)
+    cluster
+        .ask(0, WithDirectoryResponse(question, answer))
+        .map(|passed| passed.signed_in().expect("one factor").session)
 }
 
 #[test]
@@ -91,14 +93,14 @@ fn truncated_extended_foreign_and_oversized_tokens_are_refused() {
     for wrong in (0..token.len()).map(|end| token[..end].to_vec()).chain(others) {
         assert_eq!(fault(&wrong), Some(TokenFault::NotKerberos), "{wrong:?}");
     }
-    let room = MAX_KERBEROS_TOKEN_BYTES - TokenFraming::Spnego.token(b"", b"a").len();
-    assert_eq!(fault(&TokenFraming::Spnego.token(&vec![0; room], b"a")), None);
-    assert_eq!(fault(&TokenFraming::Spnego.token(&vec![0; room + 1], b"a")), Some(TokenFault::TooLarge));
+    let spare_bytes = MAX_KERBEROS_TOKEN_BYTES - TokenFraming::Spnego.token(b"", b"a").len();
+    assert_eq!(fault(&TokenFraming::Spnego.token(&vec![0; spare_bytes], b"a")), None);
+    assert_eq!(fault(&TokenFraming::Spnego.token(&vec![0; spare_bytes + 1], b"a")), Some(TokenFault::TooLarge));
 }
 
 #[test]
 fn only_an_active_directory_user_of_the_realm_signs_in() {
-    let (mut cluster, ada) = (enabled(1), directory_user("ada", &[], &[]));
+    let (mut cluster, ada) = (kerberos_cluster(1), directory_user("ada", &[], &[]));
     let claims =
         [(ExternalIdentity::DENIAL_CLAIM.to_owned(), json!(ExternalIdentity::HAS_ENDED))].into_iter().collect();
     let long = format!("{}@EXAMPLE.ORG", "a".repeat(MAX_PRINCIPAL_BYTES - 11));
@@ -123,7 +125,7 @@ fn only_an_active_directory_user_of_the_realm_signs_in() {
 
 #[test]
 fn authenticator_is_remembered_for_longer_than_it_is_valid() {
-    let (mut cluster, ada) = (enabled(1), directory_user("ada", &[], &[]));
+    let (mut cluster, ada) = (kerberos_cluster(1), directory_user("ada", &[], &[]));
     log_in(&mut cluster, "ada@EXAMPLE.ORG", 1, ada.clone()).expect("the first use");
     assert!(KERBEROS_REPLAY_TTL.as_secs() > 2 * 300);
     cluster.run_ms(600_000);
@@ -133,7 +135,7 @@ fn authenticator_is_remembered_for_longer_than_it_is_valid() {
 
 #[test]
 fn directory_group_with_the_name_of_the_hbac_group_grants_nothing() {
-    let mut cluster = enabled(1);
+    let mut cluster = kerberos_cluster(1);
     for (number, groups) in [(1, &[][..]), (2, &[Upstream::HBAC]), (3, &[])] {
         log_in(&mut cluster, "ada@EXAMPLE.ORG", number, directory_user("ada", groups, &["web"])).expect("a session");
         assert_eq!(cluster.nodes[0].view.is_member("ada", "web"), !groups.is_empty(), "{number}");
@@ -142,7 +144,7 @@ fn directory_group_with_the_name_of_the_hbac_group_grants_nothing() {
 
 #[test]
 fn recheck_removes_the_hbac_group_while_it_defers_other_removals() {
-    let mut cluster = enabled(1);
+    let mut cluster = kerberos_cluster(1);
     for (number, name) in [(1, "ada"), (2, "zoe")] {
         log_in(&mut cluster, "a@EXAMPLE.ORG", number, directory_user(name, &[Upstream::HBAC], &["it"]))
             .expect("a session");
@@ -170,13 +172,14 @@ fn recheck_removes_the_hbac_group_while_it_defers_other_removals() {
 
 #[test]
 fn concurrent_settings_that_disagree_turn_kerberos_off() {
-    let mut cluster = enabled(2);
-    assert_eq!(save(&mut cluster, 0, &[("hbac_group", testkit::ADMINS)]), Err("hbac_group".to_owned()));
-    cluster.split(0, 1, true);
-    save(&mut cluster, 0, &[ENABLED[1]]).expect("a change");
+    let mut cluster = kerberos_cluster(2);
+    assert_eq!(save_directory(&mut cluster, 0, &[("hbac_group", testkit::ADMINS)]), Err("hbac_group".to_owned()));
+    cluster.set_partitioned(0, 1, true);
+    save_directory(&mut cluster, 0, &[KERBEROS_SETTINGS[1]]).expect("a change");
     cluster.run_ms(1_000);
-    save(&mut cluster, 1, &[ENABLED[0], ENABLED[1], ("hbac_service", "later")]).expect("a change");
-    cluster.split(0, 1, false);
+    save_directory(&mut cluster, 1, &[KERBEROS_SETTINGS[0], KERBEROS_SETTINGS[1], ("hbac_service", "later")])
+        .expect("a change");
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
     for node in &cluster.nodes {
         assert!(node.view.kerberos_directory().is_none());
@@ -194,13 +197,13 @@ fn older_member_prevents_the_settings_and_is_outdated_once_they_are_in_use() {
         cluster.boot(1).expect("an intact disk");
         cluster.run_ms(120_000);
     };
-    let mut unused = Cluster::of(2);
+    let mut unused = Cluster::with_nodes(2);
     downgrade(&mut unused);
-    for value in ENABLED {
-        assert_eq!(save(&mut unused, 0, &[value]), Err(SaveSettings::UNSUPPORTED.to_owned()));
+    for value in KERBEROS_SETTINGS {
+        assert_eq!(save_directory(&mut unused, 0, &[value]), Err(SaveSettings::UNSUPPORTED.to_owned()));
     }
-    assert_eq!((save(&mut unused, 0, &[]), unused.nodes[0].view.outdated_peers().count()), (Ok(()), 0));
-    let mut used = enabled(2);
+    assert_eq!((save_directory(&mut unused, 0, &[]), unused.nodes[0].view.outdated_peers().count()), (Ok(()), 0));
+    let mut used = kerberos_cluster(2);
     downgrade(&mut used);
     assert_eq!(used.nodes[0].view.outdated_peers().count(), 1);
     assert!(used.nodes[0].view.kerberos_directory().is_none());
@@ -208,7 +211,7 @@ fn older_member_prevents_the_settings_and_is_outdated_once_they_are_in_use() {
 
 #[test]
 fn directory_creates_no_group_that_a_mapping_would_send_as_a_role_group() {
-    let mut cluster = enabled(1);
+    let mut cluster = kerberos_cluster(1);
     let id = cluster.create_client(0);
     let by_last_segment = json!({ "source": "groups", "claim": "groups", "full_path": false });
     for (number, mapping) in [(1, by_last_segment), (2, json!(null))] {

@@ -24,7 +24,7 @@ fn otpauth_label_has_exactly_one_colon() {
 
 #[test]
 fn unverified_address_names_its_only_user_in_the_audit_log_and_nowhere_else() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     for (name, email, is_verified) in [
         ("unset", "unset@example.org", None),
         ("denied", "denied@example.org", Some(false)),

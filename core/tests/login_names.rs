@@ -14,7 +14,7 @@ use symbolon_core::state::{CellId, Credential, Profile, Sub, UserNameIndex, User
 use crate::oauth_fixture::*;
 
 /// Pairs of a name as typed and its normalized form.
-const FORMS: &[(&str, &str)] = &[
+const NORMALIZATION_CASES: &[(&str, &str)] = &[
     ("eva", "eva"),
     // Phones capitalize the first letter, and add a space after a completed word.
     ("Eva ", "eva"),
@@ -59,7 +59,7 @@ const FORMS: &[(&str, &str)] = &[
 
 #[test]
 fn name_variants_normalize_to_one_form() {
-    for (typed, expected) in FORMS {
+    for (typed, expected) in NORMALIZATION_CASES {
         assert_eq!(normalize_name(typed), *expected, "{typed:?}");
     }
 }
@@ -154,7 +154,7 @@ impl Users {
         let (mut known, mut hashes) = (WorkResults::default(), 0);
         loop {
             let (state, crypto) = (&self.0.view, &self.0.crypto);
-            match question.decide(&Context { state, known: &known, now: self.0.reading(), crypto }) {
+            match question.decide(&Context { state, known: &known, now: self.0.clock_reading(), crypto }) {
                 Outcome::Done { answer, changes } => {
                     self.apply(changes);
                     return (answer, hashes);
@@ -188,7 +188,7 @@ impl Users {
         answer.ok().and_then(FirstFactorResult::signed_in).map(|logged_in| logged_in.session.user)
     }
 
-    fn add(&mut self, typed: &str, profile: Json) -> Result<Sub, Refusal> {
+    fn add_user(&mut self, typed: &str, profile: Json) -> Result<Sub, Refusal> {
         let password = Some(Password::Plain(format!("of {typed}").into()));
         self.ask(&AddUser { name: typed.into(), profile, groups: BTreeSet::new(), password }).0
     }
@@ -196,7 +196,7 @@ impl Users {
 
 #[test]
 fn sign_in_resolves_typed_names_and_addresses() {
-    let mut people = Users::new()
+    let mut users = Users::new()
         .with_user("eva", json!({ "email": "Eva.M@Example.org", "email_verified": true }))
         .with_user("jörg", json!({ "email": "joerg@example.org" }))
         .with_user("Zoë", json!({}))
@@ -216,7 +216,7 @@ fn sign_in_resolves_typed_names_and_addresses() {
         ("EVA.M@EXAMPLE.ORG ", Some("eva")),
         ("jo\u{308}rg", Some("jörg")),
         ("JO\u{308}RG", Some("jörg")),
-        // Nobody verified it.
+        // The address is not verified.
         ("joerg@example.org", None),
         // Users whose stored names are not normalized are still found.
         ("Zoë", Some("Zoë")),
@@ -237,17 +237,17 @@ fn sign_in_resolves_typed_names_and_addresses() {
         ("nobody@example.org", None),
         ("", None),
     ] {
-        assert_eq!(people.0.view.find_user(typed).as_deref(), meant, "{typed:?}");
-        assert_eq!(people.log_in(typed, meant.unwrap_or("eva")).as_deref(), meant, "{typed:?}");
+        assert_eq!(users.0.view.find_user(typed).as_deref(), meant, "{typed:?}");
+        assert_eq!(users.log_in(typed, meant.unwrap_or("eva")).as_deref(), meant, "{typed:?}");
     }
-    assert_eq!(people.log_in("Eva", "jörg"), None, "it takes her own password");
-    assert_eq!(&*people.0.view.resolve_login_name("eva.m@example.org "), "eva", "guesses count for her");
-    assert_eq!(&*people.0.view.resolve_login_name("Nobody "), "nobody");
+    assert_eq!(users.log_in("Eva", "jörg"), None, "it takes her own password");
+    assert_eq!(&*users.0.view.resolve_login_name("eva.m@example.org "), "eva", "guesses count for her");
+    assert_eq!(&*users.0.view.resolve_login_name("Nobody "), "nobody");
 }
 
 #[test]
 fn user_search_matches_name_and_address_prefixes() {
-    let people = Users::new()
+    let users = Users::new()
         .with_user("eva", json!({ "name": "Eva de la Cruz", "email": "e.cruz@example.org" }))
         .with_user("jörg", json!({ "name": "Jörg Müller" }))
         .with_user("Max", json!({ "name": "Maximilian Evans", "nickname": "eve" }))
@@ -266,13 +266,13 @@ fn user_search_matches_name_and_address_prefixes() {
         ("ruz", "", &[]),
     ] {
         assert_eq!(
-            people.0.view.users_matching(typed, &UserRange::after(after)).collect::<Vec<_>>(),
+            users.0.view.users_matching(typed, &UserRange::after(after)).collect::<Vec<_>>(),
             found,
             "{typed:?} after {after:?}"
         );
         let one_by_one = ["Max", "eva", "jörg", "tom"].into_iter().filter(|user| *user > after);
         assert!(
-            one_by_one.filter(|user| people.0.view.user_matches(user, typed)).eq(found.iter().copied()),
+            one_by_one.filter(|user| users.0.view.user_matches(user, typed)).eq(found.iter().copied()),
             "{typed:?}"
         );
     }
@@ -280,35 +280,32 @@ fn user_search_matches_name_and_address_prefixes() {
 
 #[test]
 fn changed_address_resolves_to_its_current_owner() {
-    let mut people = Users::new().with_user("eva", json!({ "email": "eva@example.org", "email_verified": true }));
+    let mut users = Users::new().with_user("eva", json!({ "email": "eva@example.org", "email_verified": true }));
     let edit = |name: &str, profile: Json| EditUser { name: name.into(), profile, password: None };
-    people.ask(&edit("eva", json!({ "email": " new@example.org " }))).0.expect("blanks do not count");
-    assert_eq!(people.0.view.find_user("eva@example.org"), None);
-    assert_eq!(people.0.view.find_user("New@example.org"), None, "a changed address is unverified");
-    people.ask(&edit("eva", json!({ "email_verified": true }))).0.expect("she exists");
-    assert_eq!(people.0.view.find_user("New@example.org").as_deref(), Some("eva"));
-    people
-        .ask(&edit("eva", json!({ "email": "Eva <eva@example.org>" })))
-        .0
-        .expect_err("that is more than an address");
-    people.ask(&edit("eva", json!({ "email_verified": false }))).0.expect("she is there");
-    assert_eq!(people.0.view.find_user("new@example.org"), None);
+    users.ask(&edit("eva", json!({ "email": " new@example.org " }))).0.expect("blanks do not count");
+    assert_eq!(users.0.view.find_user("eva@example.org"), None);
+    assert_eq!(users.0.view.find_user("New@example.org"), None, "a changed address is unverified");
+    users.ask(&edit("eva", json!({ "email_verified": true }))).0.expect("she exists");
+    assert_eq!(users.0.view.find_user("New@example.org").as_deref(), Some("eva"));
+    users.ask(&edit("eva", json!({ "email": "Eva <eva@example.org>" }))).0.expect_err("that is more than an address");
+    users.ask(&edit("eva", json!({ "email_verified": false }))).0.expect("she is there");
+    assert_eq!(users.0.view.find_user("new@example.org"), None);
     // A value that was accepted earlier is kept, and does not block other changes.
-    let mut people = Users::new().with_user("ben", json!({ "email": "ben@example.org ", "email_verified": true }));
-    people.ask(&edit("ben", json!({ "nickname": "Ben" }))).0.expect("his address is not judged");
-    assert_eq!(people.0.view.find_user("ben@example.org").as_deref(), Some("ben"));
+    let mut users = Users::new().with_user("ben", json!({ "email": "ben@example.org ", "email_verified": true }));
+    users.ask(&edit("ben", json!({ "nickname": "Ben" }))).0.expect("his address is not judged");
+    assert_eq!(users.0.view.find_user("ben@example.org").as_deref(), Some("ben"));
 }
 
 #[test]
 fn rebuilt_index_matches_incremental_index() {
-    let mut people = Users::new().with_user("Zoë", json!({}));
+    let mut users = Users::new().with_user("Zoë", json!({}));
     for number in 0..300 {
         let address = format!("person{number}@example.org");
-        people = people.with_user(&format!("p{number}"), json!({ "email": address, "email_verified": true }));
+        users = users.with_user(&format!("p{number}"), json!({ "email": address, "email_verified": true }));
     }
-    let changed = people.0.view.clone();
-    people.0.view.aliases = UserNameIndex::from_cells(&people.0.view.cells);
-    for view in [&changed, &people.0.view] {
+    let changed = users.0.view.clone();
+    users.0.view.aliases = UserNameIndex::from_cells(&users.0.view.cells);
+    for view in [&changed, &users.0.view] {
         assert_eq!(view.find_user("ZOË").as_deref(), Some("Zoë"));
         for number in 0..300 {
             let found = view.find_user(&format!("Person{number}@Example.org"));
@@ -319,19 +316,19 @@ fn rebuilt_index_matches_incremental_index() {
 
 #[test]
 fn new_users_get_normalized_names() {
-    let mut people = Users::new().with_user("Zoë", json!({}));
-    people.add("Jo\u{308}rg ", json!({})).expect("he is new");
-    assert_eq!(people.0.view.user("jörg").expect("he is there").profile.name.as_deref(), Some("Jörg"));
-    people.add("eva", json!({})).expect("she is new");
-    assert_eq!(people.0.view.user("eva").expect("she is there").profile.name, None);
-    people.add("Ada", json!({ "name": "Ada L." })).expect("she is new");
-    assert_eq!(people.0.view.user("ada").expect("she is there").profile.name.as_deref(), Some("Ada L."));
-    assert_eq!(people.log_in("JÖRG", "Jo\u{308}rg ").as_deref(), Some("jörg"));
+    let mut users = Users::new().with_user("Zoë", json!({}));
+    users.add_user("Jo\u{308}rg ", json!({})).expect("he is new");
+    assert_eq!(users.0.view.user("jörg").expect("he is there").profile.name.as_deref(), Some("Jörg"));
+    users.add_user("eva", json!({})).expect("she is new");
+    assert_eq!(users.0.view.user("eva").expect("she is there").profile.name, None);
+    users.add_user("Ada", json!({ "name": "Ada L." })).expect("she is new");
+    assert_eq!(users.0.view.user("ada").expect("she is there").profile.name.as_deref(), Some("Ada L."));
+    assert_eq!(users.log_in("JÖRG", "Jo\u{308}rg ").as_deref(), Some("jörg"));
     for typed in ["Eva", "eva ", "jörg", "ZOË", "zoë", "ev\u{200b}a"] {
-        assert!(matches!(people.add(typed, json!({})), Err(Refusal::Exists { .. })), "{typed:?}");
+        assert!(matches!(users.add_user(typed, json!({})), Err(Refusal::Exists { .. })), "{typed:?}");
     }
-    assert!(matches!(people.add("b\u{200b}en", json!({})), Err(Refusal::Invalid(_))));
-    let view = &people.0.view;
+    assert!(matches!(users.add_user("b\u{200b}en", json!({})), Err(Refusal::Invalid(_))));
+    let view = &users.0.view;
     for (name, is_free) in [("EVA", false), ("zoe\u{308}", false), ("ben", true), ("Ben", true)] {
         assert_eq!(view.is_name_unused(name), is_free, "{name}");
     }
@@ -339,37 +336,37 @@ fn new_users_get_normalized_names() {
 
 #[test]
 fn names_of_the_users_file_stay_as_they_are() {
-    let mut people = Users::new();
+    let mut users = Users::new();
     let user = |name: &str| StaticUser {
         name: name.into(),
         password_hash: format!("of {name}"),
         groups: ["Admins".to_owned()].into(),
         protected: false,
     };
-    let config = std::sync::Arc::make_mut(&mut people.0.view.config);
+    let config = std::sync::Arc::make_mut(&mut users.0.view.config);
     (config.users, config.admin_group) = (vec![user("Eva"), user("Jo\u{308}rg")], "Admins".into());
-    let changes = import_users_file(&people.0.view, NOW);
-    people.apply(changes);
-    assert!(import_users_file(&people.0.view, NOW).is_empty(), "each is taken up once");
-    let sub = Sub::for_file_user(&people.0.view.config.cluster, "Eva");
-    assert_eq!(people.0.view.user("Eva").map(|user| user.sub), Some(sub));
-    assert!(people.0.view.is_admin("Eva") && people.0.view.user("eva").is_none());
+    let changes = import_users_file(&users.0.view, NOW);
+    users.apply(changes);
+    assert!(import_users_file(&users.0.view, NOW).is_empty(), "each is taken up once");
+    let sub = Sub::for_file_user(&users.0.view.config.cluster, "Eva");
+    assert_eq!(users.0.view.user("Eva").map(|user| user.sub), Some(sub));
+    assert!(users.0.view.is_admin("Eva") && users.0.view.user("eva").is_none());
     for (typed, meant) in [("Eva", "Eva"), ("eva", "Eva"), ("jörg", "Jo\u{308}rg")] {
-        assert_eq!(people.log_in(typed, meant).as_deref(), Some(meant), "{typed:?}");
+        assert_eq!(users.log_in(typed, meant).as_deref(), Some(meant), "{typed:?}");
     }
-    assert!(!people.0.view.is_name_unused("EVA"));
+    assert!(!users.0.view.is_name_unused("EVA"));
 }
 
 #[test]
 fn the_users_file_adds_no_user_beside_one_with_the_same_normalized_name() {
     for (known, in_file) in [("eva", "Eva"), ("Eva", "eva"), ("Eva", "EVA"), ("jörg", "Jo\u{308}rg")] {
-        let mut people = Users::new().with_user(known, json!({}));
+        let mut users = Users::new().with_user(known, json!({}));
         let groups = ["admins".to_owned()].into();
         let user = StaticUser { name: in_file.into(), password_hash: "of the file".into(), groups, protected: false };
-        std::sync::Arc::make_mut(&mut people.0.view.config).users = vec![user];
-        let changes = import_users_file(&people.0.view, NOW);
-        people.apply(changes);
-        let view = &people.0.view;
+        std::sync::Arc::make_mut(&mut users.0.view.config).users = vec![user];
+        let changes = import_users_file(&users.0.view, NOW);
+        users.apply(changes);
+        let view = &users.0.view;
         assert!(view.user(in_file).is_none() && !view.is_admin(known), "{in_file}");
         assert_eq!(view.find_user(in_file).as_deref(), Some(known));
         assert!(import_users_file(view, NOW).is_empty(), "{in_file} is examined only once");

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use symbolon_core::crypto::SigningKey;
 use symbolon_core::crypto::soft::{self, SeededRandom};
-use symbolon_core::login::operator::{Request, SCHEME, WINDOW_MS, sign, verify};
+use symbolon_core::login::operator::{Request, SCHEME, VALIDITY_WINDOW_MS, sign, verify};
 use symbolon_core::time::Wall;
 
 const NOW: Wall = Wall(1_800_000_000_000);
@@ -19,10 +19,10 @@ fn operator_proof_is_valid_only_for_its_request() {
     let header = sign(&REQUEST, &*own, NOW, [7; 16]);
     let judge = |header: &str, request: Request<'_>, now| verify(header, &request, &*key(&*own), now);
     assert_eq!(judge(&header, REQUEST, NOW).expect("as it was signed").nonce, [7; 16]);
-    for now in [NOW.0 - WINDOW_MS, NOW.0 + WINDOW_MS] {
+    for now in [NOW.0 - VALIDITY_WINDOW_MS, NOW.0 + VALIDITY_WINDOW_MS] {
         assert!(judge(&header, REQUEST, Wall(now)).is_ok());
     }
-    for now in [NOW.0 - WINDOW_MS - 1, NOW.0 + WINDOW_MS + 1] {
+    for now in [NOW.0 - VALIDITY_WINDOW_MS - 1, NOW.0 + VALIDITY_WINDOW_MS + 1] {
         assert!(judge(&header, REQUEST, Wall(now)).is_err_and(|why| why.contains("has expired")));
     }
     let others = [

@@ -8,37 +8,37 @@ use symbolon_core::state::Profile;
 use crate::common::cluster::Cluster;
 
 const PASSWORD: &str = "a long enough password";
-const NEW: &str = "new@example.org";
+const NEW_EMAIL: &str = "new@example.org";
 
-fn add(cluster: &mut Cluster, name: &str, profile: Value) {
+fn add_user(cluster: &mut Cluster, name: &str, profile: Value) {
     let password = Some(Password::Plain(PASSWORD.to_owned().into()));
     cluster.ask(0, AddUser { name: name.into(), profile, groups: Default::default(), password }).expect("a new user");
 }
 
 /// Two nodes, and a fresh session of eva.
-fn signed_in(is_verified: bool) -> (Cluster, Session) {
-    let mut cluster = Cluster::of(2);
-    add(&mut cluster, "eva", json!({ "email": "old@example.org", "email_verified": is_verified }));
+fn cluster_with_session(is_verified: bool) -> (Cluster, Session) {
+    let mut cluster = Cluster::with_nodes(2);
+    add_user(&mut cluster, "eva", json!({ "email": "old@example.org", "email_verified": is_verified }));
     cluster.run_ms(2_000);
     let passed = cluster.ask(0, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() });
     (cluster, passed.expect("her password").signed_in().expect("one factor").session)
 }
 
-fn value(link: &Link) -> String {
+fn link_token(link: &Link) -> String {
     link.address.rsplit('/').next().expect("a path").to_owned()
 }
 
-fn request(cluster: &mut Cluster, session: &Session, address: &str) -> Result<String, AccountFault> {
+fn request_email_change(cluster: &mut Cluster, session: &Session, address: &str) -> Result<String, AccountFault> {
     let request = RequestEmailChange { session: session.clone(), address: address.into() };
-    cluster.ask(0, request).map(|confirmation| value(&confirmation.link))
+    cluster.ask(0, request).map(|confirmation| link_token(&confirmation.link))
 }
 
-fn confirm(cluster: &mut Cluster, index: usize, link: &str) -> Result<Option<String>, EmailLinkFault> {
+fn confirm_email(cluster: &mut Cluster, index: usize, link: &str) -> Result<Option<String>, EmailLinkFault> {
     let confirmed = cluster.ask(index, ConfirmEmailChange { link: link.to_owned().into(), user: "eva".into() });
     confirmed.map(|link| link.replaced)
 }
 
-fn edit(cluster: &mut Cluster, profile: Value) {
+fn edit_profile(cluster: &mut Cluster, profile: Value) {
     cluster.ask(0, EditUser { name: "eva".into(), profile, password: None }).expect("she exists");
 }
 
@@ -48,18 +48,21 @@ fn profile(cluster: &Cluster) -> Profile {
 
 #[test]
 fn link_changes_the_address_once_on_any_node_and_ends_links_to_the_old_one() {
-    let (mut cluster, session) = signed_in(true);
-    let reset = value(&cluster.ask(0, ForgotPassword { typed: "eva".into() }).expect("a verified address").link);
-    let link = request(&mut cluster, &session, NEW).expect("a fresh session");
-    assert_eq!(cluster.ask(1, ReadEmailLink { link: link.clone().into() }).expect("a peer has it").address, NEW);
+    let (mut cluster, session) = cluster_with_session(true);
+    let reset = link_token(&cluster.ask(0, ForgotPassword { typed: "eva".into() }).expect("a verified address").link);
+    let link = request_email_change(&mut cluster, &session, NEW_EMAIL).expect("a fresh session");
+    assert_eq!(
+        cluster.ask(1, ReadEmailLink { link: link.clone().into() }).expect("a peer has it").address,
+        NEW_EMAIL
+    );
     assert_eq!(profile(&cluster).verified_address(), Some("old@example.org"));
-    assert_eq!(confirm(&mut cluster, 1, &link), Ok(Some("old@example.org".into())));
+    assert_eq!(confirm_email(&mut cluster, 1, &link), Ok(Some("old@example.org".into())));
     cluster.run_ms(2_000);
-    assert_eq!(profile(&cluster).verified_address(), Some(NEW));
-    assert_eq!(confirm(&mut cluster, 0, &link), Err(EmailLinkFault::Invalid));
+    assert_eq!(profile(&cluster).verified_address(), Some(NEW_EMAIL));
+    assert_eq!(confirm_email(&mut cluster, 0, &link), Err(EmailLinkFault::Invalid));
 
-    let back = request(&mut cluster, &session, "old@example.org").expect("her session continues");
-    confirm(&mut cluster, 0, &back).expect("a valid link");
+    let back = request_email_change(&mut cluster, &session, "old@example.org").expect("her session continues");
+    confirm_email(&mut cluster, 0, &back).expect("a valid link");
     assert!(cluster.ask(0, ReadLink { link: reset.into(), session: None }).is_err());
 }
 
@@ -67,7 +70,9 @@ fn link_changes_the_address_once_on_any_node_and_ends_links_to_the_old_one() {
 fn account_changes_invalidate_a_link() {
     type Event = fn(&mut Cluster, Session);
     let events: [(&str, Event); 6] = [
-        ("newer request", |cluster, session| drop(request(cluster, &session, NEW).expect("a fresh session"))),
+        ("newer request", |cluster, session| {
+            drop(request_email_change(cluster, &session, NEW_EMAIL).expect("a fresh session"))
+        }),
         ("cancel", |cluster, session| cluster.ask(0, CancelEmailChange { session }).expect("a session")),
         ("new password", |cluster, session| {
             let password = "another long password".to_owned().into();
@@ -80,43 +85,46 @@ fn account_changes_invalidate_a_link() {
             }
         }),
         ("address changed and restored", |cluster, _| {
-            edit(cluster, json!({ "email": "other@example.org" }));
-            edit(cluster, json!({ "email": "old@example.org" }));
+            edit_profile(cluster, json!({ "email": "other@example.org" }));
+            edit_profile(cluster, json!({ "email": "old@example.org" }));
         }),
     ];
     for (name, event) in events {
-        let (mut cluster, session) = signed_in(true);
-        let link = request(&mut cluster, &session, NEW).expect("a fresh session");
+        let (mut cluster, session) = cluster_with_session(true);
+        let link = request_email_change(&mut cluster, &session, NEW_EMAIL).expect("a fresh session");
         event(&mut cluster, session);
-        assert_eq!(confirm(&mut cluster, 0, &link), Err(EmailLinkFault::Invalid), "{name}");
+        assert_eq!(confirm_email(&mut cluster, 0, &link), Err(EmailLinkFault::Invalid), "{name}");
     }
 }
 
 #[test]
 fn address_of_another_user_is_refused_only_at_confirmation() {
-    let (mut cluster, session) = signed_in(true);
-    add(&mut cluster, "tom", json!({ "email": NEW, "email_verified": true }));
-    let link = request(&mut cluster, &session, "New@example.org").expect("the request reveals nothing");
-    assert_eq!(confirm(&mut cluster, 0, &link), Err(EmailLinkFault::Taken));
+    let (mut cluster, session) = cluster_with_session(true);
+    add_user(&mut cluster, "tom", json!({ "email": NEW_EMAIL, "email_verified": true }));
+    let link = request_email_change(&mut cluster, &session, "New@example.org").expect("the request reveals nothing");
+    assert_eq!(confirm_email(&mut cluster, 0, &link), Err(EmailLinkFault::Taken));
 }
 
 #[test]
 fn current_address_is_verified_without_being_replaced() {
-    let (mut cluster, session) = signed_in(false);
-    let link = request(&mut cluster, &session, "old@example.org").expect("it is unverified");
-    assert_eq!(confirm(&mut cluster, 0, &link), Ok(None));
+    let (mut cluster, session) = cluster_with_session(false);
+    let link = request_email_change(&mut cluster, &session, "old@example.org").expect("it is unverified");
+    assert_eq!(confirm_email(&mut cluster, 0, &link), Ok(None));
     assert_eq!(profile(&cluster).verified_address(), Some("old@example.org"));
-    assert_eq!(confirm(&mut cluster, 0, &link), Err(EmailLinkFault::Invalid));
+    assert_eq!(confirm_email(&mut cluster, 0, &link), Err(EmailLinkFault::Invalid));
     for address in ["old@example.org", "", "a@example.org, b@example.org"] {
-        assert!(matches!(request(&mut cluster, &session, address), Err(AccountFault::Invalid(_))), "{address}");
+        assert!(
+            matches!(request_email_change(&mut cluster, &session, address), Err(AccountFault::Invalid(_))),
+            "{address}"
+        );
     }
 }
 
 #[test]
 fn older_session_changes_the_display_name_but_not_the_address() {
-    let (mut cluster, session) = signed_in(true);
+    let (mut cluster, session) = cluster_with_session(true);
     cluster.run_ms(301_000);
-    assert_eq!(request(&mut cluster, &session, NEW), Err(AccountFault::SignInAgain));
+    assert_eq!(request_email_change(&mut cluster, &session, NEW_EMAIL), Err(AccountFault::SignInAgain));
     let set = |name: &str| SetDisplayName { session: session.clone(), name: name.into() };
     for (typed, stored) in [("\u{200d} ", None), (" Eva \u{202e} Berg\n", Some("Eva Berg"))] {
         cluster.ask(0, set(typed)).expect("a valid session");
@@ -124,7 +132,7 @@ fn older_session_changes_the_display_name_but_not_the_address() {
     }
     assert!(matches!(cluster.ask(0, set(&"x".repeat(257))), Err(AccountFault::Invalid(_))));
     for (fields, chosen) in [(json!({ "locale": "de" }), Some("Eva Berg")), (json!({ "name": "E. Berg" }), None)] {
-        edit(&mut cluster, fields);
+        edit_profile(&mut cluster, fields);
         assert_eq!(profile(&cluster).chosen_name.as_deref(), chosen);
     }
 }

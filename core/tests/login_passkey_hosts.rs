@@ -26,7 +26,7 @@ struct Fixture {
 
 impl Fixture {
     fn new(password: Option<&str>) -> Fixture {
-        let mut cluster = Cluster::of(1);
+        let mut cluster = Cluster::with_nodes(1);
         let profile = json!({ "email": "eva@example.org", "email_verified": true });
         let password = password.map(|password| Password::Plain(secret(password)));
         cluster.ask(0, AddUser { name: "eva".into(), profile, groups: Default::default(), password }).expect("new");
@@ -46,7 +46,7 @@ impl Fixture {
         (world, codes)
     }
 
-    fn move_to(&mut self, issuer: &str) {
+    fn change_issuer(&mut self, issuer: &str) {
         self.cluster.reconfigure(0, Config { issuer: issuer.into(), ..config("unused") });
         self.cluster.run_ms(1_000);
     }
@@ -83,7 +83,7 @@ impl Fixture {
         ticket.0
     }
 
-    fn verdict(&mut self) -> AccessExplanation {
+    fn explain_access(&mut self) -> AccessExplanation {
         self.cluster.ask(0, ExplainAccess { user: "eva".into(), client: self.app.clone() }).expect("the app exists")
     }
 
@@ -95,13 +95,13 @@ impl Fixture {
 #[test]
 fn passkey_only_user_meets_a_two_factor_rule_until_they_have_a_password() {
     let mut world = Fixture::new(None);
-    assert_eq!(world.verdict().barred, Some(DenialReason::NoSecondFactor));
+    assert_eq!(world.explain_access().barred, Some(DenialReason::NoSecondFactor));
     let session = world.accept_invitation(&mut SoftwareKey::new(7, HOST)).expect("a verified passkey");
     assert_eq!(session.amr, ["hwk", "mfa"]);
-    assert_eq!(world.verdict().barred, None);
+    assert_eq!(world.explain_access().barred, None);
     let session = world.cluster.ask(0, ContinueSession { session }).expect("it seals").session;
     world.cluster.ask(0, ChangePassword { session, password: secret(PASSWORD) }).expect("a fresh session");
-    assert_eq!(world.verdict().barred, Some(DenialReason::NoSecondFactor));
+    assert_eq!(world.explain_access().barred, Some(DenialReason::NoSecondFactor));
 }
 
 #[test]
@@ -137,10 +137,10 @@ fn passkey_counts_as_a_sign_in_method_only_on_its_own_host() {
         ("https://192.0.2.1", false),
         ("https://issuer.example", true),
     ] {
-        world.move_to(issuer);
+        world.change_issuer(issuer);
         assert_eq!(world.gets_reset_mail(), !is_usable, "{issuer}");
         assert_eq!(world.link(LinkPurpose::Invitation).is_ok(), !is_usable, "{issuer}");
-        let verdict = world.verdict();
+        let verdict = world.explain_access();
         assert_eq!(verdict.barred.is_none(), is_usable, "{issuer}");
         assert_eq!(verdict.lockout, (!is_usable).then_some(PasskeyLockout::SignInMethod), "{issuer}");
         assert_eq!(verdict.sentence().contains("symbolon user invite eva"), !is_usable, "{issuer}");
@@ -152,7 +152,7 @@ fn unusable_passkey_does_not_allow_removing_the_only_usable_one() {
     let mut world = Fixture::new(None);
     let (mut old, mut new) = (SoftwareKey::new(7, HOST), SoftwareKey::new(8, "new.example"));
     world.accept_invitation(&mut old).expect("a verified passkey");
-    world.move_to("https://new.example");
+    world.change_issuer("https://new.example");
     let session = world.accept_invitation(&mut new).expect("a verified passkey");
     let session = world.cluster.ask(0, ContinueSession { session }).expect("it seals").session;
     let remove = |key: SoftwareKey| RemovePasskey { session: session.clone(), credential: key.credential };
@@ -166,7 +166,7 @@ fn passkey_without_a_recorded_host_is_presumed_usable() {
     world.accept_invitation(&mut SoftwareKey::new(7, HOST)).expect("a verified passkey");
     let older = Passkey { rp_id: None, ..world.cluster.nodes[0].view.passkeys("eva")[0].clone() };
     for (issuer, is_usable) in [("https://new.example", true), ("https://192.0.2.1", false)] {
-        world.move_to(issuer);
+        world.change_issuer(issuer);
         assert_eq!(world.cluster.nodes[0].view.is_usable_passkey(&older), is_usable, "{issuer}");
     }
 }
@@ -174,14 +174,14 @@ fn passkey_without_a_recorded_host_is_presumed_usable() {
 #[test]
 fn unusable_second_factor_requires_a_recovery_code_even_after_its_removal() {
     let (mut world, codes) = Fixture::with_second_factor();
-    world.move_to("https://new.example");
-    assert_eq!(world.verdict().lockout, Some(PasskeyLockout::SecondFactor));
-    assert!(world.verdict().sentence().contains("symbolon user reset-factors eva"));
+    world.change_issuer("https://new.example");
+    assert_eq!(world.explain_access().lockout, Some(PasskeyLockout::SecondFactor));
+    assert!(world.explain_access().sentence().contains("symbolon user reset-factors eva"));
     let ticket = world.ticket();
     let awaited = world.cluster.ask(0, ReadTicket { ticket: ticket.clone() }).expect("a valid ticket");
     assert!(!awaited.has_passkey && !awaited.has_app);
     let link = world.link(LinkPurpose::Reset).expect("she exists");
-    let by_link = UseLink { link, user: "eva".into(), session: None, password: secret(PASSWORD) };
+    let by_link = SetPasswordByLink { link, user: "eva".into(), session: None, password: secret(PASSWORD) };
     assert_eq!(world.cluster.ask(0, by_link), Err(LinkFault::SecondFactorFirst));
 
     let proof = FactorProof::Code(codes[0].clone());
@@ -191,16 +191,16 @@ fn unusable_second_factor_requires_a_recovery_code_even_after_its_removal() {
     let session = world.cluster.ask(0, ContinueSession { session }).expect("it seals").session;
     world.ticket();
     world.add_passkey(&session, &mut SoftwareKey::new(8, "new.example"));
-    assert_eq!(world.verdict().lockout, None);
+    assert_eq!(world.explain_access().lockout, None);
 }
 
 #[test]
 fn resetting_an_unusable_second_factor_closes_apps_that_require_one() {
     let (mut world, _) = Fixture::with_second_factor();
-    world.move_to("https://new.example");
+    world.change_issuer("https://new.example");
     world.cluster.ask(0, ResetFactors { name: "eva".into() }).expect("she exists");
     assert!(world.log_in().signed_in().is_some());
-    let AccessExplanation { barred, lockout, .. } = world.verdict();
+    let AccessExplanation { barred, lockout, .. } = world.explain_access();
     assert_eq!((barred, lockout), (Some(DenialReason::NoSecondFactor), None));
 }
 
@@ -211,8 +211,8 @@ fn why_answers_no_while_the_only_passkey_is_unusable() {
     let edit = EditClient { id: world.app.clone(), profile: json!({ "second_factor": null }) };
     world.cluster.ask(0, edit).expect("the app exists");
     for (issuer, reason) in [("https://new.example", Some("unusable_passkeys")), ("https://issuer.example", None)] {
-        world.move_to(issuer);
-        let verdict = world.verdict();
+        world.change_issuer(issuer);
+        let verdict = world.explain_access();
         assert_eq!((verdict.reason(), verdict.sentence().starts_with("no:")), (reason, reason.is_some()));
     }
 }

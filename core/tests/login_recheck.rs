@@ -1,4 +1,4 @@
-//! Rechecks of directory users on real replicas. The tests supply the directory's answers.
+//! Tests the periodic recheck of users against the LDAP directory. The tests supply the directory's responses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,9 +14,9 @@ use crate::common::cluster::{Cluster, Write};
 use crate::login_app_passwords::{add_ldap_app, request};
 
 /// A question whose directory lookup has this answer.
-struct WithAnswer<Q>(Q, DirectoryResponse);
+struct WithDirectoryResponse<Q>(Q, DirectoryResponse);
 
-impl<Q: Question> Question for WithAnswer<Q> {
+impl<Q: Question> Question for WithDirectoryResponse<Q> {
     type Answer = Q::Answer;
 
     const NAME: &'static str = Q::NAME;
@@ -38,18 +38,18 @@ struct Fixture {
     cookies: Vec<String>,
 }
 
-fn name(number: usize) -> String {
+fn username(number: usize) -> String {
     format!("user{number}")
 }
 
 fn claims(number: usize, groups: &[&str]) -> Map<String, Value> {
-    Map::from_iter([("preferred_username".into(), json!(name(number))), ("groups".into(), json!(groups))])
+    Map::from_iter([("preferred_username".into(), json!(username(number))), ("groups".into(), json!(groups))])
 }
 
 impl Fixture {
     /// A cluster in which so many directory users are signed in, all of them in the mapped group.
     fn new(nodes: usize, users: usize) -> Fixture {
-        let mut cluster = Cluster::of(nodes);
+        let mut cluster = Cluster::with_nodes(nodes);
         let directory = Upstream {
             name: "directory".into(),
             issuer: "directory".into(),
@@ -71,13 +71,16 @@ impl Fixture {
     }
 
     fn restore_and_sign_in(&mut self, number: usize) -> String {
-        self.directory.insert(name(number), DirectoryAccount::Active(Some(claims(number, &["it"]))));
-        let log_in = LogIn { username: name(number), password: "secret".to_owned().into() };
-        let passed = self.cluster.ask(0, WithAnswer(log_in, self.answer(&name(number)))).expect("a sign-in");
+        self.directory.insert(username(number), DirectoryAccount::Active(Some(claims(number, &["it"]))));
+        let log_in = LogIn { username: username(number), password: "secret".to_owned().into() };
+        let passed = self
+            .cluster
+            .ask(0, WithDirectoryResponse(log_in, self.directory_response(&username(number))))
+            .expect("a sign-in");
         passed.signed_in().expect("no second factor").cookie.to_string()
     }
 
-    fn answer(&self, subject: &str) -> DirectoryResponse {
+    fn directory_response(&self, subject: &str) -> DirectoryResponse {
         match self.directory.get(subject) {
             Some(DirectoryAccount::Active(Some(claims))) => {
                 DirectoryResponse::Person { subject: subject.into(), claims: claims.clone() }
@@ -88,7 +91,7 @@ impl Fixture {
     }
 
     /// Surveys all users. The directory fails after `batches` answers.
-    fn survey(&self, index: usize, accepted: usize, batches: usize) -> RecheckPlan {
+    fn plan_recheck(&self, index: usize, accepted: usize, batches: usize) -> RecheckPlan {
         let (view, mut recheck, mut answered) = (&self.cluster.nodes[index].view, Recheck::default(), 0);
         while let Some(subjects) = recheck.next_batch(view) {
             assert!(subjects.len() <= 100);
@@ -101,29 +104,30 @@ impl Fixture {
     }
 
     fn apply(&mut self, index: usize, plan: RecheckPlan) -> Vec<RecheckOutcome> {
-        let questions = plan.users.into_iter().map(|user| RecheckUser { answer: self.answer(&user.subject), user });
+        let questions =
+            plan.users.into_iter().map(|user| RecheckUser { answer: self.directory_response(&user.subject), user });
         Vec::from_iter(questions).into_iter().map(|question| self.cluster.ask(index, question)).collect()
     }
 
     fn recheck(&mut self, index: usize) -> Vec<RecheckOutcome> {
-        let plan = self.survey(index, 0, usize::MAX);
+        let plan = self.plan_recheck(index, 0, usize::MAX);
         self.apply(index, plan)
     }
 
-    fn opens(&mut self, cookie: &str) -> bool {
+    fn is_session_valid(&mut self, cookie: &str) -> bool {
         self.cluster.ask(0, OpenSession { cookie: cookie.to_owned().into() }).is_ok()
     }
 
-    fn signed_in(&mut self) -> Vec<bool> {
-        self.cookies.clone().iter().map(|cookie| self.opens(cookie)).collect()
+    fn session_validity(&mut self) -> Vec<bool> {
+        self.cookies.clone().iter().map(|cookie| self.is_session_valid(cookie)).collect()
     }
 
     fn set_groups(&mut self, number: usize, groups: &[&str]) {
-        self.directory.insert(name(number), DirectoryAccount::Active(Some(claims(number, groups))));
+        self.directory.insert(username(number), DirectoryAccount::Active(Some(claims(number, groups))));
     }
 
     fn is_staff(&self, number: usize) -> bool {
-        self.cluster.nodes[0].view.is_member(&name(number), "staff")
+        self.cluster.nodes[0].view.is_member(&username(number), "staff")
     }
 }
 
@@ -138,10 +142,10 @@ fn recheck_revokes_app_passwords_permanently() {
     });
     let accepted = |fixture: &Fixture| {
         let (view, now) = (&fixture.cluster.nodes[0].view, fixture.cluster.now(0).wall);
-        [0, 1].map(|number| view.check_app_password("mail", &name(number), &passwords[number], now).is_ok())
+        [0, 1].map(|number| view.check_app_password("mail", &username(number), &passwords[number], now).is_ok())
     };
     assert_eq!(accepted(&fixture), [true, true]);
-    fixture.directory.insert(name(0), DirectoryAccount::Locked);
+    fixture.directory.insert(username(0), DirectoryAccount::Locked);
     fixture.recheck(0);
     assert_eq!(accepted(&fixture), [false, true]);
     fixture.restore_and_sign_in(0);
@@ -166,11 +170,11 @@ fn recheck_stops_above_a_tenth_but_tolerates_one_user() {
     ];
     for (users, missing, accepted, stops) in cases {
         let mut fixture = Fixture::new(1, users);
-        fixture.directory.retain(|user, _| !(0..missing).any(|number| name(number) == *user));
-        let plan = fixture.survey(0, accepted, usize::MAX);
+        fixture.directory.retain(|user, _| !(0..missing).any(|number| username(number) == *user));
+        let plan = fixture.plan_recheck(0, accepted, usize::MAX);
         assert_eq!((plan.checked, plan.missing, plan.is_stopped), (users, missing, stops));
         fixture.apply(0, plan);
-        assert_eq!(fixture.signed_in(), Vec::from_iter((0..users).map(|number| stops || number >= missing)));
+        assert_eq!(fixture.session_validity(), Vec::from_iter((0..users).map(|number| stops || number >= missing)));
     }
 }
 
@@ -178,41 +182,41 @@ fn recheck_stops_above_a_tenth_but_tolerates_one_user() {
 fn removal_is_written_once_in_a_cluster_and_no_longer_counts_as_missing() {
     let mut fixture = Fixture::new(2, 3);
     for number in 0..2 {
-        fixture.directory.remove(&name(number));
+        fixture.directory.remove(&username(number));
         fixture.cluster.run_ms(5000);
-        let concurrent = fixture.survey(1, 0, usize::MAX);
+        let concurrent = fixture.plan_recheck(1, 0, usize::MAX);
         assert_eq!(fixture.recheck(0), [RecheckOutcome::Revoked]);
         fixture.cluster.run_ms(5000);
         assert_eq!(fixture.apply(1, concurrent), [RecheckOutcome::Unchanged]);
         assert_eq!((fixture.recheck(0), fixture.recheck(1)), (vec![], vec![]));
-        assert!(fixture.cluster.nodes[1].view.user(&name(number)).is_some_and(|user| !user.is_disabled));
+        assert!(fixture.cluster.nodes[1].view.user(&username(number)).is_some_and(|user| !user.is_disabled));
     }
-    assert_eq!(fixture.signed_in(), [false, false, true]);
+    assert_eq!(fixture.session_validity(), [false, false, true]);
     assert_eq!([0, 1, 2].map(|number| fixture.is_staff(number)), [false, false, true]);
 }
 
 #[test]
 fn restored_user_signs_in_again_and_can_be_revoked_again_before_the_next_recheck() {
     let mut fixture = Fixture::new(1, 2);
-    fixture.directory.insert(name(0), DirectoryAccount::Locked);
+    fixture.directory.insert(username(0), DirectoryAccount::Locked);
     assert_eq!(fixture.recheck(0), [RecheckOutcome::Revoked]);
     let cookie = fixture.restore_and_sign_in(0);
-    assert!(fixture.opens(&cookie) && fixture.is_staff(0));
-    assert_eq!(fixture.signed_in(), [false, true]);
-    fixture.directory.insert(name(0), DirectoryAccount::Locked);
+    assert!(fixture.is_session_valid(&cookie) && fixture.is_staff(0));
+    assert_eq!(fixture.session_validity(), [false, true]);
+    fixture.directory.insert(username(0), DirectoryAccount::Locked);
     assert_eq!(fixture.recheck(0), [RecheckOutcome::Revoked]);
-    assert!(!fixture.opens(&cookie));
+    assert!(!fixture.is_session_valid(&cookie));
 }
 
 #[test]
 fn stopped_recheck_acts_only_on_locked_accounts() {
     let mut fixture = Fixture::new(1, 4);
     fixture.directory = BTreeMap::from([
-        (name(0), DirectoryAccount::Locked),
-        (name(1), DirectoryAccount::Active(Some(claims(1, &[])))),
+        (username(0), DirectoryAccount::Locked),
+        (username(1), DirectoryAccount::Active(Some(claims(1, &[])))),
     ]);
     assert_eq!(fixture.recheck(0), [RecheckOutcome::Revoked]);
-    assert_eq!(fixture.signed_in(), [false, true, true, true]);
+    assert_eq!(fixture.session_validity(), [false, true, true, true]);
     assert!(fixture.is_staff(1));
 }
 
@@ -230,7 +234,7 @@ fn removals_are_deferred_only_if_several_users_lose_groups_and_no_user_has_any()
     for (all, accepted, deferred) in cases {
         let mut fixture = Fixture::new(1, all.len());
         all.iter().enumerate().for_each(|(number, groups)| fixture.set_groups(number, groups));
-        let plan = fixture.survey(0, accepted, usize::MAX);
+        let plan = fixture.plan_recheck(0, accepted, usize::MAX);
         assert_eq!((plan.removals_deferred, plan.is_stopped), (deferred, false), "{all:?} {accepted}");
         fixture.apply(0, plan);
         for (number, groups) in all.iter().enumerate() {
@@ -244,7 +248,7 @@ fn confirming_missing_users_signs_them_out_but_does_not_confirm_deferred_removal
     let mut fixture = Fixture::new(1, 4);
     fixture.directory.clear();
     (2..4).for_each(|number| fixture.set_groups(number, &[]));
-    let plan = fixture.survey(0, 2, usize::MAX);
+    let plan = fixture.plan_recheck(0, 2, usize::MAX);
     assert_eq!(plan.removals_deferred, 2);
     assert_eq!(fixture.apply(0, plan), [RecheckOutcome::Revoked; 2]);
     assert_eq!([0, 1, 2, 3].map(|number| fixture.is_staff(number)), [false, false, true, true]);
@@ -254,7 +258,7 @@ fn confirming_missing_users_signs_them_out_but_does_not_confirm_deferred_removal
 fn removing_all_groups_requires_both_lookups_to_agree() {
     let mut fixture = Fixture::new(1, 1);
     fixture.set_groups(0, &["it", "sales"]);
-    let plan = fixture.survey(0, 0, usize::MAX);
+    let plan = fixture.plan_recheck(0, 0, usize::MAX);
     fixture.set_groups(0, &[]);
     assert_eq!(fixture.apply(0, plan), [RecheckOutcome::Unchanged]);
     assert!(fixture.is_staff(0));
@@ -263,33 +267,34 @@ fn removing_all_groups_requires_both_lookups_to_agree() {
 #[test]
 fn failure_in_a_later_batch_signs_no_missing_user_out() {
     let mut fixture = Fixture::new(1, 101);
-    fixture.directory.remove(&name(0));
+    fixture.directory.remove(&username(0));
     for batches in [0, 1] {
-        let plan = fixture.survey(0, usize::MAX, batches);
+        let plan = fixture.plan_recheck(0, usize::MAX, batches);
         assert!(plan.users.is_empty() && !plan.is_stopped);
     }
-    assert_eq!(fixture.survey(0, 0, 2).checked, 101);
+    assert_eq!(fixture.plan_recheck(0, 0, 2).checked, 101);
 }
 
 #[test]
 fn revoking_requires_both_lookups_to_agree_and_no_local_password() {
     let mut fixture = Fixture::new(1, 4);
     let all = fixture.directory.clone();
-    fixture.directory.retain(|user, _| *user == name(3));
-    fixture.directory.insert(name(3), DirectoryAccount::Active(Some(claims(3, &[]))));
-    let plan = fixture.survey(0, 3, usize::MAX);
+    fixture.directory.retain(|user, _| *user == username(3));
+    fixture.directory.insert(username(3), DirectoryAccount::Active(Some(claims(3, &[]))));
+    let plan = fixture.plan_recheck(0, 3, usize::MAX);
     // The second lookup finds user0 and fails for user1. user2 has a local password by then, and user3 is missing.
-    fixture.directory = BTreeMap::from([(name(0), all[&name(0)].clone()), (name(1), DirectoryAccount::Active(None))]);
-    let sub = fixture.cluster.nodes[0].view.user(&name(2)).expect("a user").sub;
-    let password = Change::put(name(2), &Credential::new("local".into(), Wall(0), sub)).expect("a valid value");
+    fixture.directory =
+        BTreeMap::from([(username(0), all[&username(0)].clone()), (username(1), DirectoryAccount::Active(None))]);
+    let sub = fixture.cluster.nodes[0].view.user(&username(2)).expect("a user").sub;
+    let password = Change::put(username(2), &Credential::new("local".into(), Wall(0), sub)).expect("a valid value");
     fixture.cluster.ask(0, Write(vec![password]));
     assert_eq!(fixture.apply(0, plan), [RecheckOutcome::Unchanged; 4]);
-    assert_eq!(fixture.signed_in(), [true; 4]);
+    assert_eq!(fixture.session_validity(), [true; 4]);
 }
 
 #[test]
 fn nodes_recheck_at_different_times_of_the_interval() {
-    let (cluster, interval) = (Cluster::of(3), Duration::from_secs(300));
+    let (cluster, interval) = (Cluster::with_nodes(3), Duration::from_secs(300));
     let mut phases_s = BTreeSet::new();
     for now_s in [0, 1, 99, 100, 271, 299, 1_800_000_123] {
         for node in &cluster.nodes {

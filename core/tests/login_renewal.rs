@@ -6,7 +6,7 @@ use std::time::Duration;
 use symbolon_core::admin::{EndListedSession, EndSession};
 use symbolon_core::config::{Config, MAX_EARLIER_SIGN_INS, MAX_SESSION_AGE, MAX_STAY_TTL};
 use symbolon_core::login::{
-    IssueBrowserSession, IssuedSession, ListSession, LogIn, OpenSession, RenewSession, RenewedSession, Session,
+    AddToSessionList, IssueBrowserSession, IssuedSession, LogIn, OpenSession, RenewSession, RenewedSession, Session,
     session,
 };
 use symbolon_core::oauth::{Authorization, Authorize, ConfirmSignIn, LogoutOutcome, SignOut};
@@ -15,7 +15,7 @@ use symbolon_core::state::{Capability, Client, EntryId, Profile, SessionClients,
 use symbolon_core::testkit::{PASSWORD, USER};
 
 use crate::common::cluster::Cluster;
-use crate::oauth_fixture::flow::{EVA, Flow, later};
+use crate::oauth_fixture::flow::{EVA, Flow, now_plus_s};
 use crate::oauth_fixture::{NOW, claims};
 
 const HOUR_S: u64 = 3600;
@@ -23,7 +23,7 @@ const DAY_S: u64 = 24 * HOUR_S;
 const ADAM: Sub = Sub([8; 16]);
 
 /// Decides a question, and applies its changes.
-fn ask<Q: Question>(flow: &mut Flow, question: Q) -> Q::Answer {
+fn execute<Q: Question>(flow: &mut Flow, question: Q) -> Q::Answer {
     let Outcome::Done { answer, changes } = flow.world.decide(&question) else { panic!("{} is undecided", Q::NAME) };
     for change in changes {
         match change {
@@ -39,11 +39,11 @@ fn ask<Q: Question>(flow: &mut Flow, question: Q) -> Q::Answer {
 /// Signs in with a passkey in the browser of the flow, which keeps the new cookie.
 fn sign_in_as(flow: &mut Flow, (user, sub): (&str, Sub), stays: bool) -> RenewedSession {
     let (known, world) = (WorkResults::default(), &flow.world);
-    let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+    let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
     let (_, session) = session::issue_session(&on, user, sub, &["hwk", "mfa"]).expect("there is a wrapping key");
-    let session = ask(flow, IssueBrowserSession { session, stays }).expect("the node is ready").session;
+    let session = execute(flow, IssueBrowserSession { session, stays }).expect("the node is ready").session;
     let former = flow.cookie.clone().into();
-    let renewed = ask(flow, RenewSession { session, former }).expect("the node is ready");
+    let renewed = execute(flow, RenewSession { session, former }).expect("the node is ready");
     flow.cookie = renewed.logged_in.cookie.to_string();
     renewed
 }
@@ -52,41 +52,41 @@ fn sign_in(flow: &mut Flow, stays: bool) -> Session {
     sign_in_as(flow, ("eva", EVA), stays).logged_in.session
 }
 
-fn open(flow: &mut Flow, cookie: &str) -> Option<Session> {
-    ask(flow, OpenSession { cookie: cookie.to_owned().into() }).ok()
+fn open_session(flow: &mut Flow, cookie: &str) -> Option<Session> {
+    execute(flow, OpenSession { cookie: cookie.to_owned().into() }).ok()
 }
 
 #[test]
 fn same_user_continues_the_session_and_the_former_cookie_gains_nothing() {
     let mut flow = Flow::new();
     let (first, first_cookie) = (flow.session(), flow.cookie.clone());
-    flow.world.now = later(HOUR_S);
+    flow.world.now = now_plus_s(HOUR_S);
     let RenewedSession { logged_in, replaced } = sign_in_as(&mut flow, ("eva", EVA), true);
     let second = flow.session();
     assert_eq!((&logged_in.session, replaced), (&second, None));
-    assert_eq!((second.sid, second.began, second.authenticated), (first.sid, NOW, later(HOUR_S)));
-    assert_eq!((second.expires, second.stays), (later(HOUR_S).after(MAX_STAY_TTL), true));
+    assert_eq!((second.sid, second.began, second.authenticated), (first.sid, NOW, now_plus_s(HOUR_S)));
+    assert_eq!((second.expires, second.stays), (now_plus_s(HOUR_S).after(MAX_STAY_TTL), true));
     assert_eq!(second.amr, ["hwk", "mfa"]);
-    assert_eq!(open(&mut flow, &first_cookie), Some(first));
+    assert_eq!(open_session(&mut flow, &first_cookie), Some(first));
 
     let third = sign_in(&mut flow, false);
-    assert_eq!((third.sid, third.expires, third.stays), (second.sid, later(9 * HOUR_S), false));
+    assert_eq!((third.sid, third.expires, third.stays), (second.sid, now_plus_s(9 * HOUR_S), false));
     (0..MAX_EARLIER_SIGN_INS).for_each(|_| drop(sign_in(&mut flow, false)));
     assert_eq!(flow.session().earlier_sign_ins.len(), MAX_EARLIER_SIGN_INS);
 }
 
 #[test]
 fn other_sign_ins_start_a_new_session_and_replace_only_an_open_one() {
-    type Prepare = fn(&mut Flow);
-    let sign_out: Prepare = |flow| {
+    type SetupFn = fn(&mut Flow);
+    let sign_out: SetupFn = |flow| {
         let sid = flow.session().sid;
-        ask(flow, EndSession { sid, expires: None }).expect("any id can be ended");
+        execute(flow, EndSession { sid, expires: None }).expect("any id can be ended");
     };
-    let cases: [(&str, Prepare, (&str, Sub), bool); 5] = [
+    let cases: [(&str, SetupFn, (&str, Sub), bool); 5] = [
         ("another user", |_| {}, ("adam", ADAM), true),
         ("another user with the same name", |_| {}, ("eva", ADAM), true),
         ("signed out", sign_out, ("eva", EVA), false),
-        ("expired", |flow| flow.world.now = later(9 * HOUR_S), ("eva", EVA), false),
+        ("expired", |flow| flow.world.now = now_plus_s(9 * HOUR_S), ("eva", EVA), false),
         ("malformed", |flow| flow.cookie = "planted".into(), ("eva", EVA), false),
     ];
     for (case, prepare, user, is_replaced) in cases {
@@ -106,7 +106,7 @@ fn a_session_is_replaced_instead_of_extended_beyond_its_maximum_age() {
     let mut flow = Flow::new();
     let first = sign_in(&mut flow, true);
     for (day, is_continued) in [(20, true), (31, true), (32, false)] {
-        flow.world.now = later(day * DAY_S);
+        flow.world.now = now_plus_s(day * DAY_S);
         let RenewedSession { logged_in, replaced } = sign_in_as(&mut flow, ("eva", EVA), true);
         assert_eq!(
             (logged_in.session.sid == first.sid, replaced.is_none()),
@@ -123,10 +123,10 @@ fn every_kind_of_sign_out_lasts_for_the_maximum_age_of_a_session() {
         let mut flow = Flow::new();
         let session = flow.session();
         let (sid, expires) = (session.sid, session.expires);
-        ask(&mut flow, ListSession { session, browser: 0, address: None });
+        execute(&mut flow, AddToSessionList { session, browser: 0, address: None });
         let ended = match kind {
-            "list" => ask(&mut flow, EndListedSession { user: "eva".into(), sid }),
-            _ => ask(&mut flow, EndSession { sid, expires: (kind == "cookie").then_some(expires) }),
+            "list" => execute(&mut flow, EndListedSession { user: "eva".into(), sid }),
+            _ => execute(&mut flow, EndSession { sid, expires: (kind == "cookie").then_some(expires) }),
         };
         ended.expect("the session can be ended");
         let kept = flow.world.view.entries.expiry(&EntryId::session(sid)).expect("it is recorded");
@@ -139,12 +139,12 @@ fn an_expired_cookie_still_signs_out_while_an_earlier_one_is_valid() {
     let mut flow = Flow::new();
     for stays in [true, false] {
         let session = sign_in(&mut flow, stays);
-        ask(&mut flow, ListSession { session, browser: 0, address: None });
+        execute(&mut flow, AddToSessionList { session, browser: 0, address: None });
     }
     let (sid, cookie) = (flow.session().sid, flow.cookie.clone());
-    flow.world.now = later(9 * HOUR_S);
-    assert_eq!(open(&mut flow, &cookie), None);
-    let leaving = ask(&mut flow, SignOut { query: String::new(), cookie: Some(cookie.into()) });
+    flow.world.now = now_plus_s(9 * HOUR_S);
+    assert_eq!(open_session(&mut flow, &cookie), None);
+    let leaving = execute(&mut flow, SignOut { query: String::new(), cookie: Some(cookie.into()) });
     assert!(matches!(leaving, LogoutOutcome::Ask(session) if session.sid == sid));
     let RenewedSession { logged_in, replaced } = sign_in_as(&mut flow, ("eva", EVA), false);
     assert_ne!(logged_in.session.sid, sid);
@@ -172,9 +172,9 @@ fn the_record_of_clients_is_extended_even_where_it_has_not_arrived() {
 fn the_proof_of_a_fresh_sign_in_is_valid_only_with_the_new_cookie() {
     let mut flow = Flow::new();
     let (former, query) = (flow.cookie.clone(), flow.query("&prompt=login"));
-    flow.world.now = later(60);
+    flow.world.now = now_plus_s(60);
     let session = sign_in(&mut flow, false);
-    let proven = ask(&mut flow, ConfirmSignIn { query, session }).expect("the node can sign");
+    let proven = execute(&mut flow, ConfirmSignIn { query, session }).expect("the node can sign");
     assert_eq!(flow.redirect_params(&proven, true)[0].0, "code");
     flow.cookie = former;
     assert!(matches!(flow.authorize(&proven, true), Authorization::SignIn { .. }));
@@ -188,9 +188,9 @@ fn an_id_token_without_sid_is_a_hint_for_the_continued_session_only() {
     assert!(claims(&id_token)["sid"].is_null());
     let leave = |flow: &mut Flow| {
         let cookie = Some(flow.cookie.clone().into());
-        ask(flow, SignOut { query: format!("id_token_hint={id_token}"), cookie })
+        execute(flow, SignOut { query: format!("id_token_hint={id_token}"), cookie })
     };
-    flow.world.now = later(60);
+    flow.world.now = now_plus_s(60);
     sign_in(&mut flow, false);
     assert!(matches!(leave(&mut flow), LogoutOutcome::AtOnce(Some(_), None)));
     flow.cookie = Flow::sign_in(&flow.world);
@@ -199,7 +199,7 @@ fn an_id_token_without_sid_is_a_hint_for_the_continued_session_only() {
 
 #[test]
 fn all_cookies_expire_together_while_a_member_runs_an_older_build() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.kill(1);
     let mut config = Config::clone(&cluster.nodes[1].config);
     config.without.capabilities.insert(Capability::SESSION_RENEWAL.0);

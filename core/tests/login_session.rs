@@ -27,23 +27,23 @@ fn with_eva(mut world: World) -> World {
     world
 }
 
-fn seal(world: &World) -> Option<(String, Session)> {
+fn try_log_in(world: &World) -> Option<(String, Session)> {
     let known = WorkResults::default();
-    let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+    let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
     session::issue_session(&on, "eva", EVA, &["pwd"]).map(|(cookie, session)| (cookie.to_string(), session))
 }
 
 fn log_in(world: &World) -> (String, Session) {
-    seal(world).expect("there is a wrapping key to seal with")
+    try_log_in(world).expect("there is a wrapping key to seal with")
 }
 
-fn ask(world: &World, cookie: &str) -> Outcome<Result<Session, SessionFault>> {
+fn check_cookie(world: &World, cookie: &str) -> Outcome<Result<Session, SessionFault>> {
     world.decide(&OpenSession { cookie: cookie.to_owned().into() })
 }
 
 /// Opens a session cookie, assuming that no peer has newer data.
-fn open(world: &World, cookie: &str) -> Result<Session, SessionFault> {
-    match ask(world, cookie) {
+fn open_session(world: &World, cookie: &str) -> Result<Session, SessionFault> {
+    match check_cookie(world, cookie) {
         Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer,
         Outcome::Work(work) => panic!("{work:?}"),
     }
@@ -57,10 +57,10 @@ fn assert_refused(opened: Result<Session, SessionFault>, why: &str) {
 
 #[test]
 fn session_is_valid_on_any_node_with_the_wrapping_key() {
-    let (here, there) = (with_eva(World::new()), with_eva(World::with(soft_crypto(9))));
+    let (here, there) = (with_eva(World::new()), with_eva(World::with_crypto(soft_crypto(9))));
     let (cookie, session) = log_in(&here);
     assert_eq!(session.expires, NOW.after(config().tokens.session_ttl));
-    assert_eq!(open(&there, &cookie), Ok(session));
+    assert_eq!(open_session(&there, &cookie), Ok(session));
     assert_ne!(log_in(&here).0, cookie);
 }
 
@@ -85,10 +85,10 @@ fn after_rotation_both_keys_decrypt_and_the_newer_encrypts() {
     let (old, session) = log_in(&world);
     Arc::make_mut(&mut world.view.wrapping.keys).insert(0, wrapping_key(2));
     let (new, _) = log_in(&world);
-    assert_eq!(open(&world, &old), Ok(session));
+    assert_eq!(open_session(&world, &old), Ok(session));
     Arc::make_mut(&mut world.view.wrapping.keys).pop();
-    assert!(open(&world, &new).is_ok());
-    assert_refused(open(&world, &old), "wrapping key is unknown");
+    assert!(open_session(&world, &new).is_ok());
+    assert_refused(open_session(&world, &old), "wrapping key is unknown");
 }
 
 #[test]
@@ -96,19 +96,19 @@ fn only_wrapping_keys_known_to_the_cluster_are_fetched() {
     let (here, mut there) = (with_eva(World::new()), with_eva(World::new()));
     let (cookie, _) = log_in(&here);
     there.view.wrapping = WrappingKeys::default();
-    assert_refused(open(&there, &cookie), "wrapping key is unknown");
+    assert_refused(open_session(&there, &cookie), "wrapping key is unknown");
     let id = WrappingKeyId([1; 16]);
     there.put(&id.to_string(), &WrappingKeyMeta { created: NOW });
-    let Outcome::Missing(wanted, Err(_)) = ask(&there, &cookie) else { panic!("not asked for") };
+    let Outcome::Missing(wanted, Err(_)) = check_cookie(&there, &cookie) else { panic!("not asked for") };
     assert_eq!(wanted.thing, DataKey::WrappingKey(id));
-    assert!(seal(&there).is_none(), "nothing to seal with");
+    assert!(try_log_in(&there).is_none(), "nothing to seal with");
 }
 
 #[test]
 fn other_cluster_with_same_wrapping_key_rejects_the_cookie() {
     let (here, mut there) = (with_eva(World::new()), with_eva(World::new()));
     there.view.config = Config { cluster: "other".into(), ..config() }.into();
-    assert_refused(open(&there, &log_in(&here).0), "failed verification");
+    assert_refused(open_session(&there, &log_in(&here).0), "failed verification");
 }
 
 #[test]
@@ -116,12 +116,12 @@ fn a_session_ends_at_its_expiry_and_below_the_purge_mark() {
     let mut world = with_eva(World::new());
     let (cookie, session) = log_in(&world);
     world.now = Wall(session.expires.0 - 1);
-    assert!(open(&world, &cookie).is_ok());
+    assert!(open_session(&world, &cookie).is_ok());
     world.now = session.expires;
-    assert_refused(open(&world, &cookie), "expired");
+    assert_refused(open_session(&world, &cookie), "expired");
     world.view.entries.purge(session.expires);
     world.now = NOW;
-    assert_refused(open(&world, &cookie), "expired");
+    assert_refused(open_session(&world, &cookie), "expired");
 }
 
 #[test]
@@ -129,8 +129,8 @@ fn a_session_ends_alone_or_with_all_of_its_user() {
     let mut world = with_eva(World::new());
     let ((one, session), (other, _)) = (log_in(&world), log_in(&world));
     world.view.entries.insert(session.expires, EntryId::session(session.sid), EntryValue::default());
-    assert_refused(open(&world, &one), "signed out or revoked");
-    assert!(open(&world, &other).is_ok());
+    assert_refused(open_session(&world, &one), "signed out or revoked");
+    assert!(open_session(&world, &other).is_ok());
 
     let cut = |world: &mut World, subject: CutoffSubject<'_>, node, number| {
         let names =
@@ -138,13 +138,13 @@ fn a_session_ends_alone_or_with_all_of_its_user() {
         world.view.entries.insert(session.expires, subject.entry(), names.write());
     };
     cut(&mut world, CutoffSubject::User("adam"), 1, 1);
-    assert!(open(&world, &other).is_ok());
+    assert!(open_session(&world, &other).is_ok());
     cut(&mut world, CutoffSubject::User("eva"), 1, 1);
-    assert_refused(open(&world, &other), "signed out or revoked");
+    assert_refused(open_session(&world, &other), "signed out or revoked");
     let (later, _) = log_in(&world);
-    assert!(open(&world, &later).is_ok(), "a later log-in is none of it, whatever the clocks say");
+    assert!(open_session(&world, &later).is_ok(), "a later log-in is none of it, whatever the clocks say");
     cut(&mut world, CutoffSubject::User("eva"), 2, 1);
-    assert_refused(open(&world, &later), "signed out or revoked");
+    assert_refused(open_session(&world, &later), "signed out or revoked");
 }
 
 #[test]
@@ -152,15 +152,15 @@ fn session_is_bound_to_subject_and_not_to_login_name() {
     let mut world = with_eva(World::new());
     let (cookie, _) = log_in(&world);
     world.put_value(status::USERS, "eva", status::denied_value());
-    assert_refused(open(&world, &cookie), "disabled");
+    assert_refused(open_session(&world, &cookie), "disabled");
     world.put_value(status::USERS, "eva", status::reinstated_value());
-    assert!(open(&world, &cookie).is_ok());
+    assert!(open_session(&world, &cookie).is_ok());
 
     world.remove::<Sub>("eva");
-    assert_refused(open(&world, &cookie), "no longer exists");
-    assert!(matches!(ask(&world, &cookie), Outcome::Missing(..)), "a peer may know her");
+    assert_refused(open_session(&world, &cookie), "no longer exists");
+    assert!(matches!(check_cookie(&world, &cookie), Outcome::Missing(..)), "a peer may know her");
     world.put("eva", &Sub([8; 16]));
-    assert_refused(open(&world, &cookie), "another user");
+    assert_refused(open_session(&world, &cookie), "another user");
 }
 
 #[test]
@@ -182,9 +182,9 @@ fn earliest_of_two_subject_identifiers_wins() {
 fn a_session_from_the_future_waits() {
     let (mut here, there) = (with_eva(World::new()), with_eva(World::new()));
     here.now = Wall(NOW.0 + 10_000);
-    assert!(open(&there, &log_in(&here).0).is_ok(), "within the drift budget");
+    assert!(open_session(&there, &log_in(&here).0).is_ok(), "within the drift budget");
     here.now = Wall(NOW.0 + 10_001);
-    assert_refused(open(&there, &log_in(&here).0), "future");
+    assert_refused(open_session(&there, &log_in(&here).0), "future");
 }
 
 #[test]
@@ -200,7 +200,10 @@ fn each_flipped_bit_is_noticed() {
     for bit in 0..bytes.len() * 8 {
         let mut flipped = bytes.clone();
         flipped[bit / 8] ^= 1 << (bit % 8);
-        assert!(matches!(open(&world, &URL_SAFE_NO_PAD.encode(flipped)), Err(SessionFault::Void(_))), "bit {bit}");
+        assert!(
+            matches!(open_session(&world, &URL_SAFE_NO_PAD.encode(flipped)), Err(SessionFault::Void(_))),
+            "bit {bit}"
+        );
     }
 }
 
@@ -208,8 +211,8 @@ proptest! {
     #[test]
     fn hostile_cookies_are_refused(cookie in "\\PC*", bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
         let world = with_eva(World::new());
-        prop_assert!(matches!(open(&world, &cookie), Err(SessionFault::Void(_))));
+        prop_assert!(matches!(open_session(&world, &cookie), Err(SessionFault::Void(_))));
         let known = [vec![2], vec![1; 16], bytes].concat();
-        prop_assert!(matches!(open(&world, &URL_SAFE_NO_PAD.encode(known)), Err(SessionFault::Void(_))));
+        prop_assert!(matches!(open_session(&world, &URL_SAFE_NO_PAD.encode(known)), Err(SessionFault::Void(_))));
     }
 }

@@ -9,10 +9,10 @@ use serde_json::json;
 use symbolon_core::admin::{AddUser, EndListedSession, EndSessions, Password, UserStatus};
 use symbolon_core::config::{Config, TokenConfig, Without};
 use symbolon_core::crdt::Entry;
-use symbolon_core::login::{IssuedSession, ListSession, LogIn, OpenSession};
+use symbolon_core::login::{AddToSessionList, IssuedSession, LogIn, OpenSession};
 use symbolon_core::request::{Refusal, try_from_view};
 use symbolon_core::state::{
-    EntryKind, EntryValue, KnownCutoffs, ListedSession, MAX_LISTED, RefreshTokenListing, Sub, list_entry_id,
+    EntryKind, EntryValue, KnownCutoffs, ListedSession, MAX_LISTED_PER_USER, RefreshTokenListing, Sub, list_entry_id,
 };
 use symbolon_core::time::Wall;
 
@@ -31,43 +31,46 @@ fn sign_in(cluster: &mut Cluster, index: usize) -> IssuedSession {
     let logged_in = log_in(cluster, index);
     let address: IpAddr = "203.0.113.7".parse().expect("an address");
     let session = logged_in.session.clone();
-    cluster.ask(index, ListSession { session, browser: FIREFOX, address: Some(address) });
+    cluster.ask(index, AddToSessionList { session, browser: FIREFOX, address: Some(address) });
     logged_in
 }
 
-fn is_open(cluster: &Cluster, index: usize, IssuedSession { cookie, .. }: &IssuedSession) -> bool {
+fn is_session_valid(cluster: &Cluster, index: usize, IssuedSession { cookie, .. }: &IssuedSession) -> bool {
     let node = &cluster.nodes[index];
     let question = OpenSession { cookie: cookie.clone() };
     try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|session| session.is_ok())
 }
 
-fn listed(cluster: &Cluster, index: usize) -> Vec<ListedSession> {
+fn listed_sessions(cluster: &Cluster, index: usize) -> Vec<ListedSession> {
     cluster.nodes[index].view.sessions_of("alice", cluster.now(index).wall)
 }
 
-fn ids(cluster: &Cluster, index: usize) -> Vec<[u8; 16]> {
-    listed(cluster, index).iter().map(|session| session.sid).collect()
+fn session_ids(cluster: &Cluster, index: usize) -> Vec<[u8; 16]> {
+    listed_sessions(cluster, index).iter().map(|session| session.sid).collect()
 }
 
 #[test]
 fn ending_a_listed_session_on_any_node_keeps_the_others() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     let phone = sign_in(&mut cluster, 0);
     cluster.run_ms(10_000);
     let laptop = sign_in(&mut cluster, 1);
     cluster.run_ms(10_000);
     for index in 0..3 {
-        assert_eq!(ids(&cluster, index), [laptop.session.sid, phone.session.sid], "the latest stands first");
+        assert_eq!(session_ids(&cluster, index), [laptop.session.sid, phone.session.sid], "the latest stands first");
     }
-    let shown = &listed(&cluster, 2)[0];
+    let shown = &listed_sessions(&cluster, 2)[0];
     assert_eq!((shown.browser, shown.address), (FIREFOX, "203.0.113.7".parse().ok()));
     assert_eq!(shown.since.seconds(), laptop.session.authenticated.seconds());
 
     cluster.ask(2, EndListedSession { user: "alice".into(), sid: phone.session.sid }).expect("it is listed");
     cluster.run_ms(5_000);
     for index in 0..3 {
-        assert!(!is_open(&cluster, index, &phone) && is_open(&cluster, index, &laptop), "at node {index}");
-        assert_eq!(ids(&cluster, index), [laptop.session.sid]);
+        assert!(
+            !is_session_valid(&cluster, index, &phone) && is_session_valid(&cluster, index, &laptop),
+            "at node {index}"
+        );
+        assert_eq!(session_ids(&cluster, index), [laptop.session.sid]);
     }
     let again = EndListedSession { user: "alice".into(), sid: phone.session.sid };
     assert_eq!(cluster.ask(0, again), Ok(()), "who presses twice hears of no mistake");
@@ -75,50 +78,50 @@ fn ending_a_listed_session_on_any_node_keeps_the_others() {
 
 #[test]
 fn user_cannot_end_another_users_session() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let password = Some(Password::Plain("secret".to_owned().into()));
     let eva = AddUser { name: "eva".into(), profile: json!({}), groups: Default::default(), password };
     cluster.ask(0, eva).expect("she is new");
     let alice = sign_in(&mut cluster, 0);
     let refused = cluster.ask(0, EndListedSession { user: "eva".into(), sid: alice.session.sid });
     assert!(matches!(refused, Err(Refusal::NotFound { what: "session", .. })), "{refused:?}");
-    assert!(is_open(&cluster, 0, &alice));
+    assert!(is_session_valid(&cluster, 0, &alice));
 }
 
 #[test]
 fn session_can_be_ended_before_its_listing_replicates() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     sign_in(&mut cluster, 1);
     cluster.run_ms(10_000);
     let phone = sign_in(&mut cluster, 0);
-    assert!(!ids(&cluster, 1).contains(&phone.session.sid), "nobody hurries for the list");
+    assert!(!session_ids(&cluster, 1).contains(&phone.session.sid), "nobody hurries for the list");
     cluster
         .ask(1, EndListedSession { user: "alice".into(), sid: phone.session.sid })
         .expect("the other node knows it");
-    assert!(!is_open(&cluster, 1, &phone));
+    assert!(!is_session_valid(&cluster, 1, &phone));
 }
 
 #[test]
 fn full_list_drops_oldest_sessions_without_ending_them() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let mut all = Vec::new();
-    for number in 0..MAX_LISTED + 8 {
+    for number in 0..MAX_LISTED_PER_USER + 8 {
         all.push(sign_in(&mut cluster, number % 2));
         cluster.run_ms(3_000);
     }
-    let latest: Vec<[u8; 16]> = all.iter().rev().take(MAX_LISTED).map(|one| one.session.sid).collect();
+    let latest: Vec<[u8; 16]> = all.iter().rev().take(MAX_LISTED_PER_USER).map(|one| one.session.sid).collect();
     let sub = all[0].session.sub;
     for index in 0..2 {
-        assert_eq!(ids(&cluster, index), latest);
+        assert_eq!(session_ids(&cluster, index), latest);
         let value = cluster.nodes[index].view.entries.get(&list_entry_id(sub)).expect("she has a list");
-        assert!(value.bytes().len() <= 64 * MAX_LISTED, "{} bytes", value.bytes().len());
-        assert!(all.iter().all(|session| is_open(&cluster, index, session)));
+        assert!(value.bytes().len() <= 64 * MAX_LISTED_PER_USER, "{} bytes", value.bytes().len());
+        assert!(all.iter().all(|session| is_session_valid(&cluster, index, session)));
     }
 }
 
 #[test]
 fn a_session_leaves_the_list_when_it_expires() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let tokens = TokenConfig { session_ttl: Duration::from_secs(60), ..TokenConfig::default() };
     let config = Config { tokens, ..(*cluster.nodes[0].config).clone() };
     cluster.reconfigure(0, config);
@@ -126,7 +129,7 @@ fn a_session_leaves_the_list_when_it_expires() {
     cluster.run_ms(40_000);
     let second = sign_in(&mut cluster, 0);
     cluster.run_ms(25_000);
-    assert_eq!(ids(&cluster, 0), [second.session.sid]);
+    assert_eq!(session_ids(&cluster, 0), [second.session.sid]);
     sign_in(&mut cluster, 0);
     let list = list_entry_id(first.session.sub);
     let bytes = cluster.nodes[0].view.entries.get(&list).expect("she has a list").bytes();
@@ -138,7 +141,7 @@ fn a_session_leaves_the_list_when_it_expires() {
 
 #[test]
 fn user_is_inactive_only_if_the_replicated_record_covers_the_period() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let is_inactive = |cluster: &Cluster, at: Wall| {
         let view = &cluster.nodes[1].view;
         Some(UserStatus::parse("inactive-30", view, at).ok()??.matches(view, "alice", at))
@@ -157,32 +160,36 @@ fn user_is_inactive_only_if_the_replicated_record_covers_the_period() {
 
 #[test]
 fn the_end_of_all_sessions_empties_the_list() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     sign_in(&mut cluster, 0);
     cluster.run_ms(5_000);
     cluster.ask(1, EndSessions { user: "alice".into() }).expect("a user");
     cluster.run_ms(5_000);
-    assert_eq!([ids(&cluster, 0).len(), ids(&cluster, 1).len()], [0, 0]);
+    assert_eq!([session_ids(&cluster, 0).len(), session_ids(&cluster, 1).len()], [0, 0]);
     let next = sign_in(&mut cluster, 1);
     cluster.run_ms(5_000);
-    assert_eq!(ids(&cluster, 0), [next.session.sid], "and who signs in again is listed again");
+    assert_eq!(session_ids(&cluster, 0), [next.session.sid], "and who signs in again is listed again");
 }
 
 #[test]
 fn unlisted_session_is_valid() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let session = log_in(&mut cluster, 0);
     cluster.run_ms(5_000);
-    assert!(listed(&cluster, 0).is_empty() && is_open(&cluster, 0, &session) && is_open(&cluster, 1, &session));
+    assert!(
+        listed_sessions(&cluster, 0).is_empty()
+            && is_session_valid(&cluster, 0, &session)
+            && is_session_valid(&cluster, 1, &session)
+    );
     cluster.ask(1, EndSessions { user: "alice".into() }).expect("a user");
     cluster.run_ms(5_000);
-    assert!(!is_open(&cluster, 0, &session));
+    assert!(!is_session_valid(&cluster, 0, &session));
 }
 
 #[test]
 fn older_node_relays_session_lists_and_signs_users_in() {
-    let mut cluster = Cluster::of(3);
-    cluster.split(0, 2, true);
+    let mut cluster = Cluster::with_nodes(3);
+    cluster.set_partitioned(0, 2, true);
     let becomes = |cluster: &mut Cluster, without: Without| {
         cluster.kill(1);
         let config = (*cluster.nodes[1].config).clone();
@@ -195,18 +202,22 @@ fn older_node_relays_session_lists_and_signs_users_in() {
     cluster.run_ms(10_000);
     let last = sign_in(&mut cluster, 2);
     cluster.run_ms(10_000);
-    assert!(is_open(&cluster, 0, &old) && is_open(&cluster, 1, &first) && is_open(&cluster, 1, &last));
-    assert_eq!(ids(&cluster, 0), [last.session.sid, first.session.sid]);
-    assert_eq!(ids(&cluster, 2), ids(&cluster, 0));
+    assert!(
+        is_session_valid(&cluster, 0, &old)
+            && is_session_valid(&cluster, 1, &first)
+            && is_session_valid(&cluster, 1, &last)
+    );
+    assert_eq!(session_ids(&cluster, 0), [last.session.sid, first.session.sid]);
+    assert_eq!(session_ids(&cluster, 2), session_ids(&cluster, 0));
     cluster.ask(2, EndListedSession { user: "alice".into(), sid: first.session.sid }).expect("it is listed");
     cluster.run_ms(10_000);
-    assert!((0..3).all(|index| !is_open(&cluster, index, &first)), "also where nobody knows the list");
+    assert!((0..3).all(|index| !is_session_valid(&cluster, index, &first)), "also where nobody knows the list");
     becomes(&mut cluster, Without::default());
-    assert_eq!(ids(&cluster, 1), [last.session.sid], "what it kept can be read after its update");
+    assert_eq!(session_ids(&cluster, 1), [last.session.sid], "what it kept can be read after its update");
 }
 
 /// A session list with one entry: a browser or an app, with its start and its duration.
-fn line((name, since, lasts, is_app): (u8, u64, u64, bool)) -> EntryValue {
+fn single_entry_list((name, since, lasts, is_app): (u8, u64, u64, bool)) -> EntryValue {
     let (since, expires) = (Wall(since * 1000), Wall((since + lasts) * 1000));
     let (sid, known) = ([name; 16], KnownCutoffs::default());
     match is_app {
@@ -230,7 +241,7 @@ proptest! {
         lines in proptest::collection::vec((0_u8..70, 0_u64..60, 1_u64..90, any::<bool>()), 2..160),
         cut in any::<proptest::sample::Index>(),
     ) {
-        let (id, lines) = (list_entry_id(Sub([1; 16])), lines.into_iter().map(line).collect::<Vec<_>>());
+        let (id, lines) = (list_entry_id(Sub([1; 16])), lines.into_iter().map(single_entry_list).collect::<Vec<_>>());
         let all = |lines: &[EntryValue]| {
             let first = lines.first().cloned().unwrap_or_default();
             lines.iter().fold(first, |list, line| id.join(&list, line))

@@ -15,7 +15,7 @@ use crate::oauth_fixture::World;
 struct Server {
     world: World,
     /// The directory's claims about its only user.
-    entry: Json,
+    directory_entry: Json,
     /// The changes of the last request.
     changes: Vec<Change>,
 }
@@ -33,7 +33,7 @@ fn account(subject: &str, claims: &Json) -> ExternalIdentity {
     ExternalIdentity { upstream: "work".into(), subject: subject.into(), claims, authenticated: None }
 }
 
-fn ada(email: &str) -> Json {
+fn ada_claims(email: &str) -> Json {
     json!({ "preferred_username": "ada", "name": "Ada", "email": email, "email_verified": true })
 }
 
@@ -50,7 +50,7 @@ impl Server {
         let mut world = World::new();
         let config = Arc::make_mut(&mut world.view.config);
         (config.upstreams, config.directory) = (vec![source("work")], Some(source("directory")));
-        Server { world, entry: json!({}), changes: Vec::new() }
+        Server { world, directory_entry: json!({}), changes: Vec::new() }
     }
 
     fn configure(&mut self, change: impl Fn(&mut Upstream)) {
@@ -62,12 +62,12 @@ impl Server {
         let mut known = WorkResults::default();
         let (answer, changes) = loop {
             let (state, crypto) = (&self.world.view, &self.world.crypto);
-            match question.decide(&Context { state, known: &known, now: self.world.reading(), crypto }) {
+            match question.decide(&Context { state, known: &known, now: self.world.clock_reading(), crypto }) {
                 Outcome::Done { answer, changes } => break (answer, changes),
                 Outcome::Missing(wanted, answer) if known.is_not_found(&wanted) => break (answer, Vec::new()),
                 Outcome::Missing(wanted, _) => known.record_not_found(wanted),
                 Outcome::Work(Work::AskDirectory(_)) => {
-                    let ExternalIdentity { subject, claims, .. } = account("1", &self.entry);
+                    let ExternalIdentity { subject, claims, .. } = account("1", &self.directory_entry);
                     known.record_result(WorkResult::Attested(DirectoryResponse::Person { subject, claims }));
                 }
                 Outcome::Work(work) => panic!("{work:?}"),
@@ -93,14 +93,14 @@ impl Server {
         let passed = match source {
             Source::Provider => self.ask(LogInFromUpstream(account("1", claims))).expect("a valid account"),
             Source::Directory => {
-                self.entry = claims.clone();
+                self.directory_entry = claims.clone();
                 self.ask(LogIn { username: "ada".into(), password: "hers".to_owned().into() }).expect("a valid entry")
             }
         };
         passed.signed_in().expect("no second factor").session
     }
 
-    fn edit(&mut self, profile: Json) {
+    fn edit_profile(&mut self, profile: Json) {
         self.ask(EditUser { name: "ada".into(), profile, password: None }).expect("a valid edit");
     }
 
@@ -113,7 +113,7 @@ impl Server {
     }
 
     /// Whether the last request invalidated the links that were mailed to ada.
-    fn ended_links(&self) -> bool {
+    fn revoked_mailed_links(&self) -> bool {
         self.changes
             .iter()
             .any(|change| matches!(change, Change::CutOff(of) if *of == CutoffSubject::Mailbox("ada").entry()))
@@ -124,20 +124,24 @@ impl Server {
 fn names_and_address_follow_the_source_but_username_and_sub_do_not() {
     for source in SOURCES {
         let mut server = Server::new();
-        let first = server.sign_in(source, &ada("old@x"));
-        server.edit(json!({ "phone_number": "+15550100" }));
-        server.sign_in(source, &ada("old@x"));
+        let first = server.sign_in(source, &ada_claims("old@x"));
+        server.edit_profile(json!({ "phone_number": "+15550100" }));
+        server.sign_in(source, &ada_claims("old@x"));
         assert!(server.changes.is_empty(), "{source:?}: {:?}", server.changes);
 
-        let mut claims = ada("old@x");
+        let mut claims = ada_claims("old@x");
         (claims["name"], claims["preferred_username"]) = (json!("Ada King"), json!("king"));
         server.sign_in(source, &claims);
-        assert_eq!((server.profile("ada").name.as_deref(), server.ended_links()), (Some("Ada King"), false));
+        assert_eq!((server.profile("ada").name.as_deref(), server.revoked_mailed_links()), (Some("Ada King"), false));
 
         let claims = json!({ "email": "new@x", "email_verified": true });
         let again = server.sign_in(source, &claims);
         assert_eq!((again.user, again.sub), (first.user, first.sub));
-        assert_eq!((server.address(), server.ended_links()), ((Some("new@x"), Some(true)), true), "{source:?}");
+        assert_eq!(
+            (server.address(), server.revoked_mailed_links()),
+            ((Some("new@x"), Some(true)), true),
+            "{source:?}"
+        );
         let Profile { name, phone_number, .. } = server.profile("ada");
         assert_eq!((name.as_deref(), phone_number.as_deref()), (Some("Ada King"), Some("+15550100")));
         server.sign_in(source, &claims);
@@ -163,9 +167,9 @@ fn address_is_verified_only_if_trusted_confirmed_and_free() {
             server.world.put("eva", &Profile { email, email_verified: of_other, ..Profile::default() });
             server.world.put("eva", &Sub([7; 16]));
             if !is_new {
-                server.sign_in(source, &ada("old@x"));
+                server.sign_in(source, &ada_claims("old@x"));
             }
-            let mut claims = ada("wanted@x");
+            let mut claims = ada_claims("wanted@x");
             claims["email_verified"] = json!(is_confirmed);
             server.sign_in(source, &claims);
             assert_eq!(server.address(), (Some("wanted@x"), Some(is_verified)), "{source:?} {is_new} {of_other:?}");
@@ -177,23 +181,27 @@ fn address_is_verified_only_if_trusted_confirmed_and_free() {
 fn source_withdraws_what_it_gave_and_leaves_what_an_administrator_added() {
     for source in SOURCES {
         let mut server = Server::new();
-        server.sign_in(source, &ada("a@x"));
+        server.sign_in(source, &ada_claims("a@x"));
         server.configure(|upstream| upstream.trusts_email = false);
-        server.sign_in(source, &ada("a@x"));
-        assert_eq!((server.address(), server.ended_links()), ((Some("a@x"), Some(false)), true), "{source:?}");
+        server.sign_in(source, &ada_claims("a@x"));
+        assert_eq!(
+            (server.address(), server.revoked_mailed_links()),
+            ((Some("a@x"), Some(false)), true),
+            "{source:?}"
+        );
 
-        server.edit(json!({ "email_verified": true }));
-        server.sign_in(source, &ada("a@x"));
+        server.edit_profile(json!({ "email_verified": true }));
+        server.sign_in(source, &ada_claims("a@x"));
         assert_eq!((server.address(), server.changes.len()), ((Some("a@x"), Some(true)), 0), "{source:?}");
 
         server.sign_in(source, &json!({}));
-        assert_eq!((server.address(), server.ended_links()), ((None, None), true), "{source:?}");
+        assert_eq!((server.address(), server.revoked_mailed_links()), ((None, None), true), "{source:?}");
 
-        server.edit(json!({ "email": "a@x", "email_verified": true }));
+        server.edit_profile(json!({ "email": "a@x", "email_verified": true }));
         server.sign_in(source, &json!({}));
         assert_eq!((server.address(), server.changes.len()), ((Some("a@x"), Some(true)), 0), "{source:?}");
 
-        server.sign_in(source, &ada("b@x"));
+        server.sign_in(source, &ada_claims("b@x"));
         assert_eq!(server.address(), (Some("b@x"), Some(false)), "{source:?}: verification is not inherited");
     }
 }
@@ -202,10 +210,10 @@ fn source_withdraws_what_it_gave_and_leaves_what_an_administrator_added() {
 fn linked_account_changes_no_profile_but_the_directory_does_on_that_sign_in() {
     for (source, expected) in [(Source::Provider, "a@x"), (Source::Directory, "moved@x")] {
         let mut server = Server::new();
-        let session = server.sign_in(source, &ada("a@x"));
+        let session = server.sign_in(source, &ada_claims("a@x"));
         let linked = account("2", &json!({ "name": "Other", "email": "other@x", "email_verified": true }));
         server.ask(LinkUpstream { who: linked.clone(), session }).expect("the account is free");
-        server.entry = ada("moved@x");
+        server.directory_entry = ada_claims("moved@x");
         server.ask(LogInFromUpstream(linked)).expect("the account is linked");
         assert_eq!((server.profile("ada").name.as_deref(), server.address().0), (Some("Ada"), Some(expected)));
     }
@@ -214,12 +222,14 @@ fn linked_account_changes_no_profile_but_the_directory_does_on_that_sign_in() {
 #[test]
 fn users_without_a_source_record_follow_their_source_too() {
     for (source, issuer) in [(Source::Provider, "work"), (Source::Directory, "directory")] {
-        let later = [(ada("b@x"), (Some("b@x"), Some(true))), (json!({}), (None, None))];
+        let later = [(ada_claims("b@x"), (Some("b@x"), Some(true))), (json!({}), (None, None))];
         for (claims, expected) in later {
             let mut server = Server::new();
-            server.sign_in(source, &ada("a@x"));
-            server.world.remove::<UpstreamIdentity>(&UpstreamIdentity::source_id(&UpstreamIdentity::id(issuer, "1")));
-            server.sign_in(source, &ada("a@x"));
+            server.sign_in(source, &ada_claims("a@x"));
+            server.world.remove::<UpstreamIdentity>(&UpstreamIdentity::profile_source_cell_id(
+                &UpstreamIdentity::id(issuer, "1"),
+            ));
+            server.sign_in(source, &ada_claims("a@x"));
             assert!(server.changes.is_empty(), "{source:?}: {:?}", server.changes);
             server.sign_in(source, &claims);
             assert_eq!(server.address(), expected, "{source:?}");
@@ -230,11 +240,11 @@ fn users_without_a_source_record_follow_their_source_too() {
 #[test]
 fn user_who_is_created_again_follows_the_source() {
     let mut server = Server::new();
-    let first = server.sign_in(Source::Provider, &ada("a@x"));
+    let first = server.sign_in(Source::Provider, &ada_claims("a@x"));
     server.ask(DeleteUser { name: first.user }).expect("the user exists");
-    let second = server.sign_in(Source::Provider, &ada("a@x"));
+    let second = server.sign_in(Source::Provider, &ada_claims("a@x"));
     assert_ne!(second.sub, first.sub);
-    server.sign_in(Source::Provider, &ada("b@x"));
+    server.sign_in(Source::Provider, &ada_claims("b@x"));
     assert_eq!(server.profile(&second.user).verified_address(), Some("b@x"));
 }
 

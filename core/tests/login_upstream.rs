@@ -9,11 +9,11 @@ use symbolon_core::request::{Question, downcast_answer, try_from_view};
 use crate::common::cluster::{Cluster, FaultProfile};
 
 fn two_nodes() -> Cluster {
-    nodes(2)
+    cluster_with_provider(2)
 }
 
-fn nodes(count: usize) -> Cluster {
-    let mut cluster = Cluster::of(count);
+fn cluster_with_provider(count: usize) -> Cluster {
+    let mut cluster = Cluster::with_nodes(count);
     for index in 0..count {
         let work = Upstream { name: "work".into(), issuer: "https://work.example".into(), ..Upstream::default() };
         let mut config = (*cluster.nodes[index].config).clone();
@@ -26,21 +26,21 @@ fn nodes(count: usize) -> Cluster {
 }
 
 /// A sign-in of the upstream account `bob`.
-fn bob() -> LogInFromUpstream {
+fn bob_login() -> LogInFromUpstream {
     let Value::Object(claims) = json!({ "preferred_username": "bob", "groups": "all" }) else { panic!("an object") };
     LogInFromUpstream(ExternalIdentity { upstream: "work".into(), subject: "1".into(), claims, authenticated: None })
 }
 
-fn signed_in(answer: <LogInFromUpstream as Question>::Answer) -> IssuedSession {
+fn expect_session(answer: <LogInFromUpstream as Question>::Answer) -> IssuedSession {
     answer.expect("the provider vouches for him").signed_in().expect("he has no second factor")
 }
 
 fn sign_in_bob(cluster: &mut Cluster, index: usize) -> IssuedSession {
-    let answer = cluster.ask(index, bob());
-    signed_in(answer)
+    let answer = cluster.ask(index, bob_login());
+    expect_session(answer)
 }
 
-fn is_open(cluster: &Cluster, index: usize, cookie: &str) -> bool {
+fn is_session_valid(cluster: &Cluster, index: usize, cookie: &str) -> bool {
     let node = &cluster.nodes[index];
     try_from_view(&OpenSession { cookie: cookie.to_owned().into() }, &node.view, cluster.now(index), &node.crypto)
         .is_some_and(|opened| opened.is_ok())
@@ -51,23 +51,23 @@ fn upstream_user_does_not_take_over_concurrently_created_user() {
     // Bob is signed in after 40 ms, once the other node has replied that it has no such user. Its writes take 20 ms.
     for added_after_ms in [30, 45] {
         let mut cluster = two_nodes();
-        let mut weather = FaultProfile::new(1, 0, 0, 0);
-        weather.least_ms = 20;
-        cluster.weather = Some(weather);
-        let coming = cluster.begin(0, bob(), None);
+        let mut faults = FaultProfile::new(1, 0, 0, 0);
+        faults.least_ms = 20;
+        cluster.weather = Some(faults);
+        let coming = cluster.begin_request(0, bob_login(), None);
         cluster.run_ms(added_after_ms);
         let given = AddUser { name: "bob".into(), profile: json!({}), groups: Default::default(), password: None };
         let given = cluster.ask(1, given).expect("nobody here has this name yet");
         cluster.run_ms(100);
         let (answer, _) = cluster.answers.remove(&coming).expect("he has an answer");
-        let newcomer = signed_in(downcast_answer::<LogInFromUpstream>(answer.expect("it is decided")));
+        let newcomer = expect_session(downcast_answer::<LogInFromUpstream>(answer.expect("it is decided")));
         assert_eq!(newcomer.session.user, "bob");
 
         cluster.run_ms(5_000);
         cluster.assert_converged();
         for index in 0..2 {
             assert_eq!(cluster.nodes[index].view.user("bob").expect("he is there").sub, given);
-            assert!(!is_open(&cluster, index, &newcomer.cookie), "the name belongs to somebody else");
+            assert!(!is_session_valid(&cluster, index, &newcomer.cookie), "the name belongs to somebody else");
         }
         let again = sign_in_bob(&mut cluster, 1).session;
         assert_eq!(again.user, "bob-2");
@@ -79,21 +79,21 @@ fn upstream_user_does_not_take_over_concurrently_created_user() {
 fn upstream_user_shares_no_password_or_groups_with_a_namesake() {
     let mut cluster = two_nodes();
     cluster.ask(0, EditGroup { name: "staff".into(), fields: json!({}) }).expect("it is new");
-    let mut weather = FaultProfile::new(1, 0, 0, 0);
-    weather.least_ms = 20;
-    cluster.weather = Some(weather);
-    let coming = cluster.begin(0, bob(), None);
+    let mut faults = FaultProfile::new(1, 0, 0, 0);
+    faults.least_ms = 20;
+    cluster.weather = Some(faults);
+    let coming = cluster.begin_request(0, bob_login(), None);
     cluster.run_ms(45);
     let (answer, _) = cluster.answers.remove(&coming).expect("he has an answer");
-    let session = signed_in(downcast_answer::<LogInFromUpstream>(answer.expect("it is decided"))).session;
-    cluster.split(0, 1, true);
+    let session = expect_session(downcast_answer::<LogInFromUpstream>(answer.expect("it is decided"))).session;
+    cluster.set_partitioned(0, 1, true);
     let given = AddUser { name: "bob".into(), profile: json!({}), groups: Default::default(), password: None };
     cluster.ask(1, given).expect("nobody here has this name yet");
     let password = || "the newcomer's own".to_owned().into();
     cluster.ask(0, ChangePassword { session, password: password() }).expect("he has just signed in");
     assert!(cluster.nodes[0].view.is_member("bob", "staff"));
 
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(5_000);
     cluster.assert_converged();
     for index in 0..2 {
@@ -138,7 +138,7 @@ fn unlinked_account_is_treated_as_unknown() {
     cluster.ask(0, removes(&session.session, &own)).expect("he has a password");
     cluster.run_ms(1_000);
     assert_eq!(account(&cluster), None);
-    assert!(!is_open(&cluster, 1, &session.cookie), "what the account had opened is over");
+    assert!(!is_session_valid(&cluster, 1, &session.cookie), "what the account had opened is over");
 
     let stranger = sign_in_bob(&mut cluster, 1).session;
     assert_eq!(stranger.user, "bob-2");
@@ -151,12 +151,12 @@ fn unlinked_account_is_treated_as_unknown() {
 fn number_of_linked_accounts_is_limited() {
     let mut cluster = two_nodes();
     let session = sign_in_bob(&mut cluster, 0).session;
-    for number in 1..=MAX_ACCOUNTS {
-        let who = ExternalIdentity { subject: format!("another {number}"), ..bob().0 };
+    for number in 1..=MAX_LINKED_ACCOUNTS {
+        let who = ExternalIdentity { subject: format!("another {number}"), ..bob_login().0 };
         let tied = cluster.ask(0, LinkUpstream { who, session: session.clone() });
-        assert_eq!(tied, if number < MAX_ACCOUNTS { Ok(()) } else { Err(UpstreamFault::TooMany) });
+        assert_eq!(tied, if number < MAX_LINKED_ACCOUNTS { Ok(()) } else { Err(UpstreamFault::TooMany) });
     }
-    assert_eq!(cluster.nodes[0].view.upstream_identities("bob").len(), MAX_ACCOUNTS);
+    assert_eq!(cluster.nodes[0].view.upstream_identities("bob").len(), MAX_LINKED_ACCOUNTS);
 }
 
 /// Bob, who has just signed in through a provider, gets a password and unlinks the provider's account.
@@ -177,7 +177,7 @@ fn relinked_account_never_gives_two_users_one_subject() {
     let password = "one of his own".to_owned();
     let back = cluster.ask(0, LogIn { username: "bob".into(), password: password.into() });
     let session = back.expect("his password").signed_in().expect("one factor").session;
-    cluster.ask(0, LinkUpstream { who: bob().0, session: session.clone() }).expect("nobody has it");
+    cluster.ask(0, LinkUpstream { who: bob_login().0, session: session.clone() }).expect("nobody has it");
     let account = cluster.nodes[0].view.upstream_identities("bob")[0].0.clone();
     cluster.ask(0, UnlinkUpstream { session, account }).expect("he has a password");
     let third = sign_in_bob(&mut cluster, 0).session;
@@ -187,10 +187,10 @@ fn relinked_account_never_gives_two_users_one_subject() {
 
 #[test]
 fn an_account_that_was_removed_on_one_side_of_a_partition_is_removed() {
-    let mut cluster = nodes(4);
+    let mut cluster = cluster_with_provider(4);
     let part = |cluster: &mut Cluster, apart: bool| {
         for (one, other) in [(0, 2), (0, 3), (1, 2), (1, 3)] {
-            cluster.split(one, other, apart);
+            cluster.set_partitioned(one, other, apart);
         }
         cluster.run_ms(5_000);
     };
@@ -211,5 +211,5 @@ fn removing_an_account_is_no_way_around_being_disabled() {
     let mut cluster = two_nodes();
     let session = unlink_account(&mut cluster, 0);
     cluster.ask(0, SetDisabled { name: session.user, disabled: true }).expect("he is there");
-    assert_eq!(cluster.ask(0, bob()).map(|_| ()), Err(UpstreamFault::Disabled));
+    assert_eq!(cluster.ask(0, bob_login()).map(|_| ()), Err(UpstreamFault::Disabled));
 }

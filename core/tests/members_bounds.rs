@@ -20,7 +20,7 @@ fn fake_node(number: u32) -> NodeId {
     NodeId(std::array::from_fn(|at| number.to_be_bytes()[at % 4]))
 }
 
-fn submit(world: &mut World, statements: &[Statement]) {
+fn submit_statements(world: &mut World, statements: &[Statement]) {
     for some in statements.chunks(MAX_STATEMENTS_AT_ONCE) {
         world.cluster.ask(0, SubmitStatements(some.to_vec())).expect("the key signed it");
     }
@@ -48,18 +48,18 @@ fn open_invitations_per_member_are_limited() {
 fn limit_of_removed_nodes_requires_a_roster_reset() {
     let mut world = World::of(1);
     let out: Vec<Statement> =
-        (0..MAX_OUT as u32).map(|number| world.by_key(StatementKind::Remove, fake_node(number))).collect();
-    submit(&mut world, &out);
+        (0..MAX_OUT as u32).map(|number| world.key_statement(StatementKind::Remove, fake_node(number))).collect();
+    submit_statements(&mut world, &out);
     world.cluster.run_ms(10);
     let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.add_unjoined());
     let refused = world.request_join(0, newcomer, &invitation).expect_err("no more could leave").to_string();
     assert!(refused.contains("symbolon node renew"), "{refused}");
-    let anew = [StatementKind::Admit, StatementKind::Reset].map(|word| world.by_key(word, world.id(0)));
-    submit(&mut world, &anew);
+    let anew = [StatementKind::Admit, StatementKind::Reset].map(|kind| world.key_statement(kind, world.id(0)));
+    submit_statements(&mut world, &anew);
     world.cluster.run_ms(10);
     let statements = world.cluster.nodes[0].view.roster.statements().count();
     assert_eq!(statements, anew.len(), "older ones are over");
-    let guest = world.grow(0);
+    let guest = world.add_member(0);
     world.settle();
     assert_eq!(world.members(guest).len(), 2);
 }
@@ -100,19 +100,19 @@ fn fake_record(world: &World, seed: &NodeRecord) -> (NodeId, RawRecord) {
 fn fake_nodes_cannot_crowd_out_members() {
     let mut world = World::of(2);
     let seed = (**world.cluster.nodes[1].view.nodes.get(&world.id(1)).expect("its own record")).clone();
-    let room = MAX_PEERS - MAX_MEMBERS;
-    let (ids, records): (Vec<NodeId>, Vec<RawRecord>) = (0..=room).map(|_| fake_record(&world, &seed)).unzip();
+    let free_slots = MAX_PEERS - MAX_MEMBERS;
+    let (ids, records): (Vec<NodeId>, Vec<RawRecord>) = (0..=free_slots).map(|_| fake_record(&world, &seed)).unzip();
     let show = |world: &mut World, some: &[RawRecord]| {
         let message = Message { records: some.to_vec(), ..world.cluster.message(1, 0) };
         world.cluster.send_as(1, 0, message).expect("each record is valid");
     };
     records.chunks(MAX_RECORDS_PER_FRAME).for_each(|some| show(&mut world, some));
-    assert_eq!(world.cluster.nodes[0].view.nodes.len(), room);
-    let last = ids[room];
+    assert_eq!(world.cluster.nodes[0].view.nodes.len(), free_slots);
+    let last = ids[free_slots];
     assert!(!world.cluster.nodes[0].view.nodes.contains_key(&last), "it came too late");
-    let member = world.by_key(StatementKind::Admit, last);
+    let member = world.key_statement(StatementKind::Admit, last);
     world.cluster.ask(0, SubmitStatements(vec![member])).expect("the key signed it");
-    show(&mut world, &records[room..]);
+    show(&mut world, &records[free_slots..]);
     assert!(world.cluster.nodes[0].view.nodes.contains_key(&last), "there is room for a member");
 }
 
@@ -128,11 +128,11 @@ fn twenty_nodes_join_at_once_through_three_members() {
         world.start_joined(*door, *newcomer);
     }
     world.cluster.run_ms(20_000);
-    let all: BTreeSet<NodeId> = (0..23).map(|place| world.id(place)).collect();
-    for place in 0..23 {
-        assert_eq!(world.members(place), all, "{place}");
-        assert_eq!(world.cluster.nodes[place].view.pinned.len(), 22, "{place}");
-        assert!(world.cluster.nodes[place].view.readiness.is_ready(), "{place}");
+    let all: BTreeSet<NodeId> = (0..23).map(|index| world.id(index)).collect();
+    for index in 0..23 {
+        assert_eq!(world.members(index), all, "{index}");
+        assert_eq!(world.cluster.nodes[index].view.pinned.len(), 22, "{index}");
+        assert!(world.cluster.nodes[index].view.readiness.is_ready(), "{index}");
     }
     world.cluster.assert_converged();
 }
@@ -167,11 +167,11 @@ fn nodes_come_and_go_and_the_roster_stays_small() {
     assert_eq!(roster.statements().count(), 2 + 2 * 200, "each came and went, and nothing else is remembered");
     assert_eq!(world.cluster.nodes[0].view.pinned.len(), 1, "it speaks with the other member alone");
     let anew = [(StatementKind::Admit, 0), (StatementKind::Admit, 1), (StatementKind::Reset, 0)];
-    let anew = anew.map(|(word, place)| world.by_key(word, world.id(place)));
-    submit(&mut world, &anew);
+    let anew = anew.map(|(kind, index)| world.key_statement(kind, world.id(index)));
+    submit_statements(&mut world, &anew);
     world.settle();
-    for place in 0..2 {
-        assert_eq!(world.cluster.nodes[place].view.roster.statements().count(), anew.len());
+    for index in 0..2 {
+        assert_eq!(world.cluster.nodes[index].view.roster.statements().count(), anew.len());
     }
 }
 
@@ -179,16 +179,16 @@ fn nodes_come_and_go_and_the_roster_stays_small() {
 fn founding_node_can_be_expelled_first() {
     let mut world = World::of(1);
     for _ in 0..3 {
-        world.grow(0);
+        world.add_member(0);
         world.settle();
     }
     world.expel(1, 0);
     world.settle();
-    let stay: BTreeSet<NodeId> = (1..4).map(|place| world.id(place)).collect();
-    for place in 1..4 {
-        assert_eq!(world.members(place), stay, "{place}");
+    let stay: BTreeSet<NodeId> = (1..4).map(|index| world.id(index)).collect();
+    for index in 1..4 {
+        assert_eq!(world.members(index), stay, "{index}");
     }
-    let newcomer = world.grow(3);
+    let newcomer = world.add_member(3);
     world.settle();
     assert!(world.members(1).contains(&world.id(newcomer)), "they go on, and grow");
 }
@@ -198,18 +198,18 @@ fn an_invitation_that_is_used_on_both_sides_of_a_partition_brings_in_two() {
     let mut world = World::of(2);
     let invitation = world.invite(0).expect("a member invites");
     world.cluster.run_ms(1_000);
-    world.cluster.split(0, 1, true);
+    world.cluster.set_partitioned(0, 1, true);
     let (one, other) = (world.add_unjoined(), world.add_unjoined());
     world.request_join(0, one, &invitation).expect("nobody here used it");
     world.request_join(1, other, &invitation).expect("nobody here used it either");
-    world.cluster.split(0, 1, false);
+    world.cluster.set_partitioned(0, 1, false);
     world.start_joined(0, one);
     world.start_joined(1, other);
     world.cluster.run_ms(40_000);
-    for place in 0..4 {
-        assert_eq!(world.members(place).len(), 4, "{place}");
-        let alarms: Vec<_> = world.cluster.nodes[place].view.readiness.alarms.iter().map(|(name, _)| *name).collect();
-        assert_eq!(alarms, ["invitation_used_twice"], "{place}");
+    for index in 0..4 {
+        assert_eq!(world.members(index).len(), 4, "{index}");
+        let alarms: Vec<_> = world.cluster.nodes[index].view.readiness.alarms.iter().map(|(name, _)| *name).collect();
+        assert_eq!(alarms, ["invitation_used_twice"], "{index}");
     }
     let third = world.add_unjoined();
     assert!(world.request_join(0, third, &invitation).is_err(), "it brings in nobody else");

@@ -1,4 +1,5 @@
-//! A node whose file with the cluster key was lost, or does not fit: it finds the key on its own disk, or does not start.
+//! Tests a node whose cluster key file is missing or wrong: it recovers the key from its own disk, or refuses to
+//! start.
 
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ fn restart_with(
 }
 
 /// The key of another cluster, and its statement about a node.
-fn foreign(world: &World, index: usize) -> (PublicPoint, Statement) {
+fn foreign_cluster_key(world: &World, index: usize) -> (PublicPoint, Statement) {
     let key = soft::crypto(Arc::new(SeededRandom::new([98; 32]))).generate_signing_key().1;
     let now = world.cluster.now(index).wall;
     (key.public(), Statement::sign(&*key, &key.public(), (StatementKind::Admit, world.id(index)), None, now))
@@ -68,8 +69,8 @@ fn cluster_key_is_recovered_from_statements_stored_with_identity() {
 #[test]
 fn node_with_inconsistent_cluster_keys_does_not_start() {
     let mut world = World::of(2);
-    let (other_key, said) = foreign(&world, 0);
-    let told = world.cluster.nodes[0].config.cluster_key.clone();
+    let (other_key, said) = foreign_cluster_key(&world, 0);
+    let configured = world.cluster.nodes[0].config.cluster_key.clone();
     let put = |world: &mut World, statement: &Statement| {
         let (id, _) = statement.entry();
         world.cluster.nodes[0]
@@ -89,7 +90,7 @@ fn node_with_inconsistent_cluster_keys_does_not_start() {
     world.cluster.kill(0);
     put(&mut world, &said);
     assert_eq!(restart_with(&mut world, 0, None), Err(BootError::Belonging(ClusterKeyError::Several)));
-    assert_eq!(restart_with(&mut world, 0, told), Ok(()), "the file decides");
+    assert_eq!(restart_with(&mut world, 0, configured), Ok(()), "the file decides");
 
     world.cluster.kill(0);
     world.cluster.nodes[0].disk.retain(|(table, key), _| *table != Table::Pinned || !row::is_statement_key(key));
@@ -99,7 +100,7 @@ fn node_with_inconsistent_cluster_keys_does_not_start() {
 
 #[test]
 fn node_that_never_had_a_cluster_key_starts_without_one() {
-    let mut cluster = crate::common::cluster::Cluster::of(2);
+    let mut cluster = crate::common::cluster::Cluster::with_nodes(2);
     cluster.kill(0);
     cluster.boot(0).expect("peers were pinned by hand");
     cluster.run_ms(5_000);

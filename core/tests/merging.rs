@@ -15,7 +15,7 @@ use crate::common::cluster::{Cluster, Write};
 
 fn isolate(cluster: &mut Cluster, is_apart: bool) {
     cluster.run_ms(2_000);
-    [(0, 1), (0, 2), (1, 2)].into_iter().for_each(|(one, other)| cluster.split(one, other, is_apart));
+    [(0, 1), (0, 2), (1, 2)].into_iter().for_each(|(one, other)| cluster.set_partitioned(one, other, is_apart));
     if !is_apart {
         cluster.run_ms(40_000);
         cluster.assert_converged();
@@ -26,13 +26,13 @@ fn view(cluster: &Cluster, node: usize) -> &View {
     &cluster.nodes[node].view
 }
 
-fn with(object: &Value, field: &str, value: &Value) -> Value {
+fn with_field(object: &Value, field: &str, value: &Value) -> Value {
     let mut object = object.clone();
     object[field] = value.clone();
     object
 }
 
-fn list(field: &str, names: &str) -> Value {
+fn sample_list(field: &str, names: &str) -> Value {
     let slash = if field == "public_paths" { "/" } else { "" };
     let source = if field == "saml_attributes" { "=email" } else { "" };
     let names = Vec::from_iter(names.chars().map(|name| format!("{slash}{name}{source}")));
@@ -48,7 +48,7 @@ fn list(field: &str, names: &str) -> Value {
 }
 
 /// A valid value that differs from the initial one, and whether the field is a list.
-fn sample(field: &str, schema: &Value) -> (Value, bool) {
+fn sample_value(field: &str, schema: &Value) -> (Value, bool) {
     let is = |kind: &str| schema["type"].to_string().contains(kind);
     let value = match field {
         "token_endpoint_auth_method" => json!("client_secret_post"),
@@ -58,12 +58,14 @@ fn sample(field: &str, schema: &Value) -> (Value, bool) {
         "keycloak_realm" => json!("other"),
         "saml_acs_indexes" => json!(["5", "7"]),
         "keycloak_scope_roles" => json!({ "reports": ["a"] }),
-        "claim_mappings" | "attributes" | "service_attributes" => return (list(field, "bc"), true),
+        "claim_mappings" | "attributes" | "service_attributes" => return (sample_list(field, "bc"), true),
         "claim_types" => json!({ "a": "number" }),
         "contacts" | "default_acr_values" => json!(["a"]),
         _ if is("indivisible") => json!(["a"]),
         "address" | "recipe" | "jwks" => json!({ "country": "DE" }),
-        _ if is("array") || ["scope", "subjects", "claims"].contains(&field) => return (list(field, "bc"), true),
+        _ if is("array") || ["scope", "subjects", "claims"].contains(&field) => {
+            return (sample_list(field, "bc"), true);
+        }
         _ if is("boolean") => json!(true),
         _ if is("integer") => json!(20),
         _ => json!("https://new.example"),
@@ -75,7 +77,7 @@ fn is_restriction(field: &str) -> bool {
     ["mcp_blocked_clients", "keycloak_unlisted_scopes", "two_factor_groups"].contains(&field)
 }
 
-struct Case {
+struct MergeCase {
     /// The field under test, and the one that is edited concurrently.
     fields: [String; 2],
     initial: Value,
@@ -88,26 +90,26 @@ struct Case {
 
 /// Each field is edited concurrently with `other`, in both orders. Each list also gets additions and removals on three
 /// nodes, in a seeded order.
-fn cases(schema: &Value, base: &Value, other: &str) -> Vec<Case> {
+fn cases(schema: &Value, base: &Value, other: &str) -> Vec<MergeCase> {
     let (mut cases, mut initial, fields) =
         (Vec::new(), base.clone(), schema["properties"].as_object().expect("a struct"));
-    for (field, _) in fields.iter().filter(|(field, schema)| sample(field, schema).1) {
-        initial[field] = list(field, "ab");
+    for (field, _) in fields.iter().filter(|(field, schema)| sample_value(field, schema).1) {
+        initial[field] = sample_list(field, "ab");
     }
-    let second = sample(other, &fields[other]).0;
+    let second = sample_value(other, &fields[other]).0;
     for (field, schema) in fields {
-        let (value, is_list) = sample(field, schema);
+        let (value, is_list) = sample_value(field, schema);
         let initial = match field.as_str() {
             // These select the protocol, which no edit changes.
             "protect" | "ldap" => continue,
-            "saml_entity_id" | "mcp_resource" => with(&initial, field, &json!("https://old.example")),
-            "fapi2" => with(&initial, "token_endpoint_auth_method", &json!("private_key_jwt")),
-            "jwks" => with(&with(&initial, "jwks_uri", &Value::Null), field, &json!({})),
+            "saml_entity_id" | "mcp_resource" => with_field(&initial, field, &json!("https://old.example")),
+            "fapi2" => with_field(&initial, "token_endpoint_auth_method", &json!("private_key_jwt")),
+            "jwks" => with_field(&with_field(&initial, "jwks_uri", &Value::Null), field, &json!({})),
             _ => initial.clone(),
         };
-        let edits = [with(&initial, field, &value), with(&initial, other, &second)];
-        let edited = with(&edits[0], other, &second);
-        let case = |writes, expected| Case {
+        let edits = [with_field(&initial, field, &value), with_field(&initial, other, &second)];
+        let edited = with_field(&edits[0], other, &second);
+        let case = |writes, expected| MergeCase {
             fields: [field.clone(), other.into()],
             initial: initial.clone(),
             edited: edited.clone(),
@@ -121,8 +123,9 @@ fn cases(schema: &Value, base: &Value, other: &str) -> Vec<Case> {
         for seed in (0..6).filter(|_| is_list) {
             let node = |role: usize| (seed + role * (1 + seed / 3)) % 3;
             let writes = [(0, "bd"), (1, "abc"), (2, "abd"), (2, "ab")]
-                .map(|(role, names)| (node(role), with(&initial, field, &list(field, names))));
-            let expected = with(&initial, field, &list(field, if is_restriction(field) { "bcd" } else { "bc" }));
+                .map(|(role, names)| (node(role), with_field(&initial, field, &sample_list(field, names))));
+            let expected =
+                with_field(&initial, field, &sample_list(field, if is_restriction(field) { "bcd" } else { "bc" }));
             cases.push(case(writes.into(), expected));
         }
     }
@@ -134,9 +137,9 @@ fn put<T: CollectionValue>(id: usize, value: &T) -> Change {
 }
 
 /// A cluster with one object for each case.
-fn populate<T: CollectionValue>(cases: &[Case], parse: fn(&Value) -> T) -> Cluster {
-    let mut cluster = Cluster::of(3);
-    let create = |(id, case): (usize, &Case)| [put(id, &parse(&case.initial)), put(id, &Sub([1; 16]))];
+fn cluster_with_objects<T: CollectionValue>(cases: &[MergeCase], parse: fn(&Value) -> T) -> Cluster {
+    let mut cluster = Cluster::with_nodes(3);
+    let create = |(id, case): (usize, &MergeCase)| [put(id, &parse(&case.initial)), put(id, &Sub([1; 16]))];
     cluster.ask(0, Write(cases.iter().enumerate().flat_map(create).collect()));
     cluster.run_ms(2_000);
     cluster
@@ -144,37 +147,39 @@ fn populate<T: CollectionValue>(cases: &[Case], parse: fn(&Value) -> T) -> Clust
 
 /// What a random edit switches on or off: a field's sample value, or an element of a list.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Switch<'a> {
+enum ToggleTarget<'a> {
     Field(&'a str),
     Element(&'a str, char),
 }
 
-impl Case {
-    fn switches(&self) -> Vec<Switch<'_>> {
+impl MergeCase {
+    fn toggle_targets(&self) -> Vec<ToggleTarget<'_>> {
         // The element `b` stays, because some lists must not be empty.
-        let switches = |field| match self.initial[field] == list(field, "ab") {
-            true => vec![Switch::Element(field, 'a'), Switch::Element(field, 'c')],
-            false => vec![Switch::Field(field)],
+        let switches = |field| match self.initial[field] == sample_list(field, "ab") {
+            true => vec![ToggleTarget::Element(field, 'a'), ToggleTarget::Element(field, 'c')],
+            false => vec![ToggleTarget::Field(field)],
         };
         self.fields.iter().map(String::as_str).flat_map(switches).collect()
     }
 
-    fn is_on(&self, object: &Value, switch: Switch<'_>) -> bool {
+    fn is_on(&self, object: &Value, switch: ToggleTarget<'_>) -> bool {
         match switch {
-            Switch::Field(field) => object[field] == self.edited[field],
-            Switch::Element(field, name) => {
+            ToggleTarget::Field(field) => object[field] == self.edited[field],
+            ToggleTarget::Element(field, name) => {
                 object[field].to_string().split(|c: char| !c.is_alphabetic()).any(|word| word == name.to_string())
             }
         }
     }
 
-    fn toggle(&self, object: &Value, switch: Switch<'_>) -> Value {
+    fn toggle(&self, object: &Value, switch: ToggleTarget<'_>) -> Value {
         let mut edited = match switch {
-            Switch::Field(field) if self.is_on(object, switch) => with(object, field, &self.initial[field]),
-            Switch::Field(field) => with(object, field, &self.edited[field]),
-            Switch::Element(field, name) => {
-                let is_kept = |it: &char| self.is_on(object, Switch::Element(field, *it)) != (*it == name);
-                with(object, field, &list(field, &String::from_iter("abc".chars().filter(is_kept))))
+            ToggleTarget::Field(field) if self.is_on(object, switch) => {
+                with_field(object, field, &self.initial[field])
+            }
+            ToggleTarget::Field(field) => with_field(object, field, &self.edited[field]),
+            ToggleTarget::Element(field, name) => {
+                let is_kept = |it: &char| self.is_on(object, ToggleTarget::Element(field, *it)) != (*it == name);
+                with_field(object, field, &sample_list(field, &String::from_iter("abc".chars().filter(is_kept))))
             }
         };
         edited.as_object_mut().expect("an object").retain(|_, value| !value.is_null());
@@ -183,8 +188,8 @@ impl Case {
 }
 
 #[derive(Debug)]
-struct Toggle<'a> {
-    switch: Switch<'a>,
+struct RecordedToggle<'a> {
+    switch: ToggleTarget<'a>,
     is_on: bool,
     dot: Dot,
     seen: VersionVector,
@@ -193,11 +198,11 @@ struct Toggle<'a> {
 /// Random nodes edit what they currently read, while random links fail and recover.
 fn check_random_history<T: CollectionValue>(
     seed: u64,
-    cases: &[Case],
+    cases: &[MergeCase],
     parse: fn(&Value) -> T,
     show: fn(&T) -> Value,
 ) {
-    let (mut cluster, mut random) = (populate(cases, parse), ChaCha8Rng::seed_from_u64(seed));
+    let (mut cluster, mut random) = (cluster_with_objects(cases, parse), ChaCha8Rng::seed_from_u64(seed));
     let mut draw = |count: usize| random.next_u32() as usize % count;
     let mut histories = Vec::from_iter(cases.iter().map(|_| Vec::new()));
     let read = |view: &View, id: usize| {
@@ -205,16 +210,18 @@ fn check_random_history<T: CollectionValue>(
         view.get::<T>(&id.to_string()).filter(|_| !is_suspended).map(show)
     };
     for _ in 0..10 {
-        [(0, 1), (0, 2), (1, 2)].into_iter().for_each(|(one, other)| cluster.split(one, other, draw(4) > 0));
+        [(0, 1), (0, 2), (1, 2)]
+            .into_iter()
+            .for_each(|(one, other)| cluster.set_partitioned(one, other, draw(4) > 0));
         for (id, case) in cases.iter().enumerate() {
-            let (node, switches) = (draw(3), case.switches());
+            let (node, switches) = (draw(3), case.toggle_targets());
             let Some(object) = read(view(&cluster, node), id) else { continue };
             let (switch, cell) = (switches[draw(switches.len())], CellId::of::<T>(id.to_string()));
             let (own, seen) = (view(&cluster, node).identity.node, view(&cluster, node).cells.vector().clone());
             cluster.ask(node, Write(vec![put(id, &parse(&case.toggle(&object, switch)))]));
             let dot =
                 view(&cluster, node).cells.get(&cell).and_then(|it| it.context().find(|it| it.replica.node == own));
-            histories[id].push(Toggle {
+            histories[id].push(RecordedToggle {
                 switch,
                 is_on: !case.is_on(&object, switch),
                 dot: dot.expect("a write"),
@@ -232,13 +239,13 @@ fn check_random_history<T: CollectionValue>(
             assert!(keys.iter().any(|key| case.fields[0].starts_with(key)), "suspended: {:?}", histories[id]);
             continue;
         };
-        for switch in case.switches() {
+        for switch in case.toggle_targets() {
             let all = Vec::from_iter(histories[id].iter().filter(|it| it.switch == switch));
             let last = Vec::from_iter(all.iter().filter(|it| !all.iter().any(|later| later.seen.knows(it.dot))));
             let expected = match (&last[..], switch) {
                 ([], _) => case.is_on(&show(&parse(&case.initial)), switch),
                 ([only], _) => only.is_on,
-                (_, Switch::Element(field, _)) if last.iter().any(|it| it.is_on == is_restriction(field)) => {
+                (_, ToggleTarget::Element(field, _)) if last.iter().any(|it| it.is_on == is_restriction(field)) => {
                     is_restriction(field)
                 }
                 _ => continue,
@@ -248,9 +255,9 @@ fn check_random_history<T: CollectionValue>(
     }
 }
 
-fn check<T: CollectionValue>(cases: &[Case], parse: fn(&Value) -> T, show: fn(&T) -> Value) {
+fn check_merges<T: CollectionValue>(cases: &[MergeCase], parse: fn(&Value) -> T, show: fn(&T) -> Value) {
     check_random_history(1, cases, parse, show);
-    let mut cluster = populate(cases, parse);
+    let mut cluster = cluster_with_objects(cases, parse);
     isolate(&mut cluster, true);
     for node in 0..3 {
         let writes = cases.iter().enumerate().flat_map(|(id, case)| case.writes.iter().map(move |write| (id, write)));
@@ -283,7 +290,7 @@ fn parse<T: DeserializeOwned>(value: &Value) -> T {
 }
 
 fn check_object<T: CollectionValue + Serialize + DeserializeOwned + schemars::JsonSchema>(base: &Value, other: &str) {
-    check::<T>(&cases(&schema_of::<T>(), base, other), parse, |value| json!(value));
+    check_merges::<T>(&cases(&schema_of::<T>(), base, other), parse, |value| json!(value));
 }
 
 #[test]
@@ -299,7 +306,7 @@ fn every_field_of_an_object_survives_and_no_removed_grant_returns() {
 #[test]
 fn every_setting_survives_and_no_removed_grant_returns() {
     let policies = |value: &Value| ClusterPolicies { policies: parse(value), since: [].into(), author: None };
-    check(&cases(&schema_of::<Policies>(), &json!({}), "check_passwords"), policies, |it| json!(it.policies));
+    check_merges(&cases(&schema_of::<Policies>(), &json!({}), "check_passwords"), policies, |it| json!(it.policies));
     // The reference is generated from the node's table of options, which ends with the sections of the settings.
     let reference = include_str!("../../docs/reference/configuration.md").split_once("## [pages]").unwrap().1;
     let rows = reference.lines().filter_map(|line| line.strip_prefix("| `")?.split_once("` | "));
@@ -322,7 +329,7 @@ fn every_setting_survives_and_no_removed_grant_returns() {
         StoredSection { settings: SectionSettings { values, secrets: [].into() }, ..Default::default() }
     };
     let schema = json!({ "properties": Value::from_iter(properties) });
-    check(&cases(&schema, &json!({}), "title"), section, |it| {
+    check_merges(&cases(&schema, &json!({}), "title"), section, |it| {
         let plain = |value: &SettingValue| match value {
             SettingValue::Flag(flag) => json!(flag),
             SettingValue::Number(number) => json!(number),
@@ -335,7 +342,7 @@ fn every_setting_survives_and_no_removed_grant_returns() {
 
 #[test]
 fn first_edits_of_different_policies_do_not_conflict() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     isolate(&mut cluster, true);
     for (node, policies) in
         [json!({ "two_factor_grace_days": 90 }), json!({ "min_password_length": 20 })].iter().enumerate()
@@ -349,19 +356,19 @@ fn first_edits_of_different_policies_do_not_conflict() {
     assert_eq!(view(&cluster, 2).conflicts().count(), 0);
 }
 
-fn edit(cluster: &mut Cluster, node: usize, id: &str, profile: Value) {
+fn edit_client(cluster: &mut Cluster, node: usize, id: &str, profile: Value) {
     cluster.run_ms(10);
     cluster.ask(node, EditClient { id: id.into(), profile }).expect("a valid edit");
 }
 
 #[test]
 fn rival_keys_suspend_an_app_until_a_version_is_chosen() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     let id = cluster.create_client(0);
-    edit(&mut cluster, 0, &id, json!({ "audience": ["a", "b"] }));
+    edit_client(&mut cluster, 0, &id, json!({ "audience": ["a", "b"] }));
     isolate(&mut cluster, true);
-    edit(&mut cluster, 0, &id, json!({ "jwks_uri": "https://one.example" }));
-    edit(&mut cluster, 1, &id, json!({ "jwks_uri": "https://two.example", "audience": ["b"] }));
+    edit_client(&mut cluster, 0, &id, json!({ "jwks_uri": "https://one.example" }));
+    edit_client(&mut cluster, 1, &id, json!({ "jwks_uri": "https://two.example", "audience": ["b"] }));
     isolate(&mut cluster, false);
     assert!(view(&cluster, 2).get::<Client>(&id).unwrap().grants.is_empty());
     assert!(cluster.ask(2, EditClient { id: id.clone(), profile: json!({ "client_name": "New" }) }).is_err());
@@ -381,20 +388,20 @@ fn rival_keys_suspend_an_app_until_a_version_is_chosen() {
 
 #[test]
 fn conflicting_claim_mappings_send_only_what_both_sides_send() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     let id = cluster.create_client(0);
     let mapping = json!({ "source": "realm_roles", "claim": "groups" });
     let all = Value::from_iter(["narrowed", "rival", "contested", "removed"].map(|name| (name, mapping.clone())));
-    edit(&mut cluster, 0, &id, json!({ "claim_mappings": all }));
+    edit_client(&mut cluster, 0, &id, json!({ "claim_mappings": all }));
     isolate(&mut cluster, true);
     let one = json!({ "narrowed": { "scope": "a" }, "rival": { "prefix": "a" }, "contested": null, "removed": null });
     let other =
         json!({ "narrowed": { "targets": ["userinfo"] }, "rival": { "prefix": "b" }, "contested": { "scope": "b" } });
-    edit(&mut cluster, 0, &id, json!({ "claim_mappings": one }));
-    edit(&mut cluster, 1, &id, json!({ "claim_mappings": other }));
+    edit_client(&mut cluster, 0, &id, json!({ "claim_mappings": one }));
+    edit_client(&mut cluster, 1, &id, json!({ "claim_mappings": other }));
     isolate(&mut cluster, false);
     let omitted = json!({ "source": "omit", "claim": "groups" });
-    let narrowed = with(&with(&mapping, "scope", &json!("a")), "targets", &json!(["userinfo"]));
+    let narrowed = with_field(&with_field(&mapping, "scope", &json!("a")), "targets", &json!(["userinfo"]));
     let merged = json!(view(&cluster, 2).get::<Client>(&id).unwrap().claim_mappings);
     assert_eq!(merged, json!({ "narrowed": narrowed, "rival": omitted, "contested": omitted }));
     assert_eq!(view(&cluster, 2).conflicts().filter(|it| !it.is_suspended).count(), 1);
@@ -402,7 +409,7 @@ fn conflicting_claim_mappings_send_only_what_both_sides_send() {
 
 #[test]
 fn merge_never_lifts_the_scope_limit_of_an_mcp_server() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     let servers = |scopes: [&str; 4]| {
         let server = |scope| json!({ "client_name": "Tools", "mcp_resource": "https://mcp.example", "scope": scope });
         Write([0, 1, 2, 3].map(|id| put(id, &parse::<Client>(&server(scopes[id])))).into())
@@ -421,12 +428,12 @@ fn merge_never_lifts_the_scope_limit_of_an_mcp_server() {
 
 #[test]
 fn resolving_an_unsafe_merge_keeps_the_other_restrictions() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     let id = cluster.create_client(0);
-    edit(&mut cluster, 0, &id, json!({ "audience": ["a", "b"] }));
+    edit_client(&mut cluster, 0, &id, json!({ "audience": ["a", "b"] }));
     isolate(&mut cluster, true);
-    edit(&mut cluster, 0, &id, json!({ "audience": ["a"], "consent_required": true }));
-    edit(&mut cluster, 1, &id, json!({ "audience": ["b"], "access_token_ttl_s": 60 }));
+    edit_client(&mut cluster, 0, &id, json!({ "audience": ["a"], "consent_required": true }));
+    edit_client(&mut cluster, 1, &id, json!({ "audience": ["b"], "access_token_ttl_s": 60 }));
     isolate(&mut cluster, false);
     let versions = view(&cluster, 2).conflicts().find(|it| it.is_suspended).unwrap().versions();
     let results = versions
@@ -437,14 +444,14 @@ fn resolving_an_unsafe_merge_keeps_the_other_restrictions() {
 
 #[test]
 fn correction_of_a_conflict_survives_an_edit_of_another_field() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     let id = cluster.create_client(0);
     for (name, other) in
         [("One", json!({ "client_name": "Two" })), ("Corrected", json!({ "consent_required": true }))]
     {
         isolate(&mut cluster, true);
-        edit(&mut cluster, 0, &id, json!({ "client_name": name }));
-        edit(&mut cluster, 1, &id, other);
+        edit_client(&mut cluster, 0, &id, json!({ "client_name": name }));
+        edit_client(&mut cluster, 1, &id, other);
         isolate(&mut cluster, false);
     }
     assert_eq!(view(&cluster, 2).get::<Client>(&id).unwrap().name, "Corrected");
@@ -452,22 +459,22 @@ fn correction_of_a_conflict_survives_an_edit_of_another_field() {
 
 #[test]
 fn removal_survives_a_full_history_and_an_object_from_an_older_build() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     let current = Config::clone(&view(&cluster, 0).config);
     let mut older = current.clone();
     older.without.capabilities.insert(Capability::FIELD_MERGE.0);
     cluster.reconfigure(0, older);
     let id = cluster.create_client(0);
-    edit(&mut cluster, 0, &id, json!({ "audience": ["a", "b"] }));
+    edit_client(&mut cluster, 0, &id, json!({ "audience": ["a", "b"] }));
     cluster.reconfigure(0, current);
     cluster.reboot(0);
     isolate(&mut cluster, true);
     for number in 0..80 {
-        edit(&mut cluster, 0, &id, json!({ "audience": ["b", number.to_string()] }));
+        edit_client(&mut cluster, 0, &id, json!({ "audience": ["b", number.to_string()] }));
     }
     // Only the evicted entry shows that the first node also changed `a`.
-    edit(&mut cluster, 1, &id, json!({ "audience": ["b"] }));
-    edit(&mut cluster, 1, &id, json!({ "client_name": "New", "audience": ["a", "b"] }));
+    edit_client(&mut cluster, 1, &id, json!({ "audience": ["b"] }));
+    edit_client(&mut cluster, 1, &id, json!({ "client_name": "New", "audience": ["a", "b"] }));
     isolate(&mut cluster, false);
     let app = view(&cluster, 2).get::<Client>(&id).unwrap();
     assert_eq!(json!([app.name, app.audience]), json!(["New", ["b", "79"]]));
@@ -475,7 +482,7 @@ fn removal_survives_a_full_history_and_an_object_from_an_older_build() {
 
 #[test]
 fn edit_of_an_object_that_two_nodes_imported_survives() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     isolate(&mut cluster, true);
     let claims = json!({ "claims": { "quota": ["5"] } });
     for (node, fields) in [(0, json!({})), (0, claims.clone()), (1, json!({}))] {
@@ -488,7 +495,7 @@ fn edit_of_an_object_that_two_nodes_imported_survives() {
 
 #[test]
 fn deletion_beats_concurrent_writes_and_its_marker_is_purged() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     let group = |name: &str, text: &str| EditGroup { name: name.into(), fields: json!({ "description": text }) };
     let member = |belongs| SetMembership { user: "eva".into(), group: "staff".into(), belongs };
     cluster.ask(0, AddUser { name: "eva".into(), profile: json!({}), groups: [].into(), password: None }).unwrap();

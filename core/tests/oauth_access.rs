@@ -8,11 +8,11 @@ use symbolon_core::state::{
 };
 
 use crate::oauth_fixture::flow::EVA;
-use crate::oauth_fixture::flow::{Flow, present};
+use crate::oauth_fixture::flow::{Flow, client_request};
 use crate::oauth_fixture::*;
 
-const EXCHANGE: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
-const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
+const EXCHANGE_GRANT: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
+const ACCESS_TOKEN_TYPE: &str = "urn:ietf:params:oauth:token-type:access_token";
 const PAYROLL: &str = "https://payroll.example";
 
 fn deny_all() -> AppRule {
@@ -51,7 +51,7 @@ fn existing_tokens_stop_working_when_user_is_denied() {
         assert_eq!(flow.redeem(&late, "").expect_err("she may not"), "missing", "peers are asked first");
         assert_eq!(flow.refresh(&basic("web", SECRET), &refresh, "").expect_err("she may not"), "missing");
         assert!(flow.userinfo(&tokens).is_err());
-        assert_eq!(flow.world.introspected(&tokens.access_token)["active"], false);
+        assert_eq!(flow.world.introspect_json(&tokens.access_token)["active"], false);
     }
 }
 
@@ -68,8 +68,8 @@ fn app_requiring_second_factor_admits_users_who_have_one() {
 
 /// The app `web` exchanges its token for one for the payroll.
 fn exchange(flow: &Flow, token: &str) -> Result<TokenReply, &'static str> {
-    let form = format!("grant_type={EXCHANGE}&subject_token={token}&subject_token_type={ACCESS_TOKEN}");
-    match flow.world.decide(&IssueToken(present(&basic("web", SECRET), &form))) {
+    let form = format!("grant_type={EXCHANGE_GRANT}&subject_token={token}&subject_token_type={ACCESS_TOKEN_TYPE}");
+    match flow.world.decide(&IssueToken(client_request(&basic("web", SECRET), &form))) {
         Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => {
             answer.map(GrantedTokens::sign).map_err(|error| error.error)
         }
@@ -81,7 +81,7 @@ fn exchange(flow: &Flow, token: &str) -> Result<TokenReply, &'static str> {
 fn token_exchange_cannot_bypass_an_access_rule() {
     let mut flow = Flow::new();
     let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
-    let grants = web.grants.iter().cloned().chain([EXCHANGE.to_owned()]).collect();
+    let grants = web.grants.iter().cloned().chain([EXCHANGE_GRANT.to_owned()]).collect();
     flow.world.register("web", Client { grants, ..web });
     let payroll = client(ClientAuthMethod::SecretBasic, &["read"]);
     flow.world.register("payroll", Client { audience: vec![PAYROLL.into()], ..payroll });
@@ -90,12 +90,12 @@ fn token_exchange_cannot_bypass_an_access_rule() {
     let code = flow.code();
     let first = flow.redeem(&code, "").expect("she may use it").access_token;
     let second = exchange(&flow, &first).expect("the rule says so").access_token;
-    assert_eq!(flow.world.introspected(&second)["active"], true);
+    assert_eq!(flow.world.introspect_json(&second)["active"], true);
 
     flow.world.put(&AppDenial::id(EVA, "payroll"), &denial());
     assert_eq!(exchange(&flow, &first).expect_err("she may not use the payroll"), "invalid_target");
-    assert_eq!(flow.world.introspected(&second)["active"], false);
-    assert_eq!(flow.world.introspected(&first)["active"], true, "the app itself is open to her");
+    assert_eq!(flow.world.introspect_json(&second)["active"], false);
+    assert_eq!(flow.world.introspect_json(&first)["active"], true, "the app itself is open to her");
 }
 
 #[test]

@@ -9,19 +9,19 @@ use symbolon_core::oauth::{
 use symbolon_core::request::{Change, Context, Outcome, Question, WorkResults};
 use symbolon_core::state::{Client, Consent, CutoffSubject, CutoffVector, DataKey};
 
-use crate::oauth_fixture::flow::{APP, EVA, Flow, VERIFIER, later, present};
+use crate::oauth_fixture::flow::{APP_REDIRECT_URI, EVA, Flow, VERIFIER, client_request, now_plus_s};
 use crate::oauth_fixture::*;
 
 /// Changes the profile of `web`.
-fn change(flow: &mut Flow, change: impl FnOnce(&mut Client)) {
+fn edit_client(flow: &mut Flow, change: impl FnOnce(&mut Client)) {
     let mut web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
     change(&mut web);
     flow.world.register("web", web);
 }
 
-/// Eva allows what the page showed, and the request goes on.
-fn allow(flow: &mut Flow, asking: &ConsentPrompt) -> Option<String> {
-    let question = GrantConsent { request: asking.request.clone(), cookie: flow.cookie.clone().into() };
+/// Eva consents, and the authorization request continues.
+fn give_consent(flow: &mut Flow, prompt: &ConsentPrompt) -> Option<String> {
+    let question = GrantConsent { request: prompt.request.clone(), cookie: flow.cookie.clone().into() };
     let Outcome::Done { answer, changes } = flow.world.decide(&question) else { panic!("nothing is missing") };
     for change in changes {
         let Change::Put(cell, value) = change else { panic!("{change:?}") };
@@ -33,13 +33,13 @@ fn allow(flow: &mut Flow, asking: &ConsentPrompt) -> Option<String> {
 #[track_caller]
 fn consent_prompt(flow: &Flow, query: &str) -> ConsentPrompt {
     match flow.authorize(query, true) {
-        Authorization::Consent(asking) => *asking,
+        Authorization::Consent(prompt) => *prompt,
         other => panic!("{other:?}"),
     }
 }
 
-fn push(flow: &Flow, who: &str, form: &str) -> Result<String, &'static str> {
-    match flow.world.decide(&PushRequest(present(who, form))) {
+fn push_request(flow: &Flow, who: &str, form: &str) -> Result<String, &'static str> {
+    match flow.world.decide(&PushRequest(client_request(who, form))) {
         Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => {
             answer.map(|pushed| pushed.request_uri).map_err(|error| error.error)
         }
@@ -50,22 +50,22 @@ fn push(flow: &Flow, who: &str, form: &str) -> Result<String, &'static str> {
 #[test]
 fn consent_is_requested_once_for_the_same_access() {
     let mut flow = Flow::new();
-    change(&mut flow, |web| web.consent_required = Some(true));
+    edit_client(&mut flow, |web| web.consent_required = Some(true));
     let query = flow.query("");
     assert_eq!(flow.redirect_params(&flow.query("&prompt=none"), true)[0].1, "consent_required");
-    let asking = consent_prompt(&flow, &query);
-    let scopes: Vec<_> = asking.scopes.iter().map(|(name, _, is_new)| (name.as_str(), *is_new)).collect();
+    let prompt = consent_prompt(&flow, &query);
+    let scopes: Vec<_> = prompt.scopes.iter().map(|(name, _, is_new)| (name.as_str(), *is_new)).collect();
     assert_eq!(scopes, [("email", false), ("openid", false), ("read", false)]);
-    assert_eq!((asking.place.as_str(), asking.user.as_str()), ("app.example", "eva"));
+    assert_eq!((prompt.place.as_str(), prompt.user.as_str()), ("app.example", "eva"));
 
-    let next = allow(&mut flow, &asking).expect("she saw the page");
+    let next = give_consent(&mut flow, &prompt).expect("she saw the page");
     assert_eq!(flow.redirect_params(&next, true)[0].0, "code");
     assert_eq!(flow.redirect_params(&query, true)[0].0, "code", "she is not asked again");
     assert_eq!(flow.redirect_params(&flow.query("&prompt=none"), true)[0].0, "code");
     // The app wants more than eva allowed, so eva is asked again and sees what is new.
     let more = query.replace("email+read", "email+read+phone");
-    let asking = consent_prompt(&flow, &more);
-    assert!(asking.scopes.iter().all(|(name, _, is_new)| *is_new == (name == "phone")), "{asking:?}");
+    let prompt = consent_prompt(&flow, &more);
+    assert!(prompt.scopes.iter().all(|(name, _, is_new)| *is_new == (name == "phone")), "{prompt:?}");
     let claims = flow.query("&claims=%7B%22userinfo%22%3A%7B%22phone_number%22%3Anull%7D%7D");
     assert_eq!(consent_prompt(&flow, &claims).claims, ["phone_number".to_owned()].into());
     assert!(matches!(flow.authorize(&flow.query("&prompt=consent"), true), Authorization::Consent(_)));
@@ -74,18 +74,18 @@ fn consent_is_requested_once_for_the_same_access() {
 #[test]
 fn consent_is_revoked_by_cutoff_and_bound_to_its_session() {
     let mut flow = Flow::new();
-    change(&mut flow, |web| web.consent_required = Some(true));
+    edit_client(&mut flow, |web| web.consent_required = Some(true));
     let query = flow.query("");
-    let asking = consent_prompt(&flow, &query);
+    let prompt = consent_prompt(&flow, &query);
     // Consent cannot be given without having seen the page, or from another session.
-    let unseen = ConsentPrompt { request: query.clone(), ..asking.clone() };
-    assert_eq!(allow(&mut flow, &unseen), None);
+    let unseen = ConsentPrompt { request: query.clone(), ..prompt.clone() };
+    assert_eq!(give_consent(&mut flow, &unseen), None);
     let eva = std::mem::replace(&mut flow.cookie, Flow::sign_in(&flow.world));
-    assert_eq!(allow(&mut flow, &asking), None, "this is another session");
+    assert_eq!(give_consent(&mut flow, &prompt), None, "this is another session");
     flow.cookie = eva;
-    let other = ConsentPrompt { request: asking.request.replace("state=s+1", "state=s+2"), ..asking.clone() };
-    assert_eq!(allow(&mut flow, &other), None, "this is another request");
-    allow(&mut flow, &asking).expect("she saw the page");
+    let other = ConsentPrompt { request: prompt.request.replace("state=s+1", "state=s+2"), ..prompt.clone() };
+    assert_eq!(give_consent(&mut flow, &other), None, "this is another request");
+    give_consent(&mut flow, &prompt).expect("she saw the page");
     assert!(flow.world.view.get::<Consent>(&Consent::id("eva", "web")).is_some());
 
     let replica = ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) };
@@ -93,7 +93,7 @@ fn consent_is_revoked_by_cutoff_and_bound_to_its_session() {
     let code = flow.code();
     let tokens = flow.redeem(&code, "").expect("the code is good");
     assert!(flow.userinfo(&tokens).is_ok());
-    flow.world.view.entries.insert(later(86_400), access.entry(), CutoffVector::singleton(replica, 1).write());
+    flow.world.view.entries.insert(now_plus_s(86_400), access.entry(), CutoffVector::singleton(replica, 1).write());
     assert!(matches!(flow.authorize(&query, true), Authorization::Consent(_)), "she took it back");
     assert!(flow.userinfo(&tokens).is_err(), "and what the app had is void");
 }
@@ -101,9 +101,9 @@ fn consent_is_revoked_by_cutoff_and_bound_to_its_session() {
 #[test]
 fn user_can_revoke_an_apps_access() {
     let mut flow = Flow::new();
-    change(&mut flow, |web| web.consent_required = Some(true));
-    let asking = consent_prompt(&flow, &flow.query(""));
-    allow(&mut flow, &asking).expect("she saw the page");
+    edit_client(&mut flow, |web| web.consent_required = Some(true));
+    let prompt = consent_prompt(&flow, &flow.query(""));
+    give_consent(&mut flow, &prompt).expect("she saw the page");
     let clients = |flow: &Flow, user| flow.world.view.consents(user).map(|(id, _)| id.to_owned()).collect::<Vec<_>>();
     assert_eq!((clients(&flow, "eva"), clients(&flow, "ev")), (vec!["web".to_owned()], Vec::new()));
 
@@ -115,7 +115,7 @@ fn user_can_revoke_an_apps_access() {
     let mut known = WorkResults::default();
     known.record_not_found(flow.world.view.newer_lookup(DataKey::Consent(Consent::id("eva", "phone"))));
     let world = &flow.world;
-    let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+    let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
     let Outcome::Done { changes, .. } = take_back("eva", "phone").decide(&on) else { panic!("it is an app") };
     assert!(matches!(changes[..], [Change::Remove(_), Change::CutOff(_), Change::Put(..)]), "{changes:?}");
 
@@ -136,8 +136,8 @@ fn impersonable_client_requires_consent_each_time() {
     let mut flow = Flow::new();
     let query =
         flow.query("").replace("client_id=web&redirect_uri=https%3A%2F%2Fapp.example%2Fback", "client_id=phone");
-    let asking = consent_prompt(&flow, &query);
-    let next = allow(&mut flow, &asking).expect("she saw the page");
+    let prompt = consent_prompt(&flow, &query);
+    let next = give_consent(&mut flow, &prompt).expect("she saw the page");
     assert!(matches!(flow.authorize(&next, true), Authorization::Back(_)));
     assert!(matches!(flow.authorize(&query, true), Authorization::Consent(_)), "nothing is remembered");
 }
@@ -147,9 +147,10 @@ fn authorization_response_can_be_signed() {
     let flow = Flow::new();
     let back = flow.redirect_params(&flow.query("&response_mode=jwt"), true);
     assert_eq!((back.len(), back[0].0.as_str()), (1, "response"));
-    let told = flow.world.view.verify_jws("JWT", &back[0].1, flow.world.now).expect("it is signed by a key of ours");
-    assert_eq!((&told["aud"], &told["iss"], &told["state"]), (&json!("web"), &json!(ISSUER), &json!("s 1")));
-    assert!(told["code"].is_string());
+    let payload =
+        flow.world.view.verify_jws("JWT", &back[0].1, flow.world.now).expect("it is signed by a key of ours");
+    assert_eq!((&payload["aud"], &payload["iss"], &payload["state"]), (&json!("web"), &json!(ISSUER), &json!("s 1")));
+    assert!(payload["code"].is_string());
     let refused = flow.redirect_params(&flow.query("&response_mode=query.jwt&prompt=none+login"), true);
     assert_eq!(claims(&refused[0].1)["error"], "invalid_request");
 }
@@ -159,37 +160,37 @@ fn a_pushed_request_gives_one_code_to_its_own_client() {
     let mut flow = Flow::new();
     let web = basic("web", SECRET);
     let form = flow.query("").replace("client_id=web&", "");
-    let uri = push(&flow, &web, &form).expect("the request is good");
+    let uri = push_request(&flow, &web, &form).expect("the request is good");
     let query = format!("client_id=web&{}", serde_urlencoded::to_string([("request_uri", &uri)]).expect("a pair"));
     // A pushed request may be read twice, and the sign-in may outlast it.
     let Authorization::SignIn { request, .. } = flow.authorize(&query, false) else { panic!("nobody is signed in") };
     assert!(matches!(flow.authorize(&query, false), Authorization::SignIn { .. }));
     let stranger = query.replace("client_id=web", "client_id=phone");
     assert!(matches!(flow.authorize(&stranger, true), Authorization::Broken { .. }));
-    flow.world.now = later(81);
+    flow.world.now = now_plus_s(81);
     assert!(matches!(flow.authorize(&query, true), Authorization::Broken { .. }), "it is late");
     let question = Authorize::new(&request, Some(flow.cookie.clone().into()));
     let Outcome::Done { answer: Authorization::Back(address), changes } = flow.world.decide(&question) else {
         panic!("it goes on")
     };
-    assert!(address.starts_with(&format!("{APP}?code=")));
+    assert!(address.starts_with(&format!("{APP_REDIRECT_URI}?code=")));
     let [Change::Void { entry, expiry, .. }] = &changes[..] else { panic!("{changes:?}") };
     flow.world.view.entries.insert(*expiry, *entry, Default::default());
     assert!(matches!(flow.authorize(&request, true), Authorization::Broken { .. }), "it gave its code");
 
     // Pages take the language that the app asks for from the URL.
-    let uri = push(&flow, &web, &format!("{form}&ui_locales=de+fr")).expect("the request is good");
+    let uri = push_request(&flow, &web, &format!("{form}&ui_locales=de+fr")).expect("the request is good");
     let query = format!("client_id=web&{}", serde_urlencoded::to_string([("request_uri", &uri)]).expect("a pair"));
     let Authorization::SignIn { request, .. } = flow.authorize(&query, false) else { panic!("nobody is signed in") };
     assert!(request.starts_with(&format!("{query}&ui_locales=de+fr&progress=")), "{request}");
     let Authorization::SignIn { request, .. } = flow.authorize(&request, false) else { panic!("it goes on") };
     assert_eq!(request.matches("ui_locales").count(), 1);
 
-    assert_eq!(push(&flow, &basic("web", "wrong"), &form), Err("invalid_client"));
-    assert_eq!(push(&flow, &web, &format!("{form}&request_uri=x")), Err("invalid_request"));
-    assert_eq!(push(&flow, &web, &form.replace("app.example", "evil.example")), Err("invalid_request"));
-    assert_eq!(push(&flow, &web, &form.replace("S256", "plain")), Err("invalid_request"));
-    change(&mut flow, |web| web.require_pushed_authorization_requests = Some(true));
+    assert_eq!(push_request(&flow, &basic("web", "wrong"), &form), Err("invalid_client"));
+    assert_eq!(push_request(&flow, &web, &format!("{form}&request_uri=x")), Err("invalid_request"));
+    assert_eq!(push_request(&flow, &web, &form.replace("app.example", "evil.example")), Err("invalid_request"));
+    assert_eq!(push_request(&flow, &web, &form.replace("S256", "plain")), Err("invalid_request"));
+    edit_client(&mut flow, |web| web.require_pushed_authorization_requests = Some(true));
     assert_eq!(flow.redirect_params(&flow.query(""), true)[0].1, "invalid_request", "it has to push");
 }
 
@@ -202,10 +203,10 @@ fn an_app_gets_the_claims_that_it_names_and_no_others() {
     let query = flow.query(&format!("&{claims}")).replace("openid+email+read", "openid");
     let code = flow.redirect_params(&query, true)[0].1.clone();
     let tokens = flow.redeem(&code, "").expect("the code is good");
-    let id = claims_of(&tokens);
+    let id = id_token_claims(&tokens);
     assert_eq!((&id["email"], id.get("name")), (&"eva@example.org".into(), None), "she has no name here");
-    let told = flow.userinfo(&tokens).expect("the token is good");
-    assert_eq!(told, json!({ "sub": EVA.to_string(), "email": "eva@example.org" }));
+    let payload = flow.userinfo(&tokens).expect("the token is good");
+    assert_eq!(payload, json!({ "sub": EVA.to_string(), "email": "eva@example.org" }));
     for wrong in ["x", "[]", "{\"userinfo\":1}"] {
         let wrong = serde_urlencoded::to_string([("claims", wrong)]).expect("a pair");
         assert_eq!(flow.redirect_params(&flow.query(&format!("&{wrong}")), true)[0].1, "invalid_request");
@@ -218,7 +219,7 @@ fn an_app_gets_the_claims_that_it_names_and_no_others() {
     assert_eq!([sub(&EVA.to_string()), sub("somebody")], ["code", "error"]);
 }
 
-fn claims_of(tokens: &symbolon_core::oauth::TokenReply) -> serde_json::Value {
+fn id_token_claims(tokens: &symbolon_core::oauth::TokenReply) -> serde_json::Value {
     claims(tokens.id_token.as_deref().expect("openid was asked for"))
 }
 
@@ -226,7 +227,7 @@ fn claims_of(tokens: &symbolon_core::oauth::TokenReply) -> serde_json::Value {
 fn authorization_response_supports_form_post() {
     let flow = Flow::new();
     let fields = |query: &str| match flow.authorize(query, true) {
-        Authorization::Post { address, fields, .. } if address == APP => fields,
+        Authorization::Post { address, fields, .. } if address == APP_REDIRECT_URI => fields,
         other => panic!("{other:?}"),
     };
     let good = fields(&flow.query("&response_mode=form_post"));
@@ -242,12 +243,12 @@ fn only_authenticated_client_may_omit_pkce() {
     let challenge = format!("&code_challenge={}&code_challenge_method=S256", pkce_challenge(VERIFIER));
     let query = flow.query("").replace(&challenge, "");
     assert_eq!(flow.redirect_params(&query, true)[0].1, "invalid_request");
-    change(&mut flow, |web| web.pkce_optional = Some(true));
+    edit_client(&mut flow, |web| web.pkce_optional = Some(true));
     let code = flow.redirect_params(&query, true)[0].1.clone();
     let web = basic("web", SECRET);
-    let stolen = format!("redirect_uri={APP}&code_verifier={VERIFIER}");
+    let stolen = format!("redirect_uri={APP_REDIRECT_URI}&code_verifier={VERIFIER}");
     assert_eq!(flow.redeem_as(&web, &code, &stolen).map(|_| ()), Err("invalid_grant"), "there was no challenge");
-    assert!(flow.redeem_as(&web, &code, &format!("redirect_uri={APP}")).is_ok());
+    assert!(flow.redeem_as(&web, &code, &format!("redirect_uri={APP_REDIRECT_URI}")).is_ok());
     let mut phone = flow.world.view.get::<Client>("phone").expect("it is registered").clone();
     phone.pkce_optional = Some(true);
     flow.world.register("phone", phone);
@@ -271,20 +272,20 @@ fn authorization_details_are_granted_as_requested() {
     let refused = flow.redirect_params(&query, true);
     assert_eq!(refused[0].1, "invalid_authorization_details", "its profile does not allow the type");
 
-    change(&mut flow, |web| web.authorization_details_types = vec!["payment".to_owned()]);
+    edit_client(&mut flow, |web| web.authorization_details_types = vec!["payment".to_owned()]);
     for wrong in ["{}", "[1]", r#"[{"type":"other"}]"#, r#"[{"to":"x"}]"#, BIDI_OVERRIDE, "no JSON"] {
         let refused = flow.redirect_params(&flow.query(&with(wrong)), true);
         assert_eq!(refused[0].1, "invalid_authorization_details", "{wrong}");
     }
-    let asking = consent_prompt(&flow, &query);
-    assert_eq!(asking.details, [("payment".to_owned(), r#"amount: "12.50 EUR", to: "The shop""#.to_owned())]);
+    let prompt = consent_prompt(&flow, &query);
+    assert_eq!(prompt.details, [("payment".to_owned(), r#"amount: "12.50 EUR", to: "The shop""#.to_owned())]);
     for _ in 0..2 {
-        let code = flow.allowed_code(&query);
+        let code = flow.consented_code(&query);
         let tokens = flow.redeem(&code, "").expect("she allowed it");
         let payment: Json = serde_json::from_str(PAYMENT).expect("JSON");
         assert_eq!(tokens.authorization_details, std::slice::from_ref(&payment));
         assert_eq!(claims(&tokens.access_token)["authorization_details"][0], payment);
-        assert_eq!(flow.world.introspected(&tokens.access_token)["authorization_details"][0], payment);
+        assert_eq!(flow.world.introspect_json(&tokens.access_token)["authorization_details"][0], payment);
         let refresh = tokens.refresh_token.expect("the app may have one");
         let again = flow.refresh(&basic("web", SECRET), &refresh, &with(&format!("[{PAYMENT}]")));
         assert_eq!(again.expect("the same").authorization_details, [payment]);
@@ -298,8 +299,8 @@ fn authorization_details_are_granted_as_requested() {
         let none = flow.refresh(&basic("web", SECRET), &refresh, &with("[]"));
         assert!(none.expect("the same without").authorization_details.is_empty());
     }
-    let code = flow.allowed_code(&query);
-    change(&mut flow, |web| web.authorization_details_types.clear());
+    let code = flow.consented_code(&query);
+    edit_client(&mut flow, |web| web.authorization_details_types.clear());
     let late = flow.redeem(&code, "").expect("the code is good");
     assert!(late.authorization_details.is_empty(), "its profile does not allow that any more");
 }
@@ -307,12 +308,12 @@ fn authorization_details_are_granted_as_requested() {
 #[test]
 fn logo_is_shown_only_for_trusted_apps() {
     let mut flow = Flow::new();
-    change(&mut flow, |web| {
+    edit_client(&mut flow, |web| {
         web.logo_uri = Some("https://app.example/logo.png".to_owned());
         web.consent_required = Some(true);
     });
     let query = flow.query("");
     assert_eq!(consent_prompt(&flow, &query).app.logo_uri.as_deref(), Some("https://app.example/logo.png"));
-    change(&mut flow, |web| web.is_self_registered = Some(true));
+    edit_client(&mut flow, |web| web.is_self_registered = Some(true));
     assert_eq!(consent_prompt(&flow, &query).app.logo_uri, None, "anybody may have registered it");
 }

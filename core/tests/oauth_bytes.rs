@@ -21,15 +21,15 @@ fn assert_unreadable(body: &[u8]) {
 }
 
 /// A token of this header and these claims, signed by the node's key.
-fn signed(world: &World, header: &str, claims: &str) -> String {
+fn signed_token(world: &World, header: &str, claims: &str) -> String {
     let signed = format!("{}.{}", URL_SAFE_NO_PAD.encode(header), URL_SAFE_NO_PAD.encode(claims));
     let signature = world.view.signer.as_ref().expect("a signer").key.sign(signed.as_bytes());
     format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature))
 }
 
-fn good_parts(world: &World) -> (String, String) {
-    let token = world.issued("").access_token;
-    (part(&token, 0).to_string(), part(&token, 1).to_string())
+fn valid_header_and_claims(world: &World) -> (String, String) {
+    let token = world.issue_token("").access_token;
+    (jwt_part(&token, 0).to_string(), jwt_part(&token, 1).to_string())
 }
 
 #[test]
@@ -67,9 +67,9 @@ fn forms_are_bounded() {
 #[test]
 fn token_header_must_match_exactly() {
     let world = World::new();
-    let (header, claims) = good_parts(&world);
+    let (header, claims) = valid_header_and_claims(&world);
     let judge = |header: &str| {
-        verify(&world.view, &signed(&world, header, &claims), NOW, &SignatureCache::default()).map(drop)
+        verify(&world.view, &signed_token(&world, header, &claims), NOW, &SignatureCache::default()).map(drop)
     };
     assert_eq!(judge(&header), Ok(()));
     let kid = &*world.keys[0].published.kid;
@@ -96,11 +96,11 @@ fn token_header_must_match_exactly() {
 #[test]
 fn claims_are_complete_and_sane() {
     let world = World::new();
-    let (header, claims) = good_parts(&world);
+    let (header, claims) = valid_header_and_claims(&world);
     let judge = |from: &str, to: &str| {
         let changed = claims.replace(from, to);
         assert_ne!(changed, claims);
-        verify(&world.view, &signed(&world, &header, &changed), NOW, &SignatureCache::default()).map(drop)
+        verify(&world.view, &signed_token(&world, &header, &changed), NOW, &SignatureCache::default()).map(drop)
     };
     assert_eq!(
         judge("\"aud\":\"https://id.example\"", "\"aud\":[\"x\",\"y\"],\"more\":{}"),
@@ -126,8 +126,8 @@ fn claims_are_complete_and_sane() {
 #[test]
 fn a_token_has_three_parts_and_a_bound() {
     let world = World::new();
-    let token = world.issued("").access_token;
-    let (header, claims) = good_parts(&world);
+    let token = world.issue_token("").access_token;
+    let (header, claims) = valid_header_and_claims(&world);
     let long = claims.replace('{', &format!("{{{}", " ".repeat(MAX_MAPPED_TOKEN_BYTES)));
     let variants = [
         String::new(),
@@ -141,7 +141,7 @@ fn a_token_has_three_parts_and_a_bound() {
         token.replacen('.', "..", 1),
         token[..token.len() - 1].into(),
         token.rsplit_once('.').expect("dots").0.into(),
-        signed(&world, &header, &long),
+        signed_token(&world, &header, &long),
     ];
     for variant in variants {
         assert_eq!(
@@ -155,11 +155,11 @@ fn a_token_has_three_parts_and_a_bound() {
 #[test]
 fn another_keys_signature_is_wrong() {
     let mut world = World::new();
-    let (header, claims) = good_parts(&world);
+    let (header, claims) = valid_header_and_claims(&world);
     let other = OwnKey::mint(&world.crypto, NOW);
     world.view.signer = other.signer();
     assert_eq!(
-        verify(&world.view, &signed(&world, &header, &claims), NOW, &SignatureCache::default()),
+        verify(&world.view, &signed_token(&world, &header, &claims), NOW, &SignatureCache::default()),
         Err(TokenError::BadSignature)
     );
 }
@@ -194,15 +194,15 @@ proptest! {
     fn arbitrary_tokens_are_rejected_without_panic(text in "\\PC*", header in "\\PC*", claims in "\\PC*") {
         let world = World::new();
         prop_assert!(verify(&world.view, &text, NOW, &SignatureCache::default()).is_err());
-        prop_assert!(verify(&world.view, &signed(&world, &header, &claims), NOW, &SignatureCache::default()).is_err());
-        let (good, _) = good_parts(&world);
-        prop_assert!(verify(&world.view, &signed(&world, &good, &claims), NOW, &SignatureCache::default()).is_err());
+        prop_assert!(verify(&world.view, &signed_token(&world, &header, &claims), NOW, &SignatureCache::default()).is_err());
+        let (good, _) = valid_header_and_claims(&world);
+        prop_assert!(verify(&world.view, &signed_token(&world, &good, &claims), NOW, &SignatureCache::default()).is_err());
     }
 
     #[test]
     fn token_with_a_changed_character_is_rejected(at in 0usize..1000, to in "[A-Za-z0-9_.-]") {
         let world = World::new();
-        let mut token = world.issued("").access_token;
+        let mut token = world.issue_token("").access_token;
         let at = at % token.len();
         prop_assume!(token[at..=at] != *to);
         token.replace_range(at..=at, &to);

@@ -19,7 +19,7 @@ fn parse<T: serde::de::DeserializeOwned>(value: Json) -> T {
 }
 
 /// Edits the app `web`. The error is the refused field.
-fn edit(flow: &mut Flow, profile: Json) -> Result<(), String> {
+fn edit_client(flow: &mut Flow, profile: Json) -> Result<(), String> {
     match flow.world.decide(&EditClient { id: "web".into(), profile }) {
         Outcome::Done { answer: Ok(app), .. } => flow.world.put("web", &app),
         Outcome::Done { answer: Err(Refusal::Invalid(invalid)), .. } => return Err(invalid.field.into_owned()),
@@ -39,7 +39,7 @@ fn flow(app: Json) -> Flow {
         flow.world.put(group, &parse::<Group>(json!({ "attributes": { "unit": ["8"], "floor": [floor] } })));
         flow.world.put(&Membership::id("eva", group), &Membership::default());
     }
-    edit(&mut flow, app).expect("a valid app");
+    edit_client(&mut flow, app).expect("a valid app");
     flow
 }
 
@@ -92,10 +92,10 @@ fn mapped_roles_are_filtered_and_a_client_id_cannot_name_a_protected_claim() {
     let mut flow = flow(json!({ "keycloak_realm": "acme", "claim_mappings": mappings, "mapped_claims_only": true }));
     assert_eq!(userinfo(&mut flow), json!({ "roles": ["admin", "viewer"], "a.b": ["read"] }));
     let by_scope = json!({ "phone": ["admin"], "read": ["a.b:*"], "email": ["absent"] });
-    edit(&mut flow, json!({ "keycloak_roles": ["viewer"], "keycloak_scope_roles": by_scope })).unwrap();
+    edit_client(&mut flow, json!({ "keycloak_roles": ["viewer"], "keycloak_scope_roles": by_scope })).unwrap();
     assert_eq!(userinfo(&mut flow), json!({ "roles": ["viewer"], "a.b": ["read"] }));
     assert_eq!(tokens(&mut flow).scope.as_deref(), Some("openid profile read"));
-    edit(&mut flow, json!({ "keycloak_unlisted_scopes": ["read"] })).unwrap();
+    edit_client(&mut flow, json!({ "keycloak_unlisted_scopes": ["read"] })).unwrap();
     let access = claims(&tokens(&mut flow).access_token);
     assert_eq!(json!([access["scope"], access["a.b"]]), json!(["openid profile", ["read"]]));
     assert_eq!(userinfo(&mut flow), json!({ "roles": ["viewer"] }));
@@ -112,7 +112,7 @@ fn mapped_address_is_unverified_and_hides_the_default_until_it_is_removed() {
         (json!({ "source": "omit", "from": null }), json!([null, true])),
         (Json::Null, json!(["eva@example.org", true])),
     ] {
-        edit(&mut flow, json!({ "claim_mappings": { "a": mapping } })).unwrap();
+        edit_client(&mut flow, json!({ "claim_mappings": { "a": mapping } })).unwrap();
         let found = userinfo(&mut flow);
         assert_eq!(json!([found["email"], found["email_verified"]]), expected, "{mapping}");
     }
@@ -134,7 +134,7 @@ fn mapped_audience_excludes_mcp_servers_and_apps_that_the_user_may_not_use() {
     let sign_out = SignOut { query: format!("id_token_hint={hint}"), cookie: Some(flow.cookie.clone().into()) };
     assert!(matches!(flow.world.decide(&sign_out), Outcome::Done { answer: LogoutOutcome::AtOnce(..), .. }));
     for value in [url, "tools", ISSUER] {
-        let refused = edit(&mut flow, json!({ "claim_mappings": { "d": audience(value) } }));
+        let refused = edit_client(&mut flow, json!({ "claim_mappings": { "d": audience(value) } }));
         assert_eq!(refused.unwrap_err(), "claim_mappings.d.value");
     }
 }
@@ -158,12 +158,12 @@ fn exchanged_token_has_neither_the_mapped_audience_nor_the_service_attributes() 
         },
     }));
     flow.world.put("web", &parse::<ExchangeRule>(json!({ "audience": ["next"] })));
-    let own = flow.token_with(&basic("web", SECRET), "grant_type=client_credentials", None).unwrap();
+    let own = flow.request_token(&basic("web", SECRET), "grant_type=client_credentials", None).unwrap();
     assert_eq!(claims(&own.access_token)["unit"], "9");
     for (token, unit) in [(tokens(&mut flow).access_token, json!("7")), (own.access_token, Json::Null)] {
         let kind = "urn:ietf:params:oauth:token-type:access_token";
         let form = format!("grant_type={grant}&subject_token={token}&subject_token_type={kind}");
-        let found = claims(&flow.token_with(&basic("web", SECRET), &form, None).unwrap().access_token);
+        let found = claims(&flow.request_token(&basic("web", SECRET), &form, None).unwrap().access_token);
         assert_eq!(json!([found["aud"], found["unit"]]), json!(["next", unit]));
     }
 }
@@ -173,11 +173,11 @@ fn service_subject_is_never_that_of_a_user() {
     let subject = Sub([9; 16]);
     let mut flow = flow(json!({ "grant_types": ["client_credentials"], "service_subject": subject.to_string() }));
     let sub = |flow: &mut Flow| {
-        let reply = flow.token_with(&basic("web", SECRET), "grant_type=client_credentials", None).unwrap();
+        let reply = flow.request_token(&basic("web", SECRET), "grant_type=client_credentials", None).unwrap();
         claims(&reply.access_token)["sub"].clone()
     };
     assert_eq!(sub(&mut flow), subject.to_string());
-    assert_eq!(edit(&mut flow, json!({ "service_subject": EVA.to_string() })).unwrap_err(), "service_subject");
+    assert_eq!(edit_client(&mut flow, json!({ "service_subject": EVA.to_string() })).unwrap_err(), "service_subject");
     flow.world.put("ben", &subject);
     assert_eq!(sub(&mut flow), "web");
 }
@@ -214,20 +214,20 @@ fn invalid_mappings_are_refused_with_their_field() {
         (json!({ "source": "role_audience", "targets": ["userinfo"] }), "targets"),
         (json!({ "source": "role_audience", "targets": [] }), "targets"),
     ]) {
-        let refused = edit(&mut flow, json!({ "claim_mappings": { "a": mapping } }));
+        let refused = edit_client(&mut flow, json!({ "claim_mappings": { "a": mapping } }));
         assert_eq!(refused, Err(format!("claim_mappings.a.{field}")), "{mapping}");
     }
     let many =
         Json::from_iter((0..=MAX_CLAIM_MAPPINGS).map(|it| (it.to_string(), json!({ "source": "role_audience" }))));
-    assert_eq!(edit(&mut flow, json!({ "claim_mappings": many })).unwrap_err(), "claim_mappings");
+    assert_eq!(edit_client(&mut flow, json!({ "claim_mappings": many })).unwrap_err(), "claim_mappings");
     // An older member could not read such an app.
     let roles = json!({ "keycloak_realm": "acme", "keycloak_roles": vec!["a"; 129] });
-    assert_eq!(edit(&mut flow, roles).unwrap_err(), "keycloak_roles");
+    assert_eq!(edit_client(&mut flow, roles).unwrap_err(), "keycloak_roles");
 }
 
 /// Two nodes, and the ID of an app that identifies users by the attribute `login`.
 fn cluster_with_identity_mapping() -> (Cluster, String) {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let id = cluster.create_client(0);
     let mapping = json!({ "source": "attribute", "from": "login", "claim": "preferred_username" });
     let profile = json!({ "claim_mappings": { "login": mapping } });
@@ -292,12 +292,12 @@ fn custom_claim_hidden_by_an_identity_attribute_needs_the_grant() {
 #[test]
 fn suspended_app_and_its_identity_attributes_stay_guarded() {
     let (mut cluster, id) = cluster_with_identity_mapping();
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     for (node, claim) in [(0, "one"), (1, "two")] {
         let profile = json!({ "claim_mappings": { "a": { "source": "client_id", "claim": claim } } });
         cluster.ask(node, EditClient { id: id.clone(), profile }).unwrap();
     }
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(120_000);
     assert!(cluster.nodes[0].view.is_suspended(Client::COLLECTION, &id));
     let profile = parse::<Profile>(json!({ "attributes": { "login": ["boss"] } }));
@@ -309,7 +309,7 @@ fn suspended_app_and_its_identity_attributes_stay_guarded() {
 
 #[test]
 fn older_member_prevents_mappings_and_is_outdated_while_they_exist() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let [first, second] = [0, 0].map(|node| cluster.create_client(node));
     let map = |id: &String| EditClient {
         id: id.clone(),

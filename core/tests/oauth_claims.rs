@@ -29,7 +29,7 @@ fn flow_with_groups() -> Flow {
 }
 
 /// Changes the profile of `web`.
-fn change(flow: &mut Flow, change: impl FnOnce(&mut Client)) {
+fn edit_client(flow: &mut Flow, change: impl FnOnce(&mut Client)) {
     let mut web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
     change(&mut web);
     flow.world.register("web", web);
@@ -39,7 +39,7 @@ fn change(flow: &mut Flow, change: impl FnOnce(&mut Client)) {
 fn tokens(flow: &mut Flow, scope: &str, more: &str) -> TokenReply {
     let query = flow.query(more).replace("openid+email+read", scope);
     let code = match flow.authorize(&query, true) {
-        Authorization::Consent(_) => flow.allowed_code(&query),
+        Authorization::Consent(_) => flow.consented_code(&query),
         _ => flow.redirect_params(&query, true)[0].1.clone(),
     };
     flow.redeem(&code, "").expect("the code is good")
@@ -49,7 +49,7 @@ fn tokens(flow: &mut Flow, scope: &str, more: &str) -> TokenReply {
 fn claim_values(flow: &mut Flow, scope: &str, more: &str, name: &str) -> [Json; 2] {
     let tokens = tokens(flow, scope, more);
     let userinfo = flow.userinfo(&tokens).expect("the token is good");
-    [userinfo, claims(tokens.id_token.as_deref().expect("openid was asked for"))].map(|told| told[name].clone())
+    [userinfo, claims(tokens.id_token.as_deref().expect("openid was asked for"))].map(|payload| payload[name].clone())
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn token_groups_limits_the_visible_groups() {
         (&["*"], json!(["editors", "staff", "wiki-editors", "wiki-readers"])),
         (&[], json!([])),
     ] {
-        change(&mut flow, |web| web.token_groups = Some(heard.iter().map(|name| (*name).to_owned()).collect()));
+        edit_client(&mut flow, |web| web.token_groups = Some(heard.iter().map(|name| (*name).to_owned()).collect()));
         assert_eq!(claim_values(&mut flow, "openid+groups", "", "groups")[0], expected, "{heard:?}");
     }
     assert_eq!(
@@ -103,11 +103,11 @@ fn token_groups_limits_the_visible_groups() {
 #[test]
 fn self_registered_app_receives_no_groups() {
     let mut flow = flow_with_groups();
-    change(&mut flow, |web| web.is_self_registered = Some(true));
+    edit_client(&mut flow, |web| web.is_self_registered = Some(true));
     let tokens = tokens(&mut flow, "openid+groups", "&claims=%7B%22userinfo%22%3A%7B%22groups%22%3Anull%7D%7D");
     assert_eq!(tokens.scope.as_deref(), Some("openid"));
-    let told = flow.userinfo(&tokens).expect("the token is good");
-    assert_eq!(told, json!({ "sub": EVA.to_string(), "groups": ["boss", "editors"] }), "as before");
+    let payload = flow.userinfo(&tokens).expect("the token is good");
+    assert_eq!(payload, json!({ "sub": EVA.to_string(), "groups": ["boss", "editors"] }), "as before");
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn id_token_includes_userinfo_claims_if_configured() {
     let email = |flow: &mut Flow, scope: &str| claim_values(flow, scope, "", "email").map(|email| email.is_string());
     let mut flow = flow_with_groups();
     assert_eq!(email(&mut flow, "openid+email"), [true, false], "existing clients stay as they are");
-    change(&mut flow, |web| web.id_token_claims = Some(true));
+    edit_client(&mut flow, |web| web.id_token_claims = Some(true));
     assert_eq!(email(&mut flow, "openid+email"), [true, true]);
     assert_eq!(email(&mut flow, "openid"), [false, false], "nobody granted that");
     let [userinfo, id_token] = claim_values(&mut flow, "openid+profile+email+groups", "", "groups");
@@ -125,14 +125,14 @@ fn id_token_includes_userinfo_claims_if_configured() {
     let less = flow.refresh(&basic("web", SECRET), &refresh, "&scope=openid").expect("she is signed in");
     assert_eq!(claims(&less.id_token.expect("openid"))["email"], Json::Null, "it asked for less");
 
-    change(&mut flow, |web| web.is_self_registered = Some(true));
+    edit_client(&mut flow, |web| web.is_self_registered = Some(true));
     assert_eq!(email(&mut flow, "openid+email"), [true, false], "nobody vouches for it");
 }
 
 #[test]
 fn groups_that_are_too_long_for_an_id_token_are_left_to_userinfo() {
     let mut flow = flow_with_groups();
-    change(&mut flow, |web| web.id_token_claims = Some(true));
+    edit_client(&mut flow, |web| web.id_token_claims = Some(true));
     for number in 0..150 {
         let name = format!("a-group-with-a-name-of-some-length-{number}");
         flow.world.put(name.as_str(), &Group::default());
@@ -213,7 +213,7 @@ fn reserved_names_are_rejected_as_custom_claims() {
     let claims = Some([("acr".to_owned(), vec!["2".to_owned()])].into());
     flow.world.put("eva", &Profile { claims, ..Profile::default() });
     apply(&mut flow, &edit(json!({ "name": "Eva", "claims": { "acr": ["2"] } }))).expect("only the name changes");
-    change(&mut flow, |web| web.id_token_claims = Some(true));
+    edit_client(&mut flow, |web| web.id_token_claims = Some(true));
     assert_eq!(claim_values(&mut flow, "openid+profile", "", "acr"), [Json::Null, json!("1")]);
 }
 

@@ -8,7 +8,7 @@ use symbolon_core::request::{Change, Context, Outcome, WorkResults};
 use symbolon_core::state::{Client, CutoffSubject, CutoffVector, EntryId, EntryValue, Profile, Sub, status};
 use symbolon_core::time::Wall;
 
-use crate::oauth_fixture::flow::{APP, EVA, Flow, VERIFIER, later};
+use crate::oauth_fixture::flow::{APP_REDIRECT_URI, EVA, Flow, VERIFIER, now_plus_s};
 use crate::oauth_fixture::*;
 
 #[test]
@@ -57,14 +57,14 @@ fn a_refresh_token_ends_with_the_session_and_with_a_stolen_code() {
     };
     ends(&|flow, code| assert!(flow.redeem(code, "").is_err()));
     ends(&|flow, _| flow.world.put_value(status::USERS, "eva", status::denied_value()));
-    ends(&|flow, _| flow.world.now = later(8 * 3600));
+    ends(&|flow, _| flow.world.now = now_plus_s(8 * 3600));
     ends(&|flow, _| {
         let Outcome::Done { answer, .. } = flow.world.decide(&OpenSession { cookie: flow.cookie.clone().into() })
         else {
             panic!("it opens")
         };
         let entry = EntryId::session(answer.expect("she is signed in").sid);
-        flow.world.view.entries.insert(later(8 * 3600), entry, EntryValue::default());
+        flow.world.view.entries.insert(now_plus_s(8 * 3600), entry, EntryValue::default());
     });
 }
 
@@ -90,13 +90,13 @@ fn an_app_learns_who_signed_in() {
     assert_eq!((&id["aud"], &id["nonce"], &id["sub"]), (&"web".into(), &"n1".into(), &EVA.to_string().into()));
     assert_eq!(id["auth_time"], NOW.seconds());
     assert_eq!(tokens.scope.as_deref(), Some("email openid read"));
-    let told = flow.userinfo(&tokens).expect("the token is good");
-    assert_eq!(told, serde_json::json!({ "sub": EVA.to_string(), "email": "eva@example.org" }));
-    let introspected = flow.world.introspected(&tokens.access_token);
+    let info = flow.userinfo(&tokens).expect("the token is good");
+    assert_eq!(info, serde_json::json!({ "sub": EVA.to_string(), "email": "eva@example.org" }));
+    let introspected = flow.world.introspect_json(&tokens.access_token);
     assert_eq!((&introspected["username"], &introspected["active"]), (&"eva".into(), &true.into()));
-    assert!(!part(&tokens.access_token, 1).to_string().contains("eva"), "apps do not see the login name");
+    assert!(!jwt_part(&tokens.access_token, 1).to_string().contains("eva"), "apps do not see the login name");
 
-    let client = flow.world.issued("scope=read");
+    let client = flow.world.issue_token("scope=read");
     assert_eq!(flow.userinfo(&client), Err(BearerError::InsufficientScope), "there is no person behind it");
 }
 
@@ -125,7 +125,7 @@ fn a_code_that_is_used_twice_ends_its_tokens() {
     let tokens = flow.redeem(&code, "").expect("once");
     assert_eq!(flow.redeem(&code, "").expect_err("twice"), "invalid_grant");
     assert_eq!(flow.userinfo(&tokens), Err(BearerError::InvalidToken));
-    assert_eq!(flow.world.introspected(&tokens.access_token)["active"], false);
+    assert_eq!(flow.world.introspect_json(&tokens.access_token)["active"], false);
 
     // Each side of a partition redeems the code once. After healing, the tokens of both are revoked.
     let (code, mut other) = (flow.code(), Flow::new());
@@ -143,11 +143,11 @@ fn redemption_without_proof_neither_uses_nor_revokes_the_code() {
     let mut flow = Flow::new();
     let code = flow.code();
     let web = basic("web", SECRET);
-    let right = format!("redirect_uri={APP}&code_verifier={VERIFIER}");
+    let right = format!("redirect_uri={APP_REDIRECT_URI}&code_verifier={VERIFIER}");
     for (who, form) in [
-        (web.as_str(), format!("redirect_uri={APP}")),
-        (&web, format!("redirect_uri={APP}&code_verifier={VERIFIER}2")),
-        (&web, format!("redirect_uri={APP}2&code_verifier={VERIFIER}")),
+        (web.as_str(), format!("redirect_uri={APP_REDIRECT_URI}")),
+        (&web, format!("redirect_uri={APP_REDIRECT_URI}&code_verifier={VERIFIER}2")),
+        (&web, format!("redirect_uri={APP_REDIRECT_URI}2&code_verifier={VERIFIER}")),
         (&web, format!("code_verifier={VERIFIER}")),
         ("", format!("client_id=phone&{right}")),
     ] {
@@ -238,7 +238,7 @@ fn sign_in_after_cutoff_is_valid_on_node_without_the_cutoff() {
     let (mut behind, mut ahead) = (Flow::new(), Flow::new());
     let replica = ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) };
     ahead.world.view.entries.insert(
-        later(86_400),
+        now_plus_s(86_400),
         CutoffSubject::User("eva").entry(),
         CutoffVector::singleton(replica, 1).write(),
     );
@@ -275,15 +275,19 @@ fn app_can_require_reauthentication() {
     };
     assert!(asks(&flow, &flow.query(""), false) && !asks(&flow, &flow.query(""), true));
     assert_eq!(flow.redirect_params(&flow.query("&prompt=none"), false)[0].1, "login_required");
-    flow.world.now = later(100);
+    flow.world.now = now_plus_s(100);
     let (aged, again) = (flow.query("&max_age=99"), flow.query("&prompt=login"));
     assert!(asks(&flow, &aged, true) && !asks(&flow, &flow.query("&max_age=100"), true) && asks(&flow, &again, true));
 
     // The proof of a sign-in holds for this request and this session alone.
     let session = {
         let known = WorkResults::default();
-        let on =
-            Context { state: &flow.world.view, known: &known, now: flow.world.reading(), crypto: &flow.world.crypto };
+        let on = Context {
+            state: &flow.world.view,
+            known: &known,
+            now: flow.world.clock_reading(),
+            crypto: &flow.world.crypto,
+        };
         session::issue_session(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key")
     };
     let confirm = ConfirmSignIn { query: again.clone(), session: session.1 };

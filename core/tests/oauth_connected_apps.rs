@@ -5,14 +5,14 @@ use symbolon_core::oauth::RevokeConsent;
 use symbolon_core::request::{Change, Context, Outcome, Question, WorkResults};
 use symbolon_core::state::{Client, ClientAuthMethod, CutoffSubject, CutoffVector, EntryId, ListedApp};
 
-use crate::oauth_fixture::flow::{Flow, later};
+use crate::oauth_fixture::flow::{Flow, now_plus_s};
 use crate::oauth_fixture::*;
 
-fn listed(flow: &Flow) -> Vec<ListedApp> {
+fn connected_apps(flow: &Flow) -> Vec<ListedApp> {
     flow.world.view.apps_of("eva", flow.world.now)
 }
 
-fn connect(flow: &mut Flow, scope: &str) -> String {
+fn connect_app(flow: &mut Flow, scope: &str) -> String {
     let query = flow.query("").replace("openid+email", scope);
     let code = flow.redirect_params(&query, true)[0].1.clone();
     flow.redeem(&code, "").expect("the code is good").refresh_token.expect("it may have one")
@@ -20,28 +20,28 @@ fn connect(flow: &mut Flow, scope: &str) -> String {
 
 fn end_session(flow: &mut Flow) {
     let sid = flow.session().sid;
-    flow.world.view.entries.insert(later(99_999), EntryId::session(sid), Default::default());
+    flow.world.view.entries.insert(now_plus_s(99_999), EntryId::session(sid), Default::default());
 }
 
 #[test]
 fn app_without_consent_is_listed_until_the_session_ends() {
     let mut flow = Flow::new();
-    assert!(listed(&flow).is_empty());
-    connect(&mut flow, "openid");
-    let [app] = &listed(&flow)[..] else { panic!("one app") };
+    assert!(connected_apps(&flow).is_empty());
+    connect_app(&mut flow, "openid");
+    let [app] = &connected_apps(&flow)[..] else { panic!("one app") };
     assert_eq!((&*app.client, &*app.name, app.stays_connected), ("web", "An application", false));
-    connect(&mut flow, "openid");
-    assert_eq!(listed(&flow).len(), 1, "however often it comes");
+    connect_app(&mut flow, "openid");
+    assert_eq!(connected_apps(&flow).len(), 1, "however often it comes");
     end_session(&mut flow);
-    assert!(listed(&flow).is_empty(), "its refresh token is no good any more");
+    assert!(connected_apps(&flow).is_empty(), "its refresh token is no good any more");
 }
 
 #[test]
 fn app_with_offline_access_stays_listed_after_sign_out() {
     let mut flow = Flow::new();
-    let token = connect(&mut flow, "openid+offline_access");
+    let token = connect_app(&mut flow, "openid+offline_access");
     end_session(&mut flow);
-    let [app] = &listed(&flow)[..] else { panic!("one app") };
+    let [app] = &connected_apps(&flow)[..] else { panic!("one app") };
     assert!(app.stays_connected);
 
     // She removes it.
@@ -52,13 +52,13 @@ fn app_with_offline_access_stays_listed_after_sign_out() {
     let mut known = WorkResults::default();
     known.record_not_found(wanted);
     let world = &flow.world;
-    let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+    let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
     let Outcome::Done { changes, .. } = question.decide(&on) else { panic!("it ends") };
     let cutoff = CutoffSubject::Access { user: "eva", client: "web" }.entry();
     assert!(changes.iter().any(|change| matches!(change, Change::CutOff(entry) if *entry == cutoff)));
     let writer = ReplicaId { node: NodeId([1; 16]), incarnation: Incarnation(1) };
-    flow.world.view.entries.insert(later(99_999), cutoff, CutoffVector::singleton(writer, 1).write());
-    assert!(listed(&flow).is_empty());
+    flow.world.view.entries.insert(now_plus_s(99_999), cutoff, CutoffVector::singleton(writer, 1).write());
+    assert!(connected_apps(&flow).is_empty());
     assert_eq!(flow.refresh(&basic("web", SECRET), &token, "").map(drop), Err("invalid_grant"));
 }
 
@@ -66,10 +66,10 @@ fn app_with_offline_access_stays_listed_after_sign_out() {
 fn an_app_without_refresh_tokens_is_not_listed() {
     let mut flow = Flow::new();
     let grants = ["authorization_code".to_owned()].into();
-    let redirect_uris = vec![flow::APP.to_owned()];
+    let redirect_uris = vec![flow::APP_REDIRECT_URI.to_owned()];
     let app = Client { grants, redirect_uris, ..client(ClientAuthMethod::SecretBasic, &["read"]) };
     flow.world.register("web", app);
     let code = flow.code();
     assert_eq!(flow.redeem(&code, "").expect("the code is good").refresh_token, None);
-    assert!(listed(&flow).is_empty());
+    assert!(connected_apps(&flow).is_empty());
 }

@@ -1,10 +1,10 @@
-//! Devices without a browser: what they ask for, who may answer, and what they get on any node.
+//! Tests the device authorization grant (RFC 8628): device requests, user approval, and polling on any node.
 
 use symbolon_core::config::MAX_USER_CODES;
 use symbolon_core::login::{Session, session};
 use symbolon_core::oauth::{
-    AnswerDevice, AuthorizeDevice, ClientRequest, DeviceAuthorization, DeviceFault, FindDevice, Form, GrantedTokens,
-    IssueToken, Revoke, TokenReply, WaitingDevice,
+    AuthorizeDevice, ClientRequest, DecideDeviceRequest, DeviceAuthorization, DeviceFault, FindDeviceRequest, Form,
+    GrantedTokens, IssueToken, PendingDeviceInfo, Revoke, TokenReply,
 };
 use symbolon_core::request::{Change, Context, Outcome, Question, WorkResults};
 use symbolon_core::state::{
@@ -15,7 +15,7 @@ use symbolon_core::time::Wall;
 
 use crate::oauth_fixture::*;
 
-const DEVICE: &str = "urn:ietf:params:oauth:grant-type:device_code";
+const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 const EVA: Sub = Sub([7; 16]);
 const STOCK: &str = "https://stock.example";
 const SHOP: &str = "https://shop.example";
@@ -31,7 +31,7 @@ impl Flow {
         let mut world = World::new();
         let device = |method, more: &[&str]| Client {
             name: "Wallboard".into(),
-            grants: [DEVICE].iter().chain(more).map(|grant| (*grant).to_owned()).collect(),
+            grants: [DEVICE_GRANT].iter().chain(more).map(|grant| (*grant).to_owned()).collect(),
             audience: vec![SHOP.into(), STOCK.into()],
             ..client(method, &["read"])
         };
@@ -46,7 +46,7 @@ impl Flow {
 
     fn sign_in(world: &World) -> (String, Session) {
         let known = WorkResults::default();
-        let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+        let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
         let (cookie, session) = session::issue_session(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key");
         (cookie.to_string(), session)
     }
@@ -66,18 +66,18 @@ impl Flow {
         }
     }
 
-    fn begin(&mut self, who: &str, form: &str) -> Result<DeviceAuthorization, &'static str> {
-        let question = AuthorizeDevice { presentation: present(who, form), address: "198.51.100.24".into() };
+    fn authorize_device(&mut self, who: &str, form: &str) -> Result<DeviceAuthorization, &'static str> {
+        let question = AuthorizeDevice { presentation: client_request(who, form), address: "198.51.100.24".into() };
         self.ask(&question).expect("every client is known").map_err(|error| error.error)
     }
 
-    fn tv(&mut self) -> DeviceAuthorization {
-        self.begin("", "client_id=tv&scope=openid+read").expect("it may have the grant")
+    fn authorize_tv(&mut self) -> DeviceAuthorization {
+        self.authorize_device("", "client_id=tv&scope=openid+read").expect("it may have the grant")
     }
 
     fn poll(&mut self, who: &str, code: &DeviceAuthorization, more: &str) -> Result<TokenReply, &'static str> {
-        let form = format!("grant_type={DEVICE}&device_code={}{more}", code.device_code);
-        let question = IssueToken(present(who, &form));
+        let form = format!("grant_type={DEVICE_GRANT}&device_code={}{more}", code.device_code);
+        let question = IssueToken(client_request(who, &form));
         self.ask(&question).map_err(|_| "missing")?.map(GrantedTokens::sign).map_err(|error| error.error)
     }
 
@@ -85,28 +85,28 @@ impl Flow {
         self.poll("", code, "&client_id=tv")
     }
 
-    fn find(&mut self, typed: &str) -> Result<WaitingDevice, DeviceFault> {
-        self.ask(&FindDevice { typed: typed.into() }).expect("it is here")
+    fn find_device(&mut self, typed: &str) -> Result<PendingDeviceInfo, DeviceFault> {
+        self.ask(&FindDeviceRequest { typed: typed.into() }).expect("it is here")
     }
 
-    fn answer(&mut self, typed: &str, client: &str, allows: bool) -> Result<(), DeviceFault> {
+    fn answer_device(&mut self, typed: &str, client: &str, allows: bool) -> Result<(), DeviceFault> {
         let (typed, client, session) = (typed.into(), client.into(), self.session.clone());
-        self.ask(&AnswerDevice { typed, client, session, allows }).expect("it is here")
+        self.ask(&DecideDeviceRequest { typed, client, session, allows }).expect("it is here")
     }
 }
 
-fn present(who: &str, form: &str) -> ClientRequest {
+fn client_request(who: &str, form: &str) -> ClientRequest {
     ClientRequest::new(Some(who).filter(|who| !who.is_empty()), Form::parse(form.as_bytes()).expect("a form"))
 }
 
-fn later(seconds: u64) -> Wall {
+fn now_plus_s(seconds: u64) -> Wall {
     Wall(NOW.0 + seconds * 1000)
 }
 
 #[test]
 fn device_gets_tokens_for_the_approving_user() {
     let mut flow = Flow::new();
-    let code = flow.tv();
+    let code = flow.authorize_tv();
     assert_eq!((code.expires_in, code.interval, &*code.verification_uri), (600, 5, "https://id.example/ui/device"));
     assert!(
         !serde_json::to_string(&code).expect("JSON").contains("complete"),
@@ -114,35 +114,36 @@ fn device_gets_tokens_for_the_approving_user() {
     );
     assert_eq!(flow.poll_tv(&code).expect_err("nobody answered"), "authorization_pending");
 
-    flow.world.now = later(40);
+    flow.world.now = now_plus_s(40);
     let typed = format!(" {} ", code.user_code.to_lowercase().replace('-', " \u{2013} "));
-    let device = flow.find(&typed).expect("any case and any separator will do");
+    let device = flow.find_device(&typed).expect("any case and any separator will do");
     assert_eq!((&*device.app, &device.user_code, &*device.address), ("Wallboard", &code.user_code, "198.51.100.24"));
     assert_eq!((device.asked, device.resources), (NOW, vec![SHOP.to_owned(), STOCK.to_owned()]));
     assert_eq!(device.scopes[1], ("read".to_owned(), "Read orders".to_owned()));
 
-    assert_eq!(flow.answer(&typed, "tv", true), Ok(()));
+    assert_eq!(flow.answer_device(&typed, "tv", true), Ok(()));
     let tokens = flow.poll_tv(&code).expect("eva allowed it");
     assert_eq!((tokens.scope.as_deref(), &tokens.refresh_token), (Some("openid read"), &None), "it has no secret");
     let id = claims(tokens.id_token.as_deref().expect("openid was asked for"));
     assert_eq!((&id["sub"], &id["aud"]), (&EVA.to_string().into(), &"tv".into()));
-    assert_eq!(flow.world.introspected(&tokens.access_token)["username"], "eva");
+    assert_eq!(flow.world.introspect_json(&tokens.access_token)["username"], "eva");
     flow.poll_tv(&code).expect("the first answer may have been lost");
-    assert_eq!(flow.find(&code.user_code), Err(DeviceFault::Answered));
-    assert_eq!(flow.answer(&code.user_code, "tv", false), Err(DeviceFault::Answered));
+    assert_eq!(flow.find_device(&code.user_code), Err(DeviceFault::Answered));
+    assert_eq!(flow.answer_device(&code.user_code, "tv", false), Err(DeviceFault::Answered));
 }
 
 #[test]
 fn confidential_device_refreshes_until_grant_ends() {
     let mut flow = Flow::new();
     let board = basic("board", SECRET);
-    let code = flow.begin(&board, "scope=read").expect("it may have the grant");
-    assert_eq!(flow.answer(&code.user_code, "board", true), Ok(()));
+    let code = flow.authorize_device(&board, "scope=read").expect("it may have the grant");
+    assert_eq!(flow.answer_device(&code.user_code, "board", true), Ok(()));
     let refresh = flow.poll(&board, &code, "").expect("eva allowed it").refresh_token.expect("it has a secret");
     let form = format!("grant_type=refresh_token&refresh_token={refresh}");
-    let fresh = flow.ask(&IssueToken(present(&board, &form))).expect("it is here").expect("she is signed in").sign();
+    let fresh =
+        flow.ask(&IssueToken(client_request(&board, &form))).expect("it is here").expect("she is signed in").sign();
     assert_eq!(fresh.scope.as_deref(), Some("read"));
-    let revoke = Revoke::new(present(&board, &format!("token={refresh}")));
+    let revoke = Revoke::new(client_request(&board, &format!("token={refresh}")));
     flow.ask(&revoke).expect("it is here").expect("it is its own");
     assert_eq!(flow.poll(&board, &code, "").expect_err("its grant is over"), "invalid_grant");
 }
@@ -150,32 +151,32 @@ fn confidential_device_refreshes_until_grant_ends() {
 #[test]
 fn a_refusal_an_expiry_and_a_sign_out_end_a_request() {
     let mut flow = Flow::new();
-    let code = flow.tv();
-    assert_eq!(flow.answer(&code.user_code, "tv", false), Ok(()));
+    let code = flow.authorize_tv();
+    assert_eq!(flow.answer_device(&code.user_code, "tv", false), Ok(()));
     assert_eq!(flow.poll_tv(&code).expect_err("she refused"), "access_denied");
-    assert_eq!(flow.find(&code.user_code), Err(DeviceFault::Answered));
+    assert_eq!(flow.find_device(&code.user_code), Err(DeviceFault::Answered));
 
-    let (waits, allowed) = (flow.tv(), flow.tv());
-    assert_eq!(flow.answer(&allowed.user_code, "tv", true), Ok(()));
-    flow.world.now = later(599);
-    assert!(flow.poll_tv(&allowed).is_ok() && flow.find(&waits.user_code).is_ok());
-    flow.world.now = later(600);
-    assert_eq!(flow.find(&waits.user_code), Err(DeviceFault::Unknown));
+    let (waits, allowed) = (flow.authorize_tv(), flow.authorize_tv());
+    assert_eq!(flow.answer_device(&allowed.user_code, "tv", true), Ok(()));
+    flow.world.now = now_plus_s(599);
+    assert!(flow.poll_tv(&allowed).is_ok() && flow.find_device(&waits.user_code).is_ok());
+    flow.world.now = now_plus_s(600);
+    assert_eq!(flow.find_device(&waits.user_code), Err(DeviceFault::Unknown));
     for code in [&waits, &allowed] {
         assert_eq!(flow.poll_tv(code).expect_err("its time is over"), "expired_token");
     }
 
     let ends = |change: &dyn Fn(&mut Flow)| {
         let mut flow = Flow::new();
-        let code = flow.tv();
-        assert_eq!(flow.answer(&code.user_code, "tv", true), Ok(()));
+        let code = flow.authorize_tv();
+        assert_eq!(flow.answer_device(&code.user_code, "tv", true), Ok(()));
         change(&mut flow);
         assert_eq!(flow.poll_tv(&code).expect_err("she is gone"), "invalid_grant");
     };
     ends(&|flow| flow.world.put_value(status::USERS, "eva", status::denied_value()));
     ends(&|flow| {
         let entry = EntryId::session(flow.session.sid);
-        flow.world.view.entries.insert(later(600), entry, EntryValue::default());
+        flow.world.view.entries.insert(now_plus_s(600), entry, EntryValue::default());
     });
 }
 
@@ -188,30 +189,34 @@ fn device_authorization_requires_the_grant_type() {
         ("", "client_id=tv&resource=https%3A%2F%2Fbank.example", "invalid_target"),
         ("", "", "invalid_client"),
     ] {
-        assert_eq!(flow.begin(who, form).map(|_| ()).expect_err("it may not"), error, "{form}");
+        assert_eq!(flow.authorize_device(who, form).map(|_| ()).expect_err("it may not"), error, "{form}");
     }
-    let wrong = AuthorizeDevice { presentation: present(&basic("board", "x"), ""), address: String::new() };
+    let wrong = AuthorizeDevice { presentation: client_request(&basic("board", "x"), ""), address: String::new() };
     assert!(matches!(flow.ask(&wrong), Err(DataKey::Client(_))), "peers are asked, then it is refused");
-    assert!(flow.begin("", "client_id=tv&scope=openid+write").is_ok(), "scopes of others are passed over");
+    assert!(flow.authorize_device("", "client_id=tv&scope=openid+write").is_ok(), "scopes of others are passed over");
 }
 
 #[test]
 fn device_code_is_bound_to_its_client_and_unforgeable() {
     let mut flow = Flow::new();
-    let code = flow.tv();
+    let code = flow.authorize_tv();
     let board = basic("board", SECRET);
     assert_eq!(flow.poll(&board, &code, "").expect_err("another client's"), "invalid_grant");
     for place in [0, 20, 40, 90, code.device_code.len() - 3] {
         let mut altered = code.device_code.clone().into_bytes();
         altered[place] = if altered[place] == b'A' { b'B' } else { b'A' };
         let device_code = String::from_utf8(altered).expect("ASCII");
-        let altered = DeviceAuthorization { device_code, user_code: String::new(), ..flow.tv() };
+        let altered = DeviceAuthorization { device_code, user_code: String::new(), ..flow.authorize_tv() };
         assert_eq!(flow.poll_tv(&altered).expect_err("altered"), "invalid_grant", "character {place}");
     }
-    let form = format!("grant_type={DEVICE}&client_id=tv");
-    let answer = flow.ask(&IssueToken(present("", &form))).expect("it is here");
+    let form = format!("grant_type={DEVICE_GRANT}&client_id=tv");
+    let answer = flow.ask(&IssueToken(client_request("", &form))).expect("it is here");
     assert_eq!(answer.expect_err("there is no code").error, "invalid_request");
-    assert_eq!(flow.answer(&code.user_code, "board", true), Err(DeviceFault::Unknown), "the page showed another app");
+    assert_eq!(
+        flow.answer_device(&code.user_code, "board", true),
+        Err(DeviceFault::Unknown),
+        "the page showed another app"
+    );
     assert_eq!(flow.poll_tv(&code).expect_err("nothing was answered"), "authorization_pending");
 }
 
@@ -219,9 +224,9 @@ fn device_code_is_bound_to_its_client_and_unforgeable() {
 fn tokens_are_for_the_services_that_the_page_showed() {
     let mut flow = Flow::new();
     let form = format!("client_id=tv&resource={STOCK}");
-    let code = flow.begin("", &form).expect("it is in its audience");
-    assert_eq!(flow.find(&code.user_code).expect("it waits").resources, [STOCK]);
-    assert_eq!(flow.answer(&code.user_code, "tv", true), Ok(()));
+    let code = flow.authorize_device("", &form).expect("it is in its audience");
+    assert_eq!(flow.find_device(&code.user_code).expect("it waits").resources, [STOCK]);
+    assert_eq!(flow.answer_device(&code.user_code, "tv", true), Ok(()));
     assert_eq!(claims(&flow.poll_tv(&code).expect("allowed").access_token)["aud"], STOCK);
     let mut named = |resource| flow.poll("", &code, &format!("&client_id=tv&resource={resource}")).map(|_| ());
     assert_eq!((named(STOCK), named(SHOP)), (Ok(()), Err("invalid_target")));
@@ -230,7 +235,7 @@ fn tokens_are_for_the_services_that_the_page_showed() {
 #[test]
 fn conflicting_answers_deny_the_device() {
     let (mut here, mut there) = (Flow::new(), Flow::new());
-    let code = here.tv();
+    let code = here.authorize_tv();
     let meet = |one: &mut Flow, other: &Flow| {
         for (expiry, entry, value) in other.world.view.entries.iter() {
             one.world.view.entries.insert(expiry, *entry, value.clone());
@@ -239,7 +244,7 @@ fn conflicting_answers_deny_the_device() {
     assert_eq!(there.poll_tv(&code).expect_err("the entry is on its way"), "authorization_pending");
     meet(&mut there, &here);
     assert_eq!(
-        (here.answer(&code.user_code, "tv", true), there.answer(&code.user_code, "tv", true)),
+        (here.answer_device(&code.user_code, "tv", true), there.answer_device(&code.user_code, "tv", true)),
         (Ok(()), Ok(()))
     );
     assert!(here.poll_tv(&code).is_ok() && there.poll_tv(&code).is_ok());
@@ -299,18 +304,21 @@ fn a_node_holds_a_bounded_number_of_codes() {
     let value = DeviceRequest::Pending(b"x").write().expect("it is short");
     for n in 0..MAX_USER_CODES as u64 {
         let id = std::array::from_fn(|at| if at < 8 { n.to_be_bytes()[at] } else { 0 });
-        flow.world.view.entries.insert(later(600), EntryId::new(EntryKind::USER_CODE, id), value.clone());
+        flow.world.view.entries.insert(now_plus_s(600), EntryId::new(EntryKind::USER_CODE, id), value.clone());
     }
-    assert_eq!(flow.begin("", "client_id=tv").map(|_| ()).expect_err("it is full"), "temporarily_unavailable");
-    flow.world.view.entries.purge(later(600));
-    assert!(flow.begin("", "client_id=tv").is_ok(), "there is room again");
+    assert_eq!(
+        flow.authorize_device("", "client_id=tv").map(|_| ()).expect_err("it is full"),
+        "temporarily_unavailable"
+    );
+    flow.world.view.entries.purge(now_plus_s(600));
+    assert!(flow.authorize_device("", "client_id=tv").is_ok(), "there is room again");
 }
 
 #[test]
 fn a_device_may_repeat_a_dropped_scope_after_it_became_available() {
     let (mut flow, board) = (Flow::new(), basic("board", SECRET));
-    let code = flow.begin(&board, "scope=read+write").expect("it may have the grant");
-    assert_eq!(flow.answer(&code.user_code, "board", true), Ok(()));
+    let code = flow.authorize_device(&board, "scope=read+write").expect("it may have the grant");
+    assert_eq!(flow.answer_device(&code.user_code, "board", true), Ok(()));
     let token = flow.poll(&board, &code, "").expect("eva allowed it").refresh_token.expect("it has the grant");
     let mut client = flow.world.view.get::<Client>("board").expect("it is registered").clone();
     client.scopes.insert("write".into());

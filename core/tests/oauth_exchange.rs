@@ -1,4 +1,4 @@
-//! Token exchange: what a service gets in place of a token that it received, who refuses that, and what ends it.
+//! Tests token exchange (RFC 8693): the claims of the new token, rejected requests, and revocation.
 
 use serde_json::{Value as Json, json};
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
@@ -9,51 +9,51 @@ use symbolon_core::state::{
     Scope, status,
 };
 
-use crate::oauth_fixture::flow::{Flow, later, present};
+use crate::oauth_fixture::flow::{Flow, client_request, now_plus_s};
 use crate::oauth_fixture::*;
 
-const EXCHANGE: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
-const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
+const EXCHANGE_GRANT: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
+const ACCESS_TOKEN_TYPE: &str = "urn:ietf:params:oauth:token-type:access_token";
 const SHOP: &str = "https://shop.example";
 const STOCK: &str = "https://stock.example";
 const BANK: &str = "https://bank.example";
 
 /// The app `web` calls the shop, which calls the stock, which calls the bank.
-struct Chain {
+struct ServiceChain {
     flow: Flow,
 }
 
-impl Chain {
-    fn new() -> Chain {
+impl ServiceChain {
+    fn new() -> ServiceChain {
         let mut flow = Flow::new();
         let world = &mut flow.world;
         let web = world.view.get::<Client>("web").expect("it is registered").clone();
         world.register("web", Client { audience: vec![SHOP.into()], ..web });
         for (id, own, next) in [("shop", SHOP, STOCK), ("stock", STOCK, BANK), ("bank", BANK, SHOP)] {
-            let grants = ["client_credentials", EXCHANGE].map(str::to_owned).into();
+            let grants = ["client_credentials", EXCHANGE_GRANT].map(str::to_owned).into();
             let service = client(ClientAuthMethod::SecretBasic, &["read", "write"]);
             world.register(id, Client { grants, audience: vec![own.into()], ..service });
             world.put(id, &rule(&[next], &["read", "count", "email", "openid"]));
         }
         world.put("count", &Scope::default());
-        Chain { flow }
+        ServiceChain { flow }
     }
 
     /// What `web` gets for eva.
-    fn first(&mut self) -> TokenReply {
+    fn user_tokens(&mut self) -> TokenReply {
         let code = self.flow.code();
         self.flow.redeem(&code, "").expect("she is signed in")
     }
 
-    fn own(&self, who: &str) -> String {
+    fn client_token(&self, who: &str) -> String {
         let form = "grant_type=client_credentials";
         let Verdict::Done(reply) = self.flow.world.token(Some(&basic(who, SECRET)), form) else { panic!("{who}") };
         reply.access_token
     }
 
-    fn ask(&self, who: &str, form: &str) -> Result<TokenReply, (&'static str, Option<DataKey>)> {
-        let form = format!("grant_type={EXCHANGE}{form}");
-        match self.flow.world.decide(&IssueToken(present(&basic(who, SECRET), &form))) {
+    fn request_exchange(&self, who: &str, form: &str) -> Result<TokenReply, (&'static str, Option<DataKey>)> {
+        let form = format!("grant_type={EXCHANGE_GRANT}{form}");
+        match self.flow.world.decide(&IssueToken(client_request(&basic(who, SECRET), &form))) {
             Outcome::Done { answer, changes } => {
                 assert!(changes.is_empty(), "an exchange leaves nothing behind");
                 answer.map(GrantedTokens::sign).map_err(|error| (error.error, None))
@@ -64,11 +64,11 @@ impl Chain {
     }
 
     fn exchange(&self, who: &str, token: &str, more: &str) -> Result<TokenReply, (&'static str, Option<DataKey>)> {
-        self.ask(who, &format!("&subject_token={token}&subject_token_type={ACCESS_TOKEN}{more}"))
+        self.request_exchange(who, &format!("&subject_token={token}&subject_token_type={ACCESS_TOKEN_TYPE}{more}"))
     }
 
-    fn active(&self, token: &str) -> bool {
-        self.flow.world.introspected(token)["active"] == true
+    fn is_active(&self, token: &str) -> bool {
+        self.flow.world.introspect_json(token)["active"] == true
     }
 }
 
@@ -81,22 +81,22 @@ fn rule(audience: &[&str], scopes: &[&str]) -> ExchangeRule {
 }
 
 /// Ends whatever this subject has.
-fn cut_off(flow: &mut Flow, subject: CutoffSubject<'_>) {
+fn revoke_subject(flow: &mut Flow, subject: CutoffSubject<'_>) {
     let replica = ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) };
-    flow.world.view.entries.insert(later(86_400), subject.entry(), CutoffVector::singleton(replica, 1).write());
+    flow.world.view.entries.insert(now_plus_s(86_400), subject.entry(), CutoffVector::singleton(replica, 1).write());
 }
 
-fn acting(token: &str) -> String {
-    format!("&actor_token={token}&actor_token_type={ACCESS_TOKEN}")
+fn actor_params(token: &str) -> String {
+    format!("&actor_token={token}&actor_token_type={ACCESS_TOKEN_TYPE}")
 }
 
 #[test]
 fn exchanged_token_keeps_the_user() {
-    let mut chain = Chain::new();
-    let first = chain.first();
+    let mut chain = ServiceChain::new();
+    let first = chain.user_tokens();
     let reply = chain.exchange("shop", &first.access_token, "").expect("the rule says so");
     let json = serde_json::to_value(&reply).expect("JSON");
-    assert_eq!((&json["issued_token_type"], &json["token_type"]), (&json!(ACCESS_TOKEN), &json!("Bearer")));
+    assert_eq!((&json["issued_token_type"], &json["token_type"]), (&json!(ACCESS_TOKEN_TYPE), &json!("Bearer")));
     assert_eq!((&reply.refresh_token, &reply.id_token), (&None, &None));
 
     let (had, got) = (claims(&first.access_token), claims(&reply.access_token));
@@ -105,29 +105,32 @@ fn exchanged_token_keeps_the_user() {
         assert_eq!(had[same], got[same], "{same}");
     }
     assert_eq!((&got["scope"], &got["act"]), (&json!("email openid read"), &Json::Null));
-    let told = chain.flow.world.introspected(&reply.access_token);
-    assert_eq!((&told["active"], &told["username"]), (&json!(true), &json!("eva")));
+    let info = chain.flow.world.introspect_json(&reply.access_token);
+    assert_eq!((&info["active"], &info["username"]), (&json!(true), &json!("eva")));
     assert_eq!(chain.flow.userinfo(&reply).expect("openid")["email"], "eva@example.org");
 }
 
 #[test]
 fn actor_claims_are_nested() {
-    let mut chain = Chain::new();
-    let first = chain.first().access_token;
-    let second =
-        chain.exchange("shop", &first, &acting(&chain.own("shop"))).expect("it shows who it is").access_token;
+    let mut chain = ServiceChain::new();
+    let first = chain.user_tokens().access_token;
+    let second = chain
+        .exchange("shop", &first, &actor_params(&chain.client_token("shop")))
+        .expect("it shows who it is")
+        .access_token;
     assert_eq!(claims(&second)["act"], json!({ "sub": "shop" }));
     let kept = chain.exchange("stock", &second, "").expect("nobody new acts").access_token;
     assert_eq!(claims(&kept)["act"], json!({ "sub": "shop" }));
-    let third = chain.exchange("stock", &second, &acting(&chain.own("stock"))).expect("it may").access_token;
+    let third =
+        chain.exchange("stock", &second, &actor_params(&chain.client_token("stock"))).expect("it may").access_token;
     assert_eq!(claims(&third)["act"], json!({ "sub": "stock", "act": { "sub": "shop" } }));
-    assert_eq!(chain.flow.world.introspected(&third)["act"], claims(&third)["act"]);
+    assert_eq!(chain.flow.world.introspect_json(&third)["act"], claims(&third)["act"]);
     assert_eq!(claims(&third)["origin"], "web");
 
     let mut token = first;
     let hands = ["shop", "stock", "bank"].iter().cycle();
     for (passed, who) in hands.enumerate() {
-        match chain.exchange(who, &token, &acting(&chain.own(who))) {
+        match chain.exchange(who, &token, &actor_params(&chain.client_token(who))) {
             Ok(reply) => token = reply.access_token,
             Err(error) => {
                 assert_eq!((passed, error), (8, ("invalid_request", None)), "a token stays short");
@@ -140,27 +143,27 @@ fn actor_claims_are_nested() {
 
 #[test]
 fn exchanged_token_expires_no_later_than_presented_tokens() {
-    let mut chain = Chain::new();
-    let first = chain.first();
-    chain.flow.world.now = later(first.expires_in - 10);
+    let mut chain = ServiceChain::new();
+    let first = chain.user_tokens();
+    chain.flow.world.now = now_plus_s(first.expires_in - 10);
     let reply = chain.exchange("shop", &first.access_token, "").expect("it is still good");
     assert_eq!(reply.expires_in, 10);
-    let fresh = chain.first();
+    let fresh = chain.user_tokens();
     let old = chain.exchange("shop", &fresh.access_token, "").expect("it is fresh");
     assert!(old.expires_in > 10);
-    chain.flow.world.now = later(first.expires_in);
+    chain.flow.world.now = now_plus_s(first.expires_in);
     assert_eq!(chain.exchange("shop", &first.access_token, "").map(|_| ()), Err(("invalid_request", None)));
-    assert!(!chain.active(&reply.access_token));
+    assert!(!chain.is_active(&reply.access_token));
 }
 
 #[test]
 fn client_credentials_token_can_be_exchanged() {
-    let chain = Chain::new();
-    let own = chain.own("shop");
+    let chain = ServiceChain::new();
+    let own = chain.client_token("shop");
     let reply = chain.exchange("shop", &own, "").expect("its own token is its own");
     let got = claims(&reply.access_token);
     assert_eq!((&got["sub"], &got["scope"], &got["person"]), (&json!("shop"), &json!("read"), &Json::Null));
-    assert!(chain.active(&reply.access_token));
+    assert!(chain.is_active(&reply.access_token));
     let next = chain.exchange("stock", &reply.access_token, "&scope=count").expect("it is meant for the stock");
     let got = claims(&next.access_token);
     assert_eq!((&got["sub"], &got["client_id"], &got["origin"]), (&json!("shop"), &json!("stock"), &json!("shop")));
@@ -174,29 +177,31 @@ fn revoking_original_grant_revokes_exchanged_tokens() {
             assert_eq!(flow.revoke(&basic("web", SECRET), refresh), Ok(()));
         }),
         ("user disabled", &|flow, _| flow.world.put_value(status::USERS, "eva", status::denied_value())),
-        ("signed out everywhere", &|flow, _| cut_off(flow, CutoffSubject::User("eva"))),
-        ("everybody", &|flow, _| cut_off(flow, CutoffSubject::Everybody)),
-        ("app removed by its user", &|flow, _| cut_off(flow, CutoffSubject::Access { user: "eva", client: "web" })),
-        ("first client cut off", &|flow, _| cut_off(flow, CutoffSubject::Client("web"))),
+        ("signed out everywhere", &|flow, _| revoke_subject(flow, CutoffSubject::User("eva"))),
+        ("everybody", &|flow, _| revoke_subject(flow, CutoffSubject::Everybody)),
+        ("app removed by its user", &|flow, _| {
+            revoke_subject(flow, CutoffSubject::Access { user: "eva", client: "web" })
+        }),
+        ("first client cut off", &|flow, _| revoke_subject(flow, CutoffSubject::Client("web"))),
         ("first client deleted", &|flow, _| flow.world.delete_client("web")),
-        ("own client cut off", &|flow, _| cut_off(flow, CutoffSubject::Client("stock"))),
+        ("own client cut off", &|flow, _| revoke_subject(flow, CutoffSubject::Client("stock"))),
         ("own client deleted", &|flow, _| flow.world.delete_client("stock")),
     ];
     for (what, end) in ends {
-        let mut chain = Chain::new();
-        let first = chain.first();
+        let mut chain = ServiceChain::new();
+        let first = chain.user_tokens();
         let second = chain.exchange("shop", &first.access_token, "").expect("the rule says so").access_token;
         let third = chain.exchange("stock", &second, "").expect("the rule says so").access_token;
-        assert!(chain.active(&third), "{what}");
+        assert!(chain.is_active(&third), "{what}");
         end(&mut chain.flow, &first);
-        assert!(!chain.active(&third), "{what}");
+        assert!(!chain.is_active(&third), "{what}");
         assert!(chain.exchange("bank", &third, "").is_err(), "{what}");
     }
 }
 
 #[test]
 fn cutoff_known_at_issuance_revokes_nothing() {
-    let mut chain = Chain::new();
+    let mut chain = ServiceChain::new();
     let subjects = [
         CutoffSubject::Everybody,
         CutoffSubject::User("eva"),
@@ -204,21 +209,21 @@ fn cutoff_known_at_issuance_revokes_nothing() {
         CutoffSubject::Client("shop"),
     ];
     let accesses = ["web", "shop"].map(|client| CutoffSubject::Access { user: "eva", client });
-    subjects.into_iter().chain(accesses).for_each(|subject| cut_off(&mut chain.flow, subject));
+    subjects.into_iter().chain(accesses).for_each(|subject| revoke_subject(&mut chain.flow, subject));
     let view = &chain.flow.world.view;
     assert!(view.is_revoked_by_cutoff(&subjects, &KnownCutoffs::default()));
     chain.flow.cookie = Flow::sign_in(&chain.flow.world);
-    let first = chain.first().access_token;
+    let first = chain.user_tokens().access_token;
     let second = chain.exchange("shop", &first, "").expect("she signed in after all that").access_token;
     let third = chain.exchange("stock", &second, "").expect("the rule says so").access_token;
-    assert!(chain.active(&second) && chain.active(&third));
+    assert!(chain.is_active(&second) && chain.is_active(&third));
 }
 
 #[test]
 fn exchange_is_limited_by_its_rule() {
-    let mut chain = Chain::new();
-    let first = chain.first().access_token;
-    let shop = |chain: &Chain, more: &str| {
+    let mut chain = ServiceChain::new();
+    let first = chain.user_tokens().access_token;
+    let shop = |chain: &ServiceChain, more: &str| {
         chain.exchange("shop", &first, more).map(|reply| claims(&reply.access_token)).map_err(|(error, _)| error)
     };
     assert_eq!(shop(&chain, "&scope=count").expect("the next service has scopes of its own")["scope"], "count");
@@ -238,23 +243,23 @@ fn exchange_is_limited_by_its_rule() {
     assert_eq!(shop(&chain, "&scope=profile").expect_err("web was not told that"), "invalid_scope");
 
     chain.flow.world.remove::<ExchangeRule>("shop");
-    let asked = Some(DataKey::Client("shop".into()));
+    let lookup = Some(DataKey::Client("shop".into()));
     assert_eq!(
         chain.exchange("shop", &first, "").map(|_| ()),
-        Err(("unauthorized_client", asked)),
+        Err(("unauthorized_client", lookup)),
         "peers are asked"
     );
-    let own = chain.own("app");
+    let own = chain.client_token("app");
     assert_eq!(chain.exchange("app", &own, "").map(|_| ()), Err(("unauthorized_client", None)), "it lacks the grant");
 }
 
 #[test]
 fn presented_token_must_be_valid_and_intended_for_the_caller() {
-    let mut chain = Chain::new();
-    let first = chain.first();
-    let (token, own) = (first.access_token.clone(), chain.own("shop"));
+    let mut chain = ServiceChain::new();
+    let first = chain.user_tokens();
+    let (token, own) = (first.access_token.clone(), chain.client_token("shop"));
     let typed = |token: &str, kind: &str| format!("&subject_token={token}&subject_token_type={kind}");
-    let good = typed(&token, ACCESS_TOKEN);
+    let good = typed(&token, ACCESS_TOKEN_TYPE);
     let id_token = first.id_token.expect("openid was asked for");
     let mut altered = token.clone().into_bytes();
     let last = altered.len() - 10;
@@ -264,36 +269,43 @@ fn presented_token_must_be_valid_and_intended_for_the_caller() {
     for (what, form) in [
         ("nothing", String::new()),
         ("no type", format!("&subject_token={token}")),
-        ("no token", format!("&subject_token_type={ACCESS_TOKEN}")),
+        ("no token", format!("&subject_token_type={ACCESS_TOKEN_TYPE}")),
         ("another type", typed(&token, "urn:ietf:params:oauth:token-type:jwt")),
-        ("an ID token", typed(&id_token, ACCESS_TOKEN)),
-        ("a refresh token", typed(&refresh, ACCESS_TOKEN)),
-        ("an altered token", typed(&altered, ACCESS_TOKEN)),
-        ("a token for others", typed(&chain.own("stock"), ACCESS_TOKEN)),
+        ("an ID token", typed(&id_token, ACCESS_TOKEN_TYPE)),
+        ("a refresh token", typed(&refresh, ACCESS_TOKEN_TYPE)),
+        ("an altered token", typed(&altered, ACCESS_TOKEN_TYPE)),
+        ("a token for others", typed(&chain.client_token("stock"), ACCESS_TOKEN_TYPE)),
         ("an actor without a type", format!("{good}&actor_token={own}")),
-        ("a type without an actor", format!("{good}&actor_token_type={ACCESS_TOKEN}")),
-        ("another one's actor", format!("{good}{}", acting(&chain.own("stock")))),
-        ("an altered actor", format!("{good}{}", acting(&altered))),
+        ("a type without an actor", format!("{good}&actor_token_type={ACCESS_TOKEN_TYPE}")),
+        ("another one's actor", format!("{good}{}", actor_params(&chain.client_token("stock")))),
+        ("an altered actor", format!("{good}{}", actor_params(&altered))),
         (
             "a wish for a refresh token",
             format!("{good}&requested_token_type=urn:ietf:params:oauth:token-type:refresh_token"),
         ),
     ] {
-        assert_eq!(chain.ask("shop", &form).map(|_| ()), Err(("invalid_request", None)), "{what}");
+        assert_eq!(chain.request_exchange("shop", &form).map(|_| ()), Err(("invalid_request", None)), "{what}");
     }
-    assert!(chain.ask("shop", &format!("{good}&requested_token_type={ACCESS_TOKEN}{}", acting(&own))).is_ok());
+    assert!(
+        chain
+            .request_exchange(
+                "shop",
+                &format!("{good}&requested_token_type={ACCESS_TOKEN_TYPE}{}", actor_params(&own))
+            )
+            .is_ok()
+    );
 
     let jti = EntryId::token(jti(&token));
-    chain.flow.world.view.entries.insert(later(3600), jti, EntryValue::default());
-    assert_eq!(chain.ask("shop", &good).map(|_| ()), Err(("invalid_request", None)), "it was revoked");
+    chain.flow.world.view.entries.insert(now_plus_s(3600), jti, EntryValue::default());
+    assert_eq!(chain.request_exchange("shop", &good).map(|_| ()), Err(("invalid_request", None)), "it was revoked");
 }
 
 #[test]
 fn missing_key_or_user_triggers_peer_lookup() {
-    let mut chain = Chain::new();
-    let first = chain.first().access_token;
+    let mut chain = ServiceChain::new();
+    let first = chain.user_tokens().access_token;
     let kid = chain.flow.world.sign_with_new_key();
-    let newer = chain.first().access_token;
+    let newer = chain.user_tokens().access_token;
     let key = chain.flow.world.view.token_keys.remove(&kid).expect("it was published");
     assert_eq!(
         chain.exchange("shop", &newer, "").map(|_| ()),

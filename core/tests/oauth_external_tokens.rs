@@ -32,7 +32,7 @@ fn token(world: &World, key: &ForeignSigner, other: Json) -> String {
     key.sign(&json!({ "alg": "ES256" }), &claims)
 }
 
-fn get(world: &World, assertion: &str) -> Result<Json, &'static str> {
+fn redeem_assertion(world: &World, assertion: &str) -> Result<Json, &'static str> {
     match world.token(None, &format!("client_id=deploy&grant_type={GRANT}&assertion={assertion}")) {
         Verdict::Done(reply) => Ok(claims(&reply.access_token)),
         Verdict::Refused(error) | Verdict::Missing(_, Err(error)) => Err(error.error),
@@ -44,7 +44,7 @@ fn get(world: &World, assertion: &str) -> Result<Json, &'static str> {
 fn assertion_from_trusted_issuer_yields_a_token() {
     let (key, thief) = (ForeignSigner::new(50), ForeignSigner::new(51));
     let world = world(&key);
-    let claims = get(&world, &token(&world, &key, json!({}))).expect("it is vouched for");
+    let claims = redeem_assertion(&world, &token(&world, &key, json!({}))).expect("it is vouched for");
     assert_eq!((&claims["sub"], &claims["scope"]), (&json!("deploy"), &json!("read")));
     let now = world.now.seconds();
     for wrong in [
@@ -56,11 +56,11 @@ fn assertion_from_trusted_issuer_yields_a_token() {
         json!({ "exp": null }),
         json!({ "nbf": now + 60 }),
     ] {
-        assert_eq!(get(&world, &token(&world, &key, wrong.clone())), Err("invalid_grant"), "{wrong}");
+        assert_eq!(redeem_assertion(&world, &token(&world, &key, wrong.clone())), Err("invalid_grant"), "{wrong}");
     }
-    assert_eq!(get(&world, &token(&world, &thief, json!({}))), Err("invalid_grant"));
-    assert_eq!(get(&world, "x"), Err("invalid_grant"));
-    assert_eq!(get(&world, ""), Err("invalid_request"));
+    assert_eq!(redeem_assertion(&world, &token(&world, &thief, json!({}))), Err("invalid_grant"));
+    assert_eq!(redeem_assertion(&world, "x"), Err("invalid_grant"));
+    assert_eq!(redeem_assertion(&world, ""), Err("invalid_request"));
 }
 
 #[test]
@@ -92,19 +92,19 @@ fn rule_matching_every_subject_is_rejected() {
 fn tokens_of_another_cluster_can_be_introspected() {
     let key = ForeignSigner::new(50);
     let mut world = world(&key);
-    let theirs = token(&world, &key, json!({ "scope": "read" }));
-    assert_eq!(world.introspected(&theirs), json!({ "active": false }), "nobody turned it on");
+    let external = token(&world, &key, json!({ "scope": "read" }));
+    assert_eq!(world.introspect_json(&external), json!({ "active": false }), "nobody turned it on");
     let issuer = world.view.get::<TrustedIssuer>("builds").expect("it is there").clone();
     world.put("builds", &TrustedIssuer { introspected: true, ..issuer });
-    let told = world.introspected(&theirs);
+    let info = world.introspect_json(&external);
     assert_eq!(
-        (&told["active"], &told["iss"], &told["scope"]),
+        (&info["active"], &info["iss"], &info["scope"]),
         (&json!(true), &json!(EXTERNAL_ISSUER), &json!("read"))
     );
-    let stranger = world.introspect(Some(&basic("app", SECRET)), &format!("token={theirs}"));
+    let stranger = world.introspect(Some(&basic("app", SECRET)), &format!("token={external}"));
     assert!(
         matches!(stranger, Verdict::Done(answer) if serde_json::to_value(&answer).expect("JSON")["active"] == false)
     );
     world.now.0 += 301_000;
-    assert_eq!(world.introspected(&theirs), json!({ "active": false }));
+    assert_eq!(world.introspect_json(&external), json!({ "active": false }));
 }

@@ -1,4 +1,5 @@
-//! Logout requests: hints whose key was replaced, the matching of post-logout redirect URIs, and `session_state`.
+//! Tests logout requests: an `id_token_hint` whose signing key was rotated, the matching of post-logout redirect
+//! URIs, and `session_state`.
 
 use std::time::Duration;
 
@@ -11,11 +12,11 @@ use symbolon_core::request::{Outcome, try_from_view};
 use symbolon_core::state::{Client, KeyStage};
 use symbolon_core::time::Now;
 
-use crate::common::cluster::{Cluster, shop};
-use crate::oauth_fixture::flow::{Flow, later};
+use crate::common::cluster::{Cluster, shop_client};
+use crate::oauth_fixture::flow::{Flow, now_plus_s};
 use crate::oauth_fixture::{SECRET, basic, claims};
 
-const BYE: &str = "https://app.example/bye";
+const POST_LOGOUT_URI: &str = "https://app.example/bye";
 
 fn query(parameters: &[(&str, &str)]) -> String {
     serde_urlencoded::to_string(parameters).expect("pairs")
@@ -29,8 +30,8 @@ fn edit_web(flow: &mut Flow, edit: impl FnOnce(&mut Client)) {
 
 #[test]
 fn a_hint_outlives_its_key_on_every_node_until_the_key_is_withdrawn() {
-    let mut cluster = Cluster::of(2);
-    let app = Client { post_logout_redirect_uris: vec![BYE.into()], ..shop() };
+    let mut cluster = Cluster::with_nodes(2);
+    let app = Client { post_logout_redirect_uris: vec![POST_LOGOUT_URI.into()], ..shop_client() };
     let id = cluster.ask(0, CreateClient(app)).expect("a valid client").id;
     let view = cluster.nodes[0].view.clone();
     let signer = view.jws_signer(JwsAlgorithm::Es256).expect("the node signs");
@@ -46,7 +47,7 @@ fn a_hint_outlives_its_key_on_every_node_until_the_key_is_withdrawn() {
     }
     let accepts = |cluster: &Cluster, index: usize, hint: &str, after: Duration| {
         let (node, Now { wall, tick }) = (&cluster.nodes[index], cluster.now(index));
-        let query = query(&[("id_token_hint", hint), ("post_logout_redirect_uri", BYE)]);
+        let query = query(&[("id_token_hint", hint), ("post_logout_redirect_uri", POST_LOGOUT_URI)]);
         let now = Now { wall: wall.after(after), tick: tick.after(after) };
         let answer = try_from_view(&SignOut { query, cookie: None }, &node.view, now, &node.crypto);
         matches!(answer, Some(LogoutOutcome::AtOnce(_, Some(_))))
@@ -74,8 +75,8 @@ fn a_retired_key_serves_hints_at_both_endpoints_but_no_access_token() {
     let kid = flow.world.view.signer.as_ref().expect("the node signs").kid.clone();
     assert!(flow.userinfo(&tokens).is_ok());
     flow.world.sign_with_new_key();
-    flow.world.restage(&kid, KeyStage::Retiring(later(10)));
-    flow.world.now = later(20);
+    flow.world.set_key_stage(&kid, KeyStage::Retiring(now_plus_s(10)));
+    flow.world.now = now_plus_s(20);
     assert!(flow.userinfo(&tokens).is_err());
     let question = SignOut { query: query(&[("id_token_hint", &hint)]), cookie: Some(flow.cookie.clone().into()) };
     assert!(matches!(
@@ -88,9 +89,9 @@ fn a_retired_key_serves_hints_at_both_endpoints_but_no_access_token() {
 #[test]
 fn post_logout_uris_match_like_redirect_uris_and_rejections_name_the_uri() {
     let mut flow = Flow::new();
-    let registered = [BYE, "http://127.0.0.1/bye", "http://localhost/bye"].map(str::to_owned);
+    let registered = [POST_LOGOUT_URI, "http://127.0.0.1/bye", "http://localhost/bye"].map(str::to_owned);
     for (offered, is_fapi, is_accepted) in [
-        (BYE, false, true),
+        (POST_LOGOUT_URI, false, true),
         ("http://127.0.0.1:4711/bye", false, true),
         ("http://127.0.0.1:4711/bye", true, true),
         ("http://localhost:4711/bye", false, true),
@@ -117,7 +118,7 @@ fn post_logout_uris_match_like_redirect_uris_and_rejections_name_the_uri() {
         assert_eq!(recorded, (!is_accepted).then(|| ("web".to_owned(), true)), "{offered}");
     }
     for (parameters, is_recorded) in
-        [(vec![("post_logout_redirect_uri", BYE)], true), (vec![("client_id", "web")], false)]
+        [(vec![("post_logout_redirect_uri", POST_LOGOUT_URI)], true), (vec![("client_id", "web")], false)]
     {
         let outcome = flow.world.decide(&CheckLogoutRedirect { query: query(&parameters) });
         assert!(matches!(outcome, Outcome::Done { answer, .. } if answer.is_some() == is_recorded), "{parameters:?}");
@@ -131,7 +132,7 @@ fn session_state_is_the_sid_for_clients_with_back_channel_logout() {
         let code = flow.code();
         edit_web(&mut flow, |web| {
             (web.post_logout_redirect_uris, web.backchannel_logout_uri) =
-                (vec![BYE.into()], logout_uri.map(str::to_owned));
+                (vec![POST_LOGOUT_URI.into()], logout_uri.map(str::to_owned));
         });
         let first = flow.redeem(&code, "").expect("the code is valid");
         let refresh_token = first.refresh_token.as_deref().expect("a refresh token");

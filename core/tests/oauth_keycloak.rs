@@ -2,11 +2,11 @@
 
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::EditClient;
-use symbolon_core::oauth::{Authorization, Authorize, LogoutOutcome, NotifyApps, SignOut, TokenReply};
+use symbolon_core::oauth::{Authorization, Authorize, LogoutOutcome, SendLogoutTokens, SignOut, TokenReply};
 use symbolon_core::request::{Outcome, Refusal, Work};
 use symbolon_core::state::{Client, ClientAuthMethod, EntryId, Profile, SettingValue, StoredSection};
 
-use crate::oauth_fixture::flow::{Flow, later};
+use crate::oauth_fixture::flow::{Flow, now_plus_s};
 use crate::oauth_fixture::foreign::ForeignSigner;
 use crate::oauth_fixture::*;
 
@@ -52,8 +52,10 @@ fn signed_userinfo_and_logout_tokens_have_the_realms_issuer() {
     let userinfo = flow.userinfo(&tokens).expect("the token is valid");
     assert_eq!(claims(userinfo.as_str().expect("a JWT"))["iss"], REALM);
     let sid = flow.session().sid;
-    flow.world.view.entries.insert(later(99_999), EntryId::session(sid), Default::default());
-    let Outcome::Work(Work::Tell { text, .. }) = flow.world.decide(&NotifyApps { sid }) else { panic!("no token") };
+    flow.world.view.entries.insert(now_plus_s(99_999), EntryId::session(sid), Default::default());
+    let Outcome::Work(Work::Tell { text, .. }) = flow.world.decide(&SendLogoutTokens { sid }) else {
+        panic!("no token")
+    };
     assert_eq!((&claims(&text)["iss"], &claims(&text)["sid"]), (&json!(REALM), &json!(tokens.session_state)));
 }
 
@@ -62,7 +64,7 @@ fn id_tokens_and_access_tokens_are_not_interchangeable_despite_equal_headers() {
     let mut flow = flow(|web| web.audience = list(&["web"]));
     let tokens = tokens(&mut flow);
     let id_token = tokens.id_token.clone().expect("an ID token");
-    assert_eq!(part(&id_token, 0), part(&tokens.access_token, 0));
+    assert_eq!(jwt_part(&id_token, 0), jwt_part(&tokens.access_token, 0));
     for (hint, is_accepted) in [(&id_token, true), (&tokens.access_token, false)] {
         let question = SignOut { query: format!("id_token_hint={hint}"), cookie: Some(flow.cookie.clone().into()) };
         let is_at_once =
@@ -83,8 +85,8 @@ fn assertions_request_objects_and_proofs_may_name_the_apps_realm() {
              client_assertion_type=urn:ietf:params:oauth:client-assertion-type:jwt-bearer",
             key.assertion(&flow.world, "web", json!({ "aud": aud }))
         );
-        let proof = key.proof(&flow.world, ("POST", ""), None, json!({ "htu": htu }));
-        flow.token_with("", &form, Some(proof)).is_ok()
+        let proof = key.dpop_proof(&flow.world, ("POST", ""), None, json!({ "htu": htu }));
+        flow.request_token("", &form, Some(proof)).is_ok()
     };
     for (aud, expected) in [(REALM, true), (&*endpoint("token"), true), (ISSUER, true), (OTHER_REALM, false)] {
         assert_eq!(is_issued(aud, &endpoint("token")), expected, "{aud}");
@@ -130,7 +132,7 @@ fn tokens_contain_only_the_roles_that_the_app_may_see() {
 fn service_tokens_have_the_apps_own_roles_and_default_scopes() {
     let mut flow = flow(|web| web.keycloak_service_roles = Some(list(&["batch", "api:write"])));
     let mut request = |scope: &str| {
-        flow.token_with(&basic("web", SECRET), &format!("grant_type=client_credentials&scope={scope}"), None)
+        flow.request_token(&basic("web", SECRET), &format!("grant_type=client_credentials&scope={scope}"), None)
     };
     let token = claims(&request("read+roles").expect("the scopes are valid").access_token);
     assert_eq!((&token["iss"], &token["scope"]), (&json!(REALM), &json!("read email profile")));

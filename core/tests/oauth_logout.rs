@@ -1,19 +1,22 @@
 //! Logout: immediate for an app of this session, after a confirmation for any other caller. Every app is notified.
 
-use symbolon_core::oauth::{Authorize, FindLogoutRedirect, LogoutOutcome, NotifyApps, SignOut, TokenReply};
+use symbolon_core::oauth::{Authorize, FindLogoutRedirect, LogoutOutcome, SendLogoutTokens, SignOut, TokenReply};
 use symbolon_core::request::{Change, Outcome, Work};
 use symbolon_core::state::{Client, CutoffSubject, CutoffVector, EntryId, status};
 
-use crate::oauth_fixture::flow::{Flow, later};
+use crate::oauth_fixture::flow::{Flow, now_plus_s};
 use crate::oauth_fixture::*;
 
-const BYE: &str = "https://app.example/bye";
+const POST_LOGOUT_URI: &str = "https://app.example/bye";
 
 fn with_logout_redirect() -> Flow {
     let mut flow = Flow::new();
     let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
     let backchannel_logout_uri = Some("https://app.example/heard".to_owned());
-    flow.world.register("web", Client { post_logout_redirect_uris: vec![BYE.into()], backchannel_logout_uri, ..web });
+    flow.world.register(
+        "web",
+        Client { post_logout_redirect_uris: vec![POST_LOGOUT_URI.into()], backchannel_logout_uri, ..web },
+    );
     flow
 }
 
@@ -41,13 +44,13 @@ fn app_can_sign_out_only_the_session_of_its_token() {
     let token = tokens(&mut flow).id_token.expect("an ID token");
     let hint = ("id_token_hint", token.as_str());
     let LogoutOutcome::AtOnce(Some(session), Some(redirect)) =
-        sign_out(&flow, &[hint, ("post_logout_redirect_uri", BYE), ("state", "a b")], true)
+        sign_out(&flow, &[hint, ("post_logout_redirect_uri", POST_LOGOUT_URI), ("state", "a b")], true)
     else {
         panic!("it is the app of this session")
     };
-    assert_eq!((session.user.as_str(), redirect.address), ("eva", format!("{BYE}?state=a+b")));
+    assert_eq!((session.user.as_str(), redirect.address), ("eva", format!("{POST_LOGOUT_URI}?state=a+b")));
     assert!(matches!(sign_out(&flow, &[hint], true), LogoutOutcome::AtOnce(Some(_), None)));
-    flow.world.now = later(3600);
+    flow.world.now = now_plus_s(3600);
     assert!(
         matches!(sign_out(&flow, &[hint], true), LogoutOutcome::AtOnce(Some(_), None)),
         "also when it has expired"
@@ -56,8 +59,8 @@ fn app_can_sign_out_only_the_session_of_its_token() {
     let forged = format!("{}x", &token[..token.len() - 1]);
     for asked in [
         vec![],
-        vec![("client_id", "web"), ("post_logout_redirect_uri", BYE)],
-        vec![("id_token_hint", forged.as_str()), ("post_logout_redirect_uri", BYE)],
+        vec![("client_id", "web"), ("post_logout_redirect_uri", POST_LOGOUT_URI)],
+        vec![("id_token_hint", forged.as_str()), ("post_logout_redirect_uri", POST_LOGOUT_URI)],
         vec![hint, ("client_id", "phone")],
         vec![hint, ("post_logout_redirect_uri", "https://evil.example/")],
     ] {
@@ -68,9 +71,12 @@ fn app_can_sign_out_only_the_session_of_its_token() {
             "and it leads nowhere: {asked:?}"
         );
     }
-    // Somebody who signed in later is not signed out by an old token.
+    // An old token does not end a later session.
     flow.cookie = Flow::sign_in(&flow.world);
-    assert!(matches!(sign_out(&flow, &[hint, ("post_logout_redirect_uri", BYE)], true), LogoutOutcome::Ask(_)));
+    assert!(matches!(
+        sign_out(&flow, &[hint, ("post_logout_redirect_uri", POST_LOGOUT_URI)], true),
+        LogoutOutcome::Ask(_)
+    ));
 }
 
 #[test]
@@ -80,12 +86,13 @@ fn every_app_of_a_session_is_notified_of_logout() {
     let sid = flow.session().sid;
     assert_eq!(flow.world.view.pending_logouts(), [[0; 16]; 0], "the session goes on");
     assert!(
-        matches!(flow.world.decide(&NotifyApps { sid }), Outcome::Done { answer: true, changes } if changes.is_empty())
+        matches!(flow.world.decide(&SendLogoutTokens { sid }), Outcome::Done { answer: true, changes } if changes.is_empty())
     );
     let before = flow.world.view.clone();
-    flow.world.view.entries.insert(later(99_999), EntryId::session(sid), Default::default());
+    flow.world.view.entries.insert(now_plus_s(99_999), EntryId::session(sid), Default::default());
     assert_eq!(flow.world.view.pending_logouts(), [sid]);
-    let Outcome::Work(Work::Tell { app, address, text, signer, source }) = flow.world.decide(&NotifyApps { sid })
+    let Outcome::Work(Work::Tell { app, address, text, signer, source }) =
+        flow.world.decide(&SendLogoutTokens { sid })
     else {
         panic!("the app is told")
     };
@@ -94,25 +101,26 @@ fn every_app_of_a_session_is_notified_of_logout() {
     let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
     flow.world.put("web", &Client { is_self_registered: Some(true), ..web.clone() });
     assert!(
-        matches!(flow.world.decide(&NotifyApps { sid }), Outcome::Work(Work::Tell { source: of, .. }) if of != source)
+        matches!(flow.world.decide(&SendLogoutTokens { sid }), Outcome::Work(Work::Tell { source: of, .. }) if of != source)
     );
     flow.world.put("web", &web);
     let token = signer.sign(text);
-    let told = claims(&token);
-    assert_eq!((&told["sub"], &told["sid"], &told["aud"]), (&id["sub"], &id["sid"], &id["aud"]));
+    let payload = claims(&token);
+    assert_eq!((&payload["sub"], &payload["sid"], &payload["aud"]), (&id["sub"], &id["sid"], &id["aud"]));
     assert!(
-        told["events"]["http://schemas.openid.net/event/backchannel-logout"].is_object() && told["nonce"].is_null()
+        payload["events"]["http://schemas.openid.net/event/backchannel-logout"].is_object()
+            && payload["nonce"].is_null()
     );
-    assert_eq!(part(&token, 0)["typ"], "logout+jwt");
+    assert_eq!(jwt_part(&token, 0)["typ"], "logout+jwt");
 
     // A node that has not received the app yet leaves the logout to others. A deleted app is not notified.
     flow.world.remove::<Client>("web");
     assert!(
-        matches!(flow.world.decide(&NotifyApps { sid }), Outcome::Done { answer: false, changes } if changes.is_empty())
+        matches!(flow.world.decide(&SendLogoutTokens { sid }), Outcome::Done { answer: false, changes } if changes.is_empty())
     );
     flow.world.put_value(status::CLIENTS, "web", status::denied_value());
     assert!(
-        matches!(flow.world.decide(&NotifyApps { sid }), Outcome::Done { answer: true, changes } if changes.len() == 1)
+        matches!(flow.world.decide(&SendLogoutTokens { sid }), Outcome::Done { answer: true, changes } if changes.len() == 1)
     );
 
     // Signing out everywhere also signs the person out of all apps.
@@ -122,7 +130,7 @@ fn every_app_of_a_session_is_notified_of_logout() {
         incarnation: symbolon_core::crdt::Incarnation(1),
     };
     flow.world.view.entries.insert(
-        later(99_999),
+        now_plus_s(99_999),
         CutoffSubject::User("eva").entry(),
         CutoffVector::singleton(replica, 1).write(),
     );
@@ -155,11 +163,12 @@ fn logout_without_matching_hint_can_return_to_the_app() {
             Outcome::Work(work) => panic!("{work:?}"),
         }
     };
-    let (to, evil) = (("post_logout_redirect_uri", BYE), ("post_logout_redirect_uri", "https://evil.example/"));
+    let (to, evil) =
+        (("post_logout_redirect_uri", POST_LOGOUT_URI), ("post_logout_redirect_uri", "https://evil.example/"));
     for (parameters, expected) in [
-        (vec![("client_id", "web"), to], Some(BYE.to_owned())),
-        (vec![("id_token_hint", earlier.as_str()), to], Some(BYE.to_owned())),
-        (vec![("client_id", "web"), to, ("state", "a b")], Some(format!("{BYE}?state=a+b"))),
+        (vec![("client_id", "web"), to], Some(POST_LOGOUT_URI.to_owned())),
+        (vec![("id_token_hint", earlier.as_str()), to], Some(POST_LOGOUT_URI.to_owned())),
+        (vec![("client_id", "web"), to, ("state", "a b")], Some(format!("{POST_LOGOUT_URI}?state=a+b"))),
         (vec![("client_id", "web"), evil], None),
         (vec![("id_token_hint", earlier.as_str()), evil], None),
         (vec![("client_id", "phone"), to], None),

@@ -10,30 +10,30 @@ use symbolon_core::oauth::*;
 use symbolon_core::request::{Change, Context, Outcome, Question, Refusal, UrlSource, Work, WorkResult, WorkResults};
 use symbolon_core::state::{AppRule, Capability, Client, ClientAuthMethod, McpServerMark, mcp_client_key};
 
-use crate::oauth_fixture::flow::{APP, Flow, VERIFIER, present};
+use crate::oauth_fixture::flow::{APP_REDIRECT_URI, Flow, VERIFIER, client_request};
 use crate::oauth_fixture::foreign::ForeignSigner;
 use crate::oauth_fixture::{ISSUER, SECRET, basic, claims};
 
-const TOOLS: &str = "https://tools.example/mcp";
-const DOCUMENT: &str = "https://agent.example/client.json";
+const SERVER_URL: &str = "https://tools.example/mcp";
+const METADATA_URL: &str = "https://agent.example/client.json";
 const REDIRECT_URI: &str = "https://agent.example/back";
 
 /// A node, and a web server that publishes `document` at every URL.
-struct Mcp {
+struct McpFixture {
     flow: Flow,
     document: Json,
     fetches: usize,
 }
 
-impl Mcp {
-    fn without_server() -> Mcp {
-        let document = json!({ "client_id": DOCUMENT, "client_name": "Agent", "redirect_uris": [REDIRECT_URI, "http://localhost/cb"] });
-        Mcp { flow: Flow::new(), document, fetches: 0 }
+impl McpFixture {
+    fn without_server() -> McpFixture {
+        let document = json!({ "client_id": METADATA_URL, "client_name": "Agent", "redirect_uris": [REDIRECT_URI, "http://localhost/cb"] });
+        McpFixture { flow: Flow::new(), document, fetches: 0 }
     }
 
-    fn new() -> Mcp {
-        let mut mcp = Mcp::without_server();
-        mcp.add("tools", json!({ "mcp_resource": "HTTPS://Tools.example:443/mcp/", "scope": "ask act" }))
+    fn new() -> McpFixture {
+        let mut mcp = McpFixture::without_server();
+        mcp.add_server("tools", json!({ "mcp_resource": "HTTPS://Tools.example:443/mcp/", "scope": "ask act" }))
             .expect("valid");
         mcp
     }
@@ -42,7 +42,7 @@ impl Mcp {
     fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {
         let (world, mut known) = (&mut self.flow.world, WorkResults::default());
         let (answer, changes) = loop {
-            let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+            let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
             match question.decide(&on) {
                 Outcome::Done { answer, changes } => break (answer, changes),
                 Outcome::Missing(_, answer) => return answer,
@@ -73,7 +73,7 @@ impl Mcp {
     }
 
     /// Adds a server. The error is the refused field.
-    fn add(&mut self, id: &str, mut profile: Json) -> Result<(), String> {
+    fn add_server(&mut self, id: &str, mut profile: Json) -> Result<(), String> {
         profile["client_name"] = id.into();
         let given =
             ClientOptions { id: Some(id.into()), secret: Some(SECRET.to_owned().into()), ..ClientOptions::default() };
@@ -84,7 +84,7 @@ impl Mcp {
         }
     }
 
-    fn edit(&mut self, profile: Json) {
+    fn edit_server(&mut self, profile: Json) {
         self.ask(EditClient { id: "tools".into(), profile }).expect("a valid edit");
     }
 
@@ -93,13 +93,13 @@ impl Mcp {
         Ok(record["client_id"].as_str().expect("an ID").to_owned())
     }
 
-    fn visit(&mut self, query: &str) -> Authorization {
+    fn authorize(&mut self, query: &str) -> Authorization {
         self.ask(Authorize::new(query, Some(self.flow.cookie.clone().into())))
     }
 
     /// The code after consent, or else the error of the response or the page.
     fn code(&mut self, query: &str) -> Result<String, String> {
-        match self.visit(query) {
+        match self.authorize(query) {
             Authorization::Consent(page) => {
                 let next = self.ask(GrantConsent { request: page.request, cookie: self.flow.cookie.clone().into() });
                 self.code(&next.expect("consent is accepted"))
@@ -116,7 +116,7 @@ impl Mcp {
     }
 
     fn token(&mut self, client: &str, form: &str) -> Result<TokenReply, &'static str> {
-        let answer = self.ask(IssueToken(present("", &format!("client_id={client}&{form}"))));
+        let answer = self.ask(IssueToken(client_request("", &format!("client_id={client}&{form}"))));
         answer.map(GrantedTokens::sign).map_err(|error| error.error)
     }
 
@@ -138,7 +138,7 @@ impl Mcp {
     }
 
     fn is_active(&mut self, server: &str, tokens: &TokenReply) -> bool {
-        let request = present(&basic(server, SECRET), &format!("token={}", tokens.access_token));
+        let request = client_request(&basic(server, SECRET), &format!("token={}", tokens.access_token));
         matches!(self.ask(Introspect::new(request)), Ok(Introspection::Active(_)))
     }
 }
@@ -152,22 +152,22 @@ fn query(client: &str, back: &str, more: &str) -> String {
 
 #[test]
 fn everything_is_off_until_a_server_exists() {
-    let mut mcp = Mcp::without_server();
+    let mut mcp = McpFixture::without_server();
     for is_on in [false, true] {
         let metadata = current_discovery(&mcp.flow.world.view);
         assert_eq!(metadata["registration_endpoint"].is_string(), is_on);
         assert_eq!(metadata["client_id_metadata_document_supported"] == true, is_on);
         assert_eq!(mcp.register(json!({ "redirect_uris": [REDIRECT_URI] })).is_ok(), is_on);
-        assert_eq!((mcp.code(&query(DOCUMENT, REDIRECT_URI, "")).is_ok(), mcp.fetches > 0), (is_on, is_on));
+        assert_eq!((mcp.code(&query(METADATA_URL, REDIRECT_URI, "")).is_ok(), mcp.fetches > 0), (is_on, is_on));
         if !is_on {
-            mcp.add("tools", json!({ "mcp_resource": TOOLS })).expect("a new server");
+            mcp.add_server("tools", json!({ "mcp_resource": SERVER_URL })).expect("a new server");
         }
     }
 }
 
 #[test]
 fn invalid_servers_are_refused() {
-    let mut mcp = Mcp::new();
+    let mut mcp = McpFixture::new();
     let long = format!("https://b.example/{}", "a".repeat(MAX_MCP_RESOURCE_BYTES));
     for url in [
         "https://TOOLS.example/mcp/",
@@ -177,7 +177,7 @@ fn invalid_servers_are_refused() {
         ISSUER,
         &long,
     ] {
-        assert_eq!(mcp.add("b", json!({ "mcp_resource": url })), Err("mcp_resource".into()), "{url}");
+        assert_eq!(mcp.add_server("b", json!({ "mcp_resource": url })), Err("mcp_resource".into()), "{url}");
     }
     let many: Vec<String> = (0..MAX_MCP_SCOPE_BYTES / 4).map(|number| format!("s{number:03}")).collect();
     for (field, value) in [
@@ -188,7 +188,10 @@ fn invalid_servers_are_refused() {
         ("mcp_clients", json!(["a.example/path"])),
         ("mcp_blocked_clients", json!(many[..=MAX_MCP_CLIENT_ENTRIES])),
     ] {
-        assert_eq!(mcp.add("b", json!({ "mcp_resource": "https://b.example", field: value })), Err(field.into()));
+        assert_eq!(
+            mcp.add_server("b", json!({ "mcp_resource": "https://b.example", field: value })),
+            Err(field.into())
+        );
     }
     for number in 1..MAX_MCP_SERVERS {
         let server =
@@ -196,12 +199,12 @@ fn invalid_servers_are_refused() {
         mcp.flow.world.put(&number.to_string(), &server);
         mcp.flow.world.put(&number.to_string(), &McpServerMark {});
     }
-    assert_eq!(mcp.add("b", json!({ "mcp_resource": "https://b.example" })), Err("mcp_resource".into()));
+    assert_eq!(mcp.add_server("b", json!({ "mcp_resource": "https://b.example" })), Err("mcp_resource".into()));
 }
 
 #[test]
 fn registration_stores_nothing_and_accepts_what_real_clients_send() {
-    let mut mcp = Mcp::new();
+    let mut mcp = McpFixture::new();
     for (registered, used) in [
         (REDIRECT_URI, REDIRECT_URI),
         ("http://127.0.0.1:33418/", "http://127.0.0.1:50000/"),
@@ -216,7 +219,10 @@ fn registration_stores_nothing_and_accepts_what_real_clients_send() {
         let id = id.expect("registered");
         assert_eq!(mcp.flow.world.view.cells.len(), cells);
         let tokens = mcp.connect(&id, used, "&resource=https://TOOLS.example:443/mcp/&prompt=consent");
-        assert_eq!((&claims(&tokens.access_token)["aud"], mcp.is_active("tools", &tokens)), (&json!(TOOLS), true));
+        assert_eq!(
+            (&claims(&tokens.access_token)["aud"], mcp.is_active("tools", &tokens)),
+            (&json!(SERVER_URL), true)
+        );
         assert_eq!(mcp.token(&id, "grant_type=client_credentials").err(), Some("unauthorized_client"));
     }
     for uris in [
@@ -241,61 +247,63 @@ fn a_client_name_loses_its_invisible_characters() {
 
 #[test]
 fn tokens_have_only_the_scopes_of_the_server() {
-    let mut mcp = Mcp::new();
+    let mut mcp = McpFixture::new();
     for (more, scope) in [
         ("", "act ask"),
         ("&scope=openid+email+offline_access", "act ask offline_access"),
         ("&scope=ask+read+groups", "ask"),
     ] {
-        let tokens = mcp.connect(DOCUMENT, REDIRECT_URI, more);
+        let tokens = mcp.connect(METADATA_URL, REDIRECT_URI, more);
         assert_eq!((tokens.scope.as_deref(), &tokens.id_token), (Some(scope), &None), "{more}");
         assert!(mcp.flow.userinfo(&tokens).is_err());
     }
-    let tokens = mcp.connect(DOCUMENT, REDIRECT_URI, "&scope=ask");
-    assert_eq!(mcp.refresh(DOCUMENT, &tokens, "&scope=act").err(), Some("invalid_scope"));
-    assert_eq!(mcp.refresh(DOCUMENT, &tokens, &format!("&resource={ISSUER}")).err(), Some("invalid_target"));
+    let tokens = mcp.connect(METADATA_URL, REDIRECT_URI, "&scope=ask");
+    assert_eq!(mcp.refresh(METADATA_URL, &tokens, "&scope=act").err(), Some("invalid_scope"));
+    assert_eq!(mcp.refresh(METADATA_URL, &tokens, &format!("&resource={ISSUER}")).err(), Some("invalid_target"));
     assert_eq!(mcp.refresh("https://other.example/c", &tokens, "").err(), Some("invalid_grant"));
-    mcp.add("files", json!({ "mcp_resource": "https://files.example", "scope": "ask" })).expect("valid");
+    mcp.add_server("files", json!({ "mcp_resource": "https://files.example", "scope": "ask" })).expect("valid");
     assert!(!mcp.is_active("files", &tokens));
     for (more, error) in [
         (String::new(), "invalid_target"),
         (format!("&resource={ISSUER}"), "invalid_target"),
-        (format!("&resource={TOOLS}&resource=https://files.example"), "invalid_target"),
-        (format!("&resource={TOOLS}&scope=read"), "invalid_scope"),
+        (format!("&resource={SERVER_URL}&resource=https://files.example"), "invalid_target"),
+        (format!("&resource={SERVER_URL}&scope=read"), "invalid_scope"),
     ] {
-        assert_eq!(mcp.code(&query(DOCUMENT, REDIRECT_URI, &more)), Err(error.into()), "{more}");
+        assert_eq!(mcp.code(&query(METADATA_URL, REDIRECT_URI, &more)), Err(error.into()), "{more}");
     }
 }
 
 #[test]
 fn the_query_of_a_requested_resource_is_ignored() {
-    let mut mcp = Mcp::new();
+    let mut mcp = McpFixture::new();
     for suffix in ["%3Fmode%3Da", "/%3F"] {
-        let resource = format!("&resource={TOOLS}{suffix}");
-        let tokens = mcp.connect(DOCUMENT, REDIRECT_URI, &resource);
-        let tokens = mcp.refresh(DOCUMENT, &tokens, &resource).expect("refreshed");
-        assert_eq!(claims(&tokens.access_token)["aud"], TOOLS);
+        let resource = format!("&resource={SERVER_URL}{suffix}");
+        let tokens = mcp.connect(METADATA_URL, REDIRECT_URI, &resource);
+        let tokens = mcp.refresh(METADATA_URL, &tokens, &resource).expect("refreshed");
+        assert_eq!(claims(&tokens.access_token)["aud"], SERVER_URL);
     }
-    for resource in [format!("{TOOLS}%3Fa%23b"), format!("{TOOLS}/b%3Fa"), "https://tools.example/%3F/mcp".into()] {
-        let request = query(DOCUMENT, REDIRECT_URI, &format!("&resource={resource}"));
+    for resource in
+        [format!("{SERVER_URL}%3Fa%23b"), format!("{SERVER_URL}/b%3Fa"), "https://tools.example/%3F/mcp".into()]
+    {
+        let request = query(METADATA_URL, REDIRECT_URI, &format!("&resource={resource}"));
         assert_eq!(mcp.code(&request), Err("invalid_target".into()), "{resource}");
     }
 }
 
 #[test]
 fn a_document_is_validated_and_fetched_only_for_a_signed_in_user() {
-    let mut mcp = Mcp::new();
+    let mut mcp = McpFixture::new();
     assert!(matches!(
-        mcp.ask(Authorize::new(&query(DOCUMENT, REDIRECT_URI, ""), None)),
+        mcp.ask(Authorize::new(&query(METADATA_URL, REDIRECT_URI, ""), None)),
         Authorization::SignIn { .. }
     ));
     for url in ["https://agent.example/", "https://u@agent.example/c", "https://agent.example/a/../c"] {
         assert!(mcp.code(&query(url, REDIRECT_URI, "")).is_err(), "{url}");
     }
     assert_eq!(mcp.fetches, 0);
-    let (code, fetches) = (mcp.code(&query(DOCUMENT, REDIRECT_URI, "")).expect("a code"), mcp.fetches);
-    let tokens = mcp.redeem(DOCUMENT, REDIRECT_URI, &code).expect("tokens");
-    assert_ne!(mcp.refresh(DOCUMENT, &tokens, "").expect("refreshed").refresh_token, tokens.refresh_token);
+    let (code, fetches) = (mcp.code(&query(METADATA_URL, REDIRECT_URI, "")).expect("a code"), mcp.fetches);
+    let tokens = mcp.redeem(METADATA_URL, REDIRECT_URI, &code).expect("tokens");
+    assert_ne!(mcp.refresh(METADATA_URL, &tokens, "").expect("refreshed").refresh_token, tokens.refresh_token);
     assert_eq!(mcp.fetches, fetches);
     let valid = mcp.document.clone();
     for (field, value) in [
@@ -308,52 +316,59 @@ fn a_document_is_validated_and_fetched_only_for_a_signed_in_user() {
     ] {
         mcp.document = valid.clone();
         mcp.document[field] = value;
-        assert!(matches!(mcp.visit(&query(DOCUMENT, REDIRECT_URI, "")), Authorization::Broken { .. }), "{field}");
+        assert!(
+            matches!(mcp.authorize(&query(METADATA_URL, REDIRECT_URI, "")), Authorization::Broken { .. }),
+            "{field}"
+        );
     }
 }
 
 #[test]
 fn a_document_with_keys_requires_a_client_assertion() {
-    let (mut mcp, key) = (Mcp::new(), ForeignSigner::new(40));
+    let (mut mcp, key) = (McpFixture::new(), ForeignSigner::new(40));
     mcp.document["token_endpoint_auth_method"] = "private_key_jwt".into();
     mcp.document["jwks_uri"] = "https://agent.example/keys".into();
-    let code = mcp.code(&query(DOCUMENT, REDIRECT_URI, "")).expect("a code");
-    assert_eq!(mcp.redeem(DOCUMENT, REDIRECT_URI, &code).err(), Some("invalid_client"));
+    let code = mcp.code(&query(METADATA_URL, REDIRECT_URI, "")).expect("a code");
+    assert_eq!(mcp.redeem(METADATA_URL, REDIRECT_URI, &code).err(), Some("invalid_client"));
     mcp.document = serde_json::from_str(&key.jwks()).expect("JSON");
-    let assertion = key.assertion(&mcp.flow.world, DOCUMENT, json!({}));
+    let assertion = key.assertion(&mcp.flow.world, METADATA_URL, json!({}));
     let kind = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
     let code = format!("{code}&client_assertion_type={kind}&client_assertion={assertion}");
-    assert!(mcp.redeem(DOCUMENT, REDIRECT_URI, &code).is_ok());
+    assert!(mcp.redeem(METADATA_URL, REDIRECT_URI, &code).is_ok());
 }
 
 #[test]
 fn only_the_user_can_send_the_browser_to_an_unverified_site() {
-    let mut mcp = Mcp::new();
-    let request = query(DOCUMENT, REDIRECT_URI, "");
+    let mut mcp = McpFixture::new();
+    let request = query(METADATA_URL, REDIRECT_URI, "");
     for query in [format!("{request}&prompt=none"), format!("{request}&max_age=x"), Authorize::denial_query(&request)]
     {
-        assert!(matches!(mcp.visit(&query), Authorization::Broken { .. }), "{query}");
+        assert!(matches!(mcp.authorize(&query), Authorization::Broken { .. }), "{query}");
     }
-    let Authorization::Consent(page) = mcp.visit(&request) else { panic!("no consent page") };
+    let Authorization::Consent(page) = mcp.authorize(&request) else { panic!("no consent page") };
     let shown = page.mcp.as_ref().expect("an MCP request");
     assert_eq!(
         (&*page.place, &*shown.resource, shown.publisher.as_deref()),
-        ("agent.example", TOOLS, Some("agent.example"))
+        ("agent.example", SERVER_URL, Some("agent.example"))
     );
-    assert!(matches!(mcp.visit(&Authorize::denial_query(&page.request)), Authorization::Back(_)));
-    mcp.edit(json!({ "for": [] }));
-    let Authorization::Barred(page) = mcp.visit(&request) else { panic!("not barred") };
-    assert!(matches!(mcp.visit(&page.back), Authorization::Back(_)));
+    assert!(matches!(mcp.authorize(&Authorize::denial_query(&page.request)), Authorization::Back(_)));
+    mcp.edit_server(json!({ "for": [] }));
+    let Authorization::Barred(page) = mcp.authorize(&request) else { panic!("not barred") };
+    assert!(matches!(mcp.authorize(&page.back), Authorization::Back(_)));
     assert_eq!((&*page.app.id, page.app.returns_to.as_deref()), ("tools", Some("agent.example")));
 }
 
 #[test]
 fn the_sign_in_page_offers_a_way_back_only_where_it_works() {
-    let (mut mcp, local) = (Mcp::new(), "http://localhost/cb");
+    let (mut mcp, local) = (McpFixture::new(), "http://localhost/cb");
     let id = mcp.register(json!({ "redirect_uris": [REDIRECT_URI, local] })).expect("registered");
-    for (client, back) in
-        [(DOCUMENT, REDIRECT_URI), (DOCUMENT, local), (&id, REDIRECT_URI), (&id, local), ("web", APP)]
-    {
+    for (client, back) in [
+        (METADATA_URL, REDIRECT_URI),
+        (METADATA_URL, local),
+        (&id, REDIRECT_URI),
+        (&id, local),
+        ("web", APP_REDIRECT_URI),
+    ] {
         let request = query(client, back, "");
         let Authorization::SignIn { app, .. } = mcp.ask(Authorize::new(&request, None)) else { panic!("{request}") };
         let refusal = mcp.ask(Authorize::new(&Authorize::denial_query(&request), None));
@@ -363,29 +378,32 @@ fn the_sign_in_page_offers_a_way_back_only_where_it_works() {
 
 #[test]
 fn consent_covers_one_server_and_never_a_local_redirect() {
-    let mut mcp = Mcp::new();
-    mcp.add("files", json!({ "mcp_resource": "https://files.example", "scope": "ask act" })).expect("valid");
-    let request = |back, resource, scope| query(DOCUMENT, back, &format!("&resource={resource}&scope={scope}"));
-    let local = request("http://localhost:5/cb", TOOLS, "act");
-    for query in
-        [&request(REDIRECT_URI, TOOLS, "ask"), &request(REDIRECT_URI, "https://files.example", "act"), &local, &local]
-    {
-        assert!(matches!(mcp.visit(query), Authorization::Consent(_)), "{query}");
+    let mut mcp = McpFixture::new();
+    mcp.add_server("files", json!({ "mcp_resource": "https://files.example", "scope": "ask act" })).expect("valid");
+    let request = |back, resource, scope| query(METADATA_URL, back, &format!("&resource={resource}&scope={scope}"));
+    let local = request("http://localhost:5/cb", SERVER_URL, "act");
+    for query in [
+        &request(REDIRECT_URI, SERVER_URL, "ask"),
+        &request(REDIRECT_URI, "https://files.example", "act"),
+        &local,
+        &local,
+    ] {
+        assert!(matches!(mcp.authorize(query), Authorization::Consent(_)), "{query}");
         mcp.code(query).expect("a code");
     }
-    assert!(matches!(mcp.visit(&request(REDIRECT_URI, TOOLS, "ask")), Authorization::Back(_)));
-    assert!(matches!(mcp.visit(&request(REDIRECT_URI, TOOLS, "act")), Authorization::Consent(_)));
+    assert!(matches!(mcp.authorize(&request(REDIRECT_URI, SERVER_URL, "ask")), Authorization::Back(_)));
+    assert!(matches!(mcp.authorize(&request(REDIRECT_URI, SERVER_URL, "act")), Authorization::Consent(_)));
 }
 
 #[test]
 fn connected_clients_are_listed_up_to_a_limit() {
-    let mut mcp = Mcp::new();
-    let listed = |mcp: &Mcp| mcp.flow.world.view.apps_of("eva", mcp.flow.world.now);
-    mcp.connect(DOCUMENT, "http://localhost:5/cb", "&scope=offline_access");
+    let mut mcp = McpFixture::new();
+    let listed = |mcp: &McpFixture| mcp.flow.world.view.apps_of("eva", mcp.flow.world.now);
+    mcp.connect(METADATA_URL, "http://localhost:5/cb", "&scope=offline_access");
     let app = listed(&mcp).remove(0);
     assert_eq!(
         (app.client, &*app.name, app.stays_connected),
-        (mcp_client_key(DOCUMENT), "Agent (agent.example)", true)
+        (mcp_client_key(METADATA_URL), "Agent (agent.example)", true)
     );
     mcp.flow.world.now.0 += 2000;
     for number in 0..MAX_MCP_CLIENTS_PER_USER {
@@ -395,36 +413,36 @@ fn connected_clients_are_listed_up_to_a_limit() {
         mcp.code(&query(&id, REDIRECT_URI, "")).expect("a code");
     }
     assert_eq!(listed(&mcp).len(), MAX_MCP_CLIENTS_PER_USER);
-    assert!(listed(&mcp).iter().all(|app| app.client != mcp_client_key(DOCUMENT)));
+    assert!(listed(&mcp).iter().all(|app| app.client != mcp_client_key(METADATA_URL)));
 }
 
 #[test]
 fn refresh_tokens_are_reusable_only_while_the_server_allows_it() {
-    let mut mcp = Mcp::new();
-    let shared = mcp.connect(DOCUMENT, REDIRECT_URI, "");
-    mcp.edit(json!({ "mcp_reuse_refresh_tokens": true }));
+    let mut mcp = McpFixture::new();
+    let shared = mcp.connect(METADATA_URL, REDIRECT_URI, "");
+    mcp.edit_server(json!({ "mcp_reuse_refresh_tokens": true }));
     for _ in 0..3 {
-        assert_eq!(mcp.refresh(DOCUMENT, &shared, "").expect("tokens").refresh_token, shared.refresh_token);
+        assert_eq!(mcp.refresh(METADATA_URL, &shared, "").expect("tokens").refresh_token, shared.refresh_token);
         mcp.flow.world.now.0 += 301_000;
     }
-    mcp.edit(json!({ "mcp_reuse_refresh_tokens": null }));
-    let rotated = mcp.refresh(DOCUMENT, &shared, "").expect("tokens");
+    mcp.edit_server(json!({ "mcp_reuse_refresh_tokens": null }));
+    let rotated = mcp.refresh(METADATA_URL, &shared, "").expect("tokens");
     assert_ne!(rotated.refresh_token, shared.refresh_token);
     // Allowing reuse again does not revive the spent token.
     mcp.flow.world.now.0 += 301_000;
-    mcp.edit(json!({ "mcp_reuse_refresh_tokens": true }));
-    assert!(mcp.refresh(DOCUMENT, &rotated, "").is_ok());
-    assert_eq!(mcp.refresh(DOCUMENT, &shared, "").err(), Some("invalid_grant"));
+    mcp.edit_server(json!({ "mcp_reuse_refresh_tokens": true }));
+    assert!(mcp.refresh(METADATA_URL, &rotated, "").is_ok());
+    assert_eq!(mcp.refresh(METADATA_URL, &shared, "").err(), Some("invalid_grant"));
 }
 
 #[test]
 fn each_restriction_applies_at_every_step() {
-    type Restrict = fn(&mut Mcp);
-    let restrictions: [(&str, Restrict); 7] = [
-        ("rule", |mcp| mcp.edit(json!({ "for": [] }))),
-        ("blocked host", |mcp| mcp.edit(json!({ "mcp_blocked_clients": ["*.Example"] }))),
-        ("allowed clients", |mcp| mcp.edit(json!({ "mcp_clients": ["dynamic", REDIRECT_URI] }))),
-        ("new URL", |mcp| mcp.edit(json!({ "mcp_resource": "https://moved.example" }))),
+    type RestrictionFn = fn(&mut McpFixture);
+    let restrictions: [(&str, RestrictionFn); 7] = [
+        ("rule", |mcp| mcp.edit_server(json!({ "for": [] }))),
+        ("blocked host", |mcp| mcp.edit_server(json!({ "mcp_blocked_clients": ["*.Example"] }))),
+        ("allowed clients", |mcp| mcp.edit_server(json!({ "mcp_clients": ["dynamic", REDIRECT_URI] }))),
+        ("new URL", |mcp| mcp.edit_server(json!({ "mcp_resource": "https://moved.example" }))),
         ("deletion", |mcp| mcp.ask(DeleteClient { id: "tools".into() }).expect("deleted")),
         ("older build", |mcp| {
             Arc::make_mut(&mut mcp.flow.world.view.config).without.capabilities.insert(Capability::MCP.0);
@@ -437,23 +455,24 @@ fn each_restriction_applies_at_every_step() {
         }),
     ];
     for ((name, restrict), reuses) in restrictions.into_iter().flat_map(|one| [(one, false), (one, true)]) {
-        let (mut mcp, request) = (Mcp::new(), query(DOCUMENT, REDIRECT_URI, &format!("&resource={TOOLS}")));
-        mcp.add("files", json!({ "mcp_resource": "https://files.example" })).expect("valid");
-        let tokens = mcp.connect(DOCUMENT, REDIRECT_URI, &format!("&resource={TOOLS}"));
+        let (mut mcp, request) =
+            (McpFixture::new(), query(METADATA_URL, REDIRECT_URI, &format!("&resource={SERVER_URL}")));
+        mcp.add_server("files", json!({ "mcp_resource": "https://files.example" })).expect("valid");
+        let tokens = mcp.connect(METADATA_URL, REDIRECT_URI, &format!("&resource={SERVER_URL}"));
         let code = mcp.code(&request).expect("a code");
-        mcp.edit(json!({ "mcp_reuse_refresh_tokens": reuses }));
+        mcp.edit_server(json!({ "mcp_reuse_refresh_tokens": reuses }));
         assert!(mcp.is_active("tools", &tokens), "{name}");
         restrict(&mut mcp);
-        assert!(mcp.code(&request).is_err() && mcp.redeem(DOCUMENT, REDIRECT_URI, &code).is_err(), "{name}");
-        assert!(mcp.refresh(DOCUMENT, &tokens, "").is_err() && !mcp.is_active("tools", &tokens), "{name}");
+        assert!(mcp.code(&request).is_err() && mcp.redeem(METADATA_URL, REDIRECT_URI, &code).is_err(), "{name}");
+        assert!(mcp.refresh(METADATA_URL, &tokens, "").is_err() && !mcp.is_active("tools", &tokens), "{name}");
     }
 }
 
 #[test]
 fn an_allowed_host_admits_no_private_use_scheme_that_imitates_it() {
-    let mut mcp = Mcp::new();
-    mcp.edit(json!({ "mcp_clients": ["agent.example"] }));
-    assert!(mcp.code(&query(DOCUMENT, REDIRECT_URI, "")).is_ok());
+    let mut mcp = McpFixture::new();
+    mcp.edit_server(json!({ "mcp_clients": ["agent.example"] }));
+    assert!(mcp.code(&query(METADATA_URL, REDIRECT_URI, "")).is_ok());
     for (back, is_allowed) in
         [(REDIRECT_URI, true), ("evil://agent.example/back", false), ("https://notagent.example/", false)]
     {
@@ -464,35 +483,39 @@ fn an_allowed_host_admits_no_private_use_scheme_that_imitates_it() {
 
 #[test]
 fn a_node_that_lacks_an_app_does_not_treat_it_as_a_public_mcp_client() {
-    let mut mcp = Mcp::new();
+    let mut mcp = McpFixture::new();
     let lagging = mcp.flow.world.view.clone();
     let app = mcp.flow.world.view.get::<Client>("web").expect("an app").clone();
-    mcp.flow.world.register(DOCUMENT, app);
-    let code = mcp.code(&query(DOCUMENT, APP, "")).expect("a code");
+    mcp.flow.world.register(METADATA_URL, app);
+    let code = mcp.code(&query(METADATA_URL, APP_REDIRECT_URI, "")).expect("a code");
     mcp.flow.world.view = lagging;
-    assert_eq!(mcp.redeem(DOCUMENT, APP, &code).err(), Some("invalid_grant"));
+    assert_eq!(mcp.redeem(METADATA_URL, APP_REDIRECT_URI, &code).err(), Some("invalid_grant"));
 }
 
 #[test]
 fn stored_clients_pass_the_rule_of_the_server() {
-    let mut mcp = Mcp::new();
+    let mut mcp = McpFixture::new();
     Arc::make_mut(&mut mcp.flow.world.view.config).registration = Registration::Open;
     let id = mcp.register(json!({ "redirect_uris": [REDIRECT_URI] })).expect("registered");
-    let without_pkce = format!("client_id={id}&response_type=code&resource={TOOLS}");
+    let without_pkce = format!("client_id={id}&response_type=code&resource={SERVER_URL}");
     assert_eq!(mcp.code(&without_pkce), Err("invalid_request".into()));
     let own = Client {
         auth_method: ClientAuthMethod::None,
         ..mcp.flow.world.view.get::<Client>(&id).expect("stored").clone()
     };
     mcp.flow.world.put(&id, &own);
-    let configured =
-        Client { audience: vec![TOOLS.into()], redirect_uris: vec![APP.into()], is_self_registered: None, ..own };
+    let configured = Client {
+        audience: vec![SERVER_URL.into()],
+        redirect_uris: vec![APP_REDIRECT_URI.into()],
+        is_self_registered: None,
+        ..own
+    };
     mcp.flow.world.put("configured", &configured);
-    let clients = [(id.as_str(), REDIRECT_URI), ("configured", APP)];
-    let resource = format!("&resource={TOOLS}");
+    let clients = [(id.as_str(), REDIRECT_URI), ("configured", APP_REDIRECT_URI)];
+    let resource = format!("&resource={SERVER_URL}");
     let tokens = clients.map(|(client, back)| mcp.connect(client, back, &resource));
     assert!(tokens.iter().all(|tokens| mcp.is_active("tools", tokens)));
-    mcp.edit(json!({ "for": [] }));
+    mcp.edit_server(json!({ "for": [] }));
     for ((client, back), tokens) in clients.into_iter().zip(&tokens) {
         assert_eq!(mcp.code(&query(client, back, &resource)), Err("barred from tools".into()));
         assert!(mcp.refresh(client, tokens, &resource).is_err() && !mcp.is_active("tools", tokens), "{client}");

@@ -1,4 +1,4 @@
-//! Tokens for a password: their claims, their refresh, and what happens when two callers use one refresh token.
+//! Tests the tokens that the password login issues: their claims, their refresh, and the reuse of a refresh token.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ struct Fixture {
     session: Session,
 }
 
-fn claims_of(pairs: &[(&str, &[&str])]) -> Option<BTreeMap<String, Vec<String>>> {
+fn custom_claims(pairs: &[(&str, &[&str])]) -> Option<BTreeMap<String, Vec<String>>> {
     let claim = |(name, values): &(&str, &[&str])| {
         ((*name).to_owned(), values.iter().map(|value| (*value).to_owned()).collect())
     };
@@ -42,28 +42,31 @@ impl Fixture {
         let mut world = World::new();
         world.register("direct", client(ClientAuthMethod::None, &["read", "openid"]));
         Arc::make_mut(&mut world.view.config).tokens.password_login = "direct".into();
-        let claims = claims_of(&[("role", &["reader", "writer"]), ("ship", &["acc"]), ("sub", &["root"])]);
+        let claims = custom_claims(&[("role", &["reader", "writer"]), ("ship", &["acc"]), ("sub", &["root"])]);
         world.put("eva", &Profile { claims, ..Profile::default() });
         world.put("eva", &EVA);
         let known = WorkResults::default();
-        let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+        let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
         let (_, session) = session::issue_session(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key");
         Fixture { world, session }
     }
 
-    fn log_in(&mut self, wish: ClaimRequest) -> Result<TokenReply, &'static str> {
-        let outcome = self.world.decide(&IssueForLogin { session: self.session.clone(), wish });
-        self.take(outcome)
+    fn log_in(&mut self, requested: ClaimRequest) -> Result<TokenReply, &'static str> {
+        let outcome = self.world.decide(&IssueForLogin { session: self.session.clone(), wish: requested });
+        self.apply_outcome(outcome)
     }
 
     fn renew(&mut self, tokens: &TokenReply) -> Result<TokenReply, &'static str> {
         let renewal = tokens.refresh_token.clone().expect("each comes with a renewal");
         let outcome = self.world.decide(&RenewLogin { renewal });
-        self.take(outcome)
+        self.apply_outcome(outcome)
     }
 
     /// Applies the changes that come with an answer.
-    fn take(&mut self, outcome: Outcome<Result<GrantedTokens, OAuthError>>) -> Result<TokenReply, &'static str> {
+    fn apply_outcome(
+        &mut self,
+        outcome: Outcome<Result<GrantedTokens, OAuthError>>,
+    ) -> Result<TokenReply, &'static str> {
         let Outcome::Done { answer, changes } = outcome else { return Err("missing") };
         self.apply(changes);
         answer.map(GrantedTokens::sign).map_err(|error| error.error)
@@ -78,7 +81,7 @@ impl Fixture {
 
     fn is_valid(&self, tokens: &TokenReply) -> bool {
         match self.world.decide(&UserInfo::new(tokens.access_token.clone())) {
-            Outcome::Done { answer: Ok(UserInfoReply::Plain(told)), .. } => told["sub"] == EVA.to_string(),
+            Outcome::Done { answer: Ok(UserInfoReply::Plain(payload)), .. } => payload["sub"] == EVA.to_string(),
             Outcome::Done { answer: Err(BearerError::InvalidToken), .. } => false,
             other => panic!("{other:?}"),
         }
@@ -89,9 +92,13 @@ impl Fixture {
 fn token_contains_the_users_requested_claims() {
     let mut direct = Fixture::new();
     let all = direct.log_in(ClaimRequest::default()).expect("she may");
-    let told = claims(&all.access_token);
-    assert_eq!((&told["role"], &told["ship"]), (&"reader,writer".into(), &"acc".into()));
-    assert_eq!((&told["sub"], &told["client_id"]), (&EVA.to_string().into(), &"direct".into()), "no claim is forged");
+    let payload = claims(&all.access_token);
+    assert_eq!((&payload["role"], &payload["ship"]), (&"reader,writer".into(), &"acc".into()));
+    assert_eq!(
+        (&payload["sub"], &payload["client_id"]),
+        (&EVA.to_string().into(), &"direct".into()),
+        "no claim is forged"
+    );
     assert!(direct.is_valid(&all) && all.id_token.is_none());
 
     let some = direct.log_in(claim_request(&[], &["ship"])).expect("she may");
@@ -109,11 +116,11 @@ fn token_contains_the_users_requested_claims() {
         assert_eq!(direct.log_in(required.clone()).is_ok(), may, "{required:?}");
     }
     let writer = direct.log_in(claim_request(&[&[("role", "writer")]], &[])).expect("she may");
-    direct.world.put("eva", &Profile { claims: claims_of(&[("role", &["reader"])]), ..Profile::default() });
+    direct.world.put("eva", &Profile { claims: custom_claims(&[("role", &["reader"])]), ..Profile::default() });
     assert_eq!(direct.renew(&writer), Err("invalid_grant"), "she may not any more");
 
     let [x, y, z] = ["x", "y", "z"].map(|letter| letter.repeat(1000));
-    direct.world.put("eva", &Profile { claims: claims_of(&[("long", &[&x, &y, &z])]), ..Profile::default() });
+    direct.world.put("eva", &Profile { claims: custom_claims(&[("long", &[&x, &y, &z])]), ..Profile::default() });
     assert_eq!(direct.log_in(ClaimRequest::default()), Err("invalid_request"));
     assert!(direct.log_in(claim_request(&[], &["role"])).is_ok());
     assert_eq!(direct.log_in(claim_request(&[], &[&"x".repeat(9000)])), Err("invalid_request"));
@@ -142,7 +149,7 @@ fn refresh_token_reuse_is_detected() {
 fn refresh_token_reuse_across_a_partition_is_detected_on_merge() {
     let mut here = Fixture::new();
     let first = here.log_in(ClaimRequest::default()).expect("she may");
-    let mut there = Fixture { world: World::with(soft_crypto(9)), session: here.session.clone() };
+    let mut there = Fixture { world: World::with_crypto(soft_crypto(9)), session: here.session.clone() };
     there.world.view = here.world.view.clone();
     let mut mine = here.renew(&first).expect("it is good");
     let mut thiefs = there.renew(&first).expect("it is good there too");

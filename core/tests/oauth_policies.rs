@@ -18,6 +18,6 @@ fn grants_of_a_sign_in_with_one_factor_are_refused_under_a_policy() {
     assert!(flow.redeem(&late, "").is_err());
     assert!(flow.refresh(&basic("web", SECRET), &refresh, "").is_err());
     assert!(flow.userinfo(&tokens).is_err());
-    assert_eq!(flow.world.introspected(&tokens.access_token)["active"], false);
+    assert_eq!(flow.world.introspect_json(&tokens.access_token)["active"], false);
     assert!(matches!(flow.authorize(&flow.query(""), true), Authorization::SignIn { .. }));
 }

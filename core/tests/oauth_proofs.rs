@@ -8,18 +8,19 @@ use symbolon_core::request::{Outcome, Work};
 use symbolon_core::state::{Client, ClientAuthMethod, SharedSecrets};
 use symbolon_core::time::Wall;
 
-use crate::oauth_fixture::flow::{APP, Flow, VERIFIER, later, present};
+use crate::oauth_fixture::flow::{APP_REDIRECT_URI, Flow, VERIFIER, client_request, now_plus_s};
 use crate::oauth_fixture::foreign::ForeignSigner;
 use crate::oauth_fixture::*;
 
-const TYPE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
+const ASSERTION_TYPE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 
 fn signer_client(key: &ForeignSigner) -> Client {
     Client { jwks: Some(key.jwks()), ..client(ClientAuthMethod::PrivateKeyJwt, &["read"]) }
 }
 
-fn token_by(world: &World, assertion: &str) -> Result<(), &'static str> {
-    let form = format!("grant_type=client_credentials&client_assertion_type={TYPE}&client_assertion={assertion}");
+fn authenticate(world: &World, assertion: &str) -> Result<(), &'static str> {
+    let form =
+        format!("grant_type=client_credentials&client_assertion_type={ASSERTION_TYPE}&client_assertion={assertion}");
     match world.token(None, &form) {
         Verdict::Done(_) => Ok(()),
         Verdict::Refused(error) | Verdict::Missing(_, Err(error)) => Err(error.error),
@@ -32,8 +33,8 @@ fn client_assertion_is_single_use() {
     let (mut world, key, thief) = (World::new(), ForeignSigner::new(40), ForeignSigner::new(41));
     world.register("signer", signer_client(&key));
     let good = key.assertion(&world, "signer", json!({}));
-    assert_eq!(token_by(&world, &good), Ok(()));
-    assert_eq!(token_by(&world, &good), Err("invalid_client"), "it was shown before");
+    assert_eq!(authenticate(&world, &good), Ok(()));
+    assert_eq!(authenticate(&world, &good), Err("invalid_client"), "it was shown before");
     let now = world.now.seconds();
     for good in [
         json!({ "aud": [ISSUER, "https://other.example"] }),
@@ -42,7 +43,7 @@ fn client_assertion_is_single_use() {
         json!({ "iat": null }),
         json!({ "iat": now + 20, "nbf": now + 20, "exp": now + 9999 }),
     ] {
-        assert_eq!(token_by(&world, &key.assertion(&world, "signer", good.clone())), Ok(()), "{good}");
+        assert_eq!(authenticate(&world, &key.assertion(&world, "signer", good.clone())), Ok(()), "{good}");
     }
     for wrong in [
         json!({ "aud": "https://other.example" }),
@@ -61,15 +62,19 @@ fn client_assertion_is_single_use() {
         json!({ "iat": null, "exp": now + 400 }),
     ] {
         assert_eq!(
-            token_by(&world, &key.assertion(&world, "signer", wrong.clone())),
+            authenticate(&world, &key.assertion(&world, "signer", wrong.clone())),
             Err("invalid_client"),
             "{wrong}"
         );
     }
-    assert_eq!(token_by(&world, &thief.assertion(&world, "signer", json!({}))), Err("invalid_client"));
-    assert_eq!(token_by(&world, &key.assertion(&world, "app", json!({}))), Err("invalid_client"), "app has a secret");
+    assert_eq!(authenticate(&world, &thief.assertion(&world, "signer", json!({}))), Err("invalid_client"));
+    assert_eq!(
+        authenticate(&world, &key.assertion(&world, "app", json!({}))),
+        Err("invalid_client"),
+        "app has a secret"
+    );
     let unsigned = good.rsplit_once('.').expect("three parts").0.to_owned() + ".";
-    assert_eq!(token_by(&world, &unsigned), Err("invalid_client"));
+    assert_eq!(authenticate(&world, &unsigned), Err("invalid_client"));
     let secret = world.token(Some(&basic("signer", SECRET)), "grant_type=client_credentials");
     assert!(!matches!(secret, Verdict::Done(_)), "a secret is no proof of a client that signs");
 }
@@ -79,9 +84,9 @@ fn fapi2_assertion_requires_issuer_audience_and_a_dpop_proof() {
     let (mut world, key) = (World::new(), ForeignSigner::new(40));
     world.register("signer", Client { fapi2: Some(true), ..signer_client(&key) });
     for wrong in [json!({ "aud": [ISSUER] }), json!({ "aud": format!("{ISSUER}/token") })] {
-        assert_eq!(token_by(&world, &key.assertion(&world, "signer", wrong)), Err("invalid_client"));
+        assert_eq!(authenticate(&world, &key.assertion(&world, "signer", wrong)), Err("invalid_client"));
     }
-    let without_key = token_by(&world, &key.assertion(&world, "signer", json!({})));
+    let without_key = authenticate(&world, &key.assertion(&world, "signer", json!({})));
     assert_eq!(without_key, Err("invalid_dpop_proof"), "its tokens are always bound");
 }
 
@@ -92,8 +97,9 @@ fn keys_are_fetched_from_jwks_uri() {
     let published = Client { jwks: None, jwks_uri: Some(address.clone()), ..signer_client(&key) };
     world.register("signer", published);
     let assertion = key.assertion(&world, "signer", json!({}));
-    let form = format!("grant_type=client_credentials&client_assertion_type={TYPE}&client_assertion={assertion}");
-    let question = symbolon_core::oauth::IssueToken(present("", &form));
+    let form =
+        format!("grant_type=client_credentials&client_assertion_type={ASSERTION_TYPE}&client_assertion={assertion}");
+    let question = symbolon_core::oauth::IssueToken(client_request("", &form));
     assert!(matches!(world.decide(&question), Outcome::Work(Work::Fetch { address: asked, .. }) if asked == address));
     for (keys, is_outage) in [(None, true), (Some("<html>"), true), (Some(r#"{"keys":[]}"#), false)] {
         let error = world.refusal_with_keys(&form, &address, keys);
@@ -113,8 +119,9 @@ fn redeem(
     code: &str,
     proof: Option<String>,
 ) -> Result<symbolon_core::oauth::TokenReply, &'static str> {
-    let form = format!("grant_type=authorization_code&code={code}&redirect_uri={APP}&code_verifier={VERIFIER}");
-    flow.token_with(&basic("web", SECRET), &form, proof)
+    let form =
+        format!("grant_type=authorization_code&code={code}&redirect_uri={APP_REDIRECT_URI}&code_verifier={VERIFIER}");
+    flow.request_token(&basic("web", SECRET), &form, proof)
 }
 
 #[test]
@@ -122,23 +129,24 @@ fn bound_token_is_valid_only_with_its_key() {
     let (mut flow, key, thief) = (Flow::new(), ForeignSigner::new(40), ForeignSigner::new(41));
     let at_token = ("POST", "/token");
     let code = flow.code();
-    let proof = key.proof(&flow.world, at_token, None, json!({}));
+    let proof = key.dpop_proof(&flow.world, at_token, None, json!({}));
     let tokens = redeem(&mut flow, &code, Some(proof.clone())).expect("the proof is good");
     assert_eq!(tokens.token_type, "DPoP");
     assert!(flow.userinfo(&tokens).is_err(), "as a bearer token it is good for nobody");
     let token = tokens.access_token.clone();
-    let shown =
-        |signer: &ForeignSigner, other: Json| signer.proof(&flow.world, ("GET", "/userinfo"), Some(&token), other);
-    assert!(flow.userinfo_by(&token, &shown(&key, json!({}))).is_ok());
-    assert!(flow.userinfo_by(&token, &shown(&thief, json!({}))).is_err());
-    assert!(flow.userinfo_by(&token, &shown(&key, json!({ "ath": null }))).is_err());
-    assert!(flow.userinfo_by(&token, &shown(&key, json!({ "htm": "POST" }))).is_err());
+    let shown = |signer: &ForeignSigner, other: Json| {
+        signer.dpop_proof(&flow.world, ("GET", "/userinfo"), Some(&token), other)
+    };
+    assert!(flow.userinfo_dpop(&token, &shown(&key, json!({}))).is_ok());
+    assert!(flow.userinfo_dpop(&token, &shown(&thief, json!({}))).is_err());
+    assert!(flow.userinfo_dpop(&token, &shown(&key, json!({ "ath": null }))).is_err());
+    assert!(flow.userinfo_dpop(&token, &shown(&key, json!({ "htm": "POST" }))).is_err());
     let again = shown(&key, json!({}));
-    assert!(flow.userinfo_by(&token, &again).is_ok());
-    assert!(flow.userinfo_by(&token, &again).is_err(), "a proof counts once");
-    let told = flow.world.introspected(&token);
-    assert_eq!(told["token_type"], "DPoP");
-    assert!(told["cnf"]["jkt"].is_string());
+    assert!(flow.userinfo_dpop(&token, &again).is_ok());
+    assert!(flow.userinfo_dpop(&token, &again).is_err(), "a proof counts once");
+    let info = flow.world.introspect_json(&token);
+    assert_eq!(info["token_type"], "DPoP");
+    assert!(info["cnf"]["jkt"].is_string());
 
     let now = flow.world.now.seconds();
     for wrong in [
@@ -150,16 +158,16 @@ fn bound_token_is_valid_only_with_its_key() {
         json!({ "exp": now }),
         json!({ "nonce": "made-up" }),
     ] {
-        let (code, proof) = (flow.code(), key.proof(&flow.world, at_token, None, wrong.clone()));
+        let (code, proof) = (flow.code(), key.dpop_proof(&flow.world, at_token, None, wrong.clone()));
         let error = if wrong["nonce"].is_string() { "use_dpop_nonce" } else { "invalid_dpop_proof" };
         assert_eq!(redeem(&mut flow, &code, Some(proof)).map(drop), Err(error), "{wrong}");
     }
-    let nonce = symbolon_core::oauth::fresh_nonce(&flow.world.view, flow.world.reading(), &flow.world.crypto);
+    let nonce = symbolon_core::oauth::fresh_nonce(&flow.world.view, flow.world.clock_reading(), &flow.world.crypto);
     let (code, dated) = (flow.code(), json!({ "nonce": nonce, "iat": 1 }));
-    let proof = key.proof(&flow.world, at_token, None, dated.clone());
+    let proof = key.dpop_proof(&flow.world, at_token, None, dated.clone());
     assert!(redeem(&mut flow, &code, Some(proof)).is_ok(), "our own clock dates it");
-    flow.world.now = later(301);
-    let (code, late) = (flow.code(), key.proof(&flow.world, at_token, None, dated));
+    flow.world.now = now_plus_s(301);
+    let (code, late) = (flow.code(), key.dpop_proof(&flow.world, at_token, None, dated));
     assert_eq!(redeem(&mut flow, &code, Some(late)).map(drop), Err("use_dpop_nonce"));
 }
 
@@ -167,19 +175,25 @@ fn bound_token_is_valid_only_with_its_key() {
 fn proof_cannot_be_replayed_during_its_last_valid_second() {
     for (has_nonce, last_s, expired) in [(false, 60, "invalid_dpop_proof"), (true, 300, "use_dpop_nonce")] {
         let (mut flow, key) = (Flow::new(), ForeignSigner::new(40));
-        let nonce = symbolon_core::oauth::fresh_nonce(&flow.world.view, flow.world.reading(), &flow.world.crypto);
+        let nonce =
+            symbolon_core::oauth::fresh_nonce(&flow.world.view, flow.world.clock_reading(), &flow.world.crypto);
         let other = json!({ "nonce": nonce.filter(|_| has_nonce) });
-        let [used, unused] = [(); 2].map(|()| key.proof(&flow.world, ("POST", "/token"), None, other.clone()));
+        let [used, unused] = [(); 2].map(|()| key.dpop_proof(&flow.world, ("POST", "/token"), None, other.clone()));
         let mut send = |proof: &str, now: Wall| {
             flow.world.now = now;
-            flow.token_with(&basic("app", SECRET), "grant_type=client_credentials", Some(proof.to_owned())).map(drop)
+            flow.request_token(&basic("app", SECRET), "grant_type=client_credentials", Some(proof.to_owned()))
+                .map(drop)
         };
         assert_eq!(send(&used, NOW), Ok(()));
         for offset_ms in [0, 1, 999] {
-            assert_eq!(send(&used, Wall(later(last_s).0 + offset_ms)), Err("invalid_dpop_proof"), "{offset_ms} ms");
+            assert_eq!(
+                send(&used, Wall(now_plus_s(last_s).0 + offset_ms)),
+                Err("invalid_dpop_proof"),
+                "{offset_ms} ms"
+            );
         }
-        assert_eq!(send(&unused, Wall(later(last_s).0 + 999)), Ok(()));
-        assert_eq!(send(&used, later(last_s + 1)), Err(expired));
+        assert_eq!(send(&unused, Wall(now_plus_s(last_s).0 + 999)), Ok(()));
+        assert_eq!(send(&used, now_plus_s(last_s + 1)), Err(expired));
     }
 }
 
@@ -188,28 +202,29 @@ fn assertion_cannot_be_replayed_by_a_request_that_is_overtaken_at_its_expiry() {
     let (mut world, key) = (World::new(), ForeignSigner::new(40));
     world.register("signer", signer_client(&key));
     let used = key.assertion(&world, "signer", json!({}));
-    assert_eq!(token_by(&world, &used), Ok(()));
-    world.now = Wall(later(60).0 + 1);
-    assert_eq!(token_by(&world, &key.assertion(&world, "signer", json!({}))), Ok(()));
-    world.now = Wall(later(60).0 - 1);
-    assert_eq!(token_by(&world, &used), Err("invalid_client"));
+    assert_eq!(authenticate(&world, &used), Ok(()));
+    world.now = Wall(now_plus_s(60).0 + 1);
+    assert_eq!(authenticate(&world, &key.assertion(&world, "signer", json!({}))), Ok(()));
+    world.now = Wall(now_plus_s(60).0 - 1);
+    assert_eq!(authenticate(&world, &used), Err("invalid_client"));
 }
 
 #[test]
 fn a_code_can_be_bound_before_it_exists() {
     let (mut flow, key, thief) = (Flow::new(), ForeignSigner::new(40), ForeignSigner::new(41));
-    let proof = key.proof(&flow.world, ("POST", "/token"), None, json!({}));
+    let proof = key.dpop_proof(&flow.world, ("POST", "/token"), None, json!({}));
     let tokens = {
         let code = flow.code();
         redeem(&mut flow, &code, Some(proof)).expect("the proof is good")
     };
-    let jkt = flow.world.introspected(&tokens.access_token)["cnf"]["jkt"].as_str().expect("a thumbprint").to_owned();
+    let jkt =
+        flow.world.introspect_json(&tokens.access_token)["cnf"]["jkt"].as_str().expect("a thumbprint").to_owned();
     let query = flow.query(&format!("&dpop_jkt={jkt}"));
     let code = flow.redirect_params(&query, true)[0].1.clone();
-    let stolen = thief.proof(&flow.world, ("POST", "/token"), None, json!({}));
+    let stolen = thief.dpop_proof(&flow.world, ("POST", "/token"), None, json!({}));
     assert_eq!(redeem(&mut flow, &code, Some(stolen)).map(drop), Err("invalid_grant"));
     assert_eq!(redeem(&mut flow, &code, None).map(drop), Err("invalid_grant"));
-    let own = key.proof(&flow.world, ("POST", "/token"), None, json!({}));
+    let own = key.dpop_proof(&flow.world, ("POST", "/token"), None, json!({}));
     assert!(redeem(&mut flow, &code, Some(own)).is_ok(), "nobody spent it");
     assert_eq!(flow.redirect_params(&flow.query("&dpop_jkt=short"), true)[0].1, "invalid_request");
 }
@@ -258,18 +273,18 @@ fn client_secret_jwt_authenticates_the_client() {
     let mut world = World::new();
     world.register("app", client(ClientAuthMethod::SecretJwt, &["read"]));
     let assertion = hmac_assertion(SECRET, "HS256", &world, "early");
-    assert_eq!(token_by(&world, &assertion), Err("invalid_client"), "only a hash of the secret is known here");
+    assert_eq!(authenticate(&world, &assertion), Err("invalid_client"), "only a hash of the secret is known here");
     let texts = [SECRET, "a former one"].map(str::to_owned).to_vec();
     world.put("app", &SharedSecrets { texts });
-    assert_eq!(token_by(&world, &hmac_assertion(SECRET, "HS256", &world, "a")), Ok(()));
+    assert_eq!(authenticate(&world, &hmac_assertion(SECRET, "HS256", &world, "a")), Ok(()));
     assert_eq!(
-        token_by(&world, &hmac_assertion(SECRET, "HS256", &world, "a")),
+        authenticate(&world, &hmac_assertion(SECRET, "HS256", &world, "a")),
         Err("invalid_client"),
         "it counts once"
     );
     for (secret, algorithm) in [("a former one", "HS256"), ("wrong", "HS256"), (SECRET, "HS512"), (SECRET, "none")] {
         let assertion = hmac_assertion(secret, algorithm, &world, "b");
-        assert_eq!(token_by(&world, &assertion), Err("invalid_client"), "{secret} {algorithm}");
+        assert_eq!(authenticate(&world, &assertion), Err("invalid_client"), "{secret} {algorithm}");
     }
     let sent = world.token(Some(&basic("app", SECRET)), "grant_type=client_credentials");
     assert!(!matches!(sent, Verdict::Done(_)), "it never sends its secret");
@@ -278,7 +293,7 @@ fn client_secret_jwt_authenticates_the_client() {
     let key = ForeignSigner::new(40);
     world.register("app", signer_client(&key));
     for secret in [key.jwks(), key.jwk().to_string(), SECRET.to_owned()] {
-        assert_eq!(token_by(&world, &hmac_assertion(&secret, "HS256", &world, "c")), Err("invalid_client"));
+        assert_eq!(authenticate(&world, &hmac_assertion(&secret, "HS256", &world, "c")), Err("invalid_client"));
     }
 }
 
@@ -295,6 +310,6 @@ fn assertion_key_id_is_ignored_if_the_only_registered_key_has_none() {
             "iss": "signer", "sub": "signer", "aud": ISSUER, "jti": key.fresh_jti(), "iat": now, "exp": now + 60,
         });
         let assertion = key.sign(&json!({ "alg": "ES256", "kid": "generated" }), &claims);
-        assert_eq!(token_by(&world, &assertion).is_ok(), is_accepted, "{jwk}");
+        assert_eq!(authenticate(&world, &assertion).is_ok(), is_accepted, "{jwk}");
     }
 }

@@ -12,7 +12,7 @@ use symbolon_core::state::{Client, Scope};
 use crate::oauth_fixture::flow::Flow;
 use crate::oauth_fixture::*;
 
-fn open(flow: &mut Flow, registration: Registration) {
+fn set_registration_mode(flow: &mut Flow, registration: Registration) {
     flow.world.view.config = Arc::new(Config { registration, ..config() });
 }
 
@@ -36,8 +36,12 @@ fn register(flow: &mut Flow, document: Json, token: Option<String>) -> Result<Js
     }
 }
 
-fn manage(flow: &mut Flow, (id, token): (&str, &str), wish: RegistrationAction) -> Result<Json, (u16, &'static str)> {
-    let question = ManageRegistration { id: id.to_owned(), token: token.to_owned().into(), wish };
+fn manage_client(
+    flow: &mut Flow,
+    (id, token): (&str, &str),
+    action: RegistrationAction,
+) -> Result<Json, (u16, &'static str)> {
+    let question = ManageRegistration { id: id.to_owned(), token: token.to_owned().into(), wish: action };
     let answer = match flow.world.decide(&question) {
         Outcome::Done { answer, changes } => {
             apply(flow, changes);
@@ -60,7 +64,7 @@ fn self_registered_app_requires_consent() {
         "initiate_login_uri": "https://new.example/login", "unheard_of": [1],
     });
     assert_eq!(register(&mut flow, document.clone(), None), Err((400, "access_denied")), "it is off");
-    open(&mut flow, Registration::Open);
+    set_registration_mode(&mut flow, Registration::Open);
     let record = register(&mut flow, document, None).expect("anybody may");
     assert_eq!(record["grant_types"], json!(["authorization_code", "refresh_token"]), "whatever it asks");
     assert_eq!(record["initiate_login_uri"], "https://new.example/login");
@@ -80,22 +84,22 @@ fn self_registered_app_requires_consent() {
 #[test]
 fn a_token_with_the_scope_opens_registration() {
     let mut flow = Flow::new();
-    open(&mut flow, Registration::Token);
+    set_registration_mode(&mut flow, Registration::Token);
     let document = json!({ "redirect_uris": [REDIRECT_URI] });
     assert_eq!(register(&mut flow, document.clone(), None), Err((401, "invalid_token")));
-    let plain = flow.world.issued("").access_token;
+    let plain = flow.world.issue_token("").access_token;
     assert_eq!(register(&mut flow, document.clone(), Some(plain)), Err((401, "invalid_token")));
     flow.world.put("register_clients", &Scope::default());
     let app = flow.world.view.get::<Client>("app").expect("it is there").clone();
     flow.world.register("app", Client { scopes: ["register_clients".to_owned()].into(), ..app });
-    let token = flow.world.issued("").access_token;
+    let token = flow.world.issue_token("").access_token;
     assert!(register(&mut flow, document, Some(token)).is_ok());
 }
 
 #[test]
 fn invalid_client_metadata_is_rejected() {
     let mut flow = Flow::new();
-    open(&mut flow, Registration::Open);
+    set_registration_mode(&mut flow, Registration::Open);
     for (document, error) in [
         (json!([]), "invalid_client_metadata"),
         (json!({}), "invalid_redirect_uri"),
@@ -131,7 +135,7 @@ fn invalid_client_metadata_is_rejected() {
 #[test]
 fn native_apps_register_private_use_schemes_but_no_system_schemes() {
     let mut flow = Flow::new();
-    open(&mut flow, Registration::Open);
+    set_registration_mode(&mut flow, Registration::Open);
     let document = |uri: &str| json!({ "token_endpoint_auth_method": "none", "redirect_uris": [uri] });
     for (uri, place) in [
         ("cursor://anysphere.cursor-mcp/oauth/callback", "cursor://anysphere.cursor-mcp"),
@@ -157,7 +161,7 @@ fn native_apps_register_private_use_schemes_but_no_system_schemes() {
 #[test]
 fn self_registered_apps_cannot_have_access_token_claims() {
     let mut flow = Flow::new();
-    open(&mut flow, Registration::Open);
+    set_registration_mode(&mut flow, Registration::Open);
     let document = json!({ "redirect_uris": [REDIRECT_URI], "access_token_claims": true });
     let record = register(&mut flow, document, None).expect("unknown metadata is ignored");
     let id = record["client_id"].as_str().expect("an ID");
@@ -172,29 +176,32 @@ fn self_registered_apps_cannot_have_access_token_claims() {
 #[test]
 fn an_app_manages_its_own_registration_and_no_other() {
     let mut flow = Flow::new();
-    open(&mut flow, Registration::Open);
+    set_registration_mode(&mut flow, Registration::Open);
     let record = register(&mut flow, json!({ "redirect_uris": [REDIRECT_URI] }), None).expect("anybody may");
     let (id, token) = (&record["client_id"], &record["registration_access_token"]);
     let (id, token) = (id.as_str().expect("text").to_owned(), token.as_str().expect("text").to_owned());
     let own = (id.as_str(), token.as_str());
-    let read = manage(&mut flow, own, RegistrationAction::Read).expect("it is its own");
+    let read = manage_client(&mut flow, own, RegistrationAction::Read).expect("it is its own");
     assert_eq!((&read["redirect_uris"], &read["client_secret"]), (&json!([REDIRECT_URI]), &Json::Null));
-    assert_eq!(manage(&mut flow, (&id, "guessed"), RegistrationAction::Read), Err((401, "invalid_token")));
-    assert_eq!(manage(&mut flow, ("web", &token), RegistrationAction::Delete), Err((401, "invalid_token")));
+    assert_eq!(manage_client(&mut flow, (&id, "guessed"), RegistrationAction::Read), Err((401, "invalid_token")));
+    assert_eq!(manage_client(&mut flow, ("web", &token), RegistrationAction::Delete), Err((401, "invalid_token")));
     let another = json!({ "client_id": "web", "redirect_uris": [REDIRECT_URI] });
-    assert_eq!(manage(&mut flow, own, RegistrationAction::Replace(another)), Err((400, "invalid_client_metadata")));
+    assert_eq!(
+        manage_client(&mut flow, own, RegistrationAction::Replace(another)),
+        Err((400, "invalid_client_metadata"))
+    );
     let next =
         json!({ "client_id": id, "client_name": "Newer", "redirect_uris": [REDIRECT_URI, "https://new.example/2"] });
-    let changed = manage(&mut flow, own, RegistrationAction::Replace(next)).expect("it is its own");
+    let changed = manage_client(&mut flow, own, RegistrationAction::Replace(next)).expect("it is its own");
     assert_eq!(changed["client_name"], "Newer");
-    assert_eq!(manage(&mut flow, own, RegistrationAction::Delete), Ok(Json::Null));
-    assert_eq!(manage(&mut flow, own, RegistrationAction::Read), Err((401, "invalid_token")), "it is gone");
+    assert_eq!(manage_client(&mut flow, own, RegistrationAction::Delete), Ok(Json::Null));
+    assert_eq!(manage_client(&mut flow, own, RegistrationAction::Read), Err((401, "invalid_token")), "it is gone");
 }
 
 #[test]
 fn pairwise_subjects_differ_between_apps() {
     let mut flow = Flow::new();
-    open(&mut flow, Registration::Open);
+    set_registration_mode(&mut flow, Registration::Open);
     let mut name_at = |host: &str| {
         let back = format!("https://{host}/back");
         let document = json!({ "redirect_uris": [back], "subject_type": "pairwise" });
@@ -202,7 +209,7 @@ fn pairwise_subjects_differ_between_apps() {
         let (id, secret) = (record["client_id"].as_str().expect("an id"), record["client_secret"].as_str());
         let who = basic(id, secret.expect("a secret"));
         let query = format!("client_id={id}&response_type=code&scope=openid");
-        let code = flow.allowed_code(&query);
+        let code = flow.consented_code(&query);
         let tokens = flow.redeem_as(&who, &code, "").expect("the code is good");
         let sub = claims(tokens.id_token.as_deref().expect("an ID token"))["sub"].clone();
         assert_eq!(flow.userinfo(&tokens).expect("it is good")["sub"], sub);

@@ -4,25 +4,25 @@ use symbolon_core::oauth::{Authorization, OAuthError, PushRequest, pkce_challeng
 use symbolon_core::request::Outcome;
 use symbolon_core::state::Client;
 
-use crate::oauth_fixture::flow::{Flow, VERIFIER, present};
+use crate::oauth_fixture::flow::{Flow, VERIFIER, client_request};
 use crate::oauth_fixture::*;
 
 /// What an app gets back: the name and the value of the first parameter, and its `state`.
-fn answer(flow: &Flow, query: &str) -> (String, String, Option<String>) {
+fn redirect_result(flow: &Flow, query: &str) -> (String, String, Option<String>) {
     let mut back = flow.redirect_params(query, true);
     let state = back.iter().find(|(name, _)| name == "state").map(|(_, state)| state.clone());
     let (name, value) = back.swap_remove(0);
     (name, value, state)
 }
 
-fn push(flow: &Flow, form: &str) -> Result<String, OAuthError> {
-    match flow.world.decide(&PushRequest(present(&basic("web", SECRET), form))) {
+fn push_request(flow: &Flow, form: &str) -> Result<String, OAuthError> {
+    match flow.world.decide(&PushRequest(client_request(&basic("web", SECRET), form))) {
         Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer.map(|pushed| pushed.request_uri),
         Outcome::Work(work) => panic!("{work:?}"),
     }
 }
 
-fn pair(name: &str, value: &str) -> String {
+fn encode_param(name: &str, value: &str) -> String {
     serde_urlencoded::to_string([(name, value)]).expect("a pair")
 }
 
@@ -30,22 +30,22 @@ fn pair(name: &str, value: &str) -> String {
 fn long_state_is_returned_in_every_flow() {
     let flow = Flow::new();
     for state in ["x".repeat(1025), "x".repeat(4096), "{\"a\": \"b+c/d=\"}%".repeat(240), "é".repeat(2048)] {
-        let query = flow.query("").replace("state=s+1", &pair("state", &state));
-        let (code, _, back) = answer(&flow, &query);
+        let query = flow.query("").replace("state=s+1", &encode_param("state", &state));
+        let (code, _, back) = redirect_result(&flow, &query);
         assert_eq!((code.as_str(), back.as_ref()), ("code", Some(&state)));
         let Authorization::Post { fields, .. } = flow.authorize(&format!("{query}&response_mode=form_post"), true)
         else {
             panic!("it comes as a form")
         };
         assert!(fields.contains(&("state", state.clone())));
-        let uri = push(&flow, &query.replace("client_id=web&", "")).expect("it is good");
+        let uri = push_request(&flow, &query.replace("client_id=web&", "")).expect("it is good");
         let (code, _, back) = answer_to_pushed(&flow, &uri);
         assert_eq!((code.as_str(), back), ("code", Some(state)));
     }
 }
 
 fn answer_to_pushed(flow: &Flow, uri: &str) -> (String, String, Option<String>) {
-    let query = format!("client_id=web&{}", pair("request_uri", uri));
+    let query = format!("client_id=web&{}", encode_param("request_uri", uri));
     let question = symbolon_core::oauth::Authorize::new(&query, Some(flow.cookie.clone().into()));
     let Outcome::Done { answer: Authorization::Back(address), .. } = flow.world.decide(&question) else {
         panic!("it is answered")
@@ -62,7 +62,11 @@ fn an_error_has_the_state_whenever_it_can_be_read() {
     let long = "x".repeat(5000);
     for (query, error, state) in [
         (flow.query("").replace("s+1", &long), "invalid_request", Some(long.as_str())),
-        (flow.query("").replace("nonce=n1", &pair("nonce", &"x".repeat(1025))), "invalid_request", Some("s 1")),
+        (
+            flow.query("").replace("nonce=n1", &encode_param("nonce", &"x".repeat(1025))),
+            "invalid_request",
+            Some("s 1"),
+        ),
         (flow.query("&prompt=none+login"), "invalid_request", Some("s 1")),
         (flow.query("&scope=openid"), "invalid_request", Some("s 1")),
         (flow.query("&nonce=n2"), "invalid_request", Some("s 1")),
@@ -71,7 +75,7 @@ fn an_error_has_the_state_whenever_it_can_be_read() {
         (flow.query("&state=s+1"), "invalid_request", Some("s 1")),
         (flow.query("&state=s+2"), "invalid_request", None),
     ] {
-        let (name, value, back) = answer(&flow, &query);
+        let (name, value, back) = redirect_result(&flow, &query);
         assert_eq!((name.as_str(), value.as_str(), back.as_deref()), ("error", error, state), "{query}");
     }
     // If it is unclear which app should get the error, the person sees it instead.
@@ -86,7 +90,7 @@ fn an_error_has_the_state_whenever_it_can_be_read() {
     }
     // Empty parameters count as absent, and unknown parameters are ignored.
     for more in ["&scope=&nonce=", "&utm_source=a&utm_source=b"] {
-        assert_eq!(answer(&flow, &flow.query(more)).0, "code", "{more}");
+        assert_eq!(redirect_result(&flow, &flow.query(more)).0, "code", "{more}");
     }
 }
 
@@ -102,16 +106,17 @@ fn request_with_only_unknown_scopes_is_rejected() {
         ("openid+unheard-of", "code"),
         ("", "code"),
     ] {
-        let (name, value, _) = answer(&flow, &flow.query("").replace("openid+email+read", scope));
+        let (name, value, _) = redirect_result(&flow, &flow.query("").replace("openid+email+read", scope));
         assert_eq!(name, expected, "{scope}");
         assert!(name == "code" || value == "invalid_scope", "{scope}: {value}");
     }
-    let pushed = push(&flow, &flow.query("").replace("openid+email+read", "unheard-of")).expect_err("unknown");
+    let pushed =
+        push_request(&flow, &flow.query("").replace("openid+email+read", "unheard-of")).expect_err("unknown");
     assert_eq!(pushed.error, "invalid_scope");
 
     // When a scope is deleted, existing grants lose only that scope.
     let query = flow.query("").replace("openid+email+read", "read");
-    let code = answer(&flow, &query).1;
+    let code = redirect_result(&flow, &query).1;
     let refresh = flow.redeem(&code, "").expect("the code is good").refresh_token.expect("it may have one");
     flow.world.remove::<symbolon_core::state::Scope>("read");
     for more in ["", "&scope=read"] {
@@ -128,7 +133,7 @@ fn loopback_redirect_uri_accepts_any_port() {
         flow.world.register("phone", Client { redirect_uris: vec![registered.to_owned()], fapi2, ..phone });
         let query = format!(
             "client_id=phone&{}&response_type=code&scope=openid&code_challenge={}&code_challenge_method=S256",
-            pair("redirect_uri", named),
+            encode_param("redirect_uri", named),
             pkce_challenge(VERIFIER)
         );
         !matches!(flow.authorize(&query, true), Authorization::Broken { .. })

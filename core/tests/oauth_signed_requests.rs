@@ -1,32 +1,32 @@
-//! Requests that an app signs and pushes (RFC 9101, RFC 9126; FAPI 2.0 Message Signing): each flaw has its own error, and a code is bound to the
-//! key that was proved with the request.
+//! Tests signed and pushed authorization requests (RFC 9101, RFC 9126; FAPI 2.0 Message Signing): each defect has its
+//! own error, and the code is bound to the request's DPoP key.
 
 use serde_json::{Value as Json, json};
 use symbolon_core::oauth::{Authorization, Authorize, DpopProof, OAuthError, PushRequest};
 use symbolon_core::request::Outcome;
 use symbolon_core::state::{Client, ClientAuthMethod};
 
-use crate::oauth_fixture::flow::{APP, Flow, VERIFIER, present};
+use crate::oauth_fixture::flow::{APP_REDIRECT_URI, Flow, VERIFIER, client_request};
 use crate::oauth_fixture::foreign::ForeignSigner;
 use crate::oauth_fixture::*;
 
-const TYPE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
+const ASSERTION_TYPE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 
 /// An app under FAPI 2.0 that signs its requests, and its key.
-struct Bank {
+struct FapiClient {
     flow: Flow,
     key: ForeignSigner,
 }
 
-impl Bank {
-    fn new(change: impl FnOnce(&mut Client)) -> Bank {
+impl FapiClient {
+    fn new(change: impl FnOnce(&mut Client)) -> FapiClient {
         let (mut flow, key) = (Flow::new(), ForeignSigner::new(40));
         let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
         let auth_method = ClientAuthMethod::PrivateKeyJwt;
         let mut bank = Client { auth_method, jwks: Some(key.jwks()), fapi2: Some(true), ..web };
         change(&mut bank);
         flow.world.register("bank", bank);
-        Bank { flow, key }
+        FapiClient { flow, key }
     }
 
     /// The claims of a valid request, overridden by `other`.
@@ -42,11 +42,11 @@ impl Bank {
         claims
     }
 
-    fn signed(&self, other: &Json) -> String {
+    fn signed_request(&self, other: &Json) -> String {
         format!("request={}", self.key.sign(&json!({ "alg": "ES256" }), &self.claims(other)))
     }
 
-    fn plain(&self, other: &Json) -> String {
+    fn unsigned_request(&self, other: &Json) -> String {
         serde_urlencoded::to_string(
             self.claims(other)
                 .as_object()
@@ -61,9 +61,9 @@ impl Bank {
     fn push(&self, form: &str, proof: Option<&ForeignSigner>) -> Result<String, OAuthError> {
         let world = &self.flow.world;
         let assertion = self.key.assertion(world, "bank", json!({}));
-        let form = format!("{form}&client_assertion_type={TYPE}&client_assertion={assertion}");
-        let proof = proof.map(|key| DpopProof::new(key.proof(world, ("POST", "/par"), None, json!({}))));
-        match world.decide(&PushRequest(present("", &form).with_proof(proof))) {
+        let form = format!("{form}&client_assertion_type={ASSERTION_TYPE}&client_assertion={assertion}");
+        let proof = proof.map(|key| DpopProof::new(key.dpop_proof(world, ("POST", "/par"), None, json!({}))));
+        match world.decide(&PushRequest(client_request("", &form).with_proof(proof))) {
             Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer.map(|pushed| pushed.request_uri),
             Outcome::Work(work) => panic!("{work:?}"),
         }
@@ -80,23 +80,26 @@ impl Bank {
             serde_urlencoded::from_str(address.split_once('?').expect("a query").1).expect("pairs");
         let (assertion, proof) = (
             self.key.assertion(&self.flow.world, "bank", json!({})),
-            by.proof(&self.flow.world, ("POST", "/token"), None, json!({})),
+            by.dpop_proof(&self.flow.world, ("POST", "/token"), None, json!({})),
         );
         let form = format!(
-            "grant_type=authorization_code&code={}&redirect_uri={APP}&code_verifier={VERIFIER}\
-             &client_assertion_type={TYPE}&client_assertion={assertion}",
+            "grant_type=authorization_code&code={}&redirect_uri={APP_REDIRECT_URI}&code_verifier={VERIFIER}\
+             &client_assertion_type={ASSERTION_TYPE}&client_assertion={assertion}",
             back[0].1
         );
-        self.flow.token_with("", &form, Some(proof)).map(drop)
+        self.flow.request_token("", &form, Some(proof)).map(drop)
     }
 }
 
 #[test]
 fn each_defect_in_a_signed_request_has_its_own_error() {
-    let bank = Bank::new(|_| {});
+    let bank = FapiClient::new(|_| {});
     let now = bank.flow.world.now.seconds();
-    assert!(bank.push(&bank.signed(&json!({})), None).is_ok());
-    assert!(bank.push(&bank.signed(&json!({ "nbf": now - 3000, "exp": now + 600 })), None).is_ok(), "60 minutes");
+    assert!(bank.push(&bank.signed_request(&json!({})), None).is_ok());
+    assert!(
+        bank.push(&bank.signed_request(&json!({ "nbf": now - 3000, "exp": now + 600 })), None).is_ok(),
+        "60 minutes"
+    );
     for (other, words) in [
         (json!({ "exp": null }), "must have an nbf"),
         (json!({ "nbf": null }), "must have an nbf"),
@@ -108,7 +111,7 @@ fn each_defect_in_a_signed_request_has_its_own_error() {
         (json!({ "request_uri": "urn:example:x" }), "request_uri"),
         (json!({ "request": "x.y.z" }), "request_uri"),
     ] {
-        let error = bank.push(&bank.signed(&other), None).expect_err("it has a flaw");
+        let error = bank.push(&bank.signed_request(&other), None).expect_err("it has a flaw");
         assert_eq!(error.error, "invalid_request_object", "{other}");
         assert!(error.description.contains(words), "{other}: {error}");
     }
@@ -123,25 +126,26 @@ fn each_defect_in_a_signed_request_has_its_own_error() {
             "invalid_request_object"
         );
     }
-    let missing = bank.push(&bank.signed(&json!({ "redirect_uri": null })), None).expect_err("it is needed");
+    let missing = bank.push(&bank.signed_request(&json!({ "redirect_uri": null })), None).expect_err("it is needed");
     assert_eq!((missing.error, missing.description.as_str()), ("invalid_request", "redirect_uri is missing"));
 }
 
 #[test]
 fn a_proof_binds_the_code_of_signed_and_plain_requests_alike() {
-    let mut bank = Bank::new(|_| {});
+    let mut bank = FapiClient::new(|_| {});
     let (own, thief) = (ForeignSigner::new(50), ForeignSigner::new(51));
-    let jkt = |bank: &Bank, key: &ForeignSigner| {
+    let jkt = |bank: &FapiClient, key: &ForeignSigner| {
         // Read the key's thumbprint from a token that is bound to it.
         let world = &bank.flow.world;
-        let proof = key.proof(world, ("POST", "/token"), None, json!({}));
+        let proof = key.dpop_proof(world, ("POST", "/token"), None, json!({}));
         let question = symbolon_core::oauth::IssueToken(
-            present(&basic("app", SECRET), "grant_type=client_credentials").with_proof(Some(DpopProof::new(proof))),
+            client_request(&basic("app", SECRET), "grant_type=client_credentials")
+                .with_proof(Some(DpopProof::new(proof))),
         );
         let Outcome::Done { answer: Ok(issued), .. } = world.decide(&question) else { panic!("the proof is good") };
         claims(&issued.sign().access_token)["cnf"]["jkt"].clone()
     };
-    for form in [Bank::signed, Bank::plain] {
+    for form in [FapiClient::signed_request, FapiClient::unsigned_request] {
         let uri = bank.push(&form(&bank, &json!({})), Some(&own)).expect("it is good");
         assert_eq!(bank.redeem(&uri, &thief), Err("invalid_grant"));
         let uri = bank.push(&form(&bank, &json!({})), Some(&own)).expect("it is good");
@@ -157,9 +161,9 @@ fn a_proof_binds_the_code_of_signed_and_plain_requests_alike() {
 
 #[test]
 fn client_can_be_required_to_sign_requests() {
-    let bank = Bank::new(|bank| bank.require_signed_request_object = Some(true));
-    assert!(bank.push(&bank.signed(&json!({})), None).is_ok());
-    let refused = bank.push(&bank.plain(&json!({})), None).expect_err("it is not signed");
+    let bank = FapiClient::new(|bank| bank.require_signed_request_object = Some(true));
+    assert!(bank.push(&bank.signed_request(&json!({})), None).is_ok());
+    let refused = bank.push(&bank.unsigned_request(&json!({})), None).expect_err("it is not signed");
     assert_eq!(refused.error, "invalid_request");
     assert!(refused.description.contains("require_signed_request_object"), "{refused}");
 

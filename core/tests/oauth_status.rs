@@ -14,11 +14,11 @@ use symbolon_core::time::Wall;
 
 use crate::oauth_fixture::*;
 
-fn inactive() -> serde_json::Value {
+fn inactive_response() -> serde_json::Value {
     json!({"active": false})
 }
 
-fn later(seconds: u64) -> Wall {
+fn now_plus_s(seconds: u64) -> Wall {
     Wall(NOW.0 + seconds * 1000)
 }
 
@@ -30,20 +30,20 @@ fn revoke(world: &World, token: &str) -> Verdict<Option<(EntryId, Wall)>> {
 #[test]
 fn an_active_token_is_described() {
     let world = World::new();
-    let token = world.issued("scope=read").access_token;
+    let token = world.issue_token("scope=read").access_token;
     let claims = claims(&token);
     let expected = json!({
         "active": true, "scope": "read", "client_id": "app", "token_type": "Bearer", "sub": "app", "aud": ISSUER,
         "iss": ISSUER, "exp": claims["exp"], "iat": claims["iat"], "jti": claims["jti"],
     });
-    assert_eq!(world.introspected(&token), expected);
-    assert_eq!(world.introspected(&format!("{token}&token_type_hint=refresh_token")), expected);
+    assert_eq!(world.introspect_json(&token), expected);
+    assert_eq!(world.introspect_json(&format!("{token}&token_type_hint=refresh_token")), expected);
 }
 
 #[test]
 fn only_a_confidential_client_may_introspect() {
     let world = World::new();
-    let token = world.issued("").access_token;
+    let token = world.issue_token("").access_token;
     let attempts = [(None, "client_id=spa&"), (None, ""), (Some(basic("app", "wrong")), "")];
     for (authorization, parameters) in attempts {
         let verdict = world.introspect(authorization.as_deref(), &format!("{parameters}token={token}"));
@@ -61,43 +61,46 @@ fn only_a_confidential_client_may_introspect() {
 #[test]
 fn a_token_is_inactive_at_its_expiry_and_stays_so_below_the_purge_mark() {
     let mut world = World::new();
-    let token = world.issued("").access_token;
-    world.now = Wall(later(600).0 - 1);
-    assert_eq!(world.introspected(&token)["active"], true);
-    world.now = later(600);
-    assert_eq!(world.introspected(&token), inactive());
+    let token = world.issue_token("").access_token;
+    world.now = Wall(now_plus_s(600).0 - 1);
+    assert_eq!(world.introspect_json(&token)["active"], true);
+    world.now = now_plus_s(600);
+    assert_eq!(world.introspect_json(&token), inactive_response());
 
     world.now = NOW;
-    world.view.entries.purge(later(600));
-    assert_eq!(world.introspected(&token), inactive(), "a clock that went back revives nothing");
+    world.view.entries.purge(now_plus_s(600));
+    assert_eq!(world.introspect_json(&token), inactive_response(), "a clock that went back revives nothing");
     assert_eq!(verify(&world.view, &token, NOW, &SignatureCache::default()), Err(TokenError::Expired));
 }
 
 #[test]
 fn future_dated_token_is_not_yet_valid() {
     let mut world = World::new();
-    world.now = later(11);
-    let token = world.issued("").access_token;
+    world.now = now_plus_s(11);
+    let token = world.issue_token("").access_token;
     assert_eq!(verify(&world.view, &token, NOW, &SignatureCache::default()), Err(TokenError::NotYetValid));
-    assert!(verify(&world.view, &token, later(1), &SignatureCache::default()).is_ok(), "within the drift budget");
+    assert!(
+        verify(&world.view, &token, now_plus_s(1), &SignatureCache::default()).is_ok(),
+        "within the drift budget"
+    );
 }
 
 #[test]
 fn a_revoked_token_is_inactive() {
     let mut world = World::new();
-    let (token, other) = (world.issued("").access_token, world.issued("").access_token);
+    let (token, other) = (world.issue_token("").access_token, world.issue_token("").access_token);
     let Verdict::Done(Some((id, expires))) = revoke(&world, &token) else { panic!("not revoked") };
-    assert_eq!(expires, later(600));
+    assert_eq!(expires, now_plus_s(600));
     world.view.entries.insert(expires, id, EntryValue::default());
-    assert_eq!(world.introspected(&token), inactive());
-    assert_eq!(world.introspected(&other)["active"], true);
+    assert_eq!(world.introspect_json(&token), inactive_response());
+    assert_eq!(world.introspect_json(&other)["active"], true);
     assert_eq!(revoke(&world, &token), Verdict::Done(None), "twice is once");
 }
 
 #[test]
 fn only_the_client_of_a_token_revokes_it() {
     let world = World::new();
-    let token = world.issued("").access_token;
+    let token = world.issue_token("").access_token;
     let stranger = world.revoke(None, &format!("client_id=post&client_secret={SECRET}&token={token}"));
     let Verdict::Refused(error) = stranger else { panic!("{stranger:?}") };
     assert_eq!((error.error, error.status), ("invalid_grant", 400));
@@ -110,12 +113,12 @@ fn only_the_client_of_a_token_revokes_it() {
 #[test]
 fn revoking_an_invalid_token_succeeds() {
     let mut world = World::new();
-    let token = world.issued("").access_token;
+    let token = world.issue_token("").access_token;
     assert_eq!(revoke(&world, "garbage"), Verdict::Done(None));
     assert_eq!(revoke(&world, "garbage&token_type_hint=unheard_of"), Verdict::Done(None));
     let hinted = revoke(&world, &format!("{token}&token_type_hint=refresh_token"));
     assert!(matches!(hinted, Verdict::Done(Some(_))), "a wrong hint changes nothing");
-    world.now = later(600);
+    world.now = now_plus_s(600);
     assert_eq!(revoke(&world, &token), Verdict::Done(None));
     let Verdict::Refused(error) = revoke(&world, "") else { panic!("no token") };
     assert_eq!(error.error, "invalid_request");
@@ -124,16 +127,16 @@ fn revoking_an_invalid_token_succeeds() {
 #[test]
 fn tokens_end_with_their_client() {
     let mut world = World::new();
-    let token = world.issued("").access_token;
+    let token = world.issue_token("").access_token;
     world.delete_client("app");
-    assert_eq!(world.introspected(&token), inactive());
+    assert_eq!(world.introspect_json(&token), inactive_response());
 }
 
 #[test]
 fn only_client_and_audience_may_introspect_a_token() {
     let mut world = World::new();
-    let token = world.issued("").access_token;
-    let told = |world: &World, client: &str| {
+    let token = world.issue_token("").access_token;
+    let response = |world: &World, client: &str| {
         let Verdict::Done(answer) = world.introspect(Some(&basic(client, SECRET)), &format!("token={token}")) else {
             panic!("no answer")
         };
@@ -141,17 +144,17 @@ fn only_client_and_audience_may_introspect_a_token() {
     };
     let stranger = client(ClientAuthMethod::SecretBasic, &[]);
     world.register("api", stranger.clone());
-    assert!(told(&world, "app") && !told(&world, "api"));
+    assert!(response(&world, "app") && !response(&world, "api"));
     world.register("api", Client { audience: vec![ISSUER.into()], ..stranger.clone() });
-    assert!(told(&world, "api"), "it is meant for whoever stands for the issuer");
+    assert!(response(&world, "api"), "it is meant for whoever stands for the issuer");
     world.register("api", Client { introspects_all: true, ..stranger });
-    assert!(told(&world, "api"));
+    assert!(response(&world, "api"));
 }
 
 #[test]
 fn stale_node_reports_unavailable_instead_of_inactive() {
     let mut world = World::new();
-    let token = world.issued("").access_token;
+    let token = world.issue_token("").access_token;
     world.view.is_caught_up = false;
     let Verdict::Refused(error) = world.introspect(Some(&basic("app", SECRET)), &format!("token={token}")) else {
         panic!("it may have been revoked meanwhile")
@@ -162,64 +165,68 @@ fn stale_node_reports_unavailable_instead_of_inactive() {
 #[test]
 fn client_cutoff_revokes_existing_tokens_but_not_later_ones() {
     let mut world = World::new();
-    let before = world.issued("").access_token;
+    let before = world.issue_token("").access_token;
     let cut = |world: &mut World, subject: CutoffSubject<'_>, number| {
         let names = CutoffVector::singleton(ReplicaId { node: NodeId([9; 16]), incarnation: Incarnation(1) }, number);
-        world.view.entries.insert(later(86_400), subject.entry(), names.write());
+        world.view.entries.insert(now_plus_s(86_400), subject.entry(), names.write());
     };
     cut(&mut world, CutoffSubject::Client("post"), 1);
     assert!(verify(&world.view, &before, NOW, &SignatureCache::default()).is_ok(), "another client's");
     cut(&mut world, CutoffSubject::Client("app"), 1);
     assert_eq!(verify(&world.view, &before, NOW, &SignatureCache::default()), Err(TokenError::Revoked));
-    let after = world.issued("").access_token;
+    let after = world.issue_token("").access_token;
     assert!(verify(&world.view, &after, NOW, &SignatureCache::default()).is_ok());
     cut(&mut world, CutoffSubject::Everybody, 2);
     assert_eq!(verify(&world.view, &after, NOW, &SignatureCache::default()), Err(TokenError::Revoked));
-    assert!(verify(&world.view, &world.issued("").access_token, NOW, &SignatureCache::default()).is_ok());
+    assert!(verify(&world.view, &world.issue_token("").access_token, NOW, &SignatureCache::default()).is_ok());
 }
 
 #[test]
 fn unknown_key_is_looked_up_only_for_otherwise_valid_tokens() {
-    let (mut world, mut elsewhere) = (World::new(), World::with(soft_crypto(2)));
-    let token = elsewhere.issued("").access_token;
+    let (mut world, mut elsewhere) = (World::new(), World::with_crypto(soft_crypto(2)));
+    let token = elsewhere.issue_token("").access_token;
     let body = |token: &str| format!("client_id=post&client_secret={SECRET}&token={token}");
     let kid = elsewhere.keys[0].published.kid.to_string();
-    let asked = DataKey::TokenKey(kid);
-    let missing = Verdict::Missing(asked.clone(), Ok(Introspection::Inactive));
+    let lookup = DataKey::TokenKey(kid);
+    let missing = Verdict::Missing(lookup.clone(), Ok(Introspection::Inactive));
     assert_eq!(world.introspect(None, &body(&token)), missing);
-    assert_eq!(revoke(&world, &token), Verdict::Missing(asked, Ok(None)));
+    assert_eq!(revoke(&world, &token), Verdict::Missing(lookup, Ok(None)));
 
     elsewhere.view.config = Arc::new(Config { issuer: "https://other.example".into(), ..config() });
-    assert_eq!(world.introspected(&elsewhere.issued("").access_token), inactive());
-    world.now = later(600);
-    assert_eq!(world.introspected(&token), inactive());
+    assert_eq!(world.introspect_json(&elsewhere.issue_token("").access_token), inactive_response());
+    world.now = now_plus_s(600);
+    assert_eq!(world.introspect_json(&token), inactive_response());
 
     world.now = NOW;
     let key = elsewhere.keys[0].clone();
-    world.publish(&key, KeyStage::Upcoming);
-    assert_eq!(world.introspected(&token)["active"], true, "its owner has activated it, and the news is on its way");
+    world.publish_key(&key, KeyStage::Upcoming);
+    assert_eq!(
+        world.introspect_json(&token)["active"],
+        true,
+        "its owner has activated it, and the news is on its way"
+    );
 }
 
 #[test]
 fn withdrawn_key_is_rejected_without_peer_lookup() {
     let mut world = World::new();
-    let (token, kid) = (world.issued("").access_token, world.keys[0].published.kid.clone());
+    let (token, kid) = (world.issue_token("").access_token, world.keys[0].published.kid.clone());
     world.put_value(status::KEYS, &kid, status::denied_value());
     assert_eq!(verify(&world.view, &token, NOW, &SignatureCache::default()), Err(TokenError::WithdrawnKey));
     assert_eq!(jwks(&world.view, NOW), json!({"keys": []}));
     world.view.token_keys.remove(&kid);
-    assert_eq!(world.introspected(&token), inactive());
+    assert_eq!(world.introspect_json(&token), inactive_response());
 }
 
 #[test]
 fn retiring_key_verifies_only_until_its_expiry() {
     let mut world = World::new();
-    let (token, kid) = (world.issued("").access_token, world.keys[0].published.kid.clone());
-    world.restage(&kid, KeyStage::Retiring(later(60)));
-    assert!(verify(&world.view, &token, Wall(later(60).0 - 1), &SignatureCache::default()).is_ok());
-    assert_eq!(verify(&world.view, &token, later(60), &SignatureCache::default()), Err(TokenError::RetiredKey));
-    assert_eq!(jwks(&world.view, later(60)), json!({"keys": []}));
-    world.view.entries.purge(later(60));
+    let (token, kid) = (world.issue_token("").access_token, world.keys[0].published.kid.clone());
+    world.set_key_stage(&kid, KeyStage::Retiring(now_plus_s(60)));
+    assert!(verify(&world.view, &token, Wall(now_plus_s(60).0 - 1), &SignatureCache::default()).is_ok());
+    assert_eq!(verify(&world.view, &token, now_plus_s(60), &SignatureCache::default()), Err(TokenError::RetiredKey));
+    assert_eq!(jwks(&world.view, now_plus_s(60)), json!({"keys": []}));
+    world.view.entries.purge(now_plus_s(60));
     assert_eq!(
         verify(&world.view, &token, NOW, &SignatureCache::default()),
         Err(TokenError::RetiredKey),
@@ -230,9 +237,9 @@ fn retiring_key_verifies_only_until_its_expiry() {
 #[test]
 fn the_key_set_is_the_sorted_union_of_what_may_sign() {
     let mut world = World::new();
-    for stage in [KeyStage::Upcoming, KeyStage::Retiring(later(60))] {
+    for stage in [KeyStage::Upcoming, KeyStage::Retiring(now_plus_s(60))] {
         let key = OwnKey::mint(&world.crypto, NOW);
-        world.publish(&key, stage);
+        world.publish_key(&key, stage);
     }
     let set = jwks(&world.view, NOW);
     let keys = set["keys"].as_array().expect("an array");
@@ -280,7 +287,7 @@ fn metadata_lists_the_supported_endpoints() {
 #[test]
 fn an_empty_view_finds_nothing() {
     let mut world = World::new();
-    let token = world.issued("").access_token;
+    let token = world.issue_token("").access_token;
     world.view.entries = ExpiringMap::new(Wall(u64::MAX));
-    assert_eq!(world.introspected(&token), inactive());
+    assert_eq!(world.introspect_json(&token), inactive_response());
 }

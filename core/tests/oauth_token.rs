@@ -37,17 +37,17 @@ fn assert_refused(verdict: Verdict<TokenReply>, name: &str, status: u16) {
     assert!(!error.to_string().contains("s3cret"));
 }
 
-fn app() -> String {
+fn app_auth() -> String {
     basic("app", SECRET)
 }
 
 #[test]
 fn access_token_has_rfc_9068_claims() {
     let world = World::new();
-    let reply = world.issued("scope=read");
+    let reply = world.issue_token("scope=read");
     assert_eq!((reply.token_type, reply.expires_in, reply.scope.as_deref()), ("Bearer", 600, Some("read")));
 
-    let header = part(&reply.access_token, 0);
+    let header = jwt_part(&reply.access_token, 0);
     let kid = thumbprint(&world.keys[0].published.public);
     assert_eq!(header, serde_json::json!({"typ": "at+jwt", "alg": "ES256", "kid": kid}));
     let claims = claims(&reply.access_token);
@@ -63,7 +63,7 @@ fn access_token_has_rfc_9068_claims() {
 
 #[test]
 fn the_reply_is_the_json_of_rfc_6749() {
-    let reply = World::new().issued("");
+    let reply = World::new().issue_token("");
     let json = serde_json::to_value(&reply).expect("JSON");
     assert_eq!(json["token_type"], "Bearer");
     assert_eq!(json["scope"], "read write", "without a question, everything that the client may have");
@@ -73,9 +73,9 @@ fn the_reply_is_the_json_of_rfc_6749() {
 #[test]
 fn tokens_are_deterministic_per_seed_and_have_unique_ids() {
     let (one, other) = (World::new(), World::new());
-    let first = one.issued("");
-    assert_eq!(first, other.issued(""));
-    assert_ne!(claims(&first.access_token)["jti"], claims(&one.issued("").access_token)["jti"]);
+    let first = one.issue_token("");
+    assert_eq!(first, other.issue_token(""));
+    assert_ne!(claims(&first.access_token)["jti"], claims(&one.issue_token("").access_token)["jti"]);
 }
 
 /// OIDCCServerTestClientSecretPost, FAPI2SPFinalEnsureClientIdInTokenEndpoint
@@ -84,7 +84,7 @@ fn a_secret_may_come_in_the_header_or_in_the_form() {
     let world = World::new();
     let post = format!("{GRANT}&client_id=post&client_secret={SECRET}");
     assert!(matches!(world.token(None, &post), Verdict::Done(_)));
-    let app = app();
+    let app = app_auth();
     for header in [app.as_str(), &app.replace("Basic", "bASIC"), &app.replace(' ', "  ")] {
         assert!(matches!(world.token(Some(header), &format!("{GRANT}&client_id=app")), Verdict::Done(_)));
     }
@@ -100,7 +100,7 @@ fn a_secret_may_come_in_the_header_or_in_the_form() {
 #[test]
 fn multiple_authentication_methods_are_rejected() {
     let world = World::new();
-    let app = app();
+    let app = app_auth();
     for more in ["client_secret=x", "client_assertion=x", "client_id=other"] {
         assert_refused(world.token(Some(&app), &format!("{GRANT}&{more}")), "invalid_request", 400);
     }
@@ -174,7 +174,7 @@ fn former_secret_is_valid_until_its_expiry() {
         assert!(matches!(world.token(Some(&basic("app", good)), GRANT), Verdict::Done(_)));
     }
     world.now = Wall(NOW.0 + 1);
-    assert_refused(world.token(Some(&app()), GRANT), "invalid_client", 401);
+    assert_refused(world.token(Some(&app_auth()), GRANT), "invalid_client", 401);
     assert!(matches!(world.token(Some(&basic("app", "new")), GRANT), Verdict::Done(_)));
 }
 
@@ -186,19 +186,19 @@ fn unknown_client_is_looked_up_and_deleted_client_is_rejected() {
     assert_eq!((id.as_str(), error.error, error.status), ("elsewhere", "invalid_client", 401));
 
     world.delete_client("app");
-    assert_refused(world.token(Some(&app()), GRANT), "invalid_client", 401);
+    assert_refused(world.token(Some(&app_auth()), GRANT), "invalid_client", 401);
     world.delete_client("never-seen");
     assert_refused(world.token(Some(&basic("never-seen", SECRET)), GRANT), "invalid_client", 401);
 
     world.put_value(status::CLIENTS, "app", status::reinstated_value());
-    assert!(matches!(world.token(Some(&app()), GRANT), Verdict::Done(_)));
+    assert!(matches!(world.token(Some(&app_auth()), GRANT), Verdict::Done(_)));
 }
 
 #[test]
 fn client_replicated_without_its_secret_triggers_peer_lookup() {
     let mut world = World::new();
     world.remove::<ClientSecret>("app");
-    assert!(matches!(world.token(Some(&app()), GRANT), Verdict::Missing(DataKey::Client(_), Err(_))));
+    assert!(matches!(world.token(Some(&app_auth()), GRANT), Verdict::Missing(DataKey::Client(_), Err(_))));
     // An empty secret must not match the placeholder hash that stands for no secret.
     assert!(matches!(world.token(Some(&basic("app", "")), GRANT), Verdict::Missing(DataKey::Client(_), Err(_))));
 }
@@ -206,10 +206,10 @@ fn client_replicated_without_its_secret_triggers_peer_lookup() {
 #[test]
 fn a_grant_is_known_allowed_and_for_confidential_clients() {
     let mut world = World::new();
-    assert_refused(world.token(Some(&app()), "scope=read"), "invalid_request", 400);
-    assert_refused(world.token(Some(&app()), "grant_type="), "invalid_request", 400);
+    assert_refused(world.token(Some(&app_auth()), "scope=read"), "invalid_request", 400);
+    assert_refused(world.token(Some(&app_auth()), "grant_type="), "invalid_request", 400);
     for grant in ["password", "implicit", "CLIENT_CREDENTIALS", "%00"] {
-        assert_refused(world.token(Some(&app()), &format!("grant_type={grant}")), "unsupported_grant_type", 400);
+        assert_refused(world.token(Some(&app_auth()), &format!("grant_type={grant}")), "unsupported_grant_type", 400);
     }
     assert_refused(world.token(None, &format!("{GRANT}&client_id=spa")), "unauthorized_client", 400);
     let grants = ["refresh_token".to_owned()].into();
@@ -222,10 +222,10 @@ fn a_grant_is_known_allowed_and_for_confidential_clients() {
 fn a_parameter_twice_is_refused_and_an_unknown_one_ignored() {
     let world = World::new();
     for twice in ["scope=read&scope=read", "scope=&scope=read", "sc%6Fpe=read&scope=read", "x=1&x=2"] {
-        assert_refused(world.token(Some(&app()), &format!("{GRANT}&{twice}")), "invalid_request", 400);
+        assert_refused(world.token(Some(&app_auth()), &format!("{GRANT}&{twice}")), "invalid_request", 400);
     }
     // OIDCCEnsureRequestWithUnknownParameterSucceeds, at the token endpoint
-    assert!(matches!(world.token(Some(&app()), &format!("{GRANT}&extra=foobar")), Verdict::Done(_)));
+    assert!(matches!(world.token(Some(&app_auth()), &format!("{GRANT}&extra=foobar")), Verdict::Done(_)));
 }
 
 /// FAPI2SPFinalEnsureOtherScopeOrderSucceeds
@@ -233,12 +233,12 @@ fn a_parameter_twice_is_refused_and_an_unknown_one_ignored() {
 fn scopes_are_a_subset_of_the_clients_in_any_order() {
     let world = World::new();
     for (asked, granted) in [("write+read", "write read"), ("read+read", "read"), ("+read++write+", "read write")] {
-        assert_eq!(world.issued(&format!("scope={asked}")).scope.as_deref(), Some(granted));
+        assert_eq!(world.issue_token(&format!("scope={asked}")).scope.as_deref(), Some(granted));
     }
     let many = "read+".repeat(65);
-    assert_eq!(world.issued(&format!("scope={many}")).scope.as_deref(), Some("read"));
+    assert_eq!(world.issue_token(&format!("scope={many}")).scope.as_deref(), Some("read"));
     for bad in ["admin", "read+admin", "Read", "%22", "read%09write", "read%00"] {
-        assert_refused(world.token(Some(&app()), &format!("{GRANT}&scope={bad}")), "invalid_scope", 400);
+        assert_refused(world.token(Some(&app_auth()), &format!("{GRANT}&scope={bad}")), "invalid_scope", 400);
     }
 }
 
@@ -246,10 +246,10 @@ fn scopes_are_a_subset_of_the_clients_in_any_order() {
 fn a_scope_whose_definition_was_removed_is_granted_no_more() {
     let mut world = World::new();
     world.remove::<Scope>("write");
-    assert_eq!(world.issued("").scope.as_deref(), Some("read"));
-    assert_refused(world.token(Some(&app()), &format!("{GRANT}&scope=write")), "invalid_scope", 400);
+    assert_eq!(world.issue_token("").scope.as_deref(), Some("read"));
+    assert_refused(world.token(Some(&app_auth()), &format!("{GRANT}&scope=write")), "invalid_scope", 400);
     world.remove::<Scope>("read");
-    let reply = world.issued("");
+    let reply = world.issue_token("");
     assert_eq!(reply.scope, None);
     assert!(claims(&reply.access_token).get("scope").is_none());
 }
@@ -266,10 +266,14 @@ fn more_scopes_than_the_bound_are_refused() {
         client(ClientAuthMethod::SecretBasic, &names.iter().map(String::as_str).collect::<Vec<_>>()),
     );
     assert!(matches!(
-        world.token(Some(&app()), &format!("{GRANT}&scope={}", names[..64].join("+"))),
+        world.token(Some(&app_auth()), &format!("{GRANT}&scope={}", names[..64].join("+"))),
         Verdict::Done(_)
     ));
-    assert_refused(world.token(Some(&app()), &format!("{GRANT}&scope={}", names.join("+"))), "invalid_scope", 400);
+    assert_refused(
+        world.token(Some(&app_auth()), &format!("{GRANT}&scope={}", names.join("+"))),
+        "invalid_scope",
+        400,
+    );
 }
 
 #[test]
@@ -278,14 +282,14 @@ fn a_resource_narrows_the_audience_and_never_widens_it() {
     let audience = ["https://a.example", "https://b.example"].map(str::to_owned).to_vec();
     let with_audience = Client { audience, ..client(ClientAuthMethod::SecretBasic, &["read"]) };
     world.register("app", with_audience);
-    let aud = |parameters: &str| claims(&world.issued(parameters).access_token)["aud"].clone();
+    let aud = |parameters: &str| claims(&world.issue_token(parameters).access_token)["aud"].clone();
     let both = serde_json::json!(["https://a.example", "https://b.example"]);
     assert_eq!(aud(""), both);
     assert_eq!(aud("resource=https://b.example"), "https://b.example");
     assert_eq!(aud("audience=https://a.example"), "https://a.example");
     assert_eq!(aud("resource=https://a.example&resource=https://b.example"), both);
     for bad in [ISSUER, "https://c.example", "https://a.example/a", "x&resource=https://a.example"] {
-        assert_refused(world.token(Some(&app()), &format!("{GRANT}&resource={bad}")), "invalid_target", 400);
+        assert_refused(world.token(Some(&app_auth()), &format!("{GRANT}&resource={bad}")), "invalid_target", 400);
     }
     let many = "&resource=https://a.example".repeat(20);
     assert_eq!(aud(&many[1..]), "https://a.example");
@@ -299,7 +303,7 @@ fn lifetimes_come_from_the_client_and_are_bounded() {
     {
         let lasting = Client { access_token_ttl_s: configured, ..client(ClientAuthMethod::SecretBasic, &[]) };
         world.register("app", lasting);
-        let reply = world.issued("");
+        let reply = world.issue_token("");
         assert_eq!(reply.expires_in, lifetime);
         assert_eq!(claims(&reply.access_token)["exp"].as_u64(), Some(NOW.seconds() + lifetime));
     }
@@ -307,17 +311,17 @@ fn lifetimes_come_from_the_client_and_are_bounded() {
     config.tokens.access_ttl = Duration::MAX;
     world.view.config = Arc::new(config);
     world.register("app", client(ClientAuthMethod::SecretBasic, &[]));
-    assert_eq!(world.issued("").expires_in, MAX_ACCESS_TTL.as_secs());
+    assert_eq!(world.issue_token("").expires_in, MAX_ACCESS_TTL.as_secs());
 }
 
 #[test]
 fn node_that_cannot_sign_or_is_not_ready_reports_unavailable() {
     let mut world = World::new();
     world.view.readiness.reasons.push(("clock", "the clock jumped".into()));
-    assert_refused(world.token(Some(&app()), GRANT), "temporarily_unavailable", 503);
+    assert_refused(world.token(Some(&app_auth()), GRANT), "temporarily_unavailable", 503);
     world.view.readiness = Readiness::default();
     world.view.signer = None;
-    let error = refusal(world.token(Some(&app()), GRANT));
+    let error = refusal(world.token(Some(&app_auth()), GRANT));
     assert_eq!((error.error, error.status, error.retry_after_s), ("temporarily_unavailable", 503, Some(2)));
 }
 

@@ -29,9 +29,9 @@ struct Fixture {
     world: World,
     key: ForeignSigner,
     /// The provider's response at each address.
-    says: BTreeMap<&'static str, Json>,
+    responses: BTreeMap<&'static str, Json>,
     /// Claims that override the correct ones in the ID token.
-    other: Json,
+    claim_overrides: Json,
     /// The header of the ID token.
     header: Json,
     /// All requests that were sent to the provider.
@@ -71,8 +71,16 @@ impl Fixture {
             "name": "Ada", "groups": ["all", "it"],
         });
         let keys = serde_json::from_str(&key.jwks()).expect("JSON");
-        let says = [("/.well-known/openid-configuration", metadata), ("/userinfo", userinfo), ("/jwks", keys)].into();
-        Fixture { world, key, says, other: json!({}), header: json!({ "alg": "ES256" }), calls: Vec::new() }
+        let responses =
+            [("/.well-known/openid-configuration", metadata), ("/userinfo", userinfo), ("/jwks", keys)].into();
+        Fixture {
+            world,
+            key,
+            responses,
+            claim_overrides: json!({}),
+            header: json!({ "alg": "ES256" }),
+            calls: Vec::new(),
+        }
     }
 
     /// Decides a question. The provider answers its requests, and no peer has newer data.
@@ -82,7 +90,7 @@ impl Fixture {
             let on = Context {
                 state: &self.world.view,
                 known: &known,
-                now: self.world.reading(),
+                now: self.world.clock_reading(),
                 crypto: &self.world.crypto,
             };
             match question.decide(&on) {
@@ -93,7 +101,7 @@ impl Fixture {
                     let path = call.address.strip_prefix(PROVIDER_URL).expect("nobody else is called").to_owned();
                     let text = match path.as_str() {
                         "/token" => Some(self.tokens(nonce).to_string()),
-                        path => self.says.get(path).map(Json::to_string),
+                        path => self.responses.get(path).map(Json::to_string),
                     };
                     let address = call.address.clone();
                     self.calls.push(call);
@@ -110,7 +118,9 @@ impl Fixture {
         let mut claims = json!({
             "iss": PROVIDER_URL, "aud": "us & them", "sub": "ada-there", "iat": now, "exp": now + 300, "nonce": nonce,
         });
-        let (Json::Object(all), Json::Object(other)) = (&mut claims, self.other.clone()) else { panic!("objects") };
+        let (Json::Object(all), Json::Object(other)) = (&mut claims, self.claim_overrides.clone()) else {
+            panic!("objects")
+        };
         all.extend(other);
         all.retain(|_, value| !value.is_null());
         json!({ "access_token": "at", "token_type": "Bearer", "id_token": self.key.sign(&self.header, &claims) })
@@ -167,40 +177,40 @@ fn identity(subject: &str, claims: Json) -> ExternalIdentity {
     ExternalIdentity { upstream: "work".into(), subject: subject.into(), claims, authenticated: None }
 }
 
-fn later_by(seconds: u64) -> Wall {
+fn now_plus_s(seconds: u64) -> Wall {
     Wall(NOW.0 + seconds * 1000)
 }
 
 #[test]
 fn upstream_sign_in_redirects_and_redeems_the_code() {
-    let mut play = Fixture::new();
-    let (asked, cookie) = play.start(&format!("{REQUEST}&prompt=login&max_age=60")).expect("it is there");
+    let mut fixture = Fixture::new();
+    let (asked, cookie) = fixture.start(&format!("{REQUEST}&prompt=login&max_age=60")).expect("it is there");
     assert_eq!(asked["scope"], "openid profile email");
     assert_eq!(asked["redirect_uri"], format!("{ISSUER}/ui/upstream/work/back"));
     assert_eq!((asked["prompt"].as_str(), asked["max_age"].as_str()), ("login", "60"));
     assert_eq!((asked["nonce"].len(), cookie.len()), (43, 43));
     assert_ne!(asked["nonce"], cookie, "the provider does not learn the cookie");
 
-    play.calls.clear();
-    play.other = json!({ "auth_time": play.world.now.seconds() - 5 });
+    fixture.calls.clear();
+    fixture.claim_overrides = json!({ "auth_time": fixture.world.now.seconds() - 5 });
     let back = format!("code=c&state={}&iss={PROVIDER_URL}", asked["state"]);
-    let who = play.callback(&back, Some(&cookie), &asked["nonce"]).who.expect("all is right");
+    let who = fixture.callback(&back, Some(&cookie), &asked["nonce"]).who.expect("all is right");
     assert_eq!((who.subject.as_str(), &who.claims["name"]), ("ada-there", &json!("Ada")));
-    assert_eq!(who.authenticated, Some(Wall(play.world.now.0 - 5000)));
-    let token = play.calls.iter().find(|call| call.form.is_some()).expect("the code was redeemed");
+    assert_eq!(who.authenticated, Some(Wall(fixture.world.now.0 - 5000)));
+    let token = fixture.calls.iter().find(|call| call.form.is_some()).expect("the code was redeemed");
     // Both parts are form-encoded before they are put together (RFC 6749, section 2.3.1).
     assert_eq!(token.authorization.as_ref().expect("a secret").as_str(), basic("us+%26+them", "a%2Bb%2Fc"));
     let form: BTreeMap<String, String> =
         serde_urlencoded::from_str(token.form.as_ref().expect("a form")).expect("pairs");
     assert_eq!(pkce_challenge(&form["code_verifier"]), asked["code_challenge"]);
     assert_eq!((form["code"].as_str(), &form["redirect_uri"]), ("c", &asked["redirect_uri"]));
-    assert_eq!(play.calls.iter().filter(|call| call.form.is_some()).count(), 1, "a code is redeemed once");
+    assert_eq!(fixture.calls.iter().filter(|call| call.form.is_some()).count(), 1, "a code is redeemed once");
 
-    let IssuedSession { cookie, session } = play.log_in(&who).expect("she gets a user");
+    let IssuedSession { cookie, session } = fixture.log_in(&who).expect("she gets a user");
     assert_eq!((session.user.as_str(), session.authenticated), ("ada", who.authenticated.expect("it was told")));
-    let opened = play.decide(&OpenSession { cookie }, "").0.expect("any node takes the cookie");
+    let opened = fixture.decide(&OpenSession { cookie }, "").0.expect("any node takes the cookie");
     assert_eq!(opened, session);
-    let profile = play.world.view.get::<Profile>("ada").expect("a profile");
+    let profile = fixture.world.view.get::<Profile>("ada").expect("a profile");
     assert_eq!((profile.email.as_deref(), profile.email_verified), (Some("ada@example.org"), Some(false)));
 }
 
@@ -227,48 +237,50 @@ fn invalid_id_tokens_are_rejected() {
         (json!({ "sub": "eve" }), "userinfo subject"),
     ];
     for (other, why) in wrong {
-        let mut play = Fixture::new();
-        play.other = other.clone();
-        let fault = play.run_flow(REQUEST).expect_err("it is wrong").to_string();
+        let mut fixture = Fixture::new();
+        fixture.claim_overrides = other.clone();
+        let fault = fixture.run_flow(REQUEST).expect_err("it is wrong").to_string();
         assert!(fault.contains(why), "{other}: {fault}");
-        assert_eq!(play.count(UpstreamIdentity::COLLECTION), 0);
+        assert_eq!(fixture.count(UpstreamIdentity::COLLECTION), 0);
         let told_early =
-            play.calls.iter().any(|call| call.address.ends_with("/userinfo")) && !why.starts_with("userinfo");
+            fixture.calls.iter().any(|call| call.address.ends_with("/userinfo")) && !why.starts_with("userinfo");
         assert!(!told_early, "{other}: userinfo is asked only after the ID token held");
     }
     let mut right = Fixture::new();
-    right.other = json!({ "aud": ["us & them", "others"], "azp": "us & them" });
+    right.claim_overrides = json!({ "aud": ["us & them", "others"], "azp": "us & them" });
     right.run_flow(REQUEST).expect("the party is named");
 }
 
 #[test]
 fn unsigned_or_wrongly_signed_id_token_is_rejected() {
     for header in [json!({ "alg": "none" }), json!({ "alg": "HS256" }), json!({ "alg": "ES256", "crit": ["x"] })] {
-        let mut play = Fixture::new();
-        play.header = header.clone();
+        let mut fixture = Fixture::new();
+        fixture.header = header.clone();
         assert!(
-            play.run_flow(REQUEST).expect_err("it is wrong").to_string().contains("supported algorithm"),
+            fixture.run_flow(REQUEST).expect_err("it is wrong").to_string().contains("supported algorithm"),
             "{header}"
         );
     }
-    let mut play = Fixture::new();
-    play.header = json!({ "alg": "ES256", "kid": "unknown" });
-    assert!(play.run_flow(REQUEST).expect_err("no such key").to_string().contains("provider's keys"));
-    let mut play = Fixture::new();
-    play.says.insert("/jwks", serde_json::from_str(&ForeignSigner::new(8).jwks()).expect("JSON"));
-    assert!(play.run_flow(REQUEST).expect_err("another key").to_string().contains("provider's keys"));
+    let mut fixture = Fixture::new();
+    fixture.header = json!({ "alg": "ES256", "kid": "unknown" });
+    assert!(fixture.run_flow(REQUEST).expect_err("no such key").to_string().contains("provider's keys"));
+    let mut fixture = Fixture::new();
+    fixture.responses.insert("/jwks", serde_json::from_str(&ForeignSigner::new(8).jwks()).expect("JSON"));
+    assert!(fixture.run_flow(REQUEST).expect_err("another key").to_string().contains("provider's keys"));
     // Unusable keys are skipped. Without a `kid`, every key of the right type is tried.
-    let mut play = Fixture::new();
-    let (other, own) = (ForeignSigner::new(8).jwk(), play.key.jwk());
-    play.says.insert("/jwks", json!({ "keys": [{ "kty": "XYZ" }, { "kty": "RSA", "n": "!", "e": 5 }, other, own] }));
-    play.run_flow(REQUEST).expect("one of them fits");
+    let mut fixture = Fixture::new();
+    let (other, own) = (ForeignSigner::new(8).jwk(), fixture.key.jwk());
+    fixture
+        .responses
+        .insert("/jwks", json!({ "keys": [{ "kty": "XYZ" }, { "kty": "RSA", "n": "!", "e": 5 }, other, own] }));
+    fixture.run_flow(REQUEST).expect("one of them fits");
 }
 
 #[test]
 fn cached_keys_are_fetched_again_when_none_matches() {
-    let mut play = Fixture::new();
-    let (asked, cookie) = play.start(REQUEST).expect("it is there");
-    let tokens = play.tokens(&asked["nonce"]).to_string();
+    let mut fixture = Fixture::new();
+    let (asked, cookie) = fixture.start(REQUEST).expect("it is there");
+    let tokens = fixture.tokens(&asked["nonce"]).to_string();
     let answer = Form::parse(format!("code=c&state={}", asked["state"]).as_bytes()).expect("a query");
     let question = UpstreamCallback { upstream: "work".into(), answer, cookie: Some(cookie.into()) };
     let mut known = WorkResults::default();
@@ -278,15 +290,15 @@ fn cached_keys_are_fetched_again_when_none_matches() {
             text: Some(text.into()),
             is_new,
         });
-        let (state, now) = (&play.world.view, play.world.reading());
-        question.decide(&Context { state, known: &known, now, crypto: &play.world.crypto })
+        let (state, now) = (&fixture.world.view, fixture.world.clock_reading());
+        question.decide(&Context { state, known: &known, now, crypto: &fixture.world.crypto })
     };
-    let metadata = play.says["/.well-known/openid-configuration"].to_string();
+    let metadata = fixture.responses["/.well-known/openid-configuration"].to_string();
     drop(learn("/.well-known/openid-configuration", metadata, false));
     drop(learn("/token", tokens, true));
     let outcome = learn("/jwks", ForeignSigner::new(8).jwks(), false);
     assert!(matches!(outcome, Outcome::Work(Work::Call(UpstreamRequest { anew: true, .. }))), "{outcome:?}");
-    let outcome = learn("/jwks", play.key.jwks(), true);
+    let outcome = learn("/jwks", fixture.key.jwks(), true);
     assert!(matches!(outcome, Outcome::Work(Work::Call(call)) if call.address.ends_with("/userinfo")));
 }
 
@@ -302,26 +314,26 @@ fn another_issuer_ends_the_sign_in_before_the_redirect() {
         ("token_endpoint", "http://accounts.example/token", "does not use HTTPS"),
     ];
     for (field, value, why) in wrong {
-        let mut play = Fixture::new();
-        play.says.get_mut(address).expect("metadata")[field] = value.into();
-        assert!(play.start(REQUEST).expect_err("it is wrong").to_string().contains(why));
+        let mut fixture = Fixture::new();
+        fixture.responses.get_mut(address).expect("metadata")[field] = value.into();
+        assert!(fixture.start(REQUEST).expect_err("it is wrong").to_string().contains(why));
     }
-    let mut play = Fixture::new();
-    play.says.remove(address);
-    assert_eq!(play.start(REQUEST).expect_err("nobody answers"), UpstreamFault::Unreachable);
+    let mut fixture = Fixture::new();
+    fixture.responses.remove(address);
+    assert_eq!(fixture.start(REQUEST).expect_err("nobody answers"), UpstreamFault::Unreachable);
     let question = StartUpstreamSignIn { upstream: "other".into(), request: REQUEST.into(), ties: None };
-    assert_eq!(play.decide(&question, "").0.expect_err("nobody has this name"), UpstreamFault::Unknown);
-    assert_eq!(play.start("client_id=nobody").expect_err("no such app"), UpstreamFault::Damaged);
+    assert_eq!(fixture.decide(&question, "").0.expect_err("nobody has this name"), UpstreamFault::Unknown);
+    assert_eq!(fixture.start("client_id=nobody").expect_err("no such app"), UpstreamFault::Damaged);
 }
 
 #[test]
 fn callback_without_a_started_sign_in_is_rejected() {
-    let mut play = Fixture::new();
-    let (asked, cookie) = play.start(REQUEST).expect("it is there");
+    let mut fixture = Fixture::new();
+    let (asked, cookie) = fixture.start(REQUEST).expect("it is there");
     let (state, nonce) = (asked["state"].clone(), asked["nonce"].clone());
-    play.calls.clear();
-    let foreign = play.start(REQUEST).expect("another browser").1;
-    play.calls.clear();
+    fixture.calls.clear();
+    let foreign = fixture.start(REQUEST).expect("another browser").1;
+    fixture.calls.clear();
     let good = format!("code=c&state={state}");
     for (query, cookie) in [
         ("code=c", Some(cookie.as_str())),
@@ -330,33 +342,33 @@ fn callback_without_a_started_sign_in_is_rejected() {
         (&good, Some(&foreign)),
         (&good, Some(&nonce)),
     ] {
-        let returned = play.callback(query, cookie, &nonce);
+        let returned = fixture.callback(query, cookie, &nonce);
         assert_eq!((returned.who, returned.request), (Err(UpstreamFault::Stale), None), "{query}");
     }
     let query = format!("error=access_denied&state={state}");
-    assert_eq!(play.callback(&query, Some(&cookie), &nonce).who, Err(UpstreamFault::Declined));
-    let returned = play.callback(&format!("{good}&iss=https://evil.example"), Some(&cookie), &nonce);
+    assert_eq!(fixture.callback(&query, Some(&cookie), &nonce).who, Err(UpstreamFault::Declined));
+    let returned = fixture.callback(&format!("{good}&iss=https://evil.example"), Some(&cookie), &nonce);
     assert!(returned.who.expect_err("a mix-up").to_string().contains("iss parameter does not match"));
-    assert!(play.calls.is_empty(), "nobody was asked for any of this");
-    play.world.now = later_by(3601);
-    assert_eq!(play.callback(&good, Some(&cookie), &nonce).who, Err(UpstreamFault::Stale));
+    assert!(fixture.calls.is_empty(), "nobody was asked for any of this");
+    fixture.world.now = now_plus_s(3601);
+    assert_eq!(fixture.callback(&good, Some(&cookie), &nonce).who, Err(UpstreamFault::Stale));
 }
 
 #[test]
 fn any_node_handles_the_callback() {
-    let mut play = Fixture::new();
-    let (asked, cookie) = play.start(REQUEST).expect("it is there");
-    let mut other = World::with(soft_crypto(7));
-    other.view.config = play.world.view.config.clone();
-    let here = std::mem::replace(&mut play.world, other);
+    let mut fixture = Fixture::new();
+    let (asked, cookie) = fixture.start(REQUEST).expect("it is there");
+    let mut other = World::with_crypto(soft_crypto(7));
+    other.view.config = fixture.world.view.config.clone();
+    let here = std::mem::replace(&mut fixture.world, other);
     let back = format!("code=c&state={}", asked["state"]);
     assert_eq!(
-        play.callback(&back, Some(&cookie), &asked["nonce"]).who,
+        fixture.callback(&back, Some(&cookie), &asked["nonce"]).who,
         Err(UpstreamFault::Stale),
         "a key is unknown"
     );
-    play.world.view.token_keys.extend(here.view.token_keys);
-    play.callback(&back, Some(&cookie), &asked["nonce"]).who.expect("it knows the key of the first node");
+    fixture.world.view.token_keys.extend(here.view.token_keys);
+    fixture.callback(&back, Some(&cookie), &asked["nonce"]).who.expect("it knows the key of the first node");
 }
 
 #[test]
@@ -374,9 +386,9 @@ fn an_app_that_wants_a_fresh_sign_in_gets_one() {
         ("", Some(now - 7200), None),
     ];
     for (more, auth_time, refused) in cases {
-        let mut play = Fixture::new();
-        play.other = json!({ "auth_time": auth_time });
-        match (play.run_flow(&format!("{REQUEST}{more}")), refused) {
+        let mut fixture = Fixture::new();
+        fixture.claim_overrides = json!({ "auth_time": auth_time });
+        match (fixture.run_flow(&format!("{REQUEST}{more}")), refused) {
             (Ok(_), None) => {}
             (Err(fault), Some(why)) => assert!(fault.to_string().contains(why), "{more}: {fault}"),
             (outcome, _) => panic!("{more} {auth_time:?}: {outcome:?}"),
@@ -386,39 +398,42 @@ fn an_app_that_wants_a_fresh_sign_in_gets_one() {
 
 #[test]
 fn upstream_account_cannot_take_over_user_with_same_name() {
-    let mut play = Fixture::new();
-    play.world.put("ada", &Profile { email: Some("ada@example.org".into()), ..Profile::default() });
-    play.world.put("ada", &Sub([7; 16]));
+    let mut fixture = Fixture::new();
+    fixture.world.put("ada", &Profile { email: Some("ada@example.org".into()), ..Profile::default() });
+    fixture.world.put("ada", &Sub([7; 16]));
     let who = identity("1", json!({ "preferred_username": "ada", "email": "ada@example.org" }));
-    assert_eq!(play.log_in(&who).expect("a new user").session.user, "ada-2");
-    assert_eq!(play.log_in(&who).expect("the same again").session.user, "ada-2");
+    assert_eq!(fixture.log_in(&who).expect("a new user").session.user, "ada-2");
+    assert_eq!(fixture.log_in(&who).expect("the same again").session.user, "ada-2");
     assert_eq!(
-        play.log_in(&identity("2", json!({ "preferred_username": "ada" }))).expect("new").session.user,
+        fixture.log_in(&identity("2", json!({ "preferred_username": "ada" }))).expect("new").session.user,
         "ada-3"
     );
-    assert_eq!(play.log_in(&identity("3", json!({ "email": "x@y.z" }))).expect("new").session.user, "x");
-    assert_eq!(play.log_in(&identity("4", json!({ "preferred_username": " " }))).expect("new").session.user, "work");
+    assert_eq!(fixture.log_in(&identity("3", json!({ "email": "x@y.z" }))).expect("new").session.user, "x");
+    assert_eq!(
+        fixture.log_in(&identity("4", json!({ "preferred_username": " " }))).expect("new").session.user,
+        "work"
+    );
     // A new user gets no name that looks like another user's.
     for look_alike in ["ADA", "X@y.z"] {
-        let user = play
+        let user = fixture
             .log_in(&identity(look_alike, json!({ "preferred_username": look_alike })))
             .expect("new")
             .session
             .user;
         assert_eq!(user, if look_alike == "ADA" { "ada-4" } else { "x-2" });
     }
-    play.world.put("Root", &Sub([9; 16]));
+    fixture.world.put("Root", &Sub([9; 16]));
     assert_eq!(
-        play.log_in(&identity("6", json!({ "preferred_username": "Root" }))).expect("new").session.user,
+        fixture.log_in(&identity("6", json!({ "preferred_username": "Root" }))).expect("new").session.user,
         "root-2"
     );
     // A new user does not inherit the memberships that a former user left behind.
-    play.world.put(&Membership::id("root", "admins"), &Membership::default());
+    fixture.world.put(&Membership::id("root", "admins"), &Membership::default());
     let heir = identity("5", json!({ "preferred_username": "root" }));
-    assert_eq!(play.log_in(&heir).expect("new").session.user, "root-3");
+    assert_eq!(fixture.log_in(&heir).expect("new").session.user, "root-3");
     // A provider's account no longer leads to a login name that now belongs to another person.
-    play.world.put("x", &Sub([8; 16]));
-    assert_eq!(play.log_in(&identity("3", json!({ "email": "x@y.z" }))).expect("new").session.user, "x-3");
+    fixture.world.put("x", &Sub([8; 16]));
+    assert_eq!(fixture.log_in(&identity("3", json!({ "email": "x@y.z" }))).expect("new").session.user, "x-3");
 }
 
 #[test]
@@ -433,55 +448,59 @@ fn email_address_becomes_login_name_only_for_its_owner() {
         (true, json!({ "preferred_username": "@y.z" }), "work"),
     ];
     for (trusts_email, claims, name) in cases {
-        let mut play = Fixture::new();
+        let mut fixture = Fixture::new();
         let upstreams = vec![Upstream { trusts_email, ..upstream() }];
-        play.world.view.config = Arc::new(symbolon_core::config::Config { upstreams, ..config() });
-        assert_eq!(play.log_in(&identity("1", claims.clone())).expect("a new user").session.user, name, "{claims}");
+        fixture.world.view.config = Arc::new(symbolon_core::config::Config { upstreams, ..config() });
+        assert_eq!(
+            fixture.log_in(&identity("1", claims.clone())).expect("a new user").session.user,
+            name,
+            "{claims}"
+        );
     }
 }
 
 #[test]
 fn disabled_and_unknown_users_are_denied() {
-    let mut play = Fixture::new();
+    let mut fixture = Fixture::new();
     let who = identity("1", json!({ "preferred_username": "ada" }));
-    play.log_in(&who).expect("a new user");
-    play.world.put_value(status::USERS, "ada", status::denied_value());
-    assert_eq!(play.log_in(&who).expect_err("she is disabled"), UpstreamFault::Disabled);
+    fixture.log_in(&who).expect("a new user");
+    fixture.world.put_value(status::USERS, "ada", status::denied_value());
+    assert_eq!(fixture.log_in(&who).expect_err("she is disabled"), UpstreamFault::Disabled);
     let closed = Upstream { adds_users: false, ..upstream() };
-    play.world.view.config = Arc::new(symbolon_core::config::Config { upstreams: vec![closed], ..config() });
-    assert_eq!(play.log_in(&identity("2", json!({}))).expect_err("nobody knows them"), UpstreamFault::Stranger);
-    play.world.view.config = Arc::new(config());
-    assert_eq!(play.log_in(&who).expect_err("the provider is gone"), UpstreamFault::Unknown);
+    fixture.world.view.config = Arc::new(symbolon_core::config::Config { upstreams: vec![closed], ..config() });
+    assert_eq!(fixture.log_in(&identity("2", json!({}))).expect_err("nobody knows them"), UpstreamFault::Stranger);
+    fixture.world.view.config = Arc::new(config());
+    assert_eq!(fixture.log_in(&who).expect_err("the provider is gone"), UpstreamFault::Unknown);
 }
 
 #[test]
 fn second_factor_is_required_after_upstream_sign_in() {
-    let mut play = Fixture::new();
+    let mut fixture = Fixture::new();
     let who = identity("1", json!({ "preferred_username": "ada" }));
-    let session = play.log_in(&who).expect("a new user").session;
+    let session = fixture.log_in(&who).expect("a new user").session;
     assert_eq!(session.amr, ["fed"]);
-    play.world.put(
+    fixture.world.put(
         "ada",
         &Authenticator { sub: session.sub, secret: [1; AUTHENTICATOR_SECRET_BYTES], added: NOW, resets: None },
     );
-    assert!(matches!(play.decide(&LogInFromUpstream(who), "").0, Ok(FirstFactorResult::Half(_))));
+    assert!(matches!(fixture.decide(&LogInFromUpstream(who), "").0, Ok(FirstFactorResult::Half(_))));
 }
 
 #[test]
 fn groups_follow_the_providers_claims() {
-    let mut play = Fixture::new();
+    let mut fixture = Fixture::new();
     for group in ["admins", "staff", "own"] {
-        play.world.put(group, &Group::default());
+        fixture.world.put(group, &Group::default());
     }
     let mut groups = |claims: Json| {
-        let user = play.log_in(&identity("1", claims)).expect("she signs in").session.user;
-        play.world.put(&Membership::id(&user, "own"), &Membership::default());
-        play.world.view.groups_of(&user).map(str::to_owned).collect::<Vec<_>>()
+        let user = fixture.log_in(&identity("1", claims)).expect("she signs in").session.user;
+        fixture.world.put(&Membership::id(&user, "own"), &Membership::default());
+        fixture.world.view.groups_of(&user).map(str::to_owned).collect::<Vec<_>>()
     };
     assert_eq!(groups(json!({ "groups": ["it", "all", "x"] })), ["admins", "own", "staff"]);
     assert_eq!(groups(json!({ "groups": "all" })), ["own", "staff"]);
     assert_eq!(groups(json!({ "groups": { "it": false } })), ["own"], "other groups stay as they are");
-    // Entra ID leaves out the groups of people who have many, and says so in one of these ways.
+    // Entra ID omits the groups of users who have many, and signals this in one of these ways.
     assert_eq!(groups(json!({ "groups": ["it"] })), ["admins", "own"]);
     for untold in [
         json!({ "_claim_names": { "groups": "src1" }, "_claim_sources": { "src1": { "endpoint": "https://graph.example" } } }),
@@ -495,10 +514,10 @@ fn groups_follow_the_providers_claims() {
 
 #[test]
 fn missing_group_is_created_for_its_first_member() {
-    let mut play = Fixture::new();
-    play.log_in(&identity("1", json!({ "groups": ["all"] }))).expect("she signs in");
-    assert_eq!(play.world.view.groups_of("work").collect::<Vec<_>>(), ["staff"]);
-    assert!(play.world.view.get::<Group>("admins").is_none(), "nobody is in it");
+    let mut fixture = Fixture::new();
+    fixture.log_in(&identity("1", json!({ "groups": ["all"] }))).expect("she signs in");
+    assert_eq!(fixture.world.view.groups_of("work").collect::<Vec<_>>(), ["staff"]);
+    assert!(fixture.world.view.get::<Group>("admins").is_none(), "nobody is in it");
 }
 
 #[test]
@@ -512,26 +531,32 @@ fn email_verified_is_accepted_in_each_representation() {
         (json!(1), false),
         (json!(null), false),
     ] {
-        let mut play = Fixture::new();
+        let mut fixture = Fixture::new();
         let trusting = Upstream { trusts_email: true, ..upstream() };
-        play.world.view.config = Arc::new(symbolon_core::config::Config { upstreams: vec![trusting], ..config() });
+        fixture.world.view.config = Arc::new(symbolon_core::config::Config { upstreams: vec![trusting], ..config() });
         let who = identity("1", json!({ "preferred_username": "ada", "email": "a@b.c", "email_verified": said }));
-        play.log_in(&who).expect("a new user");
-        let profile = play.world.view.get::<Profile>("ada").expect("a profile");
+        fixture.log_in(&who).expect("a new user");
+        let profile = fixture.world.view.get::<Profile>("ada").expect("a profile");
         assert_eq!(profile.email_verified, Some(is_verified), "{said}");
     }
 }
 
-const METADATA: &str = "/.well-known/openid-configuration";
+const DISCOVERY_PATH: &str = "/.well-known/openid-configuration";
 
 #[test]
 fn provider_without_userinfo_uses_id_token_claims() {
-    let mut play = Fixture::new();
-    play.says.get_mut(METADATA).expect("metadata").as_object_mut().expect("an object").remove("userinfo_endpoint");
-    play.other = json!({ "name": "Ada of the token" });
-    let who = play.run_flow(REQUEST).expect("the ID token is true");
+    let mut fixture = Fixture::new();
+    fixture
+        .responses
+        .get_mut(DISCOVERY_PATH)
+        .expect("metadata")
+        .as_object_mut()
+        .expect("an object")
+        .remove("userinfo_endpoint");
+    fixture.claim_overrides = json!({ "name": "Ada of the token" });
+    let who = fixture.run_flow(REQUEST).expect("the ID token is true");
     assert_eq!(who.claims["name"], "Ada of the token");
-    assert!(!play.calls.iter().any(|call| call.address.ends_with("/userinfo")));
+    assert!(!fixture.calls.iter().any(|call| call.address.ends_with("/userinfo")));
 }
 
 #[test]
@@ -539,9 +564,9 @@ fn several_prompt_values_are_sent_only_to_a_provider_that_lists_them() {
     for (supported, expected) in
         [(json!(null), "login"), (json!(["login", "select_account"]), "login select_account")]
     {
-        let mut play = Fixture::new();
-        play.says.get_mut(METADATA).expect("metadata")["prompt_values_supported"] = supported;
-        let query = play.start(&format!("{REQUEST}&prompt=select_account+login")).expect("a redirect").0;
+        let mut fixture = Fixture::new();
+        fixture.responses.get_mut(DISCOVERY_PATH).expect("metadata")["prompt_values_supported"] = supported;
+        let query = fixture.start(&format!("{REQUEST}&prompt=select_account+login")).expect("a redirect").0;
         assert_eq!(query["prompt"], expected);
     }
 }
@@ -559,16 +584,17 @@ fn prompt_login_is_omitted_if_unsupported() {
         (REQUEST.to_owned(), None, None),
     ];
     for (request, auth_time, refused) in cases {
-        let mut play = Fixture::new();
-        play.says.get_mut(METADATA).expect("metadata")["prompt_values_supported"] = json!(["none", "select_account"]);
-        play.other = json!({ "auth_time": auth_time });
-        let asked = play.start(&request).expect("it is there").0;
+        let mut fixture = Fixture::new();
+        fixture.responses.get_mut(DISCOVERY_PATH).expect("metadata")["prompt_values_supported"] =
+            json!(["none", "select_account"]);
+        fixture.claim_overrides = json!({ "auth_time": auth_time });
+        let asked = fixture.start(&request).expect("it is there").0;
         let wants_login = request == own || request.contains("prompt=login");
         assert_eq!(asked.get("prompt").map(String::as_str), wants_login.then_some("select_account"), "{request}");
-        match (play.run_flow(&request), refused) {
+        match (fixture.run_flow(&request), refused) {
             (Ok(who), None) => {
-                let session = play.log_in(&who).expect("a user").session;
-                let may_change = session.may_change(&play.world.view, play.world.now);
+                let session = fixture.log_in(&who).expect("a user").session;
+                let may_change = session.may_change(&fixture.world.view, fixture.world.now);
                 assert_eq!(
                     may_change,
                     auth_time.is_some(),
@@ -584,49 +610,49 @@ fn prompt_login_is_omitted_if_unsupported() {
 #[test]
 fn long_request_is_stored_in_cookie_to_keep_url_short() {
     for (length, is_short) in [(0, true), (100, true), (900, true), (2_000, true), (4_000, false)] {
-        let mut play = Fixture::new();
+        let mut fixture = Fixture::new();
         let request = format!("{REQUEST}&more={}", "r".repeat(length));
         let question = StartUpstreamSignIn { upstream: "work".into(), request: request.clone(), ties: None };
-        let Ok(left) = play.decide(&question, "").0 else { panic!("{length}: it is there") };
+        let Ok(left) = fixture.decide(&question, "").0 else { panic!("{length}: it is there") };
         assert_eq!(left.address.len() <= 1_500, is_short, "{length}: {}", left.address.len());
         assert!(left.cookie.len() < 3_900, "{length}: browsers keep no more");
-        play.run_flow(&request).expect("the whole way");
+        fixture.run_flow(&request).expect("the whole way");
     }
     // The sign-in cookie is valid only with its own `state`.
-    let mut play = Fixture::new();
+    let mut fixture = Fixture::new();
     let long = format!("{REQUEST}&more={}", "r".repeat(900));
-    let (asked, cookie) = play.start(&long).expect("it is there");
-    let (other, _) = play.start(&long).expect("it is there");
+    let (asked, cookie) = fixture.start(&long).expect("it is there");
+    let (other, _) = fixture.start(&long).expect("it is there");
     assert!(cookie.contains('.') && asked["state"].len() == 43);
     for state in [other["state"].as_str(), "", "x"] {
-        let returned = play.callback(&format!("code=c&state={state}"), Some(&cookie), &asked["nonce"]);
+        let returned = fixture.callback(&format!("code=c&state={state}"), Some(&cookie), &asked["nonce"]);
         assert_eq!(returned.who, Err(UpstreamFault::Stale));
     }
 }
 
 #[test]
 fn account_is_linked_only_to_the_signed_in_user() {
-    let mut play = Fixture::new();
-    let tom = play.log_in(&identity("tom", json!({ "preferred_username": "tom" }))).expect("a user").session;
-    let eva = play.log_in(&identity("eva", json!({ "preferred_username": "eva" }))).expect("a user").session;
+    let mut fixture = Fixture::new();
+    let tom = fixture.log_in(&identity("tom", json!({ "preferred_username": "tom" }))).expect("a user").session;
+    let eva = fixture.log_in(&identity("eva", json!({ "preferred_username": "eva" }))).expect("a user").session;
     let second = identity("tom-2", json!({}));
-    let tie = |play: &mut Fixture, session| {
-        let (answer, changes) = play.decide(&LinkUpstream { who: second.clone(), session }, "");
-        play.apply(changes);
+    let tie = |fixture: &mut Fixture, session| {
+        let (answer, changes) = fixture.decide(&LinkUpstream { who: second.clone(), session }, "");
+        fixture.apply(changes);
         answer
     };
-    let leave = |play: &mut Fixture| {
+    let leave = |fixture: &mut Fixture| {
         let (upstream, request) = ("work".to_owned(), String::new());
-        play.decide(&StartUpstreamSignIn { upstream, request, ties: Some(tom.clone()) }, "").0.map(drop)
+        fixture.decide(&StartUpstreamSignIn { upstream, request, ties: Some(tom.clone()) }, "").0.map(drop)
     };
-    leave(&mut play).expect("he signed in just now");
-    play.world.now = later_by(301);
-    assert_eq!(leave(&mut play), Err(UpstreamFault::TooLate), "a browser that was left open adds nothing");
-    play.world.now = NOW;
-    tie(&mut play, tom.clone()).expect("it is free");
-    tie(&mut play, tom).expect("it is his");
-    assert_eq!(tie(&mut play, eva).expect_err("it is his"), UpstreamFault::Taken);
-    assert_eq!(play.log_in(&second).expect("he is known").session.user, "tom");
+    leave(&mut fixture).expect("he signed in just now");
+    fixture.world.now = now_plus_s(301);
+    assert_eq!(leave(&mut fixture), Err(UpstreamFault::TooLate), "a browser that was left open adds nothing");
+    fixture.world.now = NOW;
+    tie(&mut fixture, tom.clone()).expect("it is free");
+    tie(&mut fixture, tom).expect("it is his");
+    assert_eq!(tie(&mut fixture, eva).expect_err("it is his"), UpstreamFault::Taken);
+    assert_eq!(fixture.log_in(&second).expect("he is known").session.user, "tom");
 }
 
 #[test]
@@ -639,42 +665,44 @@ fn a_sign_in_without_auth_time_is_fresh_only_after_prompt_login() {
         ("to=/ui/account".to_owned(), true),
     ];
     for (request, is_fresh) in cases {
-        let mut play = Fixture::new();
-        let who = play.run_flow(&request).expect("a valid sign-in");
-        let session = play.log_in(&who).expect("a user").session;
-        assert_eq!(session.may_change(&play.world.view, play.world.now), is_fresh, "{request}");
-        assert_eq!(session.may_grant_privileges(&play.world.view, play.world.now), is_fresh, "{request}");
+        let mut fixture = Fixture::new();
+        let who = fixture.run_flow(&request).expect("a valid sign-in");
+        let session = fixture.log_in(&who).expect("a user").session;
+        assert_eq!(session.may_change(&fixture.world.view, fixture.world.now), is_fresh, "{request}");
+        assert_eq!(session.may_grant_privileges(&fixture.world.view, fixture.world.now), is_fresh, "{request}");
     }
 }
 
 #[test]
 fn a_silent_sign_in_under_a_fast_clock_is_invalid_after_the_correction() {
-    let mut play = Fixture::new();
-    play.world.now.0 += 3_600_000;
-    let who = play.run_flow(REQUEST).expect("a valid sign-in");
-    let IssuedSession { cookie, session } = play.log_in(&who).expect("a user");
+    let mut fixture = Fixture::new();
+    fixture.world.now.0 += 3_600_000;
+    let who = fixture.run_flow(REQUEST).expect("a valid sign-in");
+    let IssuedSession { cookie, session } = fixture.log_in(&who).expect("a user");
     let open = OpenSession { cookie };
-    assert!(play.decide(&open, "").0.is_ok());
-    play.world.now = session.authenticated;
-    assert!(play.decide(&open, "").0.is_err());
+    assert!(fixture.decide(&open, "").0.is_ok());
+    fixture.world.now = session.authenticated;
+    assert!(fixture.decide(&open, "").0.is_err());
 }
 
 #[test]
 fn a_trusted_browser_keeps_the_authentication_time_of_the_provider() {
-    let mut play = Fixture::new();
-    let who = play.run_flow(REQUEST).expect("a valid sign-in");
-    let first = play.log_in(&who).expect("a user").session;
-    play.world.put(
+    let mut fixture = Fixture::new();
+    let who = fixture.run_flow(REQUEST).expect("a valid sign-in");
+    let first = fixture.log_in(&who).expect("a user").session;
+    fixture.world.put(
         "ada",
         &Authenticator { sub: first.sub, secret: [1; AUTHENTICATOR_SECRET_BYTES], added: NOW, resets: None },
     );
-    let cookie = play.decide(&TrustBrowser { user: "ada".into() }, "").0.expect("a cookie");
-    let Ok(FirstFactorResult::Half(ticket)) = play.decide(&LogInFromUpstream(who), "").0 else { panic!("no ticket") };
+    let cookie = fixture.decide(&TrustBrowser { user: "ada".into() }, "").0.expect("a cookie");
+    let Ok(FirstFactorResult::Half(ticket)) = fixture.decide(&LogInFromUpstream(who), "").0 else {
+        panic!("no ticket")
+    };
     let question = VerifySecondFactor { ticket: ticket.0, proof: FactorProof::TrustedBrowser(cookie) };
-    let cookie = play.decide(&question, "").0.expect("the browser is trusted").cookie;
-    let session = play.decide(&OpenSession { cookie }, "").0.expect("a session");
+    let cookie = fixture.decide(&question, "").0.expect("the browser is trusted").cookie;
+    let session = fixture.decide(&OpenSession { cookie }, "").0.expect("a session");
     assert_eq!(session.authenticated, first.authenticated);
-    assert!(session.authenticated < play.world.now);
+    assert!(session.authenticated < fixture.world.now);
 }
 
 #[cfg(feature = "mutants")]

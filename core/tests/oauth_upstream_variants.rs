@@ -16,7 +16,7 @@ use crate::oauth_fixture::{NOW, World, client};
 
 const PROVIDER_URL: &str = "https://accounts.example";
 
-type Pairs = BTreeMap<String, String>;
+type FormParams = BTreeMap<String, String>;
 
 /// A provider with scripted responses, and a server that signs users in there.
 struct Provider {
@@ -32,7 +32,7 @@ struct Provider {
     /// Further parameters of the authorization response.
     callback: Vec<(&'static str, String)>,
     /// The parameters of the last authorization request.
-    authorization: Pairs,
+    authorization: FormParams,
     calls: Vec<UpstreamRequest>,
 }
 
@@ -93,10 +93,10 @@ impl Provider {
             responses: BTreeMap::new(),
             request: String::new(),
             callback: Vec::new(),
-            authorization: Pairs::new(),
+            authorization: FormParams::new(),
             calls: Vec::new(),
         };
-        provider.userinfo(json!({ "sub": "ada", "data": { "id": "ada" } }));
+        provider.set_userinfo(json!({ "sub": "ada", "data": { "id": "ada" } }));
         provider
     }
 
@@ -105,15 +105,15 @@ impl Provider {
         let mut provider = Provider::new(upstream);
         let user = json!({ "id": 7, "login": "Ada", "name": null, "email": "public@example.org" });
         provider.responses.insert(format!("{api}/user"), user.to_string());
-        ["emails", "orgs", "teams"].into_iter().for_each(|list| provider.list(api, list, &[]));
+        ["emails", "orgs", "teams"].into_iter().for_each(|list| provider.set_paged_list(api, list, &[]));
         provider
     }
 
-    fn userinfo(&mut self, response: impl ToString) {
+    fn set_userinfo(&mut self, response: impl ToString) {
         self.responses.insert(format!("{PROVIDER_URL}/userinfo"), response.to_string());
     }
 
-    fn list(&mut self, api: &str, list: &str, items: &[Json]) {
+    fn set_paged_list(&mut self, api: &str, list: &str, items: &[Json]) {
         for (page, items) in (1..).zip(items.chunks(100).chain([&[][..]])) {
             self.responses.insert(format!("{api}/user/{list}?per_page=100&page={page}"), json!(items).to_string());
         }
@@ -142,7 +142,7 @@ impl Provider {
     fn decide<Q: Question>(&mut self, world: &World, question: &Q) -> Q::Answer {
         let mut known = WorkResults::default();
         loop {
-            let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+            let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
             match question.decide(&on) {
                 Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => return answer,
                 Outcome::Work(Work::Call(call)) => {
@@ -172,7 +172,7 @@ impl Provider {
     }
 
     /// The token request's form, and whether the request has an `Authorization` header.
-    fn token_request(&self) -> (Pairs, bool) {
+    fn token_request(&self) -> (FormParams, bool) {
         let call = self.calls.iter().find(|call| call.form.is_some()).expect("a token request");
         (
             serde_urlencoded::from_str(call.form.as_ref().expect("a form")).expect("pairs"),
@@ -276,7 +276,7 @@ fn signed_userinfo_must_be_from_the_provider_for_this_client_and_user() {
     for (key, algorithm, other, is_accepted) in cases {
         let mut provider = Provider::new(openid());
         let claims = merged(json!({ "iss": PROVIDER_URL, "aud": "us", "sub": "ada", "name": "Ada" }), &other);
-        provider.userinfo(ForeignSigner::new(key).sign(&json!({ "alg": algorithm }), &claims) + "\n");
+        provider.set_userinfo(ForeignSigner::new(key).sign(&json!({ "alg": algorithm }), &claims) + "\n");
         let name = provider.sign_in().ok().map(|who| who.claims["name"].clone());
         assert_eq!(name, is_accepted.then(|| json!("Ada")), "{key} {algorithm} {other}");
     }
@@ -297,7 +297,7 @@ fn email_verified_does_not_carry_over_to_another_address() {
     for (userinfo, claims, is_verified) in cases {
         let mut provider = Provider::new(Upstream { claims, ..openid() });
         provider.id_token = json!({ "email": "a@x", "email_verified": true, "xms_edov": true });
-        provider.userinfo(merged(json!({ "sub": "ada" }), &userinfo));
+        provider.set_userinfo(merged(json!({ "sub": "ada" }), &userinfo));
         let who = provider.sign_in().expect("a valid sign-in");
         assert_eq!(who.claims.contains_key("email_verified"), is_verified, "{userinfo}");
     }
@@ -331,8 +331,9 @@ fn plain_oauth2_requires_an_exact_user_id() {
     ];
     for (id, subject) in cases {
         let mut provider = Provider::new(oauth2());
-        provider
-            .userinfo(json!({ "sub": "unmapped", "data": merged(json!({ "title": "Ada" }), &json!({ "id": id })) }));
+        provider.set_userinfo(
+            json!({ "sub": "unmapped", "data": merged(json!({ "title": "Ada" }), &json!({ "id": id })) }),
+        );
         let account = provider.sign_in().ok().map(|who| (who.subject, who.claims["name"].clone()));
         assert_eq!(account, subject.map(|subject| (subject.to_owned(), json!("Ada"))), "{id}");
     }
@@ -345,7 +346,7 @@ fn plain_oauth2_never_proves_a_fresh_sign_in() {
     for mut provider in
         [Provider::new(oauth2()), Provider::github(github(PROVIDER_URL), &format!("{PROVIDER_URL}/api/v3"))]
     {
-        provider.userinfo(json!({ "data": { "id": 1 }, "auth_time": NOW.seconds() }));
+        provider.set_userinfo(json!({ "data": { "id": 1 }, "auth_time": NOW.seconds() }));
         for request in [app, "to=/ui/account"] {
             provider.request = request.to_owned();
             let authenticated = provider.sign_in().expect("a valid sign-in").authenticated.expect("a time");
@@ -370,7 +371,7 @@ fn plain_oauth2_accepts_form_encoded_tokens_and_byte_order_marks() {
     for (response, is_accepted) in cases {
         let mut provider = Provider::new(oauth2());
         provider.responses.insert(format!("{PROVIDER_URL}/token"), response.to_owned());
-        provider.userinfo(format!("\u{feff}{}", json!({ "data": { "id": 1 } })));
+        provider.set_userinfo(format!("\u{feff}{}", json!({ "data": { "id": 1 } })));
         assert_eq!(provider.sign_in().is_ok(), is_accepted, "{response}");
         let bearer = provider.calls.get(1).and_then(|call| call.authorization.as_ref());
         assert_eq!(bearer.map(|header| header.as_str()), is_accepted.then_some("Bearer a+t"), "{response}");
@@ -421,7 +422,11 @@ fn github_address_must_be_primary_and_verified() {
     let email = |email: &str, primary: bool, verified: bool| json!({ "email": email, "primary": primary, "verified": verified });
     for (is_verified, expected) in [(true, json!("primary@x")), (false, Json::Null)] {
         let mut provider = Provider::github(github(PROVIDER_URL), &api);
-        provider.list(&api, "emails", &[email("other@x", false, true), email("primary@x", true, is_verified)]);
+        provider.set_paged_list(
+            &api,
+            "emails",
+            &[email("other@x", false, true), email("primary@x", true, is_verified)],
+        );
         let who = provider.sign_in().expect("a valid sign-in");
         assert_eq!((&who.claims["email"], &who.claims["email_verified"]), (&expected, &json!(is_verified)));
     }
@@ -435,7 +440,7 @@ fn github_lists_are_read_completely_or_the_sign_in_fails() {
     for count in [0, 100, 101, limit - 1, limit] {
         let mut provider = Provider::github(upstream.clone(), &api);
         let team = |number| json!({ "slug": format!("t{number}"), "organization": { "login": "acme" } });
-        provider.list(&api, "teams", &(0..count).map(team).collect::<Vec<_>>());
+        provider.set_paged_list(&api, "teams", &(0..count).map(team).collect::<Vec<_>>());
         let groups = provider.sign_in().ok().map(|who| who.claims["groups"].clone());
         let expected: Vec<String> = (0..count).map(|number| format!("acme/t{number}")).collect();
         assert_eq!(groups, (count < limit).then(|| json!(expected)), "{count}");

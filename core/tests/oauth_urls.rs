@@ -1,5 +1,5 @@
-//! One table of URL spellings against each comparison: equivalent URLs match only where the standards allow it, and an
-//! exact comparison names a near miss.
+//! Tests the URL comparisons against one table of spellings. Equivalent URLs match only where the standards allow it.
+//! Elsewhere, the error describes how two similar URLs differ.
 
 use std::sync::Arc;
 
@@ -11,14 +11,14 @@ use symbolon_core::request::{Context, Outcome, Question, Work, WorkResult, WorkR
 use symbolon_core::state::{Client, ClientAuthMethod, TrustedIssuer};
 use symbolon_core::uri::{are_equivalent, encode};
 
-use crate::oauth_fixture::flow::{Flow, VERIFIER, present};
+use crate::oauth_fixture::flow::{Flow, VERIFIER, client_request};
 use crate::oauth_fixture::foreign::ForeignSigner;
 use crate::oauth_fixture::*;
 
 const JWT_BEARER: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
 
 /// The expected URL, the received one, whether they are equivalent, and the word that names their difference.
-const PAIRS: &[(&str, &str, bool, Option<&str>)] = &[
+const URL_CASES: &[(&str, &str, bool, Option<&str>)] = &[
     ("https://a.example/x", "HTTPS://A.Example/x", true, Some("letter case")),
     ("https://a.example/x", "https://a.example:443/x", true, Some("default port")),
     ("http://a.example:80/x", "http://a.example/x", true, Some("default port")),
@@ -51,7 +51,7 @@ const PAIRS: &[(&str, &str, bool, Option<&str>)] = &[
 ];
 
 #[track_caller]
-fn assert_names(message: &str, difference: Option<&str>, received: &str) {
+fn assert_names_difference(message: &str, difference: Option<&str>, received: &str) {
     let named = message.split_once(": it ").map(|(_, named)| named);
     assert_eq!(named.is_some(), difference.is_some(), "{received}: {message}");
     assert!(named.zip(difference).is_none_or(|(named, word)| named.contains(word)), "{received}: {message}");
@@ -65,7 +65,7 @@ fn token(world: &World, question: &IssueToken) -> Result<TokenReply, (&'static s
     answer.map(|issued| issued.sign()).map_err(|error| (error.error, error.description))
 }
 
-fn edit(flow: &mut Flow, id: &str, change: impl FnOnce(&mut Client)) {
+fn edit_client(flow: &mut Flow, id: &str, change: impl FnOnce(&mut Client)) {
     let mut client = flow.world.view.get::<Client>(id).expect("it is registered").clone();
     change(&mut client);
     flow.world.register(id, client);
@@ -77,7 +77,7 @@ fn query(flow: &Flow, redirect_uri: &str) -> String {
 
 #[test]
 fn equivalence_is_symmetric() {
-    for (one, other, expected, _) in PAIRS {
+    for (one, other, expected, _) in URL_CASES {
         assert_eq!([are_equivalent(one, other), are_equivalent(other, one)], [*expected; 2], "{other}");
     }
 }
@@ -90,11 +90,11 @@ fn redirect_uris_must_be_identical() {
         ("http://localhost/x", "http://127.0.0.1:5000/x", false, Some("loopback")),
     ];
     let mut flow = Flow::new();
-    for (registered, received, _, difference) in PAIRS.iter().chain(&loopback) {
-        edit(&mut flow, "web", |web| web.redirect_uris = vec![(*registered).into()]);
+    for (registered, received, _, difference) in URL_CASES.iter().chain(&loopback) {
+        edit_client(&mut flow, "web", |web| web.redirect_uris = vec![(*registered).into()]);
         let refused = flow.authorize(&query(&flow, received), true);
         let Authorization::Broken { problem, .. } = &refused else { panic!("{received} is accepted") };
-        assert_names(problem, *difference, received);
+        assert_names_difference(problem, *difference, received);
         assert!(refused.describe_refusal().is_some_and(|line| line.contains(difference.unwrap_or("redirect_uris"))));
 
         let Authorization::Back(back) = flow.authorize(&query(&flow, registered), true) else {
@@ -105,28 +105,28 @@ fn redirect_uris_must_be_identical() {
             "grant_type=authorization_code&code={code}&code_verifier={VERIFIER}&redirect_uri={}",
             encode(received)
         );
-        let question = IssueToken(present(&basic("web", SECRET), &form));
+        let question = IssueToken(client_request(&basic("web", SECRET), &form));
         let (error, description) = token(&flow.world, &question).expect_err(received);
         assert_eq!(error, "invalid_grant");
         // At the token endpoint, the port of a loopback address must match too.
-        assert_names(&description, difference.filter(|_| !received.contains(":5000")), received);
+        assert_names_difference(&description, difference.filter(|_| !received.contains(":5000")), received);
     }
 }
 
 #[test]
 fn equivalent_resources_get_the_registered_audience() {
     let mut flow = Flow::new();
-    for (registered, received, is_equivalent, difference) in PAIRS {
+    for (registered, received, is_equivalent, difference) in URL_CASES {
         for id in ["app", "web"] {
-            edit(&mut flow, id, |client| client.audience = vec!["other".into(), (*registered).into()]);
+            edit_client(&mut flow, id, |client| client.audience = vec!["other".into(), (*registered).into()]);
         }
         for parameter in ["resource", "audience"] {
             let form = format!("grant_type=client_credentials&{parameter}={}", encode(received));
-            let reply = token(&flow.world, &IssueToken(present(&basic("app", SECRET), &form)));
+            let reply = token(&flow.world, &IssueToken(client_request(&basic("app", SECRET), &form)));
             assert_eq!(reply.is_ok(), *is_equivalent, "{received}");
             match reply {
                 Ok(reply) => assert_eq!(claims(&reply.access_token)["aud"], *registered),
-                Err((_, description)) => assert_names(&description, *difference, received),
+                Err((_, description)) => assert_names_difference(&description, *difference, received),
             }
         }
         let resource = format!("&resource={}", encode(received));
@@ -139,9 +139,9 @@ fn equivalent_resources_get_the_registered_audience() {
         }
     }
     let both = ["https://a.example", "https://a.example/"];
-    edit(&mut flow, "app", |app| app.audience = both.map(str::to_owned).to_vec());
+    edit_client(&mut flow, "app", |app| app.audience = both.map(str::to_owned).to_vec());
     for resource in both {
-        assert_eq!(claims(&flow.world.issued(&format!("resource={resource}")).access_token)["aud"], resource);
+        assert_eq!(claims(&flow.world.issue_token(&format!("resource={resource}")).access_token)["aud"], resource);
     }
 }
 
@@ -149,14 +149,14 @@ fn equivalent_resources_get_the_registered_audience() {
 fn client_assertion_audiences_must_be_identical() {
     let (mut world, key, thief) = (World::new(), ForeignSigner::new(40), ForeignSigner::new(41));
     world.register("signer", Client { jwks: Some(key.jwks()), ..client(ClientAuthMethod::PrivateKeyJwt, &["read"]) });
-    for (issuer, received, _, difference) in PAIRS {
+    for (issuer, received, _, difference) in URL_CASES {
         Arc::make_mut(&mut world.view.config).issuer = (*issuer).into();
         let present_by = |key: &ForeignSigner, audience: Json| {
             let assertion = key.assertion(&world, "signer", json!({ "aud": audience }));
             let kind = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
             let form =
                 format!("grant_type=client_credentials&client_assertion_type={kind}&client_assertion={assertion}");
-            token(&world, &IssueToken(present("", &form)))
+            token(&world, &IssueToken(client_request("", &form)))
         };
         assert!(present_by(&key, json!(issuer)).is_ok(), "{issuer}");
         for (key, audience, difference) in [
@@ -166,7 +166,7 @@ fn client_assertion_audiences_must_be_identical() {
         ] {
             let (error, description) = present_by(key, audience).expect_err(received);
             assert_eq!(error, "invalid_client");
-            assert_names(&description, difference, received);
+            assert_names_difference(&description, difference, received);
         }
     }
 }
@@ -176,7 +176,7 @@ fn claims_of_trusted_issuers_must_be_identical() {
     let (mut world, key) = (World::new(), ForeignSigner::new(50));
     world
         .register("deploy", Client { grants: [JWT_BEARER.to_owned()].into(), ..client(ClientAuthMethod::None, &[]) });
-    for (expected, received, _, difference) in PAIRS {
+    for (expected, received, _, difference) in URL_CASES {
         let (subjects, audience) = ([("main".to_owned(), "deploy".to_owned())].into(), Some((*expected).into()));
         let issuer = (*expected).into();
         world.put(
@@ -187,13 +187,13 @@ fn claims_of_trusted_issuers_must_be_identical() {
             let claims = json!({ "iss": iss, "aud": aud, "sub": "main", "exp": world.now.seconds() + 60 });
             let assertion = key.sign(&json!({ "alg": "ES256" }), &claims);
             let form = format!("client_id=deploy&grant_type={JWT_BEARER}&assertion={assertion}");
-            token(&world, &IssueToken(present("", &form)))
+            token(&world, &IssueToken(client_request("", &form)))
         };
         assert!(present_with(expected, expected).is_ok(), "{expected}");
         for refused in [present_with(received, expected), present_with(expected, received)] {
             let (error, description) = refused.expect_err(received);
             assert_eq!(error, "invalid_grant");
-            assert_names(&description, *difference, received);
+            assert_names_difference(&description, *difference, received);
         }
     }
 }
@@ -212,11 +212,11 @@ fn dpop_targets_are_normalized() {
         ("https://user@id.example/token", false, None),
         ("https://id.example/a%2F../token", false, None),
     ] {
-        let proof = DpopProof::new(key.proof(&world, ("POST", "/token"), None, json!({ "htu": htu })));
-        let request = present(&basic("app", SECRET), "grant_type=client_credentials").with_proof(Some(proof));
+        let proof = DpopProof::new(key.dpop_proof(&world, ("POST", "/token"), None, json!({ "htu": htu })));
+        let request = client_request(&basic("app", SECRET), "grant_type=client_credentials").with_proof(Some(proof));
         let reply = token(&world, &IssueToken(request));
         assert_eq!(reply.is_ok(), is_accepted, "{htu}");
-        assert_names(&reply.err().unwrap_or_default().1, difference, htu);
+        assert_names_difference(&reply.err().unwrap_or_default().1, difference, htu);
     }
 }
 
@@ -224,18 +224,18 @@ fn dpop_targets_are_normalized() {
 fn sector_lists_must_contain_identical_redirect_uris() {
     let mut world = World::new();
     Arc::make_mut(&mut world.view.config).registration = Registration::Open;
-    for (uri, listed, _, difference) in PAIRS {
+    for (uri, listed, _, difference) in URL_CASES {
         let document = json!({ "redirect_uris": [uri], "sector_identifier_uri": "https://a.example/sector" });
         let question = Register::new(document, None);
         let register = |listed: &str| {
             let Outcome::Work(Work::Fetch { address, .. }) = world.decide(&question) else { panic!("{uri}") };
             let text = Some(json!([listed]).to_string().into());
             let known = WorkResults::from(vec![WorkResult::Fetched { address, text, is_fresh: true }]);
-            let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+            let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
             let Outcome::Done { answer, .. } = question.decide(&on) else { panic!("the list was fetched") };
             answer
         };
         assert!(register(uri).is_ok(), "{uri}");
-        assert_names(&register(listed).expect_err(listed).description, *difference, listed);
+        assert_names_difference(&register(listed).expect_err(listed).description, *difference, listed);
     }
 }

@@ -21,7 +21,7 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 
 /// Two nodes, with the user eva and the empty groups staff and helpdesk.
 fn cluster() -> Cluster {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let password = Some(Password::Plain(PASSWORD.to_owned().into()));
     let eva = AddUser { name: "eva".into(), profile: json!({}), groups: Default::default(), password };
     cluster.ask(0, eva).expect("a new user");
@@ -32,24 +32,24 @@ fn cluster() -> Cluster {
     cluster
 }
 
-fn try_set(cluster: &mut Cluster, index: usize, values: Value) -> Result<(), Refusal> {
+fn try_set_policies(cluster: &mut Cluster, index: usize, values: Value) -> Result<(), Refusal> {
     let result = cluster.ask(index, SetPolicies { values, replaces: false, author: None });
     cluster.run_ms(2_000);
     result
 }
 
-fn set(cluster: &mut Cluster, index: usize, values: Value) {
-    try_set(cluster, index, values).expect("valid policies");
+fn set_policies(cluster: &mut Cluster, index: usize, values: Value) {
+    try_set_policies(cluster, index, values).expect("valid policies");
 }
 
-fn everyone(grace_days: u32) -> Cluster {
+fn cluster_requiring_2fa(grace_days: u32) -> Cluster {
     let mut cluster = cluster();
-    set(&mut cluster, 0, json!({ "two_factor": "everyone", "two_factor_grace_days": grace_days }));
+    set_policies(&mut cluster, 0, json!({ "two_factor": "everyone", "two_factor_grace_days": grace_days }));
     cluster
 }
 
 fn heal(cluster: &mut Cluster) {
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
     cluster.assert_converged();
 }
@@ -58,14 +58,14 @@ fn log_in(cluster: &mut Cluster, index: usize) -> FirstFactorResult {
     cluster.ask(index, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() }).expect("her password")
 }
 
-fn proof(cluster: &mut Cluster, index: usize, link: Option<&Link>) -> EnrolmentProof {
+fn enrolment_proof(cluster: &mut Cluster, index: usize, link: Option<&Link>) -> EnrolmentProof {
     let FirstFactorResult::Half(Ticket(ticket)) = log_in(cluster, index) else {
         panic!("the password alone opened a session")
     };
-    EnrolmentProof { ticket, link: link.map(value_of) }
+    EnrolmentProof { ticket, link: link.map(link_token) }
 }
 
-fn value_of(link: &Link) -> zeroize::Zeroizing<String> {
+fn link_token(link: &Link) -> zeroize::Zeroizing<String> {
     link.address.rsplit('/').next().expect("a value").to_owned().into()
 }
 
@@ -73,16 +73,16 @@ fn enrol_app(cluster: &mut Cluster, index: usize, proof: EnrolmentProof) -> Resu
     let started = cluster.ask(index, BeginAuthenticatorEnrolment(proof.clone()))?;
     let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
     let factor =
-        FirstFactor::Authenticator { hidden: started.hidden, code: totp::code(&secret, cluster.now(index).wall) };
+        FactorToEnrol::Authenticator { hidden: started.hidden, code: totp::code(&secret, cluster.now(index).wall) };
     let enrolled = cluster.ask(index, Enrol { proof, user: "eva".into(), factor });
     cluster.run_ms(31_000);
     enrolled
 }
 
 fn enrol_passkey(cluster: &mut Cluster, index: usize, key: &mut SoftwareKey) -> EnrolmentResult {
-    let proof = proof(cluster, index, None);
+    let proof = enrolment_proof(cluster, index, None);
     let options = cluster.ask(index, BeginPasskeyEnrolment(proof.clone())).expect("within the grace period");
-    let factor = FirstFactor::Passkey { name: String::new(), answer: key.create(&options) };
+    let factor = FactorToEnrol::Passkey { name: String::new(), answer: key.create(&options) };
     cluster.ask(index, Enrol { proof, user: "eva".into(), factor }).expect("a valid passkey")
 }
 
@@ -96,7 +96,7 @@ fn enrolment_link(cluster: &mut Cluster, maker: Actor) -> Result<Link, Refusal> 
 
 #[test]
 fn invalid_values_are_refused_and_leave_the_policies_unchanged() {
-    let mut cluster = everyone(7);
+    let mut cluster = cluster_requiring_2fa(7);
     let before = cluster.nodes[0].view.policies();
     let too_many: Vec<String> = (0..=Policies::MAX_GROUPS).map(|number| format!("group{number}")).collect();
     for values in [
@@ -109,7 +109,7 @@ fn invalid_values_are_refused_and_leave_the_policies_unchanged() {
         json!({ "min_password_length": 11 }),
         json!({ "check_passwords": "yes" }),
     ] {
-        assert!(matches!(try_set(&mut cluster, 0, values.clone()), Err(Refusal::Invalid(_))), "{values}");
+        assert!(matches!(try_set_policies(&mut cluster, 0, values.clone()), Err(Refusal::Invalid(_))), "{values}");
         assert_eq!(cluster.nodes[0].view.policies(), before);
     }
 }
@@ -117,15 +117,15 @@ fn invalid_values_are_refused_and_leave_the_policies_unchanged() {
 #[test]
 fn concurrent_policies_combine_to_the_stricter_result_until_the_next_change() {
     let mut cluster = cluster();
-    set(&mut cluster, 0, json!({ "two_factor": "administrators" }));
-    cluster.split(0, 1, true);
-    set(
+    set_policies(&mut cluster, 0, json!({ "two_factor": "administrators" }));
+    cluster.set_partitioned(0, 1, true);
+    set_policies(
         &mut cluster,
         0,
         json!({ "two_factor": "everyone", "two_factor_groups": ["staff"], "min_password_length": 20 }),
     );
     let later = json!({ "two_factor": "off", "two_factor_groups": ["helpdesk"], "two_factor_grace_days": 1, "check_passwords": true });
-    set(&mut cluster, 1, later);
+    set_policies(&mut cluster, 1, later);
     heal(&mut cluster);
     let expected = Policies {
         two_factor: TwoFactorScope::Everyone,
@@ -137,14 +137,14 @@ fn concurrent_policies_combine_to_the_stricter_result_until_the_next_change() {
         min_password_length: 20,
     };
     assert!(cluster.nodes.iter().all(|node| node.view.policies() == expected));
-    set(&mut cluster, 1, json!({ "two_factor": "off" }));
+    set_policies(&mut cluster, 1, json!({ "two_factor": "off" }));
     assert_eq!(cluster.nodes[0].view.policies(), Policies { two_factor: TwoFactorScope::Off, ..expected });
 }
 
 #[test]
 fn file_tightens_on_its_node_and_its_grace_period_survives_a_restart() {
     let mut cluster = cluster();
-    set(&mut cluster, 0, json!({ "min_password_length": 20 }));
+    set_policies(&mut cluster, 0, json!({ "min_password_length": 20 }));
     let policies = Some(Policies { two_factor: TwoFactorScope::Everyone, ..Policies::LEAST_STRICT });
     let config = Config { policies, ..(*cluster.nodes[1].config).clone() };
     cluster.reconfigure(1, config);
@@ -167,7 +167,7 @@ fn joining_a_covered_group_suspends_a_session_and_begins_the_grace_period() {
         (json!({ "two_factor": "administrators" }), "helpdesk"),
     ] {
         let mut cluster = cluster();
-        set(&mut cluster, 0, values);
+        set_policies(&mut cluster, 0, values);
         cluster.run_ms(60_000);
         let IssuedSession { cookie, session } = log_in(&mut cluster, 0).signed_in().expect("she is not covered yet");
         cluster.ask(0, SetMembership { user: "eva".into(), group: group.into(), belongs: true }).expect("both exist");
@@ -185,16 +185,16 @@ fn joining_a_covered_group_suspends_a_session_and_begins_the_grace_period() {
 
 #[test]
 fn changing_another_key_does_not_restart_the_grace_period() {
-    let mut cluster = everyone(7);
+    let mut cluster = cluster_requiring_2fa(7);
     let before = enrolment(&cluster, 0, Duration::ZERO);
-    set(&mut cluster, 1, json!({ "check_passwords": true, "two_factor_groups": ["staff"] }));
+    set_policies(&mut cluster, 1, json!({ "check_passwords": true, "two_factor_groups": ["staff"] }));
     assert_eq!(enrolment(&cluster, 0, Duration::ZERO), before);
 }
 
 #[test]
 fn enrolment_ticket_opens_only_the_enrolment_and_the_factor_cannot_be_removed() {
-    let mut cluster = everyone(7);
-    let proof = proof(&mut cluster, 0, None);
+    let mut cluster = cluster_requiring_2fa(7);
+    let proof = enrolment_proof(&mut cluster, 0, None);
     let ticket = proof.ticket.clone();
     assert!(cluster.ask(0, OpenSession { cookie: ticket.clone() }).is_err());
     assert_eq!(cluster.ask(0, ReadTicket { ticket }), Err(LoginFault::TooLate));
@@ -209,7 +209,7 @@ fn enrolment_ticket_opens_only_the_enrolment_and_the_factor_cannot_be_removed() 
 
 #[test]
 fn last_passkey_cannot_be_removed() {
-    let mut cluster = everyone(7);
+    let mut cluster = cluster_requiring_2fa(7);
     let EnrolmentResult { session, .. } = enrol_passkey(&mut cluster, 0, &mut SoftwareKey::new(7, "issuer.example"));
     let session = cluster.ask(0, ContinueSession { session }).expect("a wrapping key").session;
     let credential = cluster.nodes[0].view.passkeys("eva")[0].credential.clone();
@@ -234,32 +234,32 @@ fn passkey_counts_as_two_factors_and_becomes_the_second_factor_under_a_policy() 
     assert_eq!(weak.session.may_use(&view, &app), Err(DenialReason::NoSecondFactor));
     assert_eq!(strong.session.may_use(&view, &app), Ok(()));
 
-    set(&mut cluster, 0, json!({ "two_factor": "everyone" }));
+    set_policies(&mut cluster, 0, json!({ "two_factor": "everyone" }));
     assert!(cluster.ask(0, OpenSession { cookie: weak.cookie }).is_err());
     assert!(cluster.ask(0, OpenSession { cookie: strong.cookie }).is_ok());
-    let ticket = proof(&mut cluster, 0, None).ticket;
+    let ticket = enrolment_proof(&mut cluster, 0, None).ticket;
     assert!(cluster.ask(0, ReadTicket { ticket }).expect("a second-factor ticket").has_passkey);
 }
 
 #[test]
 fn enrolment_needs_a_link_after_the_grace_period_and_after_a_reset() {
-    let mut cluster = everyone(0);
+    let mut cluster = cluster_requiring_2fa(0);
     let app = cluster.create_client(0);
     let mut used: Option<Link> = None;
     for expected in [Enrolment::GraceEnded, Enrolment::AfterReset] {
         let verdict =
             cluster.ask(0, ExplainAccess { user: "eva".into(), client: app.clone() }).expect("the app exists");
         assert_eq!((verdict.barred, verdict.enrolment), (Some(DenialReason::NoSecondFactor), Some(expected)));
-        let refused = proof(&mut cluster, 0, used.as_ref());
+        let refused = enrolment_proof(&mut cluster, 0, used.as_ref());
         assert_eq!(enrol_app(&mut cluster, 0, refused).err(), Some(AccountFault::LinkRequired));
         assert!(enrolment_link(&mut cluster, Actor::User("eva".into())).is_err(), "she is no administrator");
         let link = enrolment_link(&mut cluster, Actor::Operator).expect("she has no factor");
-        assert!(cluster.ask(0, ReadLink { link: value_of(&link), session: None }).is_err(), "it sets no password");
-        let permitted = proof(&mut cluster, 0, Some(&link));
+        assert!(cluster.ask(0, ReadLink { link: link_token(&link), session: None }).is_err(), "it sets no password");
+        let permitted = enrolment_proof(&mut cluster, 0, Some(&link));
         enrol_app(&mut cluster, 0, permitted).expect("the link permits it");
         assert!(enrolment_link(&mut cluster, Actor::Operator).is_err(), "she has a factor");
         cluster.ask(0, ResetFactors { name: "eva".into() }).expect("she exists");
-        set(&mut cluster, 0, json!({ "two_factor_grace_days": 7 }));
+        set_policies(&mut cluster, 0, json!({ "two_factor_grace_days": 7 }));
         used = Some(link);
     }
 }
@@ -278,9 +278,9 @@ fn author_of_a_policy_enrols_without_a_link_until_their_factors_are_reset() {
 
 #[test]
 fn concurrent_first_enrolments_invalidate_each_other() {
-    let mut cluster = everyone(7);
-    cluster.split(0, 1, true);
-    let own = proof(&mut cluster, 0, None);
+    let mut cluster = cluster_requiring_2fa(7);
+    cluster.set_partitioned(0, 1, true);
+    let own = enrolment_proof(&mut cluster, 0, None);
     enrol_app(&mut cluster, 0, own).expect("within the grace period");
     enrol_passkey(&mut cluster, 1, &mut SoftwareKey::new(7, "issuer.example"));
     heal(&mut cluster);
@@ -289,14 +289,14 @@ fn concurrent_first_enrolments_invalidate_each_other() {
         assert_eq!(enrolment(&cluster, index, Duration::ZERO), Some(Enrolment::AfterReset));
     }
     let link = enrolment_link(&mut cluster, Actor::Operator).expect("she has no valid factor");
-    let permitted = proof(&mut cluster, 1, Some(&link));
+    let permitted = enrolment_proof(&mut cluster, 1, Some(&link));
     enrol_app(&mut cluster, 1, permitted).expect("the link permits it");
     let view = &cluster.nodes[0].view;
     assert!(view.totp_secret("eva").is_some() && view.passkeys("eva").is_empty());
 }
 
 /// Restarts the second node with or without support for policies.
-fn restart_as(cluster: &mut Cluster, is_older: bool) {
+fn restart_with_build(cluster: &mut Cluster, is_older: bool) {
     let (capabilities, collections) = ([Capability::POLICIES.0].into(), [ClusterPolicies::COLLECTION.0].into());
     let without =
         if is_older { Without { capabilities, collections, ..Without::default() } } else { Without::default() };
@@ -315,19 +315,19 @@ fn older_node_blocks_a_policy_and_is_refused_once_one_is_in_use() {
         has_alarm
     };
     let mut cluster = cluster();
-    restart_as(&mut cluster, true);
+    restart_with_build(&mut cluster, true);
     let refusal =
-        try_set(&mut cluster, 0, json!({ "two_factor": "everyone" })).expect_err("a member would ignore it");
+        try_set_policies(&mut cluster, 0, json!({ "two_factor": "everyone" })).expect_err("a member would ignore it");
     assert!(refusal.to_string().contains(&cluster.nodes[1].config.name) && !is_refused(&cluster));
-    restart_as(&mut cluster, false);
-    set(&mut cluster, 0, json!({ "two_factor": "everyone", "check_passwords": true }));
+    restart_with_build(&mut cluster, false);
+    set_policies(&mut cluster, 0, json!({ "two_factor": "everyone", "check_passwords": true }));
 
-    restart_as(&mut cluster, true);
+    restart_with_build(&mut cluster, true);
     assert!(is_refused(&cluster));
     assert_eq!(cluster.nodes[1].view.readiness.apart.as_ref().map(|(name, _)| *name), Some("not_admitted"));
-    assert!(try_set(&mut cluster, 0, json!({ "min_password_length": 20 })).is_err());
-    set(&mut cluster, 0, json!({ "two_factor": "off" }));
-    restart_as(&mut cluster, false);
+    assert!(try_set_policies(&mut cluster, 0, json!({ "min_password_length": 20 })).is_err());
+    set_policies(&mut cluster, 0, json!({ "two_factor": "off" }));
+    restart_with_build(&mut cluster, false);
     assert!(!is_refused(&cluster));
     cluster.assert_converged();
 }

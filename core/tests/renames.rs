@@ -18,7 +18,7 @@ use crate::common::cluster::Cluster;
 use crate::oauth_fixture::flow::Flow;
 use crate::oauth_fixture::{SECRET, Verdict, basic, claims};
 
-fn add(cluster: &mut Cluster, index: usize, name: &str) -> Result<(), Refusal> {
+fn add_user(cluster: &mut Cluster, index: usize, name: &str) -> Result<(), Refusal> {
     let password = Some(Password::Plain(format!("of {name}").into()));
     cluster
         .ask(index, AddUser { name: name.into(), profile: json!({}), groups: Default::default(), password })
@@ -29,11 +29,11 @@ fn add_group(cluster: &mut Cluster, index: usize, name: &str) -> Result<(), Refu
     cluster.ask(index, AddGroup(EditGroup { name: name.into(), fields: json!({}) })).map(drop)
 }
 
-fn user(user: &str, name: &str) -> RenameUser {
+fn rename_user(user: &str, name: &str) -> RenameUser {
     RenameUser { user: user.into(), name: name.into() }
 }
 
-fn group(group: &str, name: &str) -> RenameGroup {
+fn rename_group(group: &str, name: &str) -> RenameGroup {
     RenameGroup { group: group.into(), name: name.into() }
 }
 
@@ -43,19 +43,19 @@ fn view(cluster: &Cluster) -> Arc<View> {
 
 /// Two nodes with the users eva and tom, and the groups staff and guests.
 fn cluster() -> Cluster {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     for (user, group) in [("eva", "staff"), ("tom", "guests")] {
-        add(&mut cluster, 0, user).expect("a new user");
+        add_user(&mut cluster, 0, user).expect("a new user");
         add_group(&mut cluster, 0, group).expect("a new group");
     }
     cluster.run_ms(5_000);
     cluster
 }
 
-fn partitioned(cluster: &mut Cluster, changes: impl FnOnce(&mut Cluster)) {
-    cluster.split(0, 1, true);
+fn during_partition(cluster: &mut Cluster, changes: impl FnOnce(&mut Cluster)) {
+    cluster.set_partitioned(0, 1, true);
     changes(cluster);
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(20_000);
     cluster.assert_converged();
 }
@@ -65,7 +65,7 @@ fn every_name_finds_its_user_and_stays_reserved_until_deletion() {
     let mut cluster = cluster();
     let mut index = UserIndex::from_view(&view(&cluster));
     for name in ["Anna ", "berta"] {
-        cluster.ask(0, user("eva", name)).expect("a free name");
+        cluster.ask(0, rename_user("eva", name)).expect("a free name");
     }
     let renamed = view(&cluster);
     index.update(&renamed);
@@ -74,8 +74,8 @@ fn every_name_finds_its_user_and_stays_reserved_until_deletion() {
         assert_eq!(&*renamed.resolve_login_name(name), "eva", "{name} shares the rate limit");
         let passed = cluster.ask(0, LogIn { username: name.into(), password: "of eva".to_owned().into() });
         assert_eq!(passed.expect("her password").signed_in().expect("one factor").session.user, "eva");
-        assert!(matches!(add(&mut cluster, 0, name), Err(Refusal::Exists { .. })), "{name}");
-        assert!(matches!(cluster.ask(0, user("tom", name)), Err(Refusal::Exists { .. })), "{name}");
+        assert!(matches!(add_user(&mut cluster, 0, name), Err(Refusal::Exists { .. })), "{name}");
+        assert!(matches!(cluster.ask(0, rename_user("tom", name)), Err(Refusal::Exists { .. })), "{name}");
         assert!(!renamed.is_name_unused(name), "a provider could assign {name}");
     }
     for index in [index, UserIndex::from_view(&renamed)] {
@@ -83,25 +83,25 @@ fn every_name_finds_its_user_and_stays_reserved_until_deletion() {
     }
     assert_eq!(renamed.users_matching("ber", &UserRange::after("")).collect::<Vec<_>>(), ["eva"]);
 
-    cluster.ask(0, user("eva", "eva")).expect("her original name");
+    cluster.ask(0, rename_user("eva", "eva")).expect("her original name");
     assert_eq!(view(&cluster).user_name("eva"), "eva");
     cluster.ask(0, DeleteUser { name: "eva".into() }).expect("she exists");
     assert!(!view(&cluster).has_aliases());
-    add(&mut cluster, 0, "anna").expect("the name is free again");
+    add_user(&mut cluster, 0, "anna").expect("the name is free again");
 }
 
 #[test]
 fn invalid_names_and_names_beyond_the_limit_are_refused() {
     let mut cluster = cluster();
     for name in ["", " ", "an\u{200b}na", "an\u{1f}na", &"x".repeat(121)] {
-        assert!(matches!(cluster.ask(0, user("eva", name)), Err(Refusal::Invalid(_))), "{name:?}");
-        assert!(matches!(cluster.ask(0, group("staff", name)), Err(Refusal::Invalid(_))), "{name:?}");
+        assert!(matches!(cluster.ask(0, rename_user("eva", name)), Err(Refusal::Invalid(_))), "{name:?}");
+        assert!(matches!(cluster.ask(0, rename_group("staff", name)), Err(Refusal::Invalid(_))), "{name:?}");
     }
     for number in 0..=MAX_ALIASES {
-        assert_eq!(cluster.ask(0, user("eva", &format!("eva{number}"))).is_ok(), number < MAX_ALIASES);
+        assert_eq!(cluster.ask(0, rename_user("eva", &format!("eva{number}"))).is_ok(), number < MAX_ALIASES);
     }
     for name in ["eva0", "eva"] {
-        cluster.ask(0, user("eva", name)).expect("a former name");
+        cluster.ask(0, rename_user("eva", name)).expect("a former name");
     }
 }
 
@@ -111,26 +111,26 @@ fn group_cannot_take_a_name_that_grants_or_names_something_else() {
     let id = cluster.create_client(0);
     let restrict = |groups: &[&str]| EditClient { id: id.clone(), profile: json!({ "for": groups }) };
     cluster.ask(0, restrict(&["future"])).expect("a rule may name a missing group");
-    cluster.ask(0, group("staff", "Employees")).expect("a free name");
+    cluster.ask(0, rename_group("staff", "Employees")).expect("a free name");
     let admins = view(&cluster).config.admin_group.clone();
     for name in [&*admins, &admins.to_uppercase(), "future", "Staff", "employees"] {
-        assert!(cluster.ask(0, group("guests", name)).is_err(), "{name}");
+        assert!(cluster.ask(0, rename_group("guests", name)).is_err(), "{name}");
     }
     assert!(matches!(add_group(&mut cluster, 0, "employees"), Err(Refusal::Exists { .. })));
 
     cluster.ask(0, SetMembership { user: "eva".into(), group: "staff".into(), belongs: true }).expect("both exist");
     cluster.ask(0, restrict(&["Employees"])).expect("a rule may use the new name");
-    cluster.ask(0, group("staff", "crew")).expect("a free name");
+    cluster.ask(0, rename_group("staff", "crew")).expect("a free name");
     assert!(view(&cluster).may_use("eva", &id).is_ok() && view(&cluster).may_use("tom", &id).is_err());
 }
 
 #[test]
 fn conflicting_names_find_the_key_or_no_one_until_they_are_released() {
     let mut cluster = cluster();
-    partitioned(&mut cluster, |cluster| {
-        cluster.ask(0, user("eva", "kim")).expect("free on this side");
-        cluster.ask(1, user("tom", "kim")).expect("free on this side");
-        cluster.ask(0, group("staff", "crew")).expect("free on this side");
+    during_partition(&mut cluster, |cluster| {
+        cluster.ask(0, rename_user("eva", "kim")).expect("free on this side");
+        cluster.ask(1, rename_user("tom", "kim")).expect("free on this side");
+        cluster.ask(0, rename_group("staff", "crew")).expect("free on this side");
         add_group(cluster, 1, "crew").expect("free on this side");
     });
     let merged = view(&cluster);
@@ -142,10 +142,10 @@ fn conflicting_names_find_the_key_or_no_one_until_they_are_released() {
     let conflicts =
         [(Namespace::Groups, "staff", "crew"), (Namespace::Users, "eva", "kim"), (Namespace::Users, "tom", "kim")];
     assert_eq!(merged.name_conflicts().collect::<Vec<_>>(), conflicts);
-    assert!(add(&mut cluster, 0, "kim").is_err(), "a contested name stays reserved");
+    assert!(add_user(&mut cluster, 0, "kim").is_err(), "a contested name stays reserved");
 
-    cluster.ask(0, user("tom", "tom")).expect("his original name");
-    cluster.ask(0, group("staff", "team")).expect("a free name");
+    cluster.ask(0, rename_user("tom", "tom")).expect("his original name");
+    cluster.ask(0, rename_group("staff", "team")).expect("a free name");
     assert_eq!(view(&cluster).name_conflicts().count(), 0);
     assert_eq!(view(&cluster).user_name("eva"), "kim");
 }
@@ -153,13 +153,13 @@ fn conflicting_names_find_the_key_or_no_one_until_they_are_released() {
 #[test]
 fn recreated_user_or_group_inherits_no_concurrent_rename() {
     let mut cluster = cluster();
-    partitioned(&mut cluster, |cluster| {
+    during_partition(&mut cluster, |cluster| {
         cluster.ask(0, DeleteUser { name: "eva".into() }).expect("she exists");
         cluster.ask(0, DeleteGroup { name: "staff".into() }).expect("it exists");
-        cluster.ask(1, user("eva", "anna")).expect("she exists on this side");
-        cluster.ask(1, group("staff", "crew")).expect("it exists on this side");
+        cluster.ask(1, rename_user("eva", "anna")).expect("she exists on this side");
+        cluster.ask(1, rename_group("staff", "crew")).expect("it exists on this side");
     });
-    add(&mut cluster, 0, "eva").expect("the name is free");
+    add_user(&mut cluster, 0, "eva").expect("the name is free");
     add_group(&mut cluster, 0, "staff").expect("the name is free");
     let view = view(&cluster);
     assert_eq!((view.find_user("anna"), view.user_name("eva"), view.group_name("staff")), (None, "eva", "staff"));
@@ -168,7 +168,7 @@ fn recreated_user_or_group_inherits_no_concurrent_rename() {
 #[test]
 fn password_must_not_be_based_on_a_new_name() {
     let mut cluster = cluster();
-    cluster.ask(0, user("eva", "kjartansdottir")).expect("a free name");
+    cluster.ask(0, rename_user("eva", "kjartansdottir")).expect("a free name");
     let (renamed, profile) = (view(&cluster), Profile::default());
     assert!(renamed.check_new_password("eva", &profile, "kjartansdottir").is_err());
     assert!(renamed.check_new_password("tom", &profile, "kjartansdottir").is_ok());
@@ -185,8 +185,8 @@ fn renames_are_refused_while_a_member_lacks_the_capability() {
     cluster.run_ms(5_000);
     let switch = EditClient { id, profile: json!({ "current_names": true }) };
     let answers = [
-        cluster.ask(0, user("eva", "anna")),
-        cluster.ask(0, group("staff", "crew")),
+        cluster.ask(0, rename_user("eva", "anna")),
+        cluster.ask(0, rename_group("staff", "crew")),
         cluster.ask(0, switch).map(drop),
     ];
     for answer in answers {
@@ -197,10 +197,10 @@ fn renames_are_refused_while_a_member_lacks_the_capability() {
 
 fn apply(flow: &mut Flow, question: &impl Question) {
     let Outcome::Done { changes, .. } = flow.world.decide(question) else { panic!("it needs no work") };
-    store(flow, changes);
+    apply_changes(flow, changes);
 }
 
-fn store(flow: &mut Flow, changes: Vec<Change>) {
+fn apply_changes(flow: &mut Flow, changes: Vec<Change>) {
     for change in changes {
         let Change::Put(cell, value) = change else { panic!("{change:?}") };
         flow.world.put_value(cell.collection, &cell.id, value);
@@ -212,8 +212,8 @@ fn apps_receive_original_names_unless_they_are_switched() {
     let mut flow = Flow::new();
     flow.world.put("staff", &Group::default());
     flow.world.put(&Membership::id("eva", "staff"), &Membership::default());
-    apply(&mut flow, &user("eva", "anna"));
-    apply(&mut flow, &group("staff", "crew"));
+    apply(&mut flow, &rename_user("eva", "anna"));
+    apply(&mut flow, &rename_group("staff", "crew"));
     for (current_names, name, group) in
         [(None, "eva", "staff"), (Some(true), "anna", "crew"), (Some(false), "eva", "staff")]
     {
@@ -243,10 +243,10 @@ fn directory_sign_in(flow: &mut Flow, typed: &str, (name, id): (&str, &str)) -> 
         DirectoryResponse::Person { subject: id.into(), claims: claims.as_object().expect("an object").clone() };
     loop {
         let world = &flow.world;
-        let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+        let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
         match question.decide(&on) {
             Outcome::Done { answer, changes } => {
-                store(flow, changes);
+                apply_changes(flow, changes);
                 return Some(answer.ok()?.signed_in()?.session.user);
             }
             Outcome::Missing(wanted, _) if known.is_not_found(&wanted) => return None,
@@ -270,9 +270,9 @@ fn directory_user_signs_in_with_the_new_name_and_the_directory_takes_no_alias() 
         Upstream { name: "directory".into(), issuer: "directory".into(), adds_users: true, ..Upstream::default() };
     Arc::make_mut(&mut flow.world.view.config).directory = Some(directory);
     flow.world.put("staff", &Group::default());
-    apply(&mut flow, &group("staff", "crew"));
+    apply(&mut flow, &rename_group("staff", "crew"));
     directory_sign_in(&mut flow, "ada", ("ada", "1")).expect("her first sign-in");
-    apply(&mut flow, &user("ada", "grace"));
+    apply(&mut flow, &rename_user("ada", "grace"));
     for (in_directory, expected) in [
         (("ada", "1"), Some("ada")),
         (("grace", "1"), Some("ada")),
@@ -292,14 +292,14 @@ fn directory_user_signs_in_with_the_new_name_and_the_directory_takes_no_alias() 
 fn groups_that_already_collide_keep_working_but_get_no_further_namesake() {
     let mut cluster = cluster();
     assert_eq!(add_group(&mut cluster, 0, "Staff"), Err(Refusal::Collision(NameCollision::Group("staff".into()))));
-    partitioned(&mut cluster, |cluster| {
+    during_partition(&mut cluster, |cluster| {
         add_group(cluster, 0, "Ops").expect("free on this side");
         add_group(cluster, 1, "ops").expect("free on this side");
     });
     for (key, alias) in [("Ops", "first"), ("ops", "second")] {
         cluster.ask(0, EditGroup { name: key.into(), fields: json!({ "description": key }) }).expect("it exists");
-        cluster.ask(0, group(key, alias)).expect("a free name");
-        cluster.ask(0, group(key, key)).expect("its original name");
+        cluster.ask(0, rename_group(key, alias)).expect("a free name");
+        cluster.ask(0, rename_group(key, key)).expect("its original name");
         assert_eq!(view(&cluster).resolve_group(key), key);
     }
     assert_eq!(view(&cluster).resolve_group("OPS"), "OPS");
@@ -331,7 +331,7 @@ fn verified_addresses_and_former_names_are_withheld_by_claimant() {
             "{by:?}"
         );
     }
-    cluster.ask(0, user("ada", "ada@example.org")).expect("her own address");
+    cluster.ask(0, rename_user("ada", "ada@example.org")).expect("her own address");
 }
 
 #[test]

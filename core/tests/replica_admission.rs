@@ -1,4 +1,4 @@
-//! Tests of admission: an allowlist matches nodes by id, and also by name if they were pinned at this node.
+//! Tests the node allowlist. It matches nodes by ID, and also by name if this node has pinned their keys.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use symbolon_core::replica::Event;
 use crate::common::cluster::Cluster;
 
 /// n1 and n2 know each other, n2 and n3 too; n1 has never met n3.
-fn a_chain() -> Cluster {
+fn three_node_chain() -> Cluster {
     let mut cluster = Cluster::unpinned(3);
     for (one, other) in [(0, 1), (1, 0), (1, 2), (2, 1)] {
         let seed = cluster.peer_info(other);
@@ -24,7 +24,7 @@ fn is_admitted(cluster: &Cluster, index: usize, owner: usize) -> bool {
     cluster.nodes[index].view.token_keys.values().any(|key| key.owner == owner)
 }
 
-fn allow(cluster: &mut Cluster, index: usize, listed: &[&str]) {
+fn set_allowlist(cluster: &mut Cluster, index: usize, listed: &[&str]) {
     let allowed_nodes = listed.iter().map(|entry| (*entry).to_owned()).collect();
     let config = Config { allowed_nodes, ..(*cluster.nodes[index].config).clone() };
     cluster.nodes[index].config = Arc::new(config.clone());
@@ -34,14 +34,14 @@ fn allow(cluster: &mut Cluster, index: usize, listed: &[&str]) {
 
 #[test]
 fn node_pinned_by_a_peer_is_admitted_without_an_allowlist() {
-    let cluster = a_chain();
+    let cluster = three_node_chain();
     assert!(is_admitted(&cluster, 0, 2) && is_admitted(&cluster, 2, 0));
 }
 
 #[test]
 fn allowlisted_name_admits_only_a_pinned_node() {
-    let mut cluster = a_chain();
-    allow(&mut cluster, 0, &["n2", "n3"]);
+    let mut cluster = three_node_chain();
+    set_allowlist(&mut cluster, 0, &["n2", "n3"]);
     assert!(is_admitted(&cluster, 0, 0), "a node always counts for itself");
     assert!(is_admitted(&cluster, 0, 1), "a pinned node by its name");
     assert!(!is_admitted(&cluster, 0, 2), "anybody can call himself n3");
@@ -49,10 +49,10 @@ fn allowlisted_name_admits_only_a_pinned_node() {
 
 #[test]
 fn allowlisted_id_admits_an_unpinned_node() {
-    let mut cluster = a_chain();
+    let mut cluster = three_node_chain();
     let stranger = cluster.nodes[2].keys.node().to_string();
-    allow(&mut cluster, 0, &["n2", &stranger]);
+    set_allowlist(&mut cluster, 0, &["n2", &stranger]);
     assert!(is_admitted(&cluster, 0, 2));
-    allow(&mut cluster, 0, &["n2"]);
+    set_allowlist(&mut cluster, 0, &["n2"]);
     assert!(!is_admitted(&cluster, 0, 2));
 }

@@ -1,4 +1,5 @@
-//! Authorization codes without PKCE: which arbiter a code gets, and that the issuing node grants it at most once.
+//! Tests that an authorization code without PKCE is redeemed at most once, whether a quorum or the issuing node (the
+//! code's arbiter) enforces that.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use symbolon_core::replica::CallId;
 use symbolon_core::request::{Unavailable, downcast_answer, try_from_view};
 use symbolon_core::state::{Capability, Client};
 
-use crate::common::cluster::{Cluster, shop};
+use crate::common::cluster::{Cluster, shop_client};
 
 const TIMEOUT_MS: u64 = CLAIM_TIMEOUT.as_millis() as u64;
 const INVALID: Result<(), &str> = Err("invalid_grant");
@@ -27,13 +28,13 @@ struct Fixture {
 }
 
 impl Fixture {
-    fn on(nodes: usize) -> Fixture {
-        let mut cluster = Cluster::of(nodes);
+    fn with_nodes(nodes: usize) -> Fixture {
+        let mut cluster = Cluster::with_nodes(nodes);
         let app = Client {
             grants: ["authorization_code".to_owned()].into(),
             redirect_uris: vec!["https://forge.example/back".into()],
             pkce_optional: Some(true),
-            ..shop()
+            ..shop_client()
         };
         let NewClientCredentials { id, secret, .. } = cluster.ask(0, CreateClient(app)).expect("a valid client");
         let password = Some(Password::Plain("secret".to_owned().into()));
@@ -52,15 +53,15 @@ impl Fixture {
         address.split(['?', '&']).find_map(|pair| pair.strip_prefix("code=")).expect("a code").to_owned()
     }
 
-    fn begin(&mut self, node: usize, code: &str) -> CallId {
+    fn begin_redemption(&mut self, node: usize, code: &str) -> CallId {
         let (id, secret) = (&self.id, &self.secret);
         let form = format!("grant_type=authorization_code&client_id={id}&client_secret={secret}&code={code}");
         let form = Form::parse(form.as_bytes()).expect("a form");
-        self.cluster.begin(node, IssueToken(ClientRequest::new(None, form)), None)
+        self.cluster.begin_request(node, IssueToken(ClientRequest::new(None, form)), None)
     }
 
     /// Waits for the access token or the OAuth error code, which must arrive within the timeout of a claim.
-    fn finish(&mut self, call: CallId) -> Result<String, &'static str> {
+    fn await_token(&mut self, call: CallId) -> Result<String, &'static str> {
         let deadline_ms = self.cluster.elapsed_ms + TIMEOUT_MS;
         while !self.cluster.answers.contains_key(&call) && self.cluster.elapsed_ms < deadline_ms {
             self.cluster.run_ms(10);
@@ -71,8 +72,8 @@ impl Fixture {
     }
 
     fn token(&mut self, node: usize, code: &str) -> Result<String, &'static str> {
-        let call = self.begin(node, code);
-        self.finish(call)
+        let call = self.begin_redemption(node, code);
+        self.await_token(call)
     }
 
     fn redeem(&mut self, node: usize, code: &str) -> Result<(), &'static str> {
@@ -84,7 +85,7 @@ impl Fixture {
         self.redeem(node, &code)
     }
 
-    fn accepts(&self, node: usize, token: &str) -> bool {
+    fn accepts_token(&self, node: usize, token: &str) -> bool {
         let (now, node) = (self.cluster.now(node), &self.cluster.nodes[node]);
         try_from_view(&UserInfo::new(token.to_owned()), &node.view, now, &node.crypto)
             .is_some_and(|info| info.is_ok())
@@ -99,7 +100,7 @@ impl Fixture {
     }
 
     /// Drops all messages to and from a node, without any error that its peers could notice.
-    fn silence(&mut self, node: usize) {
+    fn drop_traffic(&mut self, node: usize) {
         let others = (0..self.cluster.nodes.len()).filter(|other| *other != node);
         self.cluster.silent.extend(others.flat_map(|other| [(node, other), (other, node)]));
     }
@@ -112,9 +113,9 @@ fn downgrade(config: &mut Config) {
 #[test]
 fn either_of_two_nodes_signs_in_before_and_after_it_notices_the_loss_of_its_peer() {
     for (survivor, lost) in [(0, 1), (1, 0)] {
-        let mut forge = Fixture::on(2);
+        let mut forge = Fixture::with_nodes(2);
         let earlier = forge.code(survivor);
-        forge.silence(lost);
+        forge.drop_traffic(lost);
         let began_ms = forge.cluster.elapsed_ms;
         assert_eq!((forge.redeem(survivor, &earlier), forge.sign_in(survivor)), (Ok(()), Ok(())));
         assert_eq!(forge.cluster.elapsed_ms, began_ms, "nothing waits for the peer");
@@ -125,7 +126,7 @@ fn either_of_two_nodes_signs_in_before_and_after_it_notices_the_loss_of_its_peer
 
 #[test]
 fn restarted_survivor_rejects_its_earlier_codes_and_issues_new_ones() {
-    let mut forge = Fixture::on(2);
+    let mut forge = Fixture::with_nodes(2);
     forge.cluster.kill(1);
     let [used, unused] = [forge.code(0), forge.code(0)];
     let token = forge.token(0, &used).expect("the first redemption");
@@ -134,28 +135,28 @@ fn restarted_survivor_rejects_its_earlier_codes_and_issues_new_ones() {
     forge.cluster.run_ms(2_000);
     assert_eq!(forge.redeem(0, &unused), INVALID);
     assert_eq!(forge.sign_in(0), Ok(()));
-    assert!(forge.accepts(0, &token));
+    assert!(forge.accepts_token(0, &token));
     assert_eq!(forge.redeem(0, &used), INVALID);
-    assert!(!forge.accepts(0, &token), "reuse is still detected after a restart");
+    assert!(!forge.accepts_token(0, &token), "reuse is still detected after a restart");
 }
 
 #[test]
 fn concurrent_redemptions_yield_at_most_one_token_and_revoke_the_grant() {
     for nodes in [[0, 1], [1, 0], [0, 0], [1, 1]] {
-        let mut forge = Fixture::on(2);
+        let mut forge = Fixture::with_nodes(2);
         let code = forge.code(0);
-        let calls = nodes.map(|node| forge.begin(node, &code));
-        let [first, second] = calls.map(|call| forge.finish(call));
+        let calls = nodes.map(|node| forge.begin_redemption(node, &code));
+        let [first, second] = calls.map(|call| forge.await_token(call));
         assert_eq!(second.map(drop), INVALID, "{nodes:?}");
         let token = first.expect("the first redemption");
         forge.cluster.run_ms(1_000);
-        assert!(!forge.accepts(0, &token) && !forge.accepts(1, &token), "{nodes:?}");
+        assert!(!forge.accepts_token(0, &token) && !forge.accepts_token(1, &token), "{nodes:?}");
     }
 }
 
 #[test]
 fn wrong_client_secret_does_not_spend_the_code() {
-    let mut forge = Fixture::on(2);
+    let mut forge = Fixture::with_nodes(2);
     let code = forge.code(0);
     let secret = std::mem::replace(&mut forge.secret, "wrong".into());
     assert_eq!(forge.redeem(1, &code), Err("invalid_client"));
@@ -165,54 +166,54 @@ fn wrong_client_secret_does_not_spend_the_code() {
 
 #[test]
 fn unreachable_issuer_causes_503_and_leaves_the_code_unspent() {
-    let mut forge = Fixture::on(2);
+    let mut forge = Fixture::with_nodes(2);
     let code = forge.code(0);
-    forge.cluster.split(0, 1, true);
+    forge.cluster.set_partitioned(0, 1, true);
     assert_eq!(forge.redeem(1, &code), UNAVAILABLE);
-    forge.silence(0);
+    forge.drop_traffic(0);
     assert_eq!(forge.redeem(1, &code), UNAVAILABLE);
     assert_eq!(forge.redeem(0, &code), Ok(()));
 }
 
 #[test]
 fn claim_is_repeated_when_its_answer_is_lost() {
-    let mut forge = Fixture::on(2);
+    let mut forge = Fixture::with_nodes(2);
     let code = forge.code(0);
     forge.cluster.silent.insert((0, 1));
-    let call = forge.begin(1, &code);
+    let call = forge.begin_redemption(1, &code);
     forge.cluster.silent.clear();
     assert!(!forge.cluster.answers.contains_key(&call));
-    assert!(forge.finish(call).is_ok());
+    assert!(forge.await_token(call).is_ok());
 }
 
 #[test]
 fn restored_disk_does_not_make_a_code_available_again() {
-    let mut forge = Fixture::on(2);
+    let mut forge = Fixture::with_nodes(2);
     let code = forge.code(0);
     let backup = forge.cluster.nodes[0].disk.clone();
-    forge.cluster.split(0, 1, true);
+    forge.cluster.set_partitioned(0, 1, true);
     assert_eq!(forge.redeem(0, &code), Ok(()));
     forge.cluster.nodes[0].disk = backup;
-    forge.cluster.split(0, 1, false);
+    forge.cluster.set_partitioned(0, 1, false);
     forge.restart(0, |_| ());
     assert_eq!([forge.redeem(0, &code), forge.redeem(1, &code)], [INVALID; 2]);
 }
 
 #[test]
 fn code_keeps_its_arbiter_when_the_cluster_grows() {
-    let mut forge = Fixture::on(2);
+    let mut forge = Fixture::with_nodes(2);
     let code = forge.code(0);
     forge.cluster.add("n3");
     forge.cluster.pin_all();
     forge.cluster.run_ms(10_000);
-    forge.silence(0);
+    forge.drop_traffic(0);
     assert_eq!(forge.redeem(0, &code), Ok(()));
     assert_eq!(forge.redeem(2, &code), UNAVAILABLE, "the new majority does not arbitrate it");
 }
 
 #[test]
 fn three_connected_nodes_use_the_majority_so_a_code_outlives_its_issuer() {
-    let mut forge = Fixture::on(3);
+    let mut forge = Fixture::with_nodes(3);
     let code = forge.code(0);
     forge.cluster.kill(0);
     assert_eq!(forge.redeem(1, &code), Ok(()));
@@ -223,8 +224,8 @@ fn three_connected_nodes_use_the_majority_so_a_code_outlives_its_issuer() {
 
 #[test]
 fn isolated_node_of_three_fails_one_sign_in_and_then_arbitrates_alone() {
-    let mut forge = Fixture::on(3);
-    forge.silence(0);
+    let mut forge = Fixture::with_nodes(3);
+    forge.drop_traffic(0);
     assert_eq!(forge.sign_in(0), UNAVAILABLE);
     let code = forge.code(0);
     assert_eq!(forge.redeem(0, &code), Ok(()));
@@ -233,18 +234,18 @@ fn isolated_node_of_three_fails_one_sign_in_and_then_arbitrates_alone() {
 
 #[test]
 fn strict_codes_need_both_of_two_nodes() {
-    let mut forge = Fixture::on(2);
+    let mut forge = Fixture::with_nodes(2);
     let earlier = forge.code(1);
     forge.restart(0, |config| config.tokens.strict_codes = true);
     assert_eq!(forge.sign_in(0), Ok(()));
-    forge.cluster.split(0, 1, true);
+    forge.cluster.set_partitioned(0, 1, true);
     assert_eq!(forge.sign_in(0), UNAVAILABLE);
     assert_eq!(forge.redeem(1, &earlier), Ok(()), "a code keeps the arbiter that was sealed into it");
 }
 
 #[test]
 fn older_member_cannot_open_issuer_codes_and_none_are_issued_until_it_is_upgraded() {
-    let mut forge = Fixture::on(2);
+    let mut forge = Fixture::with_nodes(2);
     let earlier = forge.code(0);
     forge.restart(1, downgrade);
     assert_eq!(forge.redeem(1, &earlier), INVALID);
@@ -252,9 +253,9 @@ fn older_member_cannot_open_issuer_codes_and_none_are_issued_until_it_is_upgrade
         let code = forge.code(issuer);
         assert_eq!(forge.redeem(redeemer, &code), Ok(()));
     }
-    forge.cluster.split(0, 1, true);
+    forge.cluster.set_partitioned(0, 1, true);
     assert_eq!(forge.sign_in(0), UNAVAILABLE);
-    forge.cluster.split(0, 1, false);
+    forge.cluster.set_partitioned(0, 1, false);
     forge.restart(1, |config| config.without.capabilities.clear());
     forge.cluster.kill(1);
     assert_eq!(forge.sign_in(0), Ok(()));
@@ -262,11 +263,11 @@ fn older_member_cannot_open_issuer_codes_and_none_are_issued_until_it_is_upgrade
 
 #[test]
 fn forwarded_claims_beyond_the_limit_are_answered_busy() {
-    let mut forge = Fixture::on(2);
+    let mut forge = Fixture::with_nodes(2);
     let code = forge.code(0);
-    forge.silence(0);
-    let waiting: Vec<CallId> = (0..MAX_FORWARDED_CLAIMS).map(|_| forge.begin(1, &code)).collect();
-    let excess = forge.begin(1, &code);
+    forge.drop_traffic(0);
+    let waiting: Vec<CallId> = (0..MAX_FORWARDED_CLAIMS).map(|_| forge.begin_redemption(1, &code)).collect();
+    let excess = forge.begin_redemption(1, &code);
     assert!(matches!(forge.cluster.answers.remove(&excess), Some((Err(Unavailable::Busy), _))));
     assert!(waiting.iter().all(|call| !forge.cluster.answers.contains_key(call)));
     assert_eq!(forge.sign_in(1), Ok(()), "the node's own codes do not wait");

@@ -1,7 +1,7 @@
 //! The availability guarantee: a node that knows that it is missing changes validates nothing, and every other node
 //! serves.
 
-use symbolon_core::admin::{AcceptDatabase, OnBehalfOf, PutItem, Resume, SetDisabled, SetMembership};
+use symbolon_core::admin::{AcceptDatabase, OnBehalfOf, PutItem, ResumeWithoutPeers, SetDisabled, SetMembership};
 use symbolon_core::config::{Config, MAX_SHORT_STOP};
 use symbolon_core::login::{FirstFactorResult, LogIn, LoginFault, OpenSession, SessionFault};
 use symbolon_core::replica::{Event, Row, Table};
@@ -21,14 +21,14 @@ fn log_in(cluster: &mut Cluster, index: usize, user: &str, password: &str) -> Re
 
 #[track_caller]
 fn assert_serves(cluster: &mut Cluster, index: usize) {
-    assert_eq!(cluster.reasons(index), [""; 0]);
+    assert_eq!(cluster.unready_reasons(index), [""; 0]);
     assert!(log_in(cluster, index, USER, PASSWORD).is_ok());
 }
 
 /// No password is checked, so none counts as a wrong guess.
 #[track_caller]
-fn assert_waits(cluster: &mut Cluster, index: usize, reason: &str) {
-    assert!(cluster.reasons(index).contains(&reason), "{:?}", cluster.reasons(index));
+fn assert_not_ready(cluster: &mut Cluster, index: usize, reason: &str) {
+    assert!(cluster.unready_reasons(index).contains(&reason), "{:?}", cluster.unready_reasons(index));
     for password in [PASSWORD, "wrong"] {
         assert_eq!(log_in(cluster, index, USER, password).err(), Some(LoginFault::NotReady));
     }
@@ -40,7 +40,7 @@ fn three_members() -> World {
     world
 }
 
-fn freeze(cluster: &mut Cluster, index: usize) {
+fn drop_traffic(cluster: &mut Cluster, index: usize) {
     cluster.silent.extend((0..cluster.nodes.len()).flat_map(|other| [(index, other), (other, index)]));
 }
 
@@ -49,13 +49,13 @@ fn switch_all_off(cluster: &mut Cluster, duration_ms: u64) {
     cluster.elapsed_ms += duration_ms;
 }
 
-fn start(cluster: &mut Cluster, index: usize) {
+fn start_node(cluster: &mut Cluster, index: usize) {
     cluster.reboot(index);
     cluster.run_ms(70_000);
 }
 
 fn expel(world: &mut World, index: usize) {
-    let statement = world.by_key(StatementKind::Remove, world.id(index));
+    let statement = world.key_statement(StatementKind::Remove, world.id(index));
     world.cluster.ask(0, PublishStatements(vec![statement]));
     world.settle();
 }
@@ -88,14 +88,14 @@ fn expelled_outvoted_or_unwritable_member_validates_no_session() {
         fault(&mut world);
         world.settle();
         let session = world.cluster.ask(2, OpenSession { cookie: signed.cookie });
-        assert!(matches!(session, Err(SessionFault::NotYet)), "{:?}", world.cluster.reasons(2));
+        assert!(matches!(session, Err(SessionFault::NotYet)), "{:?}", world.cluster.unready_reasons(2));
         assert_serves(&mut world.cluster, 0);
     }
 }
 
 #[test]
 fn lone_node_with_a_full_disk_keeps_validating() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let Ok(FirstFactorResult::In(signed)) = log_in(&mut cluster, 0, USER, PASSWORD) else { panic!("no session") };
     cluster.handle(0, Event::WriteFailed { reason: "the disk is full".into() });
     assert!(cluster.ask(0, OpenSession { cookie: signed.cookie }).is_ok());
@@ -104,16 +104,16 @@ fn lone_node_with_a_full_disk_keeps_validating() {
 #[test]
 fn wrong_password_is_refused_from_the_moment_that_a_peer_freezes() {
     for (count, user) in [(2, USER), (3, USER), (3, "unknown")] {
-        let mut cluster = Cluster::of(count);
-        freeze(&mut cluster, 1);
+        let mut cluster = Cluster::with_nodes(count);
+        drop_traffic(&mut cluster, 1);
         assert_eq!(log_in(&mut cluster, 0, user, "wrong").err(), Some(LoginFault::BadCredentials));
     }
 }
 
 #[test]
 fn lookup_does_not_wait_for_a_dead_peer() {
-    for (count, stop) in [(2, freeze as fn(&mut Cluster, usize)), (2, Cluster::kill), (3, freeze)] {
-        let mut cluster = Cluster::of(count);
+    for (count, stop) in [(2, drop_traffic as fn(&mut Cluster, usize)), (2, Cluster::kill), (3, drop_traffic)] {
+        let mut cluster = Cluster::with_nodes(count);
         stop(&mut cluster, 1);
         cluster.run_ms(65_000);
         let asked_ms = cluster.elapsed_ms;
@@ -126,14 +126,14 @@ fn lookup_does_not_wait_for_a_dead_peer() {
 
 #[test]
 fn changes_that_a_dead_peer_announced_turn_from_503_into_an_alarm() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let mut small_parts: Config = config("");
     small_parts.gossip.part_cells = 1;
     cluster.reconfigure(1, small_parts);
     cluster.bandwidth = Some(50);
     (0..40).for_each(|number| cluster.define_scope(1, &format!("s{number}")));
     cluster.run_ms(300);
-    freeze(&mut cluster, 1);
+    drop_traffic(&mut cluster, 1);
     cluster.run_ms(20_000);
     let lookup = || ForceLookup(DataKey::User("unknown".into()));
     assert_eq!(cluster.try_ask(0, lookup()), Err(Unavailable::Unheard));
@@ -148,7 +148,7 @@ fn changes_that_a_dead_peer_announced_turn_from_503_into_an_alarm() {
 #[test]
 fn node_behind_a_slow_link_validates_only_when_it_has_all_changes() {
     for has_cells in [true, false] {
-        let mut cluster = Cluster::of(2);
+        let mut cluster = Cluster::with_nodes(2);
         cluster.kill(1);
         for number in (0..900).filter(|_| has_cells) {
             let fields = serde_json::json!({ "description": "x".repeat(150) });
@@ -171,18 +171,18 @@ fn invited_node_waits_for_its_first_transfer() {
     let mut world = World::of(1);
     let (invitation, newcomer) = (world.invite(0).expect("it is a member"), world.add_unjoined());
     world.request_join(0, newcomer, &invitation).expect("the invitation is valid");
-    world.cluster.split(0, newcomer, true);
+    world.cluster.set_partitioned(0, newcomer, true);
     world.start_joined(0, newcomer);
-    start(&mut world.cluster, newcomer);
-    assert_waits(&mut world.cluster, newcomer, "catching_up");
-    world.cluster.split(0, newcomer, false);
+    start_node(&mut world.cluster, newcomer);
+    assert_not_ready(&mut world.cluster, newcomer, "catching_up");
+    world.cluster.set_partitioned(0, newcomer, false);
     world.cluster.run_ms(40_000);
     assert_serves(&mut world.cluster, newcomer);
 }
 
 #[test]
 fn restart_without_peers_waits_for_them_only_after_a_longer_stop() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     switch_all_off(&mut cluster, 60_000);
     cluster.reboot(0);
     cluster.run_ms(2_000);
@@ -190,92 +190,92 @@ fn restart_without_peers_waits_for_them_only_after_a_longer_stop() {
     switch_all_off(&mut cluster, MAX_SHORT_STOP.as_millis() as u64 + 1);
     cluster.reboot(0);
     cluster.run_ms(50_000);
-    assert_eq!(cluster.reasons(0), ["no_signing_key"]);
+    assert_eq!(cluster.unready_reasons(0), ["no_signing_key"]);
     cluster.run_ms(15_000);
     assert_serves(&mut cluster, 0);
 }
 
 #[test]
 fn long_absence_survives_restarts_and_ends_with_a_majority() {
-    let mut cluster = Cluster::of(4);
+    let mut cluster = Cluster::with_nodes(4);
     switch_all_off(&mut cluster, 8 * DAY_MS);
     for index in [0, 0, 1] {
-        start(&mut cluster, index);
-        assert_waits(&mut cluster, 0, "long_absence");
+        start_node(&mut cluster, index);
+        assert_not_ready(&mut cluster, 0, "long_absence");
     }
     cluster.lose_disk(2);
-    start(&mut cluster, 2);
-    assert_waits(&mut cluster, 0, "long_absence");
-    assert_waits(&mut cluster, 2, "unconfirmed");
-    start(&mut cluster, 3);
+    start_node(&mut cluster, 2);
+    assert_not_ready(&mut cluster, 0, "long_absence");
+    assert_not_ready(&mut cluster, 2, "unconfirmed");
+    start_node(&mut cluster, 3);
     (0..4).for_each(|index| assert_serves(&mut cluster, index));
 }
 
 #[test]
 fn long_absence_ends_by_command_or_with_one_peer_that_was_not_absent() {
-    let mut cluster = Cluster::of(4);
-    assert!(cluster.ask(0, Resume { peer: None }).is_err(), "the node is not waiting");
+    let mut cluster = Cluster::with_nodes(4);
+    assert!(cluster.ask(0, ResumeWithoutPeers { peer: None }).is_err(), "the node is not waiting");
     switch_all_off(&mut cluster, 62 * DAY_MS);
-    start(&mut cluster, 0);
+    start_node(&mut cluster, 0);
     assert!(cluster.try_ask(0, scope("stale")).is_err());
     let entries = cluster.nodes[0].view.entries.len();
-    cluster.ask(0, Resume { peer: None }).expect("the node is waiting");
+    cluster.ask(0, ResumeWithoutPeers { peer: None }).expect("the node is waiting");
     assert_eq!(cluster.nodes[0].view.entries.len(), entries, "nothing is revoked");
     for index in [0, 1] {
-        start(&mut cluster, index);
+        start_node(&mut cluster, index);
         assert_serves(&mut cluster, index);
     }
 }
 
 #[test]
 fn absence_is_measured_again_after_a_clock_correction() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     switch_all_off(&mut cluster, 62 * DAY_MS);
     cluster.nodes[0].skew_ms = -62 * DAY_MS as i64;
-    start(&mut cluster, 0);
+    start_node(&mut cluster, 0);
     assert_serves(&mut cluster, 0);
     cluster.nodes[0].skew_ms = 0;
     cluster.run_ms(70_000);
-    assert_waits(&mut cluster, 0, "long_absence");
-    start(&mut cluster, 0);
-    assert_waits(&mut cluster, 0, "long_absence");
+    assert_not_ready(&mut cluster, 0, "long_absence");
+    start_node(&mut cluster, 0);
+    assert_not_ready(&mut cluster, 0, "long_absence");
 }
 
 #[test]
 fn brief_start_does_not_interrupt_an_absence() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     for _ in 0..2 {
         switch_all_off(&mut cluster, 6 * DAY_MS);
         cluster.reboot(0);
         cluster.run_ms(3_000);
     }
-    assert_waits(&mut cluster, 0, "long_absence");
+    assert_not_ready(&mut cluster, 0, "long_absence");
 }
 
 #[test]
 fn resuming_after_a_suspension_survives_a_restart() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.kill(1);
     cluster.nodes[0].skew_ms = 9 * DAY_MS as i64;
     cluster.run_ms(3_000);
-    assert_waits(&mut cluster, 0, "long_absence");
-    cluster.ask(0, Resume { peer: None }).expect("the node is waiting");
-    start(&mut cluster, 0);
+    assert_not_ready(&mut cluster, 0, "long_absence");
+    cluster.ask(0, ResumeWithoutPeers { peer: None }).expect("the node is waiting");
+    start_node(&mut cluster, 0);
     assert_serves(&mut cluster, 0);
 }
 
 #[test]
 fn survivor_lone_node_and_older_database_are_not_absent() {
-    let mut survivor = Cluster::of(2);
+    let mut survivor = Cluster::with_nodes(2);
     survivor.kill(1);
     survivor.elapsed_ms += 62 * DAY_MS;
     survivor.run_ms(5_000);
-    let (mut lone, mut older) = (Cluster::of(1), Cluster::of(2));
+    let (mut lone, mut older) = (Cluster::with_nodes(1), Cluster::with_nodes(2));
     switch_all_off(&mut lone, 62 * DAY_MS);
     switch_all_off(&mut older, 62 * DAY_MS);
     edit_meta(&mut older.nodes[0].disk, |meta| MetaRow { active_at: None, ..meta });
     for mut cluster in [survivor, lone, older] {
-        start(&mut cluster, 0);
+        start_node(&mut cluster, 0);
         assert_serves(&mut cluster, 0);
     }
 }
@@ -288,13 +288,13 @@ fn expelled_node_exchanges_no_data_with_a_node_that_was_restored_from_before_the
     expel(&mut world, 2);
     let cluster = &mut world.cluster;
     switch_all_off(cluster, 1_000);
-    start(cluster, 2);
+    start_node(cluster, 2);
     cluster.define_scope(2, "planted");
     restore_on_new_machine(cluster, 0, backup);
     cluster.run_ms(10_000);
-    start(cluster, 0);
-    assert_waits(cluster, 0, "unconfirmed");
-    start(cluster, 1);
+    start_node(cluster, 0);
+    assert_not_ready(cluster, 0, "unconfirmed");
+    start_node(cluster, 1);
     for index in [0, 1] {
         assert_serves(cluster, index);
         assert!(cluster.nodes[index].view.get::<Scope>("planted").is_none());
@@ -309,18 +309,18 @@ fn restored_members_are_verified_by_a_named_peer_or_by_marked_peers() {
     cluster.kill(2);
     restore_on_new_machine(cluster, 0, backups[0].clone());
     cluster.run_ms(10_000);
-    assert_waits(cluster, 0, "unconfirmed");
+    assert_not_ready(cluster, 0, "unconfirmed");
     for peer in [None, Some("n1".to_owned()), Some("unknown".to_owned())] {
-        assert!(cluster.ask(0, Resume { peer }).is_err());
+        assert!(cluster.ask(0, ResumeWithoutPeers { peer }).is_err());
     }
-    cluster.ask(0, Resume { peer: Some("n2".into()) }).expect("n2 is a peer");
+    cluster.ask(0, ResumeWithoutPeers { peer: Some("n2".into()) }).expect("n2 is a peer");
     cluster.run_ms(10_000);
     assert_serves(cluster, 0);
 
     switch_all_off(cluster, 1_000);
     backups.into_iter().enumerate().for_each(|(index, backup)| restore_on_new_machine(cluster, index, backup));
     cluster.run_ms(10_000);
-    assert_waits(cluster, 1, "unconfirmed");
+    assert_not_ready(cluster, 1, "unconfirmed");
     cluster.ask(0, AcceptDatabase).expect("it is unconfirmed");
     cluster.run_ms(20_000);
     (0..3).for_each(|index| assert_serves(cluster, index));
@@ -328,7 +328,7 @@ fn restored_members_are_verified_by_a_named_peer_or_by_marked_peers() {
 
 #[test]
 fn unconfirmed_node_accepts_only_restrictions() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let mut with_eva = config("");
     with_eva.users.push(with_eva.users[0].clone());
     (with_eva.users[1].name, with_eva.users[1].protected) = ("eva".into(), false);
@@ -345,7 +345,7 @@ fn unconfirmed_node_accepts_only_restrictions() {
     assert!(cluster.ask(0, membership(false)).is_err(), "she may be a member in the current data");
     assert!(cluster.try_ask(0, disable(false)).is_err() && cluster.try_ask(0, membership(true)).is_err());
     assert!(cluster.try_ask(0, scope("lost")).is_err());
-    start(&mut cluster, 1);
+    start_node(&mut cluster, 1);
     assert!(cluster.nodes[1].view.user("eva").expect("she exists").is_disabled);
     assert!(cluster.ask(0, disable(false)).is_ok());
 }

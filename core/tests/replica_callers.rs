@@ -1,4 +1,5 @@
-//! Tests of callers who wait for peers: write concern, reading one's own writes, and lookups that come too often.
+//! Tests requests that wait for peers: write concern, read-your-writes consistency, and the rate limit on peer
+//! lookups.
 
 use std::time::Duration;
 
@@ -10,12 +11,12 @@ use symbolon_core::request::{
 };
 use symbolon_core::state::{CellId, Client, DataKey, UserCode};
 
-use crate::common::cluster::{Cluster, ForceLookup, RevokeAll, scope, shop};
+use crate::common::cluster::{Cluster, ForceLookup, RevokeAll, scope, shop_client};
 use crate::common::stall::first_stall;
 
-fn define(cluster: &mut Cluster, holders: RequiredAcks, within_ms: u64) -> CallId {
+fn begin_write(cluster: &mut Cluster, holders: RequiredAcks, within_ms: u64) -> CallId {
     let question = scope(&format!("s{}", cluster.elapsed_ms));
-    cluster.begin(0, question, Some(WriteConcern { holders, within: Duration::from_millis(within_ms) }))
+    cluster.begin_request(0, question, Some(WriteConcern { holders, within: Duration::from_millis(within_ms) }))
 }
 
 fn receipt(cluster: &mut Cluster, call: CallId) -> Option<Receipt> {
@@ -24,20 +25,20 @@ fn receipt(cluster: &mut Cluster, call: CallId) -> Option<Receipt> {
     Some(receipt)
 }
 
-fn miss(cluster: &mut Cluster, index: usize, address: &str, client: &str) -> CallId {
-    miss_any(cluster, index, address, DataKey::Client(client.into()))
+fn look_up_client(cluster: &mut Cluster, index: usize, address: &str, client: &str) -> CallId {
+    begin_lookup(cluster, index, address, DataKey::Client(client.into()))
 }
 
-fn miss_any(cluster: &mut Cluster, index: usize, address: &str, thing: DataKey) -> CallId {
-    let call = cluster.begin_as(index, Actor::Anonymous(address.into()), ForceLookup(thing), None);
+fn begin_lookup(cluster: &mut Cluster, index: usize, address: &str, key: DataKey) -> CallId {
+    let call = cluster.begin_as(index, Actor::Anonymous(address.into()), ForceLookup(key), None);
     cluster.run_ms(0);
     call
 }
 
 #[test]
 fn met_write_concern_lists_the_acknowledging_peers() {
-    let mut cluster = Cluster::of(3);
-    let call = define(&mut cluster, RequiredAcks::AtLeast(2), 5_000);
+    let mut cluster = Cluster::with_nodes(3);
+    let call = begin_write(&mut cluster, RequiredAcks::AtLeast(2), 5_000);
     cluster.run_ms(50);
     let receipt = receipt(&mut cluster, call).expect("both have acknowledged");
     assert!(receipt.concern_met && receipt.changed);
@@ -51,10 +52,10 @@ fn write_concern_is_met_promptly_when_the_peer_starts_the_round() {
 
 #[test]
 fn unmet_write_concern_times_out() {
-    let mut cluster = Cluster::of(3);
-    cluster.split(0, 2, true);
-    cluster.split(1, 2, true);
-    let call = define(&mut cluster, RequiredAcks::AtLeast(2), 700);
+    let mut cluster = Cluster::with_nodes(3);
+    cluster.set_partitioned(0, 2, true);
+    cluster.set_partitioned(1, 2, true);
+    let call = begin_write(&mut cluster, RequiredAcks::AtLeast(2), 700);
     cluster.run_ms(699);
     assert_eq!(receipt(&mut cluster, call), None);
     cluster.run_ms(2);
@@ -67,40 +68,40 @@ fn unmet_write_concern_times_out() {
 fn a_lone_node_answers_at_once() {
     let mut cluster = Cluster::unpinned(1);
     cluster.run_ms(10);
-    let call = define(&mut cluster, RequiredAcks::AtLeast(1), 5_000);
+    let call = begin_write(&mut cluster, RequiredAcks::AtLeast(1), 5_000);
     assert!(!receipt(&mut cluster, call).expect("nobody is waited for").concern_met);
-    let call = miss(&mut cluster, 0, "10.0.0.1", "nobody");
+    let call = look_up_client(&mut cluster, 0, "10.0.0.1", "nobody");
     assert!(matches!(cluster.answers.remove(&call), Some((Ok(_), _))));
 }
 
 #[test]
 fn lookup_finds_data_just_created_on_a_peer() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     assert_eq!(cluster.nodes.len() - 1, PULL_PEERS - 1, "all peers are asked");
     cluster.run_ms(3_000);
-    cluster.split(0, 1, true);
-    cluster.split(0, 2, true);
+    cluster.set_partitioned(0, 1, true);
+    cluster.set_partitioned(0, 2, true);
     let id = cluster.create_client(0);
     cluster.run_ms(1_000);
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     assert!(cluster.nodes[1].view.get::<Client>(&id).is_none());
-    let call = miss(&mut cluster, 1, "10.0.0.1", &id);
+    let call = look_up_client(&mut cluster, 1, "10.0.0.1", &id);
     assert!(cluster.answers.contains_key(&call), "it is answered within a round trip");
     assert!(cluster.nodes[1].view.get::<Client>(&id).is_some(), "and the answer was merged before");
 }
 
 #[test]
 fn a_node_asks_for_an_entry_that_was_just_made_elsewhere() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     cluster.run_ms(3_000);
-    cluster.split(0, 1, true);
-    cluster.split(0, 2, true);
+    cluster.set_partitioned(0, 1, true);
+    cluster.set_partitioned(0, 2, true);
     let (entry, expiry) = (UserCode::random([1; 8]).entry_id(), cluster.now(0).wall.after(Duration::from_secs(600)));
     cluster.ask(0, RevokeAll(vec![(entry, expiry)]));
     cluster.run_ms(1_000);
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     assert!(!cluster.nodes[1].view.entries.contains(&entry));
-    let call = miss_any(&mut cluster, 1, "10.0.0.1", DataKey::Entry(entry));
+    let call = begin_lookup(&mut cluster, 1, "10.0.0.1", DataKey::Entry(entry));
     assert!(cluster.answers.contains_key(&call), "it is answered within a round trip");
     assert!(cluster.nodes[1].view.entries.contains(&entry), "and the answer was merged before");
 }
@@ -108,9 +109,9 @@ fn a_node_asks_for_an_entry_that_was_just_made_elsewhere() {
 /// A peer that is asked for a key may not know which node records the asker holds, so the request lists them.
 #[test]
 fn lookup_finds_a_key_relayed_by_a_peer() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     cluster.run_ms(3_000);
-    cluster.split(1, 2, true);
+    cluster.set_partitioned(1, 2, true);
     cluster.ask(1, RotateSigningKey).expect("it can"); // The peer's copy of this node's record list is now stale.
     cluster.run_ms(20);
     cluster.ask(2, RotateSigningKey).expect("it can");
@@ -121,18 +122,18 @@ fn lookup_finds_a_key_relayed_by_a_peer() {
     let kid = newest(&cluster, 2).expect("it has keys").kid;
     assert_eq!(newest(&cluster, 0).expect("it was told").kid, kid);
     assert!(!cluster.nodes[1].view.token_keys.contains_key(&kid));
-    let call = miss_any(&mut cluster, 1, "10.0.0.1", DataKey::TokenKey(kid.to_string()));
+    let call = begin_lookup(&mut cluster, 1, "10.0.0.1", DataKey::TokenKey(kid.to_string()));
     assert!(cluster.answers.contains_key(&call), "it is answered within a round trip");
     assert!(cluster.nodes[1].view.token_keys.contains_key(&kid), "and the answer was merged before");
 }
 
 #[test]
 fn failed_lookup_is_cached() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(3_000);
     let asked = |cluster: &mut Cluster| {
         cluster.frames.clear();
-        let call = miss(cluster, 1, "10.0.0.1", "nobody");
+        let call = look_up_client(cluster, 1, "10.0.0.1", "nobody");
         let answer = cluster.answers.remove(&call);
         assert!(matches!(answer, Some((Ok(_), _))), "no longer than a round trip: {answer:?}");
         !cluster.frames.is_empty()
@@ -145,28 +146,28 @@ fn failed_lookup_is_cached() {
 
 #[test]
 fn lookups_are_rate_limited_per_address() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(3_000);
     let mut asked = 0;
     for n in 0..2 * PULL_BURST {
         cluster.frames.clear();
-        miss(&mut cluster, 1, "10.0.0.1", &format!("garbage-{n}"));
+        look_up_client(&mut cluster, 1, "10.0.0.1", &format!("garbage-{n}"));
         asked += u32::from(!cluster.frames.is_empty());
     }
     assert_eq!(asked, PULL_BURST);
     cluster.frames.clear();
-    miss(&mut cluster, 1, "10.0.0.2", "another");
+    look_up_client(&mut cluster, 1, "10.0.0.2", "another");
     assert!(!cluster.frames.is_empty(), "another address has a budget of its own");
 }
 
 #[test]
 fn pending_lookups_are_limited_in_time_and_number() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(3_000);
     cluster.silent.extend([(0, 1), (1, 0)]);
-    let first = cluster.begin(1, ForceLookup(DataKey::Client("c".into())), None);
+    let first = cluster.begin_request(1, ForceLookup(DataKey::Client("c".into())), None);
     for n in 0..MAX_PULLS {
-        cluster.begin(1, ForceLookup(DataKey::Client(format!("c{n}"))), None);
+        cluster.begin_request(1, ForceLookup(DataKey::Client(format!("c{n}"))), None);
     }
     assert_eq!(cluster.answers.len(), 1, "the last one is not waited for");
     cluster.run_ms(PULL_TIMEOUT.as_millis() as u64 - 1);
@@ -180,16 +181,16 @@ fn pending_lookups_are_limited_in_time_and_number() {
 #[test]
 fn a_majority_is_more_than_half_of_all_nodes() {
     for (nodes, wanted) in [(2, 1), (3, 1), (4, 2), (5, 2)] {
-        let mut cluster = Cluster::of(nodes);
+        let mut cluster = Cluster::with_nodes(nodes);
         for index in 1 + wanted..nodes {
-            (0..nodes).filter(|other| *other != index).for_each(|other| cluster.split(index, other, true));
+            (0..nodes).filter(|other| *other != index).for_each(|other| cluster.set_partitioned(index, other, true));
         }
-        let call = define(&mut cluster, RequiredAcks::Majority, 5_000);
+        let call = begin_write(&mut cluster, RequiredAcks::Majority, 5_000);
         cluster.run_ms(100);
         let receipt = receipt(&mut cluster, call).expect("enough have acknowledged");
         assert!(receipt.concern_met, "{nodes} nodes");
         assert_eq!(receipt.held_by.len(), wanted);
-        let call = define(&mut cluster, RequiredAcks::All, 500);
+        let call = begin_write(&mut cluster, RequiredAcks::All, 500);
         cluster.run_ms(501);
         assert_eq!(self::receipt(&mut cluster, call).expect("its time is over").concern_met, wanted + 1 == nodes);
     }
@@ -197,13 +198,13 @@ fn a_majority_is_more_than_half_of_all_nodes() {
 
 #[test]
 fn lookup_succeeds_when_the_data_has_arrived_but_is_not_durable_at_the_timeout() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.nodes[1].disk_blocked = true;
     let id = cluster.create_client(0);
-    let call = miss(&mut cluster, 1, "10.0.0.1", &id);
+    let call = look_up_client(&mut cluster, 1, "10.0.0.1", &id);
     cluster.run_ms(2 * PULL_TIMEOUT.as_millis() as u64);
     assert!(!cluster.answers.contains_key(&call), "the answer waits for the disk");
-    cluster.unblock(1);
+    cluster.unblock_disk(1);
     assert!(matches!(cluster.answers.remove(&call), Some((Ok(_), _))));
 }
 
@@ -216,21 +217,21 @@ impl Question for LeaveTombstone {
     const NAME: &'static str = "leave_tombstone";
 
     fn decide(&self, _: &Context<'_>) -> Outcome<()> {
-        let put = Change::put(self.0, &shop()).expect("a valid client");
+        let put = Change::put(self.0, &shop_client()).expect("a valid client");
         Outcome::Done { answer: (), changes: vec![put, Change::remove::<Client>(self.0)] }
     }
 }
 
 #[test]
 fn lookup_is_not_refused_as_busy_while_a_tombstone_is_being_dropped() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     cluster.ask(0, LeaveTombstone("gone"));
     let has_tombstone = |cluster: &Cluster| cluster.nodes[0].view.cells.get(&CellId::of::<Client>("gone")).is_some();
     cluster.nodes[0].disk_blocked = true;
     cluster.run_ms(3_000);
     assert!(has_tombstone(&cluster), "the write that drops it is not durable");
-    let call = miss(&mut cluster, 0, "10.0.0.1", "gone");
-    cluster.unblock(0);
+    let call = look_up_client(&mut cluster, 0, "10.0.0.1", "gone");
+    cluster.unblock_disk(0);
     assert!(!has_tombstone(&cluster));
     assert!(matches!(cluster.answers.remove(&call), Some((Ok(_), _))));
 }

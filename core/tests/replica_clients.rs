@@ -11,12 +11,12 @@ use symbolon_core::fault::Invalid;
 use symbolon_core::request::{Change, Context, Outcome, Question, Refusal};
 use symbolon_core::state::{Client, CutoffSubject};
 
-use crate::common::cluster::{Cluster, shop};
+use crate::common::cluster::{Cluster, shop_client};
 
 /// Stores a profile that an older build would have accepted.
-struct Put(String, Client);
+struct PutUncheckedClient(String, Client);
 
-impl Question for Put {
+impl Question for PutUncheckedClient {
     type Answer = ();
 
     const NAME: &'static str = "put_client";
@@ -27,7 +27,7 @@ impl Question for Put {
     }
 }
 
-fn refused(cluster: &mut Cluster, client: Client) -> Option<(Cow<'static, str>, String)> {
+fn creation_error(cluster: &mut Cluster, client: Client) -> Option<(Cow<'static, str>, String)> {
     match cluster.ask(0, CreateClient(client)) {
         Ok(_) => None,
         Err(Refusal::Invalid(Invalid { field, problem, .. })) => Some((field, problem)),
@@ -35,8 +35,8 @@ fn refused(cluster: &mut Cluster, client: Client) -> Option<(Cow<'static, str>, 
     }
 }
 
-fn redirecting(uri: &str) -> Client {
-    Client { redirect_uris: vec![uri.into()], ..shop() }
+fn client_with_redirect(uri: &str) -> Client {
+    Client { redirect_uris: vec![uri.into()], ..shop_client() }
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn redirect_uris_are_web_addresses_or_schemes_of_apps() {
         "x-cyberduck-action:oauth",
     ];
     for uri in good {
-        assert_eq!(refused(&mut cluster, redirecting(uri)), None, "{uri}");
+        assert_eq!(creation_error(&mut cluster, client_with_redirect(uri)), None, "{uri}");
     }
     let bad = [
         ("javascript:alert(1)", "is not allowed: use https"),
@@ -90,11 +90,15 @@ fn redirect_uris_are_web_addresses_or_schemes_of_apps() {
         ("com.example.app:", "after the scheme"),
     ];
     for (uri, expected) in bad {
-        let (field, problem) = refused(&mut cluster, redirecting(uri)).unwrap_or_else(|| panic!("{uri} was taken"));
+        let (field, problem) =
+            creation_error(&mut cluster, client_with_redirect(uri)).unwrap_or_else(|| panic!("{uri} was taken"));
         assert_eq!(field, "redirect_uris", "{uri}");
         assert!(problem.contains(expected), "{uri}: {problem}");
     }
-    assert!(refused(&mut cluster, redirecting(&format!("https://app.example/{}", "a".repeat(1024)))).is_some());
+    assert!(
+        creation_error(&mut cluster, client_with_redirect(&format!("https://app.example/{}", "a".repeat(1024))))
+            .is_some()
+    );
 }
 
 #[test]
@@ -111,9 +115,9 @@ fn hosts_are_lowercased_and_paths_are_preserved() {
     ] {
         let profile =
             json!({ "client_name": "Wiki", "redirect_uris": [typed], "post_logout_redirect_uris": [typed] });
-        let made = new_client(&profile).expect("a good address");
+        let created = new_client(&profile).expect("a good address");
         let changed = cluster.ask(0, EditClient { id: id.clone(), profile }).expect("a good address");
-        for client in [made, changed] {
+        for client in [created, changed] {
             assert_eq!(client.redirect_uris, [kept], "{typed}");
             assert_eq!(client.post_logout_redirect_uris, [kept], "{typed}");
         }
@@ -124,10 +128,12 @@ fn hosts_are_lowercased_and_paths_are_preserved() {
 fn names_and_audiences_are_not_empty() {
     let mut cluster = Cluster::unpinned(1);
     for name in ["", "  "] {
-        let (field, _) = refused(&mut cluster, Client { name: name.into(), ..shop() }).expect("no name");
+        let (field, _) =
+            creation_error(&mut cluster, Client { name: name.into(), ..shop_client() }).expect("no name");
         assert_eq!(field, "client_name");
     }
-    let (field, _) = refused(&mut cluster, Client { audience: vec![String::new()], ..shop() }).expect("no audience");
+    let (field, _) =
+        creation_error(&mut cluster, Client { audience: vec![String::new()], ..shop_client() }).expect("no audience");
     assert_eq!(field, "audience");
     let id = cluster.create_client(0);
     let profile = serde_json::json!({ "redirect_uris": ["javascript:alert(1)"] });
@@ -138,10 +144,10 @@ fn names_and_audiences_are_not_empty() {
 #[test]
 fn unavailable_signing_algorithms_are_rejected() {
     let mut cluster = Cluster::unpinned(1);
-    let wanting = |name: &str| Client { id_token_signed_response_alg: Some(name.into()), ..shop() };
-    assert_eq!(refused(&mut cluster, wanting("ES256")), None);
+    let wanting = |name: &str| Client { id_token_signed_response_alg: Some(name.into()), ..shop_client() };
+    assert_eq!(creation_error(&mut cluster, wanting("ES256")), None);
     for name in ["RS256", "none", "HS256"] {
-        let (field, problem) = refused(&mut cluster, wanting(name)).expect("the app would get no ID token");
+        let (field, problem) = creation_error(&mut cluster, wanting(name)).expect("the app would get no ID token");
         assert_eq!(field, "id_token_signed_response_alg");
         assert!(problem.contains("tokens.id_token_algorithms"), "{problem}");
     }
@@ -188,7 +194,7 @@ fn existing_invalid_field_does_not_block_client_edits() {
     let known = cluster.nodes[0].view.get::<Client>(&id).expect("it is there").clone();
     let flawed = ["https://*.app.example/cb".to_owned()].into();
     let flawed = Client { redirect_uris: flawed, logo_uri: Some("http://app.example/logo".into()), ..known };
-    cluster.ask(0, Put(id.clone(), flawed));
+    cluster.ask(0, PutUncheckedClient(id.clone(), flawed));
     let rename = |profile| EditClient { id: id.clone(), profile };
     assert!(cluster.ask(0, rename(json!({ "client_name": "Newer" }))).is_ok());
     assert!(cluster.ask(0, rename(json!({ "redirect_uris": ["https://*.other.example/cb"] }))).is_err());
@@ -196,7 +202,7 @@ fn existing_invalid_field_does_not_block_client_edits() {
 
 #[test]
 fn public_keys_are_accepted_in_every_format_and_private_keys_rejected() {
-    const P256: &str = "-----BEGIN PUBLIC KEY-----\n\
+    const P256_PEM: &str = "-----BEGIN PUBLIC KEY-----\n\
         MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE9taxaE8awH0lC5km0fa4ssPQ6SU+\n\
         ScmxYHz5/RYeKzthf/IHF3C9fTUQCbggOXlHj8rpp4Wf/I5g3cYRWpDVuA==\n-----END PUBLIC KEY-----\n";
     let mut cluster = Cluster::unpinned(1);
@@ -212,7 +218,7 @@ fn public_keys_are_accepted_in_every_format_and_private_keys_rejected() {
         (json!([key]), &set),
         (json!(set.to_string()), &set),
         (json!(format!("\u{feff}{set}\r\n")), &set),
-        (json!(P256), &of_pem),
+        (json!(P256_PEM), &of_pem),
     ];
     for (given, expected) in good {
         let answer = cluster.ask(0, EditClient { id: id.clone(), profile: json!({ "jwks": given }) });
@@ -241,10 +247,10 @@ fn public_keys_are_accepted_in_every_format_and_private_keys_rejected() {
 
 const SUPPLIED_SECRET: &str = "the-secret-from-the-former-server+/=";
 
-fn given(id: &str, secret: &str) -> CreateClientWithOptions {
+fn create_with_credentials(id: &str, secret: &str) -> CreateClientWithOptions {
     let text = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
     CreateClientWithOptions(
-        shop(),
+        shop_client(),
         ClientOptions { id: text(id), secret: text(secret).map(Into::into), ..ClientOptions::default() },
     )
 }
@@ -252,8 +258,11 @@ fn given(id: &str, secret: &str) -> CreateClientWithOptions {
 #[test]
 fn ids_and_secrets_can_be_given() {
     let mut cluster = Cluster::unpinned(1);
-    let made = cluster.ask(0, given("gitea", SUPPLIED_SECRET)).expect("it is free");
-    assert_eq!((made.id.as_str(), made.secret.as_deref().map(String::as_str)), ("gitea", Some(SUPPLIED_SECRET)));
+    let created = cluster.ask(0, create_with_credentials("gitea", SUPPLIED_SECRET)).expect("it is free");
+    assert_eq!(
+        (created.id.as_str(), created.secret.as_deref().map(String::as_str)),
+        ("gitea", Some(SUPPLIED_SECRET))
+    );
     let view = &cluster.nodes[0].view;
     assert_eq!(view.client_secret("gitea").expect("it has one").current, *Sha256::digest(SUPPLIED_SECRET));
     let cases = [
@@ -267,10 +276,18 @@ fn ids_and_secrets_can_be_given() {
         ("x", &"a".repeat(129), "openssl rand"),
     ];
     for (id, secret, expected) in cases {
-        let refusal = cluster.ask(0, given(id, secret)).expect_err("it is wrong").to_string();
+        let refusal = cluster.ask(0, create_with_credentials(id, secret)).expect_err("it is wrong").to_string();
         assert!(refusal.contains(expected), "{id} {secret}: {refusal}");
     }
-    assert!(cluster.ask(0, given("only-the-id", "")).expect("a secret is drawn").secret.expect("one").len() >= 43);
+    assert!(
+        cluster
+            .ask(0, create_with_credentials("only-the-id", ""))
+            .expect("a secret is drawn")
+            .secret
+            .expect("one")
+            .len()
+            >= 43
+    );
 }
 
 #[test]
@@ -279,7 +296,7 @@ fn a_secret_that_may_be_built_into_an_app_proves_nothing() {
         redirect_uris: vec!["https://app.example/cb".into(), uri.into()],
         has_given_secret,
         pkce_optional: Some(true),
-        ..shop()
+        ..shop_client()
     };
     let cases = [
         ("https://other.example/cb", Some(true), true),
@@ -299,7 +316,7 @@ fn a_secret_that_may_be_built_into_an_app_proves_nothing() {
         );
     }
     let mut cluster = Cluster::unpinned(1);
-    cluster.ask(0, given("notes", SUPPLIED_SECRET)).expect("it is free");
+    cluster.ask(0, create_with_credentials("notes", SUPPLIED_SECRET)).expect("it is free");
     let is_given = |cluster: &Cluster| cluster.nodes[0].view.get::<Client>("notes").expect("it").has_given_secret;
     assert!(cluster.ask(0, EditClient { id: "notes".into(), profile: json!({ "client_name": "Newer" }) }).is_ok());
     assert_eq!(is_given(&cluster), Some(true));
@@ -310,12 +327,12 @@ fn a_secret_that_may_be_built_into_an_app_proves_nothing() {
 #[test]
 fn reused_client_id_inherits_nothing_from_deleted_client() {
     let mut cluster = Cluster::unpinned(1);
-    cluster.ask(0, given("wiki", SUPPLIED_SECRET)).expect("it is free");
+    cluster.ask(0, create_with_credentials("wiki", SUPPLIED_SECRET)).expect("it is free");
     let subjects = [CutoffSubject::Client("wiki")];
     let known = cluster.nodes[0].view.cutoffs(&subjects);
     cluster.ask(0, DeleteClient { id: "wiki".into() }).expect("it is there");
     assert!(cluster.nodes[0].view.get::<Client>("wiki").is_none());
-    cluster.ask(0, given("wiki", "")).expect("it is free again");
+    cluster.ask(0, create_with_credentials("wiki", "")).expect("it is free again");
     let view = &cluster.nodes[0].view;
     assert!(view.get::<Client>("wiki").is_some() && view.is_revoked_by_cutoff(&subjects, &known));
     assert_ne!(view.client_secret("wiki").expect("another one").current, *Sha256::digest(SUPPLIED_SECRET));
@@ -323,15 +340,15 @@ fn reused_client_id_inherits_nothing_from_deleted_client() {
 
 #[test]
 fn concurrent_clients_with_one_id_do_not_share_secrets() {
-    let mut cluster = Cluster::of(2);
-    cluster.split(0, 1, true);
-    let first = cluster.ask(0, given("wiki", "")).expect("it is free here").secret.expect("one");
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.set_partitioned(0, 1, true);
+    let first = cluster.ask(0, create_with_credentials("wiki", "")).expect("it is free here").secret.expect("one");
     cluster.run_ms(1000);
-    let second = cluster.ask(1, given("wiki", "")).expect("it is free there").secret.expect("one");
+    let second = cluster.ask(1, create_with_credentials("wiki", "")).expect("it is free there").secret.expect("one");
     // The first client gets a new secret after the second client was created.
     cluster.run_ms(1000);
     let rotated = cluster.ask(0, RotateSecret { id: "wiki".into() }).expect("it is there").secret.expect("one");
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
     for node in &cluster.nodes {
         let current = node.view.client_secret("wiki").expect("one counts").current;

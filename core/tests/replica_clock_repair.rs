@@ -12,13 +12,13 @@ use crate::common::cluster::{Cluster, EPOCH_MS, RevokeAll, config};
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = MAX_CLOCK_CORRECTION.as_millis() as i64;
 const SETTLED_MS: u64 = CLOCK_SETTLING_TIME.as_millis() as u64 + 5_000;
-const REVOKED: EntryId = EntryId::session([1; 16]);
+const REVOKED_SESSION: EntryId = EntryId::session([1; 16]);
 
 /// A cluster that has revoked a session which expires in an hour.
-fn with_revocation(count: usize) -> Cluster {
-    let mut cluster = Cluster::of(count);
+fn cluster_with_revocation(count: usize) -> Cluster {
+    let mut cluster = Cluster::with_nodes(count);
     let expiry = cluster.now(0).wall.after(Duration::from_secs(3600));
-    cluster.ask(0, RevokeAll(vec![(REVOKED, expiry)]));
+    cluster.ask(0, RevokeAll(vec![(REVOKED_SESSION, expiry)]));
     cluster.run_ms(1_000);
     cluster
 }
@@ -28,24 +28,24 @@ fn set_clocks(cluster: &mut Cluster, count: usize, skew_ms: i64) {
 }
 
 fn boot_with_clocks(cluster: &mut Cluster, count: usize, skew_ms: i64) {
-    (0..count).for_each(|place| cluster.kill(place));
+    (0..count).for_each(|index| cluster.kill(index));
     set_clocks(cluster, count, skew_ms);
-    (0..count).for_each(|place| cluster.reboot(place));
+    (0..count).for_each(|index| cluster.reboot(index));
 }
 
 /// Every node issues usable credentials, replicates and has the revocation, and no user was signed out.
 #[track_caller]
 fn assert_healed(cluster: &mut Cluster, case: &str) {
-    for place in 0..cluster.nodes.len() {
-        let (view, now) = (cluster.nodes[place].view.clone(), cluster.now(place));
-        assert_eq!((cluster.reasons(place), cluster.alarms(place)), (vec![], vec![]), "{case}, node {place}");
+    for index in 0..cluster.nodes.len() {
+        let (view, now) = (cluster.nodes[index].view.clone(), cluster.now(index));
+        assert_eq!((cluster.unready_reasons(index), cluster.alarms(index)), (vec![], vec![]), "{case}, node {index}");
         assert!(view.may(Activity::Issue(now)), "{case}");
         assert!(!view.has_expired(now.wall.after(Duration::from_secs(30)), now.wall), "{case}");
         assert!(
-            view.entries.contains(&REVOKED) && !view.entries.contains(&CutoffSubject::Everybody.entry()),
+            view.entries.contains(&REVOKED_SESSION) && !view.entries.contains(&CutoffSubject::Everybody.entry()),
             "{case}"
         );
-        cluster.define_scope(place, &format!("healed{place}"));
+        cluster.define_scope(index, &format!("healed{index}"));
     }
     cluster.run_ms(5_000);
     assert!(cluster.converged(), "{case}");
@@ -55,7 +55,7 @@ fn assert_healed(cluster: &mut Cluster, case: &str) {
 fn wrong_clock_at_boot_heals_within_two_minutes_of_its_correction() {
     for (count, wrong) in [(1, 1), (2, 1), (2, 2), (3, 1), (3, 2), (3, 3)] {
         for skew_ms in [-(EPOCH_MS as i64), -HOUR_MS, 2 * HOUR_MS, DAY_MS] {
-            let mut cluster = with_revocation(count);
+            let mut cluster = cluster_with_revocation(count);
             boot_with_clocks(&mut cluster, wrong, skew_ms);
             cluster.run_ms(70_000);
             set_clocks(&mut cluster, wrong, 0);
@@ -68,60 +68,60 @@ fn wrong_clock_at_boot_heals_within_two_minutes_of_its_correction() {
 #[test]
 fn node_without_reachable_peers_trusts_a_stepped_clock_after_it_has_settled() {
     for (count, step_ms) in [(1, 15_000), (1, -15_000), (2, 15_000), (3, -HOUR_MS)] {
-        let mut cluster = Cluster::of(count);
-        (1..count).for_each(|place| cluster.kill(place));
+        let mut cluster = Cluster::with_nodes(count);
+        (1..count).for_each(|index| cluster.kill(index));
         set_clocks(&mut cluster, 1, step_ms);
         cluster.run_ms(SETTLED_MS - 10_000);
-        assert_eq!(cluster.reasons(0), ["clock_jumped"]);
+        assert_eq!(cluster.unready_reasons(0), ["clock_jumped"]);
         cluster.run_ms(10_000);
-        assert_eq!(cluster.reasons(0), [""; 0]);
+        assert_eq!(cluster.unready_reasons(0), [""; 0]);
     }
 }
 
 #[test]
 fn in_a_pair_only_the_clock_that_just_booted_yields() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     boot_with_clocks(&mut cluster, 1, -HOUR_MS);
     cluster.run_ms(300_000);
-    assert!(cluster.reasons(0).contains(&"clock_outvoted"));
-    assert_eq!((cluster.reasons(1), cluster.alarms(1)), (vec![], vec!["clock_disagreement"]));
+    assert!(cluster.unready_reasons(0).contains(&"clock_outvoted"));
+    assert_eq!((cluster.unready_reasons(1), cluster.alarms(1)), (vec![], vec!["clock_disagreement"]));
 }
 
 #[test]
 fn pair_that_boots_together_with_different_clocks_serves_with_an_alarm() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.kill(1);
     boot_with_clocks(&mut cluster, 1, HOUR_MS);
     cluster.run_ms(3_000);
     cluster.reboot(1);
     cluster.run_ms(300_000);
-    for place in 0..2 {
-        assert_eq!((cluster.reasons(place), cluster.alarms(place)), (vec![], vec!["clock_disagreement"]));
+    for index in 0..2 {
+        assert_eq!((cluster.unready_reasons(index), cluster.alarms(index)), (vec![], vec!["clock_disagreement"]));
     }
 }
 
 #[test]
 fn two_clocks_that_disagree_with_each_other_do_not_outvote_the_third() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     (cluster.nodes[0].skew_ms, cluster.nodes[1].skew_ms) = (HOUR_MS, -HOUR_MS);
     cluster.run_ms(120_000);
-    assert_eq!([0, 1, 2].map(|place| cluster.nodes[place].view.may(Activity::Validate)), [false, false, true]);
+    assert_eq!([0, 1, 2].map(|index| cluster.nodes[index].view.may(Activity::Validate)), [false, false, true]);
 }
 
 #[test]
 fn votes_expire_when_the_voters_are_switched_off() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     boot_with_clocks(&mut cluster, 2, HOUR_MS);
     cluster.run_ms(60_000);
-    assert_eq!(cluster.reasons(2), ["clock_outvoted"]);
-    (0..2).for_each(|place| cluster.kill(place));
+    assert_eq!(cluster.unready_reasons(2), ["clock_outvoted"]);
+    (0..2).for_each(|index| cluster.kill(index));
     cluster.run_ms(80_000);
-    assert_eq!(cluster.reasons(2), [""; 0]);
+    assert_eq!(cluster.unready_reasons(2), [""; 0]);
 }
 
 #[test]
 fn shared_fast_clock_heals_after_replay_floors_have_risen() {
-    let mut cluster = with_revocation(2);
+    let mut cluster = cluster_with_revocation(2);
     set_clocks(&mut cluster, 2, 2 * HOUR_MS);
     for round in 0..10 {
         cluster.run_ms(30_000);
@@ -134,28 +134,28 @@ fn shared_fast_clock_heals_after_replay_floors_have_risen() {
 
 #[test]
 fn entries_that_a_fast_clock_purged_are_restored_after_a_restart() {
-    let mut cluster = with_revocation(1);
+    let mut cluster = cluster_with_revocation(1);
     boot_with_clocks(&mut cluster, 1, 2 * HOUR_MS);
     cluster.run_ms(5_000);
-    assert!(!cluster.nodes[0].view.entries.contains(&REVOKED));
+    assert!(!cluster.nodes[0].view.entries.contains(&REVOKED_SESSION));
     boot_with_clocks(&mut cluster, 1, 0);
     cluster.run_ms(SETTLED_MS);
     assert_healed(&mut cluster, "a restart");
     cluster.elapsed_ms += (DAY_MS + 2 * HOUR_MS) as u64;
     cluster.run_ms(5_000);
-    let key = (Table::Expiring, symbolon_core::wire::row::entry_key(REVOKED));
+    let key = (Table::Expiring, symbolon_core::wire::row::entry_key(REVOKED_SESSION));
     assert!(!cluster.nodes[0].disk.contains_key(&key), "the row is deleted a day after its expiry");
 }
 
 #[test]
 fn revocations_that_a_fast_clock_deleted_return_from_a_peer() {
-    let mut cluster = with_revocation(3);
+    let mut cluster = cluster_with_revocation(3);
     boot_with_clocks(&mut cluster, 2, 3 * DAY_MS);
     cluster.run_ms(10_000);
     cluster.kill(2);
     set_clocks(&mut cluster, 2, 0);
     cluster.run_ms(120_000);
-    assert!((0..2).all(|place| cluster.reasons(place).contains(&"clock_behind")));
+    assert!((0..2).all(|index| cluster.unready_reasons(index).contains(&"clock_behind")));
     cluster.reboot(2);
     cluster.run_ms(60_000);
     assert_healed(&mut cluster, "one clock was right");
@@ -164,7 +164,7 @@ fn revocations_that_a_fast_clock_deleted_return_from_a_peer() {
 #[test]
 fn revocations_that_every_node_deleted_require_the_operator_on_one_node() {
     for count in [1, 2] {
-        let mut cluster = with_revocation(count);
+        let mut cluster = cluster_with_revocation(count);
         boot_with_clocks(&mut cluster, count, 3 * DAY_MS);
         cluster.run_ms(10_000);
         boot_with_clocks(&mut cluster, count, 0);
@@ -173,9 +173,9 @@ fn revocations_that_every_node_deleted_require_the_operator_on_one_node() {
         assert!(reasons.iter().any(|(name, text)| *name == "clock_behind" && text.contains("--accept-clock")));
         cluster.handle(0, Event::AcceptClock);
         cluster.run_ms(100_000);
-        for place in 0..count {
-            assert_eq!(cluster.reasons(place), [""; 0]);
-            assert!(cluster.nodes[place].view.entries.contains(&CutoffSubject::Everybody.entry()));
+        for index in 0..count {
+            assert_eq!(cluster.unready_reasons(index), [""; 0]);
+            assert!(cluster.nodes[index].view.entries.contains(&CutoffSubject::Everybody.entry()));
         }
     }
 }
@@ -183,12 +183,12 @@ fn revocations_that_every_node_deleted_require_the_operator_on_one_node() {
 #[test]
 fn cutoff_under_a_slow_clock_lasts_its_full_time_after_the_correction() {
     for correct in [set_clocks, boot_with_clocks] {
-        let mut cluster = Cluster::of(2);
+        let mut cluster = Cluster::with_nodes(2);
         let mut with_eva = config("");
         (with_eva.users[0].name, with_eva.users[0].protected) = ("eva".into(), false);
         cluster.reconfigure(0, with_eva);
         cluster.run_ms(3_000);
-        (0..2).for_each(|place| cluster.kill(place));
+        (0..2).for_each(|index| cluster.kill(index));
         cluster.elapsed_ms += 40 * DAY_MS as u64;
         boot_with_clocks(&mut cluster, 1, -40 * DAY_MS);
         cluster.ask(0, SetDisabled { name: "eva".into(), disabled: true }).expect("she exists");

@@ -1,4 +1,4 @@
-//! Tests of a few replicas: a change on one reaches all.
+//! Tests basic replication in a small cluster: a change on one node reaches all others.
 
 use symbolon_core::admin::{DeleteClient, RemoveItem};
 use symbolon_core::replica::Event;
@@ -15,7 +15,7 @@ fn a_lone_node_is_ready_at_once() {
 
 #[test]
 fn three_nodes_become_ready_and_equal() {
-    let cluster = Cluster::of(3);
+    let cluster = Cluster::with_nodes(3);
     for node in &cluster.nodes {
         assert!(node.view.readiness.is_ready(), "{:?} {:?}", node.view.readiness, node.facts);
         assert_eq!(node.view.token_keys.len(), 3);
@@ -27,7 +27,7 @@ fn three_nodes_become_ready_and_equal() {
 
 #[test]
 fn client_creation_and_deletion_replicate_promptly() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     let id = cluster.create_client(0);
     cluster.run_ms(10);
     for node in &cluster.nodes {
@@ -44,16 +44,16 @@ fn client_creation_and_deletion_replicate_promptly() {
 
 #[test]
 fn node_knows_which_peers_are_in_sync() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     cluster.run_ms(5_000);
     let before = cluster.stats(0);
     assert!(before.peers.values().all(|peer| peer.state == Some(before.state)), "{before:?}");
-    cluster.split(0, 2, true);
-    cluster.split(1, 2, true);
+    cluster.set_partitioned(0, 2, true);
+    cluster.set_partitioned(1, 2, true);
     cluster.define_scope(0, "read");
     cluster.run_ms(60_000);
     let apart = cluster.stats(0);
-    let [second, third] = [1, 2].map(|place| &apart.peers[&cluster.nodes[place].view.identity.node]);
+    let [second, third] = [1, 2].map(|index| &apart.peers[&cluster.nodes[index].view.identity.node]);
     assert_eq!((second.state, second.failures_unheard), (Some(apart.state), 0));
     assert_eq!(third.state, Some(before.state), "it still holds what it held before");
     assert!(apart.state != before.state && third.failures_unheard > 0, "{third:?}");
@@ -61,7 +61,7 @@ fn node_knows_which_peers_are_in_sync() {
 
 #[test]
 fn peer_loss_and_return_are_detected_quickly_while_watched() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     cluster.run_ms(5_000);
     let lost = cluster.nodes[2].view.identity.node;
     let watch = |cluster: &mut Cluster, seconds: u32| {
@@ -71,17 +71,17 @@ fn peer_loss_and_return_are_detected_quickly_while_watched() {
         }
         cluster.stats(0).peers[&lost].failures_unheard
     };
-    cluster.split(0, 2, true);
+    cluster.set_partitioned(0, 2, true);
     assert!(watch(&mut cluster, 15) > 0);
     // By now the backoff for the unreachable peer would be half a minute.
     watch(&mut cluster, 120);
-    cluster.split(0, 2, false);
+    cluster.set_partitioned(0, 2, false);
     assert_eq!(watch(&mut cluster, 15), 0);
 }
 
 #[test]
 fn converged_cluster_is_idle() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     cluster.run_ms(5_000);
     cluster.frames.clear();
     cluster.run_ms(120_000);
@@ -94,7 +94,7 @@ fn converged_cluster_is_idle() {
 
 #[test]
 fn a_frame_with_one_changed_client_is_small() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     cluster.run_ms(5_000);
     cluster.frames.clear();
     cluster.create_client(0);
@@ -114,17 +114,17 @@ fn a_frame_with_one_changed_client_is_small() {
 
 #[test]
 fn a_removed_scope_does_not_come_back() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     cluster.define_scope(0, "read");
     cluster.run_ms(100);
-    cluster.split(0, 2, true);
-    cluster.split(1, 2, true);
+    cluster.set_partitioned(0, 2, true);
+    cluster.set_partitioned(1, 2, true);
     let kind = CollectionInfo::lookup(Scope::COLLECTION).expect("scopes are in the table");
     cluster.ask(0, RemoveItem { kind, id: "read".into() }).expect("it is there");
     cluster.run_ms(10_000);
     assert!(cluster.nodes[2].view.get::<Scope>("read").is_some());
-    cluster.split(0, 2, false);
-    cluster.split(1, 2, false);
+    cluster.set_partitioned(0, 2, false);
+    cluster.set_partitioned(1, 2, false);
     cluster.run_ms(60_000);
     for node in &cluster.nodes {
         assert!(node.view.get::<Scope>("read").is_none());
@@ -134,7 +134,7 @@ fn a_removed_scope_does_not_come_back() {
 
 #[test]
 fn message_from_a_peer_ends_its_backoff() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.kill(1);
     // n1 fails often, and waits longer each time.
     cluster.run_ms(100_000);

@@ -22,7 +22,7 @@ struct App {
 
 /// Three nodes with an app and a signed-in user.
 fn three_nodes(is_strict: bool) -> (Cluster, App) {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     for index in 0..3 {
         let mut config = config(&format!("n{}", index + 1));
         config.name = cluster.nodes[index].view.config.name.clone();
@@ -63,10 +63,10 @@ fn code(cluster: &mut Cluster, app: &App) -> String {
 fn redeem(cluster: &mut Cluster, index: usize, app: &App, code: &str) -> CallId {
     let form = format!("grant_type=authorization_code&client_id={}&code={code}&code_verifier={VERIFIER}", app.id);
     let form = Form::parse(form.as_bytes()).expect("a form");
-    cluster.begin(index, IssueToken(ClientRequest::new(None, form)), None)
+    cluster.begin_request(index, IssueToken(ClientRequest::new(None, form)), None)
 }
 
-fn status(cluster: &mut Cluster, call: CallId) -> u16 {
+fn response_status(cluster: &mut Cluster, call: CallId) -> u16 {
     let (answer, _) = cluster.answers.remove(&call).expect("it was answered");
     let answer: AnyResponse = answer.expect("it was decided");
     downcast_answer::<IssueToken>(answer).map_or_else(|error| error.status, |_| 200)
@@ -79,13 +79,13 @@ fn at_most_one_concurrent_redemption_succeeds() {
         let code = code(&mut cluster, &app);
         let calls = [1, 2].map(|index| redeem(&mut cluster, index, &app, &code));
         cluster.run_ms(5_000);
-        let served = calls.into_iter().filter(|call| status(&mut cluster, *call) == 200).count();
+        let served = calls.into_iter().filter(|call| response_status(&mut cluster, *call) == 200).count();
         assert!(served <= 1, "both were served");
     }
     let alone = code(&mut cluster, &app);
     let call = redeem(&mut cluster, 1, &app, &alone);
     cluster.run_ms(5_000);
-    assert_eq!(status(&mut cluster, call), 200, "nobody disputes it");
+    assert_eq!(response_status(&mut cluster, call), 200, "nobody disputes it");
 }
 
 #[test]
@@ -94,13 +94,13 @@ fn minority_partition_cannot_redeem_a_code() {
         let (mut cluster, app) = three_nodes(is_strict);
         let codes = [code(&mut cluster, &app), code(&mut cluster, &app)];
         cluster.run_ms(5_000);
-        cluster.split(0, 1, true);
-        cluster.split(0, 2, true);
+        cluster.set_partitioned(0, 1, true);
+        cluster.set_partitioned(0, 2, true);
         let [alone, most] =
             [(0, &codes[0]), (1, &codes[1])].map(|(index, code)| redeem(&mut cluster, index, &app, code));
         cluster.run_ms(5_000);
-        assert_eq!(status(&mut cluster, alone), if is_strict { 503 } else { 200 });
-        assert_eq!(status(&mut cluster, most), 200);
+        assert_eq!(response_status(&mut cluster, alone), if is_strict { 503 } else { 200 });
+        assert_eq!(response_status(&mut cluster, most), 200);
     }
 }
 
@@ -111,10 +111,10 @@ fn code_redemption_is_audited() {
         let code = code(&mut cluster, &app);
         let call = redeem(&mut cluster, 1, &app, &code);
         cluster.run_ms(5_000);
-        assert_eq!(status(&mut cluster, call), 200);
-        let trail = cluster.nodes[1].disk.iter().filter(|((table, _), _)| *table == Table::Audit);
+        assert_eq!(response_status(&mut cluster, call), 200);
+        let audit_rows = cluster.nodes[1].disk.iter().filter(|((table, _), _)| *table == Table::Audit);
         let lines =
-            trail.filter(|(_, line)| String::from_utf8_lossy(line).contains(&format!("{:?}", IssueToken::NAME)));
+            audit_rows.filter(|(_, line)| String::from_utf8_lossy(line).contains(&format!("{:?}", IssueToken::NAME)));
         assert_eq!(lines.count(), 1, "strict: {is_strict}");
     }
 }

@@ -11,9 +11,9 @@ use symbolon_core::state::{
 
 use crate::common::cluster::{Cluster, FaultProfile, RevokeAll, scope};
 
-fn define_many(cluster: &mut Cluster, index: usize, names: std::ops::Range<usize>) {
+fn define_scopes(cluster: &mut Cluster, index: usize, names: std::ops::Range<usize>) {
     for n in names {
-        cluster.begin(index, scope(&format!("scope-{n:06}")), None);
+        cluster.begin_request(index, scope(&format!("scope-{n:06}")), None);
     }
 }
 
@@ -21,13 +21,13 @@ fn removal(name: &str) -> RemoveItem {
     RemoveItem { kind: CollectionInfo::lookup(Scope::COLLECTION).expect("scopes are in the table"), id: name.into() }
 }
 
-fn remove(cluster: &mut Cluster, index: usize, name: &str) {
+fn remove_scope(cluster: &mut Cluster, index: usize, name: &str) {
     cluster.ask(index, removal(name)).expect("it is there");
 }
 
 fn isolate(cluster: &mut Cluster, index: usize, apart: bool) {
     for other in (0..cluster.nodes.len()).filter(|other| *other != index) {
-        cluster.split(index, other, apart);
+        cluster.set_partitioned(index, other, apart);
     }
 }
 
@@ -37,13 +37,13 @@ fn tombstones(cluster: &Cluster, index: usize) -> usize {
 
 #[test]
 fn tombstones_are_dropped_once_all_peers_acknowledge_them() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     for n in 0..20 {
         cluster.define_scope(0, &format!("s{n}"));
     }
     cluster.run_ms(50);
     for n in 0..20 {
-        remove(&mut cluster, n % 3, &format!("s{n}"));
+        remove_scope(&mut cluster, n % 3, &format!("s{n}"));
     }
     cluster.run_ms(70_000);
     for index in 0..3 {
@@ -55,7 +55,7 @@ fn tombstones_are_dropped_once_all_peers_acknowledge_them() {
 #[test]
 fn denials_and_removals_survive_a_returning_peer() {
     for horizon_passes in [false, true] {
-        let mut cluster = Cluster::of(3);
+        let mut cluster = Cluster::with_nodes(3);
         let id = cluster.create_client(0);
         cluster.define_scope(0, "read");
         cluster.run_ms(1_000);
@@ -65,7 +65,7 @@ fn denials_and_removals_survive_a_returning_peer() {
         cluster.ask(2, EditClient { id: id.clone(), profile }).expect("it is there");
         cluster.define_scope(2, "written-while-away");
         cluster.ask(0, DeleteClient { id: id.clone() }).expect("it is there");
-        remove(&mut cluster, 1, "read");
+        remove_scope(&mut cluster, 1, "read");
         if horizon_passes {
             let mut config = (*cluster.nodes[0].config).clone();
             config.gossip.remove_horizon = Duration::from_secs(60);
@@ -102,7 +102,7 @@ fn joining_node_catches_up_in_parts_during_writes() {
     const SCOPES: usize = 9_000;
     let mut cluster = Cluster::unpinned(1);
     cluster.run_ms(10);
-    define_many(&mut cluster, 0, 0..SCOPES);
+    define_scopes(&mut cluster, 0, 0..SCOPES);
     const { assert!(SCOPES > 2 * MAX_PART_CELLS, "more than two parts") };
     cluster.add("n2");
     cluster.frames.clear();
@@ -124,9 +124,9 @@ fn joining_node_catches_up_in_parts_during_writes() {
 
 /// Two nodes with this many scopes, and a third that starts to catch up. Both ends of each link open rounds.
 fn start_catching_up(scopes: usize) -> Cluster {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     cluster.kill(2);
-    define_many(&mut cluster, 0, 0..scopes);
+    define_scopes(&mut cluster, 0, 0..scopes);
     cluster.run_ms(1_000);
     for index in 0..2 {
         let mut config = (*cluster.nodes[index].config).clone();
@@ -159,15 +159,15 @@ fn large_delta_is_sent_once_although_two_peers_offer_it() {
 
 #[test]
 fn large_deltas_in_both_directions_do_not_wait_for_the_interval() {
-    let mut cluster = Cluster::of(2);
-    cluster.split(0, 1, true);
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.set_partitioned(0, 1, true);
     for index in 0..2 {
         let mut config = (*cluster.nodes[index].config).clone();
         config.gossip.part_cells = 10;
         cluster.reconfigure(index, config);
-        define_many(&mut cluster, index, index * 500..(index + 1) * 500);
+        define_scopes(&mut cluster, index, index * 500..(index + 1) * 500);
     }
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.weather = Some(FaultProfile::new(1, 0, 0, 20));
     cluster.run_ms(10_000);
     cluster.assert_converged();
@@ -190,7 +190,7 @@ fn interrupted_transfer_resumes_at_the_failed_part() {
     const SCOPES: usize = 13_000;
     let mut cluster = Cluster::unpinned(1);
     cluster.run_ms(10);
-    define_many(&mut cluster, 0, 0..SCOPES);
+    define_scopes(&mut cluster, 0, 0..SCOPES);
     cluster.add("n2");
     cluster.frames.clear();
     cluster.pin_all();
@@ -211,14 +211,14 @@ fn interrupted_transfer_resumes_at_the_failed_part() {
 fn delta_is_abandoned_and_rebuilt_when_its_receiver_disappears() {
     let mut cluster = Cluster::unpinned(1);
     cluster.run_ms(10);
-    define_many(&mut cluster, 0, 0..9_000);
+    define_scopes(&mut cluster, 0, 0..9_000);
     cluster.add("n2");
     cluster.pin_all();
     cluster.run_ms(2);
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     cluster.run_ms(300_000);
-    define_many(&mut cluster, 0, 9_000..9_010);
-    cluster.split(0, 1, false);
+    define_scopes(&mut cluster, 0, 9_000..9_010);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
     cluster.assert_converged();
 }
@@ -226,7 +226,7 @@ fn delta_is_abandoned_and_rebuilt_when_its_receiver_disappears() {
 #[test]
 fn a_lost_push_and_a_lost_reply_are_found_within_a_heartbeat() {
     for link in [(0, 1), (1, 0)] {
-        let mut cluster = Cluster::of(2);
+        let mut cluster = Cluster::with_nodes(2);
         cluster.run_ms(10_000);
         cluster.silent.insert(link);
         let expiry = cluster.now(0).wall.after(Duration::from_secs(600));
@@ -244,7 +244,7 @@ fn a_lost_push_and_a_lost_reply_are_found_within_a_heartbeat() {
 #[test]
 fn cluster_converges_and_idles_despite_network_faults() {
     for seed in 0..12 {
-        let mut cluster = Cluster::of(3);
+        let mut cluster = Cluster::with_nodes(3);
         cluster.weather = Some(FaultProfile::new(seed, 150, 100, 40));
         for n in 0..25 {
             let last = &cluster.nodes[2];
@@ -253,7 +253,7 @@ fn cluster_converges_and_idles_despite_network_faults() {
             cluster.define_scope(index, &format!("s{}", n % 7));
             if n % 4 == 0 {
                 let other = (index + 1) % up;
-                let call = cluster.begin(other, removal(&format!("s{}", n % 5)), None);
+                let call = cluster.begin_request(other, removal(&format!("s{}", n % 5)), None);
                 cluster.answers.remove(&call);
             }
             if n == 12 {
@@ -280,7 +280,7 @@ fn cluster_converges_and_idles_despite_network_faults() {
 #[test]
 fn the_same_script_gives_the_same_frames() {
     let play = || {
-        let mut cluster = Cluster::of(3);
+        let mut cluster = Cluster::with_nodes(3);
         cluster.weather = Some(FaultProfile::new(9, 100, 50, 20));
         for n in 0..10 {
             cluster.create_client(n % 3);
@@ -295,9 +295,9 @@ fn the_same_script_gives_the_same_frames() {
 fn unknown_data_is_stored_and_relayed_unchanged() {
     use symbolon_core::crdt::{Cell, Dot, Hlc, Op};
     use symbolon_core::wire::message;
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     cluster.run_ms(3_000);
-    cluster.split(0, 2, true);
+    cluster.set_partitioned(0, 2, true);
     // The first node runs a later version: it sends an unknown collection, and a client with an unknown field.
     let client = b"\xa3\x00\x64shop\x01\x64none\x18\x63\x82\x01\x02";
     let seq = cluster.nodes[0].view.cells.vector().get(cluster.replica_id(0));

@@ -1,5 +1,5 @@
-//! Tests of the divergence alarm: equal version vectors but different cells. The alarm is raised, measured by the
-//! buckets, and cleared; nothing is repaired.
+//! Tests the divergence alarm, which is raised when two nodes have equal version vectors but different data. Hash
+//! buckets measure the extent of the difference. The alarm can clear, but repairs nothing.
 
 use imbl::OrdMap;
 use symbolon_core::crdt::{BUCKETS, Digest, Incarnation};
@@ -10,13 +10,13 @@ use symbolon_core::wire::message::Message;
 
 use crate::common::cluster::Cluster;
 
-const OWN: Incarnation = Incarnation(7);
+const OWN_INCARNATION: Incarnation = Incarnation(7);
 
 /// The message of a peer that has the same state as this view.
 fn message_for(view: &View, digest: Digest, buckets: &[Digest]) -> Message {
     Message {
         number: 1,
-        your_incarnation: OWN,
+        your_incarnation: OWN_INCARNATION,
         changes: view.cells.vector().iter().collect(),
         digest,
         buckets: buckets.to_vec(),
@@ -38,14 +38,14 @@ fn receive(peer: &mut Peer, view: &View, message: Message) -> bool {
         awaits_confirmation: false,
         now: Tick(0),
     };
-    let incoming = IncomingMessage { incarnation: Incarnation(3), own: OWN, message, now: Tick(0) };
-    let heard = peer.receive(incoming).expect("it contradicts nothing");
-    peer.compare_digests(&local, &heard.after)
+    let incoming = IncomingMessage { incarnation: Incarnation(3), own: OWN_INCARNATION, message, now: Tick(0) };
+    let received = peer.receive(incoming).expect("it contradicts nothing");
+    peer.compare_digests(&local, &received.after)
 }
 
 #[test]
 fn different_cells_with_equal_vectors_raise_a_divergence_alarm() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     for _ in 0..20 {
         cluster.create_client(0);
     }
@@ -57,11 +57,11 @@ fn different_cells_with_equal_vectors_raise_a_divergence_alarm() {
 
     assert!(receive(&mut peer, &view, message_for(&view, Digest([9; 16]), &[])), "the roots differ");
     assert_eq!(peer.stats.diverging_buckets, None, "it has not said its buckets yet");
-    let mut theirs = ours.to_vec();
-    assert_eq!(theirs.len(), BUCKETS);
-    theirs[3] = Digest([1; 16]);
-    theirs[200] = Digest([2; 16]);
-    assert!(receive(&mut peer, &view, message_for(&view, Digest([9; 16]), &theirs)));
+    let mut remote = ours.to_vec();
+    assert_eq!(remote.len(), BUCKETS);
+    remote[3] = Digest([1; 16]);
+    remote[200] = Digest([2; 16]);
+    assert!(receive(&mut peer, &view, message_for(&view, Digest([9; 16]), &remote)));
     assert_eq!(peer.stats.diverging_buckets, Some(2));
 
     assert!(!receive(&mut peer, &view, message_for(&view, view.cells.root(), &[])), "the same again");

@@ -12,7 +12,7 @@ use symbolon_core::time::Wall;
 
 use crate::common::cluster::{Cluster, RevokeAll};
 
-fn session(n: u64) -> EntryId {
+fn session_id(n: u64) -> EntryId {
     let mut id = [0; 16];
     id[..8].copy_from_slice(&n.to_be_bytes());
     EntryId::session(id)
@@ -20,7 +20,7 @@ fn session(n: u64) -> EntryId {
 
 fn revoke(cluster: &mut Cluster, index: usize, ids: std::ops::Range<u64>, within: Duration) {
     let expiry = cluster.now(index).wall.after(within);
-    cluster.ask(index, RevokeAll(ids.map(|n| (session(n), expiry)).collect()));
+    cluster.ask(index, RevokeAll(ids.map(|n| (session_id(n), expiry)).collect()));
 }
 
 fn entry_counts(cluster: &Cluster) -> Vec<usize> {
@@ -29,7 +29,7 @@ fn entry_counts(cluster: &Cluster) -> Vec<usize> {
 
 #[test]
 fn revocation_replicates_to_all_nodes() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     for index in 0..3 {
         revoke(&mut cluster, index, index as u64 * 10..index as u64 * 10 + 10, Duration::from_secs(600));
     }
@@ -39,13 +39,13 @@ fn revocation_replicates_to_all_nodes() {
 
 #[test]
 fn an_epoch_larger_than_a_frame_arrives_whole_after_losses() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(5_000);
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     let many = 3 * MAX_ARRIVALS_PER_FRAME as u64;
     revoke(&mut cluster, 0, 0..many, Duration::from_secs(3_000));
     revoke(&mut cluster, 1, many..many + 5, Duration::from_secs(3_000));
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     // Only replies are lost, so entries that were presumed delivered never arrived.
     cluster.silent.insert((0, 1));
     cluster.run_ms(60_000);
@@ -56,13 +56,13 @@ fn an_epoch_larger_than_a_frame_arrives_whole_after_losses() {
 
 #[test]
 fn revocation_in_a_lost_reply_is_not_reported_as_replicated() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(5_000);
     // The first node receives requests, but its own requests and replies are lost.
     cluster.silent.insert((0, 1));
     let expiry = cluster.now(0).wall.after(Duration::from_secs(600));
     let concern = WriteConcern { holders: RequiredAcks::AtLeast(1), within: Duration::from_secs(70) };
-    let call = cluster.begin(0, RevokeAll(vec![(session(1), expiry)]), Some(concern));
+    let call = cluster.begin_request(0, RevokeAll(vec![(session_id(1), expiry)]), Some(concern));
     cluster.run_ms(69_000);
     assert!(!cluster.answers.contains_key(&call));
     cluster.run_ms(2_000);
@@ -72,7 +72,7 @@ fn revocation_in_a_lost_reply_is_not_reported_as_replicated() {
 
 #[test]
 fn revocations_expire_permanently_by_each_nodes_clock() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     revoke(&mut cluster, 0, 0..5, Duration::from_secs(60));
     cluster.run_ms(1_000);
     let expiry = cluster.nodes[0].view.entries.iter().next().expect("held").0;
@@ -90,7 +90,7 @@ fn revocations_expire_permanently_by_each_nodes_clock() {
 
 #[test]
 fn converged_nodes_stay_idle_while_revocations_expire() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     for n in 0..30 {
         revoke(&mut cluster, n % 3, n as u64 * 10..n as u64 * 10 + 10, Duration::from_secs(60 + 60 * n as u64));
     }
@@ -105,7 +105,7 @@ fn converged_nodes_stay_idle_while_revocations_expire() {
 
 #[test]
 fn all_sessions_of_a_user_end_and_the_next_one_begins() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let login = |cluster: &mut Cluster, index| {
         let password = "alice123".to_owned().into();
         let passed = cluster.ask(index, LogIn { username: "alice".into(), password }).expect("the password is right");
@@ -142,7 +142,7 @@ impl Question for RevokeOne {
     const NAME: &'static str = "void_one";
 
     fn decide(&self, _: &Context<'_>) -> Outcome<()> {
-        let void = Change::Void { entry: session(self.0), expiry: self.1, owner: Some(SHOP.entry()) };
+        let void = Change::Void { entry: session_id(self.0), expiry: self.1, owner: Some(SHOP.entry()) };
         Outcome::Done { answer: (), changes: vec![void] }
     }
 }
@@ -170,7 +170,7 @@ impl Question for RedeemAll {
 
 #[test]
 fn user_exceeding_the_redemption_quota_is_signed_out() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let expiry = cluster.now(0).wall.after(Duration::from_secs(3_000));
     cluster.ask(0, RedeemAll(0..MAX_REDEEMED, expiry));
     let before = cluster.nodes[0].view.cutoffs(&[EVA]);
@@ -181,7 +181,7 @@ fn user_exceeding_the_redemption_quota_is_signed_out() {
 
 #[test]
 fn client_exceeding_the_revocation_quota_is_cut_off() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let expiry = cluster.now(0).wall.after(Duration::from_secs(3_000));
     let many = u64::from(MAX_VOIDED);
     for n in 0..many {
@@ -206,7 +206,7 @@ fn client_exceeding_the_revocation_quota_is_cut_off() {
 
 #[test]
 fn node_with_empty_disk_receives_all_revocations_promptly() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let many = 5 * MAX_ARRIVALS_AT_ONCE as u64;
     revoke(&mut cluster, 1, 0..many, Duration::from_secs(3_000));
     cluster.run_ms(5_000);
@@ -217,7 +217,7 @@ fn node_with_empty_disk_receives_all_revocations_promptly() {
     cluster.nodes[0].disk_blocked = true;
     cluster.boot(0).expect("it knows its peer");
     cluster.run_ms(1); // A node treats frames sent in the millisecond of its boot as stale.
-    cluster.unblock(0);
+    cluster.unblock_disk(0);
     cluster.run_ms(100);
     assert_eq!(entry_counts(&cluster), [many as usize; 2], "it asked, and went on until it had them");
 }

@@ -1,4 +1,5 @@
-//! Tests of invalid frames: each is refused for its own reason, and changes nothing.
+//! Tests invalid frames, the signed and encrypted messages between nodes. Each is rejected for its own reason, and
+//! changes nothing.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,8 +23,8 @@ use crate::common::cluster::{Cluster, RevokeAll, scope};
 use crate::common::forger::part;
 
 /// Two nodes that know each other and are at rest.
-fn pair() -> Cluster {
-    let mut cluster = Cluster::of(2);
+fn idle_pair() -> Cluster {
+    let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(5_000);
     cluster
 }
@@ -32,9 +33,9 @@ fn pair() -> Cluster {
 /// refusal is attributed to the peer that the frame names.
 fn assert_refused(cluster: &mut Cluster, frame: Vec<u8>, reason: Reject, counts_for_peer: bool) {
     let before = cluster.fingerprint(0);
-    let counted = cluster.rejects(0, 1, reason);
+    let counted = cluster.reject_counts(0, 1, reason);
     let facts = cluster.nodes[0].facts.len();
-    let outcome = cluster.inject(0, frame);
+    let outcome = cluster.inject_frame(0, frame);
     match reason {
         Reject::ClockDrift | Reject::Stale | Reject::Superseded => {
             assert!(outcome.is_ok(), "{reason} is told with a signature: {outcome:?}");
@@ -42,7 +43,7 @@ fn assert_refused(cluster: &mut Cluster, frame: Vec<u8>, reason: Reject, counts_
         _ => assert_eq!(outcome.err(), Some(reason)),
     }
     assert_eq!(cluster.fingerprint(0), before, "{reason}");
-    let (all, of_peer) = cluster.rejects(0, 1, reason);
+    let (all, of_peer) = cluster.reject_counts(0, 1, reason);
     assert_eq!((all, of_peer), (counted.0 + 1, counted.1 + u64::from(counts_for_peer)), "{reason}");
     let noted = &cluster.nodes[0].facts[facts..];
     assert!(noted.iter().any(|fact| matches!(fact, Fact::Rejected { reason: noted, .. } if *noted == reason)));
@@ -53,22 +54,22 @@ fn body(message: Message) -> Vec<u8> {
 }
 
 /// An honest packet from the second node to the first.
-fn packet(cluster: &Cluster) -> Packet {
+fn valid_packet(cluster: &Cluster) -> Packet {
     cluster.packet(1, 0, body(cluster.message(1, 0)))
 }
 
 #[test]
 fn valid_frame_is_accepted_once() {
-    let mut cluster = pair();
-    let frame = cluster.frame(1, 0, &packet(&cluster));
-    assert!(cluster.inject(0, frame.clone()).is_ok());
+    let mut cluster = idle_pair();
+    let frame = cluster.frame(1, 0, &valid_packet(&cluster));
+    assert!(cluster.inject_frame(0, frame.clone()).is_ok());
     assert_refused(&mut cluster, frame, Reject::Replayed, true);
 }
 
 #[test]
 fn malformed_frame_is_rejected() {
-    let mut cluster = pair();
-    let frame = cluster.frame(1, 0, &packet(&cluster));
+    let mut cluster = idle_pair();
+    let frame = cluster.frame(1, 0, &valid_packet(&cluster));
     assert_refused(&mut cluster, vec![0x30; MAX_FRAME_BYTES + 1], Reject::Oversized, false);
     assert_refused(&mut cluster, Vec::new(), Reject::Malformed, false);
     for len in [1, 100, frame.len() / 2, frame.len() - 1] {
@@ -78,23 +79,23 @@ fn malformed_frame_is_rejected() {
 
 #[test]
 fn no_flipped_bit_gets_through() {
-    let mut cluster = pair();
-    let frame = cluster.frame(1, 0, &packet(&cluster));
+    let mut cluster = idle_pair();
+    let frame = cluster.frame(1, 0, &valid_packet(&cluster));
     let before = cluster.fingerprint(0);
     for bit in (0..frame.len() * 8).step_by(61) {
         let mut flipped = frame.clone();
         flipped[bit / 8] ^= 1 << (bit % 8);
-        assert!(cluster.inject(0, flipped).is_err(), "bit {bit}");
+        assert!(cluster.inject_frame(0, flipped).is_err(), "bit {bit}");
     }
     assert_eq!(cluster.fingerprint(0), before);
-    assert!(cluster.inject(0, frame).is_ok(), "the frame itself was not used up");
+    assert!(cluster.inject_frame(0, frame).is_ok(), "the frame itself was not used up");
 }
 
 #[test]
 fn unknown_sender_is_rejected() {
-    let mut cluster = pair();
+    let mut cluster = idle_pair();
     let stranger = IdentityKeys::generate(&soft::crypto(Arc::new(SeededRandom::new([99; 32]))));
-    let mut foreign = packet(&cluster);
+    let mut foreign = valid_packet(&cluster);
     foreign.sender = stranger.node().0;
     let frame = cluster.seal_as(&stranger, 0, &foreign);
     assert_refused(&mut cluster, frame, Reject::UnknownSender, false);
@@ -102,11 +103,11 @@ fn unknown_sender_is_rejected() {
 
 #[test]
 fn sender_outside_the_allowlist_is_rejected() {
-    let mut cluster = pair();
+    let mut cluster = idle_pair();
     let mut config = (*cluster.nodes[0].config).clone();
     config.allowed_nodes = ["n7".to_owned()].into();
     cluster.handle(0, Event::Reconfigure(Arc::new(config)));
-    let frame = cluster.frame(1, 0, &packet(&cluster));
+    let frame = cluster.frame(1, 0, &valid_packet(&cluster));
     assert_refused(&mut cluster, frame, Reject::NotAdmitted, true);
     let second = cluster.nodes[1].keys.node();
     let keys = &cluster.nodes[0].view.token_keys;
@@ -115,8 +116,8 @@ fn sender_outside_the_allowlist_is_rejected() {
 
 #[test]
 fn frame_with_copied_key_id_is_not_attributed_to_the_peer() {
-    let mut cluster = pair();
-    let mut junk = cluster.frame(1, 0, &packet(&cluster));
+    let mut cluster = idle_pair();
+    let mut junk = cluster.frame(1, 0, &valid_packet(&cluster));
     *junk.last_mut().expect("the signature comes last") ^= 1;
     assert_refused(&mut cluster, junk.clone(), Reject::BadSignature, false);
     let told = |fact: &&Fact| matches!(fact, Fact::Rejected { reason: Reject::BadSignature, .. });
@@ -133,24 +134,24 @@ fn frame_with_copied_key_id_is_not_attributed_to_the_peer() {
 
 #[test]
 fn packet_for_another_receiver_is_rejected() {
-    let mut cluster = pair();
+    let mut cluster = idle_pair();
     let id = [7; 16];
     for mismatched in [
-        Packet { receiver: id, ..packet(&cluster) },
-        Packet { sender: id, ..packet(&cluster) },
-        Packet { cluster: id, ..packet(&cluster) },
-        Packet { purpose: Purpose::SyncReply, ..packet(&cluster) },
+        Packet { receiver: id, ..valid_packet(&cluster) },
+        Packet { sender: id, ..valid_packet(&cluster) },
+        Packet { cluster: id, ..valid_packet(&cluster) },
+        Packet { purpose: Purpose::SyncReply, ..valid_packet(&cluster) },
     ] {
         let frame = cluster.frame(1, 0, &mismatched);
         assert_refused(&mut cluster, frame, Reject::Mismatched, true);
     }
-    let sealed_to_itself = cluster.seal_as(&cluster.nodes[1].keys, 1, &packet(&cluster));
+    let sealed_to_itself = cluster.seal_as(&cluster.nodes[1].keys, 1, &valid_packet(&cluster));
     assert_refused(&mut cluster, sealed_to_itself, Reject::NotForUs, true);
 }
 
 #[test]
 fn refusal_is_rejected_as_a_request() {
-    let mut cluster = pair();
+    let mut cluster = idle_pair();
     let refusal = message::FrameRefusal {
         reason: Reject::ClockDrift,
         answers: [0; 16],
@@ -163,7 +164,7 @@ fn refusal_is_rejected_as_a_request() {
 
 #[test]
 fn past_and_future_timestamps_are_rejected() {
-    let mut cluster = pair();
+    let mut cluster = idle_pair();
     let now = cluster.now(0).wall;
     let drift = cluster.nodes[0].config.gossip.max_clock_drift;
     let second = Duration::from_millis(1);
@@ -173,7 +174,7 @@ fn past_and_future_timestamps_are_rejected() {
         (now.after(drift + second), Reject::ClockDrift),
         (now.before(drift + second), Reject::ClockDrift),
     ] {
-        let frame = cluster.frame(1, 0, &Packet { sent, ..packet(&cluster) });
+        let frame = cluster.frame(1, 0, &Packet { sent, ..valid_packet(&cluster) });
         assert_refused(&mut cluster, frame, reason, true);
     }
     assert!(cluster.nodes[0].view.readiness.is_ready(), "a frame that was kept back says nothing about clocks");
@@ -181,15 +182,15 @@ fn past_and_future_timestamps_are_rejected() {
 
 #[test]
 fn former_incarnation_is_refused_as_superseded() {
-    let mut cluster = pair();
-    let incarnation = packet(&cluster).incarnation - 1;
-    let frame = cluster.frame(1, 0, &Packet { incarnation, ..packet(&cluster) });
+    let mut cluster = idle_pair();
+    let incarnation = valid_packet(&cluster).incarnation - 1;
+    let frame = cluster.frame(1, 0, &Packet { incarnation, ..valid_packet(&cluster) });
     assert_refused(&mut cluster, frame, Reject::Superseded, true);
 }
 
 #[test]
 fn unknown_version_and_garbage_have_distinct_reasons() {
-    let mut cluster = pair();
+    let mut cluster = idle_pair();
     let mut newer = body(cluster.message(1, 0));
     newer[1] = message::VERSION + 1;
     let frame = cluster.frame(1, 0, &cluster.packet(1, 0, newer));
@@ -200,7 +201,7 @@ fn unknown_version_and_garbage_have_distinct_reasons() {
 
 #[test]
 fn message_for_former_incarnation_updates_only_the_senders_state() {
-    let mut cluster = pair();
+    let mut cluster = idle_pair();
     let mut message = cluster.message(1, 0);
     message.your_incarnation = Incarnation(1);
     message.part = Some(part(0, true, vec![cluster.mark(1, 500)]));
@@ -211,7 +212,7 @@ fn message_for_former_incarnation_updates_only_the_senders_state() {
 }
 
 /// A message whose vector claims that the second node has written more.
-fn claiming(cluster: &Cluster, seq: u64) -> Message {
+fn message_claiming_seq(cluster: &Cluster, seq: u64) -> Message {
     let mut message = cluster.message(1, 0);
     message.changes.push((cluster.replica_id(1), seq));
     message
@@ -224,20 +225,20 @@ fn assert_message_refused(cluster: &mut Cluster, message: Message, reason: Rejec
 
 #[test]
 fn vector_is_trusted_only_up_to_its_signed_marks() {
-    let mut cluster = pair();
-    let held = cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1));
-    let mut forged = cluster.mark(1, held + 5);
+    let mut cluster = idle_pair();
+    let stored = cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1));
+    let mut forged = cluster.mark(1, stored + 5);
     forged.seq += 1;
-    let own = cluster.mark(0, held + 5);
-    for marks in [vec![], vec![cluster.mark(1, held + 4)], vec![forged], vec![own]] {
-        let mut message = claiming(&cluster, held + 5);
+    let own = cluster.mark(0, stored + 5);
+    for marks in [vec![], vec![cluster.mark(1, stored + 4)], vec![forged], vec![own]] {
+        let mut message = message_claiming_seq(&cluster, stored + 5);
         message.part = Some(part(0, true, marks));
         assert_message_refused(&mut cluster, message, Reject::Forged);
     }
-    let mut message = claiming(&cluster, held + 5);
-    message.part = Some(part(0, true, vec![cluster.mark(1, held + 5)]));
+    let mut message = message_claiming_seq(&cluster, stored + 5);
+    message.part = Some(part(0, true, vec![cluster.mark(1, stored + 5)]));
     cluster.send_as(1, 0, message).expect("a member may claim what it signed");
-    assert_eq!(cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1)), held + 5);
+    assert_eq!(cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1)), stored + 5);
 }
 
 fn cell(cluster: &Cluster, seq: u64, hlc: Hlc) -> (CellId, Cell<symbolon_core::state::Value>) {
@@ -248,38 +249,38 @@ fn cell(cluster: &Cluster, seq: u64, hlc: Hlc) -> (CellId, Cell<symbolon_core::s
 
 #[test]
 fn inconsistent_delta_is_rejected_atomically() {
-    let mut cluster = pair();
-    let held = cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1));
+    let mut cluster = idle_pair();
+    let stored = cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1));
     let now = Hlc::at(cluster.now(1).wall);
-    let mark = cluster.mark(1, held + 9);
+    let mark = cluster.mark(1, stored + 9);
 
-    let mut beyond = claiming(&cluster, held + 1);
+    let mut beyond = message_claiming_seq(&cluster, stored + 1);
     beyond.part = Some(part(0, true, vec![mark.clone()]));
-    beyond.part.as_mut().expect("just set").cells = vec![cell(&cluster, held + 2, now)];
+    beyond.part.as_mut().expect("just set").cells = vec![cell(&cluster, stored + 2, now)];
     assert_message_refused(&mut cluster, beyond, Reject::Forged);
 
-    let mut twice = claiming(&cluster, held + 1);
+    let mut twice = message_claiming_seq(&cluster, stored + 1);
     twice.part = Some(part(0, true, vec![mark.clone()]));
-    let one = cell(&cluster, held + 1, now);
+    let one = cell(&cluster, stored + 1, now);
     twice.part.as_mut().expect("just set").cells = vec![one.clone(), one];
     assert_message_refused(&mut cluster, twice, Reject::Forged);
 }
 
 #[test]
 fn future_timestamp_is_merged_but_loses_conflicts() {
-    let mut cluster = pair();
-    let held = cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1));
-    let name = format!("s{}", held + 1);
-    cluster.begin(0, scope(&name), None);
-    let mut future = claiming(&cluster, held + 1);
-    future.part = Some(part(0, true, vec![cluster.mark(1, held + 1)]));
+    let mut cluster = idle_pair();
+    let stored = cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1));
+    let name = format!("s{}", stored + 1);
+    cluster.begin_request(0, scope(&name), None);
+    let mut future = message_claiming_seq(&cluster, stored + 1);
+    future.part = Some(part(0, true, vec![cluster.mark(1, stored + 1)]));
     let ahead = Hlc::at(cluster.now(0).wall.after(Duration::from_secs(3600)));
-    future.part.as_mut().expect("just set").cells = vec![cell(&cluster, held + 1, ahead)];
+    future.part.as_mut().expect("just set").cells = vec![cell(&cluster, stored + 1, ahead)];
     cluster.send_as(1, 0, future).expect("nothing is refused because of its stamp");
     let view = cluster.nodes[0].view.clone();
     let siblings = view.cells.get(&CellId::of::<Scope>(&*name)).expect("both wrote it").siblings().count();
     assert_eq!((siblings, &*view.get::<Scope>(&name).expect("defined").description), (2, &*name));
-    cluster.begin(0, scope("next"), None);
+    cluster.begin_request(0, scope("next"), None);
     let view = cluster.nodes[0].view.clone();
     let next = view.cells.get(&CellId::of::<Scope>("next")).expect("written").last_modified();
     assert_eq!(next.wall(), cluster.now(0).wall, "its clock was not dragged along");
@@ -287,38 +288,42 @@ fn future_timestamp_is_merged_but_loses_conflicts() {
 
 #[test]
 fn pending_frames_per_peer_are_limited() {
-    let mut cluster = pair();
+    let mut cluster = idle_pair();
     cluster.nodes[0].disk_blocked = true;
-    cluster.begin(0, scope("slow"), None);
+    cluster.begin_request(0, scope("slow"), None);
     for number in 0..MAX_FRAMES_OF_PEER + 3 {
         let message = Message { number: (1 << 41) + u64::from(number), ..cluster.message(1, 0) };
         let packet = cluster.packet(1, 0, message::encode(&Body::Message(Box::new(message))));
         let bytes = cluster.frame(1, 0, &packet);
         cluster.handle(0, Event::Frame { call: CallId(1_000_000 + u64::from(number)), bytes });
     }
-    assert_eq!(cluster.rejects(0, 1, Reject::Busy), (3, 3), "what is more is refused, and the others have room");
-    cluster.unblock(0);
+    assert_eq!(
+        cluster.reject_counts(0, 1, Reject::Busy),
+        (3, 3),
+        "what is more is refused, and the others have room"
+    );
+    cluster.unblock_disk(0);
     cluster.run_ms(5_000);
     cluster.assert_converged();
 }
 
 #[test]
 fn parts_of_one_delta_must_agree() {
-    let mut cluster = pair();
-    let held = cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1));
-    let mark = cluster.mark(1, held + 9);
+    let mut cluster = idle_pair();
+    let stored = cluster.nodes[0].view.cells.vector().get(cluster.replica_id(1));
+    let mark = cluster.mark(1, stored + 9);
     let begin = |cluster: &mut Cluster, number| {
-        let mut first = Message { number, ..claiming(cluster, held + 1) };
+        let mut first = Message { number, ..message_claiming_seq(cluster, stored + 1) };
         first.part = Some(part(0, false, vec![mark.clone()]));
         cluster.send_as(1, 0, first).expect("the delta has begun");
     };
     begin(&mut cluster, 1 << 41);
-    let mut full = Message { number: 1 << 41, ..claiming(&cluster, held + 1) };
+    let mut full = Message { number: 1 << 41, ..message_claiming_seq(&cluster, stored + 1) };
     full.part = Some(message::DeltaPart { full: true, ..part(1, true, Vec::new()) });
     assert_message_refused(&mut cluster, full, Reject::Forged);
 
     begin(&mut cluster, 1 << 42);
-    let mut more = Message { number: 1 << 42, ..claiming(&cluster, held + 2) };
+    let mut more = Message { number: 1 << 42, ..message_claiming_seq(&cluster, stored + 2) };
     more.part = Some(part(1, true, Vec::new()));
     assert_message_refused(&mut cluster, more, Reject::Forged);
 }
@@ -339,7 +344,7 @@ fn staged_delta_size_is_limited() {
 
 #[test]
 fn more_than_a_frame_may_carry_is_malformed() {
-    let mut cluster = pair();
+    let mut cluster = idle_pair();
     let expiry = cluster.now(0).wall.after(Duration::from_secs(3600));
     let arrival = |n: u64| {
         let mut id = [0; 16];
@@ -363,15 +368,15 @@ fn more_than_a_frame_may_carry_is_malformed() {
     assert_message_refused(&mut cluster, message, Reject::Malformed);
 }
 
-fn session(expiry: Wall) -> WireEntry {
+fn session_entry(expiry: Wall) -> WireEntry {
     WireEntry { kind: EntryKind::SESSION, id: [1; 16], expiry, value: EntryValue::default() }
 }
 
 #[test]
 fn an_absurd_expiry_is_not_kept() {
-    let mut cluster = pair();
+    let mut cluster = idle_pair();
     let mut message = cluster.message(1, 0);
-    message.arrivals = vec![session(Wall(u64::MAX))];
+    message.arrivals = vec![session_entry(Wall(u64::MAX))];
     cluster.send_as(1, 0, message).expect("it is passed over");
     assert!(cluster.nodes[0].view.entries.is_empty());
     cluster.ask(0, RevokeAll(vec![(EntryId::session([1; 16]), Wall(u64::MAX))]));
@@ -380,7 +385,7 @@ fn an_absurd_expiry_is_not_kept() {
 
 #[test]
 fn record_requires_its_own_nodes_signature() {
-    let mut cluster = pair();
+    let mut cluster = idle_pair();
     let first = cluster.nodes[0].keys.node();
     let second = cluster.nodes[1].view.nodes.get(&cluster.nodes[1].keys.node()).expect("its own").clone();
     let (key, id) = {
@@ -396,7 +401,7 @@ fn record_requires_its_own_nodes_signature() {
     let wrong_id = record::sign(wrong_id, &*key, &id);
     for forged in [wrong_hand, wrong_id] {
         let mut message = cluster.message(1, 0);
-        message.arrivals = vec![session(cluster.now(0).wall.after(Duration::from_secs(60)))];
+        message.arrivals = vec![session_entry(cluster.now(0).wall.after(Duration::from_secs(60)))];
         message.records = vec![(forged.raw.clone(), forged.signature)];
         assert_message_refused(&mut cluster, message, Reject::Forged);
     }
@@ -404,7 +409,7 @@ fn record_requires_its_own_nodes_signature() {
 
 #[test]
 fn only_a_record_with_its_own_signature_supersedes_a_node() {
-    let mut cluster = pair();
+    let mut cluster = idle_pair();
     let before = cluster.nodes[0].view.identity.incarnation;
     let own = cluster.nodes[1].view.nodes.get(&cluster.nodes[0].keys.node()).expect("known").clone();
     let key = soft::crypto(Arc::new(SeededRandom::new([97; 32]))).generate_signing_key().1;
@@ -419,7 +424,7 @@ fn only_a_record_with_its_own_signature_supersedes_a_node() {
 
 #[test]
 fn own_record_from_another_process_is_replaced_at_once() {
-    let mut cluster = pair();
+    let mut cluster = idle_pair();
     let own = |cluster: &Cluster, index: usize| {
         cluster.nodes[index].view.nodes.get(&cluster.nodes[0].keys.node()).expect("known").clone()
     };
@@ -442,7 +447,7 @@ fn own_record_from_another_process_is_replaced_at_once() {
 
 #[test]
 fn log_events_contain_no_secrets() {
-    let mut cluster = pair();
+    let mut cluster = idle_pair();
     let key = symbolon_core::crypto::Secret32::new([0xab; 32]);
     cluster.ask(0, SetWrappingKey { key }).expect("a key");
     cluster.run_ms(5_000);

@@ -15,7 +15,7 @@ use crate::members_common::{PublishStatements, World};
 const BEYOND_SKEW_MS: u64 = 30_000;
 
 /// An attacker with a copy of the victim's identity sends another node a scope in the victim's name.
-fn write_as(cluster: &mut Cluster, victim: usize, at: usize, stamp: Wall) {
+fn forge_write(cluster: &mut Cluster, victim: usize, at: usize, stamp: Wall) {
     let identity = &cluster.nodes[victim].view.identity;
     let replica = ReplicaId { node: identity.node, incarnation: Incarnation(identity.incarnation.0 - 1) };
     let value = Value::of(&Scope { description: "from a thief".into() }).expect("it is short");
@@ -33,7 +33,7 @@ fn write_as(cluster: &mut Cluster, victim: usize, at: usize, stamp: Wall) {
 }
 
 /// How often a node reported an impersonation, and how many of its changes it reported as lost.
-fn reports(cluster: &Cluster, index: usize) -> (usize, u64) {
+fn impersonation_reports(cluster: &Cluster, index: usize) -> (usize, u64) {
     let facts = &cluster.nodes[index].facts;
     let alarms = facts.iter().filter(|fact| matches!(fact, Fact::Impersonated { .. })).count();
     let lost = facts.iter().map(|fact| if let Fact::Restored { ops, .. } = fact { *ops } else { 0 });
@@ -46,36 +46,36 @@ fn alarms(cluster: &Cluster, index: usize) -> Vec<&'static str> {
 
 #[test]
 fn a_write_that_a_node_never_made_is_an_alarm() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     cluster.run_ms(BEYOND_SKEW_MS);
     let now = cluster.now(0).wall;
-    write_as(&mut cluster, 0, 1, now);
+    forge_write(&mut cluster, 0, 1, now);
     cluster.run_ms(5_000);
-    assert_eq!(reports(&cluster, 0), (1, 0));
+    assert_eq!(impersonation_reports(&cluster, 0), (1, 0));
     assert_eq!(alarms(&cluster, 0), ["impersonated"]);
     assert!(cluster.nodes[0].view.readiness.is_ready(), "it serves on");
     assert_eq!(cluster.stats(0).impersonations, 1);
     for index in [1, 2] {
-        assert_eq!(reports(&cluster, index), (0, 0), "it is not about {index}");
+        assert_eq!(impersonation_reports(&cluster, index), (0, 0), "it is not about {index}");
         assert!(alarms(&cluster, index).is_empty());
     }
 }
 
 #[test]
 fn backdated_forged_write_is_treated_as_a_lost_write() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     let early = cluster.now(0).wall;
     cluster.run_ms(BEYOND_SKEW_MS);
-    write_as(&mut cluster, 0, 1, early);
+    forge_write(&mut cluster, 0, 1, early);
     cluster.run_ms(5_000);
-    assert_eq!(reports(&cluster, 0), (0, 1), "the line in the log names both causes");
+    assert_eq!(impersonation_reports(&cluster, 0), (0, 1), "the line in the log names both causes");
     assert!(alarms(&cluster, 0).is_empty());
     assert_eq!(cluster.stats(0).restored_ops, 1);
 }
 
 #[test]
 fn restored_database_raises_no_alarm() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     let backup = cluster.nodes[0].disk.clone();
     cluster.run_ms(BEYOND_SKEW_MS);
     cluster.define_scope(0, "late");
@@ -85,17 +85,17 @@ fn restored_database_raises_no_alarm() {
     cluster.nodes[0].facts.clear();
     cluster.boot(0).expect("an old disk is sound");
     cluster.run_ms(2 * BEYOND_SKEW_MS);
-    let (alarmed, lost) = reports(&cluster, 0);
+    let (alarmed, lost) = impersonation_reports(&cluster, 0);
     assert!(alarmed == 0 && lost > 0, "{alarmed} {lost}");
     assert!(alarms(&cluster, 0).is_empty());
-    cluster.begin(0, scope("later"), None);
+    cluster.begin_request(0, scope("later"), None);
     cluster.run_ms(5_000);
     cluster.assert_converged();
 }
 
 #[test]
 fn a_clone_is_noticed_by_its_original() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(BEYOND_SKEW_MS);
     let clone = cluster.add("clone");
     cluster.kill(clone);
@@ -104,7 +104,7 @@ fn a_clone_is_noticed_by_its_original() {
     cluster.run_ms(1_000);
     cluster.boot(clone).expect("a copied disk is sound");
     cluster.run_ms(60_000);
-    assert!(reports(&cluster, 0).0 > 0, "{:?}", cluster.nodes[0].facts);
+    assert!(impersonation_reports(&cluster, 0).0 > 0, "{:?}", cluster.nodes[0].facts);
 }
 
 #[test]
@@ -120,14 +120,14 @@ fn admission_signed_with_a_stolen_identity_is_detected() {
     unsigned.signature[0] ^= 1;
     world.cluster.ask(1, PublishStatements(vec![unsigned]));
     world.settle();
-    assert_eq!(reports(&world.cluster, 2), (0, 0));
+    assert_eq!(impersonation_reports(&world.cluster, 2), (0, 0));
     world.cluster.ask(1, PublishStatements(vec![said_in_its_name]));
     world.settle();
-    assert_eq!(reports(&world.cluster, 2), (1, 0));
-    assert_eq!(reports(&world.cluster, 0), (0, 0));
+    assert_eq!(impersonation_reports(&world.cluster, 2), (1, 0));
+    assert_eq!(impersonation_reports(&world.cluster, 0), (0, 0));
     // The node's own statement comes back from its peers, and raises no alarm.
     world.invite(2).expect("it is a member");
-    world.grow(2);
+    world.add_member(2);
     world.settle();
-    assert_eq!(reports(&world.cluster, 2), (1, 0));
+    assert_eq!(impersonation_reports(&world.cluster, 2), (1, 0));
 }

@@ -45,7 +45,7 @@ fn every_acknowledged_change_survives_a_restart() {
 
 #[test]
 fn rolled_back_disk_recovers_its_ops_from_peers() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     cluster.define_scope(0, "early");
     let old = cluster.nodes[0].disk.clone();
     cluster.define_scope(0, "late");
@@ -65,11 +65,11 @@ fn rolled_back_disk_recovers_its_ops_from_peers() {
     cluster.assert_converged();
 }
 
-/// Boots a node from an older disk, as if restored from a backup taken at `made`.
-fn restore(cluster: &mut Cluster, index: usize, mut disk: Disk, made: Wall) {
+/// Boots a node from an older disk, as if restored from a backup taken at `backup_time`.
+fn restore(cluster: &mut Cluster, index: usize, mut disk: Disk, backup_time: Wall) {
     let (key, value) = disk.iter_mut().find(|((table, _), _)| *table == Table::Meta).expect("it has booted");
     let row = Row { table: key.0, key: key.1.clone(), value: Some(value.clone()) };
-    *value = row.mark_restored(made).expect("a meta row").value.expect("it stays");
+    *value = row.mark_restored(backup_time).expect("a meta row").value.expect("it stays");
     cluster.kill(index);
     cluster.nodes[index].disk = disk;
     cluster.nodes[index].facts.clear();
@@ -77,13 +77,13 @@ fn restore(cluster: &mut Cluster, index: usize, mut disk: Disk, made: Wall) {
     cluster.run_ms(100);
 }
 
-fn begun_from_backup(cluster: &Cluster, index: usize) -> Vec<(Wall, bool)> {
+fn restore_events(cluster: &Cluster, index: usize) -> Vec<(Wall, bool)> {
     let facts = cluster.nodes[index].facts.iter();
-    let told = facts.filter_map(|fact| match fact {
-        Fact::PutBack { made, is_alone } => Some((*made, *is_alone)),
+    let events = facts.filter_map(|fact| match fact {
+        Fact::PutBack { made: backup_time, is_alone } => Some((*backup_time, *is_alone)),
         _ => None,
     });
-    told.collect()
+    events.collect()
 }
 
 /// A restored node has no record of who was signed out after the backup.
@@ -91,34 +91,34 @@ fn begun_from_backup(cluster: &Cluster, index: usize) -> Vec<(Wall, bool)> {
 fn restoring_a_lone_node_revokes_all_sessions() {
     let mut cluster = Cluster::unpinned(1);
     cluster.run_ms(100);
-    let (backup, made) = (cluster.nodes[0].disk.clone(), cluster.now(0).wall);
+    let (backup, backup_time) = (cluster.nodes[0].disk.clone(), cluster.now(0).wall);
     let known = cluster.nodes[0].view.cutoffs(&[CutoffSubject::Everybody]);
     // The new machine's clock is not set correctly yet.
     cluster.nodes[0].skew_ms = -8_000;
-    restore(&mut cluster, 0, backup, made);
-    assert_eq!(begun_from_backup(&cluster, 0), [(made, true)]);
+    restore(&mut cluster, 0, backup, backup_time);
+    assert_eq!(restore_events(&cluster, 0), [(backup_time, true)]);
     let view = &cluster.nodes[0].view;
     assert!(view.is_revoked_by_cutoff(&[CutoffSubject::Everybody], &known), "what was given out before is void");
     let expiry = view.entries.expiry(&CutoffSubject::Everybody.entry()).expect("the cutoff is there");
-    assert!(expiry >= made.after(CUTOFF_TTL));
+    assert!(expiry >= backup_time.after(CUTOFF_TTL));
 
     // Sessions are ended once after the restore, not at each start.
     let known = view.cutoffs(&[CutoffSubject::Everybody]);
     cluster.nodes[0].facts.clear();
     restart(&mut cluster, 0).expect("its disk is sound");
     cluster.run_ms(100);
-    assert_eq!(begun_from_backup(&cluster, 0), []);
+    assert_eq!(restore_events(&cluster, 0), []);
     assert!(!cluster.nodes[0].view.is_revoked_by_cutoff(&[CutoffSubject::Everybody], &known));
 }
 
 #[test]
 fn restoring_a_member_revokes_no_sessions() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(100);
-    let (backup, made) = (cluster.nodes[0].disk.clone(), cluster.now(0).wall);
+    let (backup, backup_time) = (cluster.nodes[0].disk.clone(), cluster.now(0).wall);
     let known = cluster.nodes[0].view.cutoffs(&[CutoffSubject::Everybody]);
-    restore(&mut cluster, 0, backup, made);
-    assert_eq!(begun_from_backup(&cluster, 0), [(made, false)]);
+    restore(&mut cluster, 0, backup, backup_time);
+    assert_eq!(restore_events(&cluster, 0), [(backup_time, false)]);
     cluster.run_ms(5_000);
     assert!(cluster.nodes.iter().all(|node| !node.view.is_revoked_by_cutoff(&[CutoffSubject::Everybody], &known)));
     cluster.assert_converged();
@@ -126,7 +126,7 @@ fn restoring_a_member_revokes_no_sessions() {
 
 #[test]
 fn node_with_lost_disk_catches_up_and_republishes_its_keys() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     cluster.define_scope(1, "read");
     cluster.run_ms(5_000);
     let former = cluster.nodes[0].view.signer.as_ref().expect("ready").kid.clone();
@@ -158,7 +158,7 @@ fn node_with_lost_disk_catches_up_and_republishes_its_keys() {
 
 #[test]
 fn a_lost_disk_and_a_clock_that_went_back_end_in_a_greater_incarnation() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     cluster.run_ms(60_000);
     let before = incarnation(&cluster, 0);
     cluster.kill(0);
@@ -179,7 +179,7 @@ fn a_lost_disk_and_a_clock_that_went_back_end_in_a_greater_incarnation() {
 
 #[test]
 fn of_two_clones_one_stops() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let clone = cluster.add("clone");
     cluster.kill(clone);
     cluster.nodes[clone].keys = cluster.nodes[0].keys.clone();
@@ -198,7 +198,7 @@ fn of_two_clones_one_stops() {
 
 #[test]
 fn corrupted_store_fails_to_boot() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.define_scope(0, "read");
     cluster.run_ms(1_000);
     let sound = cluster.nodes[0].disk.clone();
@@ -257,17 +257,17 @@ fn contains(key: &[u8], node: &[u8]) -> bool {
 
 #[test]
 fn nothing_is_sent_before_it_is_durable() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(5_000);
     let before = cluster.nodes[0].view.cells.root();
     cluster.nodes[0].disk_blocked = true;
-    let call = cluster.begin(0, scope("read"), None);
+    let call = cluster.begin_request(0, scope("read"), None);
     cluster.define_scope(1, "other");
     cluster.run_ms(60_000);
     assert!(!cluster.answers.contains_key(&call), "no answer");
     assert_eq!(cluster.nodes[0].view.cells.root(), before, "the view does not move");
     assert!(cluster.nodes[1].view.get::<Scope>("read").is_none(), "no frame mentions it");
-    cluster.unblock(0);
+    cluster.unblock_disk(0);
     cluster.run_ms(10_000);
     assert!(cluster.answers.contains_key(&call));
     cluster.assert_converged();
@@ -275,15 +275,15 @@ fn nothing_is_sent_before_it_is_durable() {
 
 #[test]
 fn failed_write_ends_the_incarnation() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(5_000);
     cluster.nodes[0].disk_blocked = true;
-    let call = cluster.begin(0, scope("read"), None);
+    let call = cluster.begin_request(0, scope("read"), None);
     cluster.handle(0, Event::WriteFailed { reason: "no space".into() });
     cluster.run_ms(1);
     let unavailable = |answer: Option<CallResult>| matches!(answer, Some((Err(Unavailable::Down(_)), _)));
     assert!(unavailable(cluster.answers.remove(&call)));
-    let later = cluster.begin(0, scope("other"), None);
+    let later = cluster.begin_request(0, scope("other"), None);
     assert!(unavailable(cluster.answers.remove(&later)));
     assert_eq!(cluster.nodes[0].view.readiness.reasons.first().map(|(name, _)| *name), Some("store"));
     let message = cluster.message(1, 0);
@@ -303,25 +303,25 @@ fn failed_write_ends_the_incarnation() {
 
 #[test]
 fn callers_waiting_for_writes_are_limited() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(5_000);
     cluster.nodes[0].disk_blocked = true;
     let mut busy = 0;
     for n in 0..MAX_WAITING {
-        let call = cluster.begin(0, scope(&format!("s{n}")), None);
+        let call = cluster.begin_request(0, scope(&format!("s{n}")), None);
         busy += usize::from(matches!(cluster.answers.get(&call), Some((Err(Unavailable::Busy), _))));
     }
     assert!(busy > 0);
     let message = cluster.message(1, 0);
     assert_eq!(cluster.send_as(1, 0, message), Err(Reject::Busy), "peers wait in it too");
-    cluster.unblock(0);
+    cluster.unblock_disk(0);
     assert_eq!(cluster.answers.len(), MAX_WAITING, "each was answered");
     cluster.define_scope(0, "again");
 }
 
 #[test]
 fn replica_sends_nothing_before_its_first_write() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.kill(0);
     cluster.nodes[0].disk_blocked = true;
     cluster.frames.clear();
@@ -334,7 +334,7 @@ fn replica_sends_nothing_before_its_first_write() {
 
 #[test]
 fn a_node_that_boots_often_closes_its_old_incarnations() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let own = cluster.nodes[0].keys.node();
     let known = |cluster: &Cluster, index: usize| cluster.nodes[index].view.cells.vector().incarnations(own).count();
     let mut longest = 0;

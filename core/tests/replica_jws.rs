@@ -18,27 +18,27 @@ use crate::common::toy_jws::ToyJws;
 const RS256: JwsAlgorithm = JwsAlgorithm::Rs256;
 
 /// The configuration of a node with these algorithms beside ES256.
-fn signing_with(config: &Config, further: &[JwsAlgorithm]) -> Arc<Config> {
+fn config_with_algorithms(config: &Config, further: &[JwsAlgorithm]) -> Arc<Config> {
     let mut config = config.clone();
     config.tokens.id_token_algorithms = further.iter().copied().chain([JwsAlgorithm::Es256]).collect();
     Arc::new(config)
 }
 
 /// Restarts a node on an empty disk, with all algorithms.
-fn begin(cluster: &mut Cluster, index: usize, toy: Arc<ToyJws>) {
+fn start_empty(cluster: &mut Cluster, index: usize, toy: Arc<ToyJws>) {
     cluster.kill(index);
     let node = &mut cluster.nodes[index];
     node.disk.clear();
     node.crypto.jws = toy;
-    node.config = signing_with(&node.config, &JwsAlgorithm::OPTIONAL);
+    node.config = config_with_algorithms(&node.config, &JwsAlgorithm::OPTIONAL);
     cluster.boot(index).expect("an empty disk boots");
 }
 
 /// Like `begin`, with dynamic client registration turned on.
-fn begin_with_registration(cluster: &mut Cluster, toy: Arc<ToyJws>) {
+fn start_with_registration(cluster: &mut Cluster, toy: Arc<ToyJws>) {
     let config = Config { registration: Registration::Open, ..(*cluster.nodes[0].config).clone() };
     cluster.nodes[0].config = Arc::new(config);
-    begin(cluster, 0, toy);
+    start_empty(cluster, 0, toy);
 }
 
 /// All nodes sleep together, so that no clock moves against another.
@@ -53,7 +53,7 @@ fn sleep_hours(cluster: &mut Cluster, hours: u64) {
 fn cluster(count: usize) -> Cluster {
     let mut cluster = Cluster::unpinned(count);
     for index in 0..count {
-        begin(&mut cluster, index, Arc::new(ToyJws::default()));
+        start_empty(&mut cluster, index, Arc::new(ToyJws::default()));
     }
     cluster.run_ms(3_000);
     cluster.pin_all();
@@ -61,11 +61,11 @@ fn cluster(count: usize) -> Cluster {
     cluster
 }
 
-fn signer(cluster: &Cluster, index: usize, algorithm: JwsAlgorithm) -> Option<Arc<str>> {
+fn signing_kid(cluster: &Cluster, index: usize, algorithm: JwsAlgorithm) -> Option<Arc<str>> {
     cluster.nodes[index].view.jws_signer(algorithm).map(|signer| signer.kid)
 }
 
-fn stage(cluster: &Cluster, index: usize, kid: &str) -> Option<KeyStage> {
+fn key_stage(cluster: &Cluster, index: usize, kid: &str) -> Option<KeyStage> {
     cluster.nodes[index].view.token_keys.get(kid).map(|key| key.published.stage)
 }
 
@@ -86,14 +86,14 @@ fn a_node_does_not_wait_for_its_rsa_key() {
     let mut cluster = Cluster::unpinned(1);
     let toy = Arc::new(ToyJws::default());
     toy.is_held.store(true, Ordering::Relaxed);
-    begin(&mut cluster, 0, toy.clone());
+    start_empty(&mut cluster, 0, toy.clone());
     cluster.run_ms(5_000);
     let view = &cluster.nodes[0].view;
     assert!(view.readiness.is_ready() && jwks_is_complete(view) && view.jws_signer(RS256).is_none());
     toy.is_held.store(false, Ordering::Relaxed);
     cluster.run_ms(5_000);
     assert_eq!(algorithms(&cluster, 0), ["ES256", "EdDSA", "ML-DSA-44", "RS256"]);
-    assert!(signer(&cluster, 0, RS256).is_some());
+    assert!(signing_kid(&cluster, 0, RS256).is_some());
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn node_with_dynamic_registration_waits_for_a_key_of_each_algorithm() {
     let mut cluster = Cluster::unpinned(1);
     let toy = Arc::new(ToyJws::default());
     toy.is_held.store(true, Ordering::Relaxed);
-    begin_with_registration(&mut cluster, toy.clone());
+    start_with_registration(&mut cluster, toy.clone());
     cluster.run_ms(5_000);
     let view = &cluster.nodes[0].view;
     assert!(view.signer.is_some() && view.jws_signer(RS256).is_none(), "an RSA key takes its time");
@@ -120,15 +120,15 @@ fn all_nodes_know_the_keys_of_all() {
     for index in 0..3 {
         assert_eq!(algorithms(&cluster, index).len(), 3 * JwsAlgorithm::ALL.len());
         for algorithm in JwsAlgorithm::ALL {
-            let kid = signer(&cluster, index, algorithm).expect("it signs");
-            assert!((0..3).all(|other| stage(&cluster, other, &kid) == Some(KeyStage::Active)));
+            let kid = signing_kid(&cluster, index, algorithm).expect("it signs");
+            assert!((0..3).all(|other| key_stage(&cluster, other, &kid) == Some(KeyStage::Active)));
         }
     }
 }
 
 #[test]
 fn a_first_key_waits_for_the_peers_that_answer() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     for index in 0..2 {
         cluster.kill(index);
         cluster.nodes[index].crypto.jws = Arc::new(ToyJws::default());
@@ -136,26 +136,26 @@ fn a_first_key_waits_for_the_peers_that_answer() {
     }
     cluster.run_ms(5_000);
     cluster.nodes[1].disk_blocked = true; // A node answers a round only after storing the round's changes.
-    let config = signing_with(&cluster.nodes[0].config, &[RS256]);
+    let config = config_with_algorithms(&cluster.nodes[0].config, &[RS256]);
     cluster.handle(0, Event::Reconfigure(config));
     cluster.run_ms(3_500);
     let own = &cluster.nodes[0].view.nodes[&cluster.nodes[0].keys.node()];
     assert!(own.token_keys.iter().any(|key| key.algorithm() == RS256), "it is published");
-    assert_eq!(signer(&cluster, 0, RS256), None, "its peer does not know it yet");
+    assert_eq!(signing_kid(&cluster, 0, RS256), None, "its peer does not know it yet");
     assert!(cluster.nodes[0].view.readiness.is_ready(), "everybody else is served on");
-    cluster.unblock(1);
+    cluster.unblock_disk(1);
     cluster.run_ms(10_000);
-    assert!(signer(&cluster, 0, RS256).is_some());
+    assert!(signing_kid(&cluster, 0, RS256).is_some());
 }
 
 #[test]
 fn rotation_replaces_keys_of_all_algorithms_after_the_cache_delay() {
     let mut cluster = cluster(2);
-    let before = JwsAlgorithm::ALL.map(|algorithm| signer(&cluster, 0, algorithm).expect("it signs"));
+    let before = JwsAlgorithm::ALL.map(|algorithm| signing_kid(&cluster, 0, algorithm).expect("it signs"));
     cluster.ask(0, RotateSigningKey).expect("it can");
     cluster.ask(0, RotateSigningKey).expect("it can");
     cluster.run_ms(55_000);
-    assert_eq!(JwsAlgorithm::ALL.map(|algorithm| signer(&cluster, 0, algorithm).expect("it signs")), before);
+    assert_eq!(JwsAlgorithm::ALL.map(|algorithm| signing_kid(&cluster, 0, algorithm).expect("it signs")), before);
     assert_eq!(
         algorithms(&cluster, 1).len(),
         3 * JwsAlgorithm::ALL.len(),
@@ -163,11 +163,11 @@ fn rotation_replaces_keys_of_all_algorithms_after_the_cache_delay() {
     );
     cluster.run_ms(15_000);
     for (algorithm, former) in JwsAlgorithm::ALL.into_iter().zip(&before) {
-        assert_ne!(signer(&cluster, 0, algorithm).as_ref(), Some(former));
-        assert!(matches!(stage(&cluster, 1, former), Some(KeyStage::Retiring(_))));
+        assert_ne!(signing_kid(&cluster, 0, algorithm).as_ref(), Some(former));
+        assert!(matches!(key_stage(&cluster, 1, former), Some(KeyStage::Retiring(_))));
     }
     sleep_hours(&mut cluster, 25);
-    assert!(before.iter().all(|kid| stage(&cluster, 1, kid).is_none()), "gone with their last tokens");
+    assert!(before.iter().all(|kid| key_stage(&cluster, 1, kid).is_none()), "gone with their last tokens");
     let rows = cluster.nodes[0].disk.keys().filter(|(table, _)| *table == Table::Secrets);
     assert_eq!(
         rows.count(),
@@ -187,7 +187,7 @@ fn rotations_are_bounded_and_every_record_is_read() {
     let known = &cluster.nodes[1].view.nodes[&node].token_keys;
     for algorithm in JwsAlgorithm::OPTIONAL {
         assert_eq!(known.iter().filter(|key| key.algorithm() == algorithm).count(), max_keys(algorithm));
-        assert!(signer(&cluster, 0, algorithm).is_some());
+        assert!(signing_kid(&cluster, 0, algorithm).is_some());
     }
     cluster.assert_converged();
 }
@@ -195,68 +195,68 @@ fn rotations_are_bounded_and_every_record_is_read() {
 #[test]
 fn withdrawn_key_is_replaced_and_rejected_everywhere() {
     let mut cluster = cluster(2);
-    let kid = signer(&cluster, 0, RS256).expect("it signs");
+    let kid = signing_kid(&cluster, 0, RS256).expect("it signs");
     cluster.ask(1, WithdrawSigningKey { kid: kid.to_string() }).expect("it is known there");
     cluster.run_ms(10_000);
-    assert!((0..2).all(|index| stage(&cluster, index, &kid).is_none()));
-    assert!(signer(&cluster, 0, RS256).is_some_and(|successor| successor != kid));
+    assert!((0..2).all(|index| key_stage(&cluster, index, &kid).is_none()));
+    assert!(signing_kid(&cluster, 0, RS256).is_some_and(|successor| successor != kid));
 }
 
 #[test]
 fn a_restart_keeps_the_keys() {
     let mut cluster = cluster(2);
-    let before = JwsAlgorithm::ALL.map(|algorithm| signer(&cluster, 0, algorithm).expect("it signs"));
+    let before = JwsAlgorithm::ALL.map(|algorithm| signing_kid(&cluster, 0, algorithm).expect("it signs"));
     cluster.kill(0);
     cluster.boot(0).expect("its disk is sound");
     cluster.run_ms(5_000);
-    assert_eq!(JwsAlgorithm::ALL.map(|algorithm| signer(&cluster, 0, algorithm).expect("it signs")), before);
+    assert_eq!(JwsAlgorithm::ALL.map(|algorithm| signing_kid(&cluster, 0, algorithm).expect("it signs")), before);
     assert_eq!(algorithms(&cluster, 1).len(), 2 * JwsAlgorithm::ALL.len());
 }
 
 #[test]
 fn an_algorithm_that_is_no_longer_configured_retires() {
     let mut cluster = cluster(2);
-    let kid = signer(&cluster, 0, RS256).expect("it signs");
-    let config = signing_with(&cluster.nodes[0].config, &[JwsAlgorithm::EdDsa]);
+    let kid = signing_kid(&cluster, 0, RS256).expect("it signs");
+    let config = config_with_algorithms(&cluster.nodes[0].config, &[JwsAlgorithm::EdDsa]);
     cluster.handle(0, Event::Reconfigure(config));
     cluster.run_ms(5_000);
-    assert_eq!(signer(&cluster, 0, RS256), None);
-    assert!(matches!(stage(&cluster, 1, &kid), Some(KeyStage::Retiring(_))), "its tokens are about");
-    assert!(signer(&cluster, 0, JwsAlgorithm::EdDsa).is_some());
+    assert_eq!(signing_kid(&cluster, 0, RS256), None);
+    assert!(matches!(key_stage(&cluster, 1, &kid), Some(KeyStage::Retiring(_))), "its tokens are about");
+    assert!(signing_kid(&cluster, 0, JwsAlgorithm::EdDsa).is_some());
     sleep_hours(&mut cluster, 25);
-    assert_eq!(stage(&cluster, 1, &kid), None);
+    assert_eq!(key_stage(&cluster, 1, &kid), None);
 }
 
 #[test]
 fn the_keys_of_a_lost_disk_verify_until_their_last_token_has_expired() {
     let mut cluster = cluster(3);
-    let former = signer(&cluster, 0, RS256).expect("it signs");
+    let former = signing_kid(&cluster, 0, RS256).expect("it signs");
     cluster.kill(0);
     cluster.lose_disk(0);
     cluster.boot(0).expect("it knows its peers");
     cluster.run_ms(20_000);
-    assert!(signer(&cluster, 0, RS256).is_some_and(|kid| kid != former));
-    assert!((0..3).all(|index| matches!(stage(&cluster, index, &former), Some(KeyStage::Retiring(_)))));
+    assert!(signing_kid(&cluster, 0, RS256).is_some_and(|kid| kid != former));
+    assert!((0..3).all(|index| matches!(key_stage(&cluster, index, &former), Some(KeyStage::Retiring(_)))));
     sleep_hours(&mut cluster, 32);
-    assert!((0..3).all(|index| stage(&cluster, index, &former).is_none()));
+    assert!((0..3).all(|index| key_stage(&cluster, index, &former).is_none()));
 }
 
 /// A chain of three nodes. The one in the middle has no algorithm but ES256.
 #[test]
 fn keys_pass_through_a_node_that_does_not_know_their_algorithms() {
     let mut cluster = cluster(3);
-    cluster.split(0, 2, true);
+    cluster.set_partitioned(0, 2, true);
     cluster.kill(1);
     let older: Arc<dyn JwsKeys> = Arc::new(Es256Only);
     cluster.nodes[1].crypto.jws = older;
-    cluster.nodes[1].config = signing_with(&cluster.nodes[1].config, &[]);
+    cluster.nodes[1].config = config_with_algorithms(&cluster.nodes[1].config, &[]);
     cluster.boot(1).expect("the disk of a newer build is sound");
     cluster.run_ms(10_000);
     assert!(cluster.nodes[1].view.readiness.is_ready());
     cluster.ask(0, RotateSigningKey).expect("it can");
     cluster.run_ms(90_000);
-    let kid = signer(&cluster, 0, RS256).expect("it signs");
-    assert_eq!(stage(&cluster, 1, &kid), None);
-    assert_eq!(stage(&cluster, 2, &kid), Some(KeyStage::Active), "it came through");
+    let kid = signing_kid(&cluster, 0, RS256).expect("it signs");
+    assert_eq!(key_stage(&cluster, 1, &kid), None);
+    assert_eq!(key_stage(&cluster, 2, &kid), Some(KeyStage::Active), "it came through");
     cluster.assert_converged();
 }

@@ -1,4 +1,4 @@
-//! Tests of large clusters: a new node lacks the records of more authors than fit into one frame.
+//! Tests large clusters, in which a new node needs more node records than fit into one gossip message.
 
 use symbolon_core::admin::PinPeer;
 use symbolon_core::config::{MAX_FORMER_INCARNATIONS, MAX_RECORDS_PER_FRAME};
@@ -7,10 +7,10 @@ use symbolon_core::replica::Fact;
 
 use crate::common::cluster::Cluster;
 
-fn pin(cluster: &mut Cluster, one: usize, other: usize) {
+fn pin_each_other(cluster: &mut Cluster, one: usize, other: usize) {
     let (first, second) = (cluster.peer_info(one), cluster.peer_info(other));
-    cluster.begin(one, PinPeer(second), None);
-    cluster.begin(other, PinPeer(first), None);
+    cluster.begin_request(one, PinPeer(second), None);
+    cluster.begin_request(other, PinPeer(first), None);
 }
 
 #[test]
@@ -20,7 +20,7 @@ fn new_node_receives_more_author_records_than_fit_in_a_frame() {
     // Each node joins, gossips, and leaves again.
     for place in 1..MEMBERS {
         cluster.add(&format!("n{}", place + 1));
-        pin(&mut cluster, 0, place);
+        pin_each_other(&mut cluster, 0, place);
         while cluster.nodes[0].view.nodes.len() <= place {
             cluster.run_ms(20);
             assert!(cluster.elapsed_ms < 60_000, "n{} is not heard", place + 1);
@@ -31,7 +31,7 @@ fn new_node_receives_more_author_records_than_fit_in_a_frame() {
     assert_eq!(cluster.nodes[0].view.nodes.len(), MEMBERS, "one has heard of all");
 
     let newcomer = cluster.add("newcomer");
-    pin(&mut cluster, 0, newcomer);
+    pin_each_other(&mut cluster, 0, newcomer);
     cluster.run_ms(5_000);
     assert!(cluster.converged(), "the newcomer holds what they wrote");
     assert_eq!(cluster.nodes[newcomer].view.nodes.len(), MEMBERS + 1);
@@ -57,7 +57,7 @@ fn new_node_receives_former_incarnations_across_several_frames() {
                 cluster.nodes[place].disk.clear();
                 cluster.boot(place).expect("an empty disk boots");
             }
-            pin(&mut cluster, 0, place);
+            pin_each_other(&mut cluster, 0, place);
             let id = cluster.nodes[place].keys.node();
             let known = |cluster: &Cluster| cluster.nodes[0].view.nodes.get(&id).map(|record| record.incarnation);
             let begun = cluster.elapsed_ms;
@@ -78,7 +78,7 @@ fn new_node_receives_former_incarnations_across_several_frames() {
     assert!(former >= 2 * MAX_RECORDS_PER_FRAME, "two frames of former records, and more: {former}");
 
     let newcomer = cluster.add("newcomer");
-    pin(&mut cluster, 0, newcomer);
+    pin_each_other(&mut cluster, 0, newcomer);
     cluster.run_ms(20_000);
     assert_eq!(cluster.nodes[newcomer].view.nodes.len(), MEMBERS + 2, "it has heard of all");
     assert_eq!(cluster.nodes[newcomer].view.former.len(), former);

@@ -1,5 +1,5 @@
-//! Members join and leave. Removed nodes are ignored, nodes that a thief invented do not stay, and no honest node loses
-//! its membership.
+//! Tests cluster membership. Removed nodes are ignored, fake nodes that an attacker admitted do not remain members,
+//! and no honest node loses its membership.
 
 use std::sync::Arc;
 
@@ -14,12 +14,12 @@ use symbolon_core::request::{Change, Context, Outcome, Question};
 use symbolon_core::state::{EntryId, EntryKind, EntryValue, Statement, StatementKind};
 use symbolon_core::wire::row;
 
-use crate::members_common::{PublishStatements, World, campaign};
+use crate::members_common::{PublishStatements, World, run_random_history};
 
 #[test]
 fn membership_stays_consistent_in_random_histories() {
     for seed in 0..8 {
-        campaign(seed).unwrap_or_else(|problem| panic!("seed {seed}: {problem}"));
+        run_random_history(seed).unwrap_or_else(|problem| panic!("seed {seed}: {problem}"));
     }
 }
 
@@ -49,7 +49,8 @@ fn invitation_admits_one_node_within_an_hour() {
 fn cluster_size_is_limited() {
     let mut world = World::of(1);
     let number = |number: usize| NodeId(std::array::from_fn(|at| (number >> (8 * (at % 8))) as u8));
-    let all: Vec<Statement> = (1..MAX_MEMBERS).map(|at| world.by_key(StatementKind::Admit, number(at))).collect();
+    let all: Vec<Statement> =
+        (1..MAX_MEMBERS).map(|at| world.key_statement(StatementKind::Admit, number(at))).collect();
     let too_many = all[..=MAX_STATEMENTS_AT_ONCE].to_vec();
     assert!(world.cluster.ask(0, SubmitStatements(too_many)).is_err());
     for some in all.chunks(MAX_STATEMENTS_AT_ONCE) {
@@ -66,11 +67,11 @@ fn removed_node_is_rejected_by_peers_and_stops_serving() {
     world.expel(0, 2);
     world.settle();
     let out = world.id(2);
-    for place in [0, 1] {
-        let view = &world.cluster.nodes[place].view;
+    for index in [0, 1] {
+        let view = &world.cluster.nodes[index].view;
         assert!(!view.pinned.contains_key(&out) && view.token_keys.values().all(|key| key.owner != out));
         let seed = world.cluster.peer_info(2);
-        assert!(world.cluster.ask(place, PinPeer(seed)).is_err(), "it is out for ever");
+        assert!(world.cluster.ask(index, PinPeer(seed)).is_err(), "it is out for ever");
     }
     world.cluster.define_scope(2, "written-apart");
     world.settle();
@@ -80,7 +81,7 @@ fn removed_node_is_rejected_by_peers_and_stops_serving() {
 #[test]
 fn member_that_lost_its_database_unpins_the_invitee_of_an_expelled_node() {
     let mut world = World::of(3);
-    let invitee = world.grow(2);
+    let invitee = world.add_member(2);
     world.settle();
     let id = world.id(invitee);
     assert!(world.cluster.nodes[0].view.pinned.contains_key(&id));
@@ -105,15 +106,15 @@ fn member_that_lost_its_database_unpins_invitees_without_receiving_their_admissi
     let mut world = World::of(2);
     let mut invitees = Vec::new();
     for inviter in [0, 1, 3] {
-        invitees.push(world.grow(inviter));
+        invitees.push(world.add_member(inviter));
         world.settle();
     }
     assert_eq!(invitees, [2, 3, 4]);
-    (0..5).for_each(|place| world.cluster.kill(place));
+    (0..5).for_each(|index| world.cluster.kill(index));
     world.cluster.lose_disk(0);
     world.cluster.boot(0).expect("the node boots without its database");
     assert_eq!(world.cluster.nodes[0].view.pinned.len(), 4);
-    let expulsion = world.by_key(StatementKind::Remove, world.id(1));
+    let expulsion = world.key_statement(StatementKind::Remove, world.id(1));
     world.cluster.ask(0, SubmitStatements(vec![expulsion])).expect("the key signed it");
     let pinned: Vec<NodeId> = world.cluster.nodes[0].view.pinned.keys().copied().collect();
     assert_eq!(pinned, [world.id(2)], "only the node's own invitee remains");
@@ -126,7 +127,7 @@ fn member_that_lost_its_database_unpins_invitees_without_receiving_their_admissi
 fn member_that_lost_its_database_unpins_a_peer_whose_inviter_it_never_pinned() {
     let mut world = World::of(2);
     let (inviter, invitee) = (world.add_unjoined(), world.add_unjoined());
-    (1..4).for_each(|place| world.cluster.kill(place));
+    (1..4).for_each(|index| world.cluster.kill(index));
     let (key, now) = (world.key.public(), world.cluster.now(0).wall);
     for (author, subject) in [(1, inviter), (inviter, invitee)] {
         let signer = world.cluster.nodes[author].keys.signer();
@@ -140,7 +141,7 @@ fn member_that_lost_its_database_unpins_a_peer_whose_inviter_it_never_pinned() {
     world.cluster.boot(0).expect("the node boots without its database");
     let pinned = &world.cluster.nodes[0].view.pinned;
     assert!(pinned.contains_key(&world.id(invitee)) && !pinned.contains_key(&world.id(inviter)));
-    let expulsion = world.by_key(StatementKind::Remove, world.id(1));
+    let expulsion = world.key_statement(StatementKind::Remove, world.id(1));
     world.cluster.ask(0, SubmitStatements(vec![expulsion])).expect("the key signed it");
     assert!(world.cluster.nodes[0].view.pinned.is_empty());
 }
@@ -149,33 +150,33 @@ fn member_that_lost_its_database_unpins_a_peer_whose_inviter_it_never_pinned() {
 fn roster_reset_discards_old_statements() {
     let mut world = World::of(1);
     for _ in 0..3 {
-        let guest = world.grow(0);
+        let guest = world.add_member(0);
         world.settle();
         assert!(world.leave(guest));
     }
-    let stays = world.grow(0);
+    let stays = world.add_member(0);
     world.settle();
     let said = |world: &World| world.cluster.nodes[0].view.roster.statements().count();
     assert_eq!(said(&world), 1 + 2 * 3 + 1, "each came, and most went");
-    let anew = world.by_key(StatementKind::Reset, world.id(0));
+    let reset = world.key_statement(StatementKind::Reset, world.id(0));
     world.cluster.run_ms(10);
-    let all = [0, stays].map(|place| world.by_key(StatementKind::Admit, world.id(place)));
-    world.cluster.ask(0, SubmitStatements(all.into_iter().chain([anew]).collect())).expect("the key signed it");
+    let all = [0, stays].map(|index| world.key_statement(StatementKind::Admit, world.id(index)));
+    world.cluster.ask(0, SubmitStatements(all.into_iter().chain([reset]).collect())).expect("the key signed it");
     world.settle();
     assert_eq!(said(&world), 3);
-    assert_eq!(world.members(stays), [0, stays].map(|place| world.id(place)).into());
+    assert_eq!(world.members(stays), [0, stays].map(|index| world.id(index)).into());
 }
 
 #[test]
 fn last_inviter_cannot_leave_without_the_cluster_key() {
     let mut world = World::of(1);
-    let (second, third) = (world.grow(0), 2);
+    let (second, third) = (world.add_member(0), 2);
     world.settle();
-    assert_eq!(world.grow(second), third);
+    assert_eq!(world.add_member(second), third);
     world.settle();
     assert!(matches!(world.cluster.ask(0, Leave), Ok(LeaveOutcome::NeedsKey(resting)) if resting.len() == 2));
     assert!(world.leave(second), "the first one signs in whom it had brought in");
-    let all = [0, third].map(|place| world.id(place));
+    let all = [0, third].map(|index| world.id(index));
     assert_eq!(world.members(0), all.into());
     assert_eq!(world.members(third), all.into());
 }
@@ -244,12 +245,12 @@ fn statement_flood_does_not_affect_other_members() {
     world.settle();
     let members = world.members(0);
     assert!(members.len() < 1300, "a member's word goes so far and no further: {}", members.len());
-    assert!((0..3).all(|place| members.contains(&world.id(place))));
+    assert!((0..3).all(|index| members.contains(&world.id(index))));
     world.expel(0, 2);
     world.settle();
-    assert_eq!(world.members(1), [0, 1].map(|place| world.id(place)).into());
+    assert_eq!(world.members(1), [0, 1].map(|index| world.id(index)).into());
     // An unknown field gives the same statement a different hash, and thus a different id.
-    let statement = world.by_key(StatementKind::Admit, world.id(0));
+    let statement = world.key_statement(StatementKind::Admit, world.id(0));
     let mut bytes = statement.to_bytes();
     bytes[0] += 1;
     bytes.extend([9, 0]);
@@ -262,7 +263,7 @@ fn statement_flood_does_not_affect_other_members() {
 #[test]
 fn revoking_everything_replaces_an_expelled_nodes_wrapping_keys() {
     let mut world = World::of(3);
-    let read = world.wrapping(2);
+    let read = world.wrapping_key_ids(2);
     assert!(!read.is_empty());
     world.expel(0, 2);
     world.settle();
@@ -270,12 +271,12 @@ fn revoking_everything_replaces_an_expelled_nodes_wrapping_keys() {
     world.settle();
     let view = &world.cluster.nodes[1].view;
     assert!(!administrators.is_empty() && administrators.iter().all(|name| view.is_admin(name)));
-    for place in [0, 1] {
-        assert!(world.wrapping(place).is_disjoint(&read), "{place} goes on with a key that a thief has");
-        let view = &world.cluster.nodes[place].view;
+    for index in [0, 1] {
+        assert!(world.wrapping_key_ids(index).is_disjoint(&read), "{index} goes on with a key that a thief has");
+        let view = &world.cluster.nodes[index].view;
         assert!(view.wrapping.sealing().is_some(), "people can sign in again");
         let named = view.wrapping_keys().filter(|(id, _)| view.wrapping.get(*id).is_none()).count();
-        assert_eq!(named, 0, "{place} lacks a key that others seal with");
+        assert_eq!(named, 0, "{index} lacks a key that others seal with");
     }
 }
 
@@ -286,10 +287,10 @@ fn directory_allowlist_rejects_unlisted_nodes() {
     let say = |world: &mut World, names: &[&str], is_current: bool| {
         let names = names.iter().map(|name| (*name).to_owned()).collect();
         let hosts = Some(Hosts { names, is_current });
-        for place in [0, 1] {
-            let config = Config { directory_hosts: hosts.clone(), ..(*world.cluster.nodes[place].config).clone() };
-            world.cluster.nodes[place].config = Arc::new(config.clone());
-            world.cluster.handle(place, Event::Reconfigure(Arc::new(config)));
+        for index in [0, 1] {
+            let config = Config { directory_hosts: hosts.clone(), ..(*world.cluster.nodes[index].config).clone() };
+            world.cluster.nodes[index].config = Arc::new(config.clone());
+            world.cluster.handle(index, Event::Reconfigure(Arc::new(config)));
         }
         world.settle();
     };
@@ -339,7 +340,7 @@ fn configure(world: &mut World, change: impl Fn(&mut Config)) {
 }
 
 /// A new node on the host of another one.
-fn successor(world: &mut World, former: usize) -> usize {
+fn add_node_on_same_host(world: &mut World, former: usize) -> usize {
     let (next, address) = (world.add_unjoined(), world.cluster.nodes[former].config.address.clone());
     world.cluster.nodes[next].config = Arc::new(Config { address, ..(*world.cluster.nodes[next].config).clone() });
     next
@@ -368,14 +369,14 @@ fn listed_host_admits_one_node_at_a_time() {
     world.settle();
 
     // The next node on that host has other keys, and must wait until the first has left.
-    let next = successor(&mut world, first);
+    let next = add_node_on_same_host(&mut world, first);
     assert_refused(&mut world, next, "n3", "this host already has a node");
     assert!(world.leave(first));
     join_by_host(&mut world, next, "n3").expect("the former node left");
     world.settle();
     world.expel(0, next);
     world.settle();
-    let last = successor(&mut world, next);
+    let last = add_node_on_same_host(&mut world, next);
     assert_refused(&mut world, last, "n3", "an administrator must invite");
 }
 
@@ -387,16 +388,16 @@ fn host_of_an_expelled_node_requires_an_invitation() {
         config.allowed_nodes = ["n2", "n3"].map(str::to_owned).into();
     });
     // An expelled node's host is refused however the node joined, even once the cluster has forgotten the expulsion.
-    let former = world.grow(0);
+    let former = world.add_member(0);
     world.settle();
     world.expel(0, former);
     world.settle();
-    let next = successor(&mut world, former);
+    let next = add_node_on_same_host(&mut world, former);
     assert_refused(&mut world, next, "n3", "an administrator must invite");
-    let anew = world.by_key(StatementKind::Reset, world.id(0));
+    let reset = world.key_statement(StatementKind::Reset, world.id(0));
     world.cluster.run_ms(10);
-    let all = [0, 1].map(|place| world.by_key(StatementKind::Admit, world.id(place)));
-    world.cluster.ask(0, SubmitStatements(all.into_iter().chain([anew]).collect())).expect("the key signed it");
+    let all = [0, 1].map(|index| world.key_statement(StatementKind::Admit, world.id(index)));
+    world.cluster.ask(0, SubmitStatements(all.into_iter().chain([reset]).collect())).expect("the key signed it");
     world.settle();
     assert!(!world.cluster.nodes[0].view.roster.is_removed(world.id(former)));
     assert_refused(&mut world, next, "n3", "an administrator must invite");

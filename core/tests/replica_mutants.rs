@@ -1,4 +1,4 @@
-//! Checks that the write concern tests detect a gossip mutant.
+//! Checks that the write concern tests detect a deliberate bug (a mutant) in gossip replication.
 
 use symbolon_core::mutants::{Mutant, plant};
 

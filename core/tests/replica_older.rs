@@ -12,17 +12,17 @@ use symbolon_core::state::{
     COLLECTIONS, CellId, Client, ClientAuthMethod, CollectionValue, EntryKind, Profile, Value,
 };
 
-use crate::common::cluster::{Cluster, shop};
+use crate::common::cluster::{Cluster, shop_client};
 
 /// An older build, which lacks everything that was added after clients and scopes.
-fn older() -> Without {
+fn older_build() -> Without {
     let collections =
         COLLECTIONS.iter().map(|kind| kind.collection.0).filter(|number| *number >= Profile::COLLECTION.0);
     Without { collections: collections.collect(), entries: [EntryKind::CUTOFF.0].into(), ..Without::default() }
 }
 
 /// Restarts a node as a different build.
-fn restart_as(cluster: &mut Cluster, index: usize, without: Without) {
+fn restart_with_build(cluster: &mut Cluster, index: usize, without: Without) {
     cluster.kill(index);
     let config = (*cluster.nodes[index].config).clone();
     cluster.nodes[index].config = Arc::new(Config { without, ..config });
@@ -31,10 +31,10 @@ fn restart_as(cluster: &mut Cluster, index: usize, without: Without) {
 }
 
 /// A chain of three nodes, of which the one in the middle is older.
-fn chain() -> Cluster {
-    let mut cluster = Cluster::of(3);
-    cluster.split(0, 2, true);
-    restart_as(&mut cluster, 1, older());
+fn mixed_version_chain() -> Cluster {
+    let mut cluster = Cluster::with_nodes(3);
+    cluster.set_partitioned(0, 2, true);
+    restart_with_build(&mut cluster, 1, older_build());
     cluster
 }
 
@@ -50,7 +50,7 @@ fn sign_in(cluster: &mut Cluster, index: usize) -> Option<String> {
     cluster.ask(index, question).ok()?.signed_in().map(|logged_in| logged_in.cookie.to_string())
 }
 
-fn is_open(cluster: &Cluster, index: usize, cookie: &str) -> bool {
+fn is_session_valid(cluster: &Cluster, index: usize, cookie: &str) -> bool {
     let node = &cluster.nodes[index];
     let question = OpenSession { cookie: cookie.to_owned().into() };
     try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|session| session.is_ok())
@@ -58,35 +58,35 @@ fn is_open(cluster: &Cluster, index: usize, cookie: &str) -> bool {
 
 #[test]
 fn users_and_the_end_of_their_sessions_pass_through_a_node_that_knows_neither() {
-    let mut cluster = chain();
+    let mut cluster = mixed_version_chain();
     add_eva(&mut cluster);
     assert!(cluster.nodes[1].view.user("eva").is_none(), "it cannot read her");
     let cookie = sign_in(&mut cluster, 2).expect("she came through");
-    assert!(is_open(&cluster, 0, &cookie) && is_open(&cluster, 2, &cookie));
+    assert!(is_session_valid(&cluster, 0, &cookie) && is_session_valid(&cluster, 2, &cookie));
     cluster.ask(0, SetDisabled { name: "eva".into(), disabled: true }).expect("she is there");
     cluster.run_ms(10_000);
-    assert!(!is_open(&cluster, 2, &cookie) && sign_in(&mut cluster, 2).is_none());
+    assert!(!is_session_valid(&cluster, 2, &cookie) && sign_in(&mut cluster, 2).is_none());
     let root = |index: usize| cluster.nodes[index].view.cells.root();
     assert!(root(0) == root(1) && root(1) == root(2), "all hold the same, known or not");
 }
 
 #[test]
 fn a_disk_that_an_older_build_had_for_a_while_has_lost_nothing() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     add_eva(&mut cluster);
-    restart_as(&mut cluster, 0, older());
+    restart_with_build(&mut cluster, 0, older_build());
     assert!(cluster.nodes[0].view.user("eva").is_none());
     let id = cluster.create_client(0);
-    restart_as(&mut cluster, 0, Without::default());
+    restart_with_build(&mut cluster, 0, Without::default());
     assert_eq!(cluster.nodes[0].view.user("eva").expect("she is still there").profile.name.as_deref(), Some("Eva"));
     assert!(sign_in(&mut cluster, 0).is_some() && cluster.nodes[0].view.get::<Client>(&id).is_some());
     cluster.assert_converged();
 }
 
 /// Puts a client as a newer build might have written it.
-struct PutNewer(Value);
+struct PutNewerClient(Value);
 
-impl Question for PutNewer {
+impl Question for PutNewerClient {
     type Answer = ();
 
     const NAME: &'static str = "put_newer";
@@ -99,13 +99,13 @@ impl Question for PutNewer {
 
 #[test]
 fn an_edit_keeps_the_fields_that_it_does_not_know() {
-    let mut cluster = Cluster::of(2);
-    let client = Client { auth_method: ClientAuthMethod::None, grants: Default::default(), ..shop() };
+    let mut cluster = Cluster::with_nodes(2);
+    let client = Client { auth_method: ClientAuthMethod::None, grants: Default::default(), ..shop_client() };
     let mut bytes = Value::of(&client).expect("within its bounds").raw().to_vec();
     let unknown = [0x18, 99, 0x63, b'n', b'e', b'w']; // The field 99 with the text "new".
     bytes[0] += 1; // The map has one more field.
     bytes.extend(unknown);
-    cluster.ask(0, PutNewer(Value::from_bytes(&bytes)));
+    cluster.ask(0, PutNewerClient(Value::from_bytes(&bytes)));
     cluster.run_ms(1_000);
     let profile = serde_json::json!({ "client_name": "renamed" });
     cluster.ask(1, EditClient { id: "newer".into(), profile }).expect("it can be read");

@@ -18,10 +18,10 @@ use crate::common::cluster::{Cluster, Disk, config, scope};
 use crate::members_common::World;
 
 /// Longer than a node waits for unreachable peers.
-const ALONE_MS: u64 = 40_000;
+const PAST_PEER_TIMEOUT_MS: u64 = 40_000;
 
 /// A configuration whose users file also contains the administrator `root`, who can be deleted.
-fn with_root() -> Config {
+fn config_with_root() -> Config {
     let groups = [ADMINS.to_owned()].into();
     let mut config = config("");
     config.users.push(StaticUser { name: "root".into(), password_hash: "first".into(), groups, protected: false });
@@ -30,8 +30,8 @@ fn with_root() -> Config {
 
 /// A cluster that has imported `root`, with a backup of each node from before `root` was deleted.
 fn after_deleting_root(count: usize) -> (Cluster, Vec<Disk>) {
-    let mut cluster = Cluster::of(count);
-    (0..count).for_each(|index| cluster.reconfigure(index, with_root()));
+    let mut cluster = Cluster::with_nodes(count);
+    (0..count).for_each(|index| cluster.reconfigure(index, config_with_root()));
     cluster.run_ms(3_000);
     let backups = cluster.nodes.iter().map(|node| node.disk.clone()).collect();
     cluster.ask(0, DeleteUser { name: "root".into() }).expect("root was imported");
@@ -97,7 +97,7 @@ fn signing_key(cluster: &Cluster, index: usize) -> Arc<str> {
 /// Adds a node as `init --like` does.
 fn add_joining(cluster: &mut Cluster, name: &str) -> usize {
     let index = cluster.add(name);
-    cluster.reconfigure(index, with_root());
+    cluster.reconfigure(index, config_with_root());
     let record = ImportRecord { node: cluster.nodes[index].keys.node(), is_joining: true, users: [].into() };
     cluster.nodes[index].disk = [((Table::Imports, imports::KEY.to_vec()), record.to_bytes())].into();
     restart(cluster, index);
@@ -110,10 +110,10 @@ fn member_with_lost_database_waits_for_its_peer_and_does_not_reimport() {
     let (mut cluster, _) = after_deleting_root(2);
     cluster.kill(1);
     lose_database(&mut cluster, 0);
-    cluster.run_ms(ALONE_MS);
+    cluster.run_ms(PAST_PEER_TIMEOUT_MS);
     assert_unconfirmed(&cluster, 0, RecoveryMark::Lost);
     restart(&mut cluster, 0);
-    cluster.run_ms(ALONE_MS);
+    cluster.run_ms(PAST_PEER_TIMEOUT_MS);
     assert_unconfirmed(&cluster, 0, RecoveryMark::Lost);
     restart(&mut cluster, 1);
     cluster.run_ms(5_000);
@@ -123,16 +123,16 @@ fn member_with_lost_database_waits_for_its_peer_and_does_not_reimport() {
 
 #[test]
 fn intact_member_serves_without_peers_but_defers_new_imports() {
-    let mut cluster = Cluster::of(2);
-    cluster.split(0, 1, true);
-    cluster.reconfigure(0, with_root());
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.set_partitioned(0, 1, true);
+    cluster.reconfigure(0, config_with_root());
     restart(&mut cluster, 0);
     // A node that restarts without peers signs nothing for two heartbeats.
-    cluster.run_ms(2 * ALONE_MS);
+    cluster.run_ms(2 * PAST_PEER_TIMEOUT_MS);
     assert!(cluster.nodes[0].view.readiness.is_ready(), "{:?}", cluster.nodes[0].view.readiness);
     assert!(!has_root(&cluster));
-    cluster.split(0, 1, false);
-    cluster.run_ms(ALONE_MS);
+    cluster.set_partitioned(0, 1, false);
+    cluster.run_ms(PAST_PEER_TIMEOUT_MS);
     assert!(cluster.nodes[1].view.is_admin("root"));
 }
 
@@ -141,7 +141,7 @@ fn lone_node_with_lost_database_serves_only_after_acceptance_and_without_the_use
     let (mut cluster, _) = after_deleting_root(1);
     assert!(cluster.ask(0, AcceptDatabase).is_err(), "a confirmed database cannot be accepted");
     lose_database(&mut cluster, 0);
-    cluster.run_ms(ALONE_MS);
+    cluster.run_ms(PAST_PEER_TIMEOUT_MS);
     assert_unconfirmed(&cluster, 0, RecoveryMark::Lost);
     let call = cluster.begin_as(0, Actor::Anonymous("192.0.2.1".into()), scope("read"), None);
     assert!(matches!(cluster.answers.remove(&call), Some((Err(Unavailable::Down(_)), _))));
@@ -173,7 +173,7 @@ fn restored_member_is_confirmed_by_an_intact_peer_without_ending_sessions() {
     let alice = session(cluster.ask(0, login(USER, PASSWORD)));
     cluster.kill(1);
     restore(&mut cluster, 0, &backups[0]);
-    cluster.run_ms(ALONE_MS);
+    cluster.run_ms(PAST_PEER_TIMEOUT_MS);
     assert_unconfirmed(&cluster, 0, RecoveryMark::Restored);
     assert!(cluster.ask(0, login("root", "first")).is_err() && cluster.ask(0, alice()).is_err());
     restart(&mut cluster, 1);
@@ -189,7 +189,7 @@ fn restored_members_do_not_confirm_each_other_and_acceptance_revokes_sessions_an
     let (alice, keys) = (session(cluster.ask(0, login(USER, PASSWORD))), [0, 1].map(|at| signing_key(&cluster, at)));
     (0..2).for_each(|index| cluster.kill(index));
     (0..2).for_each(|index| restore(&mut cluster, index, &backups[index]));
-    cluster.run_ms(ALONE_MS);
+    cluster.run_ms(PAST_PEER_TIMEOUT_MS);
     (0..2).for_each(|index| assert_unconfirmed(&cluster, index, RecoveryMark::Restored));
     assert_eq!(cluster.nodes[0].view.recovery_mark_of(cluster.nodes[1].keys.node()), Some(RecoveryMark::Restored));
     assert_eq!(cluster.ask(0, AcceptDatabase).expect("it is unconfirmed").administrators, [USER, "root"]);
@@ -207,7 +207,7 @@ fn restored_member_revokes_keys_that_the_accepting_node_never_saw() {
     let (kid, wrapping) = (signing_key(&cluster, 1), cluster.nodes[1].view.wrapping.keys[0].id);
     cluster.kill(1);
     lose_database(&mut cluster, 0);
-    cluster.run_ms(ALONE_MS);
+    cluster.run_ms(PAST_PEER_TIMEOUT_MS);
     cluster.ask(0, AcceptDatabase).expect("it is unconfirmed");
     restore(&mut cluster, 1, &backups[1]);
     cluster.run_ms(10_000);
@@ -220,7 +220,7 @@ fn restored_member_revokes_keys_that_the_accepting_node_never_saw() {
 
 #[test]
 fn restoring_a_lone_node_does_not_revive_a_withdrawn_key() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let (backup, kid) = (cluster.nodes[0].disk.clone(), signing_key(&cluster, 0));
     let wrapping = cluster.nodes[0].view.wrapping.keys[0].id;
     cluster.ask(0, WithdrawSigningKey { kid: kid.to_string() }).expect("the key exists");
@@ -253,19 +253,19 @@ fn joining_node_uses_its_users_file_only_for_bootstrap() {
     let root = session(cluster.ask(one, DuringBootstrap(login("root", "first"))));
     assert!(cluster.ask(one, DuringBootstrap(root())).is_ok() && cluster.ask(one, root()).is_err());
 
-    [one, two].into_iter().for_each(|index| cluster.split(0, index, true));
+    [one, two].into_iter().for_each(|index| cluster.set_partitioned(0, index, true));
     cluster.pin_all();
-    cluster.run_ms(ALONE_MS);
+    cluster.run_ms(PAST_PEER_TIMEOUT_MS);
     assert_eq!(cluster.nodes[one].view.own_recovery_mark(), Some(RecoveryMark::Joining), "n3 cannot confirm n2");
-    [one, two].into_iter().for_each(|index| cluster.split(0, index, false));
-    cluster.run_ms(ALONE_MS);
+    [one, two].into_iter().for_each(|index| cluster.set_partitioned(0, index, false));
+    cluster.run_ms(PAST_PEER_TIMEOUT_MS);
     assert_all_serve(&cluster);
     assert!(!has_root(&cluster) && cluster.ask(one, DuringBootstrap(root())).is_err());
 }
 
 #[test]
 fn later_import_loses_against_an_earlier_change() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = Cluster::with_nodes(1);
     let password = Some(Password::Hash("changed".into()));
     let edit = EditUser { name: USER.into(), profile: serde_json::json!({ "name": "Alice" }), password };
     cluster.ask(0, edit).expect("she was imported");
@@ -281,8 +281,8 @@ fn later_import_loses_against_an_earlier_change() {
 
 #[test]
 fn review_omits_disabled_administrators() {
-    let mut cluster = Cluster::of(1);
-    cluster.reconfigure(0, with_root());
+    let mut cluster = Cluster::with_nodes(1);
+    cluster.reconfigure(0, config_with_root());
     cluster.ask(0, SetDisabled { name: "root".into(), disabled: true }).expect("root was imported");
     assert_eq!(RecoveryReview::from_view(&cluster.nodes[0].view).administrators, [USER]);
 }

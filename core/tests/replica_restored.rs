@@ -9,18 +9,18 @@ use crate::common::cluster::{Cluster, Disk};
 
 const DAY_MS: u64 = 24 * 3_600_000;
 
-fn signer(cluster: &Cluster, index: usize) -> String {
+fn signing_kid(cluster: &Cluster, index: usize) -> String {
     cluster.nodes[index].view.signer.as_ref().map(|signer| signer.kid.to_string()).expect("it signs")
 }
 
 /// A node rotates its key, and time passes. Returns its first key, and its disk from before the rotation.
-fn rotated(span_ms: u64) -> (Cluster, String, Disk) {
-    let mut cluster = Cluster::of(3);
-    let first = signer(&cluster, 0);
+fn cluster_after_rotation(span_ms: u64) -> (Cluster, String, Disk) {
+    let mut cluster = Cluster::with_nodes(3);
+    let first = signing_kid(&cluster, 0);
     let backup = cluster.nodes[0].disk.clone();
     cluster.ask(0, RotateSigningKey).expect("it can");
     cluster.run_ms(120_000);
-    assert_ne!(signer(&cluster, 0), first);
+    assert_ne!(signing_kid(&cluster, 0), first);
     // The clocks jump without waking any node, since a day of idle gossip would test nothing.
     cluster.elapsed_ms += span_ms;
     cluster.run_ms(10_000);
@@ -28,9 +28,9 @@ fn rotated(span_ms: u64) -> (Cluster, String, Disk) {
 }
 
 /// Rotates a node's key, then restores its old disk. Returns the first key and the second.
-fn restored_after(span_ms: u64) -> (Cluster, String, String) {
-    let (mut cluster, first, backup) = rotated(span_ms);
-    let second = signer(&cluster, 0);
+fn rotate_then_restore(span_ms: u64) -> (Cluster, String, String) {
+    let (mut cluster, first, backup) = cluster_after_rotation(span_ms);
+    let second = signing_kid(&cluster, 0);
     cluster.kill(0);
     cluster.nodes[0].disk = backup;
     cluster.boot(0).expect("a backup boots");
@@ -40,8 +40,8 @@ fn restored_after(span_ms: u64) -> (Cluster, String, String) {
 
 #[test]
 fn a_restored_disk_revives_no_forgotten_key() {
-    let (cluster, first, second) = restored_after(DAY_MS + 3_600_000);
-    let third = signer(&cluster, 0);
+    let (cluster, first, second) = rotate_then_restore(DAY_MS + 3_600_000);
+    let third = signing_kid(&cluster, 0);
     assert!(third != first && third != second, "the one is over, the private half of the other is lost");
     for node in &cluster.nodes {
         assert!(!node.view.token_keys.contains_key(first.as_str()), "what was forgotten stays forgotten");
@@ -53,8 +53,8 @@ fn a_restored_disk_revives_no_forgotten_key() {
 
 #[test]
 fn a_restored_disk_revives_no_retiring_key() {
-    let (cluster, first, _) = restored_after(60_000);
-    assert_ne!(signer(&cluster, 0), first);
+    let (cluster, first, _) = rotate_then_restore(60_000);
+    assert_ne!(signing_kid(&cluster, 0), first);
     for node in &cluster.nodes {
         let stage = node.view.token_keys.get(first.as_str()).expect("its tokens are about").published.stage;
         assert!(matches!(stage, KeyStage::Retiring(_)), "{stage:?}");
@@ -63,8 +63,8 @@ fn a_restored_disk_revives_no_retiring_key() {
 
 #[test]
 fn a_lost_disk_and_a_crash_forget_no_key() {
-    let mut cluster = Cluster::of(3);
-    let first = signer(&cluster, 0);
+    let mut cluster = Cluster::with_nodes(3);
+    let first = signing_kid(&cluster, 0);
     cluster.kill(0);
     cluster.nodes[0].disk.clear();
     // The node boots empty, signs a record, and crashes before any peer can send it its former record.
@@ -100,22 +100,22 @@ fn reboot_empty_without_inbound(cluster: &mut Cluster) {
     cluster.run_ms(6_000);
 }
 
-fn retires(cluster: &Cluster, index: usize, kid: &str) -> bool {
+fn is_retiring(cluster: &Cluster, index: usize, kid: &str) -> bool {
     let key = cluster.nodes[index].view.token_keys.get(kid);
     key.is_some_and(|key| matches!(key.published.stage, KeyStage::Retiring(_)))
 }
 
 #[test]
 fn former_incarnations_key_survives_peer_disk_loss_and_reaches_new_nodes() {
-    let mut cluster = Cluster::of(3);
-    let first = signer(&cluster, 0);
+    let mut cluster = Cluster::with_nodes(3);
+    let first = signing_kid(&cluster, 0);
     reboot_empty_without_inbound(&mut cluster);
-    assert!(retires(&cluster, 1, &first) && retires(&cluster, 2, &first), "its peers count it themselves");
+    assert!(is_retiring(&cluster, 1, &first) && is_retiring(&cluster, 2, &first), "its peers count it themselves");
     // One peer restarts, the other loses its disk, a fourth joins.
     cluster.kill(1);
     cluster.boot(1).expect("its disk boots");
     cluster.run_ms(10);
-    assert!(retires(&cluster, 1, &first), "it lay on disk");
+    assert!(is_retiring(&cluster, 1, &first), "it lay on disk");
     cluster.kill(2);
     cluster.nodes[2].disk.clear();
     cluster.boot(2).expect("an empty disk boots");
@@ -123,11 +123,11 @@ fn former_incarnations_key_survives_peer_disk_loss_and_reaches_new_nodes() {
     cluster.silent.insert((3, 0));
     cluster.pin_all();
     cluster.run_ms(20_000);
-    assert!((1..4).all(|index| retires(&cluster, index, &first)), "they heard of it from the second");
+    assert!((1..4).all(|index| is_retiring(&cluster, index, &first)), "they heard of it from the second");
     // The owner finally learns of its first key, and lists it in its own record.
     cluster.silent.clear();
     cluster.run_ms(60_000);
-    assert!((0..4).all(|index| retires(&cluster, index, &first)));
+    assert!((0..4).all(|index| is_retiring(&cluster, index, &first)));
     let own = cluster.nodes[0].view.nodes.get(&cluster.nodes[0].keys.node()).expect("it has a record");
     assert!(own.token_key(&first).is_some(), "it answers for it itself");
     assert!(cluster.nodes.iter().all(|node| node.view.former.is_empty()), "nobody else has to any more");
@@ -140,8 +140,8 @@ fn former_incarnations_key_survives_peer_disk_loss_and_reaches_new_nodes() {
 
 #[test]
 fn keys_of_several_former_incarnations_are_kept() {
-    let mut cluster = Cluster::of(3);
-    let first = signer(&cluster, 0);
+    let mut cluster = Cluster::with_nodes(3);
+    let first = signing_kid(&cluster, 0);
     // Two peers learn of the second incarnation, which cannot learn of the first. So it signs with a key they have.
     cluster.silent.extend([(1, 0)]);
     cluster.kill(0);
@@ -156,18 +156,18 @@ fn keys_of_several_former_incarnations_are_kept() {
     cluster.run_ms(6_000);
     reboot_empty_without_inbound(&mut cluster);
     for index in 1..3 {
-        assert!(retires(&cluster, index, &first), "the first at {index}");
-        assert!(retires(&cluster, index, &upcoming), "the second at {index}, which may have become active since");
+        assert!(is_retiring(&cluster, index, &first), "the first at {index}");
+        assert!(is_retiring(&cluster, index, &upcoming), "the second at {index}, which may have become active since");
     }
     cluster.silent.clear();
     cluster.run_ms(60_000);
-    assert!((0..3).all(|index| retires(&cluster, index, &first) && retires(&cluster, index, &upcoming)));
+    assert!((0..3).all(|index| is_retiring(&cluster, index, &first) && is_retiring(&cluster, index, &upcoming)));
     assert!(cluster.nodes.iter().all(|node| node.view.former.is_empty()));
 }
 
 #[test]
 fn retained_former_incarnations_are_limited() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     for _ in 0..MAX_FORMER_INCARNATIONS + 4 {
         reboot_empty_without_inbound(&mut cluster);
     }
@@ -184,8 +184,8 @@ fn retained_former_incarnations_are_limited() {
 
 #[test]
 fn recovered_key_waits_for_peer_confirmation() {
-    let mut cluster = Cluster::of(3);
-    let first = signer(&cluster, 0);
+    let mut cluster = Cluster::with_nodes(3);
+    let first = signing_kid(&cluster, 0);
     let all = [(1, 0), (2, 0), (0, 1), (0, 2)];
     cluster.silent.extend(all);
     cluster.kill(0);
@@ -195,29 +195,29 @@ fn recovered_key_waits_for_peer_confirmation() {
     assert!(cluster.nodes[0].view.signer.is_none(), "nobody has agreed with it yet");
     cluster.silent.clear();
     cluster.run_ms(35_000);
-    assert_eq!(signer(&cluster, 0), first);
+    assert_eq!(signing_kid(&cluster, 0), first);
     // If no peer answers for two heartbeats, the node goes on alone.
     cluster.silent.extend(all);
     cluster.kill(0);
     cluster.boot(0).expect("its disk boots");
     cluster.run_ms(70_000);
-    assert_eq!(signer(&cluster, 0), first);
+    assert_eq!(signing_kid(&cluster, 0), first);
 }
 
 #[test]
 fn a_key_that_a_restored_node_signed_with_alone_is_honoured() {
-    let (mut cluster, first, backup) = rotated(DAY_MS + 3_600_000);
+    let (mut cluster, first, backup) = cluster_after_rotation(DAY_MS + 3_600_000);
     assert!(!cluster.nodes[1].view.token_keys.contains_key(first.as_str()), "it was forgotten");
     cluster.kill(0);
     cluster.nodes[0].disk = backup;
     cluster.silent.extend([(1, 0), (2, 0), (0, 1), (0, 2)]);
     cluster.boot(0).expect("a backup boots");
     cluster.run_ms(70_000);
-    assert_eq!(signer(&cluster, 0), first, "it hears nobody who knows better");
+    assert_eq!(signing_kid(&cluster, 0), first, "it hears nobody who knows better");
     cluster.silent.clear();
     cluster.run_ms(60_000);
-    assert_ne!(signer(&cluster, 0), first);
-    assert!((0..3).all(|index| retires(&cluster, index, &first)), "what it signed meanwhile is good everywhere");
+    assert_ne!(signing_kid(&cluster, 0), first);
+    assert!((0..3).all(|index| is_retiring(&cluster, index, &first)), "what it signed meanwhile is good everywhere");
 }
 
 #[test]
@@ -229,8 +229,8 @@ fn first_key_waits_for_a_peers_acknowledgement() {
     cluster.nodes[0].disk_blocked = true;
     cluster.boot(0).expect("an empty disk boots");
     let seed = cluster.peer_info(1);
-    cluster.begin(0, PinPeer(seed), None);
-    cluster.unblock(0);
+    cluster.begin_request(0, PinPeer(seed), None);
+    cluster.unblock_disk(0);
     cluster.run_ms(30_000);
     assert!(cluster.nodes[0].view.signer.is_none(), "it would be lost with this disk");
     cluster.run_ms(40_000);
@@ -239,7 +239,7 @@ fn first_key_waits_for_a_peers_acknowledgement() {
 
 #[test]
 fn a_record_is_renewed_long_before_its_lease_is_over() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let signed = |cluster: &Cluster| {
         let node = &cluster.nodes[0];
         node.view.nodes.get(&node.keys.node()).expect("it has a record").signed
@@ -267,9 +267,9 @@ fn is_unretired(cluster: &Cluster, index: usize, kid: &str) -> bool {
 /// A key is created after a first backup, and is upcoming in a second. The first backup is restored: that incarnation
 /// learns of the key only from its peers, and retires it. The second backup is then put in place, ready to boot.
 fn retired_between_two_backups() -> (Cluster, String) {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     let early = cluster.nodes[0].disk.clone();
-    let first = signer(&cluster, 0);
+    let first = signing_kid(&cluster, 0);
     cluster.ask(0, RotateSigningKey).expect("it can");
     cluster.run_ms(2_000);
     let late = cluster.nodes[0].disk.clone();
@@ -279,7 +279,7 @@ fn retired_between_two_backups() -> (Cluster, String) {
     cluster.nodes[0].disk = early;
     cluster.boot(0).expect("a backup boots");
     cluster.run_ms(20_000);
-    assert!((0..3).all(|index| retires(&cluster, index, &second)), "its private half is lost");
+    assert!((0..3).all(|index| is_retiring(&cluster, index, &second)), "its private half is lost");
     cluster.kill(0);
     cluster.nodes[0].disk = late;
     (cluster, second)
@@ -290,8 +290,8 @@ fn later_backup_revives_no_key_retired_by_an_intermediate_incarnation() {
     let (mut cluster, second) = retired_between_two_backups();
     cluster.boot(0).expect("a backup boots");
     cluster.run_ms(120_000);
-    assert!(!is_unretired(&cluster, 0, &second) && signer(&cluster, 0) != second);
-    assert!((0..3).all(|index| retires(&cluster, index, &second)), "what it signed is good");
+    assert!(!is_unretired(&cluster, 0, &second) && signing_kid(&cluster, 0) != second);
+    assert!((0..3).all(|index| is_retiring(&cluster, index, &second)), "what it signed is good");
     assert!(cluster.nodes.iter().all(|node| node.view.former.is_empty()), "nothing is left to tell");
 }
 
@@ -302,19 +302,19 @@ fn crash_before_learning_of_an_intermediate_incarnation_revives_no_key() {
     cluster.silent.extend(deaf);
     cluster.boot(0).expect("a backup boots");
     cluster.run_ms(6_000);
-    assert!((1..3).all(|index| !retires(&cluster, index, &second)), "its peers took its record");
+    assert!((1..3).all(|index| !is_retiring(&cluster, index, &second)), "its peers took its record");
     cluster.kill(0);
     cluster.silent.clear();
     cluster.boot(0).expect("its disk boots");
     cluster.run_ms(120_000);
-    assert!(!is_unretired(&cluster, 0, &second) && signer(&cluster, 0) != second);
+    assert!(!is_unretired(&cluster, 0, &second) && signing_kid(&cluster, 0) != second);
     assert!(cluster.nodes.iter().all(|node| node.view.former.is_empty()), "nothing is left to tell");
 }
 
 #[test]
 fn node_offline_for_days_revives_no_forgotten_key() {
-    let (mut cluster, first, backup) = rotated(DAY_MS + 3_600_000);
-    let second = signer(&cluster, 0);
+    let (mut cluster, first, backup) = cluster_after_rotation(DAY_MS + 3_600_000);
+    let second = signing_kid(&cluster, 0);
     cluster.kill(0);
     // All tokens of both keys expire while the node is down.
     cluster.elapsed_ms += 3 * DAY_MS;
@@ -322,7 +322,7 @@ fn node_offline_for_days_revives_no_forgotten_key() {
     cluster.boot(0).expect("a backup boots");
     cluster.run_ms(120_000);
     assert!(!is_unretired(&cluster, 0, &first), "it was forgotten");
-    let third = signer(&cluster, 0);
+    let third = signing_kid(&cluster, 0);
     assert!(third != first && third != second);
     assert!(cluster.nodes.iter().all(|node| node.view.former.is_empty()), "nothing is left to tell");
     assert!(cluster.nodes.iter().all(|node| !node.view.token_keys.contains_key(first.as_str())));
@@ -330,8 +330,8 @@ fn node_offline_for_days_revives_no_forgotten_key() {
 
 #[test]
 fn key_newer_than_a_former_incarnation_stays_usable() {
-    let mut cluster = Cluster::of(3);
-    let before = signer(&cluster, 0);
+    let mut cluster = Cluster::with_nodes(3);
+    let before = signing_kid(&cluster, 0);
     reboot_empty_without_inbound(&mut cluster);
     let own = cluster.nodes[0].view.nodes.get(&cluster.nodes[0].keys.node()).expect("it has a record");
     let minted = own.token_keys[0].kid.to_string();
@@ -340,6 +340,6 @@ fn key_newer_than_a_former_incarnation_stays_usable() {
     cluster.boot(0).expect("its disk boots");
     cluster.silent.clear();
     cluster.run_ms(120_000);
-    assert!((0..3).all(|index| retires(&cluster, index, &before)));
-    assert_eq!(signer(&cluster, 0), minted);
+    assert!((0..3).all(|index| is_retiring(&cluster, index, &before)));
+    assert_eq!(signing_kid(&cluster, 0), minted);
 }

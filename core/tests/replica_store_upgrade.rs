@@ -31,32 +31,32 @@ fn as_version_1(disk: &Disk) -> Disk {
 }
 
 fn upgrade(disk: &Disk) -> Result<Disk, BootError> {
-    let place = |row: Row| ((row.table, row.key), row.value.unwrap_or_default());
-    disk_rows(disk).map(|row| row.upgrade().map(place)).collect()
+    let to_entry = |row: Row| ((row.table, row.key), row.value.unwrap_or_default());
+    disk_rows(disk).map(|row| row.upgrade().map(to_entry)).collect()
 }
 
 #[test]
 fn separately_upgraded_members_converge() {
-    let mut cluster = Cluster::of(3);
+    let mut cluster = Cluster::with_nodes(3);
     let revoked = EntryId::token([7; 16]);
-    cluster.split(0, 1, true);
-    cluster.split(0, 2, true);
+    cluster.set_partitioned(0, 1, true);
+    cluster.set_partitioned(0, 2, true);
     cluster.define_scope(0, "written-apart");
     cluster.define_scope(1, "written-on-the-other-side");
     let expiry = cluster.now(0).wall.after(Duration::from_secs(3600));
     cluster.ask(0, RevokeAll(vec![(revoked, expiry)]));
     cluster.run_ms(1_000);
-    for place in 0..3 {
-        cluster.kill(place);
-        let former = as_version_1(&cluster.nodes[place].disk);
-        cluster.nodes[place].disk = former.clone();
-        let refused = cluster.boot(place);
+    for to_entry in 0..3 {
+        cluster.kill(to_entry);
+        let former = as_version_1(&cluster.nodes[to_entry].disk);
+        cluster.nodes[to_entry].disk = former.clone();
+        let refused = cluster.boot(to_entry);
         assert_eq!(refused, Err(BootError::OtherStore { found: 1, known: row::VERSION }), "nobody reads it unseen");
-        cluster.nodes[place].disk = upgrade(&former).expect("each row can be read");
+        cluster.nodes[to_entry].disk = upgrade(&former).expect("each row can be read");
     }
-    cluster.split(0, 1, false);
-    cluster.split(0, 2, false);
-    (0..3).for_each(|place| cluster.boot(place).expect("the digest is as it was"));
+    cluster.set_partitioned(0, 1, false);
+    cluster.set_partitioned(0, 2, false);
+    (0..3).for_each(|to_entry| cluster.boot(to_entry).expect("the digest is as it was"));
     cluster.run_ms(20_000);
     assert!(cluster.converged());
     for node in &cluster.nodes {
@@ -69,7 +69,7 @@ fn separately_upgraded_members_converge() {
 
 #[test]
 fn upgrade_reports_malformed_rows_and_keeps_current_ones() {
-    let cluster = Cluster::of(1);
+    let cluster = Cluster::with_nodes(1);
     for row in disk_rows(&cluster.nodes[0].disk) {
         assert_eq!(row.clone().upgrade(), Ok(row));
     }

@@ -1,4 +1,5 @@
-//! All members apply the same role groups: adoption, joining, changes and conflicts.
+//! Tests that all nodes agree on the administrator and help desk groups, including after a node joins and after
+//! concurrent changes.
 
 use serde_json::json;
 use symbolon_core::admin::{DeleteGroup, EditGroup, SetMembership, SetRoleGroups};
@@ -16,29 +17,29 @@ fn configure(cluster: &mut Cluster, index: usize, edit: impl FnOnce(&mut Config)
     cluster.run_ms(20_000);
 }
 
-fn helpers(cluster: &Cluster) -> Vec<&str> {
+fn help_desk_groups(cluster: &Cluster) -> Vec<&str> {
     cluster.nodes.iter().map(|node| node.view.helper_group()).collect()
 }
 
-fn set_helpers(cluster: &mut Cluster, index: usize, group: &str) -> bool {
+fn set_help_desk_group(cluster: &mut Cluster, index: usize, group: &str) -> bool {
     cluster.ask(index, EditGroup { name: group.into(), fields: json!({}) }).expect("a valid group");
     let answer = cluster.ask(index, SetRoleGroups { admin_group: None, helper_group: Some(group.into()) });
     cluster.run_ms(20_000);
     answer.is_ok()
 }
 
-fn pair() -> Cluster {
-    let mut cluster = Cluster::of(2);
+fn two_node_cluster() -> Cluster {
+    let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(20_000);
     cluster
 }
 
 #[test]
 fn option_that_differs_from_the_agreed_groups_is_ignored_with_an_alarm() {
-    let mut cluster = pair();
+    let mut cluster = two_node_cluster();
     assert!(cluster.nodes[0].view.get::<RoleGroups>(RoleGroups::ID).is_none());
     configure(&mut cluster, 1, |config| config.helper_group = "staff".into());
-    assert_eq!(helpers(&cluster), ["helpdesk"; 2]);
+    assert_eq!(help_desk_groups(&cluster), ["helpdesk"; 2]);
     assert_eq!((cluster.alarms(0), cluster.alarms(1)), (vec![], vec!["role_groups"]));
     assert!(cluster.nodes[0].view.get::<RoleGroups>(RoleGroups::ID).is_some());
 }
@@ -50,34 +51,37 @@ fn members_that_never_agreed_keep_their_own_groups_until_options_or_a_command_al
         configure(&mut cluster, 1, |config| config.helper_group.clear());
         cluster.pin_all();
         cluster.run_ms(20_000);
-        assert_eq!((helpers(&cluster), cluster.alarms(0)), (vec!["helpdesk", ""], vec!["role_groups"]));
+        assert_eq!((help_desk_groups(&cluster), cluster.alarms(0)), (vec!["helpdesk", ""], vec!["role_groups"]));
         match by_command {
-            true => assert!(set_helpers(&mut cluster, 0, "helpdesk")),
+            true => assert!(set_help_desk_group(&mut cluster, 0, "helpdesk")),
             false => configure(&mut cluster, 1, |config| config.helper_group = "helpdesk".into()),
         }
-        assert_eq!((helpers(&cluster), cluster.alarms(0), cluster.alarms(1)), (vec!["helpdesk"; 2], vec![], vec![]));
+        assert_eq!(
+            (help_desk_groups(&cluster), cluster.alarms(0), cluster.alarms(1)),
+            (vec!["helpdesk"; 2], vec![], vec![])
+        );
     }
 }
 
 #[test]
 fn concurrent_changes_disable_the_help_desk_until_the_next_change() {
-    let mut cluster = pair();
-    cluster.split(0, 1, true);
-    assert!(set_helpers(&mut cluster, 0, "one") && set_helpers(&mut cluster, 1, "two"));
-    cluster.split(0, 1, false);
+    let mut cluster = two_node_cluster();
+    cluster.set_partitioned(0, 1, true);
+    assert!(set_help_desk_group(&mut cluster, 0, "one") && set_help_desk_group(&mut cluster, 1, "two"));
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
-    assert_eq!((helpers(&cluster), cluster.alarms(0)), (vec![""; 2], vec!["role_groups"]));
-    assert!(set_helpers(&mut cluster, 0, "helpdesk"));
-    assert_eq!((helpers(&cluster), cluster.alarms(1)), (vec!["helpdesk"; 2], vec![]));
+    assert_eq!((help_desk_groups(&cluster), cluster.alarms(0)), (vec![""; 2], vec!["role_groups"]));
+    assert!(set_help_desk_group(&mut cluster, 0, "helpdesk"));
+    assert_eq!((help_desk_groups(&cluster), cluster.alarms(1)), (vec!["helpdesk"; 2], vec![]));
 }
 
 #[test]
 fn change_requires_an_administrator_and_current_builds() {
-    let mut cluster = pair();
+    let mut cluster = two_node_cluster();
     let change = || SetRoleGroups { admin_group: Some("owners".into()), helper_group: None };
     let downgrade = |config: &mut Config| config.without.capabilities = [Capability::ROLE_GROUPS.0].into();
     cluster.ask(0, EditGroup { name: "owners".into(), fields: json!({}) }).expect("a new group");
-    assert!(cluster.ask(0, change()).is_err() && !set_helpers(&mut cluster, 0, "admins"));
+    assert!(cluster.ask(0, change()).is_err() && !set_help_desk_group(&mut cluster, 0, "admins"));
     cluster.ask(0, SetMembership { user: USER.into(), group: "owners".into(), belongs: true }).expect("a user");
     configure(&mut cluster, 1, downgrade);
     assert!(cluster.ask(0, change()).is_err() && cluster.alarms(0).is_empty());
@@ -98,7 +102,10 @@ fn new_node_copies_the_groups_and_keeps_them_without_its_peer() {
     configure(&mut cluster, 1, |config| (config.users, config.helper_group) = Default::default());
     cluster.pin_all();
     cluster.run_ms(20_000);
-    assert_eq!((helpers(&cluster), cluster.alarms(0), cluster.alarms(1)), (vec!["helpdesk"; 2], vec![], vec![]));
+    assert_eq!(
+        (help_desk_groups(&cluster), cluster.alarms(0), cluster.alarms(1)),
+        (vec!["helpdesk"; 2], vec![], vec![])
+    );
     cluster.kill(0);
     configure(&mut cluster, 1, |_| {});
     assert_eq!(cluster.nodes[1].view.helper_group(), "helpdesk");
@@ -106,38 +113,38 @@ fn new_node_copies_the_groups_and_keeps_them_without_its_peer() {
 
 #[test]
 fn change_of_the_administrator_group_survives_concurrent_changes_of_the_help_desk_group() {
-    let mut cluster = pair();
-    cluster.split(0, 1, true);
+    let mut cluster = two_node_cluster();
+    cluster.set_partitioned(0, 1, true);
     cluster.ask(0, EditGroup { name: "owners".into(), fields: json!({}) }).expect("a new group");
     cluster.ask(0, SetMembership { user: USER.into(), group: "owners".into(), belongs: true }).expect("a user");
     cluster
         .ask(0, SetRoleGroups { admin_group: Some("owners".into()), helper_group: None })
         .expect("it has a member");
-    assert!(set_helpers(&mut cluster, 1, "one") && set_helpers(&mut cluster, 1, "two"));
-    cluster.split(0, 1, false);
+    assert!(set_help_desk_group(&mut cluster, 1, "one") && set_help_desk_group(&mut cluster, 1, "two"));
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
     assert!(cluster.nodes.iter().all(|node| node.view.admin_group() == "owners"));
-    assert_eq!((helpers(&cluster), cluster.alarms(0)), (vec!["two"; 2], vec!["role_groups"]));
+    assert_eq!((help_desk_groups(&cluster), cluster.alarms(0)), (vec!["two"; 2], vec!["role_groups"]));
 }
 
 #[test]
 fn emptied_option_raises_an_alarm_until_the_help_desk_is_disabled_or_confirmed() {
     for group in ["", "helpdesk"] {
-        let mut cluster = pair();
+        let mut cluster = two_node_cluster();
         for _restart in 0..2 {
             configure(&mut cluster, 1, |config| config.helper_group.clear());
-            assert_eq!((helpers(&cluster), cluster.alarms(1)), (vec!["helpdesk"; 2], vec!["role_groups"]));
+            assert_eq!((help_desk_groups(&cluster), cluster.alarms(1)), (vec!["helpdesk"; 2], vec!["role_groups"]));
         }
         cluster.ask(0, SetRoleGroups { admin_group: None, helper_group: Some(group.into()) }).expect("it is valid");
         cluster.run_ms(20_000);
-        assert_eq!((helpers(&cluster), cluster.alarms(1)), (vec![group; 2], vec![]));
+        assert_eq!((help_desk_groups(&cluster), cluster.alarms(1)), (vec![group; 2], vec![]));
     }
 }
 
 #[test]
 fn administrator_group_that_is_deleted_or_emptied_concurrently_is_reported() {
     for is_deleted in [false, true] {
-        let mut cluster = pair();
+        let mut cluster = two_node_cluster();
         let choose = |group: &str| SetRoleGroups { admin_group: Some(group.into()), helper_group: None };
         let membership = |belongs| SetMembership { user: USER.into(), group: "owners".into(), belongs };
         let reports = |cluster: &Cluster| {
@@ -146,13 +153,13 @@ fn administrator_group_that_is_deleted_or_emptied_concurrently_is_reported() {
         cluster.ask(0, EditGroup { name: "owners".into(), fields: json!({}) }).expect("a new group");
         cluster.ask(0, membership(true)).expect("a user");
         cluster.run_ms(2_000);
-        cluster.split(0, 1, true);
+        cluster.set_partitioned(0, 1, true);
         cluster.ask(0, choose("owners")).expect("it has a member");
         match is_deleted {
             true => cluster.ask(1, DeleteGroup { name: "owners".into() }).expect("an ordinary group"),
             false => cluster.ask(1, membership(false)).expect("a user"),
         }
-        cluster.split(0, 1, false);
+        cluster.set_partitioned(0, 1, false);
         cluster.run_ms(60_000);
         assert_eq!(reports(&cluster), (is_deleted, !is_deleted));
         cluster.ask(0, choose("admins")).expect("it has a member");

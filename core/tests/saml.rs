@@ -20,7 +20,7 @@ use crate::common::cluster::Cluster;
 use crate::common::toy_jws::ToyJws;
 
 pub(crate) fn cluster(nodes: usize) -> Cluster {
-    let mut cluster = Cluster::of(nodes);
+    let mut cluster = Cluster::with_nodes(nodes);
     for index in 0..nodes {
         cluster.kill(index);
         cluster.nodes[index].crypto.jws = Arc::new(ToyJws::default());
@@ -30,7 +30,7 @@ pub(crate) fn cluster(nodes: usize) -> Cluster {
     cluster
 }
 
-pub(crate) fn add(cluster: &mut Cluster, index: usize, id: &str) {
+pub(crate) fn add_saml_app(cluster: &mut Cluster, index: usize, id: &str) {
     let profile = json!({ "client_name": id, "saml_entity_id": "urn:sp", "saml_acs_urls": ["https://sp.example/a"] });
     let given = ClientOptions { id: Some(id.into()), ..ClientOptions::default() };
     cluster
@@ -43,14 +43,14 @@ fn step(step: CertificateStep, certificate: &str) -> SetAppCertificate {
 }
 
 /// The certificates of an app. Each of them must be stored.
-fn ids(cluster: &Cluster, index: usize, app: &str) -> Vec<String> {
+fn certificate_ids(cluster: &Cluster, index: usize, app: &str) -> Vec<String> {
     let view = &cluster.nodes[index].view;
     let ids: Vec<String> = view.app_certificates(app).expect("a SAML app").ids().map(Into::into).collect();
     assert!(ids.iter().all(|id| view.get::<SamlCertificate>(id).is_some()), "{ids:?}");
     ids
 }
 
-fn field<T>(answer: Result<T, Refusal>) -> Option<String> {
+fn invalid_field<T>(answer: Result<T, Refusal>) -> Option<String> {
     match answer {
         Err(Refusal::Invalid(invalid)) => Some(invalid.field.to_string()),
         _ => None,
@@ -60,7 +60,7 @@ fn field<T>(answer: Result<T, Refusal>) -> Option<String> {
 #[test]
 fn invalid_profiles_name_their_field() {
     let mut cluster = cluster(1);
-    add(&mut cluster, 0, "crm");
+    add_saml_app(&mut cluster, 0, "crm");
     let many = |count: usize, before: &str, after: &str| {
         json!(Vec::from_iter((0..count).map(|n| format!("{before}{n}{after}"))))
     };
@@ -87,14 +87,18 @@ fn invalid_profiles_name_their_field() {
     ];
     for (name, value, is_valid) in cases {
         let answer = cluster.ask(0, EditClient { id: "crm".into(), profile: json!({ name: value }) });
-        assert_eq!((answer.is_ok(), field(answer)), (is_valid, (!is_valid).then(|| name.to_owned())), "{value}");
+        assert_eq!(
+            (answer.is_ok(), invalid_field(answer)),
+            (is_valid, (!is_valid).then(|| name.to_owned())),
+            "{value}"
+        );
     }
 }
 
 #[test]
 fn urls_keep_their_indexes_when_others_are_added_or_removed() {
     let mut cluster = cluster(1);
-    add(&mut cluster, 0, "crm");
+    add_saml_app(&mut cluster, 0, "crm");
     let mut edit = |paths: &[&str], indexes: Option<[&str; 2]>| {
         let urls: Vec<String> = paths.iter().map(|path| format!("https://sp.example/{path}")).collect();
         let mut profile = json!({ "saml_acs_urls": urls });
@@ -110,12 +114,12 @@ fn urls_keep_their_indexes_when_others_are_added_or_removed() {
 #[test]
 fn rollover_never_deletes_or_unpublishes_a_certificate_in_use() {
     let mut cluster = cluster(1);
-    add(&mut cluster, 0, "crm");
-    let old = ids(&cluster, 0, "crm").remove(0);
+    add_saml_app(&mut cluster, 0, "crm");
+    let old = certificate_ids(&cluster, 0, "crm").remove(0);
     let new = cluster.ask(0, CreateSamlCertificate).expect("there is room");
     for (next, id, expected) in [(Publish, &new, [&*old, &*new]), (Activate, &new, [&*new, &*old])] {
         cluster.ask(0, step(next, id)).expect("a valid step");
-        assert_eq!(ids(&cluster, 0, "crm"), expected);
+        assert_eq!(certificate_ids(&cluster, 0, "crm"), expected);
         assert!(cluster.ask(0, step(Unpublish, expected[0])).is_err());
         assert!(expected.iter().all(|id| cluster.ask(0, DeleteSamlCertificate { id: (*id).into() }).is_err()));
     }
@@ -128,61 +132,61 @@ fn rollover_never_deletes_or_unpublishes_a_certificate_in_use() {
     for _ in 1..MAX_SAML_CERTIFICATES {
         cluster.ask(0, CreateSamlCertificate).expect("there is room");
     }
-    assert_eq!(field(cluster.ask(0, CreateSamlCertificate)).as_deref(), Some("certificate"));
+    assert_eq!(invalid_field(cluster.ask(0, CreateSamlCertificate)).as_deref(), Some("certificate"));
 }
 
 #[test]
 fn compromised_certificate_is_given_to_no_further_app() {
     let mut cluster = cluster(1);
-    add(&mut cluster, 0, "crm");
-    let stolen = ids(&cluster, 0, "crm").remove(0);
+    add_saml_app(&mut cluster, 0, "crm");
+    let stolen = certificate_ids(&cluster, 0, "crm").remove(0);
     cluster.ask(0, MarkCertificateCompromised { id: stolen.clone() }).expect("it exists");
-    add(&mut cluster, 0, "wiki");
-    let new = ids(&cluster, 0, "wiki").remove(0);
+    add_saml_app(&mut cluster, 0, "wiki");
+    let new = certificate_ids(&cluster, 0, "wiki").remove(0);
     assert_ne!(new, stolen);
     cluster.ask(0, step(Activate, &new)).expect("a valid step");
-    assert_eq!(ids(&cluster, 0, "crm"), [&*new]);
+    assert_eq!(certificate_ids(&cluster, 0, "crm"), [&*new]);
     assert!([Publish, Activate].into_iter().all(|next| cluster.ask(0, step(next, &stolen)).is_err()));
     cluster.ask(0, DeleteClient { id: "crm".into() }).expect("it exists");
-    add(&mut cluster, 0, "crm");
-    assert_eq!(ids(&cluster, 0, "crm"), [new]);
+    add_saml_app(&mut cluster, 0, "crm");
+    assert_eq!(certificate_ids(&cluster, 0, "crm"), [new]);
 }
 
 #[test]
 fn concurrent_changes_leave_each_app_with_its_certificate() {
     let mut cluster = cluster(2);
-    cluster.split(0, 1, true);
-    add(&mut cluster, 0, "crm");
-    add(&mut cluster, 1, "wiki");
+    cluster.set_partitioned(0, 1, true);
+    add_saml_app(&mut cluster, 0, "crm");
+    add_saml_app(&mut cluster, 1, "wiki");
     let new = cluster.ask(0, CreateSamlCertificate).expect("there is room");
-    let before = [ids(&cluster, 0, "crm"), ids(&cluster, 1, "wiki")];
-    cluster.split(0, 1, false);
+    let before = [certificate_ids(&cluster, 0, "crm"), certificate_ids(&cluster, 1, "wiki")];
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(40_000);
-    assert_eq!([ids(&cluster, 1, "crm"), ids(&cluster, 0, "wiki")], before);
+    assert_eq!([certificate_ids(&cluster, 1, "crm"), certificate_ids(&cluster, 0, "wiki")], before);
 
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     cluster.ask(0, step(Activate, &new)).expect("a valid step");
     cluster.run_ms(100);
     cluster.ask(1, DeleteSamlCertificate { id: new.clone() }).expect("it is unused on this side");
     cluster.ask(1, EditClient { id: "crm".into(), profile: json!({ "client_name": "CRM" }) }).expect("a valid edit");
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(40_000);
     cluster.assert_converged();
-    assert_eq!(ids(&cluster, 1, "crm")[0], new);
+    assert_eq!(certificate_ids(&cluster, 1, "crm")[0], new);
 }
 
 #[test]
 fn key_is_encrypted_on_older_nodes_and_survives_accepting_a_backup() {
     let mut cluster = cluster(2);
-    add(&mut cluster, 0, "crm");
-    let before = ids(&cluster, 0, "crm");
+    add_saml_app(&mut cluster, 0, "crm");
+    let before = certificate_ids(&cluster, 0, "crm");
     cluster.kill(1);
     let without =
         Without { capabilities: [Capability::SAML.0].into(), collections: [56, 57, 58].into(), ..Without::default() };
     cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
     cluster.boot(1).expect("an intact disk");
     cluster.run_ms(40_000);
-    assert_eq!(field(cluster.ask(0, CreateSamlCertificate)).as_deref(), Some("nodes"));
+    assert_eq!(invalid_field(cluster.ask(0, CreateSamlCertificate)).as_deref(), Some("nodes"));
     let key = cluster.nodes[0].view.get::<SamlCertificate>(&before[0]).expect("it is stored").private_key.clone();
     let mut values = cluster.nodes.iter().flat_map(|node| testkit::disk_rows(&node.disk)).filter_map(|row| row.value);
     assert!(!values.any(|value| value.windows(key.len()).any(|bytes| bytes == key)));
@@ -196,7 +200,7 @@ fn key_is_encrypted_on_older_nodes_and_survives_accepting_a_backup() {
     cluster.boot(0).expect("an intact disk");
     cluster.run_ms(40_000);
     cluster.ask(0, AcceptDatabase).expect("it is unconfirmed");
-    assert_eq!(ids(&cluster, 0, "crm"), before);
+    assert_eq!(certificate_ids(&cluster, 0, "crm"), before);
 }
 
 pub(crate) fn set_name_id(source: &str) -> EditClient {
@@ -207,7 +211,7 @@ pub(crate) fn set_name_id(source: &str) -> EditClient {
 fn claim_is_a_name_id_only_if_it_is_single_and_unique() {
     use NameIdFault::*;
     let mut cluster = cluster(2);
-    add(&mut cluster, 0, "crm");
+    add_saml_app(&mut cluster, 0, "crm");
     cluster.ask(0, set_name_id("claim:id")).expect("a valid edit");
     for (index, name) in ["eva", "max"].into_iter().enumerate() {
         let profile = json!({ "name": name, "claims": { "a": "e3", "id": "e1", "z": "e3" } });
@@ -232,7 +236,7 @@ fn claim_is_a_name_id_only_if_it_is_single_and_unique() {
 #[test]
 fn claim_as_name_id_excludes_older_members_while_it_is_in_use() {
     let mut cluster = cluster(2);
-    add(&mut cluster, 0, "crm");
+    add_saml_app(&mut cluster, 0, "crm");
     cluster.ask(0, set_name_id("claim:id")).expect("all members support it");
     cluster.kill(1);
     let without = Without { capabilities: [Capability::SAML_CLAIM_NAME_ID.0].into(), ..Without::default() };
@@ -243,5 +247,5 @@ fn claim_as_name_id_excludes_older_members_while_it_is_in_use() {
     cluster.ask(0, set_name_id("sub")).expect("a valid edit");
     cluster.run_ms(120_000);
     cluster.assert_converged();
-    assert_eq!(field(cluster.ask(0, set_name_id("claim:id"))).as_deref(), Some("saml_name_id"));
+    assert_eq!(invalid_field(cluster.ask(0, set_name_id("claim:id"))).as_deref(), Some("saml_name_id"));
 }

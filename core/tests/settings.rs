@@ -14,7 +14,7 @@ use crate::common::cluster::Cluster;
 
 const SECRET: &str = "the provider's client secret";
 
-fn work() -> SectionName {
+fn work_section() -> SectionName {
     SectionName::Upstream("work".into())
 }
 
@@ -46,7 +46,7 @@ fn request(cluster: &Cluster, index: usize, section: SectionName, settings: Sect
 
 /// Saves the provider `work`, confirming any change of its issuer.
 fn save(cluster: &mut Cluster, index: usize, settings: SectionSettings) {
-    let request = SaveSettings { same_users: true, ..request(cluster, index, work(), settings) };
+    let request = SaveSettings { same_users: true, ..request(cluster, index, work_section(), settings) };
     cluster.ask(index, request).expect("the provider is saved");
     cluster.run_ms(100);
 }
@@ -57,7 +57,7 @@ fn remove(cluster: &mut Cluster, index: usize, section: SectionName) {
 }
 
 /// The field that a refusal names.
-fn refused(cluster: &mut Cluster, request: SaveSettings) -> String {
+fn refused_field(cluster: &mut Cluster, request: SaveSettings) -> String {
     match cluster.ask(0, request) {
         Err(Refusal::Invalid(invalid)) => invalid.field.into_owned(),
         other => panic!("expected a refusal, found {other:?}"),
@@ -66,7 +66,7 @@ fn refused(cluster: &mut Cluster, request: SaveSettings) -> String {
 
 /// Two nodes that have the provider `work`.
 fn with_provider() -> Cluster {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.run_ms(5_000);
     save(&mut cluster, 0, provider(json!({})));
     cluster.run_ms(5_000);
@@ -74,12 +74,12 @@ fn with_provider() -> Cluster {
 }
 
 fn heal(cluster: &mut Cluster) {
-    cluster.split(0, 1, false);
+    cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
     cluster.assert_converged();
 }
 
-fn offered(cluster: &Cluster, index: usize) -> Vec<Upstream> {
+fn offered_providers(cluster: &Cluster, index: usize) -> Vec<Upstream> {
     cluster.nodes[index].view.upstreams().cloned().collect()
 }
 
@@ -89,7 +89,7 @@ fn sign_in(cluster: &mut Cluster, index: usize, name: &str) -> Result<IssuedSess
     cluster.ask(index, LogInFromUpstream(who)).map(|passed| passed.signed_in().expect("there is no second factor"))
 }
 
-fn is_open(cluster: &Cluster, index: usize, signed_in: &IssuedSession) -> bool {
+fn is_session_valid(cluster: &Cluster, index: usize, signed_in: &IssuedSession) -> bool {
     let (node, question) = (&cluster.nodes[index], OpenSession { cookie: signed_in.cookie.to_string().into() });
     try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|opened| opened.is_ok())
 }
@@ -101,7 +101,7 @@ fn provider_works_on_every_node_and_after_a_restart_and_is_encrypted_on_disk() {
     cluster.boot(1).expect("the disk is intact");
     cluster.run_ms(5_000);
     for index in 0..2 {
-        assert_eq!(*offered(&cluster, index)[0].client_secret, SECRET);
+        assert_eq!(*offered_providers(&cluster, index)[0].client_secret, SECRET);
         sign_in(&mut cluster, index, "bob").expect("the provider applies");
         let has_secret = |bytes: &[u8]| bytes.windows(SECRET.len()).any(|window| window == SECRET.as_bytes());
         assert!(
@@ -130,18 +130,18 @@ fn concurrently_created_values_combine_to_the_stricter_result_in_either_order() 
     ];
     for (one, other, expected) in cases {
         for (first, second) in [(&one, &other), (&other, &one)] {
-            let mut cluster = Cluster::of(2);
+            let mut cluster = Cluster::with_nodes(2);
             cluster.run_ms(5_000);
-            cluster.split(0, 1, true);
+            cluster.set_partitioned(0, 1, true);
             save(&mut cluster, 0, provider(first.clone()));
             save(&mut cluster, 1, provider(second.clone()));
             heal(&mut cluster);
             for node in &cluster.nodes {
-                let merged = node.view.section(&work()).expect("it applies");
+                let merged = node.view.section(&work_section()).expect("it applies");
                 assert_eq!((&merged.settings, merged.is_contested), (&provider(expected.clone()), true));
             }
             save(&mut cluster, 0, provider(expected.clone()));
-            assert!(!cluster.nodes[0].view.section(&work()).expect("it applies").is_contested);
+            assert!(!cluster.nodes[0].view.section(&work_section()).expect("it applies").is_contested);
         }
     }
 }
@@ -153,35 +153,35 @@ fn provider_removes_members_after_concurrent_removals_of_all_mappings() {
     sign_in(&mut cluster, 0, "bob").unwrap();
     cluster.ask(0, SetMembership { user: "bob".into(), group: "admins".into(), belongs: true }).unwrap();
     cluster.run_ms(5_000);
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     save(&mut cluster, 0, provider(json!({ "groups": ["it = admins"] })));
     save(&mut cluster, 1, provider(json!({ "groups": ["ops = admins"] })));
     heal(&mut cluster);
     sign_in(&mut cluster, 0, "bob").unwrap();
-    assert!(offered(&cluster, 0)[0].groups.is_empty() && !cluster.nodes[0].view.is_admin("bob"));
+    assert!(offered_providers(&cluster, 0)[0].groups.is_empty() && !cluster.nodes[0].view.is_admin("bob"));
 }
 
 #[test]
 fn provider_without_a_common_allowed_group_is_not_offered() {
     let mut cluster = with_provider();
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     save(&mut cluster, 0, provider(json!({ "allowed_groups": ["a"] })));
     save(&mut cluster, 1, provider(json!({ "allowed_groups": ["b"] })));
     heal(&mut cluster);
     assert_eq!(sign_in(&mut cluster, 0, "bob").err(), Some(UpstreamFault::Unknown));
     save(&mut cluster, 0, provider(json!({ "allowed_groups": ["b"] })));
-    assert_eq!(offered(&cluster, 0)[0].allowed_groups, ["b"]);
+    assert_eq!(offered_providers(&cluster, 0)[0].allowed_groups, ["b"]);
 }
 
 #[test]
 fn concurrent_edits_never_combine_one_server_with_another_secret() {
     let mut cluster = with_provider();
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     save(&mut cluster, 0, provider(json!({ "issuer": "https://other.example" })));
     let rotated = SectionSettings { secrets: [("client_secret".into(), "new".into())].into(), ..provider(json!({})) };
     save(&mut cluster, 1, rotated.clone());
     heal(&mut cluster);
-    assert_eq!(cluster.nodes[0].view.section(&work()).expect("it applies").settings, rotated);
+    assert_eq!(cluster.nodes[0].view.section(&work_section()).expect("it applies").settings, rotated);
 }
 
 #[test]
@@ -191,37 +191,37 @@ fn removal_beats_a_later_concurrent_edit_and_ends_sessions_on_both_sides() {
     cluster.run_ms(5_000);
     // The link fails before the new user is replicated.
     let newcomer = sign_in(&mut cluster, 1, "eva").expect("the provider applies");
-    cluster.split(0, 1, true);
+    cluster.set_partitioned(0, 1, true);
     assert!(cluster.nodes[0].view.user("eva").is_none());
-    remove(&mut cluster, 0, work());
-    assert!(!is_open(&cluster, 0, &before));
+    remove(&mut cluster, 0, work_section());
+    assert!(!is_session_valid(&cluster, 0, &before));
     assert_eq!(sign_in(&mut cluster, 0, "bob").err(), Some(UpstreamFault::Unknown));
 
     save(&mut cluster, 1, provider(json!({ "title": "Work" })));
     let known = sign_in(&mut cluster, 1, "bob").expect("this node has not received the removal");
-    assert!(is_open(&cluster, 1, &newcomer));
+    assert!(is_session_valid(&cluster, 1, &newcomer));
     heal(&mut cluster);
     for index in 0..2 {
-        assert_eq!(offered(&cluster, index), []);
-        assert!([&before, &known, &newcomer].iter().all(|session| !is_open(&cluster, index, session)));
+        assert_eq!(offered_providers(&cluster, index), []);
+        assert!([&before, &known, &newcomer].iter().all(|session| !is_session_valid(&cluster, index, session)));
     }
 
     save(&mut cluster, 1, provider(json!({})));
     let again = sign_in(&mut cluster, 1, "bob").expect("the provider was added again");
     cluster.run_ms(5_000);
     assert_eq!(again.session.sub, before.session.sub);
-    assert!(is_open(&cluster, 0, &again) && !is_open(&cluster, 0, &before));
+    assert!(is_session_valid(&cluster, 0, &again) && !is_session_valid(&cluster, 0, &before));
 }
 
 #[test]
 fn edit_from_before_a_removal_loses_against_the_provider_that_replaced_it() {
     let mut cluster = with_provider();
-    cluster.split(0, 1, true);
-    remove(&mut cluster, 0, work());
+    cluster.set_partitioned(0, 1, true);
+    remove(&mut cluster, 0, work_section());
     save(&mut cluster, 0, provider(json!({ "issuer": "https://new.example" })));
     save(&mut cluster, 1, provider(json!({ "title": "Old" })));
     heal(&mut cluster);
-    assert_eq!(offered(&cluster, 1)[0].issuer, "https://new.example");
+    assert_eq!(offered_providers(&cluster, 1)[0].issuer, "https://new.example");
 }
 
 #[test]
@@ -229,13 +229,13 @@ fn changed_issuer_requires_confirmation_and_keeps_the_accounts() {
     let mut cluster = with_provider();
     let before = sign_in(&mut cluster, 0, "bob").expect("the provider applies");
     let moved = provider(json!({ "issuer": "https://login.work.example" }));
-    let unconfirmed = request(&cluster, 0, work(), moved.clone());
-    assert_eq!(refused(&mut cluster, unconfirmed), SaveSettings::UNCONFIRMED);
+    let unconfirmed = request(&cluster, 0, work_section(), moved.clone());
+    assert_eq!(refused_field(&mut cluster, unconfirmed), SaveSettings::UNCONFIRMED);
     save(&mut cluster, 0, moved);
     let after = sign_in(&mut cluster, 0, "bob").expect("the provider applies");
     assert_eq!(after.session.sub, before.session.sub);
-    remove(&mut cluster, 0, work());
-    assert!(!is_open(&cluster, 0, &after));
+    remove(&mut cluster, 0, work_section());
+    assert!(!is_session_valid(&cluster, 0, &after));
 }
 
 #[test]
@@ -248,7 +248,7 @@ fn changed_servers_or_id_attribute_of_the_directory_require_confirmation() {
         let mut changed = stored.clone();
         changed.values.extend(settings(change).values);
         let unconfirmed = request(&cluster, 0, SectionName::Directory, changed);
-        assert_eq!(refused(&mut cluster, unconfirmed), SaveSettings::UNCONFIRMED);
+        assert_eq!(refused_field(&mut cluster, unconfirmed), SaveSettings::UNCONFIRMED);
     }
     assert!(cluster.nodes[0].view.directory().is_some());
     remove(&mut cluster, 0, SectionName::Directory);
@@ -264,7 +264,7 @@ fn secret_is_kept_only_for_its_server_and_account() {
         (SectionName::Mail, &mail, "password", &["server", "plain", "ca", "user"]),
         (SectionName::Mail, &oauth, "oauth_refresh_token", &["server", "ca", "oauth_token_url", "oauth_client_id"]),
         (SectionName::Directory, &ldap, "password", &["urls", "plain", "ca", "bind_dn"]),
-        (work(), &json!({}), "client_secret", &["type", "issuer", "base_url", "token_endpoint", "client_id"]),
+        (work_section(), &json!({}), "client_secret", &["type", "issuer", "base_url", "token_endpoint", "client_id"]),
     ];
     for (section, values, secret, binding) in cases {
         let stored = SectionSettings { secrets: [(secret.into(), SECRET.into())].into(), ..settings(values.clone()) };
@@ -291,13 +291,13 @@ fn sources_of_users_are_refused_while_an_older_node_is_a_member() {
     cluster.nodes[1].config = Arc::new(Config { without, ..Config::clone(&cluster.nodes[1].config) });
     cluster.boot(1).expect("the disk is intact");
     cluster.run_ms(5_000);
-    assert_eq!(offered(&cluster, 1), []);
+    assert_eq!(offered_providers(&cluster, 1), []);
 
-    let edit = request(&cluster, 0, work(), provider(json!({ "title": "Work" })));
-    assert_eq!(refused(&mut cluster, edit), SaveSettings::UNSUPPORTED);
+    let edit = request(&cluster, 0, work_section(), provider(json!({ "title": "Work" })));
+    assert_eq!(refused_field(&mut cluster, edit), SaveSettings::UNSUPPORTED);
     let pages = request(&cluster, 0, SectionName::Pages, settings(json!({ "name": "Example" })));
     cluster.ask(0, pages).expect("an older node can ignore the branding safely");
-    remove(&mut cluster, 0, work());
+    remove(&mut cluster, 0, work_section());
 }
 
 #[test]
@@ -314,7 +314,7 @@ fn keycloak_realms_are_refused_with_an_older_member_and_exclude_it_once_in_use()
         |cluster: &Cluster| request(cluster, 0, SectionName::Keycloak, settings(json!({ "realms": ["acme"] })));
     restart(&mut cluster, older());
     let early = realms(&cluster);
-    assert_eq!(refused(&mut cluster, early), SaveSettings::UNSUPPORTED);
+    assert_eq!(refused_field(&mut cluster, early), SaveSettings::UNSUPPORTED);
     restart(&mut cluster, Without::default());
     cluster.ask(0, realms(&cluster)).expect("all members support realms");
     restart(&mut cluster, older());
@@ -326,15 +326,15 @@ fn keycloak_realms_are_refused_with_an_older_member_and_exclude_it_once_in_use()
 #[test]
 fn outdated_update_and_one_provider_too_many_are_refused() {
     let mut cluster = with_provider();
-    let outdated = request(&cluster, 0, work(), provider(json!({ "title": "Work" })));
-    remove(&mut cluster, 0, work());
-    assert_eq!(refused(&mut cluster, outdated), SaveSettings::OUTDATED);
+    let outdated = request(&cluster, 0, work_section(), provider(json!({ "title": "Work" })));
+    remove(&mut cluster, 0, work_section());
+    assert_eq!(refused_field(&mut cluster, outdated), SaveSettings::OUTDATED);
     for number in 0..MAX_PROVIDERS {
         let one = request(&cluster, 0, SectionName::Upstream(format!("p{number}")), provider(json!({})));
         cluster.ask(0, one).expect("it is within the limit");
     }
-    let beyond = request(&cluster, 0, work(), provider(json!({})));
-    assert_eq!(refused(&mut cluster, beyond), "section");
+    let beyond = request(&cluster, 0, work_section(), provider(json!({})));
+    assert_eq!(refused_field(&mut cluster, beyond), "section");
 }
 
 #[test]
@@ -343,13 +343,13 @@ fn own_provider_overrides_that_of_the_cluster_and_is_reported_if_it_differs() {
     for (title, differing) in [("Local", vec!["upstream.work"]), ("", vec![])] {
         let local = provider(if title.is_empty() { json!({}) } else { json!({ "title": title }) });
         let config = Config {
-            upstreams: local.provider(&work()).into_iter().collect(),
-            local_sections: [(work().to_string(), local.fingerprint())].into(),
+            upstreams: local.provider(&work_section()).into_iter().collect(),
+            local_sections: [(work_section().to_string(), local.fingerprint())].into(),
             ..Config::clone(&cluster.nodes[1].config)
         };
         cluster.reconfigure(1, config);
         cluster.run_ms(5_000);
-        assert_eq!(offered(&cluster, 1).iter().map(|own| &*own.title).collect::<Vec<_>>(), [title]);
+        assert_eq!(offered_providers(&cluster, 1).iter().map(|own| &*own.title).collect::<Vec<_>>(), [title]);
         assert_eq!(cluster.nodes[0].view.differing_sections().into_keys().collect::<Vec<_>>(), differing);
     }
 }
@@ -372,21 +372,21 @@ fn another_source_of_user_ids_requires_confirmation_once_a_provider_has_users() 
     {
         let mut cluster = with_provider();
         let mut changed = provider(values);
-        cluster.ask(0, request(&cluster, 0, work(), changed.clone())).expect("there are no users yet");
+        cluster.ask(0, request(&cluster, 0, work_section(), changed.clone())).expect("there are no users yet");
         sign_in(&mut cluster, 0, "eva").expect("a new user");
         let claims = [changed.list("claims"), &["name = login".to_owned()]].concat();
         changed.values.insert("claims".into(), SettingValue::List(claims));
-        cluster.ask(0, request(&cluster, 0, work(), changed.clone())).expect("other claims identify no user");
+        cluster.ask(0, request(&cluster, 0, work_section(), changed.clone())).expect("other claims identify no user");
         for is_removed in [false, true] {
             if is_removed {
-                remove(&mut cluster, 0, work());
+                remove(&mut cluster, 0, work_section());
             }
-            for name in [work(), SectionName::Upstream("copy".into())] {
+            for name in [work_section(), SectionName::Upstream("copy".into())] {
                 let request = request(&cluster, 0, name, provider(json!({})));
-                assert_eq!(refused(&mut cluster, request), SaveSettings::UNCONFIRMED);
+                assert_eq!(refused_field(&mut cluster, request), SaveSettings::UNCONFIRMED);
             }
         }
-        cluster.ask(0, request(&cluster, 0, work(), changed)).expect("the provider is restored unchanged");
+        cluster.ask(0, request(&cluster, 0, work_section(), changed)).expect("the provider is restored unchanged");
         save(&mut cluster, 0, provider(json!({})));
     }
 }

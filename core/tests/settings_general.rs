@@ -35,7 +35,7 @@ fn patch(cluster: &Cluster, index: usize, name: &str, values: Value) -> SaveSett
     }
 }
 
-fn set(cluster: &mut Cluster, index: usize, name: &str, values: Value) {
+fn save_section(cluster: &mut Cluster, index: usize, name: &str, values: Value) {
     cluster.ask(index, patch(cluster, index, name, values)).expect("valid settings");
     cluster.run_ms(1_000);
 }
@@ -46,7 +46,7 @@ fn removal(name: &str) -> RemoveSettings {
 
 /// Two nodes with the user eva.
 fn start() -> Cluster {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = Cluster::with_nodes(2);
     let (profile, password) =
         (json!({ "email": "eva@example.org" }), Some(Password::Plain(PASSWORD.to_owned().into())));
     cluster
@@ -74,17 +74,17 @@ fn stricter_values_win_over_later_edits_and_removals_with_and_without_histories(
     for missing in [&[][..], &[Capability::FIELD_MERGE]] {
         let cluster = &mut start();
         restart_without(cluster, missing);
-        set(cluster, 0, "audit", json!({ "retention_days": 400 }));
-        cluster.split(0, 1, true);
-        set(cluster, 0, "audit", json!({ "retention_days": 730 }));
-        set(cluster, 0, "lifetimes", json!({ "access_token_minutes": 2 }));
-        set(cluster, 0, "backups", json!({ "interval_hours": 24, "keep": 10 }));
-        set(cluster, 0, "accounts", json!({ "allow_name_change": false }));
+        save_section(cluster, 0, "audit", json!({ "retention_days": 400 }));
+        cluster.set_partitioned(0, 1, true);
+        save_section(cluster, 0, "audit", json!({ "retention_days": 730 }));
+        save_section(cluster, 0, "lifetimes", json!({ "access_token_minutes": 2 }));
+        save_section(cluster, 0, "backups", json!({ "interval_hours": 24, "keep": 10 }));
+        save_section(cluster, 0, "accounts", json!({ "allow_name_change": false }));
         cluster.ask(1, removal("audit")).unwrap();
-        set(cluster, 1, "lifetimes", json!({ "access_token_minutes": 60, "offline_access_days": 1 }));
-        set(cluster, 1, "backups", json!({ "interval_hours": 48, "keep": 30 }));
-        set(cluster, 1, "accounts", json!({ "allow_email_change": false }));
-        cluster.split(0, 1, false);
+        save_section(cluster, 1, "lifetimes", json!({ "access_token_minutes": 60, "offline_access_days": 1 }));
+        save_section(cluster, 1, "backups", json!({ "interval_hours": 48, "keep": 30 }));
+        save_section(cluster, 1, "accounts", json!({ "allow_email_change": false }));
+        cluster.set_partitioned(0, 1, false);
         cluster.run_ms(60_000);
         for view in cluster.nodes.iter().map(|node| &node.view) {
             assert_eq!(
@@ -100,9 +100,9 @@ fn stricter_values_win_over_later_edits_and_removals_with_and_without_histories(
 #[test]
 fn sign_out_outlasts_a_session_from_a_longer_lifetime() {
     let cluster = &mut start();
-    set(cluster, 0, "lifetimes", json!({ "session_minutes": u64::MAX }));
+    save_section(cluster, 0, "lifetimes", json!({ "session_minutes": u64::MAX }));
     let long = sign_in(cluster, 1);
-    set(cluster, 0, "lifetimes", json!({ "session_minutes": 5, "stay_signed_in_days": 0 }));
+    save_section(cluster, 0, "lifetimes", json!({ "session_minutes": 5, "stay_signed_in_days": 0 }));
     let short = sign_in(cluster, 1);
     assert_eq!([&long, &short].map(|it| it.expires.distance(it.began)), [DAY * 29, Duration::from_secs(300)]);
     assert!(!cluster.nodes[1].view.allows_stay_signed_in());
@@ -120,7 +120,7 @@ fn restricted_user_can_only_verify_the_current_address() {
         user: "eva".into(),
     };
     let pending = cluster.ask(0, request("private@example.net")).unwrap();
-    set(cluster, 1, "accounts", json!({ "allow_name_change": false, "allow_email_change": false }));
+    save_section(cluster, 1, "accounts", json!({ "allow_name_change": false, "allow_email_change": false }));
     assert_eq!(cluster.ask(0, confirm(pending)).err(), Some(EmailLinkFault::Invalid));
     assert!(cluster.ask(0, request("private@example.net")).is_err());
     assert!(cluster.ask(0, SetDisplayName { session: session.clone(), name: "Boss".into() }).is_err());
@@ -133,10 +133,10 @@ fn only_restrictions_are_refused_with_an_older_member_and_exclude_it() {
     let (cluster, older) = (&mut start(), [Capability::GENERAL_SETTINGS]);
     restart_without(cluster, &older);
     assert!(cluster.ask(0, patch(cluster, 0, "lifetimes", json!({ "session_minutes": 60 }))).is_err());
-    set(cluster, 0, "backups", json!({ "interval_hours": 24 }));
-    set(cluster, 0, "audit", json!({ "retention_days": 730 }));
+    save_section(cluster, 0, "backups", json!({ "interval_hours": 24 }));
+    save_section(cluster, 0, "audit", json!({ "retention_days": 730 }));
     restart_without(cluster, &[]);
-    set(cluster, 0, "accounts", json!({ "allow_name_change": false }));
+    save_section(cluster, 0, "accounts", json!({ "allow_name_change": false }));
     restart_without(cluster, &older);
     assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 1);
     cluster.ask(0, removal("accounts")).unwrap();
@@ -165,7 +165,7 @@ fn effective_credential_changes_notify_the_former_address_once() {
     let edit =
         |profile, hash: &str| EditUser { name: "eva".into(), profile, password: Some(Password::Hash(hash.into())) };
     cluster.ask(0, edit(json!({}), "while notifications are off")).unwrap();
-    set(cluster, 0, "accounts", json!({ "notify_credential_changes": true }));
+    save_section(cluster, 0, "accounts", json!({ "notify_credential_changes": true }));
     cluster.ask(0, ResetFactors { name: "eva".into() }).unwrap();
     cluster.ask(0, edit(json!({ "email": "other@example.org", "email_verified": true }), "second")).unwrap();
     cluster.ask(0, DeleteUser { name: "eva".into() }).unwrap();
@@ -181,6 +181,6 @@ fn effective_credential_changes_notify_the_former_address_once() {
 fn backups_from_a_fast_clock_neither_postpone_nor_displace_others() {
     let (schedule, day) = (BackupSchedule { interval: DAY * 2, keep: 2 }, |count: u32| Wall(0).after(DAY * count));
     let existing = [5, 900, 1, 901, 3].map(day);
-    assert!(!schedule.is_due(&existing, day(6)) && schedule.is_due(&existing, day(7)));
+    assert!(!schedule.is_backup_due(&existing, day(6)) && schedule.is_backup_due(&existing, day(7)));
     assert_eq!(schedule.expired_backups(&existing, day(5)), [day(1)]);
 }

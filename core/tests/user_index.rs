@@ -4,8 +4,8 @@ use symbolon_core::state::{Group, Membership, Profile, Sub, UserIndex, UserRange
 
 use crate::oauth_fixture::*;
 
-const FIRST: [&str; 8] = ["Ada", "Zoë", "Jörg", "Maria", "Anna-Lena", "Christina", "Wei", "Olga Maria"];
-const LAST: [&str; 8] = ["Smith", "Müller", "García", "de la Cruz", "Nguyen", "Łukasz", "Christie", "Ivanov"];
+const FIRST_NAMES: [&str; 8] = ["Ada", "Zoë", "Jörg", "Maria", "Anna-Lena", "Christina", "Wei", "Olga Maria"];
+const LAST_NAMES: [&str; 8] = ["Smith", "Müller", "García", "de la Cruz", "Nguyen", "Łukasz", "Christie", "Ivanov"];
 const GROUPS: [&str; 3] = ["board", "staff", "Ärzte"];
 const SEARCHES: [(&str, &str); 14] = [
     ("", ""),
@@ -26,26 +26,28 @@ const SEARCHES: [(&str, &str); 14] = [
 
 struct Fixture {
     world: World,
-    drawn: u64,
+    rng_state: u64,
 }
 
 impl Fixture {
     fn new() -> Fixture {
         let mut world = World::new();
         GROUPS.iter().for_each(|group| world.put(group, &Group::default()));
-        Fixture { world, drawn: 1 }
+        Fixture { world, rng_state: 1 }
     }
 
     fn random_below(&mut self, below: usize) -> usize {
-        self.drawn = self.drawn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.drawn >> 33) as usize % below
+        self.rng_state =
+            self.rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (self.rng_state >> 33) as usize % below
     }
 
     /// Adds a user, or renames an existing one.
     fn put(&mut self, number: usize) {
         let login_name =
             if number.is_multiple_of(7) { format!("Person {number}") } else { format!("person-{number:07}") };
-        let (first, last) = (FIRST[self.random_below(FIRST.len())], LAST[self.random_below(LAST.len())]);
+        let (first, last) =
+            (FIRST_NAMES[self.random_below(FIRST_NAMES.len())], LAST_NAMES[self.random_below(LAST_NAMES.len())]);
         let name = Some(format!("{first} {last} {}", number % 100));
         let email = Some(format!("{}.{number}@example.org", first.to_lowercase().replace(' ', ".")));
         self.world.put(&login_name, &Profile { name, email, ..Profile::default() });
@@ -103,35 +105,35 @@ impl Fixture {
 
 #[test]
 fn indexed_search_matches_full_scan_after_changes() {
-    let mut people = Fixture::new();
-    let mut index = UserIndex::from_view(&people.world.view);
-    people.assert_matches(&mut index);
+    let mut fixture = Fixture::new();
+    let mut index = UserIndex::from_view(&fixture.world.view);
+    fixture.assert_matches(&mut index);
     for round in 0..12 {
         for _ in 0..100 {
-            let number = people.random_below(1200);
-            if people.random_below(3) == 0 { people.delete(number) } else { people.put(number) }
+            let number = fixture.random_below(1200);
+            if fixture.random_below(3) == 0 { fixture.delete(number) } else { fixture.put(number) }
         }
         if round % 3 == 2 {
-            let all = people.world.view.cells.vector().clone();
-            assert!(!people.world.view.cells.drop_empty(&[&all]).is_empty(), "who was deleted is forgotten");
+            let all = fixture.world.view.cells.vector().clone();
+            assert!(!fixture.world.view.cells.drop_empty(&[&all]).is_empty(), "who was deleted is forgotten");
         }
-        people.assert_matches(&mut index);
-        people.assert_matches(&mut UserIndex::from_view(&people.world.view));
+        fixture.assert_matches(&mut index);
+        fixture.assert_matches(&mut UserIndex::from_view(&fixture.world.view));
     }
 }
 
 #[test]
 fn search_for_a_rare_name_reads_few_profiles() {
-    let mut people = Fixture::new();
-    (1..3000).for_each(|number| people.put(number));
-    let mut index = UserIndex::from_view(&people.world.view);
+    let mut fixture = Fixture::new();
+    (1..3000).for_each(|number| fixture.put(number));
+    let mut index = UserIndex::from_view(&fixture.world.view);
     let name = Some("Ada Lovelace".to_owned());
-    people.world.put("person-0001234", &Profile { name, ..Profile::default() });
-    index.update(&people.world.view);
+    fixture.world.put("person-0001234", &Profile { name, ..Profile::default() });
+    index.update(&fixture.world.view);
     for (search, found) in [(("lovel", ""), 1), (("nobody at all", ""), 0), (("", "board"), 14)] {
         let parts = index.candidate_ranges(search.0, search.1, "");
-        assert_eq!(people.find(search, &parts).len(), found, "{search:?}");
-        let read = people.find(("", ""), &parts).len();
+        assert_eq!(fixture.find(search, &parts).len(), found, "{search:?}");
+        let read = fixture.find(("", ""), &parts).len();
         assert!(read <= 40 * (found + 2), "{search:?}: {read} of 3000 profiles");
     }
 }

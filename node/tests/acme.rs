@@ -12,16 +12,17 @@ use serde_json::json;
 use symbolon_server::config::acme::{ChallengeKind, MAX_NAMES, is_public_name};
 use symbolon_server::config::{self, Settings};
 use symbolon_server::pki::acme::AcmeSection;
-use symbolon_server::pki::tls::{self, ACME_TLS, AcmeCertificate};
+use symbolon_server::pki::tls::{self, ACME_TLS_ALPN, AcmeCertificate};
 use symbolon_server::storage::backup::node_files;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::common::{TEST_TIMEOUT, TestNode, at, directory, free_address, settings, symbolon};
+use crate::common::{TEST_TIMEOUT, TestNode, free_address, init_node_dir, path_in, settings, symbolon};
 
 const NAME: &str = "id.example.org";
-const ENABLED: &str = "[cluster]\nissuer = \"https://ID.example.org:8443/auth\"\n[acme]\nenabled = true\n";
+const ACME_ENABLED_CONFIG: &str =
+    "[cluster]\nissuer = \"https://ID.example.org:8443/auth\"\n[acme]\nenabled = true\n";
 
 fn parse(text: &str) -> Result<Settings, Vec<String>> {
     config::parse(Path::new("symbolon.toml"), text, [])
@@ -37,7 +38,7 @@ fn environment(directory: &str) -> Vec<(&'static str, &str)> {
     ]
 }
 
-async fn presented(
+async fn presented_certificate(
     world: &TestNode,
     client: Arc<ClientConfig>,
     name: &'static str,
@@ -63,11 +64,13 @@ async fn wait_for_alarm(world: &TestNode, name: &str) {
 
 #[test]
 fn options_have_defaults_and_invalid_ones_name_their_key() {
-    let acme = parse(&format!("{ENABLED}accept_terms = true\nchallenge = \"http-01\"")).expect("it is valid").acme;
+    let acme = parse(&format!("{ACME_ENABLED_CONFIG}accept_terms = true\nchallenge = \"http-01\""))
+        .expect("it is valid")
+        .acme;
     assert_eq!((acme.names, acme.challenge), (vec![NAME.to_owned()], ChallengeKind::Http));
     assert_eq!(acme.http_listen, "127.0.0.1:80".parse().ok());
 
-    assert_eq!(parse(ENABLED).err(), Some(vec!["acme.accept_terms".to_owned()]));
+    assert_eq!(parse(ACME_ENABLED_CONFIG).err(), Some(vec!["acme.accept_terms".to_owned()]));
     assert_eq!(parse("[acme]\nenabled = true\naccept_terms = true").err(), Some(vec!["acme.names".to_owned()]));
     let too_many = format!("names = {:?}", (0..=MAX_NAMES).map(|n| format!("n{n}.example.org")).collect::<Vec<_>>());
     for (line, key) in [
@@ -83,7 +86,7 @@ fn options_have_defaults_and_invalid_ones_name_their_key() {
         ("eab_key_id = \"key-1\"", "acme.eab_key_id"),
         ("[http]\nplain = true", "acme.enabled"),
     ] {
-        let problems = parse(&format!("{ENABLED}accept_terms = true\n{line}")).err();
+        let problems = parse(&format!("{ACME_ENABLED_CONFIG}accept_terms = true\n{line}")).err();
         assert_eq!(problems, Some(vec![key.to_owned()]), "{line}");
     }
 }
@@ -98,18 +101,18 @@ fn only_dns_names_under_a_public_domain_count_as_public() {
 
 #[tokio::test]
 async fn public_names_get_the_acme_certificate_unless_the_client_trusts_the_cluster_ca() {
-    let (dir, url) = (directory(), format!("https://{}/dir", free_address()));
+    let (dir, url) = (init_node_dir(), format!("https://{}/dir", free_address()));
     let environment = environment(&url);
-    let made = rcgen::generate_simple_self_signed([NAME, "localhost", "old.example.org"].map(String::from));
-    let made = made.expect("a certificate");
+    let generated = rcgen::generate_simple_self_signed([NAME, "localhost", "old.example.org"].map(String::from));
+    let generated = generated.expect("a certificate");
     let path = settings(dir.path(), &environment).acme_certificate_file();
-    std::fs::write(&path, made.signing_key.serialize_pem() + &made.cert.pem()).expect("our directory");
+    std::fs::write(&path, generated.signing_key.serialize_pem() + &generated.cert.pem()).expect("our directory");
     let acme = AcmeCertificate::read(&path).expect("it is valid").expect("it exists").leaf().clone();
     let world = TestNode::start_in(dir, &environment).await;
     let mut reloader = world.node.reloader(world.settings.clone());
 
-    let (ca, anybody) = (world.ca(), tls::for_peers(None).expect("a client"));
-    let peer = tls::for_peers(Some(&ca)).expect("a client");
+    let (ca, anybody) = (world.ca_path(), tls::peer_client_config(None).expect("a client"));
+    let peer = tls::peer_client_config(Some(&ca)).expect("a client");
     let command = tls::pinned_client(&world.settings.tls_cert, Some(&ca)).expect("a client");
     for _ in 0..2 {
         for (client, name, is_acme) in [
@@ -123,18 +126,19 @@ async fn public_names_get_the_acme_certificate_unless_the_client_trusts_the_clus
             // Each handshake needs its own session cache, or it would resume the previous one.
             let mut client = ClientConfig::clone(client);
             client.resumption = rustls::client::Resumption::disabled();
-            let seen = presented(&world, Arc::new(client), name).await.expect("a handshake");
+            let seen = presented_certificate(&world, Arc::new(client), name).await.expect("a handshake");
             assert_eq!(seen == acme, is_acme, "{name}");
         }
         reloader.reload(&world.settings).await.expect("a reload");
     }
     let both = world.dir.path().join("both.pem");
-    std::fs::write(&both, std::fs::read_to_string(&ca).expect("the CA") + &made.cert.pem()).expect("our directory");
+    std::fs::write(&both, std::fs::read_to_string(&ca).expect("the CA") + &generated.cert.pem())
+        .expect("our directory");
     let client = tls::node_client_config(Some(&both)).expect("a client");
-    assert_eq!(presented(&world, client, NAME).await, Some(acme), "tls.cert does not cover the name");
+    assert_eq!(presented_certificate(&world, client, NAME).await, Some(acme), "tls.cert does not cover the name");
     let mut validator = ClientConfig::clone(&anybody);
-    validator.alpn_protocols = vec![ACME_TLS.to_vec()];
-    assert_eq!(presented(&world, Arc::new(validator), NAME).await, None, "no challenge is open");
+    validator.alpn_protocols = vec![ACME_TLS_ALPN.to_vec()];
+    assert_eq!(presented_certificate(&world, Arc::new(validator), NAME).await, None, "no challenge is open");
 
     // LDAP apps may therefore see either certificate.
     world.login("alice", "alice123").await.expect(200);
@@ -153,7 +157,7 @@ async fn public_names_get_the_acme_certificate_unless_the_client_trusts_the_clus
 
 #[tokio::test]
 async fn retry_after_outlasts_a_reload_and_a_restart_while_the_cluster_certificate_is_served() {
-    let (dir, listener) = (directory(), TcpListener::bind("127.0.0.1:0").await.expect("a port"));
+    let (dir, listener) = (init_node_dir(), TcpListener::bind("127.0.0.1:0").await.expect("a port"));
     let url = format!("https://{}/dir", listener.local_addr().expect("it is bound"));
     let (own, requests) = (settings(dir.path(), &[]), Arc::new(AtomicUsize::new(0)));
     let acceptor = TlsAcceptor::from(tls::load_server_tls(&own.tls_cert, &own.tls_key).expect("TLS").config.clone());
@@ -174,7 +178,9 @@ async fn retry_after_outlasts_a_reload_and_a_restart_while_the_cluster_certifica
         let world = TestNode::start_in(dir, &environment).await;
         wait_for_alarm(&world, "acme_failed").await;
         world.node.reloader(world.settings.clone()).reload(&world.settings).await.expect("a reload");
-        assert!(presented(&world, tls::for_peers(None).expect("a client"), NAME).await.is_some());
+        assert!(
+            presented_certificate(&world, tls::peer_client_config(None).expect("a client"), NAME).await.is_some()
+        );
         let metrics = String::from_utf8(world.get("/metrics").await.body.to_vec()).expect("text");
         let next = metrics.lines().find_map(|line| line.strip_prefix("symbolon_acme_next_order_timestamp_seconds "));
         let wait_s =
@@ -190,7 +196,7 @@ async fn retry_after_outlasts_a_reload_and_a_restart_while_the_cluster_certifica
 fn init_writes_the_section_and_like_inherits_it_without_the_hook_and_the_own_host() {
     let dir = tempfile::tempdir().expect("a directory");
     let init = |name: &str, flags: &str| {
-        let home = at(dir.path(), name);
+        let home = path_in(dir.path(), name);
         let flags = flags.replace("DIR", &dir.path().display().to_string());
         let output = symbolon(&[vec!["init", &home], flags.split(' ').collect()].concat());
         output
@@ -203,7 +209,7 @@ fn init_writes_the_section_and_like_inherits_it_without_the_hook_and_the_own_hos
         assert!(init("refused", &format!("{base}{flags}")).is_none(), "{flags}");
         assert!(!dir.path().join("refused").exists());
     }
-    assert!(symbolon(&["certificate", "authority", &at(dir.path(), "ca")]).status.success());
+    assert!(symbolon(&["certificate", "authority", &path_in(dir.path(), "ca")]).status.success());
     let flags = format!(
         "{base} --acme --acme-accept-terms --acme-challenge dns-01 --acme-dns-hook DIR/hook --acme-ca DIR/ca/ca.pem \
          --address https://n1.example.org --acme-name id.example.org --acme-name n1.example.org"

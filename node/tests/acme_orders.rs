@@ -6,7 +6,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value, json};
-use symbolon_server::pki::authority::{self, CertificateAuthority, P256};
+use symbolon_server::pki::authority::{self, CertificateAuthority, P256PublicKey};
 use symbolon_server::pki::tls;
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
@@ -17,12 +17,12 @@ use tokio_rustls::TlsAcceptor;
 use x509_cert::der::Decode;
 use x509_cert::request::CertReq;
 
-use crate::common::{TEST_TIMEOUT, TestNode, at, directory, free_address, settings};
+use crate::common::{TEST_TIMEOUT, TestNode, free_address, init_node_dir, path_in, settings};
 
 const NAME: &str = "id.example.org";
 
 #[derive(Default)]
-struct State {
+struct MockCaState {
     url: String,
     /// The response for this path is replaced by this status and `Retry-After`. The request still takes effect.
     fault: Option<(&'static str, u16, u32)>,
@@ -32,7 +32,7 @@ struct State {
     issues_due: bool,
 }
 
-impl State {
+impl MockCaState {
     fn body(&mut self, path: &str, payload: &Value) -> String {
         let url = |path: &str| format!("{}/{path}", self.url);
         match path {
@@ -54,7 +54,8 @@ impl State {
             }
             "finalize" => {
                 let request = CertReq::from_der(&decode(&payload["csr"])).expect("a CSR");
-                let key = P256(request.info.public_key.subject_public_key.raw_bytes().try_into().expect("P-256"));
+                let key =
+                    P256PublicKey(request.info.public_key.subject_public_key.raw_bytes().try_into().expect("P-256"));
                 let length = Duration::from_secs(if self.issues_due { 300 } else { 86_400 });
                 let validity = authority::validity_from_now(SystemClock::default().now().wall, length);
                 let issued =
@@ -86,7 +87,7 @@ fn decode(text: &Value) -> Vec<u8> {
     URL_SAFE_NO_PAD.decode(text.as_str().unwrap_or_default()).expect("base64url")
 }
 
-async fn serve(acceptor: TlsAcceptor, stream: TcpStream, state: Arc<Mutex<State>>) -> std::io::Result<()> {
+async fn serve(acceptor: TlsAcceptor, stream: TcpStream, state: Arc<Mutex<MockCaState>>) -> std::io::Result<()> {
     let (mut stream, mut head) = (acceptor.accept(stream).await?, String::new());
     while !head.ends_with("\r\n\r\n") {
         head.push(stream.read_u8().await?.into());
@@ -100,17 +101,17 @@ async fn serve(acceptor: TlsAcceptor, stream: TcpStream, state: Arc<Mutex<State>
 }
 
 struct MockCa {
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<MockCaState>>,
     dir: TempDir,
 }
 
 impl MockCa {
     async fn start(fault: Option<(&'static str, u16, u32)>) -> MockCa {
-        let (dir, listener) = (directory(), TcpListener::bind("127.0.0.1:0").await.expect("a port"));
+        let (dir, listener) = (init_node_dir(), TcpListener::bind("127.0.0.1:0").await.expect("a port"));
         let (own, url) = (settings(dir.path(), &[]), format!("https://{}", listener.local_addr().expect("a port")));
         let acceptor =
             TlsAcceptor::from(tls::load_server_tls(&own.tls_cert, &own.tls_key).expect("TLS").config.clone());
-        let state = Arc::new(Mutex::new(State { url, fault, ..State::default() }));
+        let state = Arc::new(Mutex::new(MockCaState { url, fault, ..MockCaState::default() }));
         let shared = state.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -120,12 +121,12 @@ impl MockCa {
         MockCa { state, dir }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, MockCaState> {
         self.state.lock().expect("no panic")
     }
 
     async fn node(&self, dir: TempDir, profile: &str) -> TestNode {
-        let (url, ca) = (format!("{}/directory", self.state().url), at(self.dir.path(), "node/tls/ca.pem"));
+        let (url, ca) = (format!("{}/directory", self.state().url), path_in(self.dir.path(), "node/tls/ca.pem"));
         let listen = free_address().to_string();
         let environment = [
             ("SYMBOLON_CLUSTER__ISSUER", "https://id.example.org"),
@@ -149,20 +150,20 @@ async fn wait_for_metric(world: &TestNode, line: &str) {
     tokio::time::timeout(TEST_TIMEOUT, waiting).await.expect(line);
 }
 
-const ISSUED: &str = "symbolon_acme_orders_total{outcome=\"ok\"} 1";
-const FAILED: &str = "symbolon_alarm{alarm=\"acme_failed\"} 1";
+const ISSUED_METRIC: &str = "symbolon_acme_orders_total{outcome=\"ok\"} 1";
+const FAILED_METRIC: &str = "symbolon_alarm{alarm=\"acme_failed\"} 1";
 
 #[tokio::test]
 async fn finalized_order_is_resumed_after_a_restart_unless_the_ca_lost_it() {
     let case = async |path, status, expected: usize| {
         let ca = MockCa::start(Some((path, status, 0))).await;
-        let world = ca.node(directory(), "").await;
-        wait_for_metric(&world, FAILED).await;
+        let world = ca.node(init_node_dir(), "").await;
+        wait_for_metric(&world, FAILED_METRIC).await;
         let dir = world.stop().await;
         let before = ca.state().certificates.len();
         ca.state().fault = None;
         let world = ca.node(dir, "").await;
-        wait_for_metric(&world, ISSUED).await;
+        wait_for_metric(&world, ISSUED_METRIC).await;
         assert_eq!(ca.state().certificates.len() - before, expected, "{path} {status}");
         world.stop().await;
     };
@@ -173,11 +174,11 @@ async fn finalized_order_is_resumed_after_a_restart_unless_the_ca_lost_it() {
 
 #[tokio::test]
 async fn retry_after_on_renewal_information_does_not_delay_a_renewal() {
-    let (ca, mut dir) = (MockCa::start(Some(("renewalInfo", 503, 21_600))).await, directory());
+    let (ca, mut dir) = (MockCa::start(Some(("renewalInfo", 503, 21_600))).await, init_node_dir());
     ca.state().issues_due = true;
     for _ in 0..2 {
         let world = ca.node(dir, "").await;
-        wait_for_metric(&world, ISSUED).await;
+        wait_for_metric(&world, ISSUED_METRIC).await;
         dir = world.stop().await;
     }
     assert!(ca.state().order["replaces"].is_string());
@@ -186,8 +187,8 @@ async fn retry_after_on_renewal_information_does_not_delay_a_renewal() {
 #[tokio::test]
 async fn unreadable_account_is_kept_while_no_order_is_due() {
     let ca = MockCa::start(None).await;
-    let world = ca.node(directory(), "").await;
-    wait_for_metric(&world, ISSUED).await;
+    let world = ca.node(init_node_dir(), "").await;
+    wait_for_metric(&world, ISSUED_METRIC).await;
     let dir = world.stop().await;
     let path = settings(dir.path(), &[]).acme_account_file();
     // Even root cannot read a link to itself.
@@ -201,9 +202,9 @@ async fn unreadable_account_is_kept_while_no_order_is_due() {
 
 #[tokio::test]
 async fn changed_profile_is_ordered_only_if_the_ca_offers_it() {
-    let (ca, mut dir) = (MockCa::start(None).await, directory());
+    let (ca, mut dir) = (MockCa::start(None).await, init_node_dir());
     for (profile, outcome, ordered) in
-        [("shortlived", ISSUED, Some("shortlived")), ("", ISSUED, None), ("other", FAILED, None)]
+        [("shortlived", ISSUED_METRIC, Some("shortlived")), ("", ISSUED_METRIC, None), ("other", FAILED_METRIC, None)]
     {
         let world = ca.node(dir, profile).await;
         wait_for_metric(&world, outcome).await;
@@ -215,17 +216,17 @@ async fn changed_profile_is_ordered_only_if_the_ca_offers_it() {
 #[tokio::test]
 async fn node_without_a_certificate_fails_only_readyz_and_only_while_a_peer_can_serve() {
     let (working, limited) = (MockCa::start(None).await, MockCa::start(Some(("newOrder", 429, 7200))).await);
-    let (peer, node) = (working.node(directory(), "").await, limited.node(directory(), "").await);
+    let (peer, node) = (working.node(init_node_dir(), "").await, limited.node(init_node_dir(), "").await);
     for (one, other) in [(&peer, &node), (&node, &peer)] {
         one.login("alice", "alice123").await.expect(200);
-        one.pin(other).await;
+        one.pin_peer(other).await;
     }
     wait_for_metric(&node, "symbolon_not_ready{reason=\"no_trusted_certificate\"} 1").await;
     node.get("/readyz").await.expect(503);
     node.login("alice", "alice123").await.expect(200);
     // The peer is still reachable, but no longer ready.
     peer.node.handle.begin_drain();
-    node.ready().await;
+    node.wait_until_ready().await;
     node.stop().await;
     peer.stop().await;
 }

@@ -9,7 +9,7 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::AuditEntry;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TestNode, TestResponse, directory};
+use crate::common::{TestNode, TestResponse, init_node_dir};
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef01234567";
 /// The password of alice and bob.
@@ -29,7 +29,7 @@ impl Api {
 
     async fn with_issuer(issuer: &str) -> Api {
         let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", issuer)];
-        let world = TestNode::start_in(directory(), &options).await;
+        let world = TestNode::start_in(init_node_dir(), &options).await;
         let cookie =
             |answer: TestResponse| answer.header("set-cookie").split(';').next().expect("a cookie").to_owned();
         let bob = cookie(world.login("bob", PASSWORD).await.expect(200));
@@ -87,7 +87,7 @@ impl Api {
     }
 
     /// Follows the links of a list, and returns its entries.
-    async fn follow(&self, path: &str, field: &str) -> Vec<Value> {
+    async fn fetch_all_pages(&self, path: &str, field: &str) -> Vec<Value> {
         let (mut url, mut entries) = (format!("/api/admin/{path}"), Vec::new());
         for _ in 0..100 {
             let answer = self.send(&self.alice, "GET", &url, String::new()).await.expect(200);
@@ -107,7 +107,7 @@ impl Api {
 #[track_caller]
 fn assert_refused(answer: TestResponse, name: &str, context: &str) {
     assert_eq!(answer.status, 400, "{context}: {answer:?}");
-    let message = answer.error(400, "invalid").json()["message"].to_string();
+    let message = answer.expect_error(400, "invalid").json()["message"].to_string();
     assert!(message.contains(name), "{context}: {message} does not name {name}");
 }
 
@@ -122,7 +122,7 @@ async fn every_route_refuses_unknown_parameters_and_unused_bodies_after_authoriz
             let (method, url) = (method.to_uppercase(), pattern.replace(['{', '}'], ""));
             let (context, misspelled) = (format!("{method} {pattern}"), format!("{url}?colour=red"));
             assert_refused(api.send(&api.alice, &method, &misspelled, String::new()).await, "colour", &context);
-            api.send(&api.bob, &method, &misspelled, String::new()).await.error(403, "not_an_admin");
+            api.send(&api.bob, &method, &misspelled, String::new()).await.expect_error(403, "not_an_admin");
             if operation.get("requestBody").is_none() {
                 assert_refused(api.send(&api.alice, &method, &url, r#"{"a": 1}"#.into()).await, "body", &context);
             }
@@ -202,7 +202,7 @@ async fn groups_in_an_update_replace_all_memberships_or_none() {
 
     let before = api.get("users/bob").await;
     let unknown = json!({ "name": "Bob", "groups": ["staff", "undefined"] });
-    api.call("PUT", "users/bob", &unknown).await.error(404, "not_found");
+    api.call("PUT", "users/bob", &unknown).await.expect_error(404, "not_found");
     assert_eq!(api.get("users/bob").await, before);
     api.put("users/bob", &json!({ "groups": ["staff"] })).await;
     api.put("users/bob", &json!({ "name": "Bob" })).await;
@@ -314,17 +314,21 @@ async fn every_list_links_to_its_next_page_until_it_is_complete() {
         .into_iter()
         .chain(CollectionInfo::crud_collections().map(|(kind, _)| kind.name));
     for (path, field) in named.map(|name| (name, name)).chain([("groups/staff/members", "members")]) {
-        let all = api.follow(path, field).await;
+        let all = api.fetch_all_pages(path, field).await;
         assert!(all.len() >= 3, "{path}");
         for limit in [0, 1, 2, all.len(), 5000] {
-            assert_eq!(api.follow(&format!("{path}?limit={limit}"), field).await, all, "{path}, limit {limit}");
+            assert_eq!(
+                api.fetch_all_pages(&format!("{path}?limit={limit}"), field).await,
+                all,
+                "{path}, limit {limit}"
+            );
         }
         assert!(api.get(&format!("{path}?limit={}", all.len())).await["next"].is_null(), "{path}");
     }
     assert!(api.get("keys?limit=0").await["next"].is_string());
-    let members = api.follow("groups/staff/members", "members").await;
+    let members = api.fetch_all_pages("groups/staff/members", "members").await;
     assert_eq!(members.iter().map(|user| &user["username"]).collect::<Vec<_>>(), ["a", "b&c", "bob", "d"]);
-    api.call("GET", "groups/undefined/members", &Value::Null).await.error(404, "not_found");
+    api.call("GET", "groups/undefined/members", &Value::Null).await.expect_error(404, "not_found");
 }
 
 #[tokio::test]
@@ -347,7 +351,7 @@ async fn audit_pages_return_each_entry_once_within_the_time_range() {
             let expected: Vec<String> = numbers.rev().map(|number| format!("paged {number}")).collect();
             for limit in [0, 1, 3, 4, 1000] {
                 let path = format!("audit?subject=paged&limit={limit}{nodes}{range}");
-                let lines = api.follow(&path, "lines").await;
+                let lines = api.fetch_all_pages(&path, "lines").await;
                 let subjects: Vec<&str> = lines.iter().filter_map(|line| line["subject"].as_str()).collect();
                 assert_eq!(subjects, expected, "{path}");
             }

@@ -5,13 +5,13 @@ use std::process::Output;
 use serde_json::{Value, json};
 
 use crate::common::solo::SingleNode;
-use crate::common::trio::with_input;
-use crate::common::{at, symbolon};
+use crate::common::trio::run_with_input;
+use crate::common::{path_in, symbolon};
 
 /// A loopback URL for commands that must refuse it before they connect.
 const URL: &str = "https://127.0.0.1:1";
 
-fn words(line: &str) -> Vec<&str> {
+fn split_args(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
@@ -32,8 +32,8 @@ fn assert_usage_error(output: &Output, name: &str) {
 #[test]
 fn flags_that_do_not_apply_are_refused_by_name() {
     let dir = tempfile::tempdir().expect("a directory");
-    let path = at(dir.path(), "unused");
-    let run = |line: &str| symbolon(&words(&line.replace("URL", URL).replace("PATH", &path)));
+    let path = path_in(dir.path(), "unused");
+    let run = |line: &str| symbolon(&split_args(&line.replace("URL", URL).replace("PATH", &path)));
     for command in [
         "serve --dir PATH",
         "init PATH",
@@ -69,9 +69,9 @@ fn flags_that_cannot_change_the_outcome_get_a_warning() {
     let url = format!("--url {URL}");
     let flags = documents.iter().chain(&others).flat_map(|command| [(&*url, command), ("--config none", command)]);
     for (flag, command) in flags.chain(documents.iter().map(|command| ("--json", command))) {
-        let output = symbolon(&words(&format!("{flag} {command}")));
-        assert!(output.status.success() && text(&output.stderr).contains(words(flag)[0]), "{flag} {command}");
-        assert!(output.stdout == symbolon(&words(command)).stdout, "{flag} {command}");
+        let output = symbolon(&split_args(&format!("{flag} {command}")));
+        assert!(output.status.success() && text(&output.stderr).contains(split_args(flag)[0]), "{flag} {command}");
+        assert!(output.stdout == symbolon(&split_args(command)).stdout, "{flag} {command}");
     }
 }
 
@@ -80,7 +80,7 @@ fn offline_commands_print_json() {
     let dir = tempfile::tempdir().expect("a directory");
     let run = |line: &str| {
         let line = format!("--json {}", line.replace("DIR", &dir.path().display().to_string()));
-        json_of(&with_input(&words(&line), "a password\n"))
+        json_of(&run_with_input(&split_args(&line), "a password\n"))
     };
     let first = run("init DIR/n1");
     for field in ["name", "node_id", "config", "administrator", "password", "cluster_key"] {
@@ -102,7 +102,7 @@ fn offline_commands_print_json() {
 #[test]
 fn fields_are_applied_or_refused_by_name() {
     let node = SingleNode::start("");
-    let run = |line: &str| node.run_json(&words(line), "");
+    let run = |line: &str| node.run_json(&split_args(line), "");
     run("client add Notes client_id=notes");
     for (line, name) in [
         ("user set bob nickname=a nickname=b", "nickname"),
@@ -118,21 +118,21 @@ fn fields_are_applied_or_refused_by_name() {
         ("app settings notes --as compose", "--as"),
         ("audit --since 1h --until 2h", "--until"),
     ] {
-        assert_usage_error(&node.run(&words(line), ""), name);
+        assert_usage_error(&node.run(&split_args(line), ""), name);
     }
-    assert!(!node.run(&words("app show plain"), "").status.success(), "a refused app is not registered");
+    assert!(!node.run(&split_args("app show plain"), "").status.success(), "a refused app is not registered");
     assert!(run("app set notes for-=staff")["for"].is_null(), "an app without a rule stays open");
-    let warning = node.run(&words("app set notes for-=staff"), "").stderr;
+    let warning = node.run(&split_args("app set notes for-=staff"), "").stderr;
     assert!(String::from_utf8_lossy(&warning).contains("for-= has no effect"));
     run("user add Tom username=tom password=secret");
-    assert_eq!(node.run_json(&words("user set tom --password"), "secret\n")["changed"], false);
+    assert_eq!(node.run_json(&split_args("user set tom --password"), "secret\n")["changed"], false);
 
     let invite = "user invite eva email=eva@example.org claims.floor=3 --group staff";
     assert!(run(invite)["link"].is_string() && run(invite)["link"].is_string());
     for (line, name) in
         [("user invite eva --email e@example.org", "email"), ("user invite eva --group admins", "groups")]
     {
-        assert!(node.run_failing(&words(line)).contains(name), "{line}");
+        assert!(node.run_failing(&split_args(line)).contains(name), "{line}");
     }
     assert!(run("user revoke-sessions misspelled")["warning"].is_string());
 }
@@ -140,7 +140,7 @@ fn fields_are_applied_or_refused_by_name() {
 #[test]
 fn repeated_commands_report_that_nothing_changed() {
     let node = SingleNode::start("");
-    node.run_json(&words("client add Notes client_id=notes"), "");
+    node.run_json(&split_args("client add Notes client_id=notes"), "");
     let resources = [
         ("group", "crew", "description=Crew claims.quota=5"),
         ("user", "bob", "email=bob@example.org email_verified=yes address.locality=Wien claims.roles=a,b"),
@@ -161,7 +161,7 @@ fn repeated_commands_report_that_nothing_changed() {
     ];
     for line in updates.iter().map(String::as_str).chain(others) {
         for is_repeated in [false, true] {
-            let output = node.run(&words(line), "");
+            let output = node.run(&split_args(line), "");
             assert!(output.status.success(), "{line}: {output:?}");
             assert_eq!(text(&output.stdout).starts_with("nothing changed"), is_repeated, "{line}: {output:?}");
         }
@@ -183,7 +183,7 @@ fn repeated_commands_report_that_nothing_changed() {
 #[test]
 fn group_commands_list_and_change_several_members() {
     let node = SingleNode::start("");
-    let run = |line: &str| node.run_json(&words(line), "");
+    let run = |line: &str| node.run_json(&split_args(line), "");
     let each = |list: Value, field: &str| -> Value {
         list.as_array().expect("a list").iter().map(|entry| entry[field].clone()).collect()
     };
@@ -192,14 +192,14 @@ fn group_commands_list_and_change_several_members() {
     assert_eq!(each(run("group add-member crew alice bob"), "changed"), json!([true, false]));
     assert_eq!(each(run("group members crew"), "username"), json!(["alice", "bob"]));
     assert_eq!(run("group get crew")["members"], json!(["alice", "bob"]));
-    assert!(text(&node.run(&words("group get crew"), "").stdout).contains("alice, bob"));
-    assert!(node.run_failing(&words("group members absent")).contains("absent"));
+    assert!(text(&node.run(&split_args("group get crew"), "").stdout).contains("alice, bob"));
+    assert!(node.run_failing(&split_args("group members absent")).contains("absent"));
 
-    let partly = node.run(&words("--json group remove-member crew misspelled bob"), "");
+    let partly = node.run(&split_args("--json group remove-member crew misspelled bob"), "");
     assert!(partly.status.code() == Some(1) && text(&partly.stderr).contains("misspelled"), "{partly:?}");
     assert_eq!(each(json_of(&partly), "username"), json!(["bob"]));
     assert_eq!(run("group get crew")["members"], json!(["alice"]));
-    let log = text(&node.run(&words("audit --subject crew"), "").stdout);
+    let log = text(&node.run(&split_args("audit --subject crew"), "").stdout);
     assert!(log.contains("bob") && !log.contains(" into ") && !log.contains(" out of "), "{log}");
 
     run("client add Notes client_id=notes for=crew");
@@ -226,7 +226,7 @@ fn audit_selects_a_time_range_and_reports_a_cut() {
         ("--since 2001-01-01 --until 2001-01-01", 0, false),
         ("--until 1h", 0, false),
     ] {
-        let output = node.run(&words(&format!("--json audit --subject paged {flags}")), "");
+        let output = node.run(&split_args(&format!("--json audit --subject paged {flags}")), "");
         assert_eq!(json_of(&output).as_array().map(Vec::len), Some(entries), "{flags}");
         assert_eq!(text(&output.stderr).contains("--limit"), is_cut, "{flags}: {output:?}");
     }

@@ -8,11 +8,11 @@ use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, TestResponse, at, directory};
+use crate::common::{TestNode, TestResponse, init_node_dir, path_in};
 
-async fn world() -> TestNode {
+async fn start_node() -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(directory(), &options).await;
+    let world = TestNode::start_in(init_node_dir(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
@@ -32,7 +32,7 @@ async fn call(world: &TestNode, token: &str, method: &str, path: &str, body: &Va
 
 #[tokio::test]
 async fn each_role_and_grant_opens_only_its_routes() {
-    let world = world().await;
+    let world = start_node().await;
     let tokens = [
         create(&world, json!({ "name": "reader", "role": "read-only" })).await,
         create(&world, json!({ "name": "desk", "role": "help-desk" })).await,
@@ -56,7 +56,7 @@ async fn each_role_and_grant_opens_only_its_routes() {
             assert_eq!(answer.status, status, "{method} {path}: {answer:?}");
         }
     }
-    call(&world, &tokens[3], "GET", "/api/auth/session", &Value::Null).await.error(401, "no_session");
+    call(&world, &tokens[3], "GET", "/api/auth/session", &Value::Null).await.expect_error(401, "no_session");
     assert!(!html(&call(&world, &tokens[3], "GET", "/ui/settings/tokens", &Value::Null).await).contains("/revoke"));
 
     let log = world.json("GET", "/api/admin/audit?actor=token+plain", None).await.expect(200).json();
@@ -72,11 +72,11 @@ async fn each_role_and_grant_opens_only_its_routes() {
 
 #[tokio::test]
 async fn rejected_tokens_are_rate_limited_without_blocking_valid_ones() {
-    let world = world().await;
+    let world = start_node().await;
     let token = create(&world, json!({ "name": "reader", "role": "read-only" })).await;
     let wrong = format!("{}{}", &token[..token.len() - 43], "x".repeat(43));
     let read = async |token: &str| call(&world, token, "GET", "/api/admin/users", &Value::Null).await;
-    assert!(read(&wrong).await.error(401, "invalid_token").header("www-authenticate").starts_with("Bearer"));
+    assert!(read(&wrong).await.expect_error(401, "invalid_token").header("www-authenticate").starts_with("Bearer"));
     let mut statuses = Vec::new();
     for _ in 0..60 {
         statuses.push(read(&wrong).await.status);
@@ -89,7 +89,7 @@ async fn rejected_tokens_are_rate_limited_without_blocking_valid_ones() {
 
 #[tokio::test]
 async fn console_creates_transfers_and_revokes_a_token() {
-    let world = world().await;
+    let world = start_node().await;
     world.json("PUT", "/api/admin/users/bob/groups/admins", None).await.expect(204);
     let mut alice = Browser::new(&world);
     alice.password("alice").await;
@@ -116,7 +116,7 @@ async fn console_creates_transfers_and_revokes_a_token() {
     }
     alice.post(&format!("{path}/revoke"), &[]).await.expect(303);
     assert!(!html(&alice.get("/ui/people/bob/disable").await.expect(200)).contains("nightly-sync"));
-    call(&world, token, "GET", "/api/admin/users", &Value::Null).await.error(401, "invalid_token");
+    call(&world, token, "GET", "/api/admin/users", &Value::Null).await.expect_error(401, "invalid_token");
 }
 
 #[test]
@@ -130,7 +130,10 @@ fn commands_work_with_a_token_and_without_a_configuration() {
     let (url, elsewhere) = (format!("https://{}", settings.listen), tempfile::tempdir().expect("a directory"));
     let run = |token: &str, arguments: &[&str]| -> Output {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        command.env_clear().env("SYMBOLON_TOKEN", token).env("SYMBOLON_CA", at(solo.dir.path(), "node/tls/ca.pem"));
+        command
+            .env_clear()
+            .env("SYMBOLON_TOKEN", token)
+            .env("SYMBOLON_CA", path_in(solo.dir.path(), "node/tls/ca.pem"));
         command.current_dir(elsewhere.path()).stdin(Stdio::null()).args(arguments).output().expect("the binary runs")
     };
     // The node's port on the unspecified address reaches only this test's node, but does not count as loopback.

@@ -9,9 +9,9 @@ use symbolon_core::login::totp;
 use symbolon_core::oauth::pkce_challenge;
 use symbolon_core::time::Wall;
 
-use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::solo::SingleNode;
-use crate::common::{TEST_TIMEOUT, TestNode, directory};
+use crate::common::{TEST_TIMEOUT, TestNode, init_node_dir};
 use crate::software_key::SoftwareKey;
 
 const APP: &str = "https://notes.example/back";
@@ -27,9 +27,9 @@ fn commands_list_allowed_users_and_explain_denials() {
     node.run_json(&["app", "add", "notes", APP, "for=crew"], "");
     let why = |exit_code: i32| {
         let output = node.run(&["why", "eva", "notes"], "");
-        let said = String::from_utf8_lossy(&output.stdout).into_owned();
-        assert_eq!(output.status.code(), Some(exit_code), "{said}{}", String::from_utf8_lossy(&output.stderr));
-        said
+        let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+        assert_eq!(output.status.code(), Some(exit_code), "{stdout}{}", String::from_utf8_lossy(&output.stderr));
+        stdout
     };
     assert!(why(4).contains("notes is restricted to crew, and eva is not a member"));
     node.run_json(&["group", "join", "crew", "eva"], "");
@@ -69,7 +69,7 @@ fn commands_list_allowed_users_and_explain_denials() {
 }
 
 /// Registers the app `notes`, and builds the query of its authorization request.
-async fn notes(world: &TestNode, rule: Value) -> (String, String) {
+async fn register_notes_app(world: &TestNode, rule: Value) -> (String, String) {
     let mut profile = json!({ "client_name": "Notes", "client_id": "notes", "redirect_uris": [APP] });
     profile.as_object_mut().expect("an object").extend(rule.as_object().expect("an object").clone());
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
@@ -87,13 +87,13 @@ async fn notes(world: &TestNode, rule: Value) -> (String, String) {
 }
 
 /// A world whose administrator is signed in, with the group `crew`.
-async fn world() -> TestNode {
+async fn start_node() -> TestNode {
     let options = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
         ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ("SYMBOLON_PAGES__HELP", "Ada, room 7"),
     ];
-    let world = TestNode::start_in(directory(), &options).await;
+    let world = TestNode::start_in(init_node_dir(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/groups/crew", Some(json!({}))).await.expect(200);
     world
@@ -109,30 +109,31 @@ fn parameter(address: &str, wanted: &str) -> String {
 }
 
 /// Extracts from a page the URL that follows the text `before`.
-fn after(page: &str, before: &str) -> String {
+fn url_after(page: &str, before: &str) -> String {
     let (_, rest) = page.split_once(before).unwrap_or_else(|| panic!("{before} is not in {page}"));
     rest.split('"').next().expect("it ends").replace("&#38;", "&")
 }
 
 #[tokio::test]
 async fn denied_user_sees_a_contact_and_can_return_to_the_app() {
-    let world = world().await;
-    let (secret, query) = notes(&world, json!({ "for": ["crew"] })).await;
+    let world = start_node().await;
+    let (secret, query) = register_notes_app(&world, json!({ "for": ["crew"] })).await;
     let mut browser = Browser::new(&world);
     let form = [("request", query.as_str()), ("username", "bob"), ("password", "alice123")];
     let signed_in = html(&browser.post("/ui/sign-in", &form).await.expect(200));
-    let turned = html(&browser.get(&after(&signed_in, "content=\"0;url=")).await.expect(403));
+    let turned = html(&browser.get(&url_after(&signed_in, "content=\"0;url=")).await.expect(403));
     assert!(turned.contains("You do not have access to Notes") && turned.contains("contact Ada, room 7"), "{turned}");
-    let back = browser.get(&after(&turned, "id=\"refuse\" href=\"")).await.expect(303).header("location").to_owned();
+    let back =
+        browser.get(&url_after(&turned, "id=\"refuse\" href=\"")).await.expect(303).header("location").to_owned();
     assert!(
         back.starts_with(APP) && parameter(&back, "error") == "access_denied" && parameter(&back, "state") == "s"
     );
     // The audit line of a refusal is written in the background, so it may come a moment later.
     let told = async {
         loop {
-            let trail = world.json("GET", "/api/admin/audit?subject=notes", None).await.expect(200).json();
+            let audit_log = world.json("GET", "/api/admin/audit?subject=notes", None).await.expect(200).json();
             let refused = |line: &Value| line["refused"] == "in_no_group" && line["actor"] == "user bob";
-            if trail["lines"].as_array().expect("lines").iter().any(refused) {
+            if audit_log["lines"].as_array().expect("lines").iter().any(refused) {
                 return;
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -153,12 +154,12 @@ async fn denied_user_sees_a_contact_and_can_return_to_the_app() {
     let form = format!(
         "grant_type=authorization_code&client_id=notes&client_secret={secret}&redirect_uri={APP}&code={code}&code_verifier={VERIFIER}"
     );
-    let tokens = world.form("/token", None, &form).await.expect(200).json();
+    let tokens = world.post_form("/token", None, &form).await.expect(200).json();
     let refresh = tokens["refresh_token"].as_str().expect("it may refresh");
     let form = format!("grant_type=refresh_token&client_id=notes&client_secret={secret}&refresh_token={refresh}");
-    world.form("/token", None, &form).await.expect(200);
+    world.post_form("/token", None, &form).await.expect(200);
     world.json("PUT", "/api/admin/clients/notes/denied/bob", None).await.expect(204);
-    world.form("/token", None, &form).await.error(400, "invalid_grant");
+    world.post_form("/token", None, &form).await.expect_error(400, "invalid_grant");
     browser.get(&path).await.expect(403);
     let access = world.json("GET", "/api/admin/clients/notes/access/bob", None).await.expect(200).json();
     assert_eq!(
@@ -169,37 +170,37 @@ async fn denied_user_sees_a_contact_and_can_return_to_the_app() {
 
 /// The code that an authenticator app shows now.
 #[allow(clippy::disallowed_methods, reason = "an app on a phone has a clock of its own")]
-fn code(secret: &[u8]) -> String {
+fn totp_code(secret: &[u8]) -> String {
     let now: Duration = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
     totp::code(secret, Wall(now.as_millis() as u64))
 }
 
 #[tokio::test]
 async fn user_without_second_factor_enrolls_and_continues_to_the_app() {
-    let world = world().await;
-    let (_, query) = notes(&world, json!({ "second_factor": "required" })).await;
+    let world = start_node().await;
+    let (_, query) = register_notes_app(&world, json!({ "second_factor": "required" })).await;
     let mut browser = Browser::new(&world);
     let form = [("request", query.as_str()), ("username", "bob"), ("password", "alice123")];
     let signed_in = html(&browser.post("/ui/sign-in", &form).await.expect(200));
-    let asked = html(&browser.get(&after(&signed_in, "content=\"0;url=")).await.expect(403));
+    let asked = html(&browser.get(&url_after(&signed_in, "content=\"0;url=")).await.expect(403));
     assert!(asked.contains("Notes requires two-factor authentication"), "{asked}");
-    let request = value(&asked, "request").replace("&#38;", "&");
+    let request = form_value(&asked, "request").replace("&#38;", "&");
     let page = html(&browser.post("/ui/account/authenticator", &[("request", &request)]).await.expect(200));
     let shown =
-        after(&page, "Enter this key in the app: <code>").split('<').next().expect("it ends").replace(' ', "");
-    let (secret, hidden) = (BASE32_NOPAD.decode(shown.as_bytes()).expect("base32"), value(&page, "hidden"));
-    let request = value(&page, "request").replace("&#38;", "&");
-    let form = [("hidden", hidden.as_str()), ("request", &request), ("code", &code(&secret))];
+        url_after(&page, "Enter this key in the app: <code>").split('<').next().expect("it ends").replace(' ', "");
+    let (secret, hidden) = (BASE32_NOPAD.decode(shown.as_bytes()).expect("base32"), form_value(&page, "hidden"));
+    let request = form_value(&page, "request").replace("&#38;", "&");
+    let form = [("hidden", hidden.as_str()), ("request", &request), ("code", &totp_code(&secret))];
     let codes = html(&browser.post("/ui/account/authenticator/confirm", &form).await.expect(200));
     let back =
-        browser.get(&after(&codes, "class=\"btn go\" href=\"")).await.expect(303).header("location").to_owned();
+        browser.get(&url_after(&codes, "class=\"btn go\" href=\"")).await.expect(303).header("location").to_owned();
     assert!(back.starts_with(APP) && !parameter(&back, "code").is_empty(), "{back}");
 }
 
 #[tokio::test]
 async fn user_enables_passkey_as_second_factor_and_continues_to_the_app() {
-    let world = world().await;
-    let (_, query) = notes(&world, json!({ "second_factor": "required" })).await;
+    let world = start_node().await;
+    let (_, query) = register_notes_app(&world, json!({ "second_factor": "required" })).await;
     let mut browser = Browser::new(&world);
     browser.password("bob").await.expect(200);
     let mut key = SoftwareKey::new(7, "id.example");
@@ -214,17 +215,17 @@ async fn user_enables_passkey_as_second_factor_and_continues_to_the_app() {
 
     let asked = html(&browser.get(&format!("/authorize?{query}")).await.expect(403));
     assert!(asked.contains("Use a passkey as a second factor"), "{asked}");
-    let request = value(&asked, "request").replace("&#38;", "&");
+    let request = form_value(&asked, "request").replace("&#38;", "&");
     let codes = html(&browser.post("/ui/account/recovery-codes", &[("request", &request)]).await.expect(200));
-    let next = after(&codes, "class=\"btn go\" href=\"");
+    let next = url_after(&codes, "class=\"btn go\" href=\"");
     let back = browser.get(&next).await.expect(303).header("location").to_owned();
     assert!(back.starts_with(APP) && !parameter(&back, "code").is_empty(), "{back}");
 }
 
 #[tokio::test]
 async fn list_of_denied_users_is_truncated_and_searchable() {
-    let world = world().await;
-    notes(&world, json!({})).await;
+    let world = start_node().await;
+    register_notes_app(&world, json!({})).await;
     for number in 10..62 {
         let name = format!("guest{number}");
         world.json("POST", "/api/admin/users", Some(json!({ "username": name }))).await.expect(201);
@@ -250,14 +251,14 @@ async fn concurrent_rules_from_two_nodes_are_both_shown() {
             ("SYMBOLON_HTTP__LISTEN", &*listen),
             ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ];
-        let world = TestNode::start_in(directory(), &options).await;
+        let world = TestNode::start_in(init_node_dir(), &options).await;
         world.login("alice", "alice123").await.expect(200);
-        notes(&world, json!({ "for": groups })).await;
+        register_notes_app(&world, json!({ "for": groups })).await;
         world
     };
     let (one, other) = tokio::join!(node(json!(["admins"])), node(json!(["staff"])));
-    one.pin(&other).await;
-    other.pin(&one).await;
+    one.pin_peer(&other).await;
+    other.pin_peer(&one).await;
     let shown = async || one.json("GET", "/api/admin/clients/notes", None).await;
     let has_both = async {
         while shown().await.json()["for_each_of"] != json!([["admins"], ["staff"]]) {
@@ -265,7 +266,7 @@ async fn concurrent_rules_from_two_nodes_are_both_shown() {
         }
     };
     tokio::time::timeout(TEST_TIMEOUT, has_both).await.expect("the nodes meet");
-    one.ready().await;
+    one.wait_until_ready().await;
     let copied = one.json("PUT", "/api/admin/clients/notes", Some(shown().await.json())).await.expect(200).json();
     assert_eq!(copied["changed"], false, "a copy of the response keeps both rules");
     let mut alice = Browser::new(&one);
@@ -286,18 +287,18 @@ fn app_reusing_a_deleted_id_reports_the_inherited_rule() {
         node.run_json(&[&add[..], &["for=admins"]].concat(), "");
         node.run_json(&["app", "delete", add[2]], "");
         let again = node.run(&add, "");
-        let said = String::from_utf8_lossy(&[again.stdout, again.stderr].concat()).into_owned();
+        let stdout = String::from_utf8_lossy(&[again.stdout, again.stderr].concat()).into_owned();
         assert!(
-            said.contains("limited to admins, because this app inherited") && !said.contains("All users can"),
-            "{said}"
+            stdout.contains("limited to admins, because this app inherited") && !stdout.contains("All users can"),
+            "{stdout}"
         );
     }
 }
 
 #[tokio::test]
 async fn console_keeps_the_rule_of_a_deleted_app_and_lifts_a_denial_for_all_clients_of_an_app() {
-    let world = world().await;
-    notes(&world, json!({ "for": ["crew"] })).await;
+    let world = start_node().await;
+    register_notes_app(&world, json!({ "for": ["crew"] })).await;
     world.json("DELETE", "/api/admin/clients/notes", None).await.expect(204);
     let mut alice = Browser::new(&world);
     alice.password("alice").await.expect(200);

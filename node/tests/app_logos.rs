@@ -11,10 +11,10 @@ use symbolon_server::setup::branding::Logo;
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, TestResponse, at, directory};
+use crate::common::{TestNode, TestResponse, init_node_dir, path_in};
 
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n and more";
-const API: &str = "/api/admin/clients/wiki/logo";
+const LOGO_PATH: &str = "/api/admin/clients/wiki/logo";
 
 fn svg(content: &str) -> String {
     format!(r#"<svg xmlns="http://www.w3.org/2000/svg" xmlns:xlink="http://www.w3.org/1999/xlink">{content}</svg>"#)
@@ -36,10 +36,12 @@ async fn add_wiki(world: &TestNode) {
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
 }
 
-async fn world() -> TestNode {
-    let world =
-        TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)])
-            .await;
+async fn start_node() -> TestNode {
+    let world = TestNode::start_in(
+        init_node_dir(),
+        &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)],
+    )
+    .await;
     world.login("alice", "alice123").await.expect(200);
     add_wiki(&world).await;
     world
@@ -116,31 +118,31 @@ fn bundled_logos_are_valid_and_belong_to_recipes() {
 
 #[tokio::test]
 async fn api_stores_a_logo_until_its_app_is_deleted() {
-    let world = world().await;
-    world.json("GET", API, None).await.error(404, "not_found");
-    put(&world, "/api/admin/clients/absent/logo", PNG).await.error(404, "not_found");
+    let world = start_node().await;
+    world.json("GET", LOGO_PATH, None).await.expect_error(404, "not_found");
+    put(&world, "/api/admin/clients/absent/logo", PNG).await.expect_error(404, "not_found");
     let mut largest = PNG.to_vec();
     largest.resize(MAX_APP_LOGO_BYTES, 0);
-    put(&world, API, &largest).await.expect(204);
-    assert_eq!(put(&world, &format!("{API}?wait=all"), &largest).await.expect(200).json()["changed"], false);
-    put(&world, API, &[&largest[..], b"x"].concat()).await.error(413, "too_large");
-    put(&world, API, b"GIF89a").await.error(400, "invalid");
-    put(&world, API, svg("<script/>").as_bytes()).await.error(400, "invalid");
-    let stored = world.json("GET", API, None).await.expect(200);
+    put(&world, LOGO_PATH, &largest).await.expect(204);
+    assert_eq!(put(&world, &format!("{LOGO_PATH}?wait=all"), &largest).await.expect(200).json()["changed"], false);
+    put(&world, LOGO_PATH, &[&largest[..], b"x"].concat()).await.expect_error(413, "too_large");
+    put(&world, LOGO_PATH, b"GIF89a").await.expect_error(400, "invalid");
+    put(&world, LOGO_PATH, svg("<script/>").as_bytes()).await.expect_error(400, "invalid");
+    let stored = world.json("GET", LOGO_PATH, None).await.expect(200);
     assert!(stored.header("content-type") == "image/png" && stored.body == largest);
 
-    world.json("DELETE", API, None).await.expect(204);
+    world.json("DELETE", LOGO_PATH, None).await.expect(204);
     world.get("/ui/assets/apps/wiki").await.expect(404);
-    put(&world, API, PNG).await.expect(204);
+    put(&world, LOGO_PATH, PNG).await.expect(204);
     world.json("DELETE", "/api/admin/clients/wiki", None).await.expect(204);
     world.get("/ui/assets/apps/wiki").await.expect(404);
     add_wiki(&world).await;
-    world.json("GET", API, None).await.expect(404);
+    world.json("GET", LOGO_PATH, None).await.expect(404);
 }
 
 #[tokio::test]
 async fn console_uploads_a_logo_that_pages_show() {
-    let world = world().await;
+    let world = start_node().await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await;
     for refused in [svg("<script/>"), svg(&" ".repeat(200_000)), String::new()] {
@@ -174,7 +176,7 @@ async fn console_uploads_a_logo_that_pages_show() {
 fn command_uploads_and_removes_a_logo() {
     let node = SingleNode::start("");
     node.run_json(&["client", "add", "Wiki", "client_id=wiki"], "");
-    let file = at(node.dir.path(), "logo");
+    let file = path_in(node.dir.path(), "logo");
     std::fs::write(&file, PNG).expect("our file");
     for (argument, is_changed) in [(&*file, true), (&*file, false), ("--remove", true), ("--remove", false)] {
         assert_eq!(node.run_json(&["app", "logo", "wiki", argument], "")["changed"], is_changed, "{argument}");

@@ -6,18 +6,18 @@ use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, directory};
+use crate::common::{TestNode, init_node_dir};
 
-const CREATE: &str = "/ui/account/app-passwords";
+const CREATE_PATH: &str = "/ui/account/app-passwords";
 
 /// A node with the administrator alice, the help desk member bob, and the user eva.
-async fn world() -> TestNode {
+async fn start_node() -> TestNode {
     let options = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
         ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
     ];
-    let world = TestNode::start_in(directory(), &options).await;
+    let world = TestNode::start_in(init_node_dir(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     let eva = json!({ "username": "eva", "password": "alice123" });
     world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
@@ -41,34 +41,34 @@ fn element_text(page: &str, id: &str) -> String {
 }
 
 async fn create(browser: &mut Browser<'_>, name: &str) -> String {
-    let page = browser.post(CREATE, &[("app", "mail"), ("name", name), ("days", "")]).await.expect(200);
+    let page = browser.post(CREATE_PATH, &[("app", "mail"), ("name", name), ("days", "")]).await.expect(200);
     element_text(&html(&page), "app-password")
 }
 
-async fn listed(world: &TestNode, user: &str) -> Vec<Value> {
+async fn list_app_passwords(world: &TestNode, user: &str) -> Vec<Value> {
     let list = world.json("GET", &format!("/api/admin/users/{user}/app-passwords"), None).await.expect(200).json();
     list["app_passwords"].as_array().expect("a list").clone()
 }
 
 #[tokio::test]
 async fn account_page_shows_a_password_once_and_revokes_it() {
-    let world = world().await;
+    let world = start_node().await;
     let mut eva = signed_in(&world, "eva").await;
-    assert!(!html(&eva.get("/ui/account").await.expect(200)).contains(CREATE), "no app accepts one");
+    assert!(!html(&eva.get("/ui/account").await.expect(200)).contains(CREATE_PATH), "no app accepts one");
     add_app(&world).await;
-    assert!(html(&eva.get("/ui/account").await.expect(200)).contains(CREATE));
+    assert!(html(&eva.get("/ui/account").await.expect(200)).contains(CREATE_PATH));
     for (app, name, days) in [("mail", "", ""), ("absent", "a", ""), ("mail", "a", "soon"), ("mail", "a", "367")] {
-        eva.post(CREATE, &[("app", app), ("name", name), ("days", days)]).await.expect(400);
+        eva.post(CREATE_PATH, &[("app", app), ("name", name), ("days", days)]).await.expect(400);
     }
     world.json("PUT", "/api/admin/users/eva/name", Some(json!({ "name": "evelyn" }))).await;
-    let page = eva.post(CREATE, &[("app", "mail"), ("name", "<b>phone"), ("days", "30")]).await.expect(200);
+    let page = eva.post(CREATE_PATH, &[("app", "mail"), ("name", "<b>phone"), ("days", "30")]).await.expect(200);
     assert_eq!(page.header("cache-control"), "no-store");
     let (username, password) =
         (element_text(&html(&page), "app-username"), element_text(&html(&page), "app-password"));
     assert_eq!(username, "eva", "the app knows her by the original name");
     assert!(symbolon_core::login::is_app_password(&password));
 
-    let info = listed(&world, "evelyn").await.remove(0);
+    let info = list_app_passwords(&world, "evelyn").await.remove(0);
     assert_eq!((&info["client_id"], &info["status"]), (&json!("mail"), &json!("active")));
     assert_eq!(info["expires"].as_u64(), info["created"].as_u64().map(|created| created + 30 * 24 * 3600));
     let id = info["id"].as_str().expect("an ID");
@@ -79,10 +79,10 @@ async fn account_page_shows_a_password_once_and_revokes_it() {
     let warnings = |page: &str| page.matches("app passwords are revoked as well").count();
     assert_eq!(warnings(&account), 3);
 
-    let revoke = format!("{CREATE}/revoke");
+    let revoke = format!("{CREATE_PATH}/revoke");
     signed_in(&world, "bob").await.post(&revoke, &[("revoke", id)]).await.expect(400);
     eva.post(&revoke, &[("revoke", id)]).await.expect(303);
-    assert!(listed(&world, "eva").await.is_empty());
+    assert!(list_app_passwords(&world, "eva").await.is_empty());
     assert_eq!(warnings(&html(&eva.get("/ui/account").await.expect(200))), 0);
     let log = html(&world.json("GET", "/api/admin/audit?limit=1000", None).await.expect(200));
     assert!(log.contains("create_app_password") && log.contains("revoke_app_passwords") && !log.contains(&password));
@@ -90,14 +90,14 @@ async fn account_page_shows_a_password_once_and_revokes_it() {
 
 #[tokio::test]
 async fn help_desk_revokes_only_the_passwords_of_users_without_a_role() {
-    let world = world().await;
+    let world = start_node().await;
     add_app(&world).await;
     let (mut alice, mut bob) = (signed_in(&world, "alice").await, signed_in(&world, "bob").await);
     let mut eva = signed_in(&world, "eva").await;
     let password = create(&mut eva, "phone").await;
     create(&mut eva, "laptop").await;
     create(&mut alice, "phone").await;
-    let id = listed(&world, "eva").await[0]["id"].as_str().expect("an ID").to_owned();
+    let id = list_app_passwords(&world, "eva").await[0]["id"].as_str().expect("an ID").to_owned();
     for reader in [&mut alice, &mut bob] {
         let page = html(&reader.get("/ui/people/eva").await.expect(200));
         assert!(page.contains(&id) && !page.contains(&password));
@@ -106,7 +106,7 @@ async fn help_desk_revokes_only_the_passwords_of_users_without_a_role() {
     bob.post("/ui/people/alice/app-passwords", &[("all", "yes")]).await.expect(403);
     bob.post("/ui/people/eva/app-passwords", &[]).await.expect(400);
     bob.post("/ui/people/eva/app-passwords", &[("revoke", &id)]).await.expect(303);
-    assert_eq!(listed(&world, "eva").await.len(), 1);
+    assert_eq!(list_app_passwords(&world, "eva").await.len(), 1);
 
     for (role, user, status) in [("read-only", "eva", 403), ("help-desk", "alice", 403), ("help-desk", "eva", 204)] {
         let body = json!({ "name": format!("{role} {user}"), "role": role });
@@ -116,7 +116,10 @@ async fn help_desk_revokes_only_the_passwords_of_users_without_a_role() {
             Request::delete(format!("/api/admin/users/{user}/app-passwords")).header("authorization", bearer);
         world.send(request.body(Full::default()).expect("a request")).await.expect(status);
     }
-    assert_eq!((listed(&world, "eva").await.len(), listed(&world, "alice").await.len()), (0, 1));
+    assert_eq!(
+        (list_app_passwords(&world, "eva").await.len(), list_app_passwords(&world, "alice").await.len()),
+        (0, 1)
+    );
 }
 
 #[test]

@@ -8,7 +8,7 @@ use symbolon_server::recipes::{built_in_recipe, protocols};
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, at, directory};
+use crate::common::{TestNode, init_node_dir, path_in};
 
 fn metadata(acs_url: &str) -> String {
     format!(
@@ -32,15 +32,15 @@ fn serve_once(status: u16, body: String) -> String {
     url
 }
 
-fn words(line: &str) -> Vec<&str> {
+fn split_args(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
 #[test]
 fn commands_add_show_and_delete_each_kind_of_app() {
     let node = SingleNode::with_usable_issuer();
-    let run = |line: &str| node.run_json(&words(line), "");
-    let file = at(node.dir.path(), "sp.xml");
+    let run = |line: &str| node.run_json(&split_args(line), "");
+    let file = path_in(node.dir.path(), "sp.xml");
     std::fs::write(&file, metadata("https://crm.example/mellon/postResponse")).expect("our directory");
     for (id, arguments, protocol, has_secret) in [
         ("wiki", "wiki.example,*.home.example protect=yes --as NGINX", "forward_auth", false),
@@ -83,7 +83,7 @@ fn commands_add_show_and_delete_each_kind_of_app() {
         run(&format!("app set crm saml_metadata={url}"))["saml_acs_urls"],
         json!(["https://crm.example/acs2"])
     );
-    assert!(!node.run_failing(&words("app add mail ldap=true")).contains("recipe="), "it has no recipe");
+    assert!(!node.run_failing(&split_args("app add mail ldap=true")).contains("recipe="), "it has no recipe");
     run("app delete mail");
     assert_eq!(run("client add Mail client_id=mail ldap=true")["protocol"], "ldap");
 }
@@ -91,7 +91,7 @@ fn commands_add_show_and_delete_each_kind_of_app() {
 #[test]
 fn app_add_refuses_unusable_input_and_selects_recipes() {
     let node = SingleNode::with_usable_issuer();
-    let large = at(node.dir.path(), "large.xml");
+    let large = path_in(node.dir.path(), "large.xml");
     std::fs::write(&large, " ".repeat((1 << 20) + 1)).expect("our directory");
     for (arguments, named) in [
         ("https://wiki.example protect=true --as iis", "nginx"),
@@ -106,7 +106,7 @@ fn app_add_refuses_unusable_input_and_selects_recipes() {
         (&format!("saml_metadata={large}"), "1024 KiB"),
         (&format!("saml_metadata={}", serve_once(404, String::new())), "404"),
     ] {
-        let refused = node.run_failing(&words(&format!("app add site {arguments}")));
+        let refused = node.run_failing(&split_args(&format!("app add site {arguments}")));
         assert!(refused.contains(named), "{arguments}: {refused}");
     }
     assert_eq!(node.run_json(&["app", "list"], ""), json!([]));
@@ -124,9 +124,9 @@ fn app_add_refuses_unusable_input_and_selects_recipes() {
     }
 }
 
-async fn world() -> TestNode {
+async fn start_node() -> TestNode {
     let world = TestNode::start_in(
-        directory(),
+        init_node_dir(),
         &[
             ("SYMBOLON_HTTP__PLAIN", "true"),
             ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
@@ -144,13 +144,13 @@ async fn browser<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
     browser
 }
 
-async fn stored(world: &TestNode, id: &str) -> Value {
+async fn stored_app(world: &TestNode, id: &str) -> Value {
     world.json("GET", &format!("/api/admin/clients/{id}"), None).await.expect(200).json()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn console_adds_each_kind_and_shows_only_what_applies() {
-    let world = world().await;
+    let world = start_node().await;
     let (mut alice, mut bob) = (browser(&world, "alice").await, browser(&world, "bob").await);
     let chooser = html(&alice.get("/ui/apps/new").await.expect(200));
     let document = metadata("https://crm.example/acs");
@@ -168,7 +168,7 @@ async fn console_adds_each_kind_and_shows_only_what_applies() {
         let form = [fields, vec![("name", id)]].concat();
         let added = html(&alice.upload(&path, &form, file).await.expect(200));
         assert!(!added.contains("THE_SECRET") && !added.contains("/trial"), "{added}");
-        assert_eq!(stored(&world, id).await["protocol"], kind);
+        assert_eq!(stored_app(&world, id).await["protocol"], kind);
         alice.upload(&path, &form, file).await.expect(400);
 
         let page = html(&alice.get(&format!("/ui/apps/{id}")).await.expect(200));
@@ -198,7 +198,7 @@ async fn console_adds_each_kind_and_shows_only_what_applies() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn console_and_api_change_only_the_edited_fields() {
-    let world = world().await;
+    let world = start_node().await;
     let profile = json!({
         "client_id": "wiki", "client_name": "Wiki", "protect": true, "origins": ["https://wiki.example"],
         "token_groups": [],
@@ -208,7 +208,7 @@ async fn console_and_api_change_only_the_edited_fields() {
     assert!(html(&alice.get("/ui/apps/wiki").await.expect(200)).contains(">[]</textarea>"));
     let form = [("name", "Notes"), ("origins", "notes.example"), ("current_names", "on"), ("token_groups", "[]")];
     alice.post("/ui/apps/wiki", &form).await.expect(303);
-    let mut client = stored(&world, "wiki").await;
+    let mut client = stored_app(&world, "wiki").await;
     let fields = ["client_name", "origins", "current_names", "token_groups"].map(|name| client[name].clone());
     assert_eq!(fields, [json!("Notes"), json!(["https://notes.example"]), json!(true), json!([])]);
 
@@ -222,7 +222,7 @@ async fn console_and_api_change_only_the_edited_fields() {
     let path = "/api/admin/clients/wiki";
     assert_eq!(world.json("PUT", path, Some(client.clone())).await.expect(200).json()["changed"], false);
     client["protocol"] = json!("saml");
-    world.json("PUT", path, Some(client)).await.error(400, "invalid");
+    world.json("PUT", path, Some(client)).await.expect_error(400, "invalid");
     let connection = world.json("GET", &format!("{path}/connection"), None).await.expect(200).json();
     assert_eq!((&connection["issuer"], connection["nodes"].as_array().map(Vec::len)), (&json!(ISSUER), Some(1)));
 }

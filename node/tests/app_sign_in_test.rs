@@ -5,27 +5,27 @@ use serde_json::json;
 use symbolon_core::oauth::pkce_challenge;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{FORM, TestNode, directory};
+use crate::common::{FORM_CONTENT_TYPE, TestNode, init_node_dir};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
-const TRIAL: &str = "/ui/apps/wiki/trial";
+const TEST_PAGE_PATH: &str = "/ui/apps/wiki/trial";
 
-struct Trial<'a> {
+struct SignInTest<'a> {
     world: &'a TestNode,
     alice: Browser<'a>,
     secret: String,
 }
 
-impl Trial<'_> {
+impl SignInTest<'_> {
     /// An administrator, and an app with a secret.
-    async fn new(world: &TestNode) -> Trial<'_> {
+    async fn new(world: &TestNode) -> SignInTest<'_> {
         let mut alice = Browser::new(world);
         alice.password("alice").await;
         world.login("alice", "alice123").await.expect(200);
         let app =
             json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": ["https://wiki.example/back"] });
-        let made = world.json("POST", "/api/admin/clients", Some(app)).await.expect(201).json();
-        Trial { world, alice, secret: made["client_secret"].as_str().expect("it has one").to_owned() }
+        let created = world.json("POST", "/api/admin/clients", Some(app)).await.expect(201).json();
+        SignInTest { world, alice, secret: created["client_secret"].as_str().expect("it has one").to_owned() }
     }
 
     /// Sends an app's authorization request from a browser, and returns where the browser goes next.
@@ -35,12 +35,12 @@ impl Trial<'_> {
 
     async fn redeem(&self, form: &str) {
         let form = format!("grant_type=authorization_code&client_id=wiki&{form}");
-        self.world.form("/token", None, &form).await;
+        self.world.post_form("/token", None, &form).await;
     }
 
     /// Asserts that the page contains these strings.
     async fn assert_shows(&mut self, wanted: &[&str]) -> String {
-        let page = html(&self.alice.get(TRIAL).await.expect(200));
+        let page = html(&self.alice.get(TEST_PAGE_PATH).await.expect(200));
         for text in wanted {
             assert!(page.contains(text), "{text:?} is missing: {page}");
         }
@@ -52,12 +52,13 @@ impl Trial<'_> {
     }
 }
 
-async fn world() -> TestNode {
-    TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await
+async fn start_node() -> TestNode {
+    TestNode::start_in(init_node_dir(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)])
+        .await
 }
 
 /// A valid request of the app, except for these parameters, which come first.
-fn request(but: &str) -> String {
+fn request(overrides: &str) -> String {
     let usual = [
         ("client_id", "wiki"),
         ("response_type", "code"),
@@ -66,17 +67,17 @@ fn request(but: &str) -> String {
         ("code_challenge", &pkce_challenge(VERIFIER)),
         ("code_challenge_method", "S256"),
     ];
-    let is_said = |name: &str| but.split('&').any(|pair| pair.split('=').next() == Some(name));
+    let is_said = |name: &str| overrides.split('&').any(|pair| pair.split('=').next() == Some(name));
     let usual = usual.iter().filter(|(name, _)| !is_said(name)).map(|(name, value)| format!("&{name}={value}"));
     // An empty value is one that the app left out.
-    let but: Vec<&str> = but.split('&').filter(|pair| !pair.ends_with('=')).collect();
-    format!("{}{}", but.join("&"), usual.collect::<String>())
+    let overrides: Vec<&str> = overrides.split('&').filter(|pair| !pair.ends_with('=')).collect();
+    format!("{}{}", overrides.join("&"), usual.collect::<String>())
 }
 
 #[tokio::test]
 async fn rejected_redirect_uri_can_be_allowed_with_a_button() {
-    let world = world().await;
-    let mut trial = Trial::new(&world).await;
+    let world = start_node().await;
+    let mut trial = SignInTest::new(&world).await;
     trial.assert_shows(&["No sign-ins to Wiki yet", "must be able to reach https://id.example"]).await;
 
     trial.authorize(&request("redirect_uri=https://elsewhere.example/in")).await;
@@ -90,38 +91,41 @@ async fn rejected_redirect_uri_can_be_allowed_with_a_button() {
     assert!(page.contains(&format!("name=\"address\" value=\"{address}\"")), "{page}");
 
     let form = [("address", address)];
-    let foreign = Request::post(TRIAL).header("content-type", FORM).header("origin", "https://elsewhere.example");
+    let foreign = Request::post(TEST_PAGE_PATH)
+        .header("content-type", FORM_CONTENT_TYPE)
+        .header("origin", "https://elsewhere.example");
     assert_eq!(trial.alice.send(foreign, format!("address={address}")).await.status, 403);
     let mut bob = Browser::new(&world);
     bob.password("bob").await;
-    bob.post(TRIAL, &form).await.expect(403);
+    bob.post(TEST_PAGE_PATH, &form).await.expect(403);
     assert_eq!(trial.profile().await["redirect_uris"], json!(["https://wiki.example/back"]));
 
-    let saved = trial.alice.post(TRIAL, &form).await.expect(303);
+    let saved = trial.alice.post(TEST_PAGE_PATH, &form).await.expect(303);
     let page = html(&trial.alice.get(saved.header("location")).await.expect(200));
     assert!(page.contains("Saved. Open the app") && !page.contains("Sign-in to Wiki failed"), "{page}");
     assert_eq!(trial.profile().await["redirect_uris"], json!(["https://wiki.example/back", address]));
-    let wrong = html(&trial.alice.post(TRIAL, &[("address", "https://wiki.example/#part")]).await.expect(400));
+    let wrong =
+        html(&trial.alice.post(TEST_PAGE_PATH, &[("address", "https://wiki.example/#part")]).await.expect(400));
     assert!(wrong.contains("Not saved."), "{wrong}");
 }
 
 #[tokio::test]
 async fn each_common_mistake_is_shown_with_a_remedy() {
-    let world = world().await;
-    let mut trial = Trial::new(&world).await;
+    let world = start_node().await;
+    let mut trial = SignInTest::new(&world).await;
     trial.authorize("client_id=wikki&response_type=code").await;
     trial.assert_shows(&["No sign-ins to Wiki yet", "unknown client ID wikki", "set the client ID to wiki in"]).await;
 
-    for (but, told) in [
+    for (overrides, told) in [
         ("scope=nothing", "openid profile email"),
         ("response_type=token", "used an OAuth flow"),
         ("response_mode=pigeon", "request that this server does not support"),
         ("code_challenge=&code_challenge_method=", "did not use PKCE"),
     ] {
-        trial.authorize(&request(but)).await;
+        trial.authorize(&request(overrides)).await;
         trial.assert_shows(&["Sign-in to Wiki failed", told, "Error message:"]).await;
     }
-    trial.alice.post(TRIAL, &[("without", "pkce")]).await.expect(303);
+    trial.alice.post(TEST_PAGE_PATH, &[("without", "pkce")]).await.expect(303);
     assert_eq!(trial.profile().await["pkce_optional"], true);
     trial.assert_shows(&["No sign-ins to Wiki yet"]).await;
 

@@ -3,23 +3,23 @@
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TestNode, directory};
+use crate::common::{TestNode, init_node_dir};
 
-async fn world() -> TestNode {
+async fn start_node() -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(directory(), &options).await;
+    let world = TestNode::start_in(init_node_dir(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
 
-async fn latest(world: &TestNode, action: &str) -> Value {
+async fn latest_entry(world: &TestNode, action: &str) -> Value {
     let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
     log["lines"].as_array().expect("lines").iter().find(|line| line["action"] == action).expect(action).clone()
 }
 
 #[tokio::test]
 async fn changes_and_links_are_replicated_with_address_and_users() {
-    let world = world().await;
+    let world = start_node().await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await;
     world.json("PUT", "/api/admin/groups/finance", Some(json!({}))).await.expect(200);
@@ -27,7 +27,7 @@ async fn changes_and_links_are_replicated_with_address_and_users() {
     world.json("POST", "/api/admin/users/bob/reset", None).await.expect(201);
     world.json("DELETE", "/api/admin/users/bob", None).await.expect(204);
     for action in ["set_membership", "make_link", "delete_user"] {
-        let entry = latest(&world, action).await;
+        let entry = latest_entry(&world, action).await;
         assert_eq!((&entry["address"], &entry["users"]), (&json!("127.0.0.1"), &json!(["alice", "bob"])), "{entry}");
         assert!(entry["entry_id"].is_string() && entry["subs"][1].is_string(), "{entry}");
     }
@@ -35,12 +35,12 @@ async fn changes_and_links_are_replicated_with_address_and_users() {
 
 #[tokio::test]
 async fn sign_ins_stay_local_and_name_only_known_users() {
-    let world = world().await;
+    let world = start_node().await;
     let attempts = [("bob", "alice123", json!(["bob"])), ("bob", "no", json!(["bob"])), ("typo", "no", Value::Null)];
     for (user, password, users) in attempts {
         let form = [("request", "to=/ui/account"), ("username", user), ("password", password)];
         let response = Browser::new(&world).post("/ui/sign-in", &form).await;
-        let entry = latest(&world, "login").await;
+        let entry = latest_entry(&world, "login").await;
         assert_eq!(entry["request_id"], response.header("x-request-id"));
         let search = format!("/api/admin/audit?subject={}", response.header("x-request-id"));
         let found = world.json("GET", &search, None).await.expect(200).json();
@@ -53,17 +53,17 @@ async fn sign_ins_stay_local_and_name_only_known_users() {
 
 #[tokio::test]
 async fn revoking_a_session_by_id_names_its_user() {
-    let world = world().await;
+    let world = start_node().await;
     Browser::new(&world).password("bob").await;
-    let path = format!("/api/admin/sessions/{}", latest(&world, "login").await["session"].as_str().unwrap());
+    let path = format!("/api/admin/sessions/{}", latest_entry(&world, "login").await["session"].as_str().unwrap());
     assert!(world.json("DELETE", &path, None).await.status < 300);
-    let entry = latest(&world, "end_session").await;
+    let entry = latest_entry(&world, "end_session").await;
     assert!(entry["entry_id"].is_string() && entry["users"] == json!(["alice", "bob"]), "{entry}");
 }
 
 #[tokio::test]
 async fn console_and_export_show_values_but_no_secrets() {
-    let world = world().await;
+    let world = start_node().await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await;
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva", "name": "Eva Ek" }))).await.expect(201);
@@ -78,7 +78,7 @@ async fn console_and_export_show_values_but_no_secrets() {
 
 #[tokio::test]
 async fn account_changes_are_limited_per_user_but_revocations_still_work() {
-    let world = world().await;
+    let world = start_node().await;
     let [mut bob, mut phone, mut alice] = [(); 3].map(|()| Browser::new(&world));
     bob.password("bob").await;
     phone.password("bob").await;
@@ -94,13 +94,13 @@ async fn account_changes_are_limited_per_user_but_revocations_still_work() {
 
     bob.post("/ui/account/sign-out", &[]).await.expect(200);
     phone.get("/ui/account").await.expect(303);
-    assert!(latest(&world, "end_sessions").await["entry_id"].is_null());
+    assert!(latest_entry(&world, "end_sessions").await["entry_id"].is_null());
 }
 
 #[tokio::test]
 async fn console_shows_the_time_of_an_offboarding_in_the_readers_zone() {
-    let world = world().await;
-    let at = latest(&world, "login").await["at_ms"].as_u64().unwrap() / 1000 + 86_400;
+    let world = start_node().await;
+    let at = latest_entry(&world, "login").await["at_ms"].as_u64().unwrap() / 1000 + 86_400;
     assert!(world.json("PUT", "/api/admin/users/bob/offboarding", Some(json!({ "at": at }))).await.status < 300);
     let page = html(&world.json("GET", "/ui/audit?q=bob", None).await.expect(200));
     assert!(page.contains(&format!("<time data-ms=\"{at}000\">")) && !page.contains(" GMT"), "{page}");
@@ -108,7 +108,7 @@ async fn console_shows_the_time_of_an_offboarding_in_the_readers_zone() {
 
 #[tokio::test]
 async fn change_of_the_retention_records_the_default() {
-    let world = world().await;
+    let world = start_node().await;
     for (old, new) in [(365, 730), (730, 365)] {
         let values = json!({ "values": { "retention_days": new } });
         assert!(world.json("PATCH", "/api/admin/settings/audit", Some(values)).await.status < 300);
@@ -120,10 +120,10 @@ async fn change_of_the_retention_records_the_default() {
 
 #[tokio::test]
 async fn refused_authorization_records_its_message_id_but_no_possible_secret() {
-    let (world, secret) = (world().await, "s3cret".repeat(8));
+    let (world, secret) = (start_node().await, "s3cret".repeat(8));
     for (id, is_shown) in [("typo", true), (secret.as_str(), false)] {
         world.get(&format!("/authorize?client_id={id}")).await.expect(400);
-        let entry = latest(&world, "authorize").await;
+        let entry = latest_entry(&world, "authorize").await;
         assert_eq!(entry["details"]["message"]["id"], "client_id_not_registered");
         assert_eq!(entry.to_string().contains(id), is_shown, "{entry}");
     }

@@ -5,12 +5,12 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::AuditEntry;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TestNode, directory};
+use crate::common::{TestNode, init_node_dir};
 use crate::password_link_flows::{self, command};
 
 /// Stores 600 entries in the form of releases without message IDs. Returns the subjects of the failures, newest first.
 /// One block of the index has none.
-async fn fill(world: &TestNode) -> Vec<String> {
+async fn fill_audit_log(world: &TestNode) -> Vec<String> {
     let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
     let now_ms = log["lines"][0]["at_ms"].as_u64().expect("a sign-in");
     let mut failures = Vec::new();
@@ -36,11 +36,11 @@ fn subjects(text: &str) -> Vec<String> {
 #[tokio::test]
 async fn pages_of_the_api_the_console_and_the_export_have_each_failure_once() {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(directory(), &options).await;
+    let world = TestNode::start_in(init_node_dir(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     let mut alice = Browser::new(&world);
     alice.password("alice").await.expect(200);
-    let failures = fill(&world).await;
+    let failures = fill_audit_log(&world).await;
     for nodes in ["", "&nodes=all"] {
         let (mut next, mut found) = (Some(format!("/api/admin/audit?failures=true&limit=2{nodes}")), Vec::new());
         while let Some(path) = next {
@@ -68,7 +68,7 @@ async fn pages_of_the_api_the_console_and_the_export_have_each_failure_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn audit_command_shows_only_failures() {
-    let (world, _) = password_link_flows::world(Default::default()).await;
+    let (world, _) = password_link_flows::start_node(Default::default()).await;
     world.login("bob", "a guess").await.expect(401);
     let lines: Vec<Value> =
         serde_json::from_str(&command(&world, &["audit", "--failures", "--json"]).await).expect("a list");

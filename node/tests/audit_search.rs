@@ -18,12 +18,12 @@ async fn search(world: &TestNode, query: &str) -> Value {
 }
 
 /// The values of a field in a list, separated by spaces.
-fn each(list: &Value, field: &str) -> String {
+fn join_field_values(list: &Value, field: &str) -> String {
     list.as_array().into_iter().flatten().filter_map(|item| item[field].as_str()).collect::<Vec<_>>().join(" ")
 }
 
-async fn world() -> (TestNode, u64) {
-    let (world, _) = password_link_flows::world(Default::default()).await;
+async fn start_node() -> (TestNode, u64) {
+    let (world, _) = password_link_flows::start_node(Default::default()).await;
     world.login("alice", "alice123").await.expect(200);
     let now_ms = search(&world, "limit=1").await["lines"][0]["at_ms"].as_u64().expect("a sign-in");
     (world, now_ms)
@@ -31,7 +31,7 @@ async fn world() -> (TestNode, u64) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn released_entries_of_a_renamed_and_deleted_user_are_found_under_each_name() {
-    let (world, now_ms) = world().await;
+    let (world, now_ms) = start_node().await;
     let entries = [
         json!({ "actor": "anonymous at ::1", "action": "token", "subject": "wiki", "details": { "user": "eva" } }),
         json!({ "actor": "user eva", "action": "ldap_bind", "subject": "mail" }),
@@ -53,13 +53,13 @@ async fn released_entries_of_a_renamed_and_deleted_user_are_found_under_each_nam
         ("user=eva&subject=wiki", "token"),
         ("user=wiki", ""),
     ] {
-        assert_eq!(each(&search(&world, query).await["lines"], "action"), actions, "{query}");
+        assert_eq!(join_field_values(&search(&world, query).await["lines"], "action"), actions, "{query}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_is_reported_and_only_receipts_without_an_entry_fill_it() {
-    let (world, now_ms) = world().await;
+    let (world, now_ms) = start_node().await;
     assert_eq!(search(&world, "").await["gaps"], json!([]));
     let node = world.node.handle.view().identity.node.to_string();
     for (age_ms, subject) in [(9000, "case-before"), (4000, "case-covered"), (3000, "case-lost")] {
@@ -79,8 +79,8 @@ async fn a_restore_is_reported_and_only_receipts_without_an_entry_fill_it() {
     store(&world, now_ms - 2000, restore).await;
 
     let log = search(&world, "subject=case-").await;
-    assert_eq!(each(&log["lines"], "subject"), "case-lost case-entry");
-    assert_eq!(each(&log["gaps"], "kind"), "restored_database");
+    assert_eq!(join_field_values(&log["lines"], "subject"), "case-lost case-entry");
+    assert_eq!(join_field_values(&log["gaps"], "kind"), "restored_database");
     for range in [format!("since={}", now_ms / 1000), format!("until={}", now_ms / 1000 - 6)] {
         assert_eq!(search(&world, &range).await["gaps"], json!([]), "{range}");
     }
@@ -93,7 +93,7 @@ async fn a_restore_is_reported_and_only_receipts_without_an_entry_fill_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_command_prints_the_address_and_the_old_and_new_values() {
-    let (world, _) = world().await;
+    let (world, _) = start_node().await;
     for name in ["One", "Two"] {
         world.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": name }))).await.expect(204);
     }
@@ -103,7 +103,7 @@ async fn the_command_prints_the_address_and_the_old_and_new_values() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn former_name_and_address_find_a_deleted_user_but_not_the_next_owner_of_the_original_name() {
-    let (world, _) = world().await;
+    let (world, _) = start_node().await;
     let eva = json!({ "username": "eva", "name": "Eva Berg", "email": "eva@example.org", "email_verified": true });
     world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
     command(&world, &["user", "rename", "eva", "lind"]).await;
@@ -112,7 +112,7 @@ async fn former_name_and_address_find_a_deleted_user_but_not_the_next_owner_of_t
     for (query, accounts) in
         [("user=lind", 1), ("user=eva%40example.org", 1), ("subject=Eva%20Berg", 1), ("user=eva", 2)]
     {
-        let actions = each(&search(&world, query).await["lines"], "action");
+        let actions = join_field_values(&search(&world, query).await["lines"], "action");
         assert!(
             actions.contains("rename_user") && actions.matches("add_user").count() == accounts,
             "{query}: {actions}"

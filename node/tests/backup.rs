@@ -12,8 +12,8 @@ use symbolon_server::storage::backup::{ArchiveWriter, BackupCipher, FORMAT, Mani
 use tempfile::TempDir;
 
 use crate::common::output::test_output;
-use crate::common::trio::{eventually, with_input};
-use crate::common::{Process, at, free_address, symbolon};
+use crate::common::trio::{eventually, run_with_input};
+use crate::common::{ChildGuard, free_address, path_in, symbolon};
 use crate::settings_general::first_backup;
 
 const PASSPHRASE: &str = "correct horse battery";
@@ -24,60 +24,67 @@ struct BackupFixture(TempDir);
 impl BackupFixture {
     fn new() -> BackupFixture {
         let home = BackupFixture(tempfile::tempdir().expect("a directory"));
-        succeeds(&["init", &home.at("n1"), "--listen", &free_address().to_string()]);
+        run_ok(&["init", &home.path_of("n1"), "--listen", &free_address().to_string()]);
         for (name, text) in [("key", PASSPHRASE), ("other", "another horse battery")] {
-            fs::write(home.at(name), text).expect("our directory");
-            fs::set_permissions(home.at(name), fs::Permissions::from_mode(0o600)).expect("our file");
+            fs::write(home.path_of(name), text).expect("our directory");
+            fs::set_permissions(home.path_of(name), fs::Permissions::from_mode(0o600)).expect("our file");
         }
         home
     }
 
-    fn at(&self, name: &str) -> String {
-        at(self.0.path(), name)
+    fn path_of(&self, name: &str) -> String {
+        path_in(self.0.path(), name)
     }
 
     fn config(&self) -> String {
-        self.at("n1/symbolon.toml")
+        self.path_of("n1/symbolon.toml")
     }
 
     /// Runs the node in this directory until the returned value is dropped.
-    fn serve(&self, dir: &str) -> Process {
-        let config = self.at(&format!("{dir}/symbolon.toml"));
+    fn serve(&self, dir: &str) -> ChildGuard {
+        let config = self.path_of(&format!("{dir}/symbolon.toml"));
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(test_output());
-        let process = Process(command.spawn().expect("the binary runs"));
+        let process = ChildGuard(command.spawn().expect("the binary runs"));
         eventually("the node answers", || symbolon(&["--config", &config, "status"]).status.success());
         process
     }
 
-    fn add(&self, user: &str) {
-        let added = with_input(&["--config", &self.config(), "user", "add", user], "correct horse battery\n");
+    fn add_user(&self, user: &str) {
+        let added = run_with_input(&["--config", &self.config(), "user", "add", user], "correct horse battery\n");
         assert!(added.status.success(), "{}", output_text(&added));
     }
 
     fn users(&self, dir: &str) -> String {
-        succeeds(&["--config", &self.at(&format!("{dir}/symbolon.toml")), "user", "list"])
+        run_ok(&["--config", &self.path_of(&format!("{dir}/symbolon.toml")), "user", "list"])
     }
 
     /// A node that has run once, with one encrypted backup and one backup without the identity.
     fn backed_up() -> BackupFixture {
         let home = BackupFixture::new();
         let running = home.serve("n1");
-        home.add("monday");
-        succeeds(&["--config", &home.config(), "backup", &home.at("whole.tar"), "--key-file", &home.at("key")]);
-        succeeds(&["--config", &home.config(), "backup", &home.at("nightly.tar"), "--without-identity"]);
-        home.add("tuesday");
+        home.add_user("monday");
+        run_ok(&[
+            "--config",
+            &home.config(),
+            "backup",
+            &home.path_of("whole.tar"),
+            "--key-file",
+            &home.path_of("key"),
+        ]);
+        run_ok(&["--config", &home.config(), "backup", &home.path_of("nightly.tar"), "--without-identity"]);
+        home.add_user("tuesday");
         drop(running);
         home
     }
 
     fn restore(&self, file: &str, dir: &str, more: &[&str]) -> Output {
-        let (file, dir, key) = (self.at(file), self.at(dir), self.at("key"));
+        let (file, dir, key) = (self.path_of(file), self.path_of(dir), self.path_of("key"));
         symbolon(&[&["restore", &file, &dir, "--key-file", &key], more].concat())
     }
 
     #[track_caller]
-    fn refuses(&self, file: &str, dir: &str, more: &[&str], expected: &str) {
+    fn assert_restore_fails(&self, file: &str, dir: &str, more: &[&str], expected: &str) {
         let before = contents(self.0.path());
         let output = self.restore(file, dir, more);
         assert!(!output.status.success() && output_text(&output).contains(expected), "{}", output_text(&output));
@@ -90,7 +97,7 @@ fn output_text(output: &Output) -> String {
 }
 
 #[track_caller]
-fn succeeds(arguments: &[&str]) -> String {
+fn run_ok(arguments: &[&str]) -> String {
     let output = symbolon(arguments);
     assert!(output.status.success(), "{arguments:?}: {}", output_text(&output));
     output_text(&output)
@@ -111,7 +118,7 @@ fn contents(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 }
 
 /// What `tar` finds in a backup.
-fn members(path: &str) -> Vec<(String, Vec<u8>)> {
+fn archive_entries(path: &str) -> Vec<(String, Vec<u8>)> {
     let mut archive = tar::Archive::new(fs::File::open(path).expect("it is there"));
     let read = |entry: std::io::Result<tar::Entry<'_, fs::File>>| {
         let (mut entry, mut bytes) = (entry.expect("an archive"), Vec::new());
@@ -132,17 +139,17 @@ fn repack(path: &str, members: &[(String, Vec<u8>)]) {
     archive.finish().expect("our file");
 }
 
-fn has(bytes: &[u8], part: &[u8]) -> bool {
+fn contains_bytes(bytes: &[u8], part: &[u8]) -> bool {
     bytes.windows(part.len()).any(|window| window == part)
 }
 
 #[test]
 fn node_is_restored_from_a_single_file() {
     let home = BackupFixture::backed_up();
-    assert_eq!(fs::metadata(home.at("whole.tar")).expect("it is there").permissions().mode() & 0o777, 0o600);
-    let bytes = fs::read(home.at("whole.tar")).expect("it is there");
+    assert_eq!(fs::metadata(home.path_of("whole.tar")).expect("it is there").permissions().mode() & 0o777, 0o600);
+    let bytes = fs::read(home.path_of("whole.tar")).expect("it is there");
     for secret in [&b"PRIVATE KEY"[..], b"symbolon-identity", b"SQLite format", b"[cluster]"] {
-        assert!(!has(&bytes, secret), "{} is not to be read", String::from_utf8_lossy(secret));
+        assert!(!contains_bytes(&bytes, secret), "{} is not to be read", String::from_utf8_lossy(secret));
     }
 
     let told = home.restore("whole.tar", "elsewhere", &[]);
@@ -163,22 +170,22 @@ fn node_is_restored_from_a_single_file() {
     let _running = home.serve("elsewhere");
     let users = home.users("elsewhere");
     assert!(users.contains("monday") && !users.contains("tuesday"), "{users}");
-    let config = home.at("elsewhere/symbolon.toml");
-    assert!(succeeds(&["--config", &config, "audit"]).contains("restore_backup"));
+    let config = home.path_of("elsewhere/symbolon.toml");
+    assert!(run_ok(&["--config", &config, "audit"]).contains("restore_backup"));
 }
 
 #[test]
 fn scheduled_backups_restore_a_node_with_and_without_a_key() {
     for (option, target) in [("", "n1"), ("\nbackup_key_file = \"backup.key\"", "elsewhere")] {
         let home = BackupFixture::new();
-        fs::copy(home.at("key"), home.at("n1/backup.key")).unwrap();
+        fs::copy(home.path_of("key"), home.path_of("n1/backup.key")).unwrap();
         let config = fs::read_to_string(home.config()).unwrap();
         fs::write(home.config(), config.replace("[node]", &format!("[node]{option}"))).unwrap();
         let running = home.serve("n1");
-        home.add("monday");
-        succeeds(&["--config", &home.config(), "settings", "set", "backups", "interval_hours=24"]);
-        fs::copy(first_backup(&home.0.path().join("n1/data/backups")), home.at("scheduled.tar")).unwrap();
-        home.add("tuesday");
+        home.add_user("monday");
+        run_ok(&["--config", &home.config(), "settings", "set", "backups", "interval_hours=24"]);
+        fs::copy(first_backup(&home.0.path().join("n1/data/backups")), home.path_of("scheduled.tar")).unwrap();
+        home.add_user("tuesday");
         drop(running);
 
         let restored = home.restore("scheduled.tar", target, &["--force"]);
@@ -191,7 +198,7 @@ fn scheduled_backups_restore_a_node_with_and_without_a_key() {
 
 #[test]
 fn files_restored_by_root_belong_to_the_node_user() {
-    const NOBODY: u32 = 65_534;
+    const NOBODY_UID: u32 = 65_534;
     if !geteuid().is_root() {
         return eprintln!("SKIPPED: only root gives files away");
     }
@@ -199,19 +206,20 @@ fn files_restored_by_root_belong_to_the_node_user() {
     drop(home.serve("n1"));
     contents(&home.0.path().join("n1"))
         .iter()
-        .for_each(|(path, _)| chown(path, Some(NOBODY), None).expect("our file"));
-    succeeds(&["--config", &home.config(), "backup", &home.at("whole.tar"), "--key-file", &home.at("key")]);
+        .for_each(|(path, _)| chown(path, Some(NOBODY_UID), None).expect("our file"));
+    run_ok(&["--config", &home.config(), "backup", &home.path_of("whole.tar"), "--key-file", &home.path_of("key")]);
     assert!(home.restore("whole.tar", "elsewhere", &[]).status.success());
     for name in ["", "/identity.key", "/data", "/data/symbolon.db", "/data/symbolon.lock"] {
-        let restored = fs::metadata(home.at("elsewhere") + name).expect("it is there");
-        assert_eq!(restored.uid(), NOBODY, "{name}");
+        let restored = fs::metadata(home.path_of("elsewhere") + name).expect("it is there");
+        assert_eq!(restored.uid(), NOBODY_UID, "{name}");
     }
 }
 
 #[test]
 fn nightly_backup_restores_the_database() {
     let home = BackupFixture::backed_up();
-    let names: Vec<String> = members(&home.at("nightly.tar")).into_iter().map(|(name, _)| name).collect();
+    let names: Vec<String> =
+        archive_entries(&home.path_of("nightly.tar")).into_iter().map(|(name, _)| name).collect();
     let expected = [
         "backup.json",
         "identity.peers",
@@ -224,8 +232,8 @@ fn nightly_backup_restores_the_database() {
         "SHA256SUMS.signature",
     ];
     assert_eq!(names, expected, "nothing that signs or opens");
-    home.refuses("nightly.tar", "empty", &[], "does not include the identity");
-    home.refuses("nightly.tar", "n1", &[], "Pass --force to continue");
+    home.assert_restore_fails("nightly.tar", "empty", &[], "does not include the identity");
+    home.assert_restore_fails("nightly.tar", "n1", &[], "Pass --force to continue");
     let told = home.restore("nightly.tar", "n1", &["--force"]);
     assert!(
         told.status.success() && output_text(&told).contains("symbolon.db.before-restore"),
@@ -235,14 +243,15 @@ fn nightly_backup_restores_the_database() {
     {
         let _running = home.serve("n1");
         assert!(!home.users("n1").contains("tuesday"));
-        home.refuses("nightly.tar", "n1", &["--force"], "stop it first");
+        home.assert_restore_fails("nightly.tar", "n1", &["--force"], "stop it first");
     }
 
     // The database that the restore moved aside is complete.
     for end in ["-wal", "-shm"] {
-        fs::remove_file(home.at("n1/data/symbolon.db") + end).expect("the node was killed");
+        fs::remove_file(home.path_of("n1/data/symbolon.db") + end).expect("the node was killed");
     }
-    fs::rename(home.at("n1/data/symbolon.db.before-restore"), home.at("n1/data/symbolon.db")).expect("it is there");
+    fs::rename(home.path_of("n1/data/symbolon.db.before-restore"), home.path_of("n1/data/symbolon.db"))
+        .expect("it is there");
     let _running = home.serve("n1");
     assert!(home.users("n1").contains("tuesday"));
 }
@@ -250,28 +259,28 @@ fn nightly_backup_restores_the_database() {
 #[test]
 fn modified_backup_is_rejected_and_changes_nothing() {
     let home = BackupFixture::backed_up();
-    fs::copy(home.at("other"), home.at("key")).expect("our file");
-    home.refuses("whole.tar", "new", &[], "was encrypted with a different passphrase or key file");
-    fs::write(home.at("key"), PASSPHRASE).expect("our file");
+    fs::copy(home.path_of("other"), home.path_of("key")).expect("our file");
+    home.assert_restore_fails("whole.tar", "new", &[], "was encrypted with a different passphrase or key file");
+    fs::write(home.path_of("key"), PASSPHRASE).expect("our file");
 
-    let whole = fs::read(home.at("whole.tar")).expect("it is there");
+    let whole = fs::read(home.path_of("whole.tar")).expect("it is there");
     let mut damaged = whole.clone();
     damaged[whole.len() / 2] ^= 1;
-    fs::write(home.at("damaged.tar"), damaged).expect("our directory");
-    home.refuses("damaged.tar", "new", &[], "is damaged");
-    fs::write(home.at("cut.tar"), &whole[..whole.len() / 2]).expect("our directory");
-    home.refuses("cut.tar", "new", &[], "is damaged");
-    home.refuses("key", "new", &[], "is not a backup created by `symbolon backup`");
-    home.refuses("nowhere", "new", &[], "No such file");
+    fs::write(home.path_of("damaged.tar"), damaged).expect("our directory");
+    home.assert_restore_fails("damaged.tar", "new", &[], "is damaged");
+    fs::write(home.path_of("cut.tar"), &whole[..whole.len() / 2]).expect("our directory");
+    home.assert_restore_fails("cut.tar", "new", &[], "is damaged");
+    home.assert_restore_fails("key", "new", &[], "is not a backup created by `symbolon backup`");
+    home.assert_restore_fails("nowhere", "new", &[], "No such file");
 
-    let mut newer = members(&home.at("whole.tar"));
+    let mut newer = archive_entries(&home.path_of("whole.tar"));
     let manifest = String::from_utf8(newer[0].1.clone()).expect("text");
     newer[0].1 = manifest.replace("\"format\": 1", "\"format\": 2").replace("0.1.0", "7.0.0").into_bytes();
-    repack(&home.at("newer.tar"), &newer);
-    home.refuses("newer.tar", "new", &[], "was created by a newer version, symbolon 7.0.0");
+    repack(&home.path_of("newer.tar"), &newer);
+    home.assert_restore_fails("newer.tar", "new", &[], "was created by a newer version, symbolon 7.0.0");
 
     // An attacker with write access to the backup recomputes all its hashes.
-    let mut changed = members(&home.at("nightly.tar"));
+    let mut changed = archive_entries(&home.path_of("nightly.tar"));
     let users = changed.iter().position(|(name, _)| name == "users.file").expect("it is there");
     changed[users].1.extend(b"# and me\n");
     let hash = |bytes: &[u8]| {
@@ -281,31 +290,31 @@ fn modified_backup_is_rejected_and_changes_nothing() {
     let sums = changed.len() - 2;
     let text: String = changed[..sums].iter().map(|(name, bytes)| format!("{}  {name}\n", hash(bytes))).collect();
     changed[sums].1 = text.into_bytes();
-    repack(&home.at("changed.tar"), &changed);
-    home.refuses("changed.tar", "n1", &["--force"], "does not have a valid signature");
+    repack(&home.path_of("changed.tar"), &changed);
+    home.assert_restore_fails("changed.tar", "n1", &["--force"], "does not have a valid signature");
 
-    succeeds(&["init", &home.at("n2"), "--listen", "127.0.0.1:0"]);
-    home.refuses("whole.tar", "n2", &["--force"], "belongs to node ");
+    run_ok(&["init", &home.path_of("n2"), "--listen", "127.0.0.1:0"]);
+    home.assert_restore_fails("whole.tar", "n2", &["--force"], "belongs to node ");
 }
 
 #[test]
 fn restore_refuses_another_nodes_backup_whatever_files_it_names() {
     let home = BackupFixture::new();
     drop(home.serve("n1"));
-    succeeds(&["init", &home.at("n2"), "--listen", &free_address().to_string()]);
-    let config = home.at("n2/symbolon.toml");
-    fs::rename(home.at("n2/identity.key"), home.at("n2/other.key")).expect("init wrote it");
+    run_ok(&["init", &home.path_of("n2"), "--listen", &free_address().to_string()]);
+    let config = home.path_of("n2/symbolon.toml");
+    fs::rename(home.path_of("n2/identity.key"), home.path_of("n2/other.key")).expect("init wrote it");
     let text = fs::read_to_string(&config).expect("init wrote it").replace("identity.key", "other.key");
     fs::write(&config, text).expect("our file");
     drop(home.serve("n2"));
-    succeeds(&["--config", &config, "backup", &home.at("n2.tar"), "--key-file", &home.at("key")]);
-    home.refuses("n2.tar", "n1", &["--force"], "belongs to node ");
+    run_ok(&["--config", &config, "backup", &home.path_of("n2.tar"), "--key-file", &home.path_of("key")]);
+    home.assert_restore_fails("n2.tar", "n1", &["--force"], "belongs to node ");
 
     // Without a configuration, the database still shows whose directory it is.
     fs::remove_file(home.config()).expect("init wrote it");
     let output = home.restore("n2.tar", "n1", &["--force"]);
     assert!(!output.status.success() && output_text(&output).contains("symbolon.db belongs to node "));
-    assert!(!Path::new(&home.at("n1/other.key")).exists());
+    assert!(!Path::new(&home.path_of("n1/other.key")).exists());
 }
 
 #[test]
@@ -313,7 +322,7 @@ fn unsealed_archive_cannot_choose_the_identity_that_verifies_it() {
     let home = BackupFixture::new();
     drop(home.serve("n1"));
     let path = Path::new;
-    let keys = symbolon_server::crypto::identity::load(path(&home.at("n1/identity.key")), None, &production())
+    let keys = symbolon_server::crypto::identity::load(path(&home.path_of("n1/identity.key")), None, &production())
         .expect("keys");
     let manifest = Manifest {
         format: FORMAT,
@@ -326,26 +335,27 @@ fn unsealed_archive_cannot_choose_the_identity_that_verifies_it() {
         sealed: None,
     };
     let pack = |name: &str, files: &[(&str, &str)]| {
-        let file = fs::File::create(home.at(name)).expect("our directory");
+        let file = fs::File::create(home.path_of(name)).expect("our directory");
         let mut writer = ArchiveWriter::begin(file, &manifest, None).expect("our file");
-        files.iter().for_each(|(name, file)| writer.add_file(name, path(&home.at(file))).expect("our file"));
+        files.iter().for_each(|(name, file)| writer.add_file(name, path(&home.path_of(file))).expect("our file"));
         writer.finish(&keys, 0).expect("our file");
     };
     pack("own.tar", &[("identity.key", "n1/identity.key"), ("symbolon.toml", "n1/symbolon.toml")]);
-    home.refuses("own.tar", "new", &["--force"], "is not encrypted");
+    home.assert_restore_fails("own.tar", "new", &["--force"], "is not encrypted");
 
     let text = fs::read_to_string(home.config()).expect("init wrote it");
-    fs::write(home.at("far.toml"), text.replace("identity.key", &home.at("n1/identity.key"))).expect("our directory");
+    fs::write(home.path_of("far.toml"), text.replace("identity.key", &home.path_of("n1/identity.key")))
+        .expect("our directory");
     pack("far.tar", &[("symbolon.toml", "far.toml")]);
-    home.refuses("far.tar", "new", &["--force"], "does not include the identity");
+    home.assert_restore_fails("far.tar", "new", &["--force"], "does not include the identity");
 
     // Files outside the directory are listed, and written only if the operator has named the directory.
     fs::write(home.config(), text.replace("users.toml", "../users.toml")).expect("our file");
     pack("outside.tar", &[("users.file", "n1/users.toml")]);
-    let unnamed = symbolon(&["restore", &home.at("outside.tar"), "--force"]);
+    let unnamed = symbolon(&["restore", &home.path_of("outside.tar"), "--force"]);
     assert!(output_text(&unnamed).contains("pass the directory explicitly"), "{}", output_text(&unnamed));
-    assert!(!Path::new(&home.at("users.toml")).exists());
-    home.refuses("outside.tar", "n1", &[], "n1/../users.toml");
+    assert!(!Path::new(&home.path_of("users.toml")).exists());
+    home.assert_restore_fails("outside.tar", "n1", &[], "n1/../users.toml");
 }
 
 #[test]
@@ -355,12 +365,12 @@ fn oversized_tar_name_is_refused_without_reading_it() {
     header.set_entry_type(tar::EntryType::GNULongName);
     header.set_size(7 << 30);
     header.set_cksum();
-    repack(&home.at("huge.tar"), &[("backup.json".into(), b"{}".to_vec())]);
-    let mut bytes = fs::read(home.at("huge.tar")).expect("our file");
+    repack(&home.path_of("huge.tar"), &[("backup.json".into(), b"{}".to_vec())]);
+    let mut bytes = fs::read(home.path_of("huge.tar")).expect("our file");
     bytes.truncate(1024);
     bytes.extend(header.as_bytes());
-    fs::write(home.at("huge.tar"), bytes).expect("our file");
-    home.refuses("huge.tar", "new", &[], "an oversized or unsupported one");
+    fs::write(home.path_of("huge.tar"), bytes).expect("our file");
+    home.assert_restore_fails("huge.tar", "new", &[], "an oversized or unsupported one");
 }
 
 #[test]
@@ -368,10 +378,10 @@ fn backup_stages_its_plain_snapshot_in_the_data_directory() {
     let home = BackupFixture::new();
     drop(home.serve("n1"));
     // A directory under the former name of the snapshot would make the backup fail if it were still used.
-    fs::create_dir(home.at("n1.tar.database")).expect("our directory");
-    let snapshot = home.at("n1/data/symbolon.db.snapshot");
+    fs::create_dir(home.path_of("n1.tar.database")).expect("our directory");
+    let snapshot = home.path_of("n1/data/symbolon.db.snapshot");
     fs::write(&snapshot, "left by a crash").expect("our directory");
-    succeeds(&["--config", &home.config(), "backup", &home.at("n1.tar"), "--key-file", &home.at("key")]);
+    run_ok(&["--config", &home.config(), "backup", &home.path_of("n1.tar"), "--key-file", &home.path_of("key")]);
     assert!(!Path::new(&snapshot).exists());
 }
 
@@ -379,18 +389,18 @@ fn backup_stages_its_plain_snapshot_in_the_data_directory() {
 fn backup_does_not_overwrite_other_files() {
     let home = BackupFixture::new();
     let backup = |more: &[&str]| symbolon(&[&["--config", &home.config(), "backup"], more].concat());
-    let file = home.at("n1.tar");
+    let file = home.path_of("n1.tar");
     assert!(output_text(&backup(&[&file, "--without-identity"])).contains("start the node once"));
     let _running = home.serve("n1");
-    assert!(output_text(&backup(&[&home.at("n1")])).contains("is a directory"));
+    assert!(output_text(&backup(&[&home.path_of("n1")])).contains("is a directory"));
     assert!(output_text(&backup(&[&file])).contains("pass --key-file FILE or --without-identity"));
     assert!(!Path::new(&file).exists());
     fs::write(&file, "mine").expect("our directory");
     assert!(output_text(&backup(&[&file, "--without-identity"])).contains("already exists"));
     assert_eq!(fs::read(&file).expect("it is there"), b"mine");
     // The leftovers of an interrupted backup do not block the next one.
-    fs::write(home.at("n1.tar.unfinished"), "half").expect("our directory");
-    fs::write(home.at("n1.tar.database"), "half").expect("our directory");
+    fs::write(home.path_of("n1.tar.unfinished"), "half").expect("our directory");
+    fs::write(home.path_of("n1.tar.database"), "half").expect("our directory");
     let done = backup(&[&file, "--without-identity", "--force"]);
     assert!(done.status.success(), "{}", output_text(&done));
     let left = contents(home.0.path()).into_iter().filter(|(path, _)| path.display().to_string().contains("n1.tar"));
@@ -402,12 +412,12 @@ fn interrupted_backup_leaves_no_partial_files() {
     let home = BackupFixture::new();
     drop(home.serve("n1"));
     // The command waits while another process has the database locked.
-    let database = rusqlite::Connection::open(home.at("n1/data/symbolon.db")).expect("a database");
+    let database = rusqlite::Connection::open(home.path_of("n1/data/symbolon.db")).expect("a database");
     let held: String =
         database.query_row("PRAGMA locking_mode = EXCLUSIVE", [], |row| row.get(0)).expect("it is free");
     database.execute_batch("BEGIN IMMEDIATE").expect("it is free");
     assert_eq!(held, "exclusive");
-    let (file, config) = (home.at("n1.tar"), home.config());
+    let (file, config) = (home.path_of("n1.tar"), home.config());
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
     command.args(["--config", &config, "backup", &file, "--without-identity"]);
     let mut backup = command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("the binary runs");

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use crate::common::output::test_output;
 use crate::common::trio::eventually;
-use crate::common::{Process, TEST_TIMEOUT, free_address, terminal};
+use crate::common::{ChildGuard, TEST_TIMEOUT, free_address, open_pty};
 
 const PASSPHRASE: &[u8] = b"correct horse battery\n";
 const CONFIG: &str = "n1/symbolon.toml";
@@ -21,7 +21,7 @@ struct BackupFixture(TempDir);
 impl BackupFixture {
     fn new() -> BackupFixture {
         let home = BackupFixture(tempfile::tempdir().expect("a directory"));
-        home.succeeds(&["init", "n1", "--listen", &free_address().to_string()], b"");
+        home.run_ok(&["init", "n1", "--listen", &free_address().to_string()], b"");
         drop(home.serve("n1"));
         home
     }
@@ -42,17 +42,18 @@ impl BackupFixture {
     }
 
     #[track_caller]
-    fn succeeds(&self, arguments: &[&str], input: &[u8]) -> Output {
+    fn run_ok(&self, arguments: &[&str], input: &[u8]) -> Output {
         let output = self.run(arguments, input);
         assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
         output
     }
 
-    fn serve(&self, dir: &str) -> Process {
+    fn serve(&self, dir: &str) -> ChildGuard {
         let config = format!("{dir}/symbolon.toml");
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.args(["serve", "--config", &config]).current_dir(self.0.path());
-        let process = Process(command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("the binary runs"));
+        let process =
+            ChildGuard(command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("the binary runs"));
         eventually("the node is ready", || {
             self.run(&["--config", &config, "status", "--check"], b"").status.success()
         });
@@ -60,7 +61,7 @@ impl BackupFixture {
     }
 
     fn backup(&self) -> Vec<u8> {
-        self.succeeds(&["--config", CONFIG, "backup", "-"], PASSPHRASE).stdout
+        self.run_ok(&["--config", CONFIG, "backup", "-"], PASSPHRASE).stdout
     }
 
     /// The names in a directory, without SQLite's journals.
@@ -80,31 +81,31 @@ fn json(bytes: &[u8]) -> Value {
 #[test]
 fn a_node_is_backed_up_verified_and_restored_through_pipes() {
     let home = BackupFixture::new();
-    let written = home.succeeds(&["--config", CONFIG, "--json", "backup", "-", "--key-file", "-"], PASSPHRASE);
+    let written = home.run_ok(&["--config", CONFIG, "--json", "backup", "-", "--key-file", "-"], PASSPHRASE);
     assert_eq!(json(&written.stderr)["bytes"], written.stdout.len(), "standard output has only the archive");
     assert_eq!(home.names("."), ["n1"]);
     assert_eq!(home.names("n1/data"), ["last-backup", "symbolon.db", "symbolon.lock"]);
 
     let stream = [PASSPHRASE, &written.stdout].concat();
-    let verified = home.succeeds(&["--json", "backup", "--verify", "-", "--key-file", "-"], &stream);
+    let verified = home.run_ok(&["--json", "backup", "--verify", "-", "--key-file", "-"], &stream);
     assert_eq!(json(&verified.stdout)["signature_verified"], true);
-    home.succeeds(&["restore", "-", "n2", "--key-file", "-"], &stream);
+    home.run_ok(&["restore", "-", "n2", "--key-file", "-"], &stream);
     assert_eq!(home.names("."), ["n1", "n2"]);
     drop(home.serve("n2"));
 
-    let nightly = home.succeeds(&["--config", CONFIG, "backup", "-", "--without-identity"], b"").stdout;
+    let nightly = home.run_ok(&["--config", CONFIG, "backup", "-", "--without-identity"], b"").stdout;
     for (place, is_verified) in [(&["--config", CONFIG][..], true), (&[], false)] {
-        let verified = home.succeeds(&[place, &["--json", "backup", "--verify", "-"]].concat(), &nightly);
+        let verified = home.run_ok(&[place, &["--json", "backup", "--verify", "-"]].concat(), &nightly);
         assert_eq!(json(&verified.stdout)["signature_verified"], is_verified);
     }
     assert_eq!(home.run(&["restore", "-", "n1"], &nightly).status.code(), Some(1), "it requires confirmation");
-    home.succeeds(&["restore", "-", "n1", "--force"], &nightly);
+    home.run_ok(&["restore", "-", "n1", "--force"], &nightly);
 
     // The restored database is unconfirmed until the node has started.
     let refused = home.run(&["--config", CONFIG, "backup", "-", "--without-identity"], b"");
     assert_eq!((refused.status.code(), refused.stdout.len()), (Some(1), 0));
     assert!(
-        !home.succeeds(&["--config", CONFIG, "backup", "-", "--without-identity", "--force"], b"").stdout.is_empty()
+        !home.run_ok(&["--config", CONFIG, "backup", "-", "--without-identity", "--force"], b"").stdout.is_empty()
     );
 }
 
@@ -136,7 +137,7 @@ fn an_unusable_stream_is_refused_and_changes_nothing() {
 #[test]
 fn terminals_closed_pipes_and_remote_urls_are_refused() {
     let home = BackupFixture::new();
-    let (_keyboard, screen) = terminal();
+    let (_keyboard, screen) = open_pty();
     let screen = || screen.try_clone().expect("a descriptor");
     let backup = ["--config", CONFIG, "backup", "-", "--without-identity"];
     let code = |command: &mut Command| command.output().expect("the binary runs").status.code();
@@ -166,9 +167,10 @@ fn terminals_closed_pipes_and_remote_urls_are_refused() {
 fn restore_prompts_on_the_terminal_while_the_backup_comes_from_a_pipe() {
     let home = BackupFixture::new();
     let backup = home.backup();
-    let (keyboard, screen) = terminal();
+    let (keyboard, screen) = open_pty();
     let mut keyboard = File::from(keyboard);
-    let mut restore = Process(home.command(&["restore", "-", "n2"]).stderr(screen).spawn().expect("the binary runs"));
+    let mut restore =
+        ChildGuard(home.command(&["restore", "-", "n2"]).stderr(screen).spawn().expect("the binary runs"));
     restore.0.stdin.take().expect("it is piped").write_all(&backup).expect("it reads the backup");
     let mut prompt = Vec::new();
     while !prompt.ends_with(b": ") {

@@ -9,7 +9,7 @@ use symbolon_server::config::{Accent, Settings, parse};
 use symbolon_server::setup::branding::{Logo, MAX_LOGO_BYTES};
 
 use crate::common::browser::html;
-use crate::common::{TestNode, directory};
+use crate::common::{TestNode, init_node_dir};
 
 const SVG: &str =
     "<?xml version=\"1.0\"?>\n<!-- ours -->\n<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 1 1\"/>";
@@ -65,7 +65,7 @@ fn white_text_must_be_readable_on_the_colour() {
 
 #[tokio::test]
 async fn pages_use_the_configured_branding() {
-    let dir = directory();
+    let dir = init_node_dir();
     std::fs::write(dir.path().join("node/logo"), SVG).expect("our directory");
     let look = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
@@ -89,9 +89,9 @@ async fn pages_use_the_configured_branding() {
 
 #[tokio::test]
 async fn pages_have_no_branding_by_default() {
-    let world = TestNode::plain().await;
-    world.get("/ui/assets/logo").await.error(404, "not_found");
-    world.get("/ui/assets/accent.css").await.error(404, "not_found");
+    let world = TestNode::start_plain().await;
+    world.get("/ui/assets/logo").await.expect_error(404, "not_found");
+    world.get("/ui/assets/accent.css").await.expect_error(404, "not_found");
 }
 
 fn svg(attributes: &str) -> Vec<u8> {
@@ -120,7 +120,7 @@ fn logo_is_a_wordmark_if_it_is_twice_as_wide_as_high() {
 #[tokio::test]
 async fn dark_logo_replaces_the_backdrop_until_it_is_removed() {
     const PAGES: &str = "/api/admin/settings/pages";
-    let world = TestNode::member().await;
+    let world = TestNode::start_member().await;
     let patch = async |values: Value| world.json("PATCH", PAGES, Some(json!({ "values": values }))).await;
     let page = async || html(&world.get("/ui/sign-in?to=/ui/account").await);
     let [light, dark] = [svg("viewBox='0 0 5 1'"), svg("viewBox='0 0 10 2'")].map(|mut image| {
@@ -143,5 +143,5 @@ async fn dark_logo_replaces_the_backdrop_until_it_is_removed() {
     patch(json!({ "dark_logo": STANDARD.encode(&dark) })).await.expect(200);
     world.json("DELETE", PAGES, None).await;
     patch(json!({ "name": "Acme" })).await.expect(200);
-    world.get("/ui/assets/dark-logo").await.error(404, "not_found");
+    world.get("/ui/assets/dark-logo").await.expect_error(404, "not_found");
 }

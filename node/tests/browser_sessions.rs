@@ -9,7 +9,7 @@ use symbolon_core::config::MAX_STAY_TTL;
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::offset_clock::OffsetClock;
-use crate::common::{FORM, TestNode, TestResponse, WriteGate, directory};
+use crate::common::{FORM_CONTENT_TYPE, TestNode, TestResponse, WriteGate, init_node_dir};
 use crate::factors::enroll_totp;
 use crate::software_key::SoftwareKey;
 
@@ -18,11 +18,11 @@ const OPTIONS: [(&str, &str); 3] = [
     ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
     ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
 ];
-const UNTIL_CLOSED: Option<u64> = None;
-const STAYING_HOURS: Option<u64> = Some(MAX_STAY_TTL.as_secs() / 3600);
+const UNTIL_BROWSER_CLOSES: Option<u64> = None;
+const STAY_SIGNED_IN_HOURS: Option<u64> = Some(MAX_STAY_TTL.as_secs() / 3600);
 
 /// For how many hours a browser keeps the session cookie of this answer. `None` if it ends with the browser.
-fn hours(answer: &TestResponse) -> Option<u64> {
+fn cookie_lifetime_hours(answer: &TestResponse) -> Option<u64> {
     let mut cookies = answer.headers.get_all("set-cookie").iter().map(|cookie| cookie.to_str().expect("text"));
     let cookie = cookies.find(|cookie| cookie.starts_with("symbolon_session=")).expect("somebody is signed in");
     assert!(!cookie.contains("; Expires="), "{cookie}");
@@ -37,7 +37,7 @@ async fn sign_in_persistently(browser: &mut Browser<'_>, password: &str) -> Test
 
 #[tokio::test]
 async fn signing_in_again_keeps_the_choice_to_stay_signed_in() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
     for stays in [true, false] {
         let mut bob = Browser::new(&world);
         let signed_in =
@@ -50,58 +50,69 @@ async fn signing_in_again_keeps_the_choice_to_stay_signed_in() {
 
 #[tokio::test]
 async fn stay_signed_in_applies_to_password_passkey_and_second_factor() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
     let mut bob = Browser::new(&world);
     assert!(html(&bob.get("/ui/sign-in").await).contains(r#"name="stay">"#));
     assert!(html(&sign_in_persistently(&mut bob, "mistyped").await.expect(400)).contains(r#"name="stay" checked>"#));
-    assert_eq!(hours(&sign_in_persistently(&mut bob, "alice123").await), STAYING_HOURS);
-    assert_eq!(hours(&bob.password("bob").await), UNTIL_CLOSED);
+    assert_eq!(cookie_lifetime_hours(&sign_in_persistently(&mut bob, "alice123").await), STAY_SIGNED_IN_HOURS);
+    assert_eq!(cookie_lifetime_hours(&bob.password("bob").await), UNTIL_BROWSER_CLOSES);
 
     let mut key = SoftwareKey::new(7, "id.example");
     let options = bob.json("/ui/account/passkeys", json!({})).await.expect(200).json();
     let made = json!({ "name": "Laptop", "credential": key.create_json(&options) });
     bob.json("/ui/account/passkeys/answer", made).await.expect(200);
-    for (stay, expected) in [(true, STAYING_HOURS), (false, UNTIL_CLOSED)] {
+    for (stay, expected) in [(true, STAY_SIGNED_IN_HOURS), (false, UNTIL_BROWSER_CLOSES)] {
         let options = bob.json("/ui/sign-in/passkey", json!({})).await.expect(200).json();
         let shown = json!({ "request": "to=/ui/account", "credential": key.get_json(&options), "stay": stay });
-        assert_eq!(hours(&bob.json("/ui/sign-in/passkey/answer", shown).await), expected);
+        assert_eq!(cookie_lifetime_hours(&bob.json("/ui/sign-in/passkey/answer", shown).await), expected);
     }
 
     let (_, codes) = enroll_totp(&mut bob).await;
     let second_step = |code| [("request", "to=/ui/account"), ("code", code)];
     sign_in_persistently(&mut bob, "alice123").await.expect(303);
-    assert_eq!(hours(&bob.post("/ui/sign-in/second", &second_step(&*codes[0])).await), STAYING_HOURS);
+    assert_eq!(
+        cookie_lifetime_hours(&bob.post("/ui/sign-in/second", &second_step(&*codes[0])).await),
+        STAY_SIGNED_IN_HOURS
+    );
     bob.password("bob").await.expect(303);
     let unticked = bob.post("/ui/sign-in/second", &second_step(&*codes[1])).await;
-    assert_eq!(hours(&unticked), UNTIL_CLOSED, "the box of an earlier sign-in does not count");
+    assert_eq!(
+        cookie_lifetime_hours(&unticked),
+        UNTIL_BROWSER_CLOSES,
+        "the box of an earlier sign-in does not count"
+    );
 }
 
 #[tokio::test]
 async fn an_account_change_keeps_the_choice_to_stay_signed_in() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
     let mut bob = Browser::new(&world);
     let change = [("new", "a much longer password")];
     bob.password("bob").await.expect(200);
-    assert_eq!(hours(&bob.post("/ui/account/password", &change).await), UNTIL_CLOSED);
+    assert_eq!(cookie_lifetime_hours(&bob.post("/ui/account/password", &change).await), UNTIL_BROWSER_CLOSES);
     sign_in_persistently(&mut bob, change[0].1).await.expect(200);
-    assert_eq!(hours(&bob.post("/ui/account/password", &[("new", "yet another password")]).await), STAYING_HOURS);
+    assert_eq!(
+        cookie_lifetime_hours(&bob.post("/ui/account/password", &[("new", "yet another password")]).await),
+        STAY_SIGNED_IN_HOURS
+    );
 }
 
 #[tokio::test]
 async fn operator_can_disable_stay_signed_in() {
     let world =
-        TestNode::start_in(directory(), &[&OPTIONS[..], &[("SYMBOLON_TOKENS__STAY_TTL_S", "0")]].concat()).await;
+        TestNode::start_in(init_node_dir(), &[&OPTIONS[..], &[("SYMBOLON_TOKENS__STAY_TTL_S", "0")]].concat()).await;
     let mut bob = Browser::new(&world);
     assert!(!html(&bob.get("/ui/sign-in").await.expect(200)).contains(r#"name="stay""#));
-    assert_eq!(hours(&sign_in_persistently(&mut bob, "alice123").await), UNTIL_CLOSED);
+    assert_eq!(cookie_lifetime_hours(&sign_in_persistently(&mut bob, "alice123").await), UNTIL_BROWSER_CLOSES);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn browser_session_older_than_15_minutes_cannot_create_links() {
     let clock = Arc::new(OffsetClock::default());
     let own = clock.clone();
-    let world = TestNode::spawn_with(directory(), &OPTIONS, WriteGate::default(), |ports| ports.clock = own).await;
-    world.ready().await;
+    let world =
+        TestNode::spawn_with(init_node_dir(), &OPTIONS, WriteGate::default(), |ports| ports.clock = own).await;
+    world.wait_until_ready().await;
     world.login("alice", "alice123").await.expect(200);
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
     let (page, route) = ("/ui/people/eva/link", "/api/admin/users/eva/reset");
@@ -117,20 +128,20 @@ async fn browser_session_older_than_15_minutes_cannot_create_links() {
     clock.1.store(16, Ordering::SeqCst);
     for browser in &mut browsers {
         assert!(browser.post(page, &[]).await.expect(303).header("location").starts_with("/ui/sign-in"));
-        browser.json(route, json!({})).await.error(403, "sign_in_again");
+        browser.json(route, json!({})).await.expect_error(403, "sign_in_again");
         browser.get("/api/admin/users/eva").await.expect(200);
     }
     let administrator = json!({ "username": "mallory", "groups": ["admins"] });
-    browsers[0].json("/api/admin/users", administrator.clone()).await.error(403, "sign_in_again");
+    browsers[0].json("/api/admin/users", administrator.clone()).await.expect_error(403, "sign_in_again");
     // A script's session loses only the privileged changes.
-    world.json("POST", "/api/admin/users", Some(administrator)).await.error(403, "sign_in_again");
-    world.json("POST", "/api/admin/users/alice/reset", None).await.error(403, "sign_in_again");
+    world.json("POST", "/api/admin/users", Some(administrator)).await.expect_error(403, "sign_in_again");
+    world.json("POST", "/api/admin/users/alice/reset", None).await.expect_error(403, "sign_in_again");
     world.json("POST", route, None).await.expect(201);
 }
 
 #[tokio::test]
 async fn no_form_of_the_console_works_from_another_site() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await.expect(200);
     alice.post("/ui/apps/new", &[("kind", "service"), ("name", "Shop")]).await.expect(200);
@@ -149,7 +160,7 @@ async fn no_form_of_the_console_works_from_another_site() {
             ("null", "cross-site"),
             ("https://a.id.example", "same-site"),
         ] {
-            let request = Request::post(path).header("content-type", FORM).header("origin", origin);
+            let request = Request::post(path).header("content-type", FORM_CONTENT_TYPE).header("origin", origin);
             let refused = alice.send(request.header("sec-fetch-site", site), form.to_owned()).await;
             assert_eq!(refused.status, 403, "{path} from {origin}");
         }

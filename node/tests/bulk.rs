@@ -5,11 +5,11 @@ use std::sync::atomic::Ordering;
 
 use serde_json::{Value, json};
 
-use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::offset_clock::OffsetClock;
 use crate::common::smtp::{PLAIN, Smtp, SmtpBehavior};
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, WriteGate, at, directory};
+use crate::common::{TestNode, WriteGate, init_node_dir, path_in};
 
 const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 
@@ -22,14 +22,14 @@ async fn administrator(world: &TestNode) -> Browser<'_> {
 
 async fn import(alice: &mut Browser<'_>, file: &str) -> String {
     let preview = html(&alice.upload("/ui/import", &[], file).await.expect(200));
-    html(&alice.post("/ui/import", &[("upload", &value(&preview, "upload"))]).await.expect(200))
+    html(&alice.post("/ui/import", &[("upload", &form_value(&preview, "upload"))]).await.expect(200))
 }
 
 /// Submits the job of a page, until it is finished or paused.
-async fn run(alice: &mut Browser<'_>, page: &str) -> String {
+async fn run_bulk_job(alice: &mut Browser<'_>, page: &str) -> String {
     let mut page = page.to_owned();
     loop {
-        page = html(&alice.post("/ui/bulk", &[("job", &value(&page, "job"))]).await.expect(200));
+        page = html(&alice.post("/ui/bulk", &[("job", &form_value(&page, "job"))]).await.expect(200));
         if !page.contains("data-continue=\"0\"") {
             return page;
         }
@@ -51,29 +51,29 @@ async fn user(world: &TestNode, name: &str) -> Value {
 
 #[tokio::test]
 async fn invitations_pause_when_deferred_and_are_emailed_once() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { puts_off: 1, ..PLAIN }).await;
     let url = server.url();
     let mail = [("SYMBOLON_MAIL__SERVER", url.as_str()), ("SYMBOLON_MAIL__FROM", "login@example.org")];
     let world = TestNode::start_in(dir, &[OPTIONS, mail].concat()).await;
     let mut alice = administrator(&world).await;
     let imported = import(&mut alice, "username,email,disabled\neva,eva@example.org,no\nivo,,no\numa,,yes\n").await;
-    let paused = run(&mut alice, &imported).await;
+    let paused = run_bulk_job(&mut alice, &imported).await;
     assert_eq!(outcomes(&paused), ["deferred", ""]);
     assert_eq!(user(&world, "eva").await["invitation"]["status"], "failed");
-    let finished = run(&mut alice, &paused).await;
+    let finished = run_bulk_job(&mut alice, &paused).await;
     assert_eq!((outcomes(&finished), finished.matches("/ui/link/").count()), (vec!["link", "emailed"], 1));
-    assert_eq!(outcomes(&run(&mut alice, &imported).await), ["link", "skipped"]);
+    assert_eq!(outcomes(&run_bulk_job(&mut alice, &imported).await), ["link", "skipped"]);
 
     let resend = confirmation(&mut alice, "resend", "", "state=invited&q=eva").await;
-    assert_eq!(outcomes(&run(&mut alice, &resend).await), ["emailed"]);
-    assert_eq!(outcomes(&run(&mut alice, &resend).await), ["skipped"]);
+    assert_eq!(outcomes(&run_bulk_job(&mut alice, &resend).await), ["emailed"]);
+    assert_eq!(outcomes(&run_bulk_job(&mut alice, &resend).await), ["skipped"]);
 
     world.json("PATCH", "/api/admin/users/eva", Some(json!({ "email": "new@example.org" }))).await.expect(204);
     assert_eq!(user(&world, "eva").await["invitation"]["status"], "invalid");
-    run(&mut alice, &imported).await;
+    run_bulk_job(&mut alice, &imported).await;
     for name in ["eva", "eva", "new"] {
-        assert_eq!(server.next().await.to, format!("TO:<{name}@example.org>"));
+        assert_eq!(server.next_mail().await.to, format!("TO:<{name}@example.org>"));
     }
     assert!(server.is_empty());
 }
@@ -82,32 +82,33 @@ async fn invitations_pause_when_deferred_and_are_emailed_once() {
 async fn changes_exclude_roles_and_recreated_users_and_links_require_a_recent_sign_in() {
     let clock = Arc::new(OffsetClock::default());
     let world =
-        TestNode::spawn_with(directory(), &OPTIONS, WriteGate::default(), |ports| ports.clock = clock.clone()).await;
-    world.ready().await;
+        TestNode::spawn_with(init_node_dir(), &OPTIONS, WriteGate::default(), |ports| ports.clock = clock.clone())
+            .await;
+    world.wait_until_ready().await;
     let mut alice = administrator(&world).await;
     let imported = import(&mut alice, "username\neva\n").await;
     let promote = confirmation(&mut alice, "add-group", "admins", "q=bob").await;
-    assert_eq!(outcomes(&run(&mut alice, &promote).await), ["failed"]);
+    assert_eq!(outcomes(&run_bulk_job(&mut alice, &promote).await), ["failed"]);
 
     let disable = confirmation(&mut alice, "disable", "", "").await;
     world.json("DELETE", "/api/admin/users/eva", None).await.expect(204);
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
-    assert_eq!(outcomes(&run(&mut alice, &disable).await), ["failed", "failed", "changed"]);
-    assert_eq!(outcomes(&run(&mut alice, &disable).await), ["failed", "failed", "skipped"]);
+    assert_eq!(outcomes(&run_bulk_job(&mut alice, &disable).await), ["failed", "failed", "changed"]);
+    assert_eq!(outcomes(&run_bulk_job(&mut alice, &disable).await), ["failed", "failed", "skipped"]);
     assert_eq!(user(&world, "bob").await["disabled"], true);
     for filter in ["state=unknown", "state=inactive-30", "q=nobody"] {
         alice.post("/ui/bulk", &[("action", "disable"), ("filter", filter), ("all", "yes")]).await.expect(400);
     }
 
     clock.1.store(20, Ordering::SeqCst);
-    alice.post("/ui/bulk", &[("job", &value(&imported, "job"))]).await.expect(303);
+    alice.post("/ui/bulk", &[("job", &form_value(&imported, "job"))]).await.expect(303);
     let stale = alice.post("/ui/bulk", &[("action", "invite"), ("all", "yes")]).await.expect(303);
     assert!(stale.header("location").starts_with("/ui/sign-in"));
 }
 
 #[tokio::test]
 async fn export_reads_back_unchanged_and_an_update_writes_only_previewed_differences() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     import(&mut alice, "username,name,phone,groups\neva,\"=1+1, @x\",+49 30,\"[\"\"a,-b\"\"]\"\nivo,Ivo,,\n").await;
     let export = html(&alice.get("/ui/bulk/export").await.expect(200));
@@ -125,9 +126,9 @@ async fn export_reads_back_unchanged_and_an_update_writes_only_previewed_differe
     let preview = html(&alice.upload("/ui/import", &[("update", "yes")], file).await.expect(200));
     world.json("PATCH", "/api/admin/users/ivo", Some(json!({ "name": "Ivo Lund" }))).await.expect(204);
     world.json("PUT", "/api/admin/users/eva/groups/staff", None).await.expect(204);
-    let (upload, plan) = (value(&preview, "upload"), value(&preview, "plan"));
+    let (upload, plan) = (form_value(&preview, "upload"), form_value(&preview, "plan"));
     let result = html(&alice.post("/ui/import", &[("upload", &upload), ("plan", &plan)]).await.expect(200));
-    assert_eq!(outcomes(&run(&mut alice, &result).await), ["failed", "changed"]);
+    assert_eq!(outcomes(&run_bulk_job(&mut alice, &result).await), ["failed", "changed"]);
     assert_eq!(user(&world, "eva").await["groups"], json!(["crew", "staff"]));
     assert!(html(&alice.get("/ui/people?group=CREW").await).contains("/ui/people?group=crew"));
     assert_eq!(user(&world, "ivo").await["name"], "Ivo Lund");
@@ -136,7 +137,7 @@ async fn export_reads_back_unchanged_and_an_update_writes_only_previewed_differe
 
 #[tokio::test]
 async fn large_lists_are_searched_in_parts_and_exported_whole() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     let rows = String::from_iter((0..2500).map(|number| format!("u{number:04},N{}\n", 9999 - number)));
     import(&mut alice, &format!("username,name\n{rows}")).await;
@@ -152,7 +153,7 @@ async fn large_lists_are_searched_in_parts_and_exported_whole() {
 #[test]
 fn commands_invite_update_and_report_each_failure() {
     let solo = SingleNode::start("");
-    let file = at(solo.dir.path(), "users.csv");
+    let file = path_in(solo.dir.path(), "users.csv");
     std::fs::write(&file, "username,name\neva,Eva\n").expect("a writable file");
     let invited = solo.run_json(&["import", "csv", &file, "--invite", "--yes"], "");
     assert!(invited["results"][0]["outcome"] == "link" && !invited.to_string().contains("no_password"), "{invited}");
@@ -179,7 +180,7 @@ fn commands_invite_update_and_report_each_failure() {
 
 #[tokio::test]
 async fn truncated_row_is_imported_but_rejected_in_an_update() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     import(&mut alice, "username,name,groups\neva,Eva,crew\nivo,Ivo\n").await;
     for (file, status) in
@@ -193,7 +194,7 @@ async fn truncated_row_is_imported_but_rejected_in_an_update() {
 
 #[tokio::test]
 async fn preview_of_an_update_lists_only_the_claims_that_change() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     import(&mut alice, "username,claims.site,claims.team,claims.desk\neva,Oslo,Payroll,Window\n").await;
     let file = "username,claims.site,claims.team,claims.floor\neva,Rome,Payroll,Top\n";
@@ -215,7 +216,7 @@ fn taking_over_a_disabling_from_apply_is_reported_as_a_change() {
 
 #[tokio::test]
 async fn known_address_neither_creates_a_duplicate_nor_loses_its_verification() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
     let mut alice = administrator(&world).await;
     import(&mut alice, "username,email,email_verified\ntom,tom@example.org,yes\n").await;
     for (row, status, has_changes) in [("berg,Tom", 400, false), ("tom,Tom", 200, false), ("berg,berg", 200, true)] {

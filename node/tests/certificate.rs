@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{self, TEST_TIMEOUT, TestNode, at, symbolon};
+use crate::common::{self, TEST_TIMEOUT, TestNode, path_in, symbolon};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -32,8 +32,8 @@ async fn served_certificate(world: &TestNode, ca: &Path, name: &'static str) -> 
 #[tokio::test]
 async fn running_node_loads_a_newly_issued_certificate() {
     let world = TestNode::start().await;
-    let (home, ca) = (world.dir.path().join("node"), at(world.dir.path(), "ca"));
-    let config = at(&home, "symbolon.toml");
+    let (home, ca) = (world.dir.path().join("node"), path_in(world.dir.path(), "ca"));
+    let config = path_in(&home, "symbolon.toml");
     let (own, other) = (home.join("tls/ca.pem"), Path::new(&ca).join("ca.pem"));
     let mut reloader = world.node.reloader(world.settings.clone());
     let before = served_certificate(&world, &own, "localhost").await.expect("init made it");
@@ -75,13 +75,13 @@ async fn running_node_loads_a_newly_issued_certificate() {
 #[test]
 fn ca_is_never_overwritten_and_limits_certificate_lifetimes() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (ca, home) = (at(dir.path(), "ca"), at(dir.path(), "n1"));
+    let (ca, home) = (path_in(dir.path(), "ca"), path_in(dir.path(), "n1"));
     run(&["certificate", "authority", &ca]);
     let before = fs::read(Path::new(&ca).join("ca.key")).expect("it was made");
     assert_eq!(symbolon(&["certificate", "authority", &ca]).status.code(), Some(1));
     assert_eq!(fs::read(Path::new(&ca).join("ca.key")).expect("it is there"), before);
     run(&["init", &home]);
-    let config = at(Path::new(&home), "symbolon.toml");
+    let config = path_in(Path::new(&home), "symbolon.toml");
     for (days, code) in [("0", 2), ("826", 2), ("825", 0), ("1", 0)] {
         let issued = symbolon(&["certificate", "issue", "--config", &config, "--ca", &ca, "--days", days]);
         assert_eq!(issued.status.code(), Some(code), "{days}: {issued:?}");
@@ -103,9 +103,9 @@ fn commands_recognize_their_node_by_certificate_at_any_address() {
 
 #[tokio::test]
 async fn ca_certificate_can_be_downloaded_without_authentication() {
-    let world = TestNode::start_in(common::directory(), &[("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
+    let world = TestNode::start_in(common::init_node_dir(), &[("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
     let answer = world.get("/ca.pem").await.expect(200);
-    assert_eq!(answer.body.to_vec(), fs::read(world.ca()).expect("init made it"));
+    assert_eq!(answer.body.to_vec(), fs::read(world.ca_path()).expect("init made it"));
     assert_eq!(answer.header("content-disposition"), "attachment; filename=\"ca.pem\"");
     // The page with an app's settings says where to get the CA certificate.
     world.login("alice", "alice123").await.expect(200);
@@ -115,5 +115,5 @@ async fn ca_certificate_can_be_downloaded_without_authentication() {
     alice.password("alice").await;
     let page = alice.get(&format!("/ui/apps/{}/settings", client["client_id"].as_str().expect("an id"))).await;
     assert!(html(&page).contains(&format!("href=\"{ISSUER}/ca.pem\"")), "{}", html(&page));
-    TestNode::plain().await.get("/ca.pem").await.error(404, "not_found");
+    TestNode::start_plain().await.get("/ca.pem").await.expect_error(404, "not_found");
 }

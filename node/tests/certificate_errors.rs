@@ -10,7 +10,7 @@ use symbolon_server::pki::tls::{self, CertificateReport, TlsError};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
 
-use crate::common::{TestNode, at, directory, settings, symbolon};
+use crate::common::{TestNode, init_node_dir, path_in, settings, symbolon};
 
 /// A file that `pki_samples/generate` wrote.
 fn sample(name: &str) -> PathBuf {
@@ -30,7 +30,7 @@ fn supported_key_types_are_served() {
 
 #[test]
 fn each_unusable_pair_names_the_option_and_the_cause() {
-    let dir = directory();
+    let dir = init_node_dir();
     let own = |name: &str| dir.path().join("node/tls").join(name);
     let written = |name: &str, bytes: &[u8]| {
         fs::write(dir.path().join(name), bytes).expect("our directory");
@@ -80,8 +80,8 @@ fn each_unusable_pair_names_the_option_and_the_cause() {
 
 #[test]
 fn certificate_issue_names_the_cause_for_the_keys_of_the_ca_and_the_node() {
-    let dir = directory();
-    let (ca, config) = (at(dir.path(), "ca"), at(dir.path(), "node/symbolon.toml"));
+    let dir = init_node_dir();
+    let (ca, config) = (path_in(dir.path(), "ca"), path_in(dir.path(), "node/symbolon.toml"));
     assert!(symbolon(&["certificate", "authority", &ca]).status.success());
     for file in ["node/tls/server.key", "ca/ca.key"] {
         for (name, cause) in [("encrypted.key", "passphrase"), ("rsa1024.pem", "1024 bits")] {
@@ -95,7 +95,7 @@ fn certificate_issue_names_the_cause_for_the_keys_of_the_ca_and_the_node() {
 
 #[tokio::test]
 async fn commands_recognize_a_node_whose_chain_is_in_reverse_order() {
-    let dir = directory();
+    let dir = init_node_dir();
     let (ca, cert) = (dir.path().join("node/tls/ca.pem"), dir.path().join("node/tls/server.pem"));
     fs::write(&cert, text(ca) + &text(&cert)).expect("our file");
     let world = TestNode::start_in(dir, &[]).await;
@@ -106,7 +106,7 @@ async fn commands_recognize_a_node_whose_chain_is_in_reverse_order() {
 
 #[test]
 fn the_own_address_is_required_only_if_it_is_verified_or_the_cluster_ca_signed() {
-    let dir = directory();
+    let dir = init_node_dir();
     let (public, no_names) = (sample("p256.pem").display().to_string(), sample("no-names.pem").display().to_string());
     let flaws = |certificate: Option<&str>, more: &[(&str, &str)]| {
         let mut environment = vec![("SYMBOLON_HTTP__ADDRESS", "https://id-0.id-nodes.auth.svc:8443")];

@@ -15,7 +15,7 @@ use symbolon_server::pki::tls::{CertificateReport, ExpectedCertificate};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
 
-use crate::common::{self, TestNode, WriteGate, at, directory, settings, symbolon};
+use crate::common::{self, TestNode, WriteGate, init_node_dir, path_in, settings, symbolon};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
@@ -38,19 +38,22 @@ fn names(list: &Value) -> Vec<&str> {
 
 #[tokio::test]
 async fn every_operator_tool_reports_certificate_problems() {
-    let dir = directory();
+    let dir = init_node_dir();
     let listen = common::free_address().to_string();
-    let path = at(&dir.path().join("node"), "symbolon.toml");
+    let path = path_in(&dir.path().join("node"), "symbolon.toml");
     let text = fs::read_to_string(&path).expect("init wrote it").replace("127.0.0.1:0", &listen);
     fs::write(&path, text).expect("our directory");
     let ended = now().before(DAY * 35);
     issue_certificate(dir.path(), &["localhost"], Validity::Between(ended.before(DAY * 365), ended));
 
     let checked = symbolon(&["config", "check", "--config", &path]);
-    let said = String::from_utf8_lossy(&checked.stdout).into_owned();
+    let output_text = String::from_utf8_lossy(&checked.stdout).into_owned();
     assert!(checked.status.success(), "the node starts: {checked:?}");
-    assert!(said.contains("the certificate expired on ") && !said.contains("no problems"), "{said}");
-    assert!(said.contains("is not valid for 127.0.0.1 (this node's address)"), "{said}");
+    assert!(
+        output_text.contains("the certificate expired on ") && !output_text.contains("no problems"),
+        "{output_text}"
+    );
+    assert!(output_text.contains("is not valid for 127.0.0.1 (this node's address)"), "{output_text}");
 
     let world = TestNode::spawn(dir, &[], WriteGate::default()).await;
     let origin = format!("https://{listen}");
@@ -83,22 +86,25 @@ async fn every_operator_tool_reports_certificate_problems() {
     assert!(table.contains("ALARM: certificate_expired, certificate_name"), "{table}");
     let golden = ask(vec!["check", "golden"]).await;
     assert_eq!(golden.status.code(), Some(1), "{golden:?}");
-    let said = String::from_utf8_lossy(&golden.stderr).into_owned();
-    assert!(said.contains("presents a valid certificate") && said.contains("expired on "), "{said}");
+    let output_text = String::from_utf8_lossy(&golden.stderr).into_owned();
+    assert!(
+        output_text.contains("presents a valid certificate") && output_text.contains("expired on "),
+        "{output_text}"
+    );
 
     // A valid certificate clears the warnings.
     issue_certificate(world.dir.path(), &["127.0.0.1"], Validity::Between(now().before(DAY), now().after(DAY * 90)));
     let mut reloader = world.node.reloader(world.settings.clone());
     reloader.reload(&world.settings).await.expect("good files");
     assert_eq!(alarms().await, "");
-    world.ready().await;
+    world.wait_until_ready().await;
     let golden = ask(vec!["check", "golden"]).await;
     assert!(golden.status.success(), "{golden:?}");
 }
 
 #[test]
 fn cluster_ca_is_reported_before_it_expires_and_can_be_renewed() {
-    let dir = directory();
+    let dir = init_node_dir();
     let (home, settings) = (dir.path().join("node"), settings(dir.path(), &[]));
     let (ca, file) = (CertificateAuthority::read(&home.join("tls")).expect("the CA"), home.join("tls/ca.pem"));
     assert!(ca.expiry() > Some(now().after(DAY * 7299)));
@@ -111,26 +117,27 @@ fn cluster_ca_is_reported_before_it_expires_and_can_be_renewed() {
             time::OffsetDateTime::from_unix_timestamp(now().seconds() as i64 + days * 86_400).expect("a date");
         fs::write(&file, params.self_signed(&key).expect("a certificate").pem()).expect("our directory");
     };
-    let flaw =
-        || CertificateReport::from_file(&settings).expect("a certificate").problems(now()).pop().map(|flaw| flaw.0);
-    let renew = || symbolon(&["certificate", "authority", "--renew", &at(&home, "tls")]).status.code();
+    let problem = || {
+        CertificateReport::from_file(&settings).expect("a certificate").problems(now()).pop().map(|problem| problem.0)
+    };
+    let renew = || symbolon(&["certificate", "authority", "--renew", &path_in(&home, "tls")]).status.code();
     shorten("Another CA", 1);
-    assert_eq!((flaw(), renew()), (None, Some(2)));
+    assert_eq!((problem(), renew()), (None, Some(2)));
     for (days, expected) in
         [(181, None), (179, Some("certificate_ca_expiring")), (-1, Some("certificate_ca_expired"))]
     {
         shorten("Symbolon development CA", days);
-        assert_eq!(flaw(), expected);
+        assert_eq!(problem(), expected);
     }
-    let checked = symbolon(&["config", "check", "--config", &at(&home, "symbolon.toml")]);
+    let checked = symbolon(&["config", "check", "--config", &path_in(&home, "symbolon.toml")]);
     assert!(checked.status.success() && String::from_utf8_lossy(&checked.stdout).contains("--renew"), "{checked:?}");
-    assert_eq!((renew(), flaw()), (Some(0), None));
+    assert_eq!((renew(), problem()), (Some(0), None));
     assert!(symbolon_server::pki::tls::is_signed_by(&settings.tls_cert, &file));
 }
 
 #[test]
 fn expiry_warning_period_depends_on_certificate_lifetime() {
-    let dir = directory();
+    let dir = init_node_dir();
     let flaws = |life: u32, left: u32| {
         let ends = now().after(DAY * left + DAY / 2);
         issue_certificate(dir.path(), &["127.0.0.1"], Validity::Between(ends.before(DAY * life), ends));

@@ -15,7 +15,7 @@ use x509_cert::Certificate;
 use x509_cert::der::Decode;
 use x509_cert::ext::pkix::ExtendedKeyUsage;
 
-use crate::common::{TEST_TIMEOUT, TestNode, at, directory, symbolon};
+use crate::common::{TEST_TIMEOUT, TestNode, init_node_dir, path_in, symbolon};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const SERVER_AUTH: &str = "1.3.6.1.5.5.7.3.1";
@@ -31,12 +31,13 @@ fn lifetime(certificate: &Certificate) -> Duration {
 
 #[test]
 fn certificates_for_one_key_have_unique_serials_and_a_lifetime_that_apple_accepts() {
-    let dir = directory();
-    let (tls, config) = (dir.path().join("node/tls"), at(dir.path(), "node/symbolon.toml"));
+    let dir = init_node_dir();
+    let (tls, config) = (dir.path().join("node/tls"), path_in(dir.path(), "node/symbolon.toml"));
     let mut leaves = vec![read(&tls.join("server.pem"))];
     assert!((DAY * 365..DAY * 366).contains(&lifetime(&leaves[0])));
     for days in ["825", "825", "1"] {
-        let issued = symbolon(&["certificate", "issue", "--config", &config, "--ca", &at(&tls, ""), "--days", days]);
+        let issued =
+            symbolon(&["certificate", "issue", "--config", &config, "--ca", &path_in(&tls, ""), "--days", days]);
         assert!(issued.status.success(), "{issued:?}");
         leaves.push(read(&tls.join("server.pem")));
     }

@@ -21,7 +21,7 @@ use symbolon_server::runtime::ports::Clock;
 use tempfile::TempDir;
 use tokio_rustls::TlsConnector;
 
-use crate::common::{TEST_TIMEOUT, TestNode, WriteGate, at, free_address, settings, symbolon};
+use crate::common::{TEST_TIMEOUT, TestNode, WriteGate, free_address, path_in, settings, symbolon};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -66,15 +66,15 @@ async fn command(arguments: &[&str]) -> String {
 }
 
 /// A new node, made with these further arguments of `init`.
-async fn init_node(name: &str, further: &[&str]) -> TempDir {
+async fn init_node(name: &str, extra_args: &[&str]) -> TempDir {
     let (dir, listen) = (tempfile::tempdir().expect("a directory"), free_address().to_string());
-    let place = at(dir.path(), "node");
-    command(&[&["init", &place, "--name", name, "--listen", &listen], further].concat()).await;
+    let node_dir = path_in(dir.path(), "node");
+    command(&[&["init", &node_dir, "--name", name, "--listen", &listen], extra_args].concat()).await;
     dir
 }
 
 fn config(dir: &Path) -> String {
-    at(&dir.join("node"), "symbolon.toml")
+    path_in(&dir.join("node"), "symbolon.toml")
 }
 
 async fn serve(dir: TempDir, clock: &Arc<OffsetClock>) -> TestNode {
@@ -94,16 +94,17 @@ async fn certificate_status(world: &TestNode) -> CertificateReport {
 }
 
 /// Whether a client that trusts this CA accepts the node's certificate.
-async fn trusts(ca: &Path, world: &TestNode) -> bool {
+async fn is_trusted_by_ca(ca: &Path, world: &TestNode) -> bool {
     let stream = tokio::net::TcpStream::connect(world.node.address).await.expect("it listens");
     let name = ServerName::try_from("127.0.0.1").expect("an address");
     TlsConnector::from(tls::node_client_config(Some(ca)).expect("an authority")).connect(name, stream).await.is_ok()
 }
 
 /// A node that a member invited, before it serves.
-async fn joined(name: &str, inviter: &TestNode) -> TempDir {
+async fn init_invited_node(name: &str, inviter: &TestNode) -> TempDir {
     let invited = command(&["--config", &config(inviter.dir.path()), "cluster", "invite"]).await;
-    let invitation = invited.split_whitespace().find(|word| join::read(word).is_some()).expect("an invitation");
+    let invitation =
+        invited.split_whitespace().find(|word| join::parse_invitation(word).is_some()).expect("an invitation");
     let dir = init_node(name, &["--join", invitation]).await;
     assert!(dir.path().join("node/tls/ca.key").exists(), "until it joins, it has an authority of its own");
     join::join(&settings(dir.path(), &[]), invitation).await.expect("the invitation is good");
@@ -114,13 +115,13 @@ async fn joined(name: &str, inviter: &TestNode) -> TempDir {
 async fn member_with_the_ca_renews_the_certificates_of_its_peers() {
     let clock = Arc::new(OffsetClock::default());
     let first = serve(init_node("n1", &[]).await, &clock).await;
-    first.ready().await;
-    let second = serve(joined("n2", &first).await, &clock).await;
+    first.wait_until_ready().await;
+    let second = serve(init_invited_node("n2", &first).await, &clock).await;
     assert!(
-        trusts(&first.ca(), &second).await,
+        is_trusted_by_ca(&first.ca_path(), &second).await,
         "who trusts the first node trusts the second, from the first moment on"
     );
-    second.ready().await;
+    second.wait_until_ready().await;
     let key_of_authority = |world: &TestNode| world.dir.path().join("node/tls/ca.key").exists();
     assert!(key_of_authority(&first) && !key_of_authority(&second), "the key stays where it was");
 
@@ -129,13 +130,13 @@ async fn member_with_the_ca_renews_the_certificates_of_its_peers() {
     assert_eq!(second.node.members.send_query(other, "weather", b"").await, Err(PeerQueryError::Older));
 
     // A member without the authority invites a third one, which asks the others.
-    let third = serve(joined("n3", &second).await, &clock).await;
-    third.ready().await;
-    assert!(!trusts(&first.ca(), &third).await);
+    let third = serve(init_invited_node("n3", &second).await, &clock).await;
+    third.wait_until_ready().await;
+    assert!(!is_trusted_by_ca(&first.ca_path(), &third).await);
     let mut reloader = third.node.reloader(third.settings.clone());
     let renewed = tokio::time::timeout(TEST_TIMEOUT, reloader.reload_on_renewal(POLL_INTERVAL)).await;
     renewed.expect("the first one signs").expect("it is right");
-    assert!(trusts(&first.ca(), &third).await && !key_of_authority(&third));
+    assert!(is_trusted_by_ca(&first.ca_path(), &third).await && !key_of_authority(&third));
 
     let (begun, key) = (certificate_status(&second).await, fs::read(&second.settings.tls_key).expect("a key"));
     let mut reloader = second.node.reloader(second.settings.clone());
@@ -162,7 +163,7 @@ async fn member_with_the_ca_renews_the_certificates_of_its_peers() {
 async fn node_without_a_reachable_ca_warns_before_expiry() {
     let clock = Arc::new(OffsetClock::default());
     let dir = init_node("n1", &[]).await;
-    let ca = at(dir.path(), "stick");
+    let ca = path_in(dir.path(), "stick");
     command(&["certificate", "authority", &ca]).await;
     command(&["certificate", "issue", "--ca", &ca, "--config", &config(dir.path())]).await;
     let world = serve(dir, &clock).await;

@@ -8,30 +8,30 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::common;
-use crate::common::trio::{TestCluster, eventually, with_input};
+use crate::common::trio::{TestCluster, eventually, run_with_input};
 
 /// Runs a check at the first node. Returns its exit code, its report and its error output.
-fn check(trio: &TestCluster, arguments: &[&str]) -> (Option<i32>, Value, String) {
-    report(&trio.run(0, &[&["check"], arguments].concat(), ""))
+fn check(cluster: &TestCluster, arguments: &[&str]) -> (Option<i32>, Value, String) {
+    report(&cluster.run(0, &[&["check"], arguments].concat(), ""))
 }
 
 fn report(output: &Output) -> (Option<i32>, Value, String) {
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
+    let output_text = String::from_utf8_lossy(&output.stderr).into_owned();
     let report = serde_json::from_slice(&output.stdout).unwrap_or_else(|e| panic!("{e}: {output:?}"));
-    (output.status.code(), report, said)
+    (output.status.code(), report, output_text)
 }
 
 /// Starts a check in the background, so that the test can disrupt the nodes while it runs.
-fn spawn_check(trio: &TestCluster, arguments: &[&str]) -> Child {
+fn spawn_check(cluster: &TestCluster, arguments: &[&str]) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-    command.args(["--config", &trio.config(0), "--json", "check"]).args(arguments);
+    command.args(["--config", &cluster.config(0), "--json", "check"]).args(arguments);
     command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the binary runs")
 }
 
-fn assert_cleaned_up(trio: &TestCluster, nodes: &[usize]) {
+fn assert_cleaned_up(cluster: &TestCluster, nodes: &[usize]) {
     for &node in nodes {
         for (noun, name) in [("user", "username"), ("scope", "id"), ("client", "client_name")] {
-            let all = trio.run_expecting(node, &[noun, "list"], "", 0);
+            let all = cluster.run_expecting(node, &[noun, "list"], "", 0);
             let all = all.as_array().expect("a list");
             let left = all.iter().filter(|one| one[name].as_str().is_some_and(|name| name.starts_with("check-")));
             assert_eq!(left.count(), 0, "n{}: {all:?}", node + 1);
@@ -46,122 +46,122 @@ fn pause(time: Duration) {
 
 #[test]
 fn a_sign_in_works_across_three_nodes_and_fails_where_one_is_down() {
-    let mut trio = TestCluster::start();
-    let (code, told, said) = check(&trio, &["golden"]);
-    assert_eq!((code, &told["passed"]), (Some(0), &true.into()), "{told} {said}");
+    let mut cluster = TestCluster::start();
+    let (code, told, output_text) = check(&cluster, &["golden"]);
+    assert_eq!((code, &told["passed"]), (Some(0), &true.into()), "{told} {output_text}");
     let steps = told["steps"].as_array().expect("steps");
     for node in ["n1", "n2", "n3"] {
         let is_its = |what: &str| steps.iter().any(|step| step["node"] == node && step["step"] == what);
         assert!(is_its("refuses the revoked token") && is_its("refuses to refresh the token"), "{told}");
     }
     assert!(steps.iter().all(|step| step["problem"].is_null() && step["ms"].is_u64()), "{told}");
-    assert_cleaned_up(&trio, &[0, 1, 2]);
+    assert_cleaned_up(&cluster, &[0, 1, 2]);
 
-    let words = with_input(&["--config", &trio.config(1), "check", "golden"], "");
+    let words = run_with_input(&["--config", &cluster.config(1), "check", "golden"], "");
     let words = String::from_utf8_lossy(&words.stdout).into_owned();
     assert!(words.contains("n3    signs the user in\n") && words.ends_with(" ms: n1, n2, n3\n"), "{words}");
 
-    trio.stop(2);
-    let (code, told, said) = check(&trio, &["golden"]);
+    cluster.stop(2);
+    let (code, told, output_text) = check(&cluster, &["golden"]);
     let failed: Vec<&Value> =
         told["steps"].as_array().expect("steps").iter().filter(|step| step["problem"].is_string()).collect();
     assert_eq!((code, failed.len()), (Some(1), 1), "{told}");
     assert_eq!((&failed[0]["node"], &failed[0]["step"]), (&"n3".into(), &"is ready".into()));
-    assert!(said.contains("on n3 at step \"is ready\": "), "{said}");
-    assert_cleaned_up(&trio, &[0, 1]);
+    assert!(output_text.contains("on n3 at step \"is ready\": "), "{output_text}");
+    assert_cleaned_up(&cluster, &[0, 1]);
 
-    let (code, told, said) = check(&trio, &["golden", "--skip", "n3"]);
-    assert_eq!(code, Some(0), "the others are well: {told} {said}");
-    let unknown = trio.run(0, &["check", "golden", "--skip", "n4"], "");
+    let (code, told, output_text) = check(&cluster, &["golden", "--skip", "n3"]);
+    assert_eq!(code, Some(0), "the others are well: {told} {output_text}");
+    let unknown = cluster.run(0, &["check", "golden", "--skip", "n4"], "");
     assert_eq!(unknown.status.code(), Some(2));
-    let (code, told, said) = report(&trio.run(2, &["check", "golden"], ""));
-    assert_eq!((code, &told["passed"]), (Some(1), &false.into()), "the asked node is down: {said}");
+    let (code, told, output_text) = report(&cluster.run(2, &["check", "golden"], ""));
+    assert_eq!((code, &told["passed"]), (Some(1), &false.into()), "the asked node is down: {output_text}");
 }
 
 #[test]
 fn sign_in_passes_under_the_strictest_policies() {
-    let trio = TestCluster::start();
+    let cluster = TestCluster::start();
     let policies =
         ["two_factor=everyone", "two_factor_grace_days=0", "min_password_length=128", "check_passwords=true"];
-    trio.run_expecting(0, &[&["settings", "set", "policies"][..], &policies].concat(), "", 0);
-    let (code, report, errors) = check(&trio, &["sign-in"]);
+    cluster.run_expecting(0, &[&["settings", "set", "policies"][..], &policies].concat(), "", 0);
+    let (code, report, errors) = check(&cluster, &["sign-in"]);
     assert_eq!(code, Some(0), "{report} {errors}");
     assert!(report["steps"].to_string().contains("second factor"), "{report}");
-    assert_cleaned_up(&trio, &[0]);
+    assert_cleaned_up(&cluster, &[0]);
 }
 
 #[test]
 fn a_node_that_hangs_or_is_cut_off_is_named() {
-    let trio = TestCluster::start();
-    let third = Pid::from_child(&trio.nodes[2].as_ref().expect("it runs").0);
+    let cluster = TestCluster::start();
+    let third = Pid::from_child(&cluster.nodes[2].as_ref().expect("it runs").0);
     kill_process(third, Signal::STOP).expect("it runs");
-    let (code, told, said) = check(&trio, &["golden"]);
+    let (code, told, output_text) = check(&cluster, &["golden"]);
     kill_process(third, Signal::CONT).expect("it is there");
-    assert!(code == Some(1) && said.contains("on n3 at step \"is ready\": "), "{said}");
+    assert!(code == Some(1) && output_text.contains("on n3 at step \"is ready\": "), "{output_text}");
     assert!(told["steps"].to_string().contains("no response within"), "{told}");
 
-    let path = trio.config(2);
+    let path = cluster.config(2);
     let text = std::fs::read_to_string(&path).expect("init wrote it");
     let alone = text.replace("[gossip]\n", "[gossip]\nallowed_nodes = [\"n3\"]\n");
     std::fs::write(&path, alone).expect("our directory");
     kill_process(third, Signal::HUP).expect("it runs");
     eventually("the node has its new list", || {
-        let (code, told, said) = check(&trio, &["golden"]);
+        let (code, told, output_text) = check(&cluster, &["golden"]);
         code == Some(1)
-            && said.contains("on n1 at step \"creates a test")
+            && output_text.contains("on n1 at step \"creates a test")
             && told.to_string().contains("had not replicated to n3")
     });
-    assert_cleaned_up(&trio, &[0, 1]);
+    assert_cleaned_up(&cluster, &[0, 1]);
 }
 
 #[test]
 fn a_loop_notices_a_stopped_node_and_no_token_is_missing() {
-    let mut trio = TestCluster::start();
-    let (code, told, said) = check(&trio, &["loop", "--for", "500ms", "--every", "20ms"]);
-    assert_eq!(code, Some(0), "{told} {said}");
+    let mut cluster = TestCluster::start();
+    let (code, told, output_text) = check(&cluster, &["loop", "--for", "500ms", "--every", "20ms"]);
+    assert_eq!(code, Some(0), "{told} {output_text}");
     assert!(told["asked"].as_u64().is_some_and(|asked| asked > 5) && told["longest_gap_ms"].is_u64(), "{told}");
-    let (code, _, said) = check(&trio, &["loop", "--for", "300ms", "--expect-failover"]);
-    assert!(code == Some(1) && said.contains("no node failed"), "{said}");
+    let (code, _, output_text) = check(&cluster, &["loop", "--for", "300ms", "--expect-failover"]);
+    assert!(code == Some(1) && output_text.contains("no node failed"), "{output_text}");
 
-    let running = spawn_check(&trio, &["loop", "--for", "5s", "--expect-failover", "--longest-gap", "3s"]);
+    let running = spawn_check(&cluster, &["loop", "--for", "5s", "--expect-failover", "--longest-gap", "3s"]);
     pause(Duration::from_millis(1500));
-    trio.stop(2);
-    let (code, told, said) = report(&running.wait_with_output().expect("it ends"));
-    assert_eq!((code, &told["missing"]), (Some(0), &Value::Array(Vec::new())), "{told} {said}");
+    cluster.stop(2);
+    let (code, told, output_text) = report(&running.wait_with_output().expect("it ends"));
+    assert_eq!((code, &told["missing"]), (Some(0), &Value::Array(Vec::new())), "{told} {output_text}");
     let failures = told["failures"].as_array().expect("failures");
     assert!(failures.iter().all(|one| one["node"] == "n3" && one["from_ms"].as_u64() > Some(100)), "{told}");
     assert!(failures.last().is_some_and(|one| one["to_ms"].is_null()), "it never came back: {told}");
 
-    let (code, _, said) = check(&trio, &["loop", "--for", "300ms"]);
-    assert!(code == Some(1) && said.contains("n3 failed"), "{said}");
-    assert_cleaned_up(&trio, &[0, 1]);
+    let (code, _, output_text) = check(&cluster, &["loop", "--for", "300ms"]);
+    assert!(code == Some(1) && output_text.contains("n3 failed"), "{output_text}");
+    assert_cleaned_up(&cluster, &[0, 1]);
 }
 
 #[test]
 fn interrupted_check_cleans_up() {
-    let trio = TestCluster::start();
-    let running = spawn_check(&trio, &["loop", "--for", "1h"]);
-    let is_begun = || !trio.run_expecting(1, &["client", "list"], "", 0).as_array().expect("a list").is_empty();
+    let cluster = TestCluster::start();
+    let running = spawn_check(&cluster, &["loop", "--for", "1h"]);
+    let is_begun = || !cluster.run_expecting(1, &["client", "list"], "", 0).as_array().expect("a list").is_empty();
     eventually("the client of the check is there", is_begun);
     kill_process(Pid::from_child(&running), Signal::INT).expect("it runs");
-    let (code, told, said) = report(&running.wait_with_output().expect("it ends"));
-    assert_eq!(code, Some(0), "{told} {said}");
-    assert_cleaned_up(&trio, &[0, 1, 2]);
+    let (code, told, output_text) = report(&running.wait_with_output().expect("it ends"));
+    assert_eq!(code, Some(0), "{told} {output_text}");
+    assert_cleaned_up(&cluster, &[0, 1, 2]);
 
     // A sign-in is too fast to interrupt at a chosen step, so several delays are tried.
     for ms in [50, 150, 300] {
-        let running = spawn_check(&trio, &["golden"]);
+        let running = spawn_check(&cluster, &["golden"]);
         pause(Duration::from_millis(ms));
         kill_process(Pid::from_child(&running), Signal::INT).ok();
         running.wait_with_output().expect("it ends");
-        assert_cleaned_up(&trio, &[0, 1, 2]);
+        assert_cleaned_up(&cluster, &[0, 1, 2]);
     }
 }
 
 #[test]
 fn remote_nodes_are_checked_with_one_session() {
-    let trio = TestCluster::start();
-    let state = trio.dir.path().join("state");
+    let cluster = TestCluster::start();
+    let state = cluster.dir.path().join("state");
     let run = |arguments: &[&str], input: &str| {
         let mut command = Command::new("env");
         command.arg(format!("XDG_STATE_HOME={}", state.display())).arg(env!("CARGO_BIN_EXE_symbolon"));
@@ -170,14 +170,14 @@ fn remote_nodes_are_checked_with_one_session() {
         std::io::Write::write_all(&mut child.stdin.take().expect("it is piped"), input.as_bytes()).ok();
         child.wait_with_output().expect("it ends")
     };
-    let (first, second) = (trio.origin(0), trio.origin(1));
-    let ca = common::at(trio.dir.path(), "node/tls/ca.pem");
+    let (first, second) = (cluster.origin(0), cluster.origin(1));
+    let ca = common::path_in(cluster.dir.path(), "node/tls/ca.pem");
     let both = ["--url", &first, "--url", &second];
     assert_eq!(run(&[&both[..], &["check", "golden"]].concat(), "").status.code(), Some(1), "nobody signed in");
     let login = run(&["login", "--url", &second, "--ca", &ca, "--user", "alice"], "alice123\n");
     assert!(login.status.success(), "{login:?}");
-    let (code, told, said) = report(&run(&[&both[..], &["--json", "check", "golden"]].concat(), ""));
-    assert_eq!(code, Some(0), "{told} {said}");
+    let (code, told, output_text) = report(&run(&[&both[..], &["--json", "check", "golden"]].concat(), ""));
+    assert_eq!(code, Some(0), "{told} {output_text}");
     let nodes = told["steps"].as_array().expect("steps").iter().map(|step| step["node"].as_str().expect("a name"));
     assert_eq!(nodes.collect::<std::collections::BTreeSet<_>>(), ["n1", "n2"].into());
     assert_eq!(

@@ -9,7 +9,7 @@ use serde_json::Value;
 use symbolon_node::cli;
 
 use crate::common::solo::SingleNode;
-use crate::common::{TEST_TIMEOUT, at, symbolon, terminal};
+use crate::common::{TEST_TIMEOUT, open_pty, path_in, symbolon};
 
 /// Every visible command below `parent`, with its full name.
 fn descendants(path: &str, parent: &clap::Command) -> Vec<(String, clap::Command)> {
@@ -31,8 +31,8 @@ fn resolve(line: &str) -> String {
 }
 
 /// Runs a command whose standard input is a terminal on which `typed` was entered.
-fn at_terminal(config: &str, line: &str, typed: &str) -> Output {
-    let (keyboard, screen) = terminal();
+fn run_in_terminal(config: &str, line: &str, typed: &str) -> Output {
+    let (keyboard, screen) = open_pty();
     let mut keyboard = File::from(keyboard);
     keyboard.write_all(typed.as_bytes()).expect("the terminal is open");
     let mut command = Command::new("timeout");
@@ -144,14 +144,14 @@ fn deleting_requires_confirmation_only_at_a_terminal() {
     }
     // The last input is Ctrl-D.
     for typed in ["n\n", "\n", "yesterday\n", "\u{4}"] {
-        let declined = at_terminal(&solo.config(), "group rm asked", typed);
+        let declined = run_in_terminal(&solo.config(), "group rm asked", typed);
         assert_eq!(declined.status.code(), Some(1), "{typed:?}: {}", stderr(&declined));
         assert!(exists("asked"), "{typed:?}");
     }
-    let confirmed = at_terminal(&solo.config(), "group rm asked", "y\n");
+    let confirmed = run_in_terminal(&solo.config(), "group rm asked", "y\n");
     assert!(confirmed.status.success() && !exists("asked"), "{}", stderr(&confirmed));
 
-    let forced = at_terminal(&solo.config(), "group delete forced --yes", "n\n");
+    let forced = run_in_terminal(&solo.config(), "group delete forced --yes", "n\n");
     let piped = solo.run(&["group", "delete", "piped"], "n\n");
     for (name, output) in [("forced", forced), ("piped", piped)] {
         assert!(output.status.success() && !exists(name), "{}", stderr(&output));
@@ -162,7 +162,7 @@ fn deleting_requires_confirmation_only_at_a_terminal() {
 #[test]
 fn every_destructive_command_asks_and_names_its_target() {
     let dir = tempfile::tempdir().expect("a directory");
-    let missing = at(dir.path(), "symbolon.toml");
+    let missing = path_in(dir.path(), "symbolon.toml");
     let groups = cli::command();
     let deletable = groups.get_subcommands().filter(|group| group.find_subcommand("delete").is_some());
     let mut lines: Vec<String> = deletable.map(|group| format!("{} delete target", group.get_name())).collect();
@@ -170,13 +170,13 @@ fn every_destructive_command_asks_and_names_its_target() {
     lines.retain(|line| !line.starts_with("session "));
     lines.extend(["user reset-factors target", "node leave", "node accept-database"].map(str::to_owned));
     for line in lines {
-        let declined = at_terminal(&missing, &line, "n\n");
+        let declined = run_in_terminal(&missing, &line, "n\n");
         let prompt = stderr(&declined);
         assert!(declined.status.code() == Some(1) && prompt.contains("[y/N]"), "{line}: {prompt}");
         assert_eq!(prompt.contains("target"), line.ends_with("target"), "{line}: {prompt}");
         // With the flag, the command gets as far as reading the configuration.
-        let skipped = at_terminal(&missing, &format!("{line} -y"), "n\n");
+        let skipped = run_in_terminal(&missing, &format!("{line} -y"), "n\n");
         assert_eq!(skipped.status.code(), Some(2), "{line}: {}", stderr(&skipped));
     }
-    assert!(!stderr(&at_terminal(&missing, "user disable target", "n\n")).contains("[y/N]"));
+    assert!(!stderr(&run_in_terminal(&missing, "user disable target", "n\n")).contains("[y/N]"));
 }

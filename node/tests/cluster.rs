@@ -13,13 +13,13 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
 use crate::common::output::test_output;
-use crate::common::{Process, TEST_TIMEOUT, at, free_address, symbolon};
+use crate::common::{ChildGuard, TEST_TIMEOUT, free_address, path_in, symbolon};
 
-fn serve(dir: &str) -> Process {
+fn serve(dir: &str) -> ChildGuard {
     let config = format!("{dir}/symbolon.toml");
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
     command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(test_output());
-    Process(command.spawn().expect("the binary runs"))
+    ChildGuard(command.spawn().expect("the binary runs"))
 }
 
 fn bootstrap(arguments: &[&str], password: &str) -> Output {
@@ -46,17 +46,18 @@ struct UnjoinedNodes {
     dir: TempDir,
     password: String,
     origins: Vec<String>,
-    served: Vec<Process>,
+    processes: Vec<ChildGuard>,
 }
 
 impl UnjoinedNodes {
     fn start(count: usize) -> UnjoinedNodes {
         let dir = tempfile::tempdir().expect("a directory");
-        let first = at(dir.path(), "n1");
-        let mut strangers = UnjoinedNodes { dir, password: String::new(), origins: Vec::new(), served: Vec::new() };
+        let first = path_in(dir.path(), "n1");
+        let mut strangers =
+            UnjoinedNodes { dir, password: String::new(), origins: Vec::new(), processes: Vec::new() };
         for number in 1..=count {
             let (name, address) = (format!("n{number}"), free_address());
-            let (home, listen) = (at(strangers.dir.path(), &name), address.to_string());
+            let (home, listen) = (path_in(strangers.dir.path(), &name), address.to_string());
             let mut arguments = vec!["init", &home, "--name", &name, "--listen", &listen];
             if number > 1 {
                 arguments.extend(["--like", &first]);
@@ -64,11 +65,11 @@ impl UnjoinedNodes {
             let made = symbolon(&arguments);
             assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
             if number == 1 {
-                let said = String::from_utf8_lossy(&made.stdout).into_owned();
-                let after = said.split("has the password ").nth(1).expect("a password is shown");
+                let output_text = String::from_utf8_lossy(&made.stdout).into_owned();
+                let after = output_text.split("has the password ").nth(1).expect("a password is shown");
                 strangers.password = after.split_whitespace().next().expect("a word").to_owned();
             }
-            strangers.served.push(serve(&home));
+            strangers.processes.push(serve(&home));
             wait_until_it_listens(address);
             strangers.origins.push(format!("https://{address}"));
         }
@@ -76,22 +77,22 @@ impl UnjoinedNodes {
     }
 
     fn ca(&self) -> String {
-        at(self.dir.path(), "n1/tls/ca.pem")
+        path_in(self.dir.path(), "n1/tls/ca.pem")
     }
 
     /// Runs the bootstrap command on the nodes with these indices. Returns the exit code, stdout and stderr.
-    fn bootstrap(&self, places: &[usize], password: &str) -> (Option<i32>, String, String) {
+    fn bootstrap(&self, indexes: &[usize], password: &str) -> (Option<i32>, String, String) {
         let ca = self.ca();
-        let nodes: Vec<&str> = places.iter().map(|&place| self.origins[place].as_str()).collect();
+        let nodes: Vec<&str> = indexes.iter().map(|&index| self.origins[index].as_str()).collect();
         let done = bootstrap(&[&["--ca", &ca], nodes.as_slice()].concat(), password);
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         (done.status.code(), text(&done.stdout), text(&done.stderr))
     }
 
     /// How many peers a node has pinned.
-    async fn pinned(&self, place: usize) -> Value {
+    async fn pinned_peer_count(&self, index: usize) -> Value {
         let client = Client::new(Some(Path::new(&self.ca()))).expect("the CA of init");
-        let stats = client.send_request(&self.origins[place], ("GET", "/api/gossip/stats"), None, None).await;
+        let stats = client.send_request(&self.origins[index], ("GET", "/api/gossip/stats"), None, None).await;
         stats.expect("it answers").body["peers"]["configured"].clone()
     }
 }
@@ -104,30 +105,30 @@ fn one_command_makes_three_nodes_one_cluster() {
     assert!(error.contains("incorrect username or password"), "{error}");
 
     for attempt in ["first", "second"] {
-        let (code, said, error) = strangers.bootstrap(&[0, 1, 2], &strangers.password);
-        assert_eq!(code, Some(0), "{attempt}: {said}{error}");
-        assert!(said.contains("all 3 nodes converged"), "{said}");
+        let (code, output_text, error) = strangers.bootstrap(&[0, 1, 2], &strangers.password);
+        assert_eq!(code, Some(0), "{attempt}: {output_text}{error}");
+        assert!(output_text.contains("all 3 nodes converged"), "{output_text}");
     }
 }
 
 #[tokio::test]
 async fn members_that_the_command_does_not_name_are_pinned_too() {
     let mut strangers = UnjoinedNodes::start(4);
-    let (code, said, error) = strangers.bootstrap(&[0, 1], &strangers.password);
-    assert_eq!(code, Some(0), "{said}{error}");
-    let (code, said, error) = strangers.bootstrap(&[0, 2], &strangers.password);
-    assert_eq!(code, Some(0), "{said}{error}");
-    assert!(said.contains("all 3 nodes converged"), "{said}");
-    for place in 0..3 {
-        assert_eq!(strangers.pinned(place).await, 2, "n{}", place + 1);
+    let (code, output_text, error) = strangers.bootstrap(&[0, 1], &strangers.password);
+    assert_eq!(code, Some(0), "{output_text}{error}");
+    let (code, output_text, error) = strangers.bootstrap(&[0, 2], &strangers.password);
+    assert_eq!(code, Some(0), "{output_text}{error}");
+    assert!(output_text.contains("all 3 nodes converged"), "{output_text}");
+    for index in 0..3 {
+        assert_eq!(strangers.pinned_peer_count(index).await, 2, "n{}", index + 1);
     }
 
-    drop(strangers.served.remove(1));
-    let (code, said, error) = strangers.bootstrap(&[0, 3], &strangers.password);
-    assert_eq!(code, Some(1), "{said}{error}");
+    drop(strangers.processes.remove(1));
+    let (code, output_text, error) = strangers.bootstrap(&[0, 3], &strangers.password);
+    assert_eq!(code, Some(1), "{output_text}{error}");
     assert!(error.contains("n2") && error.contains(&strangers.origins[1]), "it names who is missing: {error}");
-    assert_eq!(strangers.pinned(2).await, 3, "all others are pinned");
-    assert_eq!(strangers.pinned(3).await, 3, "all others are pinned, also the one that is down");
+    assert_eq!(strangers.pinned_peer_count(2).await, 3, "all others are pinned");
+    assert_eq!(strangers.pinned_peer_count(3).await, 3, "all others are pinned, also the one that is down");
 }
 
 #[test]

@@ -6,45 +6,45 @@ use serde_json::{Value, json};
 use symbolon_server::net::client::Client;
 
 use crate::common::output::test_output;
-use crate::common::trio::{TestCluster, eventually, with_input};
-use crate::common::{Process, TestNode, at, free_address, symbolon};
+use crate::common::trio::{TestCluster, eventually, run_with_input};
+use crate::common::{ChildGuard, TestNode, free_address, path_in, symbolon};
 
 #[test]
 fn adding_and_disabling_a_user_takes_effect_on_all_nodes() {
-    let mut trio = TestCluster::start();
+    let mut cluster = TestCluster::start();
     let added =
-        trio.run_expecting(0, &["user", "add", "eva", "email=eva@example.org", "--wait", "all"], "secret 1\n", 0);
+        cluster.run_expecting(0, &["user", "add", "eva", "email=eva@example.org", "--wait", "all"], "secret 1\n", 0);
     assert_eq!((&added["peers"], added["held_by"].as_array().map(Vec::len)), (&2.into(), Some(2)), "{added}");
-    let cookie = trio.sign_in(1, "eva", "secret 1").expect("she is known there at once");
-    assert!(trio.is_signed_in(2, &cookie));
-    trio.run_expecting(1, &["user", "disable", "eva", "--wait", "all"], "", 0);
-    assert!(!trio.is_signed_in(2, &cookie) && trio.sign_in(2, "eva", "secret 1").is_none());
+    let cookie = cluster.sign_in(1, "eva", "secret 1").expect("she is known there at once");
+    assert!(cluster.is_signed_in(2, &cookie));
+    cluster.run_expecting(1, &["user", "disable", "eva", "--wait", "all"], "", 0);
+    assert!(!cluster.is_signed_in(2, &cookie) && cluster.sign_in(2, "eva", "secret 1").is_none());
 
-    let again = trio.run_expecting(0, &["user", "add", "eva"], "secret 2\n", 1);
+    let again = cluster.run_expecting(0, &["user", "add", "eva"], "secret 2\n", 1);
     assert!(again.as_str().expect("words").contains("already exists (unchanged)"), "{again}");
-    let trail = trio.run_expecting(2, &["audit", "--actor", "operator", "--subject", "eva"], "", 0);
-    let lines = trail.as_array().expect("lines");
-    assert!(lines.iter().any(|line| line["action"] == "add_user" && line["refused"].is_null()), "{trail}");
-    assert!(lines.iter().any(|line| line["action"] == "add_user" && line["refused"].is_string()), "{trail}");
+    let audit_log = cluster.run_expecting(2, &["audit", "--actor", "operator", "--subject", "eva"], "", 0);
+    let lines = audit_log.as_array().expect("lines");
+    assert!(lines.iter().any(|line| line["action"] == "add_user" && line["refused"].is_null()), "{audit_log}");
+    assert!(lines.iter().any(|line| line["action"] == "add_user" && line["refused"].is_string()), "{audit_log}");
 
-    trio.stop(2);
-    let held = trio.run_expecting(0, &["user", "enable", "eva", "--wait", "all", "--timeout", "1"], "", 3);
+    cluster.stop(2);
+    let held = cluster.run_expecting(0, &["user", "enable", "eva", "--wait", "all", "--timeout", "1"], "", 3);
     assert_eq!((held["held_by"].as_array().map(Vec::len), &held["peers"]), (Some(1), &2.into()), "{held}");
 }
 
 #[test]
 fn audit_log_covers_all_nodes_without_duplicates() {
-    let mut trio = TestCluster::start();
-    trio.run_expecting(
+    let mut cluster = TestCluster::start();
+    cluster.run_expecting(
         0,
         &["user", "add", "eva", "--wait", "all"],
         "secret 1
 ",
         0,
     );
-    let cookie = trio.sign_in(1, "eva", "secret 1").expect("she is known there");
-    let asked = |trio: &TestCluster, more: &[&str]| {
-        let output = trio.run(2, &[&["audit", "--limit", "1000"], more].concat(), "");
+    let cookie = cluster.sign_in(1, "eva", "secret 1").expect("she is known there");
+    let asked = |cluster: &TestCluster, more: &[&str]| {
+        let output = cluster.run(2, &[&["audit", "--limit", "1000"], more].concat(), "");
         let lines: Vec<Value> = serde_json::from_slice(&output.stdout).expect("JSON");
         (lines, String::from_utf8_lossy(&output.stderr).into_owned())
     };
@@ -54,20 +54,20 @@ fn audit_log_covers_all_nodes_without_duplicates() {
         let hers = lines.iter().filter(|line| is(line, ["n2", "anonymous at 127.0.0.1", "login"]));
         hers.filter(|line| line["subject"] == "eva").find_map(|line| line["session"].as_str().map(str::to_owned))
     };
-    eventually("her sign-in is in the trail", || signed_in(&asked(&trio, &[]).0).is_some());
+    eventually("her sign-in is in the trail", || signed_in(&asked(&cluster, &[]).0).is_some());
 
-    let (lines, silent) = asked(&trio, &[]);
+    let (lines, silent) = asked(&cluster, &[]);
     let added: Vec<&Value> = lines.iter().filter(is_eva).collect();
     assert!(added.len() == 1 && is(added[0], ["n1", "operator", "add_user"]), "{added:?}");
     assert!(!lines.iter().any(|line| line["node"].is_string()) && silent.is_empty(), "{silent}{lines:?}");
     assert!(lines.is_sorted_by_key(|line| line["at_ms"].as_i64()), "{lines:?}");
-    let (of_one, _) = asked(&trio, &["--node", "n2"]);
+    let (of_one, _) = asked(&cluster, &["--node", "n2"]);
     assert!(of_one.iter().any(|line| is(line, ["n2", "node n1", "changed"])), "{of_one:?}");
-    trio.run_expecting(0, &["session", "end", &signed_in(&lines).expect("it has an id"), "--wait", "all"], "", 0);
-    assert!(!trio.is_signed_in(1, &cookie), "the id is that of her session");
+    cluster.run_expecting(0, &["session", "end", &signed_in(&lines).expect("it has an id"), "--wait", "all"], "", 0);
+    assert!(!cluster.is_signed_in(1, &cookie), "the id is that of her session");
 
-    trio.stop(0);
-    let (lines, silent) = asked(&trio, &[]);
+    cluster.stop(0);
+    let (lines, silent) = asked(&cluster, &[]);
     assert!(silent.contains("cannot fetch the audit log of n1"), "{silent}");
     let heard: Vec<&Value> = lines.iter().filter(is_eva).collect();
     assert!(heard.len() == 1 && is(heard[0], ["n1", "operator", "add_user"]), "{heard:?}");
@@ -75,23 +75,23 @@ fn audit_log_covers_all_nodes_without_duplicates() {
 
 #[test]
 fn concurrent_additions_of_a_user_merge_into_one() {
-    let mut trio = TestCluster::start();
-    trio.stop(1);
-    trio.run_expecting(0, &["user", "add", "ivo", "nickname=One"], "secret 1\n", 0);
-    trio.stop(0);
-    trio.stop(2);
-    trio.serve(1);
-    trio.run_expecting(1, &["user", "add", "ivo", "nickname=Two"], "secret 2\n", 0);
-    trio.serve(0);
-    let show = |node| trio.run_expecting(node, &["user", "show", "ivo"], "", 0);
+    let mut cluster = TestCluster::start();
+    cluster.stop(1);
+    cluster.run_expecting(0, &["user", "add", "ivo", "nickname=One"], "secret 1\n", 0);
+    cluster.stop(0);
+    cluster.stop(2);
+    cluster.serve(1);
+    cluster.run_expecting(1, &["user", "add", "ivo", "nickname=Two"], "secret 2\n", 0);
+    cluster.serve(0);
+    let show = |node| cluster.run_expecting(node, &["user", "show", "ivo"], "", 0);
     eventually("both nodes show one user", || show(0) == show(1));
     assert_eq!(show(0)["nickname"], "One", "the profile is that of the one who keeps the name");
     for node in 0..2 {
-        let trail = trio.run_expecting(node, &["audit", "--here", "--subject", "ivo"], "", 0);
-        let lines = trail.as_array().expect("lines");
+        let audit_log = cluster.run_expecting(node, &["audit", "--here", "--subject", "ivo"], "", 0);
+        let lines = audit_log.as_array().expect("lines");
         let other = format!("node n{}", 2 - node);
-        assert!(lines.iter().any(|line| line["action"] == "add_user" && line["actor"] == "operator"), "{trail}");
-        assert!(lines.iter().any(|line| line["action"] == "changed" && line["actor"] == *other), "{trail}");
+        assert!(lines.iter().any(|line| line["action"] == "add_user" && line["actor"] == "operator"), "{audit_log}");
+        assert!(lines.iter().any(|line| line["action"] == "changed" && line["actor"] == *other), "{audit_log}");
     }
 }
 
@@ -113,14 +113,14 @@ fn every_collection_has_its_commands_and_each_command_its_page() {
     assert!(String::from_utf8_lossy(&symbolon(&["man"]).stdout).contains(".TH symbolon 1"));
     let nowhere = symbolon(&["user", "list"]);
     assert_eq!(nowhere.status.code(), Some(2), "no node is named");
-    let remote = with_input(&["login", "--url", "http://192.0.2.1"], "secret\n");
+    let remote = run_with_input(&["login", "--url", "http://192.0.2.1"], "secret\n");
     assert!(String::from_utf8_lossy(&remote.stderr).contains("https"), "nothing is sent in the clear");
 }
 
 #[tokio::test]
 async fn wrapping_keys_are_shared_by_the_new_route_and_its_former_name() {
-    let world = TestNode::plain().await;
-    world.ready().await;
+    let world = TestNode::start_plain().await;
+    world.wait_until_ready().await;
     let paths = ["/api/admin/keys/wrapping", "/api/admin/keys/cluster"];
     world.json("GET", paths[0], None).await.expect(401);
     world.login("alice", "alice123").await.expect(200);
@@ -130,7 +130,7 @@ async fn wrapping_keys_are_shared_by_the_new_route_and_its_former_name() {
     };
     for (path, letter) in paths.into_iter().zip(["B", "C"]) {
         let before = key_ids(path).await;
-        world.json("PUT", path, Some(json!({ "key": "AAAA" }))).await.error(400, "invalid");
+        world.json("PUT", path, Some(json!({ "key": "AAAA" }))).await.expect_error(400, "invalid");
         world.json("PUT", path, Some(json!({ "key": letter.repeat(42) + "A" }))).await.expect(204);
         let after = key_ids(paths[0]).await;
         assert_eq!(after.iter().filter(|id| !before.contains(id)).count(), 1, "{path}: {before:?} {after:?}");
@@ -143,20 +143,20 @@ fn member_list_reports_an_expelled_node_in_new_and_released_fields() {
     let dir = tempfile::tempdir().expect("a directory");
     let first = free_address().to_string();
     let origin = format!("https://{first}");
-    let config = |name: &str| at(dir.path(), &format!("{name}/symbolon.toml"));
+    let config = |name: &str| path_in(dir.path(), &format!("{name}/symbolon.toml"));
     let init = |name: &str, listen: &str| {
         let made =
-            symbolon(&["init", &at(dir.path(), name), "--name", name, "--listen", listen, "--issuer", &origin]);
+            symbolon(&["init", &path_in(dir.path(), name), "--name", name, "--listen", listen, "--issuer", &origin]);
         assert!(made.status.success(), "{made:?}");
         String::from_utf8(made.stdout).expect("text")
     };
     let run = |arguments: &[&str], input: &str| {
-        with_input(&[&["--config", &config("n1"), "--json"], arguments].concat(), input)
+        run_with_input(&[&["--config", &config("n1"), "--json"], arguments].concat(), input)
     };
     let serve = |name: &str, more: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.args(["serve", "--config", &config(name)]).args(more).stdout(Stdio::null()).stderr(test_output());
-        let process = Process(command.spawn().expect("the binary runs"));
+        let process = ChildGuard(command.spawn().expect("the binary runs"));
         eventually("the node is ready", || {
             let status: Value = serde_json::from_slice(&run(&["status"], "").stdout).unwrap_or_default();
             status.as_array().into_iter().flatten().any(|node| node["name"] == *name && node["state"] == "ready")
@@ -206,16 +206,16 @@ fn member_list_reports_an_expelled_node_in_new_and_released_fields() {
 
 #[test]
 fn only_a_revocation_that_reached_no_peer_prints_a_warning() {
-    let mut trio = TestCluster::start();
-    let warns = |trio: &TestCluster, command: &str| {
-        let output = trio.run(0, &Vec::from_iter(command.split(' ')), "secret 1\n");
+    let mut cluster = TestCluster::start();
+    let warns = |cluster: &TestCluster, command: &str| {
+        let output = cluster.run(0, &Vec::from_iter(command.split(' ')), "secret 1\n");
         assert!(output.status.success(), "{command}: {output:?}");
         String::from_utf8_lossy(&output.stderr).contains("WARNING")
     };
-    assert!(!warns(&trio, "user add eva --wait all"));
-    trio.stop(2);
-    assert!(!warns(&trio, "user disable eva --wait 1 --timeout 60"), "one peer is enough");
-    trio.stop(1);
+    assert!(!warns(&cluster, "user add eva --wait all"));
+    cluster.stop(2);
+    assert!(!warns(&cluster, "user disable eva --wait 1 --timeout 60"), "one peer is enough");
+    cluster.stop(1);
     let add_wiki = "app add wiki redirect_uris=https://wiki.example/back for=crew";
     for (command, is_revocation) in [
         ("user enable eva", false),
@@ -235,6 +235,6 @@ fn only_a_revocation_that_reached_no_peer_prints_a_warning() {
         ("user disable eva", true),
         ("user delete tom", true),
     ] {
-        assert_eq!(warns(&trio, &format!("{command} --timeout 0.01")), is_revocation, "{command}");
+        assert_eq!(warns(&cluster, &format!("{command} --timeout 0.01")), is_revocation, "{command}");
     }
 }

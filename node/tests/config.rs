@@ -7,19 +7,19 @@ use symbolon_server::config::{Settings, docs, parse, parse_env_file, parse_users
 
 const FILE: &str = "/etc/symbolon/symbolon.toml";
 
-fn read(text: &str, environment: &[(&str, &str)]) -> Result<Settings, Vec<String>> {
+fn parse_config(text: &str, environment: &[(&str, &str)]) -> Result<Settings, Vec<String>> {
     let environment = environment.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
     parse(Path::new(FILE), text, environment).map_err(|problems| problems.iter().map(ToString::to_string).collect())
 }
 
 #[track_caller]
 fn assert_rejected(text: &str, environment: &[(&str, &str)], expected: &[&str]) {
-    assert_eq!(read(text, environment).expect_err("the configuration is wrong"), expected);
+    assert_eq!(parse_config(text, environment).expect_err("the configuration is wrong"), expected);
 }
 
 #[test]
 fn an_empty_file_is_a_lone_node_on_loopback() {
-    let settings = read("", &[]).expect("there is a default for everything");
+    let settings = parse_config("", &[]).expect("there is a default for everything");
     assert_eq!(settings.listen.to_string(), "127.0.0.1:8080");
     assert_eq!(settings.address, "https://127.0.0.1:8080");
     assert_eq!(settings.issuer, settings.address);
@@ -31,7 +31,7 @@ fn an_empty_file_is_a_lone_node_on_loopback() {
 fn environment_overrides_the_file() {
     let environment =
         [("SYMBOLON_GOSSIP__INTERVAL_MS", "700"), ("SYMBOLON_GOSSIP__ALLOWED_NODES", "a, b"), ("HOME", "/x")];
-    let settings = read("[gossip]\ninterval_ms = 900\n", &environment).expect("it is right");
+    let settings = parse_config("[gossip]\ninterval_ms = 900\n", &environment).expect("it is right");
     assert_eq!(settings.gossip.interval.as_millis(), 700);
     assert_eq!(settings.allowed_nodes.into_iter().collect::<Vec<_>>(), ["a", "b"]);
 }
@@ -48,8 +48,11 @@ fn commands_read_the_variables_of_the_service_as_systemd_does() {
 #[test]
 fn the_issuer_has_a_short_name() {
     let (short, whole) = (("SYMBOLON_ISSUER", "https://id.example.org"), "SYMBOLON_CLUSTER__ISSUER");
-    assert_eq!(read("", &[short]).expect("it is right").issuer, "https://id.example.org");
-    assert_eq!(read("", &[(whole, short.1), short]).expect("both say the same").issuer, "https://id.example.org");
+    assert_eq!(parse_config("", &[short]).expect("it is right").issuer, "https://id.example.org");
+    assert_eq!(
+        parse_config("", &[(whole, short.1), short]).expect("both say the same").issuer,
+        "https://id.example.org"
+    );
     assert_rejected(
         "",
         &[(whole, "https://other.example"), short],
@@ -101,21 +104,21 @@ fn all_errors_are_reported_together() {
 
 #[test]
 fn broken_toml_names_its_line() {
-    let problems = read("[http]\nlisten = \n", &[]).expect_err("a value is missing");
+    let problems = parse_config("[http]\nlisten = \n", &[]).expect_err("a value is missing");
     assert!(problems[0].starts_with("/etc/symbolon/symbolon.toml:2: "), "{problems:?}");
 }
 
 #[test]
 fn plain_http_stays_on_loopback_unless_it_is_allowed() {
     let text = "[http]\nlisten = \"0.0.0.0:80\"\nplain = true\n";
-    let problems = read(text, &[]).expect_err("the network would see it");
+    let problems = parse_config(text, &[]).expect_err("the network would see it");
     assert!(
         problems[0].starts_with("/etc/symbolon/symbolon.toml:3: http.plain: plain HTTP on 0.0.0.0:80"),
         "{problems:?}"
     );
     let address = ("SYMBOLON_HTTP__ADDRESS", "https://sts.example");
-    assert!(read(text, &[("SYMBOLON_HTTP__ALLOW_PLAIN", "true"), address]).is_ok());
-    assert!(read("[http]\nlisten = \"127.0.0.1:80\"\nplain = true\n", &[]).is_ok());
+    assert!(parse_config(text, &[("SYMBOLON_HTTP__ALLOW_PLAIN", "true"), address]).is_ok());
+    assert!(parse_config("[http]\nlisten = \"127.0.0.1:80\"\nplain = true\n", &[]).is_ok());
 }
 
 #[test]
@@ -134,13 +137,13 @@ const UPSTREAM: &str = "[[upstream]]\nname = \"work\"\nissuer = \"https://a.exam
 fn upstream_providers_are_tables_of_their_own() {
     let secret = ("SYMBOLON_UPSTREAM__WORK__CLIENT_SECRET", "hush");
     let text = format!("{UPSTREAM}groups = [\"cn=it = admins\"]\n");
-    let settings = read(&text, &[secret]).expect("it is right");
+    let settings = parse_config(&text, &[secret]).expect("it is right");
     let [upstream] = &settings.upstreams[..] else { panic!("{settings:?}") };
     assert_eq!(upstream.client_secret.as_str(), "hush");
     assert_eq!(upstream.groups, [("cn=it".to_owned(), "admins".to_owned())]);
     assert!(upstream.adds_users && !upstream.trusts_email && upstream.label() == "work");
     assert!(!format!("{settings:?}").contains("hush"), "no secret is shown");
-    let (after, kept) = read("", &[]).expect("right").after_reload(&settings);
+    let (after, kept) = parse_config("", &[]).expect("right").after_reload(&settings);
     assert_eq!((after.upstreams, kept), (settings.upstreams, vec![]));
 }
 
@@ -154,17 +157,17 @@ fn a_wrong_upstream_provider_names_its_line() {
         &[],
         &[&at(7, "upstream: the name \"work\" is used by more than one provider")],
     );
-    let number = read(&format!("{UPSTREAM}client_secret = 4711\n"), &[]).expect_err("it is no text");
+    let number = parse_config(&format!("{UPSTREAM}client_secret = 4711\n"), &[]).expect_err("it is no text");
     assert_eq!(number, [at(5, "upstream.client_secret: expected a string")]);
-    let unknown = read(&format!("{secret}secret = 1\n"), &[]).expect_err("no such key");
+    let unknown = parse_config(&format!("{secret}secret = 1\n"), &[]).expect_err("no such key");
     assert!(
         unknown[0].starts_with(&at(6, "upstream.secret: unknown key; valid keys are name, title, issuer")),
         "{unknown:?}"
     );
     for (right, wrong) in [("\"work\"", "\"a/b\""), ("https://a.example", "a.example")] {
-        assert_eq!(read(&secret.replace(right, wrong), &[]).expect_err("it is wrong").len(), 1);
+        assert_eq!(parse_config(&secret.replace(right, wrong), &[]).expect_err("it is wrong").len(), 1);
     }
-    let groups = read(&format!("{secret}groups = [\"admins\"]\n"), &[]).expect_err("no pair");
+    let groups = parse_config(&format!("{secret}groups = [\"admins\"]\n"), &[]).expect_err("no pair");
     assert!(groups[0].contains("\"their-group = our-group\""), "{groups:?}");
     assert_rejected(
         "upstream = [1]\n",
@@ -255,7 +258,7 @@ fn reload_applies_some_options_and_reports_the_rest() {
         let acme = "[acme]\naccept_terms = true\nnames = [\"a.example\"]\n";
         let acme = if option.key == "acme.enabled" { acme } else { "" };
         let text = &format!("{acme}{directory}{mail}{credentials}");
-        let before = read(text, &[]).expect("there is a default for everything else");
+        let before = parse_config(text, &[]).expect("there is a default for everything else");
         let variable = format!("SYMBOLON_{}", option.key.replace('.', "__").to_uppercase());
         let default = option.default.unwrap_or_default();
         let changed = match option.kind {
@@ -292,7 +295,7 @@ fn reload_applies_some_options_and_reports_the_rest() {
             OptionKind::Text if option.key == "mail.from" => "other@other.example".to_owned(),
             OptionKind::Text | OptionKind::Path | OptionKind::List => "https://other.example".to_owned(),
         };
-        let new = read(text, &[(&variable, &changed)]).expect(option.key);
+        let new = parse_config(text, &[(&variable, &changed)]).expect(option.key);
         let (after, kept) = before.after_reload(&new);
         // Secret values are never displayed.
         let secrets = |Settings { mail, .. }: &Settings| {
@@ -319,7 +322,7 @@ fn relative_token_file_is_beside_the_configuration_or_else_in_the_working_direct
 #[test]
 fn issuer_location_includes_an_empty_cluster_table() {
     for (text, expected) in [("[cluster]\n[node]", true), ("# [cluster]\n[node]", false)] {
-        let settings = read(text, &[("SYMBOLON_CLUSTER__NAME", "a")]).expect(text);
+        let settings = parse_config(text, &[("SYMBOLON_CLUSTER__NAME", "a")]).expect(text);
         assert_eq!(settings.issuer_place.has_section, expected, "{text}");
     }
 }
@@ -336,5 +339,5 @@ fn documented_defaults_form_a_valid_configuration() {
         }
     }
     assert!(file.len() > options::all().count());
-    read(&file.join("\n"), &[]).expect("the defaults are valid");
+    parse_config(&file.join("\n"), &[]).expect("the defaults are valid");
 }

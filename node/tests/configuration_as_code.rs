@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use symbolon_core::login::operator::{PREFLIGHT_HEADER, SCHEME};
 use symbolon_server::net::client::{Client, ServerTrust};
 
-use crate::common::at;
+use crate::common::path_in;
 use crate::common::solo::SingleNode;
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
@@ -48,7 +48,7 @@ second_factor = "required"
 "#;
 
 struct Pipeline {
-    solo: SingleNode,
+    node: SingleNode,
     url: String,
     dir: tempfile::TempDir,
 }
@@ -59,11 +59,11 @@ impl Pipeline {
         let settings =
             symbolon_server::config::read(solo.config().as_ref(), Vec::new()).expect("a valid configuration");
         let url = format!("https://{}", settings.listen);
-        Pipeline { solo, url, dir: tempfile::tempdir().expect("a directory") }
+        Pipeline { node: solo, url, dir: tempfile::tempdir().expect("a directory") }
     }
 
-    fn token(&self, options: &[&str]) -> String {
-        let created = self.solo.run(&[&["token", "create", "--owner", "alice"], options].concat(), "");
+    fn create_token(&self, options: &[&str]) -> String {
+        let created = self.node.run(&[&["token", "create", "--owner", "alice"], options].concat(), "");
         assert!(created.status.success(), "{created:?}");
         String::from_utf8(created.stdout).expect("text")
     }
@@ -78,7 +78,7 @@ impl Pipeline {
     #[track_caller]
     fn run(&self, token: &str, arguments: &str, code: i32) -> String {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        command.env_clear().env("SYMBOLON_CA", at(self.solo.dir.path(), "node/tls/ca.pem"));
+        command.env_clear().env("SYMBOLON_CA", path_in(self.node.dir.path(), "node/tls/ca.pem"));
         command.env("SYMBOLON_TOKEN", token).env("APP_SECRET", SECRET);
         command.current_dir(self.dir.path()).stdin(Stdio::null()).args(["--url", &self.url]);
         let output = command.args(arguments.split(' ')).output().expect("the binary runs");
@@ -126,8 +126,8 @@ impl Pipeline {
     fn check_large_requests(&self) {
         let text = (0..1000).map(|number| format!("[groups.g{number}]\ndescription = '{SECRET}{SECRET}'\n"));
         self.write("large/groups.toml", &text.collect::<String>());
-        let dir = at(self.dir.path(), "large");
-        assert_eq!(self.solo.run(&["apply", &dir, "--name", "large", "--plan"], "").status.code(), Some(4));
+        let dir = path_in(self.dir.path(), "large");
+        assert_eq!(self.node.run(&["apply", &dir, "--name", "large", "--plan"], "").status.code(), Some(4));
         let client = Client::with_trust(ServerTrust::Anybody, None).expect("it needs no file");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         let (forged, body) = (format!("{SCHEME} AAAA"), json!("x".repeat(64 << 10)));
@@ -140,7 +140,7 @@ impl Pipeline {
     }
 }
 
-fn exported(dir: &Path) -> String {
+fn read_exported_files(dir: &Path) -> String {
     let read = |name| std::fs::read_to_string(dir.join(format!("{name}.toml"))).expect("an exported file");
     ["configuration", "scopes", "groups", "settings", "users", "apps"].map(read).concat()
 }
@@ -148,9 +148,9 @@ fn exported(dir: &Path) -> String {
 #[test]
 fn pipeline_plans_applies_exports_and_reverts() {
     let pipeline = Pipeline::start();
-    let writer = pipeline.token(&["deploy", "--role", "admin", "--grant", "settings,administrators"]);
-    let limited = pipeline.token(&["limited", "--role", "admin"]);
-    let reader = pipeline.token(&["review", "--role", "read-only"]);
+    let writer = pipeline.create_token(&["deploy", "--role", "admin", "--grant", "settings,administrators"]);
+    let limited = pipeline.create_token(&["limited", "--role", "admin"]);
+    let reader = pipeline.create_token(&["review", "--role", "read-only"]);
     pipeline.check_invalid_files(&writer);
     pipeline.check_large_requests();
 
@@ -165,7 +165,7 @@ fn pipeline_plans_applies_exports_and_reverts() {
     apply(&writer, "--name main", 2);
     let result: Value = serde_json::from_str(&apply(&writer, "--yes --json", 0)).expect("JSON");
     assert_eq!((&result["applied"], result["steps"].as_array().map(Vec::len)), (&json!(true), Some(6)));
-    let audit = || pipeline.solo.run_json(&["audit"], "").to_string().matches("apply_configuration").count();
+    let audit = || pipeline.node.run_json(&["audit"], "").to_string().matches("apply_configuration").count();
     let entries = audit();
     apply(&writer, "--yes", 0);
     apply(&reader, "--plan", 0);
@@ -177,7 +177,7 @@ fn pipeline_plans_applies_exports_and_reverts() {
     pipeline.run(&reader, "export first --name copy", 0);
     pipeline.run(&reader, "export first", 2);
     pipeline.run(&reader, "apply first --plan", 0);
-    let first = exported(&pipeline.dir.path().join("first"));
+    let first = read_exported_files(&pipeline.dir.path().join("first"));
     assert!(!first.contains(SECRET) && first.contains(r#"name = "Ada \"=1+1\" \\ Ünal""#), "{first}");
 
     for flags in ["--yes", "--yes --delete"] {
@@ -190,16 +190,16 @@ fn pipeline_plans_applies_exports_and_reverts() {
     pipeline.write("git/apps/other.toml", "");
     apply(&writer, "--yes", 1);
     pipeline.run(&reader, "export second --name copy", 0);
-    assert_eq!(exported(&pipeline.dir.path().join("second")), first);
+    assert_eq!(read_exported_files(&pipeline.dir.path().join("second")), first);
     apply(&writer, "--yes --allow-mass-removal", 0);
-    assert_eq!(pipeline.solo.run(&["why", "alice", "nas"], "").status.code(), Some(4));
+    assert_eq!(pipeline.node.run(&["why", "alice", "nas"], "").status.code(), Some(4));
 }
 
 #[test]
 fn release_needs_the_grants_of_its_objects_and_reset_policies_keep_their_owner() {
     let pipeline = Pipeline::start();
-    let limited = pipeline.token(&["limited", "--role", "admin"]);
-    let writer = pipeline.token(&["writer", "--role", "admin", "--grant", "settings"]);
+    let limited = pipeline.create_token(&["limited", "--role", "admin"]);
+    let writer = pipeline.create_token(&["writer", "--role", "admin", "--grant", "settings"]);
     let groups: String = (0..150).map(|number| format!("[groups.g{number}]\n")).collect();
     pipeline.write("git/groups.toml", &format!("name = 'main'\n{groups}"));
     pipeline.write(

@@ -7,16 +7,16 @@ use hyper::Request;
 use serde_json::{Value, json};
 use symbolon_core::oauth::pkce_challenge;
 
-use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::offset_clock::OffsetClock;
-use crate::common::{TestNode, WriteGate, at, directory, free_address, symbolon};
+use crate::common::{TestNode, WriteGate, free_address, init_node_dir, path_in, symbolon};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 
 /// A node whose pages browsers find at [`ISSUER`], and which commands reach by its configuration.
-async fn world() -> TestNode {
-    let dir = directory();
-    let config = at(dir.path(), "node/symbolon.toml");
+async fn start_node() -> TestNode {
+    let dir = init_node_dir();
+    let config = path_in(dir.path(), "node/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init wrote it");
     let listen = free_address();
     let text = text
@@ -28,7 +28,7 @@ async fn world() -> TestNode {
 }
 
 /// A browser in which this user is signed in.
-async fn browser<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
+async fn signed_in_browser<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
     let mut browser = Browser::new(world);
     browser.password(user).await.expect(200);
     browser
@@ -36,7 +36,7 @@ async fn browser<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
 
 /// What a command of the operator prints as JSON.
 async fn run_json(world: &TestNode, arguments: &[&str]) -> Value {
-    let config = at(world.dir.path(), "node/symbolon.toml");
+    let config = path_in(world.dir.path(), "node/symbolon.toml");
     let arguments: Vec<String> =
         ["--config", &config, "--json"].iter().chain(arguments).map(|one| (*one).to_owned()).collect();
     let run = move || symbolon(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
@@ -46,16 +46,16 @@ async fn run_json(world: &TestNode, arguments: &[&str]) -> Value {
 }
 
 /// Escapes text as the HTML templates do.
-fn escaped(text: &str) -> String {
+fn html_escape(text: &str) -> String {
     let pairs = [('&', "&#38;"), ('<', "&#60;"), ('>', "&#62;"), ('"', "&#34;"), ('\'', "&#39;")];
     pairs.iter().fold(text.to_owned(), |text, (char, code)| text.replace(*char, code))
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn users_see_the_apps_that_a_browser_can_open() {
-    let world = world().await;
+    let world = start_node().await;
     world.login("alice", "alice123").await.expect(200);
-    let mut bob = browser(&world, "bob").await;
+    let mut bob = signed_in_browser(&world, "bob").await;
     let empty = html(&bob.get("/ui/my-apps").await.expect(200));
     assert!(empty.contains("No apps yet") && !empty.contains("/ui/audit"), "{empty}");
 
@@ -84,13 +84,13 @@ async fn users_see_the_apps_that_a_browser_can_open() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn console_adds_an_app_like_the_cli() {
-    let world = world().await;
-    browser(&world, "bob").await.get("/ui/apps").await.expect(403);
-    let mut alice = browser(&world, "alice").await;
+    let world = start_node().await;
+    signed_in_browser(&world, "bob").await.get("/ui/apps").await.expect(403);
+    let mut alice = signed_in_browser(&world, "alice").await;
     let found = html(&alice.get("/ui/apps/new?q=graf").await.expect(200));
     assert!(found.contains("recipe=grafana") && !found.contains("recipe=nextcloud"), "{found}");
     let form = html(&alice.get("/ui/apps/new?recipe=grafana").await.expect(200));
-    assert_eq!((&*value(&form, "recipe"), &*value(&form, "name")), ("grafana", "Grafana"));
+    assert_eq!((&*form_value(&form, "recipe"), &*form_value(&form, "name")), ("grafana", "Grafana"));
 
     let wrong = [("recipe", "grafana"), ("name", "Grafana"), ("address", "two words")];
     let again = html(&alice.post("/ui/apps/new", &wrong).await.expect(400));
@@ -113,7 +113,7 @@ async fn console_adds_an_app_like_the_cli() {
         let printed = run_json(&world, &["app", "settings", "grafana", "--as", way]).await;
         for setting in printed["settings"].as_array().expect("settings") {
             let text = setting["text"].as_str().expect("lines").trim().replace("THE_SECRET", secret);
-            assert!(page.contains(&escaped(&text)), "{way}: {text}\n{page}");
+            assert!(page.contains(&html_escape(&text)), "{way}: {text}\n{page}");
         }
     }
     let by_page = run_json(&world, &["app", "show", "grafana"]).await;
@@ -134,8 +134,8 @@ async fn console_adds_an_app_like_the_cli() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn app_without_a_recipe_gets_common_defaults() {
-    let world = world().await;
-    let mut alice = browser(&world, "alice").await;
+    let world = start_node().await;
+    let mut alice = signed_in_browser(&world, "alice").await;
     let nothing = html(&alice.post("/ui/apps/new", &[("kind", "web")]).await.expect(400));
     assert!(
         nothing.contains("must contain letters or digits") && nothing.contains("requires a redirect URI"),
@@ -166,8 +166,8 @@ async fn app_without_a_recipe_gets_common_defaults() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_app_is_changed_gets_another_secret_and_is_deleted() {
-    let world = world().await;
-    let mut alice = browser(&world, "alice").await;
+    let world = start_node().await;
+    let mut alice = signed_in_browser(&world, "alice").await;
     let typed = [("kind", "web"), ("name", "Shop"), ("redirect_uris", "https://shop.example/back")];
     alice.post("/ui/apps/new", &typed).await.expect(200);
     run_json(&world, &["scope", "set", "orders.read", "description=Read orders"]).await;
@@ -211,8 +211,8 @@ async fn an_app_is_changed_gets_another_secret_and_is_deleted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn access_rule_allows_all_users_some_groups_or_none() {
-    let world = world().await;
-    let (mut alice, mut bob) = (browser(&world, "alice").await, browser(&world, "bob").await);
+    let world = start_node().await;
+    let (mut alice, mut bob) = (signed_in_browser(&world, "alice").await, signed_in_browser(&world, "bob").await);
     let typed = [("kind", "web"), ("name", "Wiki"), ("redirect_uris", "https://wiki.example/back")];
     let page = html(&alice.post("/ui/apps/new", &typed).await.expect(200));
     assert!(page.contains("href=\"/ui/apps/wiki/access\""), "{page}");
@@ -241,8 +241,8 @@ async fn access_rule_allows_all_users_some_groups_or_none() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn entering_a_group_restricts_access_despite_the_default_selection() {
-    let world = world().await;
-    let mut alice = browser(&world, "alice").await;
+    let world = start_node().await;
+    let mut alice = signed_in_browser(&world, "alice").await;
     let typed = [("kind", "web"), ("name", "Wiki"), ("redirect_uris", "https://wiki.example/back")];
     alice.post("/ui/apps/new", &typed).await.expect(200);
     // The administrator enters a group, but leaves "everybody" selected.
@@ -251,7 +251,7 @@ async fn entering_a_group_restricts_access_despite_the_default_selection() {
     assert!(page.contains("Restricted to crew.") && page.contains("The group crew does not exist"), "{page}");
     let (_, form) = page.split_once("href=\"/ui/groups?name=").expect("a link to the form that makes it");
     let form = format!("/ui/groups?name={}", form.split('"').next().expect("an address"));
-    assert_eq!(value(&html(&alice.get(&form).await.expect(200)), "name"), "crew");
+    assert_eq!(form_value(&html(&alice.get(&form).await.expect(200)), "name"), "crew");
     // Now that the rule has groups, selecting "everybody" takes effect.
     alice.post("/ui/apps/wiki/access", &[("who", "all"), ("groups", "crew")]).await.expect(303);
     assert_eq!(run_json(&world, &["app", "show", "wiki"]).await["for"], Value::Null);
@@ -259,8 +259,8 @@ async fn entering_a_group_restricts_access_despite_the_default_selection() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn adding_an_app_creates_its_access_group() {
-    let world = world().await;
-    let mut alice = browser(&world, "alice").await;
+    let world = start_node().await;
+    let mut alice = signed_in_browser(&world, "alice").await;
     let grafana = [("recipe", "grafana"), ("name", "Grafana"), ("address", "grafana.example.org"), ("for", "crew")];
     let wiki =
         [("kind", "web"), ("name", "Wiki"), ("redirect_uris", "https://wiki.example/back"), ("for", "crew\r\nstaff")];
@@ -274,8 +274,8 @@ async fn adding_an_app_creates_its_access_group() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn trial_page_names_the_denied_user_and_links_to_the_reason() {
-    let world = world().await;
-    let (mut alice, mut bob) = (browser(&world, "alice").await, browser(&world, "bob").await);
+    let world = start_node().await;
+    let (mut alice, mut bob) = (signed_in_browser(&world, "alice").await, signed_in_browser(&world, "bob").await);
     let typed =
         [("kind", "web"), ("name", "Wiki"), ("redirect_uris", "https://wiki.example/back"), ("for", "admins")];
     alice.post("/ui/apps/new", &typed).await.expect(200);
@@ -294,8 +294,8 @@ async fn trial_page_names_the_denied_user_and_links_to_the_reason() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn trial_page_reports_user_attributes_that_the_app_requires() {
-    let world = world().await;
-    let mut alice = browser(&world, "alice").await;
+    let world = start_node().await;
+    let mut alice = signed_in_browser(&world, "alice").await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PATCH", "/api/admin/users/alice", Some(json!({ "email": null }))).await.expect(204);
     let typed = [("recipe", "gitea"), ("name", "Gitea"), ("address", "https://git.example")];
@@ -308,12 +308,12 @@ async fn trial_page_reports_user_attributes_that_the_app_requires() {
 }
 
 /// Registers an app at which people sign in, and returns its secret.
-async fn wiki(world: &TestNode) -> String {
+async fn register_wiki(world: &TestNode) -> String {
     world.login("alice", "alice123").await.expect(200);
     let profile =
         json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": ["https://wiki.example/back"] });
-    let made = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
-    made["client_secret"].as_str().expect("it has one").to_owned()
+    let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
+    created["client_secret"].as_str().expect("it has one").to_owned()
 }
 
 /// Signs the browser's user in to the app, which receives a refresh token.
@@ -330,15 +330,15 @@ async fn open_wiki(secret: &str, browser: &mut Browser<'_>) -> String {
         "grant_type=authorization_code&code={code}&redirect_uri=https://wiki.example/back&code_verifier={VERIFIER}\
          &client_id=wiki&client_secret={secret}"
     );
-    let tokens = browser.world.form("/token", None, &form).await.expect(200).json();
+    let tokens = browser.world.post_form("/token", None, &form).await.expect(200).json();
     tokens["refresh_token"].as_str().expect("it may refresh").to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_audit_log_says_for_whom_an_app_got_a_token() {
-    let world = world().await;
-    let (mut alice, mut bob) = (browser(&world, "alice").await, browser(&world, "bob").await);
-    let secret = wiki(&world).await;
+async fn audit_log_names_the_user_for_whom_an_app_got_a_token() {
+    let world = start_node().await;
+    let (mut alice, mut bob) = (signed_in_browser(&world, "alice").await, signed_in_browser(&world, "bob").await);
+    let secret = register_wiki(&world).await;
     open_wiki(&secret, &mut bob).await;
     let log = html(&alice.get("/ui/audit?who=Wiki").await.expect(200));
     assert!(log.contains("<td class=\"who\">Wiki<small>127.0.0.1</small></td>"), "{log}");
@@ -352,9 +352,9 @@ async fn the_audit_log_says_for_whom_an_app_got_a_token() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn numbers_use_the_decimal_separator_of_the_locale() {
-    let world = world().await;
-    let mut alice = browser(&world, "alice").await;
-    wiki(&world).await;
+    let world = start_node().await;
+    let mut alice = signed_in_browser(&world, "alice").await;
+    register_wiki(&world).await;
     let (path, minutes) = ("/ui/apps/wiki", "name=\"ttl\" inputmode=\"decimal\" value=\"");
     alice
         .post(path, &[("name", "Wiki"), ("redirect_uris", "https://wiki.example/back"), ("ttl", "1,5")])
@@ -369,9 +369,9 @@ async fn numbers_use_the_decimal_separator_of_the_locale() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn app_page_lists_and_revokes_sign_ins() {
-    let world = world().await;
-    let (mut alice, mut bob) = (browser(&world, "alice").await, browser(&world, "bob").await);
-    let secret = wiki(&world).await;
+    let world = start_node().await;
+    let (mut alice, mut bob) = (signed_in_browser(&world, "alice").await, signed_in_browser(&world, "bob").await);
+    let secret = register_wiki(&world).await;
     let page = html(&alice.get("/ui/apps/wiki").await.expect(200));
     assert!(page.contains("No users are currently signed in"), "{page}");
     open_wiki(&secret, &mut alice).await;
@@ -389,21 +389,21 @@ async fn app_page_lists_and_revokes_sign_ins() {
     assert!(page.contains("Access revoked.") && page.contains("value=\"alice\""), "{page}");
     assert!(!page.contains("name=\"end\" value=\"bob\"") && page.contains("<a href=\"#people\">1</a>"), "{page}");
     let refresh = format!("grant_type=refresh_token&refresh_token={token}&client_id=wiki&client_secret={secret}");
-    world.form("/token", None, &refresh).await.error(400, "invalid_grant");
+    world.post_form("/token", None, &refresh).await.expect_error(400, "invalid_grant");
     alice.post("/ui/apps/wiki/people", &[("end", "nobody")]).await.expect(303);
     bob.post("/ui/apps/wiki/people", &[("end", "alice")]).await.expect(403);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn signed_in_users_of_an_app_are_paginated() {
-    let world = world().await;
-    let mut alice = browser(&world, "alice").await;
-    let secret = wiki(&world).await;
+    let world = start_node().await;
+    let mut alice = signed_in_browser(&world, "alice").await;
+    let secret = register_wiki(&world).await;
     for number in 0..22 {
         let name = format!("p{number:02}");
         let body = json!({ "username": name, "password": "alice123" });
         world.json("POST", "/api/admin/users", Some(body)).await.expect(201);
-        open_wiki(&secret, &mut browser(&world, &name).await).await;
+        open_wiki(&secret, &mut signed_in_browser(&world, &name).await).await;
     }
     let first = html(&alice.get("/ui/apps/wiki").await.expect(200));
     assert_eq!(first.matches("name=\"end\" value=\"p").count(), 20);
@@ -416,9 +416,9 @@ async fn signed_in_users_of_an_app_are_paginated() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn app_is_disabled_and_enabled_with_one_click() {
-    let world = world().await;
-    let (mut alice, mut bob) = (browser(&world, "alice").await, browser(&world, "bob").await);
-    wiki(&world).await;
+    let world = start_node().await;
+    let (mut alice, mut bob) = (signed_in_browser(&world, "alice").await, signed_in_browser(&world, "bob").await);
+    register_wiki(&world).await;
     alice.post("/ui/apps/wiki/access", &[("groups", "staff")]).await.expect(303);
     let page = html(&alice.get("/ui/apps/wiki/access").await.expect(200));
     assert!(page.contains("You are not a member of any of these groups"), "{page}");
@@ -447,9 +447,9 @@ async fn app_is_disabled_and_enabled_with_one_click() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_app_without_a_secret_says_why_it_has_none() {
-    let world = world().await;
-    let mut alice = browser(&world, "alice").await;
+async fn page_of_app_without_secret_explains_why() {
+    let world = start_node().await;
+    let mut alice = signed_in_browser(&world, "alice").await;
     let typed = [("kind", "public"), ("name", "Phone"), ("redirect_uris", "https://phone.example/back")];
     alice.post("/ui/apps/new", &typed).await.expect(200);
     let page = html(&alice.get("/ui/apps/phone/secret").await.expect(200));
@@ -463,9 +463,9 @@ async fn an_app_without_a_secret_says_why_it_has_none() {
 async fn app_form_keeps_its_input_across_reauthentication() {
     let clock = Arc::new(OffsetClock::default());
     let (own, place) = (clock.clone(), [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]);
-    let world = TestNode::spawn_with(directory(), &place, WriteGate::default(), |ports| ports.clock = own).await;
-    world.ready().await;
-    let mut alice = browser(&world, "alice").await;
+    let world = TestNode::spawn_with(init_node_dir(), &place, WriteGate::default(), |ports| ports.clock = own).await;
+    world.wait_until_ready().await;
+    let mut alice = signed_in_browser(&world, "alice").await;
     clock.1.store(20, Ordering::SeqCst);
     let grafana =
         [("recipe", "grafana"), ("name", "Graphs & more"), ("address", "https://graphs.example"), ("for", "crew")];

@@ -9,25 +9,26 @@ use symbolon_server::runtime::ports::Clock;
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::offset_clock::OffsetClock;
-use crate::common::{self, TestNode, TestResponse, WriteGate, directory};
+use crate::common::{self, TestNode, TestResponse, WriteGate, init_node_dir};
 
-async fn world() -> TestNode {
-    TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await
+async fn start_node() -> TestNode {
+    TestNode::start_in(init_node_dir(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)])
+        .await
 }
 
 /// alice, who is an administrator and has just signed in.
-async fn alice(world: &TestNode) -> Browser<'_> {
+async fn admin_browser(world: &TestNode) -> Browser<'_> {
     let mut alice = Browser::new(world);
     alice.password("alice").await;
     alice
 }
 
-async fn in_language(browser: &mut Browser<'_>, path: &str, language: &str) -> TestResponse {
+async fn get_in_language(browser: &mut Browser<'_>, path: &str, language: &str) -> TestResponse {
     browser.send(Request::get(path).header("accept-language", language), String::new()).await.expect(200)
 }
 
 /// The text of a page without its HTML tags.
-fn read(page: &str) -> String {
+fn strip_tags(page: &str) -> String {
     let (mut text, mut rest) = (String::new(), page);
     while let Some((before, after)) = rest.split_once('<') {
         text += before;
@@ -38,16 +39,16 @@ fn read(page: &str) -> String {
 
 #[tokio::test]
 async fn each_line_is_a_sentence_in_the_language_of_its_reader() {
-    let world = world().await;
+    let world = start_node().await;
     Browser::new(&world)
         .post("/ui/sign-in", &[("request", "to=/ui/account"), ("username", "bob"), ("password", "no")])
         .await;
-    let mut alice = alice(&world).await;
+    let mut alice = admin_browser(&world).await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/groups/editors", Some(json!({}))).await.expect(200);
     world.json("PUT", "/api/admin/groups/editors", Some(json!({ "description": "write" }))).await.expect(200);
     world.json("PUT", "/api/admin/users/bob/groups/nobody", None).await.expect(404);
-    let english = read(&html(&alice.get("/ui/audit").await.expect(200)));
+    let english = strip_tags(&html(&alice.get("/ui/audit").await.expect(200)));
     for line in [
         "alice signed in",
         "The group editors was created",
@@ -59,7 +60,7 @@ async fn each_line_is_a_sentence_in_the_language_of_its_reader() {
     ] {
         assert!(english.replace("&#34;", "\"").contains(line), "{line:?} is missing: {english}");
     }
-    let german = read(&html(&in_language(&mut alice, "/ui/audit", "de").await));
+    let german = strip_tags(&html(&get_in_language(&mut alice, "/ui/audit", "de").await));
     for line in [
         "alice hat sich angemeldet",
         "Die Gruppe editors wurde angelegt",
@@ -69,37 +70,38 @@ async fn each_line_is_a_sentence_in_the_language_of_its_reader() {
         assert!(german.contains(line), "{line:?} is missing: {german}");
     }
     // Input errors are explained in the reader's language too.
-    let wrong = Request::post("/ui/groups").header("content-type", common::FORM).header("origin", ISSUER);
+    let wrong =
+        Request::post("/ui/groups").header("content-type", common::FORM_CONTENT_TYPE).header("origin", ISSUER);
     let wrong = alice.send(wrong.header("accept-language", "fr"), "name=%20x".to_owned()).await;
     assert!(html(&wrong).contains("sans espace au début"), "{}", html(&wrong));
 }
 
 #[tokio::test]
 async fn disabled_account_is_revealed_to_administrators_but_not_its_owner() {
-    let world = world().await;
-    let mut alice = alice(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/users/bob/disabled", None).await.expect(204);
     let refused = Browser::new(&world)
         .post("/ui/sign-in", &[("request", "to=/ui/account"), ("username", "bob"), ("password", "alice123")])
         .await;
-    let told = read(&html(&refused));
+    let told = strip_tags(&html(&refused));
     assert!(told.contains("Incorrect user name or password") && !told.contains("disabled"), "{told}");
-    let told = read(&html(&alice.get("/ui/audit").await.expect(200)));
+    let told = strip_tags(&html(&alice.get("/ui/audit").await.expect(200)));
     assert!(told.contains("bob could not sign in") && told.contains("This account is disabled."), "{told}");
 }
 
 #[tokio::test]
 async fn a_link_has_a_line_for_the_password_and_one_for_the_sign_in() {
-    let world = world().await;
-    let mut alice = alice(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     world.login("alice", "alice123").await.expect(200);
     world.json("POST", "/api/admin/users", Some(json!({ "username": "mia" }))).await.expect(201);
-    let made = world.json("POST", "/api/admin/users/mia/invitation", None).await.expect(201).json();
+    let created = world.json("POST", "/api/admin/users/mia/invitation", None).await.expect(201).json();
     let mut mia = Browser::new(&world);
-    mia.get(made["link"].as_str().and_then(|link| link.strip_prefix(ISSUER)).expect("a link")).await.expect(303);
+    mia.get(created["link"].as_str().and_then(|link| link.strip_prefix(ISSUER)).expect("a link")).await.expect(303);
     mia.post("/ui/link", &[("new", "a long new password")]).await.expect(303);
-    let told = read(&html(&alice.get("/ui/audit?q=mia").await.expect(200)));
+    let told = strip_tags(&html(&alice.get("/ui/audit?q=mia").await.expect(200)));
     for line in [
         "account was created for mia",
         "link was created for mia",
@@ -112,20 +114,20 @@ async fn a_link_has_a_line_for_the_password_and_one_for_the_sign_in() {
 
 #[tokio::test]
 async fn an_app_hides_no_lines_of_a_group_with_its_name() {
-    let world = world().await;
-    let mut alice = alice(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     world.login("alice", "alice123").await.expect(200);
     let client = json!({ "client_name": "notes", "redirect_uris": ["https://notes.example/back"] });
     world.json("POST", "/api/admin/clients", Some(client)).await.expect(201);
     world.json("PUT", "/api/admin/groups/notes", Some(json!({}))).await.expect(200);
-    let told = read(&html(&alice.get("/ui/audit?q=notes").await.expect(200)));
+    let told = strip_tags(&html(&alice.get("/ui/audit?q=notes").await.expect(200)));
     assert!(told.contains("notes was connected") && told.contains("The group notes was created"), "{told}");
 }
 
 #[tokio::test]
 async fn entry_lists_the_changed_fields_of_an_app() {
-    let world = world().await;
-    let mut alice = alice(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     world.login("alice", "alice123").await.expect(200);
     let app = json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": ["https://wiki.example/back"] });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
@@ -149,30 +151,30 @@ async fn entry_lists_the_changed_fields_of_an_app() {
         world.json("PATCH", "/api/admin/clients/wiki", Some(change)).await.expect(200);
         let log = html(&alice.get("/ui/audit?q=wiki&lines=1").await.expect(200));
         let (_, line) = log.split_once("<td class=\"who\">").expect("a line");
-        let line = read(line.split("</tr>").next().expect("it ends"));
+        let line = strip_tags(line.split("</tr>").next().expect("it ends"));
         assert!(line.contains(told) && !line.contains(&format!("{told}:")), "{told:?}: {line}");
     }
 }
 
 #[tokio::test]
 async fn sign_in_entry_shows_the_user_and_their_address() {
-    let world = world().await;
+    let world = start_node().await;
     let wrong = [("request", "to=/ui/account"), ("username", "bob"), ("password", "no")];
     Browser::new(&world).post("/ui/sign-in", &wrong).await;
-    let mut alice = alice(&world).await;
+    let mut alice = admin_browser(&world).await;
     let log = html(&alice.get("/ui/audit").await.expect(200));
     assert!(log.contains("<td class=\"who\">alice<small>127.0.0.1</small></td>"), "{log}");
     assert!(log.contains("<td class=\"who\">127.0.0.1</td>"), "nobody proved to be bob: {log}");
-    let of_alice = read(&html(&alice.get("/ui/audit?who=alice").await.expect(200)));
+    let of_alice = strip_tags(&html(&alice.get("/ui/audit?who=alice").await.expect(200)));
     assert!(of_alice.contains("alice signed in") && !of_alice.contains("bob could not"), "{of_alice}");
-    let of_bob = read(&html(&alice.get("/ui/audit?who=bob").await.expect(200)));
+    let of_bob = strip_tags(&html(&alice.get("/ui/audit?who=bob").await.expect(200)));
     assert!(!of_bob.contains("bob could not sign in"), "{of_bob}");
 }
 
 #[tokio::test]
 async fn dates_use_the_time_zone_of_the_reader() {
-    let world = world().await;
-    let mut alice = alice(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let page = html(&alice.get("/ui/audit").await.expect(200));
     assert!(page.contains("are shown in UTC."), "{page}");
     // The most extreme time zones, whose dates differ for most of each day.
@@ -195,15 +197,16 @@ async fn dates_use_the_time_zone_of_the_reader() {
 async fn the_date_filter_excludes_older_entries_on_every_weekday() {
     let clock = Arc::new(OffsetClock::default());
     let (own, options) = (clock.clone(), [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]);
-    let world = TestNode::spawn_with(directory(), &options, WriteGate::default(), |ports| ports.clock = own).await;
+    let world =
+        TestNode::spawn_with(init_node_dir(), &options, WriteGate::default(), |ports| ports.clock = own).await;
     // Start at noon, so that the test cannot cross midnight.
     let noon = 36 * 60 - clock.now().wall.seconds() / 60 % (24 * 60);
     for day in 0..8 {
         clock.1.store(noon + day * 24 * 60, Ordering::SeqCst);
         // The node notices a clock jump at its next event, up to a second later.
         tokio::time::sleep(std::time::Duration::from_millis(1100)).await;
-        world.ready().await;
-        let mut alice = alice(&world).await;
+        world.wait_until_ready().await;
+        let mut alice = admin_browser(&world).await;
         let all = html(&alice.get("/ui/audit").await.expect(200));
         assert!(all.matches("<h2 id=\"day-").count() > day as usize, "older entries exist: {all}");
         let (_, today) = all.split_once("/ui/audit?since=").expect("a link to today");
@@ -219,8 +222,8 @@ async fn the_date_filter_excludes_older_entries_on_every_weekday() {
 
 #[tokio::test]
 async fn export_is_complete_and_escapes_text() {
-    let world = world().await;
-    let mut alice = alice(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     world.login("alice", "alice123").await.expect(200);
     // Create enough audit lines for the export to span several pages.
     for number in 0..230 {
@@ -242,7 +245,7 @@ async fn export_is_complete_and_escapes_text() {
     let row = sheet.lines().nth(1).expect("one line");
     assert!(sheet.starts_with("\u{feff}\"Time (UTC)\",\"Actor\",\"Event\""), "{sheet}");
     assert!(row.contains("\"The group =1+1 was created\"") && row.contains(",\"'=1+1\","), "{sheet}");
-    let sheet = html(&in_language(&mut alice, "/ui/audit/export?q=1%2B1", "de").await);
+    let sheet = html(&get_in_language(&mut alice, "/ui/audit/export?q=1%2B1", "de").await);
     assert!(sheet.contains("\"Die Gruppe =1+1 wurde angelegt\";"), "{sheet}");
     let mut bob = Browser::new(&world);
     bob.password("bob").await;

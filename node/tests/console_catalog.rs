@@ -3,10 +3,10 @@
 use symbolon_server::recipes::built_in_recipes;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TestNode, directory};
+use crate::common::{TestNode, init_node_dir};
 
 /// Whether the first test marker in this HTML says "tested", and the marker's content.
-fn marker(html: &str) -> (bool, &str) {
+fn first_tested_badge(html: &str) -> (bool, &str) {
     let (_, rest) = html.split_once("data-tested=\"").expect("a marker");
     (rest.starts_with("true"), rest.lines().next().unwrap_or_default())
 }
@@ -14,7 +14,7 @@ fn marker(html: &str) -> (bool, &str) {
 #[tokio::test]
 async fn the_catalog_and_the_settings_page_distinguish_tested_recipes() {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(directory(), &options).await;
+    let world = TestNode::start_in(init_node_dir(), &options).await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await;
     let catalog = html(&alice.get("/ui/apps/new").await.expect(200));
@@ -23,7 +23,7 @@ async fn the_catalog_and_the_settings_page_distinguish_tested_recipes() {
     );
     for (name, recipe) in built_in_recipes() {
         let (_, entry) = catalog.split_once(&format!("?recipe={name}\"")).expect("every recipe is listed");
-        let (is_tested, label) = marker(entry);
+        let (is_tested, label) = first_tested_badge(entry);
         assert_eq!(is_tested, !recipe.tried.is_empty(), "{name}");
         if let Some((version, date)) = recipe.tried.split_once(", ") {
             assert!(label.contains(version) && label.contains(&date[..4]), "{name}: {label}");
@@ -42,7 +42,7 @@ async fn the_catalog_and_the_settings_page_distinguish_tested_recipes() {
             alice.get(&format!("/ui/apps/{name}/settings")).await,
         ] {
             let page = html(&page.expect(200));
-            let (shown, sentence) = marker(&page);
+            let (shown, sentence) = first_tested_badge(&page);
             assert!(shown == is_tested && sentence.contains(expected), "{name}: {sentence}");
         }
     }
@@ -51,7 +51,7 @@ async fn the_catalog_and_the_settings_page_distinguish_tested_recipes() {
 #[tokio::test]
 async fn missing_ldap_listener_is_reported_once_above_the_settings() {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(directory(), &options).await;
+    let world = TestNode::start_in(init_node_dir(), &options).await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await;
     let page = html(&alice.post("/ui/apps/new/protocol?kind=ldap", &[("name", "Mail")]).await.expect(200));

@@ -1,4 +1,4 @@
-//! The cluster as administrators watch it in a browser: the overview and its events, nodes, the audit log, scopes and keys.
+//! Tests the console's cluster pages: the overview and its event stream, nodes, the audit log, scopes and keys.
 
 use std::time::{Duration, Instant};
 
@@ -10,29 +10,30 @@ use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TEST_TIMEOUT, TestNode, directory, free_address};
+use crate::common::{TEST_TIMEOUT, TestNode, free_address, init_node_dir};
 
 /// A lone node behind a proxy that speaks TLS.
-async fn world() -> TestNode {
-    TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await
+async fn start_node() -> TestNode {
+    TestNode::start_in(init_node_dir(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)])
+        .await
 }
 
 /// alice, who is an administrator and has just signed in.
-async fn alice(world: &TestNode) -> Browser<'_> {
+async fn admin_browser(world: &TestNode) -> Browser<'_> {
     let mut alice = Browser::new(world);
     alice.password("alice").await;
     alice
 }
 
 /// An open event stream of the overview page.
-struct Events {
+struct EventStream {
     body: Incoming,
     /// The data received so far.
     text: String,
 }
 
-impl Events {
-    async fn open(browser: &Browser<'_>) -> Events {
+impl EventStream {
+    async fn open(browser: &Browser<'_>) -> EventStream {
         let (mut sender, connection) =
             http1::handshake(TokioIo::new(browser.world.connect().await)).await.expect("HTTP");
         tokio::spawn(connection);
@@ -44,11 +45,11 @@ impl Events {
             (answer.status().as_u16(), &answer.headers()["content-type"]),
             (200, &"text/event-stream".parse().expect("text"))
         );
-        Events { body: answer.into_body(), text: String::new() }
+        EventStream { body: answer.into_body(), text: String::new() }
     }
 
     /// Reads until the stream contains `wanted`.
-    async fn until(&mut self, wanted: &str) {
+    async fn read_until(&mut self, wanted: &str) {
         let read = async {
             while !self.text.contains(wanted) {
                 let frame = self.body.frame().await.unwrap_or_else(|| panic!("{wanted:?} never came: {}", self.text));
@@ -60,15 +61,15 @@ impl Events {
     }
 
     /// Reads to the end.
-    async fn end(self) {
+    async fn read_to_end(self) {
         tokio::time::timeout(TEST_TIMEOUT, self.body.collect()).await.expect("it ends").expect("without a fault");
     }
 }
 
 #[tokio::test]
 async fn single_node_overview_suggests_next_steps() {
-    let world = world().await;
-    let mut alice = alice(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let page = html(&alice.get("/ui/overview").await.expect(200));
     for next in ["/ui/apps/new", "/ui/people/new", "/ui/nodes/invite"] {
         assert!(page.contains(&format!("href=\"{next}\"")), "{next}: {page}");
@@ -78,7 +79,7 @@ async fn single_node_overview_suggests_next_steps() {
 
 #[tokio::test]
 async fn root_url_redirects_through_sign_in() {
-    let world = world().await;
+    let world = start_node().await;
     let mut alice = Browser::new(&world);
     for door in ["/", "/ui", "/ui/"] {
         assert_eq!(alice.get(door).await.header("location"), "/ui/sign-in?to=/ui/", "{door}");
@@ -89,8 +90,8 @@ async fn root_url_redirects_through_sign_in() {
 
 #[tokio::test]
 async fn overview_lists_recent_changes_and_their_authors() {
-    let world = world().await;
-    let mut alice = alice(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let form = [("scope", "notes.read"), ("description", "Read your <notes>")];
     assert_eq!(alice.post("/ui/advanced/scopes", &form).await.status, 303);
     let page = html(&alice.get("/ui/overview").await.expect(200));
@@ -101,7 +102,7 @@ async fn overview_lists_recent_changes_and_their_authors() {
 
 #[tokio::test]
 async fn only_administrators_see_the_cluster() {
-    let world = world().await;
+    let world = start_node().await;
     let mut bob = Browser::new(&world);
     let paths =
         ["/ui/overview", "/ui/nodes", "/ui/nodes/replication", "/ui/nodes/invite", "/ui/audit", "/ui/advanced"];
@@ -113,44 +114,44 @@ async fn only_administrators_see_the_cluster() {
     for path in paths {
         assert_eq!(bob.get(path).await.status, 403, "{path}");
     }
-    let mut events = Events::open(&bob).await;
-    events.until("event: over").await;
+    let mut events = EventStream::open(&bob).await;
+    events.read_until("event: over").await;
     assert!(!events.text.contains("event: truth"), "{}", events.text);
-    events.end().await;
+    events.read_to_end().await;
 }
 
 #[tokio::test]
 async fn event_stream_reports_changes_until_sign_out() {
-    let world = world().await;
-    let mut alice = alice(&world).await;
-    let mut events = Events::open(&alice).await;
-    events.until("event: pulse").await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
+    let mut events = EventStream::open(&alice).await;
+    events.read_until("event: pulse").await;
     let form = [("scope", "tea.make"), ("description", "Make tea")];
     assert_eq!(alice.post("/ui/advanced/scopes", &form).await.status, 303);
-    events.until("tea.make").await;
+    events.read_until("tea.make").await;
     alice.json("/api/auth/logout", Value::Null).await.expect(204);
-    events.until("event: over").await;
-    events.end().await;
+    events.read_until("event: over").await;
+    events.read_to_end().await;
 }
 
 #[tokio::test]
 #[allow(clippy::disallowed_methods, reason = "how long a real node takes to stop")]
 async fn open_event_stream_does_not_delay_shutdown() {
-    let world = world().await;
-    let alice = alice(&world).await;
-    let mut events = Events::open(&alice).await;
-    events.until("event: pulse").await;
+    let world = start_node().await;
+    let alice = admin_browser(&world).await;
+    let mut events = EventStream::open(&alice).await;
+    events.read_until("event: pulse").await;
     let began = Instant::now();
     world.node.stop();
-    events.end().await;
+    events.read_to_end().await;
     world.stop().await;
     assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
 }
 
 #[tokio::test]
 async fn a_page_invites_a_node_once_there_is_a_cluster_key() {
-    let world = world().await;
-    let mut alice = alice(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let page = html(&alice.get("/ui/nodes/invite").await.expect(200));
     assert!(page.contains("Other machines cannot reach this node"), "it listens on 127.0.0.1: {page}");
     let made = html(&alice.post("/ui/nodes/invite", &[]).await.expect(200));
@@ -164,8 +165,8 @@ async fn a_page_invites_a_node_once_there_is_a_cluster_key() {
 
 #[tokio::test]
 async fn audit_log_filters_by_user_and_object() {
-    let world = world().await;
-    let mut alice = alice(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     for scope in ["one", "two"] {
         assert_eq!(alice.post("/ui/advanced/scopes", &[("scope", scope), ("description", "x")]).await.status, 303);
     }
@@ -177,9 +178,9 @@ async fn audit_log_filters_by_user_and_object() {
 
 #[tokio::test]
 async fn the_audit_log_has_older_pages_with_each_line_of_all_nodes_once() {
-    let (one, other) = tokio::join!(TestNode::member(), TestNode::member());
-    one.pin(&other).await;
-    other.pin(&one).await;
+    let (one, other) = tokio::join!(TestNode::start_member(), TestNode::start_member());
+    one.pin_peer(&other).await;
+    other.pin_peer(&one).await;
     one.login("alice", "alice123").await.expect(200);
     wait_for_headline(&one, "Both nodes are in sync").await;
     let page = html(&one.json("GET", "/ui/audit", None).await.expect(200));
@@ -213,8 +214,8 @@ async fn audited_scopes(world: &TestNode, first: &str) -> Vec<String> {
 
 #[tokio::test]
 async fn invalid_scope_name_is_kept_in_the_form() {
-    let world = world().await;
-    let mut alice = alice(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let page = alice.post("/ui/advanced/scopes", &[("scope", "two words"), ("description", "Be wrong")]).await;
     let page = html(&page.expect(400));
     assert!(page.contains("value=\"two words\"") && page.contains("value=\"Be wrong\""), "{page}");
@@ -222,8 +223,8 @@ async fn invalid_scope_name_is_kept_in_the_form() {
 
 #[tokio::test]
 async fn withdrawing_a_key_requires_confirmation() {
-    let world = world().await;
-    let mut alice = alice(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let page = html(&alice.get("/ui/advanced").await.expect(200));
     let (_, path) = page.split_once("href=\"/ui/advanced/keys/").expect("a key");
     let path = format!("/ui/advanced/keys/{}", path.split('"').next().expect("an address"));
@@ -235,9 +236,9 @@ async fn withdrawing_a_key_requires_confirmation() {
 
 #[tokio::test]
 async fn the_overview_names_a_node_that_is_cut_off() {
-    let (one, other) = tokio::join!(TestNode::member(), TestNode::member());
-    one.pin(&other).await;
-    other.pin(&one).await;
+    let (one, other) = tokio::join!(TestNode::start_member(), TestNode::start_member());
+    one.pin_peer(&other).await;
+    other.pin_peer(&one).await;
     one.login("alice", "alice123").await.expect(200);
     wait_for_headline(&one, "Both nodes are in sync").await;
     other.stop().await;
@@ -248,7 +249,7 @@ async fn the_overview_names_a_node_that_is_cut_off() {
 }
 
 /// Waits until the overview and the Nodes page both show these statuses, which are in alphabetical order.
-async fn shows_statuses(world: &TestNode, expected: [&str; 2]) {
+async fn wait_for_statuses(world: &TestNode, expected: [&str; 2]) {
     for path in ["/ui/overview", "/ui/nodes"] {
         let shown = async {
             loop {
@@ -269,47 +270,47 @@ async fn shows_statuses(world: &TestNode, expected: [&str; 2]) {
 
 #[tokio::test]
 async fn each_node_has_a_status_that_follows_its_readiness_and_reachability() {
-    let (one, other) = tokio::join!(TestNode::member(), TestNode::member());
-    one.pin(&other).await;
-    other.pin(&one).await;
+    let (one, other) = tokio::join!(TestNode::start_member(), TestNode::start_member());
+    one.pin_peer(&other).await;
+    other.pin_peer(&one).await;
     one.login("alice", "alice123").await.expect(200);
-    shows_statuses(&one, ["healthy", "healthy"]).await;
+    wait_for_statuses(&one, ["healthy", "healthy"]).await;
     let details = html(&one.json("GET", "/ui/nodes/replication", None).await.expect(200));
     assert_eq!(details.matches("class=\"st ").count(), 2, "{details}");
     assert!(details.contains("data-events=") && details.contains("id=\"trace\" data-live"), "{details}");
 
     // A draining node still gossips, so only its own report shows that it is not ready.
     other.node.handle.begin_drain();
-    shows_statuses(&one, ["healthy", "not_ready"]).await;
+    wait_for_statuses(&one, ["healthy", "not_ready"]).await;
     let page = html(&one.json("GET", "/ui/nodes", None).await.expect(200));
     assert!(page.contains("<code>stopping</code>"), "{page}");
 
     // No change is made here, so this must not depend on a failed gossip round.
     other.stop().await;
-    shows_statuses(&one, ["healthy", "unreachable"]).await;
+    wait_for_statuses(&one, ["healthy", "unreachable"]).await;
     one.stop().await;
 }
 
 #[tokio::test]
 async fn a_change_of_status_reaches_an_open_overview() {
-    let world = world().await;
-    let alice = alice(&world).await;
-    let mut events = Events::open(&alice).await;
-    events.until("event: statuses").await;
-    events.until("data-status=\"healthy\"").await;
+    let world = start_node().await;
+    let alice = admin_browser(&world).await;
+    let mut events = EventStream::open(&alice).await;
+    events.read_until("event: statuses").await;
+    events.read_until("data-status=\"healthy\"").await;
     world.node.handle.begin_drain();
-    events.until("data-status=\"not_ready\"").await;
+    events.read_until("data-status=\"not_ready\"").await;
 }
 
 #[tokio::test]
 async fn nodes_with_the_same_name_are_distinguished_by_id() {
-    let (one, other) = tokio::join!(TestNode::member(), TestNode::member());
+    let (one, other) = tokio::join!(TestNode::start_member(), TestNode::start_member());
     let name = |world: &TestNode| world.node.handle.view().identity.name.clone();
     assert_eq!(name(&one), name(&other), "both were made on this machine");
     let page = html(&one.json("GET", "/ui/nodes", None).await.expect(200));
     assert!(!page.contains(&format!("{} (", name(&one))), "a node with a name of its own needs no more: {page}");
-    one.pin(&other).await;
-    other.pin(&one).await;
+    one.pin_peer(&other).await;
+    other.pin_peer(&one).await;
     one.login("alice", "alice123").await.expect(200);
     wait_for_headline(&one, "Both nodes are in sync").await;
     let page = html(&one.json("GET", "/ui/nodes", None).await.expect(200));
@@ -340,15 +341,15 @@ async fn saving_reports_replication_status() {
             ("SYMBOLON_HTTP__LISTEN", &*listen),
             ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ];
-        let world = TestNode::start_in(directory(), &environment).await;
+        let world = TestNode::start_in(init_node_dir(), &environment).await;
         world.login("alice", "alice123").await.expect(200);
         world
     };
     let (one, other) = tokio::join!(node(), node());
-    one.pin(&other).await;
-    other.pin(&one).await;
-    tokio::join!(one.ready(), other.ready());
-    let mut alice = alice(&one).await;
+    one.pin_peer(&other).await;
+    other.pin_peer(&one).await;
+    tokio::join!(one.wait_until_ready(), other.wait_until_ready());
+    let mut alice = admin_browser(&one).await;
     let form = html(&alice.get("/ui/groups/staff").await.expect(200));
     assert!(!form.contains("name=\"wait\""), "nobody has to choose: {form}");
     let mut save = async |form: &[(&str, &str)]| {

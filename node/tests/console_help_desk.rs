@@ -5,9 +5,9 @@ use tempfile::TempDir;
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::smtp::{PLAIN, Smtp};
-use crate::common::{TestNode, directory};
+use crate::common::{TestNode, init_node_dir};
 
-const HELPERS: [(&str, &str); 3] = [
+const HELP_DESK_ENV: [(&str, &str); 3] = [
     ("SYMBOLON_HTTP__PLAIN", "true"),
     ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
     ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
@@ -42,12 +42,12 @@ const ADMIN_ONLY_PAGES: [&str; 24] = [
 ];
 
 /// A node with alice, who administers it, bob, who helps, and eva, who has no password yet.
-async fn world() -> TestNode {
-    world_of(directory(), &[]).await
+async fn start_node() -> TestNode {
+    start_node_in(init_node_dir(), &[]).await
 }
 
-async fn world_of(dir: TempDir, more: &[(&str, &str)]) -> TestNode {
-    let world = TestNode::start_in(dir, &[&HELPERS, more].concat()).await;
+async fn start_node_in(dir: TempDir, more: &[(&str, &str)]) -> TestNode {
+    let world = TestNode::start_in(dir, &[&HELP_DESK_ENV, more].concat()).await;
     world.login("alice", "alice123").await.expect(200);
     let eva =
         json!({ "username": "eva", "name": "Eva <Morel>", "email": "eva@example.org", "phone_number": "+49 69 1" });
@@ -61,33 +61,33 @@ async fn signed_in<'a>(world: &'a TestNode, name: &str) -> Browser<'a> {
     browser
 }
 
-async fn page(browser: &mut Browser<'_>, path: &str) -> String {
+async fn get_html(browser: &mut Browser<'_>, path: &str) -> String {
     html(&browser.get(path).await.expect(200))
 }
 
 #[tokio::test]
 async fn help_desk_starts_at_the_user_list_and_can_search() {
-    let world = world().await;
+    let world = start_node().await;
     world.json("PUT", "/api/admin/groups/secret-project", Some(json!({}))).await.expect(200);
     let mut bob = signed_in(&world, "bob").await;
     for door in ["/", "/ui", "/ui/"] {
         assert_eq!(bob.get(door).await.expect(303).header("location"), "/ui/people", "{door}");
     }
-    let people = page(&mut bob, "/ui/people").await;
+    let people = get_html(&mut bob, "/ui/people").await;
     let (_, menu) = people.split_once("<nav").expect("a menu");
     let (menu, _) = menu.split_once("</nav>").expect("it ends");
     let entries: Vec<&str> = menu.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
     assert_eq!(entries, ["/ui/people", "/ui/my-apps"]);
     assert!(!people.contains("/ui/people/new") && !people.contains("secret-project"), "{people}");
-    let found = page(&mut bob, "/ui/people?q=eva").await;
+    let found = get_html(&mut bob, "/ui/people?q=eva").await;
     assert!(found.contains("Eva &#60;Morel&#62;") && !found.contains("/ui/people/alice"), "{found}");
 }
 
 #[tokio::test]
 async fn help_desk_sees_profiles_but_not_activity() {
-    let world = world().await;
+    let world = start_node().await;
     let mut bob = signed_in(&world, "bob").await;
-    let eva = page(&mut bob, "/ui/people/eva").await;
+    let eva = get_html(&mut bob, "/ui/people/eva").await;
     for told in [
         "Eva &#60;Morel&#62;",
         "eva@example.org",
@@ -99,40 +99,40 @@ async fn help_desk_sees_profiles_but_not_activity() {
         assert!(eva.contains(told), "{told}: {eva}");
     }
     assert!(!eva.contains("<form") && !eva.contains("/ui/people/eva/edit"), "{eva}");
-    let alice = page(&mut bob, "/ui/people/alice").await;
+    let alice = get_html(&mut bob, "/ui/people/alice").await;
     assert!(alice.contains("Only administrators can create a link") && !alice.contains("alice/link"), "{alice}");
     bob.get("/ui/people/nobody").await.expect(404);
 }
 
 #[tokio::test]
 async fn user_signs_in_with_a_help_desk_link() {
-    let world = world().await;
+    let world = start_node().await;
     let mut bob = signed_in(&world, "bob").await;
-    assert!(page(&mut bob, "/ui/people/eva/link").await.contains("new invitation link for Eva"));
-    let made = bob.post("/ui/people/eva/link", &[]).await.expect(200);
-    assert_eq!(made.header("cache-control"), "no-store");
-    let made = html(&made);
-    assert!(made.contains("Email to") && made.contains("share the link yourself"), "{made}");
-    assert!(!made.contains("/ui/people/new"), "helpers invite nobody");
-    let link = made.split_once(&format!("<code>{ISSUER}")).and_then(|(_, rest)| rest.split('<').next());
+    assert!(get_html(&mut bob, "/ui/people/eva/link").await.contains("new invitation link for Eva"));
+    let created = bob.post("/ui/people/eva/link", &[]).await.expect(200);
+    assert_eq!(created.header("cache-control"), "no-store");
+    let created = html(&created);
+    assert!(created.contains("Email to") && created.contains("share the link yourself"), "{created}");
+    assert!(!created.contains("/ui/people/new"), "helpers invite nobody");
+    let link = created.split_once(&format!("<code>{ISSUER}")).and_then(|(_, rest)| rest.split('<').next());
     let mut eva = Browser::new(&world);
     eva.get(link.expect("a link")).await.expect(303);
     eva.post("/ui/link", &[("new", "a long new password")]).await.expect(303);
-    assert!(page(&mut eva, "/ui/account").await.contains("eva"));
-    assert!(page(&mut bob, "/ui/people/eva/link").await.contains("Reset the password for Eva"));
+    assert!(get_html(&mut eva, "/ui/account").await.contains("eva"));
+    assert!(get_html(&mut bob, "/ui/people/eva/link").await.contains("Reset the password for Eva"));
 }
 
 #[tokio::test]
 async fn help_desk_link_is_emailed_if_mail_is_configured() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let (url, from) = (server.url(), ("SYMBOLON_MAIL__FROM", "login@example.org"));
-    let world = world_of(dir, &[("SYMBOLON_MAIL__SERVER", &url), from]).await;
+    let world = start_node_in(dir, &[("SYMBOLON_MAIL__SERVER", &url), from]).await;
     let mut bob = signed_in(&world, "bob").await;
-    let made = html(&bob.post("/ui/people/eva/link", &[]).await.expect(200));
-    assert!(made.contains("<dd>eva@example.org</dd>"), "{made}");
-    assert_eq!(server.next().await.to, "TO:<eva@example.org>");
-    assert!(!made.contains("/ui/link/"), "the helper could sign in as eva: {made}");
+    let created = html(&bob.post("/ui/people/eva/link", &[]).await.expect(200));
+    assert!(created.contains("<dd>eva@example.org</dd>"), "{created}");
+    assert_eq!(server.next_mail().await.to, "TO:<eva@example.org>");
+    assert!(!created.contains("/ui/link/"), "the helper could sign in as eva: {created}");
     let asked = bob.json("/api/admin/users/eva/reset?mail=false", json!({})).await.expect(201).json();
     assert_eq!((&asked["link"], &asked["mailed_to"]), (&Value::Null, &json!("eva@example.org")));
     let of_alice = world.json("POST", "/api/admin/users/eva/reset", None).await.expect(201).json();
@@ -141,7 +141,7 @@ async fn help_desk_link_is_emailed_if_mail_is_configured() {
 
 #[tokio::test]
 async fn help_desk_cannot_create_links_for_privileged_users() {
-    let world = world().await;
+    let world = start_node().await;
     world.json("PUT", "/api/admin/users/eva/groups/staff", None).await.expect(204);
     let mut bob = signed_in(&world, "bob").await;
     for person in ["alice", "eva", "bob"] {
@@ -151,14 +151,14 @@ async fn help_desk_cannot_create_links_for_privileged_users() {
             assert!(page.contains("You can’t create a link for") && !page.contains("/ui/link/"), "{page}");
         }
     }
-    let trail = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    let audit_log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
     let is_refusal = |line: &&Value| line["action"] == "make_link" && line["refused"].is_string();
-    assert_eq!(trail["lines"].as_array().expect("lines").iter().filter(is_refusal).count(), 3);
+    assert_eq!(audit_log["lines"].as_array().expect("lines").iter().filter(is_refusal).count(), 3);
 }
 
 #[tokio::test]
 async fn help_desk_cannot_open_other_console_pages() {
-    let world = world().await;
+    let world = start_node().await;
     let wiki =
         json!({ "client_id": "wiki-1", "client_name": "The wiki", "redirect_uris": ["https://wiki.example/back"] });
     world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
@@ -192,20 +192,20 @@ async fn help_desk_cannot_open_other_console_pages() {
 
 #[tokio::test]
 async fn help_desk_sees_sign_in_diagnosis_without_app_details() {
-    let world = world().await;
+    let world = start_node().await;
     let wiki = json!({ "client_id": "wiki-1", "client_name": "The wiki", "for": ["staff"],
                        "redirect_uris": ["https://wiki.example/back"] });
     world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
     let mut bob = signed_in(&world, "bob").await;
-    let why = page(&mut bob, "/ui/people/eva/why").await;
+    let why = get_html(&mut bob, "/ui/people/eva/why").await;
     assert!(why.contains("has no password yet") && why.contains("href=\"/ui/people/eva/link\""), "{why}");
-    assert_eq!(page(&mut bob, "/ui/people/eva/why?app=wiki-1").await, why);
+    assert_eq!(get_html(&mut bob, "/ui/people/eva/why?app=wiki-1").await, why);
     assert!(!why.contains("wiki"), "{why}");
-    let alice = page(&mut bob, "/ui/people/alice/why").await;
+    let alice = get_html(&mut bob, "/ui/people/alice/why").await;
     assert!(alice.contains("alice can sign in") && !alice.contains("alice/link"), "{alice}");
     world.json("PUT", "/api/admin/users/eva/disabled", None).await.expect(204);
     for path in ["/ui/people/eva", "/ui/people/eva/why"] {
-        let disabled = page(&mut bob, path).await;
+        let disabled = get_html(&mut bob, path).await;
         assert!(disabled.contains("Only administrators can enable it"), "{disabled}");
         assert!(!disabled.contains("eva/link") && !disabled.contains("eva/enable"), "{disabled}");
     }
@@ -215,9 +215,9 @@ async fn help_desk_sees_sign_in_diagnosis_without_app_details() {
 
 #[tokio::test]
 async fn removal_from_help_desk_ends_access_immediately() {
-    let world = world().await;
+    let world = start_node().await;
     let mut bob = signed_in(&world, "bob").await;
-    page(&mut bob, "/ui/people").await;
+    get_html(&mut bob, "/ui/people").await;
     world.json("DELETE", "/api/admin/users/bob/groups/staff", None).await.expect(204);
     for path in ["/ui/people", "/ui/people/eva", "/ui/people/eva/link", "/ui/people/eva/why"] {
         bob.get(path).await.expect(403);
@@ -228,7 +228,7 @@ async fn removal_from_help_desk_ends_access_immediately() {
 
 #[tokio::test]
 async fn url_cannot_preselect_the_help_desk_group() {
-    let world = world().await;
+    let world = start_node().await;
     let mut alice = signed_in(&world, "alice").await;
     let page = html(&alice.get("/ui/people/new?typed=group%3Dstaff").await.expect(200));
     assert!(page.contains("value=\"staff\"") && !page.contains("value=\"staff\" checked"), "{page}");

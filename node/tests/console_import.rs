@@ -8,9 +8,9 @@ use serde_json::json;
 use symbolon_import::InputFile;
 use symbolon_server::i18n::recognize;
 
-use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::offset_clock::OffsetClock;
-use crate::common::{TestNode, WriteGate, directory};
+use crate::common::{TestNode, WriteGate, init_node_dir};
 
 const PAGE: &str = "/ui/import";
 const PASSWORD: &str = "violet harbor quartz 41";
@@ -45,8 +45,9 @@ async fn file_is_imported_only_after_its_uploader_confirms_the_preview() {
     let clock = Arc::new(OffsetClock::default());
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
     let world =
-        TestNode::spawn_with(directory(), &options, WriteGate::default(), |ports| ports.clock = clock.clone()).await;
-    world.ready().await;
+        TestNode::spawn_with(init_node_dir(), &options, WriteGate::default(), |ports| ports.clock = clock.clone())
+            .await;
+    world.wait_until_ready().await;
     let mut alice = signed_in(&world, "alice").await;
     assert!(html(&alice.get("/ui/people").await.expect(200)).contains("href=\"/ui/import\""));
     alice.get(PAGE).await.expect(200);
@@ -63,8 +64,8 @@ async fn file_is_imported_only_after_its_uploader_confirms_the_preview() {
     let preview = html(&preview);
     assert!(preview.contains("id=\"new-users\">3<") && preview.contains("Room"), "{preview}");
     assert!([PASSWORD, HASH, "<b>Eva"].iter().all(|text| !preview.contains(text)), "{preview}");
-    let upload = value(&preview, "upload");
-    let form = [("upload", upload.as_str()), ("group", &value(&preview, "group")), ("join", "yes")];
+    let upload = form_value(&preview, "upload");
+    let form = [("upload", upload.as_str()), ("group", &form_value(&preview, "group")), ("join", "yes")];
 
     signed_in(&world, "bob").await.post(PAGE, &form).await.expect(403);
     signed_in(&world, "alice").await.post(PAGE, &form).await.expect(400);

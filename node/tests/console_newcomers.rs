@@ -1,20 +1,22 @@
-//! The pages answer the first questions of a new administrator.
+//! Tests that the console's pages give a new administrator the explanations needed to get started.
 
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TestNode, directory};
+use crate::common::{TestNode, init_node_dir};
 
 /// A node with alice, who administers it, and bob.
-async fn world() -> TestNode {
-    let world =
-        TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)])
-            .await;
+async fn start_node() -> TestNode {
+    let world = TestNode::start_in(
+        init_node_dir(),
+        &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)],
+    )
+    .await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
 
-async fn page(world: &TestNode, reader: &str, path: &str) -> String {
+async fn get_html_as(world: &TestNode, reader: &str, path: &str) -> String {
     let mut browser = Browser::new(world);
     browser.password(reader).await.expect(200);
     html(&browser.get(path).await.expect(200))
@@ -29,14 +31,14 @@ async fn add_app(world: &TestNode, id: &str, mut profile: Value) {
 
 /// The section of bob's page that lists the apps that he may use.
 async fn allowed_apps(world: &TestNode) -> String {
-    let page = page(world, "alice", "/ui/people/bob").await;
+    let page = get_html_as(world, "alice", "/ui/people/bob").await;
     let (_, rest) = page.split_once("id=\"usable\"").expect("the section begins");
     rest.split_once("</section>").expect("the section ends").0.to_owned()
 }
 
 #[tokio::test]
 async fn user_page_lists_the_allowed_apps() {
-    let world = world().await;
+    let world = start_node().await;
     world.json("PUT", "/api/admin/groups/family", Some(json!({}))).await.expect(200);
     add_app(&world, "wiki", json!({})).await;
     add_app(&world, "chat", json!({})).await;
@@ -47,7 +49,7 @@ async fn user_page_lists_the_allowed_apps() {
     let list = allowed_apps(&world).await;
     for (app, may_use) in [("wiki", true), ("chat", false), ("photos", false)] {
         assert_eq!(list.contains(&format!("href=\"/ui/apps/{app}\"")), may_use, "{app}: {list}");
-        let why = page(&world, "alice", &format!("/ui/people/bob/why?app={app}")).await;
+        let why = get_html_as(&world, "alice", &format!("/ui/people/bob/why?app={app}")).await;
         assert_eq!(why.contains("bob can’t use"), !may_use, "{why}");
     }
     assert!(list.contains("bank</a> <span class=\"soft\">(after setting up a second factor)"), "{list}");
@@ -58,7 +60,7 @@ async fn user_page_lists_the_allowed_apps() {
 
 #[tokio::test]
 async fn user_page_lists_at_most_fifty_apps() {
-    let world = world().await;
+    let world = start_node().await;
     for number in 0..1000 {
         add_app(&world, &format!("app-{number:03}"), json!({})).await;
     }
@@ -69,7 +71,7 @@ async fn user_page_lists_at_most_fifty_apps() {
 
 #[tokio::test]
 async fn claim_and_node_are_explained_where_they_first_appear() {
-    let world = world().await;
+    let world = start_node().await;
     world.json("PUT", "/api/admin/groups/family", Some(json!({}))).await.expect(200);
     for (path, explanation) in [
         ("/ui/overview", "A node is one running instance"),
@@ -77,22 +79,22 @@ async fn claim_and_node_are_explained_where_they_first_appear() {
         ("/ui/people/bob", "A claim is a user attribute"),
         ("/ui/groups/family", "A claim is a user attribute"),
     ] {
-        assert!(page(&world, "alice", path).await.contains(explanation), "{path}");
+        assert!(get_html_as(&world, "alice", path).await.contains(explanation), "{path}");
     }
 }
 
 #[tokio::test]
 async fn the_account_page_leads_only_administrators_to_the_console() {
-    let world = world().await;
+    let world = start_node().await;
     for (reader, is_admin) in [("alice", true), ("bob", false)] {
-        let page = page(&world, reader, "/ui/account").await;
+        let page = get_html_as(&world, reader, "/ui/account").await;
         assert_eq!(page.contains("href=\"/ui/overview\""), is_admin, "{page}");
     }
 }
 
 #[tokio::test]
 async fn denial_is_found_by_user_name_and_links_to_its_reason() {
-    let world = world().await;
+    let world = start_node().await;
     world.json("PUT", "/api/admin/groups/family", Some(json!({}))).await.expect(200);
     world.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": "Bob Okafor" }))).await.expect(204);
     add_app(&world, "photos", json!({ "for": ["family"], "pkce_optional": true })).await;
@@ -103,17 +105,17 @@ async fn denial_is_found_by_user_name_and_links_to_its_reason() {
 
     let reason = "href=\"/ui/people/bob/why?app=photos\"";
     for path in ["/ui/audit?q=bob", "/ui/audit?q=Bob+Okafor", "/ui/audit?who=Bob+Okafor", "/ui/people/bob/why"] {
-        let page = page(&world, "alice", path).await;
+        let page = get_html_as(&world, "alice", path).await;
         assert!(page.contains(reason), "{path}: {page}");
     }
-    assert!(!page(&world, "alice", "/ui/audit?q=alice").await.contains(reason));
-    let why = page(&world, "alice", "/ui/people/bob/why?app=photos").await;
+    assert!(!get_html_as(&world, "alice", "/ui/audit?q=alice").await.contains(reason));
+    let why = get_html_as(&world, "alice", "/ui/people/bob/why?app=photos").await;
     assert!(why.contains("href=\"/ui/apps/photos/access\""), "{why}");
 }
 
 #[tokio::test]
-async fn an_invitation_says_what_its_groups_give_and_the_audit_log_names_them() {
-    let world = world().await;
+async fn invitation_shows_access_from_groups_and_audit_log_names_them() {
+    let world = start_node().await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await.expect(200);
     let grafana =

@@ -5,10 +5,10 @@ use std::sync::atomic::Ordering;
 
 use serde_json::{Value, json};
 
-use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::offset_clock::OffsetClock;
 use crate::common::smtp::{ACCOUNT, PLAIN, Smtp, SmtpBehavior};
-use crate::common::{TestNode, TestResponse, WriteGate, directory};
+use crate::common::{TestNode, TestResponse, WriteGate, init_node_dir};
 
 const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 const MAIL: &str = "/ui/settings/mail";
@@ -16,14 +16,14 @@ const PROVIDERS: &str = "/ui/settings/providers";
 const DIRECTORY: &str = "/ui/settings/directory";
 const LOGO: &str = r#"<svg xmlns="http://www.w3.org/2000/svg"/>"#;
 
-async fn administrator(world: &TestNode) -> Browser<'_> {
+async fn admin_browser(world: &TestNode) -> Browser<'_> {
     world.login("alice", "alice123").await.expect(200);
     let mut alice = Browser::new(world);
     alice.password("alice").await;
     alice
 }
 
-async fn section(world: &TestNode, name: &str) -> Value {
+async fn get_section(world: &TestNode, name: &str) -> Value {
     world.json("GET", &format!("/api/admin/settings/{name}"), None).await.expect(200).json()
 }
 
@@ -35,14 +35,14 @@ fn invalid_field(answer: &TestResponse) -> String {
 }
 
 /// A form with some fields added or replaced. The first value of a field counts.
-fn with<'a>(form: &[(&'a str, &'a str)], more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
+fn with_fields<'a>(form: &[(&'a str, &'a str)], more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
     [more, form].concat()
 }
 
 #[tokio::test]
 async fn every_field_has_a_label_of_its_own() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
-    let mut alice = administrator(&world).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let mut alice = admin_browser(&world).await;
     let providers = ["?type=oidc", "?type=oauth2", "?preset=github"].map(|query| format!("{PROVIDERS}{query}"));
     let others = ["/ui/settings", MAIL, DIRECTORY, "/ui/settings/policies"].map(str::to_owned);
     for path in others.into_iter().chain(providers) {
@@ -60,43 +60,43 @@ async fn every_field_has_a_label_of_its_own() {
 
 #[tokio::test]
 async fn secret_survives_a_test_without_appearing_in_a_page() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
     let mut server =
         Smtp::start(&world.dir.path().join("node/tls"), SmtpBehavior { asks_password: true, ..PLAIN }).await;
-    let mut alice = administrator(&world).await;
+    let mut alice = admin_browser(&world).await;
     let (url, (user, password)) = (server.url(), ACCOUNT);
     let form = [("server", &*url), ("from", "login@example.org"), ("user", user)];
-    let test = with(&form, &[("password", password), ("action", "test"), ("test_input", "eva@example.org")]);
+    let test = with_fields(&form, &[("password", password), ("action", "test"), ("test_input", "eva@example.org")]);
     let tested = html(&alice.post(MAIL, &test).await.expect(200));
     assert!(tested.contains("data-result=\"passed\"") && tested.contains(&url), "{tested}");
     assert!(!tested.contains(password));
-    assert!(server.next().await.to.contains("eva@example.org"));
-    assert_eq!(section(&world, "mail").await["source"], "default");
+    assert!(server.next_mail().await.to.contains("eva@example.org"));
+    assert_eq!(get_section(&world, "mail").await["source"], "default");
 
-    let sealed = value(&tested, "password-carried");
-    let save = with(&form, &[("password-carried", &sealed)]);
-    let mut other_session = administrator(&world).await;
+    let sealed = form_value(&tested, "password-carried");
+    let save = with_fields(&form, &[("password-carried", &sealed)]);
+    let mut other_session = admin_browser(&world).await;
     assert_eq!(invalid_field(&other_session.post(MAIL, &save).await.expect(400)), "password");
     let other_field = alice.post(DIRECTORY, &[("password-carried", &sealed)]).await.expect(400);
     assert_eq!(invalid_field(&other_field), "password");
     alice.post(MAIL, &save).await.expect(303);
     let saved = html(&alice.get(MAIL).await.expect(200));
     assert!(saved.contains("data-state=\"set\"") && !saved.contains(password), "{saved}");
-    let again = html(&alice.post(MAIL, &with(&form, &[("action", "test")])).await.expect(200));
+    let again = html(&alice.post(MAIL, &with_fields(&form, &[("action", "test")])).await.expect(200));
     assert!(again.contains("data-result=\"passed\""), "the stored password is the typed one: {again}");
 
-    let moved = alice.post(MAIL, &with(&form, &[("server", "smtp://127.0.0.1:1")])).await.expect(400);
+    let moved = alice.post(MAIL, &with_fields(&form, &[("server", "smtp://127.0.0.1:1")])).await.expect(400);
     assert_eq!(invalid_field(&moved), "password");
     alice.post(MAIL, &[form[0], form[1], ("password-remove", "on")]).await.expect(303);
-    assert_eq!(section(&world, "mail").await["secrets"], json!([]));
+    assert_eq!(get_section(&world, "mail").await["secrets"], json!([]));
     alice.post("/ui/settings/mail/remove", &[]).await.expect(303);
-    assert_eq!(section(&world, "mail").await["source"], "default");
+    assert_eq!(get_section(&world, "mail").await["source"], "default");
 }
 
 #[tokio::test]
 async fn errors_appear_at_their_field_and_nothing_is_saved() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
-    let mut alice = administrator(&world).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let mut alice = admin_browser(&world).await;
     let before = world.json("GET", "/api/admin/settings", None).await.expect(200).json();
     let provider = [("name", "work"), ("issuer", "https://sso.example"), ("client_id", "a"), ("client_secret", "b")];
     for (path, form, (field, typed)) in [
@@ -107,7 +107,7 @@ async fn errors_appear_at_their_field_and_nothing_is_saved() {
         (PROVIDERS, &provider[..], ("name", "Not A Name")),
         (PROVIDERS, &provider[..], ("issuer", "sso.example")),
     ] {
-        let answer = alice.post(path, &with(form, &[(field, typed)])).await.expect(400);
+        let answer = alice.post(path, &with_fields(form, &[(field, typed)])).await.expect(400);
         assert_eq!(invalid_field(&answer), field);
         assert!(html(&answer).contains(&format!("value=\"{typed}\"")), "{field}");
     }
@@ -121,12 +121,15 @@ async fn errors_appear_at_their_field_and_nothing_is_saved() {
 
 #[tokio::test]
 async fn site_logo_survives_a_test_and_stays_until_it_is_removed() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
-    let mut alice = administrator(&world).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let mut alice = admin_browser(&world).await;
     let name = ("name", "Kestrel");
     let tested = html(&alice.upload("/ui/settings", &[name, ("action", "test")], LOGO).await.expect(200));
     world.get("/ui/assets/logo").await.expect(404);
-    alice.upload("/ui/settings", &[name, ("logo-carried", &value(&tested, "logo-carried"))], "").await.expect(303);
+    alice
+        .upload("/ui/settings", &[name, ("logo-carried", &form_value(&tested, "logo-carried"))], "")
+        .await
+        .expect(303);
     alice.upload("/ui/settings", &[name, ("accent", "#1d4ed8")], "").await.expect(303);
     assert_eq!(world.get("/ui/assets/logo").await.expect(200).body, LOGO);
     assert!(html(&world.get("/ui/sign-in?to=/ui/account").await).contains("Kestrel"));
@@ -136,20 +139,20 @@ async fn site_logo_survives_a_test_and_stays_until_it_is_removed() {
 
 #[tokio::test]
 async fn provider_is_added_edited_and_removed() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
-    let mut alice = administrator(&world).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let mut alice = admin_browser(&world).await;
     let google = html(&alice.get(&format!("{PROVIDERS}?preset=google")).await.expect(200));
     assert!(google.contains("https://accounts.google.com") && google.contains(&format!("{ISSUER}/ui/upstream/")));
     assert_eq!(invalid_field(&alice.get(&format!("{PROVIDERS}?preset=entra&parameter=common")).await), "parameter");
 
     let form = [("name", "work"), ("issuer", "https://sso.example"), ("client_id", "a"), ("pkce", "on")];
-    let with_secret = with(&form, &[("client_secret", "provider-secret")]);
+    let with_secret = with_fields(&form, &[("client_secret", "provider-secret")]);
     alice.post(PROVIDERS, &with_secret).await.expect(303);
     assert_eq!(invalid_field(&alice.post(PROVIDERS, &with_secret).await.expect(400)), "name");
     let path = format!("{PROVIDERS}/work");
     assert!(html(&alice.get(PROVIDERS).await.expect(200)).contains(&path));
-    alice.post(&path, &with(&form, &[("title", "Work account")])).await.expect(303);
-    let saved = section(&world, "upstream.work").await;
+    alice.post(&path, &with_fields(&form, &[("title", "Work account")])).await.expect(303);
+    let saved = get_section(&world, "upstream.work").await;
     assert_eq!((&saved["values"]["new_users"], &saved["secrets"]), (&json!(false), &json!(["client_secret"])));
     assert!(html(&world.get("/ui/sign-in?to=/ui/account").await).contains("Work account"));
 
@@ -161,23 +164,24 @@ async fn provider_is_added_edited_and_removed() {
 
 #[tokio::test]
 async fn changing_directory_servers_requires_confirmation() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
-    let mut alice = administrator(&world).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let mut alice = admin_browser(&world).await;
     let preset = html(&alice.get(&format!("{DIRECTORY}?preset=freeipa&parameter=corp.example")).await.expect(200));
     assert!(preset.contains("cn=users,cn=accounts,dc=corp,dc=example"), "{preset}");
     let form = [("urls", "ldaps://127.0.0.1:1"), ("people", "dc=example"), ("recheck_interval_s", "0")];
     alice.post(DIRECTORY, &form).await.expect(303);
-    let moved = with(&form, &[("urls", "ldaps://127.0.0.1:2\r\nldaps://127.0.0.1:3\r\n")]);
+    let moved = with_fields(&form, &[("urls", "ldaps://127.0.0.1:2\r\nldaps://127.0.0.1:3\r\n")]);
     assert_eq!(invalid_field(&alice.post(DIRECTORY, &moved).await.expect(409)), "same_users");
-    alice.post(DIRECTORY, &with(&moved, &[("same_users", "on")])).await.expect(303);
+    alice.post(DIRECTORY, &with_fields(&moved, &[("same_users", "on")])).await.expect(303);
     let urls = json!(["ldaps://127.0.0.1:2", "ldaps://127.0.0.1:3"]);
-    assert_eq!(section(&world, "directory").await["values"]["urls"], urls);
+    assert_eq!(get_section(&world, "directory").await["values"]["urls"], urls);
 }
 
 #[tokio::test]
 async fn section_from_the_environment_is_read_only() {
-    let world = TestNode::start_in(directory(), &with(&OPTIONS, &[("SYMBOLON_PAGES__NAME", "Local")])).await;
-    let mut alice = administrator(&world).await;
+    let world =
+        TestNode::start_in(init_node_dir(), &with_fields(&OPTIONS, &[("SYMBOLON_PAGES__NAME", "Local")])).await;
+    let mut alice = admin_browser(&world).await;
     let page = html(&alice.get("/ui/settings").await.expect(200));
     assert!(page.contains("symbolon settings adopt pages") && !page.contains("value=\"save\""), "{page}");
     assert!(page.contains("value=\"test\""), "{page}");
@@ -190,21 +194,22 @@ async fn section_from_the_environment_is_read_only() {
 async fn stale_session_signs_in_again_without_losing_input() {
     let clock = Arc::new(OffsetClock::default());
     let own = clock.clone();
-    let world = TestNode::spawn_with(directory(), &OPTIONS, WriteGate::default(), |ports| ports.clock = own).await;
-    world.ready().await;
-    let mut alice = administrator(&world).await;
+    let world =
+        TestNode::spawn_with(init_node_dir(), &OPTIONS, WriteGate::default(), |ports| ports.clock = own).await;
+    world.wait_until_ready().await;
+    let mut alice = admin_browser(&world).await;
     clock.1.store(20, Ordering::SeqCst);
     assert_eq!(alice.get(MAIL).await.expect(303).header("location"), format!("/ui/sign-in?to={MAIL}"));
     let form = [("server", "smtps://127.0.0.1:1"), ("from", "login@example.org"), ("user", "login")];
-    let page = html(&alice.post(MAIL, &with(&form, &[("password", "typed-secret")])).await.expect(403));
+    let page = html(&alice.post(MAIL, &with_fields(&form, &[("password", "typed-secret")])).await.expect(403));
     assert!(page.contains(form[0].1) && !page.contains("typed-secret"), "{page}");
-    assert_eq!(section(&world, "mail").await["source"], "default");
+    assert_eq!(get_section(&world, "mail").await["source"], "default");
 
-    let sealed = value(&page, "password-carried");
-    let save = with(&form, &[("password-carried", &sealed)]);
+    let sealed = form_value(&page, "password-carried");
+    let save = with_fields(&form, &[("password-carried", &sealed)]);
     alice.password("alice").await;
     alice.post(MAIL, &save).await.expect(303);
-    assert_eq!(section(&world, "mail").await["secrets"], json!(["password"]));
+    assert_eq!(get_section(&world, "mail").await["secrets"], json!(["password"]));
     clock.1.store(51, Ordering::SeqCst);
     alice.password("alice").await;
     assert_eq!(invalid_field(&alice.post(MAIL, &save).await.expect(400)), "password");

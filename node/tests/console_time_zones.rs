@@ -6,12 +6,12 @@ use symbolon_core::wire::audit::AuditEntry;
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::smtp::{PLAIN, Smtp};
-use crate::common::{TEST_TIMEOUT, TestNode, directory};
+use crate::common::{TEST_TIMEOUT, TestNode, init_node_dir};
 
 const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 
 /// Audit entries around the clock changes of 2025 in Europe, in Unix seconds.
-const ENTRIES_S: [u64; 8] = [
+const ENTRY_TIMES_S: [u64; 8] = [
     1_743_289_199, // 2025-03-29 22:59:59 UTC
     1_743_289_200, // 2025-03-29 23:00:00 UTC
     1_743_371_999, // 2025-03-30 21:59:59 UTC
@@ -33,17 +33,17 @@ fn report_zone(browser: &mut Browser<'_>, name: &str, offset: &str) {
 }
 
 /// The contents of the time cells on a page, oldest first.
-fn times(page: &str) -> Vec<String> {
+fn time_cells(page: &str) -> Vec<String> {
     let cells = page.rsplit("<td class=\"time\">").take(page.matches("<td class=\"time\">").count());
     let cells = cells.filter_map(|rest| rest.split("</td>").next());
     cells.map(|cell| cell.replace("<small>", " ").replace("</small>", "")).collect()
 }
 
-/// Starts a node whose audit log contains [`ENTRIES_S`].
-async fn world_with_entries() -> TestNode {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
+/// Starts a node whose audit log contains [`ENTRY_TIMES_S`].
+async fn start_node_with_entries() -> TestNode {
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
     let entry = AuditEntry { actor: "user bob".into(), action: "use_link".into(), ..AuditEntry::default() };
-    for at_s in ENTRIES_S {
+    for at_s in ENTRY_TIMES_S {
         world.node.handle.write_audit_entry(&entry, Wall(at_s * 1000));
     }
     world
@@ -51,11 +51,11 @@ async fn world_with_entries() -> TestNode {
 
 #[tokio::test]
 async fn the_audit_log_and_its_exports_select_and_show_local_days() {
-    let world = world_with_entries().await;
+    let world = start_node_with_entries().await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await;
     let stored = async {
-        while times(&html(&alice.get("/ui/audit?who=bob").await)).len() < ENTRIES_S.len() {
+        while time_cells(&html(&alice.get("/ui/audit?who=bob").await)).len() < ENTRY_TIMES_S.len() {
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
     };
@@ -75,7 +75,7 @@ async fn the_audit_log_and_its_exports_select_and_show_local_days() {
         report_zone(&mut alice, name, offset);
         let filter = format!("who=bob&since={date}&until={date}");
         let page = html(&alice.get(&format!("/ui/audit?{filter}")).await.expect(200));
-        assert_eq!(times(&page), expected, "{zone} {date}");
+        assert_eq!(time_cells(&page), expected, "{zone} {date}");
         assert!(page.contains(&format!("data-zone=\"{zone}\"")), "{zone}: {page}");
         assert_eq!(page.matches("<h2 id=\"day-").count(), 1, "{zone}: {page}");
         assert!(page.contains(&format!("<h2 id=\"day-{date}\"")), "{zone}: {page}");
@@ -97,19 +97,19 @@ async fn the_audit_log_and_its_exports_select_and_show_local_days() {
 
     // The end date survives paging, and the link to today drops it.
     let first = html(&alice.get("/ui/audit?who=bob&until=2025-03-30&lines=2").await.expect(200));
-    assert_eq!(times(&first), ["00:00:00", "23:59:59"]);
+    assert_eq!(time_cells(&first), ["00:00:00", "23:59:59"]);
     let link = |before: &str| {
         let (_, rest) = first.split_once(before).expect("a link");
         rest.split('"').next().expect("a closing quote").replace("&#38;", "&")
     };
     let (older, today) = (link("rel=\"next\" href=\""), link("</button><a class=\"btn\" href=\""));
     assert!(older.contains("until=2025-03-30") && !today.contains("until="), "{older} {today}");
-    assert_eq!(times(&html(&alice.get(&older).await.expect(200))), ["23:59:59"]);
+    assert_eq!(time_cells(&html(&alice.get(&older).await.expect(200))), ["23:59:59"]);
 }
 
 #[tokio::test]
 async fn an_invalid_date_is_reported_at_its_field() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await;
     let cases: [(&str, &[&str]); 6] = [
@@ -127,17 +127,20 @@ async fn an_invalid_date_is_reported_at_its_field() {
             assert_eq!(marks, [invalid.contains(&field); 2], "{dates}, {field}: {page}");
         }
         assert!(page.contains("name=\"q\" value=\"alice\""), "the form keeps its other values: {page}");
-        assert!(times(&page).is_empty() && !page.contains("/ui/audit/export"), "{dates}: {page}");
+        assert!(time_cells(&page).is_empty() && !page.contains("/ui/audit/export"), "{dates}: {page}");
         alice.get(&format!("/ui/audit/export?{dates}")).await.expect(400);
     }
     for dates in ["since=&until=", "since=0000-01-01&until=9999-12-31"] {
-        assert!(!times(&html(&alice.get(&format!("/ui/audit?{dates}")).await.expect(200))).is_empty(), "{dates}");
+        assert!(
+            !time_cells(&html(&alice.get(&format!("/ui/audit?{dates}")).await.expect(200))).is_empty(),
+            "{dates}"
+        );
     }
 }
 
 #[tokio::test]
 async fn mail_uses_the_zone_of_the_profile_or_else_of_the_browser() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let url = server.url();
     let mail = [("SYMBOLON_MAIL__SERVER", &*url), ("SYMBOLON_MAIL__FROM", "login@example.org")];
@@ -157,7 +160,7 @@ async fn mail_uses_the_zone_of_the_profile_or_else_of_the_browser() {
         let mut browser = Browser::new(&world);
         report_zone(&mut browser, browser_zone, "");
         browser.post("/ui/forgot-password", &[("request", "to=/ui/account"), ("username", user)]).await.expect(200);
-        for part in server.next().await.parts() {
+        for part in server.next_mail().await.parts() {
             assert!(part.contains(expected), "{user}: {part}");
         }
     }

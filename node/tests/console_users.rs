@@ -6,26 +6,26 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::offset_clock::OffsetClock;
-use crate::common::{TestNode, WriteGate, directory};
+use crate::common::{TestNode, WriteGate, init_node_dir};
 
 const ENVIRONMENT: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 
 /// A node with alice, who is signed in and administers it, and bob.
-async fn world() -> TestNode {
-    let world = TestNode::start_in(directory(), &ENVIRONMENT).await;
+async fn start_node() -> TestNode {
+    let world = TestNode::start_in(init_node_dir(), &ENVIRONMENT).await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
 
-async fn administrator(world: &TestNode) -> Browser<'_> {
+async fn admin_browser(world: &TestNode) -> Browser<'_> {
     let mut alice = Browser::new(world);
     alice.password("alice").await.expect(200);
     alice
 }
 
-async fn user(world: &TestNode, name: &str) -> serde_json::Value {
+async fn get_user(world: &TestNode, name: &str) -> serde_json::Value {
     world.json("GET", &format!("/api/admin/users/{name}"), None).await.expect(200).json()
 }
 
@@ -37,14 +37,14 @@ fn text_after<'a>(html: &'a str, mark: &str) -> &'a str {
 
 #[tokio::test]
 async fn invited_user_signs_in_with_the_displayed_link() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let form = [("name", "Eva Morel"), ("email", "eva.m@example.org"), ("group", "staff")];
-    let made = alice.post("/ui/people/new", &form).await.expect(200);
-    assert_eq!(made.header("cache-control"), "no-store");
-    let page = html(&made);
+    let created = alice.post("/ui/people/new", &form).await.expect(200);
+    assert_eq!(created.header("cache-control"), "no-store");
+    let page = html(&created);
     let link = text_after(&page, "<code>").strip_prefix(ISSUER).expect("it leads to the issuer").to_owned();
-    let eva = user(&world, "eva.m").await;
+    let eva = get_user(&world, "eva.m").await;
     assert_eq!(
         (&eva["name"], &eva["email"], &eva["groups"]),
         (&json!("Eva Morel"), &json!("eva.m@example.org"), &json!(["staff"]))
@@ -57,21 +57,21 @@ async fn invited_user_signs_in_with_the_displayed_link() {
 
 #[tokio::test]
 async fn taken_user_name_falls_back_to_the_email_address() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     alice.post("/ui/people/new", &[("email", "bob@example.org")]).await.expect(200);
-    assert_eq!(user(&world, "bob@example.org").await["email"], "bob@example.org");
+    assert_eq!(get_user(&world, "bob@example.org").await["email"], "bob@example.org");
     alice.post("/ui/people/new", &[("name", "Jörg Müller")]).await.expect(200);
     assert_eq!(
-        user(&world, "jörg.müller".replace('ö', "%C3%B6").replace('ü', "%C3%BC").as_str()).await["name"],
+        get_user(&world, "jörg.müller".replace('ö', "%C3%B6").replace('ü', "%C3%BC").as_str()).await["name"],
         "Jörg Müller"
     );
 }
 
 #[tokio::test]
 async fn invitation_errors_appear_next_to_their_fields() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     for (form, field) in [
         (&[("username", "bob"), ("name", "<i>Bob</i>")][..], "username"),
         (&[("name", " ")], "username"),
@@ -86,7 +86,7 @@ async fn invitation_errors_appear_next_to_their_fields() {
 
 #[tokio::test]
 async fn users_are_found_by_name_address_group_and_state() {
-    let world = world().await;
+    let world = start_node().await;
     for (name, profile) in
         [("eva", json!({ "name": "Eva Morel" })), ("tom", json!({ "email": "t.morel@example.org" }))]
     {
@@ -95,7 +95,7 @@ async fn users_are_found_by_name_address_group_and_state() {
         world.json("POST", "/api/admin/users", Some(body)).await.expect(201);
     }
     world.json("PUT", "/api/admin/users/tom/disabled", None).await.expect(204);
-    let mut alice = administrator(&world).await;
+    let mut alice = admin_browser(&world).await;
     for (query, found) in [
         ("", &["alice", "bob", "eva", "tom"][..]),
         ("?q=morel", &["eva"]),
@@ -116,8 +116,8 @@ async fn users_are_found_by_name_address_group_and_state() {
 
 #[tokio::test]
 async fn search_finds_a_newly_added_user() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     for number in 0..30 {
         let (name, words) = (format!("p{number}"), format!("Person No{number}"));
         let body = json!({ "username": name, "name": words, "groups": ["staff"] });
@@ -133,12 +133,12 @@ async fn search_finds_a_newly_added_user() {
 
 #[tokio::test]
 async fn a_long_list_has_pages() {
-    let world = world().await;
+    let world = start_node().await;
     for number in 0..60 {
         let body = json!({ "username": format!("p{number:02}"), "groups": ["staff"] });
         world.json("POST", "/api/admin/users", Some(body)).await.expect(201);
     }
-    let mut alice = administrator(&world).await;
+    let mut alice = admin_browser(&world).await;
     for first in ["/ui/people?q=p", "/ui/groups/staff"] {
         let (mut next, mut seen) = (first.to_owned(), 0);
         loop {
@@ -153,24 +153,24 @@ async fn a_long_list_has_pages() {
 
 #[tokio::test]
 async fn user_is_edited_disabled_and_deleted() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let form = [("name", "Bob Ross"), ("email", "bob@example.org"), ("email_verified", "yes")];
     alice.post("/ui/people/bob/edit", &form).await.expect(303);
-    let bob = user(&world, "bob").await;
+    let bob = get_user(&world, "bob").await;
     assert_eq!((&bob["name"], &bob["email_verified"]), (&json!("Bob Ross"), &json!(true)));
     alice.post("/ui/people/bob/edit", &[("name", "Bob"), ("email", "b@example.org")]).await.expect(303);
-    assert_eq!(user(&world, "bob").await["email_verified"], json!(null), "a new address is not confirmed");
+    assert_eq!(get_user(&world, "bob").await["email_verified"], json!(null), "a new address is not confirmed");
     let page = html(&alice.post("/ui/people/bob/edit", &[("email", "b@")]).await.expect(400));
     assert!(page.contains("id=\"email-help\">must be a single email address"), "{page}");
 
     let question = html(&alice.get("/ui/people/bob/disable").await.expect(200));
     assert!(question.contains("Disable Bob?") && !question.contains("This is the only administrator"), "{question}");
-    assert_eq!(user(&world, "bob").await["disabled"], false, "a question changes nothing");
+    assert_eq!(get_user(&world, "bob").await["disabled"], false, "a question changes nothing");
     alice.post("/ui/people/bob/disable", &[]).await.expect(303);
-    assert_eq!(user(&world, "bob").await["disabled"], true);
+    assert_eq!(get_user(&world, "bob").await["disabled"], true);
     alice.post("/ui/people/bob/enable", &[]).await.expect(303);
-    assert_eq!(user(&world, "bob").await["disabled"], false);
+    assert_eq!(get_user(&world, "bob").await["disabled"], false);
     alice.post("/ui/people/bob/delete", &[]).await.expect(303);
     world.json("GET", "/api/admin/users/bob", None).await.expect(404);
     alice.get("/ui/people/bob").await.expect(404);
@@ -178,17 +178,17 @@ async fn user_is_edited_disabled_and_deleted() {
 
 #[tokio::test]
 async fn membership_is_editable_on_user_and_group_pages() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     alice.post("/ui/groups", &[("name", "night/shift")]).await.expect(303);
     alice.post("/ui/people/bob/groups", &[("join", "night/shift")]).await.expect(303);
-    assert_eq!(user(&world, "bob").await["groups"], json!(["night/shift", "staff"]));
+    assert_eq!(get_user(&world, "bob").await["groups"], json!(["night/shift", "staff"]));
     assert!(html(&alice.get("/ui/groups/night%2Fshift").await.expect(200)).contains("href=\"/ui/people/bob\""));
     alice.post("/ui/groups/night%2Fshift/people", &[("remove", "bob")]).await.expect(303);
     alice.post("/ui/people/bob/groups", &[("leave", "staff")]).await.expect(303);
-    assert_eq!(user(&world, "bob").await["groups"], json!([]));
+    assert_eq!(get_user(&world, "bob").await["groups"], json!([]));
     alice.post("/ui/groups/staff/people", &[("add", " Bob ")]).await.expect(303);
-    assert_eq!(user(&world, "bob").await["groups"], json!(["staff"]));
+    assert_eq!(get_user(&world, "bob").await["groups"], json!(["staff"]));
     alice.post("/ui/groups/staff/people", &[("add", "nobody")]).await.expect(400);
     alice.post("/ui/people/bob/groups", &[("join", "nothing")]).await.expect(400);
     alice.post("/ui/groups/staff/delete", &[]).await.expect(303);
@@ -197,16 +197,16 @@ async fn membership_is_editable_on_user_and_group_pages() {
 
 #[tokio::test]
 async fn promotion_to_administrator_requires_confirmation() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     for (path, field) in [("/ui/people/bob/groups", ("join", "admins")), ("/ui/groups/admins/people", ("add", "bob"))]
     {
         let led = alice.post(path, &[field]).await.expect(303);
         assert_eq!(led.header("location"), "/ui/people/bob/administrator");
     }
-    assert_eq!(user(&world, "bob").await["groups"], json!(["staff"]));
+    assert_eq!(get_user(&world, "bob").await["groups"], json!(["staff"]));
     alice.post("/ui/people/bob/administrator", &[]).await.expect(303);
-    assert_eq!(user(&world, "bob").await["groups"], json!(["admins", "staff"]));
+    assert_eq!(get_user(&world, "bob").await["groups"], json!(["admins", "staff"]));
     alice.post("/ui/people/bob/dismiss", &[]).await.expect(303);
     let page = html(&alice.get("/ui/people/alice/delete").await.expect(200));
     assert!(page.contains("This is the only administrator"), "{page}");
@@ -214,7 +214,7 @@ async fn promotion_to_administrator_requires_confirmation() {
 
 #[tokio::test]
 async fn these_pages_are_for_administrators() {
-    let world = world().await;
+    let world = start_node().await;
     let mut bob = Browser::new(&world);
     let led = bob.get("/ui/people/new").await.expect(303);
     assert_eq!(led.header("location"), "/ui/sign-in?to=/ui/people/new");
@@ -232,9 +232,9 @@ async fn links_and_promotions_require_recent_sign_in_and_keep_form_input() {
     let clock = Arc::new(OffsetClock::default());
     let own = clock.clone();
     let world =
-        TestNode::spawn_with(directory(), &ENVIRONMENT, WriteGate::default(), |ports| ports.clock = own).await;
-    world.ready().await;
-    let mut alice = administrator(&world).await;
+        TestNode::spawn_with(init_node_dir(), &ENVIRONMENT, WriteGate::default(), |ports| ports.clock = own).await;
+    world.wait_until_ready().await;
+    let mut alice = admin_browser(&world).await;
     clock.1.store(20, Ordering::SeqCst);
     alice.get("/ui/people/bob").await.expect(200);
     for path in ["/ui/people/new", "/ui/people/bob/link", "/ui/people/bob/administrator"] {
@@ -252,7 +252,7 @@ async fn links_and_promotions_require_recent_sign_in_and_keep_form_input() {
     assert!(page.contains("value=\"Eva &#38; Co\"") && page.contains("value=\"staff\" checked"), "{page}");
     assert!(!page.contains("value=\"admins\" checked"), "an address makes nobody an administrator");
     world.login("alice", "alice123").await.expect(200);
-    assert_eq!(user(&world, "bob").await["groups"], json!(["staff"]));
+    assert_eq!(get_user(&world, "bob").await["groups"], json!(["staff"]));
     world.json("GET", "/api/admin/users/eva", None).await.expect(404);
 
     let form = [("email", "bob@example.org"), ("email_verified", "yes")];
@@ -268,14 +268,14 @@ async fn links_and_promotions_require_recent_sign_in_and_keep_form_input() {
     assert!(!first.contains("Your changes have not been saved"), "{first}");
     alice.post("/ui/people/bob/edit", &form[..1]).await.expect(303);
     alice.post("/ui/people/bob/edit", &[("name", "Bob Ross")]).await.expect(303);
-    let bob = user(&world, "bob").await;
+    let bob = get_user(&world, "bob").await;
     assert_eq!((&bob["email"], &bob["name"]), (&json!(null), &json!("Bob Ross")));
 }
 
 #[tokio::test]
 async fn sessions_are_listed_and_revoked_individually() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let mut bob = Browser::new(&world);
     bob.password("bob").await.expect(200);
     let session = loop {
@@ -299,8 +299,8 @@ async fn sessions_are_listed_and_revoked_individually() {
 
 #[tokio::test]
 async fn page_explains_why_a_user_cannot_sign_in() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
     let why = async |alice: &mut Browser<'_>, name: &str| {
         html(&alice.get(&format!("/ui/people/{name}/why")).await.expect(200))
@@ -321,8 +321,8 @@ async fn page_explains_why_a_user_cannot_sign_in() {
     );
     // The page offers a link that lets bob in at once.
     assert!(page.contains("href=\"/ui/people/bob/link\""), "{page}");
-    let made = html(&alice.post("/ui/people/bob/link", &[]).await.expect(200));
-    let link = text_after(&made, "<code>").strip_prefix(ISSUER).expect("it leads to the issuer").to_owned();
+    let created = html(&alice.post("/ui/people/bob/link", &[]).await.expect(200));
+    let link = text_after(&created, "<code>").strip_prefix(ISSUER).expect("it leads to the issuer").to_owned();
     let mut bob = Browser::new(&world);
     bob.get(&link).await.expect(303);
     bob.post("/ui/link", &[("new", "a long new password")]).await.expect(303);
@@ -335,8 +335,8 @@ async fn page_explains_why_a_user_cannot_sign_in() {
     let page = html(&bob.post("/ui/sign-in", &typed("a long new password")).await.expect(400));
     assert!(page.contains("use another browser"), "{page}");
     assert!(why(&mut alice, "bob").await.contains("too many failed attempts"));
-    let made = html(&alice.post("/ui/people/bob/link", &[]).await.expect(200));
-    bob.get(text_after(&made, "<code>").strip_prefix(ISSUER).expect("it leads to the issuer")).await.expect(303);
+    let created = html(&alice.post("/ui/people/bob/link", &[]).await.expect(200));
+    bob.get(text_after(&created, "<code>").strip_prefix(ISSUER).expect("it leads to the issuer")).await.expect(303);
     bob.post("/ui/link", &[("new", "another new password")]).await.expect(303);
     bob.post("/ui/sign-in", &typed("another new password")).await.expect(200);
     world.json("PUT", "/api/admin/users/bob/disabled", None).await.expect(204);
@@ -346,8 +346,8 @@ async fn page_explains_why_a_user_cannot_sign_in() {
 
 #[tokio::test]
 async fn page_explains_and_fixes_denied_app_access() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     world.json("PUT", "/api/admin/groups/family", Some(json!({}))).await.expect(200);
     let wiki = json!({ "client_id": "wiki-1", "client_name": "The wiki", "for": ["family"],
                        "redirect_uris": ["https://wiki.example/back"] });
@@ -380,8 +380,8 @@ async fn page_explains_and_fixes_denied_app_access() {
 
 #[tokio::test]
 async fn creating_a_group_does_not_overwrite_one_with_the_same_name() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     alice.post("/ui/groups", &[("name", "crew"), ("description", "On board")]).await.expect(303);
     let again = alice.post("/ui/groups", &[("name", "crew")]).await.expect(400);
     assert!(html(&again).contains("already exists"), "{}", html(&again));
@@ -397,7 +397,7 @@ async fn after_sign_in(world: &TestNode, request: &str) -> String {
 
 #[tokio::test]
 async fn sign_in_preserves_the_requested_url() {
-    let world = world().await;
+    let world = start_node().await;
     for page in [
         "/ui/people?q=eva+morel&group=staff&state=active",
         "/ui/people?q=a%26b%3Bc%3Dd&after=%C3%A4",
@@ -417,7 +417,7 @@ async fn sign_in_preserves_the_requested_url() {
 
 #[tokio::test]
 async fn return_url_never_redirects_to_another_site() {
-    let world = world().await;
+    let world = start_node().await;
     for elsewhere in ["to=;//evil.example", "to=//evil.example;/ui/", "to=/ui;//evil.example", "to=/ui/people&q=x"] {
         assert!(after_sign_in(&world, elsewhere).await.starts_with("/authorize?"), "{elsewhere}");
     }
@@ -425,14 +425,14 @@ async fn return_url_never_redirects_to_another_site() {
 }
 
 /// The pages with claims, of bob's group and of bob, each with its path in the API.
-const WITH_CLAIMS: [(&str, &str); 2] =
+const CLAIM_PAGES: [(&str, &str); 2] =
     [("/ui/groups/staff", "/api/admin/groups/staff"), ("/ui/people/bob", "/api/admin/users/bob")];
 
 #[tokio::test]
 async fn a_claim_is_changed_on_the_page_as_by_command() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
-    for (page, own) in WITH_CLAIMS {
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
+    for (page, own) in CLAIM_PAGES {
         for (typed, value, kind) in [
             ("Night shift", json!(["Night shift"]), json!("text")),
             ("5", json!(["5"]), json!("number")),
@@ -456,33 +456,33 @@ async fn a_claim_is_changed_on_the_page_as_by_command() {
 
 #[tokio::test]
 async fn saving_an_unedited_claim_preserves_its_value() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let claims = json!({
         "text": "Night shift", "comma": "Ott, Eva", "quoted": "say \"hi\"", "in quotes": "'x'", "digits": "5", "word": "true",
         "null": "null", "blank": " ", "brackets": "[x]", "markup": "<i>&amp;", "number": 5, "half": 1.5, "yes": true,
         "one": ["red"], "two": ["red", "blue"], "commas": ["a, b", "c"], "none": [], "of digits": ["5"],
     });
     world.json("PATCH", "/api/admin/users/bob", Some(json!({ "claims": claims }))).await.expect(204);
-    let before = user(&world, "bob").await;
+    let before = get_user(&world, "bob").await;
     let page = html(&alice.get("/ui/people/bob").await.expect(200));
     for name in claims.as_object().expect("an object").keys() {
         let (_, line) = page.split_once(&format!("name=\"claim\" value=\"{name}\"")).expect("it has a line");
-        let mut shown = value(line, "value");
+        let mut shown = form_value(line, "value");
         for (code, letter) in [("&#34;", "\""), ("&#39;", "'"), ("&#60;", "<"), ("&#62;", ">"), ("&#38;", "&")] {
             shown = shown.replace(code, letter);
         }
         alice.post("/ui/people/bob/claims", &[("claim", name), ("value", &shown)]).await.expect(303);
-        assert_eq!(user(&world, "bob").await, before, "{name}: {shown}");
+        assert_eq!(get_user(&world, "bob").await, before, "{name}: {shown}");
     }
 }
 
 #[tokio::test]
 async fn claim_errors_appear_next_to_the_claim() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let long = "x".repeat(2000);
-    for (page, _) in WITH_CLAIMS {
+    for (page, _) in CLAIM_PAGES {
         let path = format!("{page}/claims");
         alice.post(&path, &[("claim", "role"), ("value", "editor")]).await.expect(303);
         for (claim, typed, problem) in [
@@ -500,7 +500,7 @@ async fn claim_errors_appear_next_to_the_claim() {
 
 #[tokio::test]
 async fn group_member_is_added_by_displayed_name() {
-    let world = world().await;
+    let world = start_node().await;
     for (name, called, address) in [
         ("eva.m", "Eva Morel", "eva@example.org"),
         ("tom", "Tom Ford", "tom@example.org"),
@@ -509,7 +509,7 @@ async fn group_member_is_added_by_displayed_name() {
         let body = json!({ "username": name, "name": called, "email": address });
         world.json("POST", "/api/admin/users", Some(body)).await.expect(201);
     }
-    let mut alice = administrator(&world).await;
+    let mut alice = admin_browser(&world).await;
     for (typed, user) in [("eva morel", "eva.m"), ("TOM@example.org", "tom")] {
         alice.post("/ui/groups/staff/people", &[("add", typed)]).await.expect(303);
         assert_eq!(user_groups(&world, user).await, json!(["staff"]), "{typed}");
@@ -527,13 +527,13 @@ async fn group_member_is_added_by_displayed_name() {
 }
 
 async fn user_groups(world: &TestNode, name: &str) -> serde_json::Value {
-    user(world, name).await["groups"].clone()
+    get_user(world, name).await["groups"].clone()
 }
 
 #[tokio::test]
 async fn searching_for_a_group_links_to_its_members() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     alice.post("/ui/groups", &[("name", "Night shift")]).await.expect(303);
     for (typed, page_of_group) in [("Staff", "/ui/people?group=staff"), ("shift", "/ui/people?group=Night%20shift")] {
         let page = html(&alice.get(&format!("/ui/people?q={typed}")).await.expect(200));
@@ -545,8 +545,8 @@ async fn searching_for_a_group_links_to_its_members() {
 
 #[tokio::test]
 async fn pages_show_the_last_sign_in() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let row =
         |page: &str| page.split_once("/ui/people/bob\"").expect("a line").1.split("</tr>").next().map(str::to_owned);
     let list = html(&alice.get("/ui/people").await.expect(200));
@@ -562,8 +562,8 @@ async fn pages_show_the_last_sign_in() {
 
 #[tokio::test]
 async fn user_page_shows_a_lockout_at_the_top() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let page = html(&alice.get("/ui/people/bob").await.expect(200));
     assert!(page.contains("<span class=\"badge ok\">active</span>"), "{page}");
     for _ in 0..10 {
@@ -577,8 +577,8 @@ async fn user_page_shows_a_lockout_at_the_top() {
 
 #[tokio::test]
 async fn signed_in_users_are_listed() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva", "groups": ["staff"] }))).await.expect(201);
     let mut bob = Browser::new(&world);
     bob.password("bob").await.expect(200);
@@ -610,8 +610,8 @@ async fn signed_in_users_are_listed() {
 
 #[tokio::test]
 async fn unverified_address_is_shown_with_a_sign_in_hint() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let eva = json!({ "username": "eva", "email": "eva@example.org" });
     world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
     let until = "Until the address is verified";
@@ -623,13 +623,13 @@ async fn unverified_address_is_shown_with_a_sign_in_hint() {
 
 #[tokio::test]
 async fn a_group_shows_the_apps_that_it_opens() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let form = [("recipe", "grafana"), ("name", "Grafana"), ("address", "grafana.example.org"), ("for", "staff")];
-    let made = html(&alice.post("/ui/apps/new", &form).await.expect(200));
+    let created = html(&alice.post("/ui/apps/new", &form).await.expect(200));
     let closed = "Members of grafana-admins, grafana-editors have a role in this app, but can sign in only if \
                   they are also in staff.";
-    assert!(made.contains(closed), "{made}");
+    assert!(created.contains(closed), "{created}");
     assert!(html(&alice.get("/ui/apps/grafana/access").await.expect(200)).contains(closed));
     let wiki = [("kind", "web"), ("name", "<i>Wiki"), ("redirect_uris", "https://wiki.example/back")];
     alice.post("/ui/apps/new", &wiki).await.expect(200);
@@ -664,18 +664,20 @@ async fn a_group_shows_the_apps_that_it_opens() {
 
 #[tokio::test]
 async fn promoting_exposed_credentials_needs_confirmation_and_offers_a_reset() {
-    let world =
-        TestNode::start_in(directory(), &[ENVIRONMENT[0], ENVIRONMENT[1], ("SYMBOLON_USERS__HELPER_GROUP", "staff")])
-            .await;
+    let world = TestNode::start_in(
+        init_node_dir(),
+        &[ENVIRONMENT[0], ENVIRONMENT[1], ("SYMBOLON_USERS__HELPER_GROUP", "staff")],
+    )
+    .await;
     world.login("alice", "alice123").await.expect(200);
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
     world.login("bob", "alice123").await.expect(200);
-    let made = world.json("POST", "/api/admin/users/eva/invitation", None).await.expect(201).json();
+    let created = world.json("POST", "/api/admin/users/eva/invitation", None).await.expect(201).json();
     let mut eva = Browser::new(&world);
-    eva.get(made["link"].as_str().expect("a link").trim_start_matches(ISSUER)).await;
+    eva.get(created["link"].as_str().expect("a link").trim_start_matches(ISSUER)).await;
     eva.post("/ui/link", &[("new", "quiet maple harbor lantern")]).await.expect(303);
     world.login("alice", "alice123").await.expect(200);
-    let mut alice = administrator(&world).await;
+    let mut alice = admin_browser(&world).await;
     for (path, field) in [("/ui/people/eva/groups", ("join", "staff")), ("/ui/groups/staff/people", ("add", "eva"))] {
         assert_eq!(alice.post(path, &[field]).await.expect(303).header("location"), "/ui/people/eva/help-desk");
     }
@@ -683,8 +685,8 @@ async fn promoting_exposed_credentials_needs_confirmation_and_offers_a_reset() {
         let page = html(&alice.get(path).await.expect(200));
         assert!(page.split_once("could have chosen").is_some_and(|(_, rest)| rest.contains("/eva/link")), "{page}");
     }
-    assert_eq!(user(&world, "eva").await["groups"], json!([]));
+    assert_eq!(get_user(&world, "eva").await["groups"], json!([]));
     alice.post("/ui/people/eva/help-desk", &[]).await.expect(303);
-    assert_eq!(user(&world, "eva").await["groups"], json!(["staff"]));
-    assert!(user(&world, "eva").await["role_withheld"].is_null());
+    assert_eq!(get_user(&world, "eva").await["groups"], json!(["staff"]));
+    assert!(get_user(&world, "eva").await["role_withheld"].is_null());
 }

@@ -18,7 +18,7 @@ fn providers() -> [Crypto; 2] {
 }
 
 /// All pairs of crypto providers, in both orders.
-fn pairs() -> impl Iterator<Item = (Crypto, Crypto)> {
+fn provider_pairs() -> impl Iterator<Item = (Crypto, Crypto)> {
     providers().into_iter().flat_map(|one| providers().map(|other| (one.clone(), other)))
 }
 
@@ -66,7 +66,7 @@ fn cached_signature_does_not_validate_other_inputs() {
 
 #[test]
 fn frames_pass_between_all_pairs_of_providers() {
-    for (one, other) in pairs() {
+    for (one, other) in provider_pairs() {
         let (alice, bob, carol) = (node_with(one), node_with(other), node(3));
         let packet = alice.packet_to(&bob, b"hello");
         let frame = alice.seal_to(&bob, &packet);
@@ -86,7 +86,7 @@ fn providers_derive_the_same_keys_from_a_seed() {
 
 #[test]
 fn signatures_are_low_s_and_verify_everywhere() {
-    for (one, other) in pairs() {
+    for (one, other) in provider_pairs() {
         let (_, key) = one.generate_signing_key();
         let verifying = other.ecdsa.verifying_key(&key.public()).expect("on the curve");
         assert_eq!(verifying.public(), key.public());
@@ -120,7 +120,7 @@ fn high_s(signature: &Signature) -> Signature {
 
 #[test]
 fn secrets_agree_and_a_foreign_ciphertext_gives_another() {
-    for (one, other) in pairs() {
+    for (one, other) in provider_pairs() {
         let seed = one.bytes::<64>();
         let key = other.kem.decapsulation_key(&seed);
         let (mut ciphertext, secret) = one.kem.encapsulate(key.public(), &*one.random).expect("a key");

@@ -8,9 +8,9 @@ use hyper::Request;
 use serde_json::json;
 
 use crate::common::browser::Browser;
-use crate::common::{FORM, TEST_TIMEOUT, TestNode, TestResponse, directory, free_address};
+use crate::common::{FORM_CONTENT_TYPE, TEST_TIMEOUT, TestNode, TestResponse, free_address, init_node_dir};
 
-const DEVICE: &str = "urn:ietf:params:oauth:grant-type:device_code";
+const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 /// The pause between two polls. Real devices wait longer.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -21,26 +21,26 @@ fn text(answer: &TestResponse) -> String {
 /// Registers a television that may use the device grant.
 async fn register_tv(world: &TestNode) -> String {
     let profile =
-        json!({ "client_name": "Wall <TV>", "token_endpoint_auth_method": "none", "grant_types": [DEVICE] });
+        json!({ "client_name": "Wall <TV>", "token_endpoint_auth_method": "none", "grant_types": [DEVICE_GRANT] });
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
     created["client_id"].as_str().expect("it has one").to_owned()
 }
 
 #[tokio::test]
 async fn user_signs_in_and_approves_a_device() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
     let id = register_tv(&world).await;
     let metadata = world.get("/.well-known/oauth-authorization-server").await.expect(200).json();
     let endpoint = metadata["device_authorization_endpoint"].as_str().expect("it is told");
     assert!(endpoint.ends_with("/device_authorization"));
     let asked = format!("client_id={id}&scope=openid+profile");
-    let begun = world.form("/device_authorization", None, &asked).await.expect(200);
+    let begun = world.post_form("/device_authorization", None, &asked).await.expect(200);
     assert_eq!(begun.header("cache-control"), "no-store");
     let begun = begun.json();
     let told = |name: &str| begun[name].as_str().expect("it is told").to_owned();
-    let poll = format!("grant_type={DEVICE}&client_id={id}&device_code={}", told("device_code"));
-    world.form("/token", None, &poll).await.error(400, "authorization_pending");
+    let poll = format!("grant_type={DEVICE_GRANT}&client_id={id}&device_code={}", told("device_code"));
+    world.post_form("/token", None, &poll).await.expect_error(400, "authorization_pending");
 
     let mut browser = Browser::direct(&world);
     let first = browser.get("/ui/device").await.expect(303);
@@ -64,22 +64,26 @@ async fn user_signs_in_and_approves_a_device() {
     assert!(text(&browser.post("/ui/device/confirm", &allow).await.expect(200)).contains("Connected"));
     assert!(text(&browser.post("/ui/device/confirm", &allow).await.expect(400)).contains("has already been used"));
 
-    let tokens = world.form("/token", None, &poll).await.expect(200).json();
+    let tokens = world.post_form("/token", None, &poll).await.expect(200).json();
     let bearer = format!("Bearer {}", tokens["access_token"].as_str().expect("a token"));
     let ask = Request::get("/userinfo").header("authorization", &bearer).body(Full::default()).expect("a request");
     assert_eq!(world.send(ask).await.expect(200).json()["preferred_username"], "bob");
 
-    let trail = world.json("GET", "/api/admin/audit", None).await.expect(200).json().to_string();
-    assert!(trail.contains("answer_device") && !trail.contains("authorization_pending") && !trail.contains(&code));
+    let audit_log = world.json("GET", "/api/admin/audit", None).await.expect(200).json().to_string();
+    assert!(
+        audit_log.contains("answer_device")
+            && !audit_log.contains("authorization_pending")
+            && !audit_log.contains(&code)
+    );
 }
 
 #[tokio::test]
 async fn cross_site_approval_and_open_redirects_are_rejected() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let mut browser = Browser::direct(&world);
-    let forged = Request::post("/ui/device/confirm").header("content-type", FORM);
+    let forged = Request::post("/ui/device/confirm").header("content-type", FORM_CONTENT_TYPE);
     let forged = forged.header("origin", "https://evil.example");
-    browser.send(forged, "user_code=BCDF-GHJK&answer=allow".into()).await.error(403, "foreign_origin");
+    browser.send(forged, "user_code=BCDF-GHJK&answer=allow".into()).await.expect_error(403, "foreign_origin");
     let stranger = browser.post("/ui/device/confirm", &[("user_code", "BCDF-GHJK")]).await.expect(303);
     assert_eq!(stranger.header("location"), "/ui/sign-in?to=/ui/device");
     for next in ["https://evil.example/", "//evil.example/ui/", "/authorize?x=y", "/ui/..", "/ui/\\evil.example", ""]
@@ -92,21 +96,22 @@ async fn cross_site_approval_and_open_redirects_are_rejected() {
 #[tokio::test]
 async fn devices_and_guesses_are_bounded() {
     let world =
-        TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__DIRECT", "true")]).await;
+        TestNode::start_in(init_node_dir(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__DIRECT", "true")])
+            .await;
     world.login("alice", "alice123").await.expect(200);
     let id = register_tv(&world).await;
-    let begin = async || world.form("/device_authorization", None, &format!("client_id={id}")).await;
+    let begin = async || world.post_form("/device_authorization", None, &format!("client_id={id}")).await;
     let begun = begin().await.expect(200).json();
     let told = |name: &str| begun[name].as_str().expect("it is told").to_owned();
     for _ in 0..9 {
         begin().await.expect(200);
     }
-    let refused = begin().await.error(429, "temporarily_unavailable");
+    let refused = begin().await.expect_error(429, "temporarily_unavailable");
     assert!(!refused.header("retry-after").is_empty());
 
-    let poll = format!("grant_type={DEVICE}&client_id={id}&device_code={}", told("device_code"));
+    let poll = format!("grant_type={DEVICE_GRANT}&client_id={id}&device_code={}", told("device_code"));
     for error in ["authorization_pending", "authorization_pending", "slow_down"] {
-        world.form("/token", None, &poll).await.error(400, error);
+        world.post_form("/token", None, &poll).await.expect_error(400, error);
     }
 
     let mut browser = Browser::direct(&world);
@@ -124,7 +129,7 @@ async fn devices_and_guesses_are_bounded() {
 }
 
 /// Two nodes of one cluster that know each other.
-async fn pair() -> (TestNode, TestNode) {
+async fn start_two_nodes() -> (TestNode, TestNode) {
     let node = async || {
         let listen = free_address().to_string();
         let environment = [
@@ -132,20 +137,20 @@ async fn pair() -> (TestNode, TestNode) {
             ("SYMBOLON_HTTP__LISTEN", &*listen),
             ("SYMBOLON_CLUSTER__ISSUER", "https://id.example"),
         ];
-        let world = TestNode::start_in(directory(), &environment).await;
+        let world = TestNode::start_in(init_node_dir(), &environment).await;
         world.login("alice", "alice123").await.expect(200);
         world
     };
     let (one, other) = tokio::join!(node(), node());
-    one.pin(&other).await;
-    other.pin(&one).await;
-    tokio::join!(one.ready(), other.ready());
+    one.pin_peer(&other).await;
+    other.pin_peer(&one).await;
+    tokio::join!(one.wait_until_ready(), other.wait_until_ready());
     (one, other)
 }
 
 #[tokio::test]
 async fn device_polls_one_node_while_the_user_approves_at_another() {
-    let (one, other) = pair().await;
+    let (one, other) = start_two_nodes().await;
     let id = register_tv(&one).await;
     let asked = format!("client_id={id}&scope=openid+profile");
     let mut browser = Browser::direct(&other);
@@ -153,7 +158,7 @@ async fn device_polls_one_node_while_the_user_approves_at_another() {
     browser.post("/ui/sign-in", &credentials).await.expect(200);
 
     for (answer, said) in [("allow", "Connected"), ("deny", "Not connected")] {
-        let begun = one.form("/device_authorization", None, &asked).await.expect(200).json();
+        let begun = one.post_form("/device_authorization", None, &asked).await.expect(200).json();
         assert_eq!(begun["verification_uri"], "https://id.example/ui/device");
         let code = begun["user_code"].as_str().expect("it is told");
         let page = text(&browser.post("/ui/device/confirm", &[("user_code", code)]).await.expect(200));
@@ -162,10 +167,10 @@ async fn device_polls_one_node_while_the_user_approves_at_another() {
         assert!(text(&browser.post("/ui/device/confirm", &form).await.expect(200)).contains(said));
 
         let device_code = begun["device_code"].as_str().expect("it is told");
-        let poll = format!("grant_type={DEVICE}&client_id={id}&device_code={device_code}");
+        let poll = format!("grant_type={DEVICE_GRANT}&client_id={id}&device_code={device_code}");
         let answered = async {
             loop {
-                let polled = one.form("/token", None, &poll).await;
+                let polled = one.post_form("/token", None, &poll).await;
                 match polled.json()["error"].as_str() {
                     Some("authorization_pending" | "slow_down") => tokio::time::sleep(POLL_INTERVAL).await,
                     Some(_) | None => break polled,
@@ -175,10 +180,10 @@ async fn device_polls_one_node_while_the_user_approves_at_another() {
         let polled = tokio::time::timeout(TEST_TIMEOUT, answered).await.expect("the answer travels");
         match answer {
             "allow" => assert!(polled.expect(200).json()["id_token"].is_string()),
-            _ => drop(polled.error(400, "access_denied")),
+            _ => drop(polled.expect_error(400, "access_denied")),
         }
         // The other node gives the same answer.
-        let there = other.form("/token", None, &poll).await;
+        let there = other.post_form("/token", None, &poll).await;
         assert_eq!(there.status == 200, answer == "allow", "{there:?}");
     }
     tokio::join!(one.stop(), other.stop());

@@ -11,8 +11,8 @@ use symbolon_core::request::{DirectoryQuery, DirectoryResponse};
 use symbolon_server::directory::Ldap;
 use symbolon_server::pki::dn::Dn;
 
-use crate::common::slapd::{self, READER, Slapd};
-use crate::common::{self, FORM, TEST_TIMEOUT, TestNode, TestResponse, directory, free_address};
+use crate::common::slapd::{self, BIND_CREDENTIALS, Slapd};
+use crate::common::{self, FORM_CONTENT_TYPE, TEST_TIMEOUT, TestNode, TestResponse, free_address, init_node_dir};
 
 const USERS_LDIF: &str = "\
 dn: ou=people,dc=example,dc=org
@@ -58,10 +58,10 @@ member: uid=eve\\2C (x*),ou=people,dc=example,dc=org
 ";
 
 /// A node that uses this directory, with `more` appended to the directory section of its configuration.
-async fn node(slapd: &Slapd, dir: tempfile::TempDir, more: &str) -> TestNode {
+async fn start_node(slapd: &Slapd, dir: tempfile::TempDir, more: &str) -> TestNode {
     let file = dir.path().join("node/symbolon.toml");
     let mut text = std::fs::read_to_string(&file).expect("init made it");
-    let (name, password) = (READER.0, slapd.password_file());
+    let (name, password) = (BIND_CREDENTIALS.0, slapd.password_file());
     write!(
         text,
         "\n[directory]\nca = \"tls/ca.pem\"\npeople = \"dc=example,dc=org\"\nbind_dn = \"{name}\"\n\
@@ -75,21 +75,21 @@ async fn node(slapd: &Slapd, dir: tempfile::TempDir, more: &str) -> TestNode {
     TestNode::start_in(dir, &[("SYMBOLON_HTTP__PLAIN", "true")]).await
 }
 
-fn tls(dir: &tempfile::TempDir) -> std::path::PathBuf {
+fn tls_dir(dir: &tempfile::TempDir) -> std::path::PathBuf {
     dir.path().join("node/tls")
 }
 
 /// The session that a log-in opened.
-async fn session(world: &TestNode, user: &str, password: &str) -> Value {
+async fn login_session(world: &TestNode, user: &str, password: &str) -> Value {
     world.login(user, password).await.expect(200).json()
 }
 
 /// Submits the sign-in form.
-async fn page(world: &TestNode, user: &str, password: &str) -> TestResponse {
+async fn submit_sign_in(world: &TestNode, user: &str, password: &str) -> TestResponse {
     let form =
         serde_urlencoded::to_string([("request", "to=/ui/account"), ("username", user), ("password", password)])
             .expect("pairs");
-    let request = Request::post("/ui/sign-in").header("content-type", FORM);
+    let request = Request::post("/ui/sign-in").header("content-type", FORM_CONTENT_TYPE);
     world.send(request.body(Full::from(form)).expect("a request")).await
 }
 
@@ -98,13 +98,13 @@ async fn users_sign_in_with_their_directory_password() {
     if !slapd::is_available() {
         return;
     }
-    let dir = directory();
-    let slapd = Slapd::start(&tls(&dir), "", USERS_LDIF);
+    let dir = init_node_dir();
+    let slapd = Slapd::start(&tls_dir(&dir), "", USERS_LDIF);
     // The first server is unreachable.
     let urls = format!("urls = [\"ldaps://{}\", \"{}\"]\n", free_address(), slapd.ldaps);
-    let world = node(&slapd, dir, &urls).await;
+    let world = start_node(&slapd, dir, &urls).await;
 
-    let ada = session(&world, "ada", "lovelace").await;
+    let ada = login_session(&world, "ada", "lovelace").await;
     assert_eq!(
         (&ada["user"], &ada["groups"], &ada["admin"]),
         (&json!("ada"), &json!(["admins", "staff"]), &json!(true))
@@ -114,10 +114,10 @@ async fn users_sign_in_with_their_directory_password() {
     assert_eq!((&user["email_verified"], &user["has_password"]), (&json!(false), &json!(false)));
     // Every spelling of the name signs in the same user.
     for name in ["ada@example.org", "ADA"] {
-        assert_eq!(session(&world, name, "lovelace").await["sub"], ada["sub"]);
+        assert_eq!(login_session(&world, name, "lovelace").await["sub"], ada["sub"]);
     }
-    page(&world, "ada", "lovelace").await.expect(200);
-    let wrong = page(&world, "ada", "Lovelace").await.expect(400);
+    submit_sign_in(&world, "ada", "lovelace").await.expect(200);
+    let wrong = submit_sign_in(&world, "ada", "Lovelace").await.expect(400);
     assert!(String::from_utf8_lossy(&wrong.body).contains("Incorrect user name or password"));
 
     // Directory users change their password in the directory.
@@ -127,8 +127,8 @@ async fn users_sign_in_with_their_directory_password() {
     // A disabled user is rejected with every sign-in method.
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/users/ada/disabled", None).await.expect(204);
-    world.login("ada", "lovelace").await.error(401, "bad_credentials");
-    world.login("ada@example.org", "lovelace").await.error(401, "bad_credentials");
+    world.login("ada", "lovelace").await.expect_error(401, "bad_credentials");
+    world.login("ada@example.org", "lovelace").await.expect_error(401, "bad_credentials");
 }
 
 #[tokio::test]
@@ -136,10 +136,10 @@ async fn page_shows_app_access_of_a_user_who_never_signed_in() {
     if !slapd::is_available() {
         return;
     }
-    let dir = directory();
-    let mut slapd = Slapd::start(&tls(&dir), "", USERS_LDIF);
+    let dir = init_node_dir();
+    let mut slapd = Slapd::start(&tls_dir(&dir), "", USERS_LDIF);
     let urls = format!("urls = [\"{}\"]\n", slapd.ldaps);
-    let world = node(&slapd, dir, &urls).await;
+    let world = start_node(&slapd, dir, &urls).await;
     world.login("alice", "alice123").await.expect(200);
     for (id, group) in [("wiki", "staff"), ("vault", "crew")] {
         world.json("PUT", &format!("/api/admin/groups/{group}"), Some(json!({}))).await.expect(200);
@@ -173,11 +173,11 @@ async fn page_reports_an_inactive_directory_account() {
     if !slapd::is_available() {
         return;
     }
-    let dir = directory();
-    let mut slapd = Slapd::start(&tls(&dir), "", USERS_LDIF);
+    let dir = init_node_dir();
+    let mut slapd = Slapd::start(&tls_dir(&dir), "", USERS_LDIF);
     let urls = format!("urls = [\"{}\"]\n", slapd.ldaps);
-    let world = node(&slapd, dir, &urls).await;
-    page(&world, "ada", "lovelace").await.expect(200);
+    let world = start_node(&slapd, dir, &urls).await;
+    submit_sign_in(&world, "ada", "lovelace").await.expect(200);
     world.login("alice", "alice123").await.expect(200);
     let read = async |path: &str| {
         let page = world.json("GET", path, None).await.expect(200);
@@ -190,7 +190,7 @@ async fn page_reports_an_inactive_directory_account() {
         let ada = read(path).await;
         assert!(ada.contains("can’t sign in") && ada.contains("is locked or has expired"), "{ada}");
     }
-    let (app, _) = world.client("client_secret_basic").await;
+    let (app, _) = world.create_client("client_secret_basic").await;
     let why = world.json("GET", &format!("/api/admin/clients/{app}/access/ada"), None).await.expect(200).json();
     assert_eq!(why["reason"], "ended_in_directory", "the command says what the page says");
     slapd.stop();
@@ -203,32 +203,35 @@ async fn crafted_names_and_passwords_do_not_bypass_authentication() {
     if !slapd::is_available() {
         return;
     }
-    let dir = directory();
-    let slapd = Slapd::start(&tls(&dir), "", USERS_LDIF);
+    let dir = init_node_dir();
+    let slapd = Slapd::start(&tls_dir(&dir), "", USERS_LDIF);
     // An `ldap://` connection begins without TLS, and the test server accepts no password in the clear.
-    let world = node(&slapd, dir, &format!("urls = [\"{}\"]\n", slapd.ldap)).await;
+    let world = start_node(&slapd, dir, &format!("urls = [\"{}\"]\n", slapd.ldap)).await;
 
     // The cluster has its own bob, and the directory's bob does not get that account.
-    world.login("bob", "other bob").await.error(401, "bad_credentials");
+    world.login("bob", "other bob").await.expect_error(401, "bad_credentials");
     world.login("bob", "alice123").await.expect(200);
-    assert_eq!(session(&world, "bob@example.org", "other bob").await["user"], "bob-2");
+    assert_eq!(login_session(&world, "bob@example.org", "other bob").await["user"], "bob-2");
     // Empty passwords, empty names, LDAP filters and entries that are not people are all refused.
     for (name, password) in [("ada", ""), ("", "lovelace"), ("a*", "lovelace"), ("*", "lovelace")] {
-        world.login(name, password).await.error(401, "bad_credentials");
+        world.login(name, password).await.expect_error(401, "bad_credentials");
     }
     for name in ["ada)(uid=*", "ada)(objectClass=*))(|(uid=*", "ada\0", "printer", "uid=ada"] {
-        world.login(name, if name == "printer" { "printer" } else { "lovelace" }).await.error(401, "bad_credentials");
+        world
+            .login(name, if name == "printer" { "printer" } else { "lovelace" })
+            .await
+            .expect_error(401, "bad_credentials");
     }
     // Special characters in a name are taken literally, also in group lookups.
-    let eve = session(&world, "eve, (x*)", "eve").await;
+    let eve = login_session(&world, "eve, (x*)", "eve").await;
     assert_eq!((&eve["user"], &eve["admin"]), (&json!("eve, (x*)"), &json!(true)));
 
     // Wrong passwords are counted, however the name is written.
     let guesses = ["ada", "Ada", " aDa", "adA ", "ADa", "AdA", "aDA", "ADA"];
     for name in guesses {
-        world.login(name, "guess").await.error(401, "bad_credentials");
+        world.login(name, "guess").await.expect_error(401, "bad_credentials");
     }
-    world.login("ADA", "lovelace").await.error(429, "too_many_guesses");
+    world.login("ADA", "lovelace").await.expect_error(429, "too_many_guesses");
 }
 
 #[tokio::test]
@@ -237,17 +240,17 @@ async fn unreachable_directory_is_reported_and_does_not_affect_local_users() {
     if !slapd::is_available() {
         return;
     }
-    let dir = directory();
-    let mut slapd = Slapd::start(&tls(&dir), "", USERS_LDIF);
-    let world = node(&slapd, dir, &format!("urls = [\"{}\"]\ntimeout_ms = 1000\n", slapd.ldaps)).await;
-    session(&world, "ada", "lovelace").await;
+    let dir = init_node_dir();
+    let mut slapd = Slapd::start(&tls_dir(&dir), "", USERS_LDIF);
+    let world = start_node(&slapd, dir, &format!("urls = [\"{}\"]\ntimeout_ms = 1000\n", slapd.ldaps)).await;
+    login_session(&world, "ada", "lovelace").await;
 
     slapd.stop();
     // More attempts than the guess limit allows, since these do not count as guesses.
     for _ in 0..12 {
-        world.login("ada", "lovelace").await.error(503, "directory_silent");
+        world.login("ada", "lovelace").await.expect_error(503, "directory_silent");
     }
-    let told = page(&world, "ada", "lovelace").await.expect(503);
+    let told = submit_sign_in(&world, "ada", "lovelace").await.expect(503);
     assert!(String::from_utf8_lossy(&told.body).contains("directory is unavailable"), "{told:?}");
     world.login("bob", "alice123").await.expect(200);
 
@@ -255,12 +258,12 @@ async fn unreachable_directory_is_reported_and_does_not_affect_local_users() {
     let address = slapd.ldaps.strip_prefix("ldaps://").expect("a URL");
     let deaf = std::net::TcpListener::bind(address).expect("it is free");
     let began = Instant::now();
-    world.login("ada", "lovelace").await.error(503, "directory_silent");
+    world.login("ada", "lovelace").await.expect_error(503, "directory_silent");
     assert!(began.elapsed().as_secs() < 5);
     drop(deaf);
 
     slapd.restart();
-    session(&world, "ada", "lovelace").await;
+    login_session(&world, "ada", "lovelace").await;
 }
 
 #[test]
@@ -293,7 +296,7 @@ fn distinguished_names_are_compared_by_ldap_rules() {
 }
 
 /// Nested groups, one of them in a cycle, and a POSIX group.
-const NESTED: &str = "
+const NESTED_GROUPS_LDIF: &str = "
 dn: ou=groups,dc=example,dc=org
 objectClass: organizationalUnit
 ou: groups
@@ -331,8 +334,8 @@ async fn group_subtree_keeps_its_names_and_nested_groups_are_resolved() {
     if !slapd::is_available() {
         return;
     }
-    let dir = directory();
-    let slapd = Slapd::start(&tls(&dir), "", &format!("{USERS_LDIF}{NESTED}"));
+    let dir = init_node_dir();
+    let slapd = Slapd::start(&tls_dir(&dir), "", &format!("{USERS_LDIF}{NESTED_GROUPS_LDIF}"));
     let file = dir.path().join("node/symbolon.toml");
     let mut text = std::fs::read_to_string(&file).expect("init made it");
     write!(
@@ -340,19 +343,21 @@ async fn group_subtree_keeps_its_names_and_nested_groups_are_resolved() {
         "\n[directory]\nurls = [\"{}\"]\nca = \"tls/ca.pem\"\npeople = \"dc=example,dc=org\"\nbind_dn = \"{}\"\n\
          groups = [\"CN=all, OU=groups, DC=example, DC=org = admins\", \"OU=Groups,DC=example,DC=org\"]\n\
          groups_base = \"dc=example,dc=org\"\n",
-        slapd.ldaps, READER.0
+        slapd.ldaps, BIND_CREDENTIALS.0
     )
     .expect("memory");
     std::fs::write(&file, text).expect("our directory");
-    let world =
-        TestNode::start_in(dir, &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_DIRECTORY__PASSWORD", READER.1)])
-            .await;
-    let ada = session(&world, "ada", "lovelace").await;
+    let world = TestNode::start_in(
+        dir,
+        &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_DIRECTORY__PASSWORD", BIND_CREDENTIALS.1)],
+    )
+    .await;
+    let ada = login_session(&world, "ada", "lovelace").await;
     assert_eq!(ada["groups"], json!(["Site Admins", "admins", "all", "round", "unix"]));
 }
 
 /// The attributes in which various directory products store the state of an account.
-const STATES: &str = "\
+const ACCOUNT_STATE_ATTRIBUTES: &str = "\
 attributetype ( 1.3.6.1.4.1.32473.1.6 NAME 'accountExpires' SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 SINGLE-VALUE )
 attributetype ( 1.3.6.1.4.1.32473.1.7 NAME 'krbPrincipalExpiration' SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 SINGLE-VALUE )
 attributetype ( 1.3.6.1.4.1.32473.1.8 NAME 'krbPasswordExpiration' SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 SINGLE-VALUE )
@@ -367,43 +372,43 @@ async fn directory_account_state_applies_to_every_sign_in_method() {
     if !slapd::is_available() {
         return;
     }
-    const IN: &str = "in";
-    const OUT: &str = "unknown";
+    const ACTIVE: &str = "in";
+    const NOT_FOUND: &str = "unknown";
     let cases = [
         // The entry's attribute, the outcome with the right password, and the outcome with a passkey.
-        ("accountExpires: 0", IN, IN),
-        ("accountExpires: 9223372036854775807", IN, IN),
-        ("accountExpires: 441481536000000000", IN, IN),
-        ("accountExpires: 131592384000000000", ExternalIdentity::HAS_ENDED, OUT),
-        ("krbPrincipalExpiration: 29991231235959Z", IN, IN),
-        ("krbPrincipalExpiration: 20200101000000Z", ExternalIdentity::HAS_ENDED, OUT),
-        ("krbPrincipalExpiration: 2020010100.5+0100", ExternalIdentity::HAS_ENDED, OUT),
-        ("krbPrincipalExpiration: soon", ExternalIdentity::HAS_ENDED, OUT),
-        ("krbPasswordExpiration: 20200101000000Z", ExternalIdentity::MUST_CHANGE, IN),
-        ("pwdReset: TRUE", ExternalIdentity::MUST_CHANGE, IN),
-        ("pwdEndTime: 20200101000000Z", OUT, OUT),
-        ("pwdStartTime: 20200101000000Z", IN, IN),
-        ("pwdStartTime: 20990101000000Z", OUT, OUT),
-        ("shadowExpire: -1", IN, IN),
-        ("shadowExpire: 0", IN, IN),
-        ("shadowExpire: 99999", IN, IN),
-        ("shadowExpire: 1", ExternalIdentity::HAS_ENDED, OUT),
-        ("shadowExpire: 18262", ExternalIdentity::HAS_ENDED, OUT),
-        ("nsAccountLock: TRUE", ExternalIdentity::HAS_ENDED, OUT),
-        ("userAccountControl: 514", ExternalIdentity::HAS_ENDED, OUT),
-        ("userAccountControl: 66048", IN, IN),
-        ("userAccountControl: 4096", OUT, OUT),
-        ("objectClass: computer", OUT, OUT),
+        ("accountExpires: 0", ACTIVE, ACTIVE),
+        ("accountExpires: 9223372036854775807", ACTIVE, ACTIVE),
+        ("accountExpires: 441481536000000000", ACTIVE, ACTIVE),
+        ("accountExpires: 131592384000000000", ExternalIdentity::HAS_ENDED, NOT_FOUND),
+        ("krbPrincipalExpiration: 29991231235959Z", ACTIVE, ACTIVE),
+        ("krbPrincipalExpiration: 20200101000000Z", ExternalIdentity::HAS_ENDED, NOT_FOUND),
+        ("krbPrincipalExpiration: 2020010100.5+0100", ExternalIdentity::HAS_ENDED, NOT_FOUND),
+        ("krbPrincipalExpiration: soon", ExternalIdentity::HAS_ENDED, NOT_FOUND),
+        ("krbPasswordExpiration: 20200101000000Z", ExternalIdentity::MUST_CHANGE, ACTIVE),
+        ("pwdReset: TRUE", ExternalIdentity::MUST_CHANGE, ACTIVE),
+        ("pwdEndTime: 20200101000000Z", NOT_FOUND, NOT_FOUND),
+        ("pwdStartTime: 20200101000000Z", ACTIVE, ACTIVE),
+        ("pwdStartTime: 20990101000000Z", NOT_FOUND, NOT_FOUND),
+        ("shadowExpire: -1", ACTIVE, ACTIVE),
+        ("shadowExpire: 0", ACTIVE, ACTIVE),
+        ("shadowExpire: 99999", ACTIVE, ACTIVE),
+        ("shadowExpire: 1", ExternalIdentity::HAS_ENDED, NOT_FOUND),
+        ("shadowExpire: 18262", ExternalIdentity::HAS_ENDED, NOT_FOUND),
+        ("nsAccountLock: TRUE", ExternalIdentity::HAS_ENDED, NOT_FOUND),
+        ("userAccountControl: 514", ExternalIdentity::HAS_ENDED, NOT_FOUND),
+        ("userAccountControl: 66048", ACTIVE, ACTIVE),
+        ("userAccountControl: 4096", NOT_FOUND, NOT_FOUND),
+        ("objectClass: computer", NOT_FOUND, NOT_FOUND),
     ];
-    let dir = directory();
+    let dir = init_node_dir();
     let policy = "dn: cn=policy,dc=example,dc=org\nobjectClass: person\nobjectClass: pwdPolicy\ncn: policy\nsn: policy\n\
                   pwdAttribute: userPassword\npwdMustChange: TRUE\npwdLockout: TRUE\n\n";
     let people: String = cases.iter().enumerate().map(|(number, (state, ..))| format!(
         "dn: uid=p{number},dc=example,dc=org\nobjectClass: inetOrgPerson\nobjectClass: state\n{state}\nuid: p{number}\n\
          cn: P\nsn: P\nuserPassword: right\n\n"
     )).collect();
-    let slapd = Slapd::start(&tls(&dir), STATES, &format!("{policy}{people}"));
-    let mut world = node(&slapd, dir, &format!("urls = [\"{}\"]\n", slapd.ldaps)).await;
+    let slapd = Slapd::start(&tls_dir(&dir), ACCOUNT_STATE_ATTRIBUTES, &format!("{policy}{people}"));
+    let mut world = start_node(&slapd, dir, &format!("urls = [\"{}\"]\n", slapd.ldaps)).await;
     world.settings.directory.id = "uid".to_owned();
     let ldap = Ldap::from_settings(&world.settings.directory).expect("its files are there").expect("there is one");
     for (number, (state, by_password, by_passkey)) in cases.into_iter().enumerate() {
@@ -412,15 +417,15 @@ async fn directory_account_state_applies_to_every_sign_in_method() {
             |typed: &str| DirectoryQuery::Password { username: username.clone(), password: typed.to_owned().into() };
         let wrong = [
             (password("right"), by_password),
-            (password("wrong"), OUT),
+            (password("wrong"), NOT_FOUND),
             (DirectoryQuery::Person { subject: username.clone() }, by_passkey),
         ];
         for (inquiry, expected) in wrong {
             let said = match ldap.attest(inquiry).await.expect("nobody else asks") {
                 DirectoryResponse::Person { claims, .. } => claims
                     .get(ExternalIdentity::DENIAL_CLAIM)
-                    .map_or(IN.to_owned(), |why| why.as_str().expect("text").to_owned()),
-                DirectoryResponse::Nobody => OUT.to_owned(),
+                    .map_or(ACTIVE.to_owned(), |why| why.as_str().expect("text").to_owned()),
+                DirectoryResponse::Nobody => NOT_FOUND.to_owned(),
                 DirectoryResponse::Silent => panic!("{state}"),
             };
             assert_eq!(said, expected, "{state}");
@@ -471,14 +476,14 @@ async fn users_are_identified_by_their_directory_id() {
     if !slapd::is_available() {
         return;
     }
-    let dir = directory();
+    let dir = init_node_dir();
     let people = |uid: &str, guid: &str| {
         let more = format!("objectClass: guest\nobjectGUID:: {guid}\nuid: {uid}\n");
         USERS_LDIF.replacen("uid: ada\n", &more, 1).replace("uid=ada", &format!("uid={uid}"))
     };
-    let mut slapd = Slapd::start(&tls(&dir), GUID, &people("ada", "/+D/"));
+    let mut slapd = Slapd::start(&tls_dir(&dir), GUID, &people("ada", "/+D/"));
     let urls = format!("urls = [\"{}\"]\nfilter = \"(!(uid=bob))\"\n", slapd.ldaps);
-    let mut world = node(&slapd, dir, &urls).await;
+    let mut world = start_node(&slapd, dir, &urls).await;
     for id in ["entryUUID", "objectGUID"] {
         world.settings.directory.id = id.to_owned();
         let ldap =
@@ -523,7 +528,7 @@ attributetype ( 1.3.6.1.4.1.32473.1.2 NAME 'ipaReplTopoSegmentRightNode' EQUALIT
 objectclass ( 1.3.6.1.4.1.32473.2.1 NAME 'ipaReplTopoSegment' SUP top STRUCTURAL MUST ( cn $ ipaReplTopoSegmentLeftNode $ ipaReplTopoSegmentRightNode ) )
 ";
 
-fn segment(left: &str, right: &str) -> String {
+fn topology_segment_ldif(left: &str, right: &str) -> String {
     format!(
         "dn: cn={left}-to-{right},dc=example,dc=org\nobjectClass: ipaReplTopoSegment\n\
          ipaReplTopoSegmentLeftNode: {left}\nipaReplTopoSegmentRightNode: {right}\n"
@@ -534,7 +539,7 @@ fn segment(left: &str, right: &str) -> String {
 async fn join(member: &TestNode) -> Result<(), String> {
     member.login("alice", "alice123").await.expect(200);
     let invited = member.json("POST", "/api/admin/members/invite", None).await.expect(201).json();
-    let (dir, listen) = (directory(), free_address().to_string());
+    let (dir, listen) = (init_node_dir(), free_address().to_string());
     let environment = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
         ("SYMBOLON_HTTP__LISTEN", &*listen),
@@ -545,7 +550,7 @@ async fn join(member: &TestNode) -> Result<(), String> {
 }
 
 /// Retries joining, because new nodes get a different answer until the member has read the directory.
-async fn joins_until(member: &TestNode, what: &str, ends: impl Fn(&Result<(), String>) -> bool) {
+async fn retry_join_until(member: &TestNode, what: &str, ends: impl Fn(&Result<(), String>) -> bool) {
     let until = async {
         while !ends(&join(member).await) {
             tokio::time::sleep(Duration::from_millis(100)).await;
@@ -559,8 +564,9 @@ async fn directory_determines_which_hosts_may_join() {
     if !slapd::is_available() {
         return;
     }
-    let (dir, listen) = (directory(), free_address().to_string());
-    let mut slapd = Slapd::start(&tls(&dir), TOPOLOGY, &segment("ipa1.example.org", "ipa2.example.org"));
+    let (dir, listen) = (init_node_dir(), free_address().to_string());
+    let mut slapd =
+        Slapd::start(&tls_dir(&dir), TOPOLOGY, &topology_segment_ldif("ipa1.example.org", "ipa2.example.org"));
     let file = dir.path().join("node/symbolon.toml");
     let mut text = std::fs::read_to_string(&file).expect("init made it");
     write!(
@@ -575,11 +581,11 @@ async fn directory_determines_which_hosts_may_join() {
     let says =
         |text: &'static str| move |joined: &Result<(), String>| matches!(joined, Err(why) if why.contains(text));
 
-    joins_until(&world, "it names others", says("not listed in the directory or in gossip.allowed_nodes")).await;
-    slapd.replace_entries(&segment("127.0.0.1", "ipa2.example.org"));
-    joins_until(&world, "it names this host", Result::is_ok).await;
+    retry_join_until(&world, "it names others", says("not listed in the directory or in gossip.allowed_nodes")).await;
+    slapd.replace_entries(&topology_segment_ldif("127.0.0.1", "ipa2.example.org"));
+    retry_join_until(&world, "it names this host", Result::is_ok).await;
     slapd.stop();
-    joins_until(&world, "it is silent", says("the directory is unreachable")).await;
+    retry_join_until(&world, "it is silent", says("the directory is unreachable")).await;
 
     // A node that starts now has the directory's last answer, and admits no new node.
     let dir = world.stop().await;

@@ -10,19 +10,19 @@ use symbolon_core::request::{DirectoryQuery, DirectoryResponse};
 use symbolon_server::directory::Ldap;
 
 use crate::common::slapd::{self, Slapd};
-use crate::common::{TEST_TIMEOUT, TestNode, at, directory, free_address, symbolon};
+use crate::common::{TEST_TIMEOUT, TestNode, free_address, init_node_dir, path_in, symbolon};
 
 const BASE: &str = "dc=example,dc=org";
 const LOCKED: &str = "pwdAccountLockedTime: 000001010000Z\n";
 /// The node binds as an ordinary entry, to which size limits and access rules apply.
-const BIND: &str = "dn: uid=node,dc=example,dc=org\nobjectClass: account\nobjectClass: simpleSecurityObject\n\
+const BIND_ACCOUNT_LDIF: &str = "dn: uid=node,dc=example,dc=org\nobjectClass: account\nobjectClass: simpleSecurityObject\n\
                     uid: node\nuserPassword: reader\n\n";
 
 fn uuid(number: usize) -> String {
     format!("00000000-0000-4000-8000-{number:012}")
 }
 
-fn user(number: usize, more: &str) -> String {
+fn user_ldif(number: usize, more: &str) -> String {
     format!(
         "dn: uid=u{number},{BASE}\nobjectClass: inetOrgPerson\nuid: u{number}\ncn: U\nsn: U\nuserPassword: secret\n\
          entryUUID: {}\n{more}\n",
@@ -30,20 +30,20 @@ fn user(number: usize, more: &str) -> String {
     )
 }
 
-fn group(name: &str, members: &[&str]) -> String {
+fn group_ldif(name: &str, members: &[&str]) -> String {
     let members: String = members.iter().map(|member| format!("member: {member},{BASE}\n")).collect();
     format!("dn: cn={name},{BASE}\nobjectClass: groupOfNames\ncn: {name}\n{members}\n")
 }
 
 /// The bind account, these users, and the group `it` with u0 and u1.
 fn entries(users: &[usize]) -> String {
-    let users: String = users.iter().map(|number| user(*number, "")).collect();
-    format!("{BIND}{users}{}", group("it", &["uid=u0", "uid=u1"]))
+    let users: String = users.iter().map(|number| user_ldif(*number, "")).collect();
+    format!("{BIND_ACCOUNT_LDIF}{users}{}", group_ldif("it", &["uid=u0", "uid=u1"]))
 }
 
 /// Starts slapd and a node whose administrator is signed in. `more` continues the section `directory`.
 async fn start(entries: &str, more: &str) -> (Slapd, TestNode) {
-    let dir = directory();
+    let dir = init_node_dir();
     let slapd = Slapd::start(&dir.path().join("node/tls"), "", entries);
     let file = dir.path().join("node/symbolon.toml");
     let text = std::fs::read_to_string(&file).expect("init wrote it");
@@ -68,7 +68,7 @@ async fn sign_in(world: &TestNode, number: usize) -> String {
 }
 
 /// The groups of each session's user, or `null` if the session has ended.
-async fn groups(world: &TestNode, cookies: &[String]) -> Value {
+async fn session_groups(world: &TestNode, cookies: &[String]) -> Value {
     let mut all = Vec::new();
     for cookie in cookies {
         let request = Request::get("/api/auth/session").header("cookie", cookie);
@@ -88,7 +88,7 @@ async fn alarms(world: &TestNode) -> Vec<String> {
     names.filter(|name| name.starts_with("directory_")).map(str::to_owned).collect()
 }
 
-const MAPPED: &str = "recheck_interval_s = 0\ngroups = [\"CN=IT, DC=Example, DC=org = crew\"]";
+const GROUP_MAPPING_CONFIG: &str = "recheck_interval_s = 0\ngroups = [\"CN=IT, DC=Example, DC=org = crew\"]";
 
 #[tokio::test]
 async fn users_who_are_removed_locked_or_filtered_out_lose_access_until_they_sign_in_again() {
@@ -96,21 +96,21 @@ async fn users_who_are_removed_locked_or_filtered_out_lose_access_until_they_sig
         return;
     }
     let filter = "filter = \"(&(objectClass=person)(!(employeeType=former)))\"";
-    let (mut slapd, world) = start(&entries(&[0, 1, 2]), &format!("{MAPPED}\n{filter}")).await;
+    let (mut slapd, world) = start(&entries(&[0, 1, 2]), &format!("{GROUP_MAPPING_CONFIG}\n{filter}")).await;
     let other = sign_in(&world, 1).await;
-    for entry in [String::new(), user(0, LOCKED), user(0, "employeeType: former\n")] {
+    for entry in [String::new(), user_ldif(0, LOCKED), user_ldif(0, "employeeType: former\n")] {
         let cookies = [sign_in(&world, 0).await, other.clone()];
-        assert_eq!(groups(&world, &cookies).await, json!([["crew"], ["crew"]]));
+        assert_eq!(session_groups(&world, &cookies).await, json!([["crew"], ["crew"]]));
         slapd.replace_entries(&(entries(&[1, 2]) + &entry));
         assert_eq!(recheck(&world, 0).await["revoked"], 1, "{entry}");
-        assert_eq!(groups(&world, &cookies).await, json!([null, ["crew"]]), "{entry}");
+        assert_eq!(session_groups(&world, &cookies).await, json!([null, ["crew"]]), "{entry}");
         let kept = world.json("GET", "/api/admin/users/u0", None).await.expect(200).json();
         assert_eq!((&kept["groups"], &kept["disabled"]), (&json!([]), &json!(false)));
         let again = recheck(&world, 0).await;
         assert_eq!([&again["checked"], &again["revoked"], &again["updated"]], [1, 0, 0]);
         slapd.replace_entries(&entries(&[0, 1, 2]));
         assert_eq!(recheck(&world, 0).await["updated"], 1);
-        assert_eq!(groups(&world, &cookies).await, json!([null, ["crew"]]));
+        assert_eq!(session_groups(&world, &cookies).await, json!([null, ["crew"]]));
     }
     assert!(alarms(&world).await.is_empty());
 }
@@ -121,7 +121,7 @@ async fn failures_and_partial_answers_sign_no_one_out() {
         return;
     }
     let all = entries(&[0, 1, 2]);
-    let (mut slapd, world) = start(&all, MAPPED).await;
+    let (mut slapd, world) = start(&all, GROUP_MAPPING_CONFIG).await;
     let cookies = [sign_in(&world, 0).await, sign_in(&world, 1).await, sign_in(&world, 2).await];
     let unchanged = json!([["crew"], ["crew"], []]);
     let hide = |what: &str| format!("access to {what} by * none\naccess to * by * read");
@@ -139,17 +139,17 @@ async fn failures_and_partial_answers_sign_no_one_out() {
         slapd.replace_entries(&entries);
         let result = recheck(&world, 0).await;
         assert_eq!(alarms(&world).await, expected, "{directives}: {result}");
-        assert_eq!(groups(&world, &cookies).await, unchanged, "{directives}: {result}");
+        assert_eq!(session_groups(&world, &cookies).await, unchanged, "{directives}: {result}");
     }
     slapd.stop();
     assert!(recheck(&world, 3).await["problem"].is_string());
-    assert_eq!(groups(&world, &cookies).await, unchanged);
+    assert_eq!(session_groups(&world, &cookies).await, unchanged);
 
     // After a real mass removal, the operator confirms the number.
     slapd.replace_entries(&entries(&[2]));
     assert_eq!(recheck(&world, 1).await["stopped"], true);
     assert_eq!(recheck(&world, 2).await["revoked"], 2);
-    assert_eq!(groups(&world, &cookies).await, json!([null, null, []]));
+    assert_eq!(session_groups(&world, &cookies).await, json!([null, null, []]));
     assert_eq!(recheck(&world, 0).await["missing"], 0);
     assert!(alarms(&world).await.is_empty());
 }
@@ -159,13 +159,18 @@ async fn emptying_the_only_group_requires_confirmation() {
     if !slapd::is_available() {
         return;
     }
-    let (mut slapd, world) = start(&entries(&[0, 1]), MAPPED).await;
+    let (mut slapd, world) = start(&entries(&[0, 1]), GROUP_MAPPING_CONFIG).await;
     let cookies = [sign_in(&world, 0).await, sign_in(&world, 1).await];
-    slapd.replace_entries(&format!("{BIND}{}{}{}", user(0, ""), user(1, ""), group("it", &["uid=node"])));
+    slapd.replace_entries(&format!(
+        "{BIND_ACCOUNT_LDIF}{}{}{}",
+        user_ldif(0, ""),
+        user_ldif(1, ""),
+        group_ldif("it", &["uid=node"])
+    ));
     assert_eq!(recheck(&world, 1).await["removals_deferred"], 2);
-    assert_eq!(groups(&world, &cookies).await, json!([["crew"], ["crew"]]));
+    assert_eq!(session_groups(&world, &cookies).await, json!([["crew"], ["crew"]]));
     assert_eq!(recheck(&world, 2).await["updated"], 2);
-    assert_eq!(groups(&world, &cookies).await, json!([[], []]));
+    assert_eq!(session_groups(&world, &cookies).await, json!([[], []]));
     assert!(alarms(&world).await.is_empty());
 }
 
@@ -174,17 +179,21 @@ async fn periodic_recheck_updates_groups_reports_missing_ones_and_revokes_access
     if !slapd::is_available() {
         return;
     }
-    let (mut slapd, world) = start(&entries(&[0, 1, 2]), &MAPPED.replace("_s = 0", "_s = 1")).await;
+    let (mut slapd, world) = start(&entries(&[0, 1, 2]), &GROUP_MAPPING_CONFIG.replace("_s = 0", "_s = 1")).await;
     let cookies = [sign_in(&world, 0).await, sign_in(&world, 1).await, sign_in(&world, 2).await];
-    let users = user(1, "") + &user(2, "");
+    let users = user_ldif(1, "") + &user_ldif(2, "");
     let steps = [
-        (format!("{BIND}{users}{}", group("it", &["uid=u2"])), json!([null, [], ["crew"]]), &[][..]),
-        (format!("{BIND}{users}"), json!([null, [], []]), &["directory_group_missing"][..]),
+        (
+            format!("{BIND_ACCOUNT_LDIF}{users}{}", group_ldif("it", &["uid=u2"])),
+            json!([null, [], ["crew"]]),
+            &[][..],
+        ),
+        (format!("{BIND_ACCOUNT_LDIF}{users}"), json!([null, [], []]), &["directory_group_missing"][..]),
     ];
     for (entries, expected, expected_alarms) in steps {
         slapd.replace_entries(&entries);
         let applied = async {
-            while groups(&world, &cookies).await != expected || alarms(&world).await != expected_alarms {
+            while session_groups(&world, &cookies).await != expected || alarms(&world).await != expected_alarms {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
         };
@@ -198,8 +207,8 @@ async fn survey_finds_the_same_groups_as_a_sign_in() {
         return;
     }
     let more = [
-        group("outer", &["CN=IT", "cn=cycle"]),
-        group("cycle", &["cn=outer", "UID=U2"]),
+        group_ldif("outer", &["CN=IT", "cn=cycle"]),
+        group_ldif("cycle", &["cn=outer", "UID=U2"]),
         format!("dn: cn=unix,{BASE}\nobjectClass: posixGroup\ncn: unix\ngidNumber: 7\nmemberUid: u3\n\n"),
         format!("dn: cn=unique,{BASE}\nobjectClass: groupOfUniqueNames\ncn: unique\nuniqueMember: uid=u3,{BASE}\n\n"),
     ];
@@ -237,7 +246,7 @@ async fn groups_nested_across_search_bases_are_found() {
     let mapping = format!("recheck_interval_s = 0\ngroups = [\"ou=a,{BASE}\", \"ou=b,{BASE}\"]");
     let (_slapd, world) = start(&(entries(&[0, 1]) + &units.concat() + &chain.concat()), &mapping).await;
     let cookies = [sign_in(&world, 0).await, sign_in(&world, 1).await];
-    assert_eq!(groups(&world, &cookies).await, json!([["x", "y", "z"], []]));
+    assert_eq!(session_groups(&world, &cookies).await, json!([["x", "y", "z"], []]));
 
     let ldap = Ldap::from_settings(&world.settings.directory).expect("valid files").expect("a directory");
     let mut survey = ldap.survey().expect("LDAP supports rechecks");
@@ -252,11 +261,11 @@ async fn server_without_tls_requires_the_plain_option() {
     if !slapd::is_available() {
         return;
     }
-    let dir = directory();
-    let mut slapd = Slapd::start(&dir.path().join("node/tls"), "", BIND);
+    let dir = init_node_dir();
+    let mut slapd = Slapd::start(&dir.path().join("node/tls"), "", BIND_ACCOUNT_LDIF);
     slapd.remove_tls();
     slapd.replace_entries(&entries(&[0]));
-    let config = at(dir.path(), "node/symbolon.toml");
+    let config = path_in(dir.path(), "node/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init wrote it");
     let as_ldaps = slapd.ldap.replace("ldap:", "ldaps:");
     for (url, is_plain) in [(&slapd.ldap, false), (&as_ldaps, false), (&slapd.ldap, true)] {

@@ -3,27 +3,27 @@
 use hyper::Request;
 use serde_json::{Value, json};
 
-use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, TestResponse, directory};
+use crate::common::{TestNode, TestResponse, init_node_dir};
 
-const SHOWN: &str = "shown_values";
+const SHOWN_VALUES_FIELD: &str = "shown_values";
 const WIKI: &str = "clients/wiki";
 
 fn uris(names: &str) -> Vec<String> {
     names.chars().map(|name| format!("https://{name}.example/cb")).collect()
 }
 
-async fn world() -> TestNode {
+async fn start_node() -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(directory(), &options).await;
+    let world = TestNode::start_in(init_node_dir(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     let wiki = json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": uris("abc") });
     world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
     world
 }
 
-async fn administrator(world: &TestNode) -> Browser<'_> {
+async fn admin_browser(world: &TestNode) -> Browser<'_> {
     let mut alice = Browser::new(world);
     alice.password("alice").await;
     alice
@@ -40,22 +40,22 @@ async fn patch(world: &TestNode, path: &str, body: Value) {
 
 /// The hidden input of the first form with this action.
 fn shown_values(page: &TestResponse, action: &str) -> String {
-    value(html(page).split_once(&format!("action=\"{action}\"")).expect("the form exists").1, SHOWN)
+    form_value(html(page).split_once(&format!("action=\"{action}\"")).expect("the form exists").1, SHOWN_VALUES_FIELD)
 }
 
-async fn open(browser: &mut Browser<'_>, path: &str) -> String {
+async fn open_form(browser: &mut Browser<'_>, path: &str) -> String {
     shown_values(&browser.get(path).await.expect(200), path)
 }
 
-async fn patch_if(browser: &mut Browser<'_>, path: &str, (name, tag): (&str, &str), body: &Value) -> u16 {
+async fn conditional_patch(browser: &mut Browser<'_>, path: &str, (name, tag): (&str, &str), body: &Value) -> u16 {
     let request = Request::patch(format!("/api/admin/{path}")).header("content-type", "application/json");
     browser.send(request.header(name, tag), body.to_string()).await.status
 }
 
 #[tokio::test]
 async fn stale_forms_keep_other_edits_and_report_a_conflict_once() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let ldap = json!({ "client_id": "nas", "client_name": "NAS", "ldap": true });
     world.json("POST", "/api/admin/clients", Some(ldap)).await.expect(201);
     let redirects = uris("abc").join("\r\n");
@@ -78,15 +78,18 @@ async fn stale_forms_keep_other_edits_and_report_a_conflict_once() {
         let basis = shown_values(&alice.get(page).await.expect(200), action);
         patch(&world, object, body("theirs")).await;
         for typed in ["first", "theirs"] {
-            alice.post(action, &[more, (SHOWN, &basis), (field, typed)]).await.expect(303);
+            alice.post(action, &[more, (SHOWN_VALUES_FIELD, &basis), (field, typed)]).await.expect(303);
             assert!(stored().await.contains("theirs"), "{action}");
         }
-        let refused = alice.post(action, &[more, (SHOWN, &basis), (field, "mine")]).await.expect(409);
+        let refused = alice.post(action, &[more, (SHOWN_VALUES_FIELD, &basis), (field, "mine")]).await.expect(409);
         assert!(["value=\"mine\"", "theirs", "data-conflict"].iter().all(|part| html(&refused).contains(part)));
         assert!(stored().await.contains("theirs"), "{action}");
-        alice.post(action, &[more, (SHOWN, &shown_values(&refused, action)), (field, "mine")]).await.expect(303);
+        alice
+            .post(action, &[more, (SHOWN_VALUES_FIELD, &shown_values(&refused, action)), (field, "mine")])
+            .await
+            .expect(303);
         assert!(stored().await.contains("mine"), "{action}");
-        alice.post(action, &[more, (SHOWN, "?"), (field, "first")]).await.expect(400);
+        alice.post(action, &[more, (SHOWN_VALUES_FIELD, "?"), (field, "first")]).await.expect(400);
         alice.post(action, &[more, (field, "first")]).await.expect(303);
         assert!(stored().await.contains("first"), "{action}");
     }
@@ -94,15 +97,15 @@ async fn stale_forms_keep_other_edits_and_report_a_conflict_once() {
 
 #[tokio::test]
 async fn lists_merge_by_element_unless_that_would_empty_them() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     for (theirs, mine, status, result) in
         [("bcd", "ace", 303, "cde"), ("cba", "abcd", 303, "cbad"), ("ab", "cba", 303, "ba"), ("a", "b", 409, "a")]
     {
         patch(&world, WIKI, json!({ "redirect_uris": uris("abc") })).await;
-        let basis = open(&mut alice, "/ui/apps/wiki").await;
+        let basis = open_form(&mut alice, "/ui/apps/wiki").await;
         patch(&world, WIKI, json!({ "redirect_uris": uris(theirs) })).await;
-        let form = [(SHOWN, &*basis), ("name", "Wiki"), ("redirect_uris", &uris(mine).join("\r\n"))];
+        let form = [(SHOWN_VALUES_FIELD, &*basis), ("name", "Wiki"), ("redirect_uris", &uris(mine).join("\r\n"))];
         alice.post("/ui/apps/wiki", &form).await.expect(status);
         assert_eq!(get(&world, WIKI).await.json()["redirect_uris"], json!(uris(result)));
     }
@@ -110,58 +113,59 @@ async fn lists_merge_by_element_unless_that_would_empty_them() {
 
 #[tokio::test]
 async fn edit_that_relies_on_a_changed_field_is_a_conflict() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let (access, profile, mail) = ("/ui/apps/wiki/access", "/ui/people/bob/edit", "/ui/settings/mail");
     patch(&world, WIKI, json!({ "for": ["a"] })).await;
-    let basis = open(&mut alice, access).await;
+    let basis = open_form(&mut alice, access).await;
     patch(&world, WIKI, json!({ "for": [], "second_factor": "required" })).await;
-    alice.post(access, &[(SHOWN, &basis), ("who", "groups"), ("groups", "a\nb")]).await.expect(409);
-    alice.post(access, &[(SHOWN, &basis), ("who", "groups"), ("groups", "a")]).await.expect(303);
+    alice.post(access, &[(SHOWN_VALUES_FIELD, &basis), ("who", "groups"), ("groups", "a\nb")]).await.expect(409);
+    alice.post(access, &[(SHOWN_VALUES_FIELD, &basis), ("who", "groups"), ("groups", "a")]).await.expect(303);
     let wiki = get(&world, WIKI).await.json();
     assert_eq!((&wiki["for"], &wiki["second_factor"]), (&json!([]), &json!("required")));
 
     patch(&world, "users/bob", json!({ "email": "seen@example.org" })).await;
-    let basis = open(&mut alice, profile).await;
+    let basis = open_form(&mut alice, profile).await;
     patch(&world, "users/bob", json!({ "email": "unseen@example.org" })).await;
-    let form = [(SHOWN, &*basis), ("email", "seen@example.org"), ("email_verified", "yes")];
+    let form = [(SHOWN_VALUES_FIELD, &*basis), ("email", "seen@example.org"), ("email_verified", "yes")];
     alice.post(profile, &form).await.expect(409);
 
     let (server, from) = ("smtps://seen.example", "id@example.org");
     patch(&world, "settings/mail", json!({ "values": { "server": server, "from": from } })).await;
-    let basis = open(&mut alice, mail).await;
+    let basis = open_form(&mut alice, mail).await;
     patch(&world, "settings/mail", json!({ "values": { "server": "smtps://unseen.example" } })).await;
-    let form = [(SHOWN, &*basis), ("server", server), ("from", from), ("user", "id"), ("password", "s3cr3t")];
+    let form =
+        [(SHOWN_VALUES_FIELD, &*basis), ("server", server), ("from", from), ("user", "id"), ("password", "s3cr3t")];
     assert!(!html(&alice.post(mail, &form).await.expect(409)).contains("s3cr3t"));
 }
 
 #[tokio::test]
 async fn simultaneous_forms_all_apply() {
-    let world = world().await;
-    let (mut one, mut other) = (administrator(&world).await, administrator(&world).await);
-    let basis = open(&mut one, "/ui/apps/wiki").await;
+    let world = start_node().await;
+    let (mut one, mut other) = (admin_browser(&world).await, admin_browser(&world).await);
+    let basis = open_form(&mut one, "/ui/apps/wiki").await;
     let save = async |browser: &mut Browser<'_>, names| {
-        let form = [(SHOWN, &*basis), ("name", "Wiki"), ("redirect_uris", &uris(names).join("\n"))];
+        let form = [(SHOWN_VALUES_FIELD, &*basis), ("name", "Wiki"), ("redirect_uris", &uris(names).join("\n"))];
         browser.post("/ui/apps/wiki", &form).await.expect(303);
     };
     // While the disk is blocked, both handlers read the same state.
-    world.gate.shut();
+    world.gate.block_writes();
     tokio::join!(save(&mut one, "ac"), save(&mut other, "bc"), async {
         tokio::time::sleep(std::time::Duration::from_millis(300)).await;
-        world.gate.open();
+        world.gate.release_writes();
     });
     assert_eq!(get(&world, WIKI).await.json()["redirect_uris"], json!(uris("c")));
 }
 
 #[tokio::test]
 async fn etag_permits_one_change() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     for path in ["groups/ops", "scopes/s"] {
         let body = json!({ "description": "old" });
-        assert_eq!(patch_if(&mut alice, path, ("if-match", "*"), &body).await, 412);
-        assert_eq!(patch_if(&mut alice, path, ("if-none-match", "*"), &body).await, 200);
-        assert_eq!(patch_if(&mut alice, path, ("if-none-match", "*"), &body).await, 412);
+        assert_eq!(conditional_patch(&mut alice, path, ("if-match", "*"), &body).await, 412);
+        assert_eq!(conditional_patch(&mut alice, path, ("if-none-match", "*"), &body).await, 200);
+        assert_eq!(conditional_patch(&mut alice, path, ("if-none-match", "*"), &body).await, 412);
     }
     for (path, body) in [
         (WIKI, json!({ "client_name": "new" })),
@@ -173,10 +177,13 @@ async fn etag_permits_one_change() {
         ("settings/policies", json!({ "values": { "min_password_length": 15 } })),
     ] {
         let tag = get(&world, path).await.header("etag").to_owned();
-        assert!(patch_if(&mut alice, path, ("if-match", &format!("\"other\", {tag}")), &body).await < 300, "{path}");
-        assert_eq!(patch_if(&mut alice, path, ("if-match", &tag), &body).await, 412, "{path}");
+        assert!(
+            conditional_patch(&mut alice, path, ("if-match", &format!("\"other\", {tag}")), &body).await < 300,
+            "{path}"
+        );
+        assert_eq!(conditional_patch(&mut alice, path, ("if-match", &tag), &body).await, 412, "{path}");
         let delete = Request::delete(format!("/api/admin/{path}")).header("if-match", &tag);
-        alice.send(delete, String::new()).await.error(412, "precondition_failed");
+        alice.send(delete, String::new()).await.expect_error(412, "precondition_failed");
     }
 }
 
@@ -184,7 +191,7 @@ async fn etag_permits_one_change() {
 async fn etag_depends_on_neither_the_node_nor_a_secret() {
     let mut tags = Vec::new();
     for password in ["one", "other"] {
-        let world = world().await;
+        let world = start_node().await;
         let values =
             json!({ "server": "smtps://a.example", "from": "a@a.example", "user": "a", "password": password });
         patch(&world, "settings/mail", json!({ "values": values })).await;
@@ -224,8 +231,8 @@ fn parallel_list_commands_all_apply() {
 
 #[tokio::test]
 async fn additional_client_keeps_its_stricter_rule() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let argo = [("recipe", "argo-cd"), ("name", "Argo CD"), ("address", "https://argo.example")];
     alice.post("/ui/apps/new", &argo).await.expect(200);
     for own in [json!([]), json!(["a"])] {
@@ -244,8 +251,8 @@ async fn additional_client_keeps_its_stricter_rule() {
 
 #[tokio::test]
 async fn stale_page_does_not_lift_a_newer_restriction() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let access = "/ui/apps/wiki/access";
     for (before, page, action, field, status, after) in [
         (json!([]), "/ui/apps/wiki", "/ui/apps/wiki/use", ("for", "all"), 409, json!(["a"])),
@@ -256,38 +263,41 @@ async fn stale_page_does_not_lift_a_newer_restriction() {
         patch(&world, WIKI, json!({ "for": before })).await;
         let basis = shown_values(&alice.get(page).await, action);
         patch(&world, WIKI, json!({ "for": ["a"] })).await;
-        alice.post(action, &[(SHOWN, &basis), field]).await.expect(status);
+        alice.post(action, &[(SHOWN_VALUES_FIELD, &basis), field]).await.expect(status);
         assert_eq!(get(&world, WIKI).await.json()["for"], after);
     }
 }
 
 #[tokio::test]
 async fn stale_confirmation_does_not_apply_to_a_recreated_app() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     for (path, status) in [("/ui/apps/wiki/secret", 200), ("/ui/apps/wiki/delete", 303)] {
-        let basis = open(&mut alice, path).await;
+        let basis = open_form(&mut alice, path).await;
         world.json("DELETE", "/api/admin/clients/wiki", None).await;
         let wiki = json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": uris("a") });
         world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
-        let refused = alice.post(path, &[(SHOWN, &basis), ("sure", "Wiki")]).await.expect(409);
-        alice.post(path, &[(SHOWN, &shown_values(&refused, path)), ("sure", "Wiki")]).await.expect(status);
+        let refused = alice.post(path, &[(SHOWN_VALUES_FIELD, &basis), ("sure", "Wiki")]).await.expect(409);
+        alice
+            .post(path, &[(SHOWN_VALUES_FIELD, &shown_values(&refused, path)), ("sure", "Wiki")])
+            .await
+            .expect(status);
     }
 }
 
 #[tokio::test]
 async fn stale_page_does_not_apply_to_a_recreated_user() {
-    let world = world().await;
-    let mut alice = administrator(&world).await;
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
     let create =
         async || world.json("POST", "/api/admin/users", Some(json!({ "username": "ida" }))).await.expect(201);
     create().await;
     for (page, status) in [("edit", 303), ("claims", 303), ("link", 200), ("administrator", 303)] {
         let path = format!("/ui/people/ida/{page}");
-        let basis = open(&mut alice, &path).await;
+        let basis = open_form(&mut alice, &path).await;
         world.json("DELETE", "/api/admin/users/ida", None).await;
         create().await;
-        let form = |basis| [(SHOWN, basis), ("name", "Ida"), ("claim", "team"), ("value", "red")];
+        let form = |basis| [(SHOWN_VALUES_FIELD, basis), ("name", "Ida"), ("claim", "team"), ("value", "red")];
         let renewed = shown_values(&alice.post(&path, &form(basis.as_str())).await.expect(409), &path);
         alice.post(&path, &form(renewed.as_str())).await.expect(status);
     }

@@ -13,14 +13,14 @@ use symbolon_core::login::totp;
 use symbolon_core::oauth::pkce_challenge;
 use symbolon_core::time::Wall;
 
-use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::smtp::{PLAIN, Smtp};
-use crate::common::{self, FORM, TestNode, TestResponse};
+use crate::common::{self, FORM_CONTENT_TYPE, TestNode, TestResponse};
 use crate::software_key::SoftwareKey;
 
 /// The code that an authenticator app shows now.
 #[allow(clippy::disallowed_methods, reason = "an app on a phone has a clock of its own")]
-fn code(secret: &[u8]) -> String {
+fn current_totp_code(secret: &[u8]) -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
     totp::code(secret, Wall(now.as_millis() as u64))
 }
@@ -34,10 +34,10 @@ pub async fn enroll_totp(browser: &mut Browser<'_>) -> (Vec<u8>, Vec<String>) {
     let (_, shown) = page.split_once("Enter this key in the app: <code>").expect("the secret as text");
     let shown = shown.split('<').next().expect("it ends").replace(' ', "");
     let secret = BASE32_NOPAD.decode(shown.as_bytes()).expect("base32");
-    let hidden = value(&page, "hidden");
+    let hidden = form_value(&page, "hidden");
     let wrong = browser.post("/ui/account/authenticator/confirm", &[("hidden", &hidden), ("code", "12")]).await;
     assert!(html(&wrong.expect(400)).contains("The code is incorrect"));
-    let form = [("hidden", hidden.as_str()), ("code", &code(&secret))];
+    let form = [("hidden", hidden.as_str()), ("code", &current_totp_code(&secret))];
     let codes = html(&browser.post("/ui/account/authenticator/confirm", &form).await.expect(200));
     let (_, codes) = codes.split_once("<pre id=\"codes\">").expect("recovery codes");
     let codes: Vec<String> = codes.split("</pre>").next().expect("it ends").lines().map(str::to_owned).collect();
@@ -46,7 +46,7 @@ pub async fn enroll_totp(browser: &mut Browser<'_>) -> (Vec<u8>, Vec<String>) {
 
 #[tokio::test]
 async fn password_alone_is_insufficient_after_totp_enrollment() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
     let mut browser = Browser::new(&world);
     let first = browser.get("/ui/account").await.expect(303);
@@ -60,11 +60,11 @@ async fn password_alone_is_insufficient_after_totp_enrollment() {
     assert!(account.contains("You have 8 recovery codes left"), "the browser goes on: {account}");
 
     // The login API requires the second factor too, and counts codes in the same way.
-    world.login("bob", "alice123").await.error(401, "second_factor_required");
+    world.login("bob", "alice123").await.expect_error(401, "second_factor_required");
     let with_code = |code: &str| json!({ "username": "bob", "password": "alice123", "code": code });
-    world.json("POST", "/api/auth/login", Some(with_code("12"))).await.error(401, "bad_code");
+    world.json("POST", "/api/auth/login", Some(with_code("12"))).await.expect_error(401, "bad_code");
     world.json("POST", "/api/auth/login", Some(with_code(&codes[0]))).await.expect(200);
-    world.json("POST", "/api/auth/login", Some(with_code(&codes[0]))).await.error(401, "bad_code");
+    world.json("POST", "/api/auth/login", Some(with_code(&codes[0]))).await.expect_error(401, "bad_code");
 
     let mut other = Browser::new(&world);
     let half = other.password("bob").await.expect(303);
@@ -101,22 +101,22 @@ async fn password_alone_is_insufficient_after_totp_enrollment() {
 
 #[tokio::test]
 async fn wrong_codes_count_like_wrong_passwords() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let mut browser = Browser::new(&world);
     browser.password("bob").await.expect(200);
     enroll_totp(&mut browser).await;
     let wrong = |code: &str| json!({ "username": "bob", "password": "alice123", "code": code });
     for _ in 0..9 {
-        world.json("POST", "/api/auth/login", Some(wrong("000000"))).await.error(401, "bad_code");
+        world.json("POST", "/api/auth/login", Some(wrong("000000"))).await.expect_error(401, "bad_code");
     }
-    world.login("bob", "guessed").await.error(401, "bad_credentials");
-    world.login("bob", "alice123").await.error(429, "too_many_guesses");
+    world.login("bob", "guessed").await.expect_error(401, "bad_credentials");
+    world.login("bob", "alice123").await.expect_error(429, "too_many_guesses");
 }
 
 #[tokio::test]
 async fn a_passkey_is_added_and_signs_in() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(common::directory(), &environment).await;
+    let world = TestNode::start_in(common::init_node_dir(), &environment).await;
     let mut browser = Browser::new(&world);
     let page = browser.get("/ui/sign-in?to=/ui/account").await.expect(200);
     assert!(html(&page).contains("data-passkey"));
@@ -137,13 +137,14 @@ async fn a_passkey_is_added_and_signs_in() {
     let shown = json!({ "request": "to=/ui/account", "credential": key.get_json(&options) });
     let mut stranger = Browser::new(&world);
     stranger.json("/ui/sign-in/passkey", json!({})).await.expect(200);
-    stranger.json("/ui/sign-in/passkey/answer", shown.clone()).await.error(401, "bad_passkey");
+    stranger.json("/ui/sign-in/passkey/answer", shown.clone()).await.expect_error(401, "bad_passkey");
     let next = other.json("/ui/sign-in/passkey/answer", shown.clone()).await.expect(200).json();
     assert_eq!(next["next"], "/ui/account");
     other.get("/ui/account").await.expect(200);
-    other.json("/ui/sign-in/passkey/answer", shown).await.error(401, "bad_passkey");
+    other.json("/ui/sign-in/passkey/answer", shown).await.expect_error(401, "bad_passkey");
 
-    let removed = other.post("/ui/account/passkeys/remove", &[("remove", &value(&page, "remove"))]).await.expect(303);
+    let removed =
+        other.post("/ui/account/passkeys/remove", &[("remove", &form_value(&page, "remove"))]).await.expect(303);
     assert_eq!(removed.header("location"), "/ui/account?done=passkey-removed");
     assert!(!html(&other.get("/ui/account").await.expect(200)).contains("Laptop &#60;1"));
 }
@@ -159,7 +160,7 @@ async fn use_passkey(world: &TestNode, key: &mut SoftwareKey, forged: Option<&So
     let options = other.json("/ui/sign-in/passkey", json!({})).await.expect(200).json();
     let answer = |key: &SoftwareKey| json!({ "request": "to=/ui/account", "credential": key.get_json(&options) });
     if let Some(forged) = forged {
-        other.json("/ui/sign-in/passkey/answer", answer(forged)).await.error(401, "bad_passkey");
+        other.json("/ui/sign-in/passkey/answer", answer(forged)).await.expect_error(401, "bad_passkey");
     }
     other.json("/ui/sign-in/passkey/answer", answer(key)).await.expect(200);
     other.get("/ui/account").await.expect(200);
@@ -168,7 +169,7 @@ async fn use_passkey(world: &TestNode, key: &mut SoftwareKey, forged: Option<&So
 #[tokio::test]
 async fn passkeys_with_real_keys_of_each_algorithm_sign_in() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(common::directory(), &environment).await;
+    let world = TestNode::start_in(common::init_node_dir(), &environment).await;
     let crypto = symbolon_server::crypto::provider::production();
     for (fill, algorithm) in [(1, JwsAlgorithm::EdDsa), (2, JwsAlgorithm::Rs256)] {
         let mut keys = Vec::new();
@@ -189,28 +190,29 @@ async fn passkeys_with_real_keys_of_each_algorithm_sign_in() {
 
 #[tokio::test]
 async fn user_changes_password_and_signs_out_everywhere() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let (mut here, mut there) = (Browser::new(&world), Browser::new(&world));
     here.password("bob").await.expect(200);
     there.password("bob").await.expect(200);
     let short = here.post("/ui/account/password", &[("new", "short")]).await.expect(400);
     assert!(html(&short).contains("at least 12 characters"));
-    let forged =
-        Request::post("/ui/account/password").header("content-type", FORM).header("origin", "https://evil.example");
-    here.send(forged, "new=a-much-longer-one".into()).await.error(403, "foreign_origin");
+    let forged = Request::post("/ui/account/password")
+        .header("content-type", FORM_CONTENT_TYPE)
+        .header("origin", "https://evil.example");
+    here.send(forged, "new=a-much-longer-one".into()).await.expect_error(403, "foreign_origin");
     let changed = here.post("/ui/account/password", &[("new", "a much longer one")]).await.expect(303);
     assert!(html(&here.get(changed.header("location")).await.expect(200)).contains("Password changed."));
     there.get("/ui/account").await.expect(303);
-    world.login("bob", "alice123").await.error(401, "bad_credentials");
+    world.login("bob", "alice123").await.expect_error(401, "bad_credentials");
     world.login("bob", "a much longer one").await.expect(200);
     assert!(html(&here.post("/ui/account/sign-out", &[]).await.expect(200)).contains("You are signed out"));
     here.get("/ui/account").await.expect(303);
-    world.json("GET", "/api/auth/session", None).await.error(401, "invalid_session");
+    world.json("GET", "/api/auth/session", None).await.expect_error(401, "invalid_session");
 }
 
 #[tokio::test]
 async fn sign_in_never_redirects_to_another_site() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     for elsewhere in
         ["to=//evil.example", "to=https://evil.example", "to=/ui/\\evil", "to=/authorize", "to=/ui/a&b=c"]
     {
@@ -226,7 +228,7 @@ async fn sign_in_never_redirects_to_another_site() {
 async fn app_learns_of_both_factors_and_can_lose_access() {
     const APP: &str = "https://app.example/back";
     const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
     let profile = json!({ "client_name": "Orders <Desk>", "redirect_uris": [APP], "consent_required": true });
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
@@ -247,12 +249,12 @@ async fn app_learns_of_both_factors_and_can_lose_access() {
     let half = browser.post("/ui/sign-in", &form).await.expect(303);
     let page = html(&browser.get(half.header("location")).await.expect(200));
     assert!(page.contains(">O</text>") && page.contains(">B</text>"), "the coin has the app and the person: {page}");
-    let request = value(&page, "request").replace("&#38;", "&");
+    let request = form_value(&page, "request").replace("&#38;", "&");
     let form = [("request", request.as_str()), ("trust", "on"), ("code", &codes[0])];
     let next = forward_url(&browser.post("/ui/sign-in/second", &form).await.expect(200));
     let asked = browser.get(&next).await.expect(303);
     let page = html(&browser.get(asked.header("location")).await.expect(200));
-    let request = value(&page, "request").replace("&#38;", "&");
+    let request = form_value(&page, "request").replace("&#38;", "&");
     let allowed = browser.post("/ui/consent", &[("request", &request), ("answer", "allow")]).await.expect(200);
     let back = browser.get(&forward_url(&allowed)).await.expect(303);
     let (_, code) = back.header("location").split_once("?code=").expect("a code");
@@ -260,7 +262,7 @@ async fn app_learns_of_both_factors_and_can_lose_access() {
     let form = format!(
         "grant_type=authorization_code&code={code}&redirect_uri={APP}&code_verifier={VERIFIER}&client_id={id}&client_secret={secret}"
     );
-    let tokens = world.form("/token", None, &form).await.expect(200).json();
+    let tokens = world.post_form("/token", None, &form).await.expect(200).json();
     let claims = tokens["id_token"].as_str().and_then(|token| token.split('.').nth(1)).expect("a token");
     let claims: Value =
         serde_json::from_slice(&BASE64URL_NOPAD.decode(claims.as_bytes()).expect("it is")).expect("JSON");
@@ -273,7 +275,7 @@ async fn app_learns_of_both_factors_and_can_lose_access() {
     assert!(account.contains("Orders &#60;Desk&#62;") && account.contains("Verify your identity"), "{account}");
     assert!(!account.contains("Turn off</button>"), "factors are changed only after a full sign-in");
     browser.post("/ui/account/second-step/stop", &[]).await.expect(303);
-    world.login("bob", "alice123").await.error(401, "second_factor_required");
+    world.login("bob", "alice123").await.expect_error(401, "second_factor_required");
 
     browser.post("/ui/account/apps/remove", &[("remove", &id)]).await.expect(303);
     assert!(!html(&browser.get("/ui/account").await.expect(200)).contains("Orders"));
@@ -287,7 +289,7 @@ async fn app_learns_of_both_factors_and_can_lose_access() {
 
 #[tokio::test]
 async fn the_command_asks_for_the_code() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let mut browser = Browser::new(&world);
     browser.password("alice").await.expect(200);
     let (_, codes) = enroll_totp(&mut browser).await;
@@ -313,12 +315,12 @@ async fn the_command_asks_for_the_code() {
 #[tokio::test]
 async fn password_grant_is_limited_to_users_without_a_second_factor() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_TOKENS__PASSWORD_LOGIN", "a-client")];
-    let world = TestNode::start_in(common::directory(), &environment).await;
+    let world = TestNode::start_in(common::init_node_dir(), &environment).await;
     let mut browser = Browser::new(&world);
     browser.password("bob").await.expect(200);
     enroll_totp(&mut browser).await;
     let body = json!({ "username": "bob", "password": "alice123" });
-    world.json("POST", "/api/login", Some(body)).await.error(401, "second_factor_required");
+    world.json("POST", "/api/login", Some(body)).await.expect_error(401, "second_factor_required");
 }
 
 /// The address to which a page forwards automatically.
@@ -329,7 +331,7 @@ fn forward_url(page: &TestResponse) -> String {
 }
 
 async fn expect_notification(server: &mut Smtp, events: &[&str]) {
-    let mail = server.next().await;
+    let mail = server.next_mail().await;
     let [text, _] = mail.parts();
     assert_eq!(mail.to, "TO:<robert@example.org>");
     assert!(events.iter().all(|event| text.contains(event)), "{events:?}: {text}");
@@ -337,7 +339,7 @@ async fn expect_notification(server: &mut Smtp, events: &[&str]) {
 
 #[tokio::test]
 async fn each_factor_change_sends_one_email_and_a_sign_in_sends_none() {
-    let dir = common::directory();
+    let dir = common::init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let url = server.url();
     let options = [

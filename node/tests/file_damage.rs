@@ -30,7 +30,7 @@ impl Rng {
         Rng(Digest::of(&seed.to_be_bytes()))
     }
 
-    fn within(&mut self, range: Range<usize>) -> usize {
+    fn gen_range(&mut self, range: Range<usize>) -> usize {
         self.0 = Digest::of(&self.0.0);
         range.start + (u128::from_be_bytes(self.0.0) % range.len() as u128) as usize
     }
@@ -38,42 +38,42 @@ impl Rng {
     /// Damages a file at or after the offset `start`.
     fn damage(&mut self, file: &[u8], start: usize) -> Vec<u8> {
         let (mut file, end) = (file.to_vec(), file.len());
-        let at = self.within(start..end);
-        match self.within(0..6) {
+        let at = self.gen_range(start..end);
+        match self.gen_range(0..6) {
             0 => file.truncate(at),
             1 => file[at..end.min(at.next_multiple_of(PAGE))].fill(0),
-            2 => file[at..end.min(at + SECTOR)].fill_with(|| self.within(0..256) as u8),
+            2 => file[at..end.min(at + SECTOR)].fill_with(|| self.gen_range(0..256) as u8),
             // Headers are small, so uniform offsets would rarely hit them.
-            3 => file[start + self.within(0..120)] ^= 1 << self.within(0..8),
-            4 => file[(at / PAGE * PAGE + self.within(0..16)).clamp(start, end - 1)] ^= 1 << self.within(0..8),
-            _ => file[at] ^= 1 << self.within(0..8),
+            3 => file[start + self.gen_range(0..120)] ^= 1 << self.gen_range(0..8),
+            4 => file[(at / PAGE * PAGE + self.gen_range(0..16)).clamp(start, end - 1)] ^= 1 << self.gen_range(0..8),
+            _ => file[at] ^= 1 << self.gen_range(0..8),
         }
         file
     }
 
     /// Returns a file in which some sectors of an overwrite were lost.
-    fn tear(&mut self, old: &[u8], new: &[u8]) -> Vec<u8> {
-        let (mut file, one_in) = (new.to_vec(), self.within(2..100));
-        for (index, sector) in file.chunks_mut(SECTOR).enumerate().filter(|_| self.within(0..one_in) == 0) {
+    fn tear_write(&mut self, old: &[u8], new: &[u8]) -> Vec<u8> {
+        let (mut file, one_in) = (new.to_vec(), self.gen_range(2..100));
+        for (index, sector) in file.chunks_mut(SECTOR).enumerate().filter(|_| self.gen_range(0..one_in) == 0) {
             sector.copy_from_slice(old.chunks(SECTOR).nth(index).unwrap_or(&[0; SECTOR]));
         }
         file
     }
 
-    fn row(&mut self) -> Row {
-        let (table, key) = (Table::ALL[self.within(0..6)], vec![self.within(0..30) as u8; 16]);
+    fn random_row(&mut self) -> Row {
+        let (table, key) = (Table::ALL[self.gen_range(0..6)], vec![self.gen_range(0..30) as u8; 16]);
         // Long values overflow their page.
-        let length = if self.within(0..10) == 0 { 3000 } else { self.within(1..300) };
-        let value = row::encode_statement(&vec![self.within(0..256) as u8; length]);
-        Row { table, key, value: (self.within(0..6) > 0).then_some(value) }
+        let length = if self.gen_range(0..10) == 0 { 3000 } else { self.gen_range(1..300) };
+        let value = row::encode_statement(&vec![self.gen_range(0..256) as u8; length]);
+        Row { table, key, value: (self.gen_range(0..6) > 0).then_some(value) }
     }
 }
 
-struct Files(TempDir);
+struct DatabaseFiles(TempDir);
 
-impl Files {
-    fn new(database: &[u8], log: &[u8]) -> Files {
-        let files = Files(TempDir::new_in("/dev/shm").or_else(|_| TempDir::new()).expect("a directory"));
+impl DatabaseFiles {
+    fn new(database: &[u8], log: &[u8]) -> DatabaseFiles {
+        let files = DatabaseFiles(TempDir::new_in("/dev/shm").or_else(|_| TempDir::new()).expect("a directory"));
         for (name, bytes) in [("db", database), ("db-wal", log)] {
             fs::write(files.path(name), bytes).expect("a new file");
             fs::set_permissions(files.path(name), fs::Permissions::from_mode(0o600)).expect("our file");
@@ -114,7 +114,7 @@ fn apply(rows: &mut Rows, Row { table, key, value }: &Row) {
 }
 
 /// The files after a series of commits, of which the second half is in the log.
-struct History {
+struct CommitHistory {
     /// The rows and the length of the log after each commit.
     commits: Vec<(Rows, usize)>,
     database: Vec<u8>,
@@ -123,10 +123,10 @@ struct History {
     checkpointed: Vec<u8>,
 }
 
-impl History {
-    fn new(seed: u64) -> History {
+impl CommitHistory {
+    fn new(seed: u64) -> CommitHistory {
         let (files, mut rng, mut rows, mut commits) =
-            (Files::new(&[], &[]), Rng::new(!seed), Rows::new(), Vec::new());
+            (DatabaseFiles::new(&[], &[]), Rng::new(!seed), Rows::new(), Vec::new());
         let (mut open, _) = files.storage().open_database(|_| ()).expect("a new database");
         for number in 0..COMMITS {
             if number == COMMITS / 2 {
@@ -134,27 +134,27 @@ impl History {
             }
             let meta = row::encode_meta(&MetaRow { clock: Hlc(number as u64), ..MetaRow::default() });
             let meta = Row { table: Table::Meta, key: META_KEY.to_vec(), value: Some(meta) };
-            let batch: Vec<Row> = (0..20).map(|_| rng.row()).chain([meta]).collect();
+            let batch: Vec<Row> = (0..20).map(|_| rng.random_row()).chain([meta]).collect();
             open.commit(&batch).expect("a commit");
             batch.iter().for_each(|row| apply(&mut rows, row));
             commits.push((rows.clone(), files.read("db-wal").len()));
         }
         let (database, log) = (files.read("db"), files.read("db-wal"));
         drop(open);
-        History { commits, database, log, checkpointed: files.read("db") }
+        CommitHistory { commits, database, log, checkpointed: files.read("db") }
     }
 
     /// Returns true if these are the rows after commit number `first`, or after a later one.
-    fn includes(&self, first: usize, rows: &Rows) -> bool {
+    fn matches_commit_from(&self, first: usize, rows: &Rows) -> bool {
         self.commits[first..].iter().any(|(committed, _)| committed == rows)
     }
 }
 
 #[expect(clippy::disallowed_methods, reason = "the variable only selects how many seeds run")]
-fn for_each_seed(test: impl Fn(u64, &mut Rng, &History)) {
+fn for_each_seed(test: impl Fn(u64, &mut Rng, &CommitHistory)) {
     let seeds: u64 = std::env::var("DAMAGE_SEEDS").map_or(100, |count| count.parse().expect("a number"));
     for first in (0..seeds).step_by(50) {
-        let history = History::new(first);
+        let history = CommitHistory::new(first);
         (first..seeds.min(first + 50)).for_each(|seed| test(seed, &mut Rng::new(seed), &history));
     }
 }
@@ -162,25 +162,25 @@ fn for_each_seed(test: impl Fn(u64, &mut Rng, &History)) {
 #[test]
 fn damage_to_unsynced_data_loses_no_acknowledged_commit() {
     for_each_seed(|seed, rng, history| {
-        let History { commits, database, log, checkpointed } = history;
+        let CommitHistory { commits, database, log, checkpointed } = history;
         // The power fails during a commit, or during a checkpoint.
         let (files, acknowledged) = match seed % 2 {
-            0 => (Files::new(database, &rng.damage(log, commits[COMMITS - 2].1)), COMMITS - 2),
-            _ => (Files::new(&rng.tear(database, checkpointed), log), COMMITS - 1),
+            0 => (DatabaseFiles::new(database, &rng.damage(log, commits[COMMITS - 2].1)), COMMITS - 2),
+            _ => (DatabaseFiles::new(&rng.tear_write(database, checkpointed), log), COMMITS - 1),
         };
         let rows = files.load().unwrap_or_else(|error| panic!("seed {seed}: {error}"));
-        assert!(history.includes(acknowledged, &rows), "seed {seed}");
+        assert!(history.matches_commit_from(acknowledged, &rows), "seed {seed}");
     });
 }
 
 #[test]
 fn damage_to_a_synced_log_loses_only_whole_commits_from_the_damage_on() {
     for_each_seed(|seed, rng, history| {
-        let intact = rng.within(COMMITS / 2 - 1..COMMITS - 1);
+        let intact = rng.gen_range(COMMITS / 2 - 1..COMMITS - 1);
         let start = if intact < COMMITS / 2 { 0 } else { history.commits[intact].1 };
-        let rows = Files::new(&history.database, &rng.damage(&history.log, start)).load();
+        let rows = DatabaseFiles::new(&history.database, &rng.damage(&history.log, start)).load();
         let rows = rows.unwrap_or_else(|error| panic!("seed {seed}: {error}"));
-        assert!(history.includes(intact, &rows), "seed {seed}");
+        assert!(history.matches_commit_from(intact, &rows), "seed {seed}");
     });
 }
 
@@ -188,9 +188,9 @@ fn damage_to_a_synced_log_loses_only_whole_commits_from_the_damage_on() {
 fn a_damaged_database_opens_unchanged_or_is_rejected() {
     for_each_seed(|seed, rng, history| {
         let files = match seed % 4 {
-            0 => Files::new(&rng.tear(&history.database, &history.checkpointed), &[]),
-            1 => Files::new(&rng.damage(&history.database, 0), &history.log),
-            _ => Files::new(&rng.damage(&history.checkpointed, 0), &[]),
+            0 => DatabaseFiles::new(&rng.tear_write(&history.database, &history.checkpointed), &[]),
+            1 => DatabaseFiles::new(&rng.damage(&history.database, 0), &history.log),
+            _ => DatabaseFiles::new(&rng.damage(&history.checkpointed, 0), &[]),
         };
         match files.load() {
             // The replica treats an empty database as lost.
@@ -200,7 +200,7 @@ fn a_damaged_database_opens_unchanged_or_is_rejected() {
                 // The replica rejects an unreadable meta row, and skips unknown fields.
                 let Ok(fields) = row::read_meta(meta) else { return };
                 *meta = row::encode_meta(&fields);
-                assert!(history.includes(COMMITS - 1, &rows), "seed {seed}");
+                assert!(history.matches_commit_from(COMMITS - 1, &rows), "seed {seed}");
             }
             Err(error) if error.is_corrupt() => {
                 files.storage().set_aside().expect("the files can be renamed");
@@ -214,25 +214,25 @@ fn a_damaged_database_opens_unchanged_or_is_rejected() {
 
 #[test]
 fn a_wrong_header_a_missing_table_and_missing_rows_are_damage() {
-    let mut database = History::new(0).checkpointed;
+    let mut database = CommitHistory::new(0).checkpointed;
     let scripts =
         Table::ALL.map(|table| ["DROP TABLE", "DELETE FROM"].map(|verb| format!("{verb} {}", table.name())));
     for script in scripts.as_flattened().iter().map(String::as_str).chain(["PRAGMA user_version = 0"]) {
-        let files = Files::new(&database, &[]);
+        let files = DatabaseFiles::new(&database, &[]);
         files.connect().execute_batch(script).expect(script);
         assert!(files.load().is_err_and(|error| error.is_corrupt()), "{script}");
     }
     database[18] = 3;
-    assert!(Files::new(&database, &[]).load().is_err_and(|error| error.is_corrupt()));
+    assert!(DatabaseFiles::new(&database, &[]).load().is_err_and(|error| error.is_corrupt()));
 }
 
 #[tokio::test]
 async fn damage_that_only_a_commit_finds_is_reported_as_damage() {
-    let mut database = History::new(0).checkpointed;
+    let mut database = CommitHistory::new(0).checkpointed;
     let query = "SELECT rootpage FROM sqlite_schema WHERE name = 'audit'";
-    let page: u32 = Files::new(&database, &[]).connect().query_row(query, [], |row| row.get(0)).expect(query);
+    let page: u32 = DatabaseFiles::new(&database, &[]).connect().query_row(query, [], |row| row.get(0)).expect(query);
     database[(page as usize - 1) * PAGE..][..PAGE].fill(0);
-    let (files, (sender, mut reports)) = (Files::new(&database, &[]), tokio::sync::mpsc::unbounded_channel());
+    let (files, (sender, mut reports)) = (DatabaseFiles::new(&database, &[]), tokio::sync::mpsc::unbounded_channel());
     let (store, _) = files.storage().open(sender).expect("starting does not read the audit log");
     store.commit(WriteId(1), vec![Row { table: Table::Audit, key: vec![0; 8], value: Some(b"{}".to_vec()) }]);
     assert_eq!(reports.recv().await, Some(StoreReport::Scrubbed { sound: false }));
@@ -241,7 +241,7 @@ async fn damage_that_only_a_commit_finds_is_reported_as_damage() {
 
 #[test]
 fn writes_of_a_build_without_checksums_are_not_damage() {
-    let files = Files::new(&History::new(0).checkpointed, &[]);
+    let files = DatabaseFiles::new(&CommitHistory::new(0).checkpointed, &[]);
     let mut rows = files.load().expect("it is intact");
     // That build copies a peer from the peers file, and ends before its first batch.
     rows.insert((Table::Pinned, vec![1]), row::encode_statement(b"peer"));

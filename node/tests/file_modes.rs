@@ -6,11 +6,13 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use rustix::process::geteuid;
-use symbolon_server::storage::permissions::{GROUP_AND_OTHERS, RestrictOutcome, SHARED_WRITE, restrict_permissions};
+use symbolon_server::storage::permissions::{
+    GROUP_AND_OTHERS, GROUP_AND_OTHERS_WRITE, RestrictOutcome, restrict_permissions,
+};
 use tempfile::TempDir;
 
 use crate::common::trio::eventually;
-use crate::common::{Process, at, free_address, symbolon};
+use crate::common::{ChildGuard, free_address, path_in, symbolon};
 
 const SECRET: &str = "c2l4dGVlbiBieXRlcyBhbmQgc2l4dGVlbiBtb3JlIQ";
 /// A user other than the one that runs the tests.
@@ -27,21 +29,23 @@ fn set_mode(path: impl AsRef<Path>, mode: u32) {
 /// A node that has run before and was killed, so that its write-ahead log remains.
 fn stopped_node() -> TempDir {
     let dir = tempfile::tempdir().expect("a directory");
-    assert!(symbolon(&["init", &at(dir.path(), "node"), "--listen", &free_address().to_string()]).status.success());
+    assert!(
+        symbolon(&["init", &path_in(dir.path(), "node"), "--listen", &free_address().to_string()]).status.success()
+    );
     drop(serve(&dir, &[]));
     dir
 }
 
 /// Starts the node with its log in the file `log`.
-fn start(dir: &TempDir, environment: &[(&str, &str)]) -> Process {
+fn start(dir: &TempDir, environment: &[(&str, &str)]) -> ChildGuard {
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-    command.args(["serve", "--config", &at(dir.path(), "node/symbolon.toml")]).envs(environment.iter().copied());
+    command.args(["serve", "--config", &path_in(dir.path(), "node/symbolon.toml")]).envs(environment.iter().copied());
     let log = File::create(dir.path().join("log")).expect("our directory");
-    Process(command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().expect("the binary runs"))
+    ChildGuard(command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().expect("the binary runs"))
 }
 
-fn serve(dir: &TempDir, environment: &[(&str, &str)]) -> Process {
-    let (process, config) = (start(dir, environment), at(dir.path(), "node/symbolon.toml"));
+fn serve(dir: &TempDir, environment: &[(&str, &str)]) -> ChildGuard {
+    let (process, config) = (start(dir, environment), path_in(dir.path(), "node/symbolon.toml"));
     eventually("the node is ready", || symbolon(&["--config", &config, "status", "--check"]).status.success());
     process
 }
@@ -72,7 +76,7 @@ fn serve_tightens_and_logs_every_private_file_that_was_widened() {
         private.iter().for_each(|name| set_mode(node.join(name), widened));
         ["", "data", "tls"].iter().for_each(|name| set_mode(node.join(name), 0o2775));
         set_mode(node.join("tls/server.pem"), 0o664);
-        let checked = symbolon(&["config", "check", "--config", &at(&node, "symbolon.toml")]);
+        let checked = symbolon(&["config", "check", "--config", &path_in(&node, "symbolon.toml")]);
         assert_eq!(checked.status.success(), widened == 0o660, "{checked:?}");
         assert_eq!(mode(node.join("identity.key")), widened, "only the server changes modes");
 
@@ -90,7 +94,7 @@ fn serve_tightens_and_logs_every_private_file_that_was_widened() {
 #[test]
 fn files_outside_the_node_directory_keep_their_group_access() {
     let dir = stopped_node();
-    let (key, secret) = (at(dir.path(), "shared.key"), at(dir.path(), "shared.secret"));
+    let (key, secret) = (path_in(dir.path(), "shared.key"), path_in(dir.path(), "shared.secret"));
     fs::copy(dir.path().join("node/tls/server.key"), &key).expect("our directory");
     fs::write(&secret, SECRET).expect("our directory");
     set_mode(&key, 0o640);
@@ -134,10 +138,10 @@ fn restrict_skips_missing_files_and_sticky_directories() {
         Some(RestrictOutcome::Unchanged)
     );
     set_mode(dir.path(), 0o1777);
-    assert_eq!(restrict_permissions(dir.path(), SHARED_WRITE).ok(), Some(RestrictOutcome::Unchanged));
+    assert_eq!(restrict_permissions(dir.path(), GROUP_AND_OTHERS_WRITE).ok(), Some(RestrictOutcome::Unchanged));
     set_mode(dir.path(), 0o777);
     assert_eq!(
-        restrict_permissions(dir.path(), SHARED_WRITE).ok(),
+        restrict_permissions(dir.path(), GROUP_AND_OTHERS_WRITE).ok(),
         Some(RestrictOutcome::Tightened { from: 0o777, to: 0o755 })
     );
 }

@@ -16,24 +16,24 @@ use hyper::header::{ACCEPT, CONTENT_TYPE, HOST};
 use hyper_util::rt::TokioIo;
 use symbolon_core::time::Wall;
 use symbolon_server::setup::deployment::SYSTEM_DIRS;
-use symbolon_server::setup::first_start::link::LinkKey;
+use symbolon_server::setup::first_start::link::SetupLinkKey;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 
 use crate::common::output::test_output;
-use crate::common::trio::{eventually, with_input};
-use crate::common::{FORM, Process, TEST_TIMEOUT, TestResponse, at, free_address, symbolon};
+use crate::common::trio::{eventually, run_with_input};
+use crate::common::{ChildGuard, FORM_CONTENT_TYPE, TEST_TIMEOUT, TestResponse, free_address, path_in, symbolon};
 
 const PASSWORD: &str = "correct horse 7";
 /// The fixed part of a setup link, which precedes the token.
-const TOKEN: &str = "/ui/setup?token=";
+const SETUP_LINK_PREFIX: &str = "/ui/setup?token=";
 
 /// A node's directory, and the process that serves it.
 struct SetupFixture {
     dir: TempDir,
     listen: SocketAddr,
     environment: Vec<(&'static str, String)>,
-    process: Option<Process>,
+    process: Option<ChildGuard>,
 }
 
 impl SetupFixture {
@@ -42,7 +42,7 @@ impl SetupFixture {
         let dir = tempfile::tempdir().expect("a directory");
         std::fs::create_dir_all(dir.path().join("node/lost+found")).expect("our directory");
         let mut all = vec![
-            ("SYMBOLON_DIR", at(dir.path(), "node")),
+            ("SYMBOLON_DIR", path_in(dir.path(), "node")),
             ("SYMBOLON_HTTP__LISTEN", listen.to_string()),
             ("SYMBOLON_HTTP__PLAIN", "true".to_owned()),
         ];
@@ -66,16 +66,17 @@ impl SetupFixture {
         let mut command = self.command(&["serve"]);
         let mut child = command.stdout(Stdio::piped()).stderr(test_output()).spawn().expect("the binary runs");
         let said = BufReader::new(child.stdout.take().expect("it is piped")).lines();
-        self.process = Some(Process(child));
-        let link = said.map_while(Result::ok).find(|line| line.contains(TOKEN)).expect("it prints a link");
-        token(&link)
+        self.process = Some(ChildGuard(child));
+        let link =
+            said.map_while(Result::ok).find(|line| line.contains(SETUP_LINK_PREFIX)).expect("it prints a link");
+        token_from_link(&link)
     }
 
     /// Starts the server for a node that needs no setup.
     fn serve_existing(&mut self) {
         let mut command = self.command(&["serve"]);
         command.stdout(Stdio::null()).stderr(test_output());
-        self.process = Some(Process(command.spawn().expect("the binary runs")));
+        self.process = Some(ChildGuard(command.spawn().expect("the binary runs")));
     }
 
     /// Runs a command, and returns its exit code and all its output.
@@ -106,9 +107,10 @@ impl SetupFixture {
         self.send(self.request("GET", path).body(Full::default()).expect("a request")).await
     }
 
-    async fn fill_in(&self, token: &str, fields: &[(&str, &str)]) -> TestResponse {
+    async fn submit_setup_form(&self, token: &str, fields: &[(&str, &str)]) -> TestResponse {
         let form = serde_urlencoded::to_string(fields).expect("text");
-        let request = self.request("POST", &format!("{TOKEN}{token}")).header(CONTENT_TYPE, FORM);
+        let request =
+            self.request("POST", &format!("{SETUP_LINK_PREFIX}{token}")).header(CONTENT_TYPE, FORM_CONTENT_TYPE);
         self.send(request.body(Full::from(form)).expect("a request")).await
     }
 
@@ -117,9 +119,9 @@ impl SetupFixture {
     }
 
     /// Signs in at the page of the node.
-    async fn signs_in(&self, name: &str, password: &str) -> bool {
+    async fn can_sign_in(&self, name: &str, password: &str) -> bool {
         let form = serde_urlencoded::to_string([("username", name), ("password", password)]).expect("text");
-        let request = self.request("POST", "/ui/sign-in").header(CONTENT_TYPE, FORM);
+        let request = self.request("POST", "/ui/sign-in").header(CONTENT_TYPE, FORM_CONTENT_TYPE);
         let answer = self.send(request.body(Full::from(form)).expect("a request")).await;
         answer.status == 200 && !answer.header("set-cookie").is_empty()
     }
@@ -140,8 +142,8 @@ impl SetupFixture {
     }
 }
 
-fn token(link: &str) -> String {
-    link.split_once(TOKEN).expect("a link").1.trim().to_owned()
+fn token_from_link(link: &str) -> String {
+    link.split_once(SETUP_LINK_PREFIX).expect("a link").1.trim().to_owned()
 }
 
 fn body_text(answer: &TestResponse) -> String {
@@ -150,22 +152,22 @@ fn body_text(answer: &TestResponse) -> String {
 
 #[tokio::test]
 async fn setup_link_creates_a_node_on_the_same_port() {
-    let mut place = SetupFixture::new(&[]);
-    let token = place.serve();
-    place.get("/livez").await.expect(200);
-    let ready = place.get("/readyz").await.expect(503).json();
+    let mut fixture = SetupFixture::new(&[]);
+    let token = fixture.serve();
+    fixture.get("/livez").await.expect(200);
+    let ready = fixture.get("/readyz").await.expect(503).json();
     assert_eq!(ready["reasons"][0]["name"], "not_set_up", "{ready}");
-    assert!(body_text(&place.get("/").await.expect(503)).contains("symbolon setup"));
+    assert!(body_text(&fixture.get("/").await.expect(503)).contains("symbolon setup"));
     let program = Request::get("/.well-known/openid-configuration").header(HOST, "localhost");
-    place.send(program.body(Full::default()).expect("a request")).await.error(503, "not_set_up");
-    let (code, told) = place.run(&["user", "list"]);
+    fixture.send(program.body(Full::default()).expect("a request")).await.expect_error(503, "not_set_up");
+    let (code, told) = fixture.run(&["user", "list"]);
     assert!(code == Some(1) && told.contains("open the link that `symbolon setup` prints"), "{told}");
 
-    let page = body_text(&place.get(&format!("{TOKEN}{token}")).await.expect(200));
-    assert!(page.contains(&format!("value=\"{}\"", place.own_address())), "{page}");
-    assert!(!place.home().join("identity.key").exists(), "nothing can be signed yet");
+    let page = body_text(&fixture.get(&format!("{SETUP_LINK_PREFIX}{token}")).await.expect(200));
+    assert!(page.contains(&format!("value=\"{}\"", fixture.own_address())), "{page}");
+    assert!(!fixture.home().join("identity.key").exists(), "nothing can be signed yet");
 
-    let address = place.own_address();
+    let address = fixture.own_address();
     let wrong = [
         (
             [("address", "ftp://id"), ("name", "admin"), ("password", PASSWORD), ("again", PASSWORD)],
@@ -179,45 +181,45 @@ async fn setup_link_creates_a_node_on_the_same_port() {
         ([("address", &address), ("name", "admin"), ("password", PASSWORD), ("again", "other")], "do not match"),
     ];
     for (fields, why) in wrong {
-        let page = body_text(&place.fill_in(&token, &fields).await.expect(400));
+        let page = body_text(&fixture.submit_setup_form(&token, &fields).await.expect(400));
         assert!(page.contains(why) && !page.contains(PASSWORD), "{why}: {page}");
     }
     let right = [("address", &*address), ("name", " Eva "), ("password", PASSWORD)];
-    let answer = place.fill_in(&token, &right).await.expect(303);
+    let answer = fixture.submit_setup_form(&token, &right).await.expect(303);
     assert_eq!(answer.header("location"), "sign-in?to=/ui/?done=setup");
     for (to, is_first) in [("/ui/?done=setup", true), ("/ui/", false)] {
-        let page = body_text(&place.get(&format!("/ui/sign-in?to={to}")).await.expect(200));
+        let page = body_text(&fixture.get(&format!("/ui/sign-in?to={to}")).await.expect(200));
         assert_eq!(page.contains("This server is set up."), is_first, "{page}");
     }
-    place.wait_until_ready().await;
-    assert!(place.signs_in("eva", PASSWORD).await);
-    assert_eq!(place.issuer(), address);
-    assert!(place.run(&["user", "list"]).1.contains("eva"), "commands find the node");
-    assert_eq!(place.run(&["config", "check"]).0, Some(0), "this one, too");
+    fixture.wait_until_ready().await;
+    assert!(fixture.can_sign_in("eva", PASSWORD).await);
+    assert_eq!(fixture.issuer(), address);
+    assert!(fixture.run(&["user", "list"]).1.contains("eva"), "commands find the node");
+    assert_eq!(fixture.run(&["config", "check"]).0, Some(0), "this one, too");
     // The setup link is no longer valid, even in a browser that has the page open.
-    place.get(&format!("{TOKEN}{token}")).await.expect(410);
-    place.fill_in(&token, &right).await.expect(410);
-    assert!(place.run(&["setup"]).1.contains("already set up"));
+    fixture.get(&format!("{SETUP_LINK_PREFIX}{token}")).await.expect(410);
+    fixture.submit_setup_form(&token, &right).await.expect(410);
+    assert!(fixture.run(&["setup"]).1.contains("already set up"));
 
-    place.process = None;
-    place.serve_existing();
-    eventually("it serves again", || std::net::TcpStream::connect(place.listen).is_ok());
-    place.wait_until_ready().await;
-    assert!(place.signs_in("eva", PASSWORD).await, "it is the same node");
+    fixture.process = None;
+    fixture.serve_existing();
+    eventually("it serves again", || std::net::TcpStream::connect(fixture.listen).is_ok());
+    fixture.wait_until_ready().await;
+    assert!(fixture.can_sign_in("eva", PASSWORD).await, "it is the same node");
     let left: Vec<_> =
-        std::fs::read_dir(place.home()).expect("it is there").flatten().map(|one| one.file_name()).collect();
+        std::fs::read_dir(fixture.home()).expect("it is there").flatten().map(|one| one.file_name()).collect();
     assert!(!left.iter().any(|name| name.to_string_lossy().starts_with("setup")), "{left:?}");
 }
 
 #[test]
 fn command_for_a_new_link_includes_a_nondefault_directory() {
-    let mut place = SetupFixture::new(&[]);
-    let home = at(place.dir.path(), "elsewhere");
-    let mut command = place.command(&["serve", "--dir", &home]);
+    let mut fixture = SetupFixture::new(&[]);
+    let home = path_in(fixture.dir.path(), "elsewhere");
+    let mut command = fixture.command(&["serve", "--dir", &home]);
     command.env_remove("SYMBOLON_DIR").stdout(Stdio::piped()).stderr(test_output());
     let mut child = command.spawn().expect("the binary runs");
     let said = BufReader::new(child.stdout.take().expect("it is piped")).lines();
-    place.process = Some(Process(child));
+    fixture.process = Some(ChildGuard(child));
     let hint = said.map_while(Result::ok).find(|line| line.contains("To get a new link"));
     assert_eq!(hint.expect("it says how"), format!("To get a new link, run `symbolon setup --dir {home}`."));
 }
@@ -229,14 +231,14 @@ fn a_first_start_without_a_directory_names_the_default_and_how_to_change_it() {
         if is_default && SYSTEM_DIRS.iter().any(|dir| Path::new(dir).join("symbolon.toml").exists()) {
             continue;
         }
-        let mut place = SetupFixture::new(&[]);
-        let mut command = place.command(arguments);
-        command.env_remove("SYMBOLON_DIR").env_remove("XDG_DATA_HOME").env("HOME", place.dir.path());
+        let mut fixture = SetupFixture::new(&[]);
+        let mut command = fixture.command(arguments);
+        command.env_remove("SYMBOLON_DIR").env_remove("XDG_DATA_HOME").env("HOME", fixture.dir.path());
         let mut child = command.stdout(Stdio::piped()).stderr(test_output()).spawn().expect("the binary runs");
         let lines = BufReader::new(child.stdout.take().expect("it is piped")).lines().map_while(Result::ok);
-        place.process = Some(Process(child));
-        let before_link: String = lines.take_while(|line| !line.contains(TOKEN)).collect();
-        let default = at(place.dir.path(), ".local/share/symbolon");
+        fixture.process = Some(ChildGuard(child));
+        let before_link: String = lines.take_while(|line| !line.contains(SETUP_LINK_PREFIX)).collect();
+        let default = path_in(fixture.dir.path(), ".local/share/symbolon");
         assert_eq!(Path::new(&default).join("setup.key").exists(), is_default);
         for hint in [&*default, "--dir", "SYMBOLON_DIR"] {
             assert_eq!(before_link.contains(hint), is_default, "{hint}: {before_link}");
@@ -246,69 +248,70 @@ fn a_first_start_without_a_directory_names_the_default_and_how_to_change_it() {
 
 #[tokio::test]
 async fn setup_page_requires_a_valid_link() {
-    let mut place = SetupFixture::new(&[]);
-    let token = place.serve();
-    let key = LinkKey::read(&place.home()).expect("it is readable").expect("a process waits");
+    let mut fixture = SetupFixture::new(&[]);
+    let token = fixture.serve();
+    let key = SetupLinkKey::read(&fixture.home()).expect("it is readable").expect("a process waits");
     let (begun, now) = (Wall(1_000), Wall(u64::from_str_radix(&token[..8], 16).expect("a time") * 1000 - 1));
     let expired = token_of(&key, begun);
     let altered = format!("{}{}", &token[..token.len() - 1], if token.ends_with('0') { '1' } else { '0' });
     let later = format!("f{}", &token[1..]);
     for bad in ["", "x", "ä", &expired, &altered, &later, &token[8..]] {
         let bad = serde_urlencoded::to_string([("", bad)]).expect("text").trim_start_matches('=').to_owned();
-        let page = body_text(&place.get(&format!("{TOKEN}{bad}")).await.expect(403));
+        let page = body_text(&fixture.get(&format!("{SETUP_LINK_PREFIX}{bad}")).await.expect(403));
         assert!(page.contains("This link has expired"), "{bad}: {page}");
         let filled = [("address", "https://id.example"), ("name", "thief"), ("password", PASSWORD)];
-        place.fill_in(&bad, &filled).await.expect(403);
+        fixture.submit_setup_form(&bad, &filled).await.expect(403);
     }
     assert!(key.is_valid_token(&token, now), "until its last moment");
-    place.get("/ui/setup").await.expect(403);
+    fixture.get("/ui/setup").await.expect(403);
 
-    let (code, another) = place.run(&["setup"]);
+    let (code, another) = fixture.run(&["setup"]);
     assert_eq!(code, Some(0), "{another}");
-    place.get(&format!("{TOKEN}{}", self::token(&another))).await.expect(200);
+    fixture.get(&format!("{SETUP_LINK_PREFIX}{}", self::token_from_link(&another))).await.expect(200);
 
     // A second process in the same directory would create a second node in it.
-    let mut second = place.command(&["serve"]);
+    let mut second = fixture.command(&["serve"]);
     let second = second.env("SYMBOLON_HTTP__LISTEN", free_address().to_string()).output().expect("the binary runs");
     assert!(String::from_utf8_lossy(&second.stderr).contains("another process"), "{second:?}");
 
-    place.process = None;
-    assert!(place.run(&["setup"]).1.contains("no server is running"), "nobody would answer");
-    let newer = place.serve();
-    place.get(&format!("{TOKEN}{token}")).await.expect(403);
-    place.get(&format!("{TOKEN}{newer}")).await.expect(200);
+    fixture.process = None;
+    assert!(fixture.run(&["setup"]).1.contains("no server is running"), "nobody would answer");
+    let newer = fixture.serve();
+    fixture.get(&format!("{SETUP_LINK_PREFIX}{token}")).await.expect(403);
+    fixture.get(&format!("{SETUP_LINK_PREFIX}{newer}")).await.expect(200);
 }
 
-fn token_of(key: &LinkKey, now: Wall) -> String {
-    token(&key.create_link(now))
+fn token_of(key: &SetupLinkKey, now: Wall) -> String {
+    token_from_link(&key.create_link(now))
 }
 
 #[tokio::test]
 async fn only_one_of_two_browsers_completes_setup() {
-    let mut place = SetupFixture::new(&[]);
-    let token = place.serve();
-    let address = place.own_address();
+    let mut fixture = SetupFixture::new(&[]);
+    let token = fixture.serve();
+    let address = fixture.own_address();
     let one = [("address", &*address), ("name", "eva"), ("password", PASSWORD)];
     let other = [("address", &*address), ("name", "ivo"), ("password", PASSWORD)];
-    let (one, other) = tokio::join!(place.fill_in(&token, &one), place.fill_in(&token, &other));
+    let (one, other) =
+        tokio::join!(fixture.submit_setup_form(&token, &one), fixture.submit_setup_form(&token, &other));
     let mut statuses = [one.status, other.status];
     statuses.sort_unstable();
     assert_eq!(statuses, [303, 410]);
-    place.wait_until_ready().await;
+    fixture.wait_until_ready().await;
     let names = if one.status == 303 { ["eva", "ivo"] } else { ["ivo", "eva"] };
-    assert!(place.signs_in(names[0], PASSWORD).await && !place.signs_in(names[1], PASSWORD).await);
+    assert!(fixture.can_sign_in(names[0], PASSWORD).await && !fixture.can_sign_in(names[1], PASSWORD).await);
 }
 
 /// After a power cut at any moment, the server comes back with either the setup page or the complete node.
 #[tokio::test]
 async fn interrupted_setup_recovers_after_restart() {
-    let mut place = SetupFixture::new(&[]);
-    let token = place.serve();
-    let address = place.own_address();
+    let mut fixture = SetupFixture::new(&[]);
+    let token = fixture.serve();
+    let address = fixture.own_address();
     let fields = [("address", &*address), ("name", "eva"), ("password", PASSWORD)];
-    place.fill_in(&token, &fields).await.expect(303);
-    place.process = None; // Killed, perhaps before the node had a database.
-    let home = place.home();
+    fixture.submit_setup_form(&token, &fields).await.expect(303);
+    fixture.process = None; // Killed, perhaps before the node had a database.
+    let home = fixture.home();
     let back = |done: &str, names: &[&str]| {
         std::fs::remove_dir_all(home.join("data")).ok();
         std::fs::remove_file(home.join("identity.imports")).ok();
@@ -319,118 +322,121 @@ async fn interrupted_setup_recovers_after_restart() {
     };
     // Simulate a crash while the files were being moved into place.
     back("setup.done", &["users.toml", "identity.key"]);
-    place.serve_existing();
-    eventually("it serves", || std::net::TcpStream::connect(place.listen).is_ok());
-    place.wait_until_ready().await;
-    assert!(place.signs_in("eva", PASSWORD).await);
-    place.process = None;
+    fixture.serve_existing();
+    eventually("it serves", || std::net::TcpStream::connect(fixture.listen).is_ok());
+    fixture.wait_until_ready().await;
+    assert!(fixture.can_sign_in("eva", PASSWORD).await);
+    fixture.process = None;
     // Simulate a crash before all files were written.
     back("setup.new", &["users.toml", "identity.key", "symbolon.toml"]);
     for rest in ["identity.peers", "identity.cluster"] {
         std::fs::remove_file(home.join(rest)).ok();
     }
-    let token = place.serve();
-    place.get(&format!("{TOKEN}{token}")).await.expect(200);
+    let token = fixture.serve();
+    fixture.get(&format!("{SETUP_LINK_PREFIX}{token}")).await.expect(200);
 }
 
 #[tokio::test]
 async fn setup_keeps_the_address_from_the_environment() {
-    let mut place = SetupFixture::new(&[("SYMBOLON_ISSUER", "https://id.example.org")]);
-    let token = place.serve();
-    let page = body_text(&place.get(&format!("{TOKEN}{token}")).await.expect(200));
+    let mut fixture = SetupFixture::new(&[("SYMBOLON_ISSUER", "https://id.example.org")]);
+    let token = fixture.serve();
+    let page = body_text(&fixture.get(&format!("{SETUP_LINK_PREFIX}{token}")).await.expect(200));
     assert!(page.contains("value=\"https://id.example.org\"") && page.contains("readonly"), "{page}");
     let fields = [("address", "https://other.example"), ("name", "eva"), ("password", PASSWORD)];
-    place.fill_in(&token, &fields).await.expect(303);
-    place.wait_until_ready().await;
-    assert_eq!(place.issuer(), "https://id.example.org");
+    fixture.submit_setup_form(&token, &fields).await.expect(303);
+    fixture.wait_until_ready().await;
+    assert_eq!(fixture.issuer(), "https://id.example.org");
     // A command that another user of this machine runs lacks the server's environment.
-    let listed = symbolon(&["--config", &at(&place.home(), "symbolon.toml"), "user", "list"]);
+    let listed = symbolon(&["--config", &path_in(&fixture.home(), "symbolon.toml"), "user", "list"]);
     assert!(listed.status.success(), "{listed:?}");
 }
 
 #[tokio::test]
 async fn setup_takes_the_address_from_a_reverse_proxy() {
-    let mut place = SetupFixture::new(&[("SYMBOLON_HTTP__PROXIES", "127.0.0.1")]);
-    let token = place.serve();
-    let request = self::proxied_request(&place, &token);
-    let page = body_text(&place.send(request).await.expect(200));
+    let mut fixture = SetupFixture::new(&[("SYMBOLON_HTTP__PROXIES", "127.0.0.1")]);
+    let token = fixture.serve();
+    let request = self::proxied_request(&fixture, &token);
+    let page = body_text(&fixture.send(request).await.expect(200));
     assert!(page.contains("value=\"https://id.example.org\""), "{page}");
     assert!(page.contains("href=\"../ui/assets/symbolon.css\"") && page.contains("action=\"setup?token="), "{page}");
-    place.get("/ui/assets/symbolon.css").await.expect(200);
+    fixture.get("/ui/assets/symbolon.css").await.expect(200);
 }
 
-fn proxied_request(place: &SetupFixture, token: &str) -> Request<Full<Bytes>> {
-    let request = place.request("GET", &format!("{TOKEN}{token}"));
+fn proxied_request(fixture: &SetupFixture, token: &str) -> Request<Full<Bytes>> {
+    let request = fixture.request("GET", &format!("{SETUP_LINK_PREFIX}{token}"));
     let request = request.header("x-forwarded-proto", "https").header("x-forwarded-host", "ID.example.org:443");
     request.body(Full::default()).expect("a request")
 }
 
 #[tokio::test]
 async fn setup_keeps_an_existing_configuration() {
-    let mut place = SetupFixture::new(&[]);
+    let mut fixture = SetupFixture::new(&[]);
     // systemd passes the directory in this variable, and a unit may have several.
-    place.environment[0] = ("STATE_DIRECTORY", format!("{}:/nowhere", at(place.dir.path(), "node")));
-    let config = place.home().join("symbolon.toml");
+    fixture.environment[0] = ("STATE_DIRECTORY", format!("{}:/nowhere", path_in(fixture.dir.path(), "node")));
+    let config = fixture.home().join("symbolon.toml");
     let text = "[cluster]\nissuer = \"https://id.example.org\"\n";
     std::fs::write(&config, text).expect("our directory");
-    let (code, told) = place.run(&["serve"]);
+    let (code, told) = fixture.run(&["serve"]);
     assert!(code == Some(1) && told.contains("file = \"users.toml\""), "{told}");
     let text = format!("{text}[users]\nfile = \"people.toml\"\n");
     std::fs::write(&config, &text).expect("our directory");
-    let token = place.serve();
-    place.fill_in(&token, &[("name", "eva"), ("password", PASSWORD)]).await.expect(303);
-    place.wait_until_ready().await;
-    assert!(place.signs_in("eva", PASSWORD).await);
+    let token = fixture.serve();
+    fixture.submit_setup_form(&token, &[("name", "eva"), ("password", PASSWORD)]).await.expect(303);
+    fixture.wait_until_ready().await;
+    assert!(fixture.can_sign_in("eva", PASSWORD).await);
     assert_eq!(std::fs::read_to_string(&config).expect("it is there"), text);
 }
 
 #[test]
 fn setup_does_not_modify_a_nonempty_directory() {
-    let place = SetupFixture::new(&[]);
-    std::fs::write(place.home().join("notes.txt"), "mine").expect("our directory");
-    let (code, told) = place.run(&["serve"]);
+    let fixture = SetupFixture::new(&[]);
+    std::fs::write(fixture.home().join("notes.txt"), "mine").expect("our directory");
+    let (code, told) = fixture.run(&["serve"]);
     assert!(code == Some(2) && told.contains("notes.txt"), "{told}");
     // A node that lost its configuration is still a node.
-    std::fs::remove_file(place.home().join("notes.txt")).expect("it is there");
-    std::fs::write(place.home().join("identity.key"), "lost its friends").expect("our directory");
-    let (code, told) = place.run(&["serve"]);
+    std::fs::remove_file(fixture.home().join("notes.txt")).expect("it is there");
+    std::fs::write(fixture.home().join("identity.key"), "lost its friends").expect("our directory");
+    let (code, told) = fixture.run(&["serve"]);
     assert!(code == Some(2) && told.contains("identity.key"), "{told}");
-    let missing = place.run(&["serve", "--config", &at(&place.home(), "symbolon.toml")]);
+    let missing = fixture.run(&["serve", "--config", &path_in(&fixture.home(), "symbolon.toml")]);
     assert!(missing.0 == Some(2) && missing.1.contains("cannot be read"), "{missing:?}");
 }
 
 #[tokio::test]
 async fn offline_commands_refuse_a_directory_while_a_server_waits_for_setup_in_it() {
-    let mut place = SetupFixture::new(&[]);
-    let (home, backup) = (at(place.dir.path(), "node"), at(place.dir.path(), "node.tar"));
-    let key = at(place.dir.path(), "key");
+    let mut fixture = SetupFixture::new(&[]);
+    let (home, backup) = (path_in(fixture.dir.path(), "node"), path_in(fixture.dir.path(), "node.tar"));
+    let key = path_in(fixture.dir.path(), "key");
     std::fs::write(&key, "a passphrase for the backup").expect("our directory");
     std::fs::set_permissions(&key, Permissions::from_mode(0o600)).expect("our file");
-    let token = place.serve();
-    let address = place.own_address();
-    place.fill_in(&token, &[("address", &*address), ("name", "eva"), ("password", PASSWORD)]).await.expect(303);
-    place.wait_until_ready().await;
-    let (code, output) = place.run(&["backup", &backup, "--key-file", &key]);
+    let token = fixture.serve();
+    let address = fixture.own_address();
+    fixture
+        .submit_setup_form(&token, &[("address", &*address), ("name", "eva"), ("password", PASSWORD)])
+        .await
+        .expect(303);
+    fixture.wait_until_ready().await;
+    let (code, output) = fixture.run(&["backup", &backup, "--key-file", &key]);
     assert_eq!(code, Some(0), "{output}");
 
     // The machine is reinstalled, and its service waits for setup.
-    place.process = None;
+    fixture.process = None;
     std::fs::remove_dir_all(&home).expect("our directory");
-    place.serve();
+    fixture.serve();
     let restore = ["restore", &backup, "--key-file", &key, "--force"];
     for (command, expected) in [(&restore[..], 1), (&[&restore[..], &[&*home]].concat(), 1), (&["init", &home], 2)] {
-        let (code, output) = place.run(command);
+        let (code, output) = fixture.run(command);
         assert!(code == Some(expected) && output.contains("stop it first"), "{command:?}: {output}");
-        assert!(!place.home().join("identity.key").exists(), "{command:?}");
+        assert!(!fixture.home().join("identity.key").exists(), "{command:?}");
     }
 
-    place.process = None;
-    let (code, output) = place.run(&restore);
+    fixture.process = None;
+    let (code, output) = fixture.run(&restore);
     assert_eq!(code, Some(0), "{output}");
-    place.serve_existing();
-    eventually("it serves", || std::net::TcpStream::connect(place.listen).is_ok());
-    place.wait_until_ready().await;
-    assert!(place.signs_in("eva", PASSWORD).await);
+    fixture.serve_existing();
+    eventually("it serves", || std::net::TcpStream::connect(fixture.listen).is_ok());
+    fixture.wait_until_ready().await;
+    assert!(fixture.can_sign_in("eva", PASSWORD).await);
 }
 
 #[tokio::test]
@@ -438,10 +444,13 @@ async fn the_first_invitation_makes_the_cluster_key_and_another_directory_joins(
     let mut first = SetupFixture::new(&[]);
     let token = first.serve();
     let address = first.own_address();
-    first.fill_in(&token, &[("address", &*address), ("name", "eva"), ("password", PASSWORD)]).await.expect(303);
+    first
+        .submit_setup_form(&token, &[("address", &*address), ("name", "eva"), ("password", PASSWORD)])
+        .await
+        .expect(303);
     first.wait_until_ready().await;
-    let config = at(&first.home(), "symbolon.toml");
-    let invite = || with_input(&["--config", &config, "node", "invite"], "");
+    let config = path_in(&first.home(), "symbolon.toml");
+    let invite = || run_with_input(&["--config", &config, "node", "invite"], "");
     let made = invite();
     let (invitation, told) = (String::from_utf8_lossy(&made.stdout), String::from_utf8_lossy(&made.stderr));
     assert!(made.status.success() && told.contains("The cluster key is "), "{told}");
@@ -462,18 +471,18 @@ async fn the_first_invitation_makes_the_cluster_key_and_another_directory_joins(
     eventually("it joins", || std::net::TcpStream::connect(second.listen).is_ok());
     second.wait_until_ready().await;
     assert_eq!(second.issuer(), address);
-    assert!(second.signs_in("eva", PASSWORD).await, "the cluster's users are its own");
+    assert!(second.can_sign_in("eva", PASSWORD).await, "the cluster's users are its own");
     let (_, listed) = first.run(&["node", "list"]);
     assert_eq!(listed.matches("member").count(), 2, "{listed}");
     // The cluster key works: it readmits all members.
     let key =
         told.split("The cluster key is ").nth(1).and_then(|rest| rest.split_whitespace().next()).expect("a key");
-    let renewed = with_input(&["--config", &config, "node", "renew"], &format!("{key}\n"));
+    let renewed = run_with_input(&["--config", &config, "node", "renew"], &format!("{key}\n"));
     assert!(renewed.status.success(), "{}", String::from_utf8_lossy(&renewed.stderr));
 }
 
 /// Programs that stand in for those of a packaged machine. `tee` writes into a file beside them.
-const PROGRAMS: [(&str, &str); 4] = [
+const STUB_PROGRAMS: [(&str, &str); 4] = [
     ("sudo", "exec \"$@\""),
     ("tee", "exec cat >> \"$(dirname \"$0\")/variables\""),
     ("systemctl", "exec echo \"$@\""),
@@ -482,10 +491,10 @@ const PROGRAMS: [(&str, &str); 4] = [
 
 impl SetupFixture {
     /// Builds a shell invocation of a command that was copied from a page.
-    fn paste(&self, command: &str) -> Command {
+    fn shell_command(&self, command: &str) -> Command {
         let bin = self.dir.path().join("bin");
         std::fs::create_dir_all(&bin).expect("our directory");
-        for (name, script) in PROGRAMS {
+        for (name, script) in STUB_PROGRAMS {
             let path = bin.join(name);
             std::fs::write(&path, format!("#!/bin/sh\n{script}\n")).expect("our directory");
             std::fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("it is ours");
@@ -501,7 +510,7 @@ impl SetupFixture {
 }
 
 /// The commands on a page, as a browser shows them.
-fn commands(page: &str) -> Vec<String> {
+fn commands_on_page(page: &str) -> Vec<String> {
     let signs = [("&#34;", "\""), ("&#39;", "'"), ("&#60;", "<"), ("&#62;", ">"), ("&#38;", "&")];
     let plain = |text: &str| signs.iter().fold(text.to_owned(), |text, (from, to)| text.replace(from, to));
     let codes = page.split("<code").skip(1).filter_map(|rest| rest.split_once('>')?.1.split("</code>").next());
@@ -513,36 +522,39 @@ async fn commands_copied_from_the_page_add_a_second_node() {
     let mut first = SetupFixture::new(&[]);
     let token = first.serve();
     let address = first.own_address();
-    first.fill_in(&token, &[("address", &*address), ("name", "eva"), ("password", PASSWORD)]).await.expect(303);
+    first
+        .submit_setup_form(&token, &[("address", &*address), ("name", "eva"), ("password", PASSWORD)])
+        .await
+        .expect(303);
     first.wait_until_ready().await;
     let form = serde_urlencoded::to_string([("username", "eva"), ("password", PASSWORD)]).expect("text");
-    let request = first.request("POST", "/ui/sign-in").header(CONTENT_TYPE, FORM);
+    let request = first.request("POST", "/ui/sign-in").header(CONTENT_TYPE, FORM_CONTENT_TYPE);
     let signed_in = first.send(request.body(Full::from(form)).expect("a request")).await.expect(200);
     let cookies =
         signed_in.headers.get_all("set-cookie").iter().filter_map(|set| set.to_str().ok()?.split(';').next());
     let cookies = cookies.collect::<Vec<_>>().join("; ");
     let open = async |method: &str, path: &str| {
         let request = first.request(method, path).header("cookie", &cookies).header("origin", &address);
-        let request = request.header(CONTENT_TYPE, FORM).body(Full::default()).expect("a request");
+        let request = request.header(CONTENT_TYPE, FORM_CONTENT_TYPE).body(Full::default()).expect("a request");
         body_text(&first.send(request).await.expect(200))
     };
     let page = async |method: &str| open(method, "/ui/nodes/invite").await;
     let has_open_invitation = async || open("GET", "/ui/nodes").await.contains("id=\"invitations\"");
 
     // The first command makes the cluster key, and from then on the page shows the other commands.
-    let [command] = &commands(&page("GET").await)[..] else { panic!("one command makes the cluster key") };
-    let made = first.paste(command).output().expect("there is a shell");
+    let [command] = &commands_on_page(&page("GET").await)[..] else { panic!("one command makes the cluster key") };
+    let made = first.shell_command(command).output().expect("there is a shell");
     assert!(String::from_utf8_lossy(&made.stdout).contains("The cluster key is "), "{command}: {made:?}");
     assert!(!has_open_invitation().await);
-    let again = first.paste(command).output().expect("there is a shell");
+    let again = first.shell_command(command).output().expect("there is a shell");
     assert!(again.status.code() == Some(1) && again.stdout.is_empty(), "the key is never replaced: {again:?}");
     assert!(page("GET").await.contains("Create invitation"));
 
     let mut second = SetupFixture::new(&[]);
-    let all = commands(&page("POST").await);
+    let all = commands_on_page(&page("POST").await);
     assert!(has_open_invitation().await);
     let by_package = all.iter().find(|command| command.contains("/etc/default/symbolon")).expect("there is one");
-    let done = second.paste(by_package).output().expect("there is a shell");
+    let done = second.shell_command(by_package).output().expect("there is a shell");
     assert_eq!(String::from_utf8_lossy(&done.stdout), "restart symbolon\n", "{by_package}: {done:?}");
     let variables = std::fs::read_to_string(second.dir.path().join("bin/variables")).expect("tee wrote it");
     let [reached, join] = &variables.lines().collect::<Vec<_>>()[..] else { panic!("{variables}") };
@@ -552,20 +564,20 @@ async fn commands_copied_from_the_page_add_a_second_node() {
     second.serve_existing();
     eventually("it joins", || std::net::TcpStream::connect(second.listen).is_ok());
     second.wait_until_ready().await;
-    assert!(second.signs_in("eva", PASSWORD).await, "the cluster's users are its own");
+    assert!(second.can_sign_in("eva", PASSWORD).await, "the cluster's users are its own");
     assert!(!has_open_invitation().await, "the only invitation was used");
 
     // The command for the bare binary names a fixed port, which may be in use on this machine.
     let mut third = SetupFixture::new(&[]);
-    let all = commands(&page("POST").await);
+    let all = commands_on_page(&page("POST").await);
     let by_program = all[0].replace(":8443", "");
     assert!(by_program.starts_with("symbolon serve --listen "), "this node runs in the same way: {by_program}");
-    let mut command = third.paste(&format!("exec {by_program}"));
+    let mut command = third.shell_command(&format!("exec {by_program}"));
     third.process =
-        Some(Process(command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("there is a shell")));
+        Some(ChildGuard(command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("there is a shell")));
     eventually("it joins", || std::net::TcpStream::connect(third.listen).is_ok());
     third.wait_until_ready().await;
-    assert!(third.signs_in("eva", PASSWORD).await, "the cluster's users are its own");
+    assert!(third.can_sign_in("eva", PASSWORD).await, "the cluster's users are its own");
 
     // A node that leaves stays listed, in the console as in `symbolon status`.
     assert_eq!(second.run(&["node", "leave", "--yes"]).0, Some(0));

@@ -23,20 +23,20 @@ fn verify(token: &str, set: &JwkSet, audience: &str) -> jsonwebtoken::errors::Re
     decode(token, &DecodingKey::from_jwk(jwk)?, &validation)
 }
 
-fn published(world: &World) -> JwkSet {
+fn published_jwks(world: &World) -> JwkSet {
     serde_json::from_value(jwks(&world.view, NOW)).expect("a JWK set")
 }
 
 #[test]
 fn a_resource_server_needs_the_key_set_alone() {
     let mut world = World::new();
-    let before = world.issued("scope=read").access_token;
+    let before = world.issue_token("scope=read").access_token;
     let old = world.keys[0].published.kid.clone();
     world.sign_with_new_key();
-    world.restage(&old, KeyStage::Retiring(NOW.after(std::time::Duration::from_secs(60))));
-    let after = world.issued("").access_token;
+    world.set_key_stage(&old, KeyStage::Retiring(NOW.after(std::time::Duration::from_secs(60))));
+    let after = world.issue_token("").access_token;
 
-    let set = published(&world);
+    let set = published_jwks(&world);
     assert_eq!(set.keys.len(), 2);
     for token in [before, after] {
         let TokenData { header, claims, .. } = verify(&token, &set, ISSUER).expect("a good token");
@@ -48,8 +48,8 @@ fn a_resource_server_needs_the_key_set_alone() {
 #[test]
 fn modified_token_or_wrong_audience_is_rejected() {
     let world = World::new();
-    let token = world.issued("").access_token;
-    let set = published(&world);
+    let token = world.issue_token("").access_token;
+    let set = published_jwks(&world);
     let wrong = verify(&token, &set, "https://other.example").expect_err("another audience");
     assert!(matches!(wrong.kind(), ErrorKind::InvalidAudience));
     let (signed, signature) = token.rsplit_once('.').expect("three parts");
@@ -62,7 +62,7 @@ fn modified_token_or_wrong_audience_is_rejected() {
 #[test]
 fn library_computes_the_same_key_ids() {
     let world = World::new();
-    for key in published(&world).keys {
+    for key in published_jwks(&world).keys {
         let thumbprint = key.thumbprint(jsonwebtoken::jwk::ThumbprintHash::SHA256).expect("a thumbprint");
         assert_eq!(Some(thumbprint), key.common.key_id);
     }

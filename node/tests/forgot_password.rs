@@ -1,5 +1,5 @@
-//! Self-service password reset: the page is the same for all names, and the mail goes to the verified address of people
-//! who may reset their own password.
+//! Tests self-service password reset: the page is the same for all names, and the email is sent only to the verified
+//! address of a user who may reset their own password.
 
 use http_body_util::Full;
 use hyper::Request;
@@ -8,13 +8,13 @@ use tokio::time::{Duration, sleep, timeout};
 
 use crate::common::browser::{Browser, ISSUER};
 use crate::common::smtp::{PLAIN, ReceivedMail, Smtp};
-use crate::common::{self, FORM, TestNode, TestResponse, directory};
+use crate::common::{self, FORM_CONTENT_TYPE, TestNode, TestResponse, init_node_dir};
 
 const PAGE: &str = "/ui/forgot-password";
 
 /// A node with a mail server, and alice signed in.
-async fn world(more: &[(&str, &str)]) -> (TestNode, Smtp) {
-    let dir = directory();
+async fn start_node(more: &[(&str, &str)]) -> (TestNode, Smtp) {
+    let dir = init_node_dir();
     let server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let url = server.url();
     let mail = [
@@ -28,7 +28,7 @@ async fn world(more: &[(&str, &str)]) -> (TestNode, Smtp) {
     (world, server)
 }
 
-async fn add(world: &TestNode, user: &str, profile: Value) {
+async fn add_user(world: &TestNode, user: &str, profile: Value) {
     let mut body = json!({ "username": user, "email": format!("{user}@example.org"), "email_verified": true });
     body.as_object_mut().expect("an object").extend(profile.as_object().expect("an object").clone());
     world.json("POST", "/api/admin/users", Some(body)).await.expect(201);
@@ -37,7 +37,7 @@ async fn add(world: &TestNode, user: &str, profile: Value) {
 /// Sends the form of the page, in a browser that reads this language.
 async fn request_reset(world: &TestNode, name: &str, language: &str) -> TestResponse {
     let form = serde_urlencoded::to_string([("request", "to=/ui/account"), ("username", name)]).expect("pairs");
-    let request = Request::post(PAGE).header("content-type", FORM).header("accept-language", language);
+    let request = Request::post(PAGE).header("content-type", FORM_CONTENT_TYPE).header("accept-language", language);
     let request = request.header("origin", world.settings.issuer.clone());
     world.send(request.body(Full::from(form)).expect("a request")).await
 }
@@ -50,8 +50,8 @@ fn text(answer: &TestResponse) -> String {
 async fn audited_requests(world: &TestNode, count: usize) -> Vec<(String, String)> {
     let told = async {
         loop {
-            let trail = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
-            let lines = trail["lines"].as_array().expect("lines").iter();
+            let audit_log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
+            let lines = audit_log["lines"].as_array().expect("lines").iter();
             let ours: Vec<&Value> = lines.filter(|line| line["action"] == "forgot_password").collect();
             if ours.len() >= count {
                 let text = |line: &Value, name: &str| line[name].as_str().unwrap_or_default().to_owned();
@@ -65,14 +65,14 @@ async fn audited_requests(world: &TestNode, count: usize) -> Vec<(String, String
 
 #[tokio::test]
 async fn user_receives_a_reset_link_by_mail() {
-    let (world, mut server) = world(&[]).await;
-    add(&world, "eva", json!({ "password": "a long enough one", "name": "Eva" })).await;
+    let (world, mut server) = start_node(&[]).await;
+    add_user(&world, "eva", json!({ "password": "a long enough one", "name": "Eva" })).await;
     let page = text(&world.get("/ui/sign-in?to=/ui/account").await.expect(200));
     assert!(page.contains("<a href=\"/ui/forgot-password?to=/ui/account\">Forgot your password?</a>"), "{page}");
     let page = text(&world.get("/ui/forgot-password?to=/ui/account").await.expect(200));
     assert!(page.contains("name=\"request\" value=\"to=/ui/account\""), "{page}");
     request_reset(&world, " EVA@example.org ", "").await.expect(200);
-    let arrived = server.next().await;
+    let arrived = server.next_mail().await;
     assert_eq!(
         (&*arrived.to, &*arrived.header("Subject")),
         ("TO:<eva@example.org>", "Reset your password for Example")
@@ -91,12 +91,12 @@ async fn user_receives_a_reset_link_by_mail() {
 /// Only an administrator can reset an administrator's password. Nobody can tell from outside for whom a mail was sent.
 #[tokio::test]
 async fn page_does_not_reveal_which_accounts_exist() {
-    let (world, mut server) = world(&[]).await;
+    let (world, mut server) = start_node(&[]).await;
     let password = "a long enough one";
-    add(&world, "eva", json!({ "password": password })).await;
-    add(&world, "dora", json!({ "password": password, "email_verified": false })).await;
-    add(&world, "gone", json!({ "password": password })).await;
-    add(&world, "chief", json!({ "password": password, "groups": ["admins"] })).await;
+    add_user(&world, "eva", json!({ "password": password })).await;
+    add_user(&world, "dora", json!({ "password": password, "email_verified": false })).await;
+    add_user(&world, "gone", json!({ "password": password })).await;
+    add_user(&world, "chief", json!({ "password": password, "groups": ["admins"] })).await;
     world.json("PUT", "/api/admin/users/gone/disabled", None).await.expect(204);
     let names = ["eva", "dora", "gone", "chief", "nobody", "hunter2"];
     let mut pages = Vec::new();
@@ -112,14 +112,14 @@ async fn page_does_not_reveal_which_accounts_exist() {
     let subjects: Vec<&str> = told.iter().map(|(subject, _)| subject.as_str()).collect();
     assert_eq!(subjects, ["", "", "chief", "dora", "eva", "gone"], "what was typed for nobody is written nowhere");
     assert!(told.iter().all(|(subject, refused)| refused.is_empty() == (subject == "eva")), "{told:?}");
-    assert_eq!(server.next().await.to, "TO:<eva@example.org>");
+    assert_eq!(server.next_mail().await.to, "TO:<eva@example.org>");
     assert!(server.is_empty());
 }
 
 #[tokio::test]
 async fn reset_mails_are_limited_per_user_across_aliases() {
-    let (world, mut server) = world(&[("SYMBOLON_HTTP__DIRECT", "true")]).await;
-    add(&world, "eva", json!({ "password": "a long enough one" })).await;
+    let (world, mut server) = start_node(&[("SYMBOLON_HTTP__DIRECT", "true")]).await;
+    add_user(&world, "eva", json!({ "password": "a long enough one" })).await;
     let names = ["eva", "EVA", "eva@example.org", "Eva ", "eva"];
     for name in names {
         request_reset(&world, name, "").await.expect(200);
@@ -130,7 +130,7 @@ async fn reset_mails_are_limited_per_user_across_aliases() {
         .filter(|(_, refused)| refused.contains("too many password reset emails"));
     assert_eq!(refused.count(), 2);
     for _ in 0..3 {
-        server.next().await;
+        server.next_mail().await;
     }
     assert!(server.is_empty());
     // A caller who asks for many names is rate-limited, whether or not the names exist.
@@ -147,20 +147,20 @@ async fn mails_escape_names_and_use_the_language_of_the_recipient() {
     let german = dir.path().join("de.toml");
     let words = "[mail]\nnew_password = \"Neues Passwort für {place}\"\ngreeting = \"Hallo {name}!\"\n";
     std::fs::write(&german, words).expect("our directory");
-    let (world, mut server) = world(&[("SYMBOLON_PAGES__TEXTS", &german.display().to_string())]).await;
+    let (world, mut server) = start_node(&[("SYMBOLON_PAGES__TEXTS", &german.display().to_string())]).await;
     let odd = format!("Eva <script>\"&\u{2028}Bcc: all@example.org\u{2028}Müller {}", "x".repeat(190));
     let password = "a long enough one";
-    add(&world, "eva", json!({ "password": password, "name": odd })).await;
-    add(&world, "jan", json!({ "password": password, "name": "Jan", "locale": "de_CH" })).await;
+    add_user(&world, "eva", json!({ "password": password, "name": odd })).await;
+    add_user(&world, "jan", json!({ "password": password, "name": "Jan", "locale": "de_CH" })).await;
     request_reset(&world, "eva", "it, de;q=0.5").await.expect(200);
-    let arrived: ReceivedMail = server.next().await;
+    let arrived: ReceivedMail = server.next_mail().await;
     assert!(arrived.header("Bcc").is_empty(), "{arrived:?}");
     let [plain, html] = arrived.parts();
     let greeting = "Hallo Eva <script>\"& Bcc: all@example.org Müller xxx";
     assert!(plain.starts_with(greeting) && plain.lines().next().expect("a line").len() < 130, "{plain}");
     assert!(html.contains("lang=\"de\"") && html.contains("Hallo Eva &#60;script&#62;&#34;&#38; Bcc:"), "{html}");
     request_reset(&world, "jan", "en").await.expect(200);
-    let arrived = server.next().await;
+    let arrived = server.next_mail().await;
     assert!(
         arrived.header("Subject").starts_with("=?utf-8?") && arrived.parts()[0].starts_with("Hallo Jan!"),
         "{arrived:?}"
@@ -171,20 +171,20 @@ async fn mails_escape_names_and_use_the_language_of_the_recipient() {
 /// become one.
 #[tokio::test]
 async fn users_receive_invitations_by_mail() {
-    let (world, mut server) = world(&[]).await;
-    add(&world, "eva", json!({ "email_verified": null })).await;
-    add(&world, "dora", json!({ "email_verified": false })).await;
-    add(&world, "chief", json!({ "groups": ["admins"] })).await;
+    let (world, mut server) = start_node(&[]).await;
+    add_user(&world, "eva", json!({ "email_verified": null })).await;
+    add_user(&world, "dora", json!({ "email_verified": false })).await;
+    add_user(&world, "chief", json!({ "groups": ["admins"] })).await;
     let make = async |what: &str| {
-        let made = world.json("POST", &format!("/api/admin/users/{what}"), None).await.expect(201).json();
-        (made["mailed_to"].as_str().map(str::to_owned), made["link"].as_str().expect("a link").to_owned())
+        let created = world.json("POST", &format!("/api/admin/users/{what}"), None).await.expect(201).json();
+        (created["mailed_to"].as_str().map(str::to_owned), created["link"].as_str().expect("a link").to_owned())
     };
     for (what, subject) in
         [("eva/invitation", "Your account at Example"), ("eva/reset", "Reset your password for Example")]
     {
         let (mailed_to, link) = make(what).await;
         assert_eq!(mailed_to.as_deref(), Some("eva@example.org"));
-        let arrived = server.next().await;
+        let arrived = server.next_mail().await;
         assert_eq!((&*arrived.to, &*arrived.header("Subject")), ("TO:<eva@example.org>", subject));
         let begin = format!("{}/ui/link/", world.settings.issuer);
         assert!(arrived.parts().iter().all(|part| part.contains(&begin) && !part.contains(&link)), "{arrived:?}");
@@ -197,17 +197,18 @@ async fn users_receive_invitations_by_mail() {
 
 #[tokio::test]
 async fn using_a_mailed_link_enables_sign_in_by_email_address() {
-    let (world, mut server) = world(&[("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
+    let (world, mut server) = start_node(&[("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
     let is_confirmed = async |user: &str| {
         let user = world.json("GET", &format!("/api/admin/users/{user}"), None).await.expect(200).json();
         user["email_verified"] == true
     };
     for (user, is_by_mail) in [("eva", true), ("dora", false)] {
-        add(&world, user, json!({ "email_verified": null })).await;
-        let made = world.json("POST", &format!("/api/admin/users/{user}/invitation"), None).await.expect(201).json();
-        let [mail, _] = server.next().await.parts();
+        add_user(&world, user, json!({ "email_verified": null })).await;
+        let created =
+            world.json("POST", &format!("/api/admin/users/{user}/invitation"), None).await.expect(201).json();
+        let [mail, _] = server.next_mail().await.parts();
         let mailed = mail.split_whitespace().find(|word| word.contains("/ui/link/")).expect("a link");
-        let link = if is_by_mail { mailed } else { made["link"].as_str().expect("a link") };
+        let link = if is_by_mail { mailed } else { created["link"].as_str().expect("a link") };
         let mut browser = Browser::new(&world);
         browser.get(link.strip_prefix(ISSUER).expect("at the issuer")).await.expect(303);
         browser.get("/ui/link").await.expect(200);
@@ -220,10 +221,10 @@ async fn using_a_mailed_link_enables_sign_in_by_email_address() {
 }
 
 #[tokio::test]
-async fn without_mail_the_sign_in_page_says_whom_to_ask() {
+async fn sign_in_page_without_mail_shows_help_contact() {
     let page = async |help: &str| {
         let world =
-            TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_PAGES__HELP", help)])
+            TestNode::start_in(init_node_dir(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_PAGES__HELP", help)])
                 .await;
         let moved = world.get("/ui/forgot-password?to=/ui/account").await.expect(303);
         assert_eq!(moved.header("location"), "/ui/sign-in?to=/ui/account");

@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use symbolon_core::login::{CreateAppPassword, OpenSession};
 use symbolon_core::request::Actor;
 
-use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::{TEST_TIMEOUT, TestNode, TestResponse, directory};
+use crate::common::browser::{Browser, ISSUER, form_value, html};
+use crate::common::{TEST_TIMEOUT, TestNode, TestResponse, init_node_dir};
 
 const CHECK: &str = "/forward-auth/wiki/check";
 const WIKI: &str = "https://wiki.example";
@@ -19,9 +19,9 @@ const PASSWORD: &str = "tundra violin oboe 47";
 const NAVIGATE: (&str, &str) = ("sec-fetch-mode", "navigate");
 
 /// A node with the app `wiki` for the group `crew`, and its member eva.
-async fn world(issuer: &str) -> TestNode {
+async fn start_node(issuer: &str) -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", issuer)];
-    let world = TestNode::start_in(directory(), &options).await;
+    let world = TestNode::start_in(init_node_dir(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/groups/crew", Some(json!({}))).await.expect(200);
     let mut eva = json!({ "username": "eva", "name": "Éva 李", "password": PASSWORD, "groups": ["crew"] });
@@ -39,7 +39,7 @@ async fn add_wiki(world: &TestNode) {
 }
 
 /// Sends what a proxy would for a page of the wiki. `headers` add to the forwarded headers, or replace them.
-async fn proxy(world: &TestNode, path: &str, cookie: &str, headers: &[(&str, &str)]) -> TestResponse {
+async fn proxy_request(world: &TestNode, path: &str, cookie: &str, headers: &[(&str, &str)]) -> TestResponse {
     let forwarded = [
         ("x-forwarded-proto", "https"),
         ("x-forwarded-host", "wiki.example"),
@@ -54,8 +54,8 @@ async fn proxy(world: &TestNode, path: &str, cookie: &str, headers: &[(&str, &st
     world.send(request.body(Full::default()).expect("a request")).await
 }
 
-async fn result(world: &TestNode, cookie: &str, headers: &[(&str, &str)]) -> String {
-    let answer = proxy(world, CHECK, cookie, headers).await;
+async fn check_outcome(world: &TestNode, cookie: &str, headers: &[(&str, &str)]) -> String {
+    let answer = proxy_request(world, CHECK, cookie, headers).await;
     format!("{} {}", answer.status, answer.header("symbolon-result"))
 }
 
@@ -63,7 +63,7 @@ fn cookie(answer: &TestResponse) -> String {
     answer.header("set-cookie").split(';').next().expect("a pair").to_owned()
 }
 
-fn after<'a>(answer: &'a TestResponse, prefix: &str) -> &'a str {
+fn location_after<'a>(answer: &'a TestResponse, prefix: &str) -> &'a str {
     answer.header("location").strip_prefix(prefix).unwrap_or_else(|| panic!("{answer:?}"))
 }
 
@@ -74,13 +74,13 @@ async fn signed_in(world: &TestNode) -> Browser<'_> {
 }
 
 /// Returns the site's cookie for a browser that is signed in at the issuer.
-async fn open(browser: &mut Browser<'_>) -> String {
-    let started = proxy(browser.world, CHECK, "", &[NAVIGATE]).await.expect(303);
-    let back = browser.get(after(&started, ISSUER)).await.expect(303);
-    cookie(&proxy(browser.world, after(&back, WIKI), &cookie(&started), &[]).await.expect(303))
+async fn obtain_site_cookie(browser: &mut Browser<'_>) -> String {
+    let started = proxy_request(browser.world, CHECK, "", &[NAVIGATE]).await.expect(303);
+    let back = browser.get(location_after(&started, ISSUER)).await.expect(303);
+    cookie(&proxy_request(browser.world, location_after(&back, WIKI), &cookie(&started), &[]).await.expect(303))
 }
 
-async fn audit(world: &TestNode, is_wanted: impl Fn(&Value) -> bool) -> usize {
+async fn count_audit_entries(world: &TestNode, is_wanted: impl Fn(&Value) -> bool) -> usize {
     let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
     log["lines"].as_array().expect("lines").iter().filter(|line| is_wanted(line)).count()
 }
@@ -88,37 +88,42 @@ async fn audit(world: &TestNode, is_wanted: impl Fn(&Value) -> bool) -> usize {
 #[tokio::test]
 async fn user_signs_in_on_the_issuer_with_a_path_and_reaches_the_app_under_her_name() {
     let issuer = format!("{ISSUER}/auth");
-    let world = world(&issuer).await;
-    let started = proxy(&world, "/forward-auth/wiki/status", "", &[("accept", "text/html")]).await.expect(401);
+    let world = start_node(&issuer).await;
+    let started =
+        proxy_request(&world, "/forward-auth/wiki/status", "", &[("accept", "text/html")]).await.expect(401);
     assert_eq!(started.headers.get_all("set-cookie").iter().count(), 1);
     let mut eva = Browser::new(&world);
-    let redirect = eva.get(after(&started, &issuer)).await.expect(303);
-    let page = html(&eva.get(after(&redirect, "/auth")).await.expect(200));
+    let redirect = eva.get(location_after(&started, &issuer)).await.expect(303);
+    let page = html(&eva.get(location_after(&redirect, "/auth")).await.expect(200));
     assert!(page.contains("Wiki") && !page.contains("id=\"refuse\""), "{page}");
-    let request = value(&page, "request").replace("&#38;", "&").replace("&amp;", "&");
+    let request = form_value(&page, "request").replace("&#38;", "&").replace("&amp;", "&");
     let form = [("request", request.as_str()), ("username", "eva"), ("password", PASSWORD)];
     eva.post("/ui/sign-in", &form).await.expect(200);
     let back = eva.get(&format!("/authorize?{request}")).await.expect(303);
 
-    let elsewhere = proxy(&world, after(&back, WIKI), "", &[]).await.expect(303);
-    let page = html(&eva.get(after(&elsewhere, &issuer)).await.expect(400));
+    let elsewhere = proxy_request(&world, location_after(&back, WIKI), "", &[]).await.expect(303);
+    let page = html(&eva.get(location_after(&elsewhere, &issuer)).await.expect(400));
     assert!(page.contains("href=\"https://wiki.example/\""), "{page}");
     let page = html(&eva.get("/ui/sign-in/expired?site=https://evil.example").await.expect(400));
     assert!(!page.contains("evil"), "{page}");
 
-    let done = proxy(&world, after(&back, WIKI), &cookie(&started), &[]).await.expect(303);
-    assert_eq!(after(&done, WIKI), "/page?a=1");
+    let done = proxy_request(&world, location_after(&back, WIKI), &cookie(&started), &[]).await.expect(303);
+    assert_eq!(location_after(&done, WIKI), "/page?a=1");
     let set = done.header("set-cookie");
     assert!(set.starts_with("__Host-symbolon_site=") && set.ends_with("; Secure; Path=/"), "{set}");
-    let admitted =
-        proxy(&world, &format!("{CHECK}/page?a=1"), &format!("ü=ü; {}", cookie(&done)), &[]).await.expect(200);
+    let admitted = proxy_request(&world, &format!("{CHECK}/page?a=1"), &format!("ü=ü; {}", cookie(&done)), &[])
+        .await
+        .expect(200);
     for (name, expected) in [("user", "eva"), ("name", "Éva 李"), ("email", "eva@example.org"), ("groups", "crew")]
     {
         assert_eq!(admitted.headers[format!("remote-{name}")].as_bytes(), expected.as_bytes());
     }
 
     let listed = async {
-        while audit(&world, |line| line["action"] == "forward_auth" && line["actor"] == "user eva").await == 0 {
+        while count_audit_entries(&world, |line| line["action"] == "forward_auth" && line["actor"] == "user eva")
+            .await
+            == 0
+        {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
@@ -128,8 +133,8 @@ async fn user_signs_in_on_the_issuer_with_a_path_and_reaches_the_app_under_her_n
 
 #[tokio::test]
 async fn each_kind_of_request_gets_its_result() {
-    let world = world(ISSUER).await;
-    let cookie = open(&mut signed_in(&world).await).await;
+    let world = start_node(ISSUER).await;
+    let cookie = obtain_site_cookie(&mut signed_in(&world).await).await;
     let (post, socket) = (("x-forwarded-method", "POST"), ("sec-websocket-key", "AA"));
     let (own, foreign) = (("origin", WIKI), ("origin", "https://blog.wiki.example"));
     let (worker, page) = (("sec-fetch-mode", "same-origin"), ("upgrade-insecure-requests", "1"));
@@ -166,46 +171,46 @@ async fn each_kind_of_request_gets_its_result() {
         (&[("cookie", "__Host-symbolon_site=AAAA"), NAVIGATE], "303 sign_in"),
     ];
     for (headers, expected) in cases {
-        assert_eq!(result(&world, &cookie, headers).await, *expected, "{headers:?}");
+        assert_eq!(check_outcome(&world, &cookie, headers).await, *expected, "{headers:?}");
     }
     assert_eq!(world.get(CHECK).await.expect(403).header("symbolon-result"), "bad_request");
-    let unknown = proxy(&world, "/forward-auth/other/check", &cookie, &[]).await.expect(403);
+    let unknown = proxy_request(&world, "/forward-auth/other/check", &cookie, &[]).await.expect(403);
     assert_eq!(unknown.header("symbolon-result"), "unknown_app");
     for (headers, has_challenge) in [(&[][..], true), (&[("sec-fetch-mode", "cors")][..], false)] {
-        let answer = proxy(&world, CHECK, "", headers).await.expect(401);
+        let answer = proxy_request(&world, CHECK, "", headers).await.expect(401);
         assert_eq!(answer.header("www-authenticate").starts_with("Basic"), has_challenge);
     }
     let second = format!("{cookie}; b=2");
     let mixed = [("cookie", "a=1"), ("cookie", second.as_str())];
     let stripping = format!("{CHECK}?cookies=app");
-    assert_eq!(proxy(&world, &stripping, "", &mixed).await.expect(200).header("cookie"), "a=1; b=2");
-    assert!(!proxy(&world, &stripping, &cookie, &[]).await.expect(200).headers.contains_key("cookie"));
+    assert_eq!(proxy_request(&world, &stripping, "", &mixed).await.expect(200).header("cookie"), "a=1; b=2");
+    assert!(!proxy_request(&world, &stripping, &cookie, &[]).await.expect(200).headers.contains_key("cookie"));
     let metrics = html(&world.get("/metrics").await.expect(200));
     assert!(metrics.contains("symbolon_forward_auth_checks_total{result=\"forged_header\"} 4"), "{metrics}");
 }
 
 #[tokio::test]
 async fn changes_take_effect_with_the_next_request() {
-    let world = world(ISSUER).await;
+    let world = start_node(ISSUER).await;
     let mut eva = signed_in(&world).await;
-    let cookie = open(&mut eva).await;
-    assert_eq!(result(&world, &cookie, &[]).await, "200 session");
+    let cookie = obtain_site_cookie(&mut eva).await;
+    assert_eq!(check_outcome(&world, &cookie, &[]).await, "200 session");
     world.json("DELETE", "/api/admin/users/eva/groups/crew", None).await.expect(204);
-    assert_eq!(result(&world, &cookie, &[]).await, "403 denied");
-    let redirect = proxy(&world, CHECK, &cookie, &[NAVIGATE]).await.expect(303);
-    let page = html(&eva.get(after(&redirect, ISSUER)).await.expect(403));
+    assert_eq!(check_outcome(&world, &cookie, &[]).await, "403 denied");
+    let redirect = proxy_request(&world, CHECK, &cookie, &[NAVIGATE]).await.expect(303);
+    let page = html(&eva.get(location_after(&redirect, ISSUER)).await.expect(403));
     assert!(page.contains("Wiki") && !page.contains("id=\"refuse\""), "{page}");
-    assert_eq!(audit(&world, |line| line["refused"] == "in_no_group").await, 1);
+    assert_eq!(count_audit_entries(&world, |line| line["refused"] == "in_no_group").await, 1);
     world.json("PUT", "/api/admin/users/eva/groups/crew", None).await.expect(204);
     for (factor, expected) in [(json!("required"), "403 denied"), (Value::Null, "200 session")] {
         world.json("PATCH", "/api/admin/clients/wiki", Some(json!({ "second_factor": factor }))).await.expect(200);
-        assert_eq!(result(&world, &cookie, &[]).await, expected);
+        assert_eq!(check_outcome(&world, &cookie, &[]).await, expected);
     }
     assert!(world.json("DELETE", "/api/admin/clients/wiki", None).await.status < 300);
     add_wiki(&world).await;
-    assert_eq!(result(&world, &cookie, &[]).await, "401 unauthenticated", "a new app inherits no cookie");
+    assert_eq!(check_outcome(&world, &cookie, &[]).await, "401 unauthenticated", "a new app inherits no cookie");
 
-    let cookie = open(&mut eva).await;
+    let cookie = obtain_site_cookie(&mut eva).await;
     let (own, prefetch) = (("sec-fetch-site", "same-origin"), ("sec-purpose", "prefetch"));
     for (headers, expected) in [
         (&[("sec-fetch-site", "cross-site")][..], "200 session"),
@@ -213,16 +218,16 @@ async fn changes_take_effect_with_the_next_request() {
         (&[own, prefetch], "200 session"),
         (&[own], "401 unauthenticated"),
     ] {
-        let answer = proxy(&world, "/.symbolon/logout", &cookie, headers).await.expect(303);
-        assert_eq!(after(&answer, ISSUER), "/ui/sign-out");
-        assert_eq!(result(&world, &cookie, &[]).await, expected, "{headers:?}");
+        let answer = proxy_request(&world, "/.symbolon/logout", &cookie, headers).await.expect(303);
+        assert_eq!(location_after(&answer, ISSUER), "/ui/sign-out");
+        assert_eq!(check_outcome(&world, &cookie, &[]).await, expected, "{headers:?}");
     }
     eva.get("/api/auth/session").await.expect(401);
 }
 
 #[tokio::test]
 async fn app_password_admits_a_script_and_never_reaches_the_app() {
-    let world = world(ISSUER).await;
+    let world = start_node(ISSUER).await;
     let (mut eva, handle) = (signed_in(&world).await, &world.node.handle);
     let question = OpenSession { cookie: eva.cookies["symbolon_session"].clone().into() };
     let session = handle.request(Actor::Operator, question, None).await.expect("an answer").0.expect("a session");
@@ -232,13 +237,15 @@ async fn app_password_admits_a_script_and_never_reaches_the_app() {
     let (right, wrong) = (basic(&created.password), basic("symb-aaaa-aaaa-aaaa-aaaa-aaaa"));
 
     for _ in 0..60 {
-        assert_eq!(result(&world, "", &[("authorization", &wrong)]).await, "401 wrong_password");
+        assert_eq!(check_outcome(&world, "", &[("authorization", &wrong)]).await, "401 wrong_password");
     }
-    assert_eq!(audit(&world, |line| line["subject"] == "eva" && line["refused"].is_string()).await, 1);
-    let admitted = proxy(&world, CHECK, "", &[("authorization", &right)]).await.expect(200);
+    assert_eq!(count_audit_entries(&world, |line| line["subject"] == "eva" && line["refused"].is_string()).await, 1);
+    let admitted = proxy_request(&world, CHECK, "", &[("authorization", &right)]).await.expect(200);
     assert_eq!((admitted.header("remote-user"), admitted.header("authorization")), ("eva", ""));
-    assert_eq!(result(&world, "", &[("authorization", &basic(PASSWORD))]).await, "401 unauthenticated");
-    let own = proxy(&world, CHECK, &open(&mut eva).await, &[("authorization", "Bearer own")]).await.expect(200);
+    assert_eq!(check_outcome(&world, "", &[("authorization", &basic(PASSWORD))]).await, "401 unauthenticated");
+    let own = proxy_request(&world, CHECK, &obtain_site_cookie(&mut eva).await, &[("authorization", "Bearer own")])
+        .await
+        .expect(200);
     assert_eq!(own.header("authorization"), "Bearer own");
     for (origin, relation, password, expected) in [
         ("chrome-extension://a", "none", &right, "200 app_password"),
@@ -249,15 +256,15 @@ async fn app_password_admits_a_script_and_never_reaches_the_app() {
     ] {
         let post = ("x-forwarded-method", "POST");
         let headers = [post, ("origin", origin), ("sec-fetch-site", relation), ("authorization", password)];
-        assert_eq!(result(&world, "", &headers).await, expected, "{origin} {relation}");
+        assert_eq!(check_outcome(&world, "", &headers).await, expected, "{origin} {relation}");
     }
     world.json("DELETE", "/api/admin/users/eva/groups/crew", None).await.expect(204);
-    assert_eq!(result(&world, "", &[("authorization", &right)]).await, "401 wrong_password");
+    assert_eq!(check_outcome(&world, "", &[("authorization", &right)]).await, "401 wrong_password");
 }
 
 #[tokio::test]
 async fn username_with_a_colon_can_use_an_app_password() {
-    let world = world(ISSUER).await;
+    let world = start_node(ISSUER).await;
     let user = json!({ "username": "a:b", "password": PASSWORD, "groups": ["crew"] });
     world.json("POST", "/api/admin/users", Some(user)).await.expect(201);
     let (mut browser, handle) = (Browser::new(&world), &world.node.handle);
@@ -267,23 +274,29 @@ async fn username_with_a_colon_can_use_an_app_password() {
     let question = CreateAppPassword { session, client: "wiki".into(), name: "script".into(), lifetime: None };
     let created = handle.request(Actor::Operator, question, None).await.expect("an answer").0.expect("a password");
     let basic = format!("Basic {}", STANDARD.encode(["a:b", &created.password].join(":")));
-    assert_eq!(proxy(&world, CHECK, "", &[("authorization", &basic)]).await.expect(200).header("remote-user"), "a:b");
+    assert_eq!(
+        proxy_request(&world, CHECK, "", &[("authorization", &basic)]).await.expect(200).header("remote-user"),
+        "a:b"
+    );
 }
 
 #[tokio::test]
 async fn ingress_signs_in_at_the_site_and_reads_only_the_original_url_of_the_routed_host() {
-    let world = world(ISSUER).await;
+    let world = start_node(ISSUER).await;
     let (url, get) = (("x-original-url", "https://WIKI.example:443/a"), ("x-original-method", "GET"));
-    let refused = proxy(&world, "/forward-auth/wiki/ingress/wiki.example", "", &[url, get, NAVIGATE]).await;
+    let refused = proxy_request(&world, "/forward-auth/wiki/ingress/wiki.example", "", &[url, get, NAVIGATE]).await;
     assert_eq!(refused.expect(401).header("set-cookie"), "");
-    proxy(&world, "/.symbolon/sign-in", "", &[]).await.expect(401);
-    proxy(&world, "/.symbolon/sign-in?rd=https://other.example/", "", &[NAVIGATE]).await.expect(403);
-    proxy(&world, "/.symbolon/sign-in", "", &[NAVIGATE, ("x-forwarded-host", "other.example")]).await.expect(403);
-    let started = proxy(&world, "/.symbolon/sign-in?rd=%2Fa%3Fb%3D%252F%26c", "", &[NAVIGATE]).await.expect(303);
-    let back = signed_in(&world).await.get(after(&started, ISSUER)).await.expect(303);
-    let done = proxy(&world, after(&back, WIKI), &cookie(&started), &[]).await.expect(303);
-    assert_eq!(after(&done, WIKI), "/a?b=%2F&c");
-    proxy(&world, &format!("{CHECK}/..%2f..%2f..%2f.symbolon/a"), &cookie(&done), &[]).await.expect(404);
+    proxy_request(&world, "/.symbolon/sign-in", "", &[]).await.expect(401);
+    proxy_request(&world, "/.symbolon/sign-in?rd=https://other.example/", "", &[NAVIGATE]).await.expect(403);
+    proxy_request(&world, "/.symbolon/sign-in", "", &[NAVIGATE, ("x-forwarded-host", "other.example")])
+        .await
+        .expect(403);
+    let started =
+        proxy_request(&world, "/.symbolon/sign-in?rd=%2Fa%3Fb%3D%252F%26c", "", &[NAVIGATE]).await.expect(303);
+    let back = signed_in(&world).await.get(location_after(&started, ISSUER)).await.expect(303);
+    let done = proxy_request(&world, location_after(&back, WIKI), &cookie(&started), &[]).await.expect(303);
+    assert_eq!(location_after(&done, WIKI), "/a?b=%2F&c");
+    proxy_request(&world, &format!("{CHECK}/..%2f..%2f..%2f.symbolon/a"), &cookie(&done), &[]).await.expect(404);
 
     for (host, headers, expected) in [
         ("wiki.example", &[url, get, ("x-forwarded-host", "other.example")][..], "session"),
@@ -296,7 +309,8 @@ async fn ingress_signs_in_at_the_site_and_reads_only_the_original_url_of_the_rou
         ("other.example", &[url, get], "bad_request"),
         ("", &[url, get], "bad_request"),
     ] {
-        let answer = proxy(&world, &format!("/forward-auth/wiki/ingress/{host}"), &cookie(&done), headers).await;
+        let answer =
+            proxy_request(&world, &format!("/forward-auth/wiki/ingress/{host}"), &cookie(&done), headers).await;
         assert_eq!(answer.header("symbolon-result"), expected, "{host} {headers:?}");
     }
 }
@@ -304,24 +318,24 @@ async fn ingress_signs_in_at_the_site_and_reads_only_the_original_url_of_the_rou
 #[tokio::test]
 async fn public_paths_are_admitted_anonymously_until_they_are_removed() {
     const CHECK_ALL: &str = "/forward-auth/wiki/check-all?cookies=app";
-    let world = world(ISSUER).await;
+    let world = start_node(ISSUER).await;
     let set = |paths: Value| world.json("PATCH", "/api/admin/clients/wiki", Some(json!({ "public_paths": paths })));
     set(json!(["/share/", "/health"])).await.expect(200);
-    let cookies = format!("a=1; {}", open(&mut signed_in(&world).await).await);
+    let cookies = format!("a=1; {}", obtain_site_cookie(&mut signed_in(&world).await).await);
     for path in ["/share/", "/share/a%20b?to=../x", "/health", "/health?a"] {
         let headers = [("x-forwarded-uri", path), ("authorization", "Bearer own")];
-        let answer = proxy(&world, CHECK_ALL, &cookies, &headers).await.expect(200);
+        let answer = proxy_request(&world, CHECK_ALL, &cookies, &headers).await.expect(200);
         let received = ["symbolon-result", "remote-user", "cookie", "authorization"].map(|name| answer.header(name));
         assert_eq!(received, ["public", "", "a=1", "Bearer own"], "{path}");
     }
     let escapes = ["/share/../a", "/share/%2E%2E/a", "/share//a", "/share/a;b", "/share/\\a", "/share/.\t./a"];
     for path in ["/share", "/SHARE/a", "/health/a", "/healthy", "/a?/share/"].into_iter().chain(escapes) {
-        assert_eq!(proxy(&world, CHECK_ALL, "", &[("x-forwarded-uri", path)]).await.status, 401, "{path}");
+        assert_eq!(proxy_request(&world, CHECK_ALL, "", &[("x-forwarded-uri", path)]).await.status, 401, "{path}");
     }
     let health = ("x-forwarded-uri", "/health");
-    proxy(&world, CHECK, "", &[health]).await.expect(401);
-    proxy(&world, CHECK_ALL, "", &[health, ("remoteuser", "alice")]).await.expect(403);
-    proxy(&world, CHECK_ALL, "", &[health, ("x-forwarded-host", "other.example")]).await.expect(403);
+    proxy_request(&world, CHECK, "", &[health]).await.expect(401);
+    proxy_request(&world, CHECK_ALL, "", &[health, ("remoteuser", "alice")]).await.expect(403);
+    proxy_request(&world, CHECK_ALL, "", &[health, ("x-forwarded-host", "other.example")]).await.expect(403);
     set(json!([])).await.expect(200);
-    proxy(&world, CHECK_ALL, "", &[health]).await.expect(401);
+    proxy_request(&world, CHECK_ALL, "", &[health]).await.expect(401);
 }

@@ -20,7 +20,7 @@ async fn connect(from: &str, to: SocketAddr) -> TcpStream {
 }
 
 /// Begins to upload the longest frame, and stops after `bytes` bytes. A node without room for it may refuse.
-async fn stall(from: &str, to: SocketAddr, bytes: usize) -> TcpStream {
+async fn start_stalled_upload(from: &str, to: SocketAddr, bytes: usize) -> TcpStream {
     let mut stream = connect(from, to).await;
     let head = format!(
         "POST /api/gossip/sync HTTP/1.1\r\nHost: a\r\nContent-Type: application/pkcs7-mime\r\n\
@@ -34,7 +34,7 @@ async fn stall(from: &str, to: SocketAddr, bytes: usize) -> TcpStream {
 }
 
 /// The response to a short upload that is not a valid frame: `malformed` if it reached the replica.
-async fn upload(from: &str, to: SocketAddr) -> String {
+async fn upload_invalid_frame(from: &str, to: SocketAddr) -> String {
     let mut stream = connect(from, to).await;
     let request = "POST /api/gossip/sync HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\
                    Content-Type: application/pkcs7-mime\r\nContent-Length: 4\r\n\r\njunk";
@@ -46,13 +46,13 @@ async fn upload(from: &str, to: SocketAddr) -> String {
 
 #[tokio::test]
 async fn upload_reserves_memory_only_for_received_bytes() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let mut stalled = Vec::new();
     for _ in 0..100 {
-        stalled.push(stall("127.0.0.1", world.node.address, 1).await);
+        stalled.push(start_stalled_upload("127.0.0.1", world.node.address, 1).await);
     }
     for from in ["127.0.0.2", "127.0.0.1"] {
-        let answer = upload(from, world.node.address).await;
+        let answer = upload_invalid_frame(from, world.node.address).await;
         assert!(answer.contains(r#""error":"malformed""#), "{from}: {answer}");
     }
     for mut stream in stalled {
@@ -68,13 +68,13 @@ async fn upload_reserves_memory_only_for_received_bytes() {
 
 #[tokio::test]
 async fn uploads_that_exhaust_frame_memory_are_evicted() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let mut stalled = Vec::new();
     for _ in 0..70 {
-        stalled.push(stall("127.0.0.1", world.node.address, MAX_FRAME_BYTES - 1).await);
+        stalled.push(start_stalled_upload("127.0.0.1", world.node.address, MAX_FRAME_BYTES - 1).await);
     }
     for from in ["127.0.0.2", "127.0.0.1"] {
-        let answer = upload(from, world.node.address).await;
+        let answer = upload_invalid_frame(from, world.node.address).await;
         assert!(answer.contains(r#""error":"malformed""#), "{from}: {answer}");
     }
     drop(stalled);
@@ -83,16 +83,16 @@ async fn uploads_that_exhaust_frame_memory_are_evicted() {
 
 #[tokio::test]
 async fn gossip_continues_during_stalled_uploads() {
-    let (one, other) = tokio::join!(TestNode::member(), TestNode::member());
+    let (one, other) = tokio::join!(TestNode::start_member(), TestNode::start_member());
     let mut stalled = Vec::new();
     for world in [&one, &other] {
         for _ in 0..100 {
-            stalled.push(stall("127.0.0.1", world.node.address, 1).await);
+            stalled.push(start_stalled_upload("127.0.0.1", world.node.address, 1).await);
         }
     }
     let begun = tokio::time::Instant::now();
-    one.pin(&other).await;
-    other.pin(&one).await;
+    one.pin_peer(&other).await;
+    other.pin_peer(&one).await;
     one.json("PUT", "/api/admin/scopes/read", Some(json!({ "description": "reads" }))).await.expect(200);
     let arrives = async {
         while !String::from_utf8_lossy(&other.json("GET", "/api/admin/scopes", None).await.body).contains("reads") {
@@ -107,8 +107,8 @@ async fn gossip_continues_during_stalled_uploads() {
 
 #[tokio::test]
 async fn node_rejected_by_its_peers_reports_it_and_admits_an_administrator() {
-    let (one, other) = tokio::join!(TestNode::member(), TestNode::member());
-    one.pin(&other).await;
+    let (one, other) = tokio::join!(TestNode::start_member(), TestNode::start_member());
+    one.pin_peer(&other).await;
     let refused = async {
         while one.get("/readyz").await.status == 200 {
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -119,7 +119,7 @@ async fn node_rejected_by_its_peers_reports_it_and_admits_an_administrator() {
     assert_eq!(answer["reasons"][0]["name"], "not_admitted", "{answer}");
     one.login("alice", "alice123").await.expect(200);
     other.get("/readyz").await.expect(200);
-    other.pin(&one).await;
-    one.ready().await;
+    other.pin_peer(&one).await;
+    one.wait_until_ready().await;
     tokio::join!(one.stop(), other.stop());
 }

@@ -10,9 +10,9 @@ use symbolon_server::mail::MAX_QUEUED;
 use symbolon_server::mail::message::Message;
 use symbolon_server::runtime::ports::{BlockingPool, BoxFuture, DeliveryError, Mail, Ports};
 
-use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::offset_clock::OffsetClock;
-use crate::common::{TestNode, WriteGate, directory};
+use crate::common::{TestNode, WriteGate, init_node_dir};
 use crate::factors::enroll_totp;
 
 const OPTIONS: [(&str, &str); 3] = [
@@ -22,14 +22,14 @@ const OPTIONS: [(&str, &str); 3] = [
 ];
 
 /// A node with the administrator alice, who is signed in through the API, and the help desk member bob.
-async fn world(change: impl FnOnce(&mut Ports)) -> TestNode {
-    let world = TestNode::spawn_with(directory(), &OPTIONS, WriteGate::default(), change).await;
-    world.ready().await;
+async fn start_node(change: impl FnOnce(&mut Ports)) -> TestNode {
+    let world = TestNode::spawn_with(init_node_dir(), &OPTIONS, WriteGate::default(), change).await;
+    world.wait_until_ready().await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
 
-async fn browser<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
+async fn signed_in_browser<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
     let mut browser = Browser::new(world);
     browser.password(user).await.expect(200);
     browser
@@ -71,7 +71,7 @@ async fn page_with_status_503_shows_the_cause() {
     let is_overloaded = Arc::new(AtomicBool::new(false));
     let flag = is_overloaded.clone();
     let world =
-        world(|ports| ports.blocking_pool = Arc::new(OverloadedPool(ports.blocking_pool.clone(), flag))).await;
+        start_node(|ports| ports.blocking_pool = Arc::new(OverloadedPool(ports.blocking_pool.clone(), flag))).await;
     is_overloaded.store(true, Ordering::SeqCst);
     let page = html(&Browser::new(&world).password("bob").await.expect(503));
     assert!(page.contains(&Unavailable::Busy.to_string()), "{page}");
@@ -82,28 +82,28 @@ async fn sign_ins_refused_before_the_password_check_count_nothing() {
     let is_overloaded = Arc::new(AtomicBool::new(false));
     let flag = is_overloaded.clone();
     let world =
-        world(|ports| ports.blocking_pool = Arc::new(OverloadedPool(ports.blocking_pool.clone(), flag))).await;
+        start_node(|ports| ports.blocking_pool = Arc::new(OverloadedPool(ports.blocking_pool.clone(), flag))).await;
     is_overloaded.store(true, Ordering::SeqCst);
     for _ in 0..20 {
         world.login("bob", "wrong").await.expect(503);
     }
     is_overloaded.store(false, Ordering::SeqCst);
     for _ in 0..10 {
-        world.login("bob", "wrong").await.error(401, "bad_credentials");
+        world.login("bob", "wrong").await.expect_error(401, "bad_credentials");
     }
-    world.login("bob", "alice123").await.error(429, "too_many_guesses");
+    world.login("bob", "alice123").await.expect_error(429, "too_many_guesses");
 }
 
 #[tokio::test]
 async fn only_the_browser_that_changed_the_password_stays_known() {
-    let world = world(|_| ()).await;
-    let (mut own, mut other) = (browser(&world, "bob").await, browser(&world, "bob").await);
+    let world = start_node(|_| ()).await;
+    let (mut own, mut other) = (signed_in_browser(&world, "bob").await, signed_in_browser(&world, "bob").await);
     own.post("/ui/account/password", &[("new", "a long new password")]).await.expect(303);
     for _ in 0..10 {
         world.login("bob", "wrong").await.expect(401);
     }
     let credentials = json!({ "username": "bob", "password": "a long new password" });
-    other.json("/api/auth/login", credentials.clone()).await.error(429, "too_many_guesses");
+    other.json("/api/auth/login", credentials.clone()).await.expect_error(429, "too_many_guesses");
     own.json("/api/auth/login", credentials).await.expect(200);
 }
 
@@ -111,13 +111,13 @@ async fn only_the_browser_that_changed_the_password_stays_known() {
 async fn wrong_device_codes_of_one_user_do_not_lock_out_another() {
     for direct in ["false", "true"] {
         let world =
-            TestNode::start_in(directory(), &[&OPTIONS[..], &[("SYMBOLON_HTTP__DIRECT", direct)]].concat()).await;
+            TestNode::start_in(init_node_dir(), &[&OPTIONS[..], &[("SYMBOLON_HTTP__DIRECT", direct)]].concat()).await;
         world.login("alice", "alice123").await.expect(200);
         let grant = "urn:ietf:params:oauth:grant-type:device_code";
         let tv = json!({ "client_id": "tv", "client_name": "TV", "token_endpoint_auth_method": "none", "grant_types": [grant] });
         world.json("POST", "/api/admin/clients", Some(tv)).await.expect(201);
-        let begun = world.form("/device_authorization", None, "client_id=tv").await.expect(200).json();
-        let (mut alice, mut bob) = (browser(&world, "alice").await, browser(&world, "bob").await);
+        let begun = world.post_form("/device_authorization", None, "client_id=tv").await.expect(200).json();
+        let (mut alice, mut bob) = (signed_in_browser(&world, "alice").await, signed_in_browser(&world, "bob").await);
         for _ in 0..55 {
             bob.post("/ui/device/confirm", &[("user_code", "BBBB-BBBB")]).await.expect(400);
         }
@@ -129,13 +129,13 @@ async fn wrong_device_codes_of_one_user_do_not_lock_out_another() {
 #[tokio::test(flavor = "multi_thread")]
 async fn console_requires_a_fresh_sign_in_for_factors_roles_and_addresses() {
     let clock = Arc::new(OffsetClock::default());
-    let world = world(|ports| ports.clock = clock.clone()).await;
+    let world = start_node(|ports| ports.clock = clock.clone()).await;
     for name in ["eva", "tom"] {
         add_user(&world, name).await;
     }
-    enroll_totp(&mut browser(&world, "bob").await).await;
+    enroll_totp(&mut signed_in_browser(&world, "bob").await).await;
     world.json("PUT", "/api/admin/users/bob/disabled", None).await.expect(204);
-    let mut alice = browser(&world, "alice").await;
+    let mut alice = signed_in_browser(&world, "alice").await;
     clock.1.store(16, Ordering::SeqCst);
     let forms = [
         ("/ui/people/bob/factors", ("wait", "")),
@@ -158,7 +158,7 @@ async fn console_requires_a_fresh_sign_in_for_factors_roles_and_addresses() {
 #[tokio::test(flavor = "multi_thread")]
 async fn app_forms_require_a_fresh_sign_in_only_for_guarded_changes() {
     let clock = Arc::new(OffsetClock::default());
-    let world = world(|ports| ports.clock = clock.clone()).await;
+    let world = start_node(|ports| ports.clock = clock.clone()).await;
     let (apps, url) = ("/api/admin/clients", "https://sp.example/a");
     let saml = |id: &str| {
         json!({
@@ -171,7 +171,7 @@ async fn app_forms_require_a_fresh_sign_in_only_for_guarded_changes() {
     {
         world.json("POST", apps, Some(app)).await.expect(201);
     }
-    let mut alice = browser(&world, "alice").await;
+    let mut alice = signed_in_browser(&world, "alice").await;
     clock.1.store(16, Ordering::SeqCst);
     let crm =
         |source| vec![("name", "Sales"), ("saml_entity_id", "crm"), ("saml_acs_urls", url), ("saml_name_id", source)];
@@ -198,14 +198,14 @@ async fn app_forms_require_a_fresh_sign_in_only_for_guarded_changes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn roles_that_an_app_receives_as_groups_require_a_fresh_sign_in() {
     let clock = Arc::new(OffsetClock::default());
-    let world = world(|ports| ports.clock = clock.clone()).await;
+    let world = start_node(|ports| ports.clock = clock.clone()).await;
     let app = json!({
         "client_name": "wiki", "redirect_uris": ["https://wiki.example/back"],
         "claim_mappings": { "roles": { "source": "realm_roles", "claim": "groups" } },
     });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
     add_user(&world, "ben").await;
-    let mut alice = browser(&world, "alice").await;
+    let mut alice = signed_in_browser(&world, "alice").await;
     clock.1.store(16, Ordering::SeqCst);
     for is_fresh in [false, true] {
         for (name, is_refused) in [("realm_roles", !is_fresh), ("unit", false)] {
@@ -219,13 +219,13 @@ async fn roles_that_an_app_receives_as_groups_require_a_fresh_sign_in() {
 
 #[tokio::test]
 async fn prefilled_checkbox_does_not_verify_a_new_address() {
-    let world = world(|_| ()).await;
+    let world = start_node(|_| ()).await;
     add_user(&world, "eva").await;
-    let mut alice = browser(&world, "alice").await;
+    let mut alice = signed_in_browser(&world, "alice").await;
     let steps =
         [("eva@example.org", json!(true)), ("new@example.org", json!(null)), ("new@example.org", json!(true))];
     for (email, verified) in steps {
-        let ticked = value(&html(&alice.get("/ui/people/eva/edit").await), "email_verified");
+        let ticked = form_value(&html(&alice.get("/ui/people/eva/edit").await), "email_verified");
         alice.post("/ui/people/eva/edit", &[("email", email), ("email_verified", &ticked)]).await.expect(303);
         assert_eq!(get(&world, "/api/admin/users/eva").await["email_verified"], verified, "{email}");
     }
@@ -233,19 +233,19 @@ async fn prefilled_checkbox_does_not_verify_a_new_address() {
 
 #[tokio::test]
 async fn help_desk_never_sees_a_link_that_should_be_mailed() {
-    let world = world(|ports| ports.mail = Arc::new(StalledMail)).await;
+    let world = start_node(|ports| ports.mail = Arc::new(StalledMail)).await;
     for name in ["eva", "tom"] {
         add_user(&world, name).await;
     }
-    let mut bob = browser(&world, "bob").await;
+    let mut bob = signed_in_browser(&world, "bob").await;
     for _ in 0..10 {
         assert!(bob.json("/api/admin/users/tom/reset", json!({})).await.expect(201).json()["link"].is_null());
     }
-    bob.json("/api/admin/users/tom/reset", json!({})).await.error(429, "too_many_requests");
+    bob.json("/api/admin/users/tom/reset", json!({})).await.expect_error(429, "too_many_requests");
     for _ in 10..MAX_QUEUED {
         world.json("POST", "/api/admin/users/tom/reset", None).await.expect(201);
     }
-    bob.json("/api/admin/users/eva/reset", json!({})).await.error(503, "unavailable");
+    bob.json("/api/admin/users/eva/reset", json!({})).await.expect_error(503, "unavailable");
     assert!(!html(&bob.post("/ui/people/eva/link", &[]).await.expect(503)).contains("/ui/link/"));
     let shown = world.json("POST", "/api/admin/users/eva/reset", None).await.expect(201).json();
     assert!(shown["link"].is_string() && shown["mailed_to"].is_null(), "{shown}");
@@ -253,8 +253,8 @@ async fn help_desk_never_sees_a_link_that_should_be_mailed() {
 
 #[tokio::test]
 async fn link_with_a_second_factor_signs_in_only_when_it_is_used() {
-    let world = world(|_| ()).await;
-    let (_, codes) = enroll_totp(&mut browser(&world, "bob").await).await;
+    let world = start_node(|_| ()).await;
+    let (_, codes) = enroll_totp(&mut signed_in_browser(&world, "bob").await).await;
     let made = world.json("POST", "/api/admin/users/bob/reset", None).await.expect(201).json();
     let mut bob = Browser::new(&world);
     bob.get(made["link"].as_str().and_then(|link| link.strip_prefix(ISSUER)).expect("a link")).await.expect(303);
@@ -271,12 +271,12 @@ async fn link_with_a_second_factor_signs_in_only_when_it_is_used() {
 
 #[tokio::test]
 async fn secret_sent_as_client_id_does_not_reach_the_audit_log() {
-    let world = world(|_| ()).await;
-    let (id, secret) = world.client("client_secret_post").await;
+    let world = start_node(|_| ()).await;
+    let (id, secret) = world.create_client("client_secret_post").await;
     for (id, secret) in [(&*secret, &*id), (&*id, "wrong")] {
         let form = format!("grant_type=client_credentials&token=x&client_id={id}&client_secret={secret}");
         for path in ["/token", "/introspect", "/revoke"] {
-            world.form(path, None, &form).await.error(401, "invalid_client");
+            world.post_form(path, None, &form).await.expect_error(401, "invalid_client");
         }
     }
     world.get(&format!("/authorize?client_id={secret}&response_type=code")).await.expect(400);
@@ -291,12 +291,12 @@ async fn secret_sent_as_client_id_does_not_reach_the_audit_log() {
 
 #[tokio::test]
 async fn unknown_client_id_stays_readable_only_if_it_is_too_short_for_a_secret() {
-    let world = world(|_| ()).await;
+    let world = start_node(|_| ()).await;
     let [short, long] =
         [("a", MIN_CLIENT_SECRET_BYTES - 1), ("b", MIN_CLIENT_SECRET_BYTES)].map(|(c, n)| c.repeat(n));
     for id in [&short, &long] {
         let form = format!("grant_type=client_credentials&client_id={id}&client_secret=x");
-        world.form("/token", None, &form).await.error(401, "invalid_client");
+        world.post_form("/token", None, &form).await.expect_error(401, "invalid_client");
     }
     let log = get(&world, "/api/admin/audit").await.to_string();
     assert!(log.contains(&short) && !log.contains(&long), "{log}");
@@ -304,8 +304,8 @@ async fn unknown_client_id_stays_readable_only_if_it_is_too_short_for_a_secret()
 
 #[tokio::test]
 async fn app_that_is_connected_again_keeps_the_rule_of_the_deleted_one() {
-    let world = world(|_| ()).await;
-    let mut alice = browser(&world, "alice").await;
+    let world = start_node(|_| ()).await;
+    let mut alice = signed_in_browser(&world, "alice").await;
     for (typed, group) in [("staff", "staff"), ("", "staff"), ("admins", "admins")] {
         let form = [("name", "Shop"), ("redirect_uris", "https://shop.example/back"), ("for", typed)];
         let page = html(&alice.post("/ui/apps/new", &form).await.expect(200));

@@ -13,10 +13,12 @@ use symbolon_server::net::write_timeout::WriteTimeout;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 
-use crate::common::{self, FORM, Process, TEST_TIMEOUT, TestNode, at, directory, free_address};
+use crate::common::{
+    self, ChildGuard, FORM_CONTENT_TYPE, TEST_TIMEOUT, TestNode, free_address, init_node_dir, path_in,
+};
 
 /// Sends these bytes and reads to the end of the connection.
-async fn raw(world: &TestNode, bytes: &[u8]) -> String {
+async fn raw_exchange(world: &TestNode, bytes: &[u8]) -> String {
     let exchange = async {
         let mut stream = TcpStream::connect(world.node.address).await.expect("it listens");
         stream.write_all(bytes).await.expect("it reads");
@@ -30,9 +32,9 @@ async fn raw(world: &TestNode, bytes: &[u8]) -> String {
 
 #[tokio::test]
 async fn malformed_http_is_rejected() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let begins = async |bytes: &[u8], status: &str| {
-        let answer = raw(&world, bytes).await;
+        let answer = raw_exchange(&world, bytes).await;
         assert!(
             answer.starts_with(&format!("HTTP/1.1 {status}")),
             "{:?}: {answer}",
@@ -41,7 +43,7 @@ async fn malformed_http_is_rejected() {
         answer
     };
     begins(b"GET /livez HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n", "200").await;
-    assert!(raw(&world, b"GET /livez HTTP/1.0\r\n\r\n").await.starts_with("HTTP/1.0 200"));
+    assert!(raw_exchange(&world, b"GET /livez HTTP/1.0\r\n\r\n").await.starts_with("HTTP/1.0 200"));
     for hosts in ["", "Host: a\r\nHost: b\r\n"] {
         let request = format!("GET /livez HTTP/1.1\r\n{hosts}Connection: close\r\n\r\n");
         assert!(begins(request.as_bytes(), "400").await.contains("exactly one Host header"));
@@ -51,36 +53,38 @@ async fn malformed_http_is_rejected() {
     begins(b"GET /\xff HTTP/1.1\r\nHost: a\r\n\r\n", "400").await;
     begins(b"POST /token HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\nContent-Length: 4\r\n\r\nabcd", "400").await;
 
-    let head = format!("POST /token HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Type: {FORM}\r\n");
+    let head =
+        format!("POST /token HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Type: {FORM_CONTENT_TYPE}\r\n");
     let chunk = format!("4000\r\n{}\r\n", "x".repeat(0x4000));
     let chunked = format!("{head}Transfer-Encoding: chunked\r\n\r\n{chunk}{chunk}0\r\n\r\n");
     begins(chunked.as_bytes(), "413").await;
     begins(format!("{head}Transfer-Encoding: chunked\r\n\r\nzz\r\n").as_bytes(), "400").await;
 
     let pipelined = "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n".repeat(49) + "GET /livez HTTP/1.0\r\n\r\n";
-    let answers = raw(&world, pipelined.as_bytes()).await;
+    let answers = raw_exchange(&world, pipelined.as_bytes()).await;
     assert_eq!(answers.matches(" 200 OK").count(), 50);
     world.stop().await;
 }
 
 #[tokio::test]
 async fn invalid_request_gets_a_named_error() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let login = world.login("alice", "alice123").await.expect(200);
     let message = |answer: common::TestResponse| answer.json()["message"].as_str().expect("a message").to_owned();
     for path in ["/api/admin/clients/%ff", "/api/admin/keys/%ff", "/api/admin/scopes/%ff"] {
-        world.json("DELETE", path, None).await.error(400, "invalid");
+        world.json("DELETE", path, None).await.expect_error(400, "invalid");
     }
     for path in ["/api/admin/clients/%2e%2e", "/api/admin/clients/a%00b", "/api/admin/keys/%2e%2e%2fcluster"] {
-        world.json("DELETE", path, None).await.error(404, "not_found");
+        world.json("DELETE", path, None).await.expect_error(404, "not_found");
     }
     let signed = format!("/api/admin/sessions/+{}", "0".repeat(31));
-    world.json("DELETE", &signed, None).await.error(400, "invalid");
+    world.json("DELETE", &signed, None).await.expect_error(400, "invalid");
 
     let wrong = json!({ "client_name": "c", "access_token_ttl_s": -1 });
-    let answer = world.json("POST", "/api/admin/clients", Some(wrong)).await.error(400, "invalid");
+    let answer = world.json("POST", "/api/admin/clients", Some(wrong)).await.expect_error(400, "invalid");
     assert!(message(answer).starts_with("access_token_ttl_s: "), "a wrong value names its field");
-    let array = world.json("PUT", "/api/admin/scopes/read", Some(json!(["by position"]))).await.error(400, "invalid");
+    let array =
+        world.json("PUT", "/api/admin/scopes/read", Some(json!(["by position"]))).await.expect_error(400, "invalid");
     assert_eq!(message(array), "the request body must be a JSON object");
 
     let cookie = login.header("set-cookie").split(';').next().expect("a pair").to_owned();
@@ -95,17 +99,17 @@ async fn invalid_request_gets_a_named_error() {
     let own = format!("http://{host}");
     let longer = format!("http://{host}.evil.example");
     for origins in [&["null"] as &[&str], &["http://evil.example"], &[&longer], &[&own, "http://evil.example"]] {
-        world.send(logout(origins, &cookie)).await.error(403, "foreign_origin");
+        world.send(logout(origins, &cookie)).await.expect_error(403, "foreign_origin");
     }
     let text = Request::put("/api/admin/scopes/read").header(CONTENT_TYPE, "text/plain").header(COOKIE, &cookie);
     let text = text.body(Full::from(r#"{"description":""}"#)).expect("a request");
-    world.send(text).await.error(415, "unsupported_media_type");
+    world.send(text).await.expect_error(415, "unsupported_media_type");
     let (name, value) = cookie.split_once('=').expect("a pair");
     let mut altered = value.to_owned().into_bytes();
     altered[60] = if altered[60] == b'A' { b'B' } else { b'A' };
     let altered = format!("{name}={}", String::from_utf8(altered).expect("ASCII"));
-    world.send(logout(&[], &altered)).await.error(401, "invalid_session");
-    world.send(logout(&[], &format!("other={value}"))).await.error(401, "no_session");
+    world.send(logout(&[], &altered)).await.expect_error(401, "invalid_session");
+    world.send(logout(&[], &format!("other={value}"))).await.expect_error(401, "no_session");
     world.send(logout(&[&own], &cookie)).await.expect(204);
     world.stop().await;
 }
@@ -130,49 +134,52 @@ async fn send_raw(stream: &mut TcpStream, request: &str) -> Option<String> {
 
 #[tokio::test]
 async fn one_client_cannot_occupy_all_connections() {
-    const ALL: usize = 8;
-    const FLOOD: [u8; 4] = [127, 0, 0, 9];
-    const ALIVE: &str = "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n";
-    let most = ALL.to_string();
-    let world =
-        TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_LIMITS__CONNECTIONS", &most)])
-            .await;
+    const MAX_CONNECTIONS: usize = 8;
+    const FLOODER_IP: [u8; 4] = [127, 0, 0, 9];
+    const LIVENESS_REQUEST: &str = "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n";
+    let limit = MAX_CONNECTIONS.to_string();
+    let world = TestNode::start_in(
+        init_node_dir(),
+        &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_LIMITS__CONNECTIONS", &limit)],
+    )
+    .await;
     let is_answered = |answer: Option<String>| answer.is_some_and(|answer| answer.starts_with("HTTP/1.1 200"));
 
     let mut honest = connect_from([127, 0, 0, 1], &world).await;
-    assert!(is_answered(send_raw(&mut honest, ALIVE).await));
+    assert!(is_answered(send_raw(&mut honest, LIVENESS_REQUEST).await));
     // This client stalls in the middle of a request, so the server waits for a byte that never arrives.
-    let head = format!("POST /token HTTP/1.1\r\nHost: a\r\nContent-Type: {FORM}\r\nExpect: 100-continue\r\n");
+    let head =
+        format!("POST /token HTTP/1.1\r\nHost: a\r\nContent-Type: {FORM_CONTENT_TYPE}\r\nExpect: 100-continue\r\n");
     let dawdle = async || {
-        let mut stream = connect_from(FLOOD, &world).await;
+        let mut stream = connect_from(FLOODER_IP, &world).await;
         let goes_on = send_raw(&mut stream, &format!("{head}Content-Length: 1\r\n\r\n")).await;
         goes_on.filter(|answer| answer.starts_with("HTTP/1.1 100")).map(|_| stream)
     };
     let mut asking = dawdle().await.expect("there is room");
     let mut flood = Vec::new();
-    for _ in 0..3 * ALL {
-        flood.push(connect_from(FLOOD, &world).await);
+    for _ in 0..3 * MAX_CONNECTIONS {
+        flood.push(connect_from(FLOODER_IP, &world).await);
     }
-    flood[3 * ALL - 1].write_all(b"GET /li").await.expect("it reads");
+    flood[3 * MAX_CONNECTIONS - 1].write_all(b"GET /li").await.expect("it reads");
 
     let mut newcomer = connect_from([127, 0, 0, 2], &world).await;
-    assert!(is_answered(send_raw(&mut newcomer, ALIVE).await), "somebody made room");
-    assert!(is_answered(send_raw(&mut honest, ALIVE).await), "others held more");
+    assert!(is_answered(send_raw(&mut newcomer, LIVENESS_REQUEST).await), "somebody made room");
+    assert!(is_answered(send_raw(&mut honest, LIVENESS_REQUEST).await), "others held more");
     assert!(
         send_raw(&mut asking, "x").await.is_some_and(|answer| answer.starts_with("HTTP/1.1 4")),
         "it was being answered"
     );
-    assert_eq!(send_raw(&mut flood[0], ALIVE).await, None);
+    assert_eq!(send_raw(&mut flood[0], LIVENESS_REQUEST).await, None);
     drop(flood);
 
     // A caller that stalls all its requests gets only the connections that others leave free.
     let mut dawdlers = Vec::new();
-    for _ in 0..2 * ALL {
+    for _ in 0..2 * MAX_CONNECTIONS {
         dawdlers.push(dawdle().await);
     }
-    assert_eq!(dawdlers.iter().flatten().count(), ALL - 2);
+    assert_eq!(dawdlers.iter().flatten().count(), MAX_CONNECTIONS - 2);
     for stream in [&mut honest, &mut newcomer] {
-        assert!(is_answered(send_raw(stream, ALIVE).await), "they hold less");
+        assert!(is_answered(send_raw(stream, LIVENESS_REQUEST).await), "they hold less");
     }
     drop(dawdlers);
     world.stop().await;
@@ -180,9 +187,9 @@ async fn one_client_cannot_occupy_all_connections() {
 
 #[tokio::test]
 async fn proxy_header_is_trusted_only_from_a_load_balancer() {
-    const BALANCER: [u8; 4] = [127, 0, 0, 7];
+    const BALANCER_IP: [u8; 4] = [127, 0, 0, 7];
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__BALANCERS", "127.0.0.7,10.0.0.0/8")];
-    let world = TestNode::start_in(directory(), &environment).await;
+    let world = TestNode::start_in(init_node_dir(), &environment).await;
     let guess = |user: u32| {
         let body = json!({ "username": format!("user{user}"), "password": "a wrong one" }).to_string();
         let head = "POST /api/auth/login HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length:";
@@ -196,7 +203,7 @@ async fn proxy_header_is_trusted_only_from_a_load_balancer() {
     let status = |answer: Option<String>| answer.map(|answer| answer[9..12].to_owned());
 
     // The address in the PROXY header gets 50 guesses, whatever user names it tries.
-    let mut guesser = begin(BALANCER, b"PROXY TCP4 192.0.2.1 198.51.100.1 56324 443\r\n").await;
+    let mut guesser = begin(BALANCER_IP, b"PROXY TCP4 192.0.2.1 198.51.100.1 56324 443\r\n").await;
     let mut guesses = 0;
     while status(send_raw(&mut guesser, &guess(guesses)).await).as_deref() == Some("401") {
         guesses += 1;
@@ -204,12 +211,12 @@ async fn proxy_header_is_trusted_only_from_a_load_balancer() {
     // One more guess is allowed every 10 s, and a busy machine needs some seconds for all the guesses.
     assert!((50..60).contains(&guesses), "{guesses}");
     let same = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c\xc0\0\x02\x01\xc6\x33\x64\x01\0\x01\0\x02";
-    assert_eq!(status(send_raw(&mut begin(BALANCER, same).await, &guess(51)).await).as_deref(), Some("429"));
+    assert_eq!(status(send_raw(&mut begin(BALANCER_IP, same).await, &guess(51)).await).as_deref(), Some("429"));
     let other = b"PROXY TCP6 2001:db8::1 2001:db8::2 56324 443\r\n";
-    assert_eq!(status(send_raw(&mut begin(BALANCER, other).await, &guess(52)).await).as_deref(), Some("401"));
+    assert_eq!(status(send_raw(&mut begin(BALANCER_IP, other).await, &guess(52)).await).as_deref(), Some("401"));
 
     // A balancer that sends no PROXY header is not served, and the header is trusted from nobody else.
-    assert_eq!(send_raw(&mut connect_from(BALANCER, &world).await, &guess(53)).await, None);
+    assert_eq!(send_raw(&mut connect_from(BALANCER_IP, &world).await, &guess(53)).await, None);
     assert_eq!(status(send_raw(&mut begin([127, 0, 0, 8], other).await, &guess(54)).await).as_deref(), Some("400"));
     world.stop().await;
 }
@@ -217,8 +224,8 @@ async fn proxy_header_is_trusted_only_from_a_load_balancer() {
 #[tokio::test]
 async fn commands_reach_a_node_beside_a_balancer() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__BALANCERS", "127.0.0.1")];
-    let world = TestNode::spawn(directory(), &environment, Default::default()).await;
-    let (config, address) = (at(world.dir.path(), "node/symbolon.toml"), world.node.address.to_string());
+    let world = TestNode::spawn(init_node_dir(), &environment, Default::default()).await;
+    let (config, address) = (path_in(world.dir.path(), "node/symbolon.toml"), world.node.address.to_string());
     let list = move || {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.args(["user", "list", "--config", &config]).envs(environment).env("SYMBOLON_HTTP__LISTEN", &address);
@@ -254,7 +261,7 @@ async fn stalled_write_times_out() {
 
 #[tokio::test]
 async fn client_that_never_reads_is_disconnected() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let mut stream = TcpStream::connect(world.node.address).await.expect("it listens");
     let questions = "GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n".repeat(100);
     let ask_for_ever = async { while stream.write_all(questions.as_bytes()).await.is_ok() {} };
@@ -264,9 +271,11 @@ async fn client_that_never_reads_is_disconnected() {
 
 #[tokio::test]
 async fn slow_client_is_disconnected() {
-    let (plain, over_tls) = tokio::join!(TestNode::plain(), TestNode::start());
+    let (plain, over_tls) = tokio::join!(TestNode::start_plain(), TestNode::start());
     let began = tokio::time::Instant::now();
-    let half = format!("POST /token HTTP/1.1\r\nHost: a\r\nContent-Type: {FORM}\r\nContent-Length: 9\r\n\r\ngrant");
+    let half = format!(
+        "POST /token HTTP/1.1\r\nHost: a\r\nContent-Type: {FORM_CONTENT_TYPE}\r\nContent-Length: 9\r\n\r\ngrant"
+    );
     let hello = async {
         let mut stream = TcpStream::connect(over_tls.node.address).await.expect("it listens");
         stream.write_all(&[22, 3, 1, 2, 0, 1]).await.expect("it reads");
@@ -288,14 +297,14 @@ async fn slow_client_is_disconnected() {
 
 #[tokio::test]
 async fn connections_wait_when_file_descriptors_run_out() {
-    let dir = directory();
+    let dir = init_node_dir();
     let log = std::fs::File::create(dir.path().join("log")).expect("our directory");
-    let config = at(dir.path(), "node/symbolon.toml");
+    let config = path_in(dir.path(), "node/symbolon.toml");
     let serve = format!("ulimit -n 100; exec {} serve --config {config}", env!("CARGO_BIN_EXE_symbolon"));
     let address = free_address().to_string();
     let mut command = Command::new("sh");
     command.args(["-c", &serve]).env("SYMBOLON_HTTP__LISTEN", &address).env("SYMBOLON_HTTP__PLAIN", "true");
-    let process = Process(command.stderr(log).stdout(Stdio::null()).spawn().expect("a shell"));
+    let process = ChildGuard(command.stderr(log).stdout(Stdio::null()).spawn().expect("a shell"));
     let connect = async || {
         while TcpStream::connect(&address).await.is_err() {
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -326,10 +335,10 @@ async fn connections_wait_when_file_descriptors_run_out() {
 
 #[test]
 fn non_unicode_variable_is_reported_only_if_it_is_ours() {
-    let dir = directory();
+    let dir = init_node_dir();
     let check = |name: &str| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        command.args(["config", "check", "--config", &at(dir.path(), "node/symbolon.toml")]);
+        command.args(["config", "check", "--config", &path_in(dir.path(), "node/symbolon.toml")]);
         let out = command.env(name, std::ffi::OsString::from_vec(vec![0xff])).output().expect("it runs");
         (out.status.code(), String::from_utf8_lossy(&out.stderr).into_owned())
     };
@@ -341,13 +350,13 @@ fn non_unicode_variable_is_reported_only_if_it_is_ours() {
 }
 
 /// Pins a peer that does not know the node, and waits until the failed round is logged within its span.
-async fn expect_gossip_span(caller: &Caller, cookie_line: &str, log: &std::path::Path) {
-    let peer = TestNode::member().await;
+async fn expect_gossip_span(caller: &RawHttpClient, cookie_line: &str, log: &std::path::Path) {
+    let peer = TestNode::start_member().await;
     let mut seed = peer.get("/api/gossip/kem-info").await.expect(200).json();
     let fields = ["node_id", "kem_public_key_der", "gossip_signing_pub_key_der", "address"];
     seed.as_object_mut().expect("an object").retain(|name, _| fields.contains(&&**name));
     let span = format!("gossip{{peer={} round=", seed["node_id"].as_str().expect("an ID"));
-    let pinned = caller.ask("POST", "/api/admin/nodes/seed", cookie_line, Some(seed)).await;
+    let pinned = caller.send_json("POST", "/api/admin/nodes/seed", cookie_line, Some(seed)).await;
     assert!(pinned.starts_with("HTTP/1.0 20"), "{pinned}");
     let logged = async {
         while !std::fs::read_to_string(log).expect("our file").contains(&span) {
@@ -358,17 +367,17 @@ async fn expect_gossip_span(caller: &Caller, cookie_line: &str, log: &std::path:
 }
 
 /// Starts a node that writes its log to the file `log`, and waits until it is ready.
-async fn start_with_log(dir: &tempfile::TempDir, level: &str) -> (Process, Caller) {
+async fn start_with_log(dir: &tempfile::TempDir, level: &str) -> (ChildGuard, RawHttpClient) {
     let log = std::fs::File::create(dir.path().join("log")).expect("our directory");
     let address = free_address().to_string();
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-    command.args(["serve", "--config", &at(dir.path(), "node/symbolon.toml")]);
+    command.args(["serve", "--config", &path_in(dir.path(), "node/symbolon.toml")]);
     command.env("SYMBOLON_HTTP__LISTEN", &address).env("SYMBOLON_HTTP__PLAIN", "true");
     command.env("SYMBOLON_LOG__LEVEL", level).stderr(log.try_clone().expect("a file")).stdout(log);
-    let process = Process(command.spawn().expect("it runs"));
-    let caller = Caller { address };
+    let process = ChildGuard(command.spawn().expect("it runs"));
+    let caller = RawHttpClient { address };
     let ready = async {
-        while !caller.ask("GET", "/readyz", "", None).await.starts_with("HTTP/1.0 200") {
+        while !caller.send_json("GET", "/readyz", "", None).await.starts_with("HTTP/1.0 200") {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
@@ -378,39 +387,40 @@ async fn start_with_log(dir: &tempfile::TempDir, level: &str) -> (Process, Calle
 
 #[tokio::test]
 async fn log_has_the_id_of_an_error_page_at_the_default_level() {
-    let dir = directory();
+    let dir = init_node_dir();
     let (_process, caller) = start_with_log(&dir, "info").await;
-    let id = between(&caller.ask("GET", "/missing", "Accept: text/html\r\n", None).await, "x-request-id: ", "\r");
+    let id =
+        between(&caller.send_json("GET", "/missing", "Accept: text/html\r\n", None).await, "x-request-id: ", "\r");
     let log = std::fs::read_to_string(dir.path().join("log")).expect("our file");
     assert!(between(&log, &format!("INFO request{{id={id}}}: "), "\n").contains("status=404"), "{log}");
 }
 
 #[tokio::test]
 async fn log_contains_no_secret_at_any_level() {
-    let dir = directory();
+    let dir = init_node_dir();
     let (process, caller) = start_with_log(&dir, "trace").await;
     let login = |password: &str| Some(json!({ "username": "alice", "password": password }));
-    caller.ask("POST", "/api/auth/login", "", login("wrong-password")).await;
-    let signed = caller.ask("POST", "/api/auth/login", "", login("alice123")).await;
+    caller.send_json("POST", "/api/auth/login", "", login("wrong-password")).await;
+    let signed = caller.send_json("POST", "/api/auth/login", "", login("alice123")).await;
     let cookie = between(&signed, "set-cookie: ", ";");
     let cookie_line = format!("Cookie: {cookie}\r\n");
     let key = "c2VjcmV0LXdyYXBwaW5nLWtleS1vZi0zMi1ieXRlcy4";
-    let set = caller.ask("PUT", "/api/admin/keys/cluster", &cookie_line, Some(json!({ "key": key }))).await;
+    let set = caller.send_json("PUT", "/api/admin/keys/cluster", &cookie_line, Some(json!({ "key": key }))).await;
     assert!(set.starts_with("HTTP/1.0 204"), "{set}");
     let profile = json!({ "client_name": "c", "token_endpoint_auth_method": "client_secret_post" });
-    let created = caller.ask("POST", "/api/admin/clients", &cookie_line, Some(profile)).await;
+    let created = caller.send_json("POST", "/api/admin/clients", &cookie_line, Some(profile)).await;
     let secret = between(&created, r#""client_secret":""#, "\"");
     let id = between(&created, r#""client_id":""#, "\"");
     let form = format!("client_id={id}&client_secret={secret}&grant_type=client_credentials");
     let token = between(&caller.form("/token", &form).await, r#""access_token":""#, "\"");
     caller.form("/token", &format!("{form}&grant_type=again")).await;
     caller.form("/revoke", &format!("client_id={id}&client_secret={secret}&token={token}")).await;
-    let audit_log = caller.ask("GET", "/api/admin/audit", &cookie_line, None).await;
+    let audit_log = caller.send_json("GET", "/api/admin/audit", &cookie_line, None).await;
     expect_gossip_span(&caller, &cookie_line, &dir.path().join("log")).await;
-    caller.ask("POST", "/api/auth/logout", &cookie_line, None).await;
+    caller.send_json("POST", "/api/auth/logout", &cookie_line, None).await;
     let headers = format!("Accept: text/html\r\nX-Request-Id: {secret}\r\n");
-    let error_page = caller.ask("GET", &format!("/{secret}?code={secret}"), &headers, None).await;
-    caller.ask("GET", "/authorize", &headers, None).await;
+    let error_page = caller.send_json("GET", &format!("/{secret}?code={secret}"), &headers, None).await;
+    caller.send_json("GET", "/authorize", &headers, None).await;
     drop(process);
 
     let log = std::fs::read_to_string(dir.path().join("log")).expect("our file");
@@ -429,18 +439,18 @@ async fn log_contains_no_secret_at_any_level() {
     }
 }
 
-struct Caller {
+struct RawHttpClient {
     address: String,
 }
 
-impl Caller {
-    async fn ask(&self, method: &str, path: &str, headers: &str, body: Option<Value>) -> String {
+impl RawHttpClient {
+    async fn send_json(&self, method: &str, path: &str, headers: &str, body: Option<Value>) -> String {
         let body = body.map(|body| body.to_string()).unwrap_or_default();
         self.send(method, path, &format!("{headers}Content-Type: application/json\r\n"), &body).await
     }
 
     async fn form(&self, path: &str, form: &str) -> String {
-        self.send("POST", path, &format!("Content-Type: {FORM}\r\n"), form).await
+        self.send("POST", path, &format!("Content-Type: {FORM_CONTENT_TYPE}\r\n"), form).await
     }
 
     /// The whole answer, or nothing while nobody listens.

@@ -13,7 +13,7 @@ use symbolon_core::replica::IdentityKeys;
 use symbolon_server::crypto::provider as crypto;
 use symbolon_server::runtime::ports::{AcceptedTicket, BoxFuture, Kerberos, Ticket};
 
-use crate::common::{TestNode, WriteGate, directory};
+use crate::common::{TestNode, WriteGate, init_node_dir};
 
 /// A Kerberos stub that rejects every ticket.
 struct RejectAllTickets;
@@ -33,8 +33,8 @@ async fn node_requiring_an_unknown_secret_is_not_admitted() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_GOSSIP__KERBEROS_REALM", "TEST.EXAMPLE")];
     let use_strict =
         |ports: &mut symbolon_server::runtime::ports::Ports| ports.kerberos = Some(Arc::new(RejectAllTickets));
-    let world = TestNode::spawn_with(directory(), &environment, WriteGate::default(), use_strict).await;
-    world.ready().await;
+    let world = TestNode::spawn_with(init_node_dir(), &environment, WriteGate::default(), use_strict).await;
+    world.wait_until_ready().await;
     let (keys, encode) =
         (IdentityKeys::generate(&crypto::production()), |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes));
     let register = async |requires_secret: bool| {
@@ -50,8 +50,8 @@ async fn node_requiring_an_unknown_secret_is_not_admitted() {
         let request = request.header("authorization", "Negotiate AAAA").body(Full::from(body.to_string()));
         world.send(request.expect("a request")).await
     };
-    let refused = register(true).await.error(400, "invalid").json();
+    let refused = register(true).await.expect_error(400, "invalid").json();
     assert!(refused["message"].as_str().is_some_and(|said| said.contains("link.secret_file")), "{refused}");
-    register(false).await.error(401, "no_ticket");
+    register(false).await.expect_error(401, "no_ticket");
     world.stop().await;
 }

@@ -12,17 +12,17 @@ use hyper::{HeaderMap, Request};
 use serde_json::json;
 use symbolon_server::net::callers::{Network, TrustedProxies};
 
-use crate::common::{FORM, TestNode, directory};
+use crate::common::{FORM_CONTENT_TYPE, TestNode, init_node_dir};
 
 #[tokio::test]
-async fn the_token_endpoint_refuses_as_the_rfc_says() {
-    let world = TestNode::plain().await;
+async fn token_endpoint_errors_follow_the_rfc() {
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
-    let (id, secret) = world.client("client_secret_post").await;
+    let (id, secret) = world.create_client("client_secret_post").await;
     world.json("PUT", "/api/admin/scopes/read", Some(json!({ "description": "to read" }))).await.expect(200);
     let form = |rest: &str| format!("client_id={id}&client_secret={secret}&{rest}");
 
-    let token = world.form("/token", None, &form("grant_type=client_credentials&scope=read")).await.expect(200);
+    let token = world.post_form("/token", None, &form("grant_type=client_credentials&scope=read")).await.expect(200);
     assert_eq!(token.header("cache-control"), "no-store");
     assert_eq!(token.header("pragma"), "no-cache");
     assert_eq!(token.header("content-type"), "application/json");
@@ -32,13 +32,16 @@ async fn the_token_endpoint_refuses_as_the_rfc_says() {
     let wrong = format!("client_id={id}&client_secret=wrong&grant_type=client_credentials");
     let unknown = "client_id=nobody&client_secret=x&grant_type=client_credentials";
     for mistaken in [wrong.as_str(), unknown] {
-        let answer = world.form("/token", None, mistaken).await.error(401, "invalid_client");
+        let answer = world.post_form("/token", None, mistaken).await.expect_error(401, "invalid_client");
         assert_eq!(answer.header("cache-control"), "no-store");
         assert!(answer.header("www-authenticate").starts_with("Basic realm="), "{answer:?}");
         assert!(!String::from_utf8_lossy(&answer.body).contains(&secret));
     }
     let basic = format!("Basic {}", STANDARD.encode(format!("{id}:wrong")));
-    world.form("/token", Some(&basic), "grant_type=client_credentials").await.error(401, "invalid_client");
+    world
+        .post_form("/token", Some(&basic), "grant_type=client_credentials")
+        .await
+        .expect_error(401, "invalid_client");
 
     let cases = [
         (form("grant_type=password"), 400, "unsupported_grant_type"),
@@ -49,41 +52,41 @@ async fn the_token_endpoint_refuses_as_the_rfc_says() {
         (form(&format!("grant_type=client_credentials&x={}", "x".repeat(20_000))), 413, "invalid_request"),
     ];
     for (body, status, error) in cases {
-        world.form("/token", None, &body).await.error(status, error);
+        world.post_form("/token", None, &body).await.expect_error(status, error);
     }
 
     let basic = format!("Basic {}", STANDARD.encode(format!("{id}:{secret}")));
-    let twice = Request::post("/token").header(CONTENT_TYPE, FORM).header("authorization", &basic);
+    let twice = Request::post("/token").header(CONTENT_TYPE, FORM_CONTENT_TYPE).header("authorization", &basic);
     let twice = twice.header("authorization", &basic).body(Full::from("grant_type=client_credentials"));
-    world.send(twice.expect("a request")).await.error(400, "invalid_request");
+    world.send(twice.expect("a request")).await.expect_error(400, "invalid_request");
     let request = Request::post("/token").header(CONTENT_TYPE, "application/json").body(Full::from("{}"));
-    world.send(request.expect("a request")).await.error(415, "invalid_request");
-    let answer = world.get("/token").await.error(405, "method_not_allowed");
+    world.send(request.expect("a request")).await.expect_error(415, "invalid_request");
+    let answer = world.get("/token").await.expect_error(405, "method_not_allowed");
     assert_eq!(answer.header("allow"), "POST,OPTIONS");
-    world.form("/introspect", None, "token=x").await.error(401, "invalid_client");
-    world.form("/revoke", None, "token=x").await.error(401, "invalid_client");
+    world.post_form("/introspect", None, "token=x").await.expect_error(401, "invalid_client");
+    world.post_form("/revoke", None, "token=x").await.expect_error(401, "invalid_client");
     world.stop().await;
 }
 
 #[tokio::test]
 async fn admin_endpoints_authenticate_callers_and_validate_input() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let client = |extra: &str| serde_json::from_str(&format!(r#"{{"client_name":"c"{extra}}}"#)).expect("JSON");
-    world.json("GET", "/api/admin/clients", None).await.error(401, "no_session");
-    world.login("alice", "wrong").await.error(401, "bad_credentials");
-    world.login("nobody", "alice123").await.error(401, "bad_credentials");
+    world.json("GET", "/api/admin/clients", None).await.expect_error(401, "no_session");
+    world.login("alice", "wrong").await.expect_error(401, "bad_credentials");
+    world.login("nobody", "alice123").await.expect_error(401, "bad_credentials");
     world.login("bob", "alice123").await.expect(200);
-    world.json("POST", "/api/admin/clients", Some(client(""))).await.error(403, "not_an_admin");
+    world.json("POST", "/api/admin/clients", Some(client(""))).await.expect_error(403, "not_an_admin");
     let login = world.login("alice", "alice123").await.expect(200);
     assert_eq!(login.json()["admin"], true);
     let cookie = login.header("set-cookie");
     assert!(cookie.contains("; HttpOnly; SameSite=Lax; Path=/; Max-Age="), "{cookie}");
 
     let unknown = world.json("POST", "/api/admin/clients", Some(client(r#","colour":"red""#))).await;
-    let unknown = unknown.error(400, "invalid");
+    let unknown = unknown.expect_error(400, "invalid");
     assert!(unknown.json()["message"].as_str().expect("text").contains("colour"), "{unknown:?}");
     let method = client(r#","token_endpoint_auth_method":"tls""#);
-    let answer = world.json("POST", "/api/admin/clients", Some(method)).await.error(400, "invalid");
+    let answer = world.json("POST", "/api/admin/clients", Some(method)).await.expect_error(400, "invalid");
     assert!(
         answer.json()["message"].as_str().expect("text").starts_with("token_endpoint_auth_method:"),
         "{answer:?}"
@@ -93,34 +96,34 @@ async fn admin_endpoints_authenticate_callers_and_validate_input() {
     let waited = waited.expect(200).json();
     assert_eq!((&waited["concern_met"], &waited["peers"]), (&json!(false), &json!(0)), "a lone node has no peers");
     world.json("DELETE", "/api/admin/scopes/kept", None).await.expect(204);
-    world.json("GET", "/api/admin/clients/nobody", None).await.error(404, "not_found");
-    world.json("DELETE", "/api/admin/scopes/nothing", None).await.error(404, "not_found");
-    world.json("PUT", "/api/admin/keys/cluster", Some(json!({ "key": "AAAA" }))).await.error(400, "invalid");
-    world.json("DELETE", "/api/admin/sessions/xyz", None).await.error(400, "invalid");
-    world.json("GET", "/api/nothing", None).await.error(404, "not_found");
+    world.json("GET", "/api/admin/clients/nobody", None).await.expect_error(404, "not_found");
+    world.json("DELETE", "/api/admin/scopes/nothing", None).await.expect_error(404, "not_found");
+    world.json("PUT", "/api/admin/keys/cluster", Some(json!({ "key": "AAAA" }))).await.expect_error(400, "invalid");
+    world.json("DELETE", "/api/admin/sessions/xyz", None).await.expect_error(400, "invalid");
+    world.json("GET", "/api/nothing", None).await.expect_error(404, "not_found");
 
     let text = Request::post("/api/auth/login").header(CONTENT_TYPE, "text/plain").body(Full::from("{}"));
-    world.send(text.expect("a request")).await.error(415, "unsupported_media_type");
+    world.send(text.expect("a request")).await.expect_error(415, "unsupported_media_type");
     let large = Request::post("/api/auth/login")
         .header(CONTENT_TYPE, "application/json")
         .body(Full::from(format!("\"{}\"", "x".repeat(70_000))));
-    world.send(large.expect("a request")).await.error(413, "too_large");
+    world.send(large.expect("a request")).await.expect_error(413, "too_large");
     let foreign = Request::post("/api/auth/login")
         .header(CONTENT_TYPE, "application/json")
         .header("origin", "https://evil.example")
         .body(Full::from(r#"{"username":"alice","password":"alice123"}"#));
-    world.send(foreign.expect("a request")).await.error(403, "foreign_origin");
+    world.send(foreign.expect("a request")).await.expect_error(403, "foreign_origin");
     world.stop().await;
 }
 
 #[tokio::test]
 async fn revoking_all_sessions_still_allows_a_new_sign_in() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
     world.json("DELETE", "/api/admin/users/bob/sessions", None).await.expect(204);
     world.json("GET", "/api/auth/session", None).await.expect(200);
     world.json("DELETE", "/api/admin/users/alice/sessions", None).await.expect(204);
-    world.json("GET", "/api/auth/session", None).await.error(401, "invalid_session");
+    world.json("GET", "/api/auth/session", None).await.expect_error(401, "invalid_session");
     world.login("alice", "alice123").await.expect(200);
     world.json("GET", "/api/auth/session", None).await.expect(200);
     world.stop().await;
@@ -128,10 +131,10 @@ async fn revoking_all_sessions_still_allows_a_new_sign_in() {
 
 #[tokio::test]
 async fn metrics_count_what_happened() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "wrong").await.expect(401);
     world.login("alice", "alice123").await.expect(200);
-    world.client("client_secret_post").await;
+    world.create_client("client_secret_post").await;
     let answer = world.get("/metrics").await.expect(200);
     assert_eq!(answer.header("content-type"), "text/plain; version=0.0.4");
     let text = String::from_utf8(answer.body.to_vec()).expect("text");
@@ -146,17 +149,17 @@ async fn metrics_count_what_happened() {
 
 #[tokio::test]
 async fn peer_endpoints_reject_unauthenticated_callers() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let frame = |content_type: &str, bytes: Vec<u8>| {
         Request::post("/api/gossip/sync")
             .header(CONTENT_TYPE, content_type)
             .body(Full::from(bytes))
             .expect("a request")
     };
-    world.send(frame("application/json", vec![])).await.error(415, "unsupported_media_type");
-    world.send(frame("application/pkcs7-mime", vec![0; 64])).await.error(400, "malformed");
-    world.send(frame("application/pkcs7-mime", vec![0; (1 << 20) + 1])).await.error(413, "oversized");
-    world.get("/api/gossip/wrapping-key").await.error(400, "malformed");
+    world.send(frame("application/json", vec![])).await.expect_error(415, "unsupported_media_type");
+    world.send(frame("application/pkcs7-mime", vec![0; 64])).await.expect_error(400, "malformed");
+    world.send(frame("application/pkcs7-mime", vec![0; (1 << 20) + 1])).await.expect_error(413, "oversized");
+    world.get("/api/gossip/wrapping-key").await.expect_error(400, "malformed");
 
     let stats = world.get("/api/gossip/stats").await.expect(200).json();
     assert!(stats["gossip"].is_null() && stats["counts"]["clients"] == 0, "{stats}");
@@ -177,7 +180,7 @@ async fn peer_endpoints_reject_unauthenticated_callers() {
 /// A node behind a proxy that ends TLS.
 async fn behind_a_proxy(issuer: &str) -> TestNode {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", issuer)];
-    TestNode::start_in(directory(), &environment).await
+    TestNode::start_in(init_node_dir(), &environment).await
 }
 
 /// A request with these headers.
@@ -240,10 +243,10 @@ async fn forms_work_behind_any_proxy_and_from_no_other_site() {
         assert_eq!(ask(*headers).await.json()["error"], "foreign_origin", "{headers:?}");
     }
     let twice = [("origin", "https://id.example.org:8443"), ("origin", "https://evil.example")];
-    world.send(with_headers("POST", "/api/auth/logout", &twice, "")).await.error(403, "foreign_origin");
+    world.send(with_headers("POST", "/api/auth/logout", &twice, "")).await.expect_error(403, "foreign_origin");
 
     // Browsers get an error page, which explains what the proxy's operator has to change.
-    let headers = [("accept", "text/html,*/*;q=0.8"), ("origin", "null"), ("content-type", FORM)];
+    let headers = [("accept", "text/html,*/*;q=0.8"), ("origin", "null"), ("content-type", FORM_CONTENT_TYPE)];
     let page = world.send(with_headers("POST", "/ui/sign-in", &headers, "username=a&password=b")).await.expect(403);
     let html = String::from_utf8_lossy(&page.body);
     assert_eq!(page.header("content-type"), "text/html; charset=utf-8");
@@ -272,7 +275,7 @@ async fn cookies_are_secure_if_the_issuer_uses_https() {
     // A browser that came over plain HTTP would discard `Secure` cookies.
     let world = behind_a_proxy("https://id.example.org").await;
     let sign_in = |origin: &'static str| {
-        let headers = [("host", &origin[7..]), ("origin", origin), ("content-type", FORM)];
+        let headers = [("host", &origin[7..]), ("origin", origin), ("content-type", FORM_CONTENT_TYPE)];
         world.send(with_headers("POST", "/ui/sign-in", &headers, "username=bob&password=alice123"))
     };
     let page = sign_in("http://10.0.0.1:8080").await.expect(400);
@@ -286,7 +289,10 @@ async fn cookies_are_secure_if_the_issuer_uses_https() {
     let session = answer.header("set-cookie").split(';').next().expect("a pair");
     world.send(with_headers("GET", "/api/auth/session", &[("cookie", session)], "")).await.expect(200);
     let plain = session.strip_prefix("__Host-").expect("it is held to this host");
-    world.send(with_headers("GET", "/api/auth/session", &[("cookie", plain)], "")).await.error(401, "no_session");
+    world
+        .send(with_headers("GET", "/api/auth/session", &[("cookie", plain)], ""))
+        .await
+        .expect_error(401, "no_session");
     world.stop().await;
 }
 
@@ -305,7 +311,7 @@ async fn commonly_typed_paths_resolve() {
     assert_eq!(password.header("location"), "/auth/ui/account?open=password");
 
     for missing in ["/nothing", "/ui/nothing", "/api/nothing", "/.well-known/nothing", "//ui/account"] {
-        world.get(missing).await.error(404, "not_found");
+        world.get(missing).await.expect_error(404, "not_found");
         let page = world.send(with_headers("GET", missing, &browser, "")).await.expect(404);
         assert!(String::from_utf8_lossy(&page.body).contains("Page not found"), "{missing}");
     }
@@ -330,10 +336,10 @@ async fn well_known_documents_are_found_as_programs_look_for_them() {
         assert_eq!(world.get(path).await.expect(200).body, metadata, "{path}");
     }
     for other in ["/.well-known/oauth-authorization-server/other", "/.well-known/jwks.json/auth"] {
-        world.get(other).await.error(404, "not_found");
+        world.get(other).await.expect_error(404, "not_found");
     }
     // The path of a POST request is not corrected.
-    world.form("//.well-known/webfinger", None, "").await.error(404, "not_found");
+    world.post_form("//.well-known/webfinger", None, "").await.expect_error(404, "not_found");
 
     let found = world.get("/.well-known/webfinger?resource=acct%3Aeva%40example.org").await.expect(200);
     assert_eq!(found.header("content-type"), "application/jrd+json");
@@ -345,20 +351,20 @@ async fn well_known_documents_are_found_as_programs_look_for_them() {
     let both = format!("{some}&rel=http%3A%2F%2Fopenid.net%2Fspecs%2Fconnect%2F1.0%2Fissuer");
     assert_eq!(world.get(&both).await.expect(200).json()["links"], json!([issuer]));
     for wrong in ["", "?resource=", "?resource=eva", "?rel=x"] {
-        world.get(&format!("/.well-known/webfinger{wrong}")).await.error(400, "invalid");
+        world.get(&format!("/.well-known/webfinger{wrong}")).await.expect_error(400, "invalid");
     }
     world.stop().await;
 }
 
 #[tokio::test]
 async fn the_sign_in_form_holds_the_longest_request() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let request = serde_urlencoded::to_string([("client_id", "x"), ("state", &"{".repeat(4096))]).expect("pairs");
     let form = [("request", request.as_str()), ("username", "bob"), ("password", "alice123")];
     let form = serde_urlencoded::to_string(form).expect("pairs");
-    let page = world.form("/ui/sign-in", None, &form).await.expect(200);
+    let page = world.post_form("/ui/sign-in", None, &form).await.expect(200);
     assert!(String::from_utf8_lossy(&page.body).contains(&request.replace('&', "&#38;")), "they go on with it");
-    world.form("/ui/sign-in", None, &"x".repeat(70_000)).await.error(413, "too_large");
+    world.post_form("/ui/sign-in", None, &"x".repeat(70_000)).await.expect_error(413, "too_large");
     world.stop().await;
 }
 

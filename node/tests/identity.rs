@@ -12,17 +12,17 @@ use symbolon_server::crypto::identity::{self, IdentityError, ProtectionKey};
 use symbolon_server::crypto::provider::production;
 use tempfile::TempDir;
 
-use crate::common::{TEST_TIMEOUT, at, directory};
+use crate::common::{TEST_TIMEOUT, init_node_dir, path_in};
 
-const OLD: &str = "correct horse battery";
-const NEW: &str = "another horse, another battery";
+const OLD_PASSPHRASE: &str = "correct horse battery";
+const NEW_PASSPHRASE: &str = "another horse, another battery";
 
 /// A node that does not run, and commands on it.
 struct StoppedNode(TempDir);
 
 impl StoppedNode {
     fn new() -> StoppedNode {
-        StoppedNode(directory())
+        StoppedNode(init_node_dir())
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -30,7 +30,7 @@ impl StoppedNode {
     }
 
     /// A file with a key, outside of the node's directory.
-    fn key(&self, name: &str, text: &str) -> String {
+    fn write_key_file(&self, name: &str, text: &str) -> String {
         let path = self.0.path().join(name);
         fs::write(&path, format!("{text}\n")).expect("our directory");
         fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).expect("our file");
@@ -46,13 +46,13 @@ impl StoppedNode {
     }
 
     #[track_caller]
-    fn succeeds(&self, arguments: &[&str], environment: &[(&str, &str)]) {
+    fn assert_succeeds(&self, arguments: &[&str], environment: &[(&str, &str)]) {
         let output = self.run(arguments, environment);
         assert!(output.status.success(), "{}", output_text(&output));
     }
 
     #[track_caller]
-    fn fails(&self, arguments: &[&str], environment: &[(&str, &str)], expected: &str) {
+    fn assert_fails(&self, arguments: &[&str], environment: &[(&str, &str)], expected: &str) {
         let output = self.run(arguments, environment);
         assert!(!output.status.success() && output_text(&output).contains(expected), "{}", output_text(&output));
     }
@@ -67,40 +67,60 @@ const CHECK: [&str; 2] = ["config", "check"];
 #[test]
 fn protected_identity_requires_its_key_from_any_source() {
     let home = StoppedNode::new();
-    let (old, new) = (home.key("old", OLD), home.key("new", NEW));
-    home.succeeds(&["identity", "protect", "--key-file", &old], &[]);
+    let (old, new) = (home.write_key_file("old", OLD_PASSPHRASE), home.write_key_file("new", NEW_PASSPHRASE));
+    home.assert_succeeds(&["identity", "protect", "--key-file", &old], &[]);
     assert!(identity::is_protected(&home.path("identity.key")));
 
-    home.fails(&CHECK, &[], "no key was provided: set node.identity_key_file");
-    home.fails(&["serve"], &[], "no key was provided: set node.identity_key_file");
-    home.succeeds(&CHECK, &[("SYMBOLON_NODE__IDENTITY_KEY_FILE", &old)]);
-    home.succeeds(&CHECK, &[("SYMBOLON_IDENTITY_KEY", OLD)]);
-    home.fails(&CHECK, &[("SYMBOLON_IDENTITY_KEY", NEW)], "cannot be decrypted with the provided key");
-    let credentials = at(home.0.path(), "credentials");
+    home.assert_fails(&CHECK, &[], "no key was provided: set node.identity_key_file");
+    home.assert_fails(&["serve"], &[], "no key was provided: set node.identity_key_file");
+    home.assert_succeeds(&CHECK, &[("SYMBOLON_NODE__IDENTITY_KEY_FILE", &old)]);
+    home.assert_succeeds(&CHECK, &[("SYMBOLON_IDENTITY_KEY", OLD_PASSPHRASE)]);
+    home.assert_fails(
+        &CHECK,
+        &[("SYMBOLON_IDENTITY_KEY", NEW_PASSPHRASE)],
+        "cannot be decrypted with the provided key",
+    );
+    let credentials = path_in(home.0.path(), "credentials");
     fs::create_dir(&credentials).expect("our directory");
-    home.fails(&CHECK, &[("CREDENTIALS_DIRECTORY", &credentials)], "no key was provided");
+    home.assert_fails(&CHECK, &[("CREDENTIALS_DIRECTORY", &credentials)], "no key was provided");
     fs::copy(&old, format!("{credentials}/symbolon-identity-key")).expect("our directory");
-    home.succeeds(&CHECK, &[("CREDENTIALS_DIRECTORY", &credentials)]);
+    home.assert_succeeds(&CHECK, &[("CREDENTIALS_DIRECTORY", &credentials)]);
 
     // The key is replaced by another one, and then removed.
-    home.succeeds(&["identity", "protect", "--key-file", &new], &[("SYMBOLON_IDENTITY_KEY", OLD)]);
-    home.fails(&CHECK, &[("SYMBOLON_IDENTITY_KEY", OLD)], "cannot be decrypted");
-    home.fails(&["identity", "unprotect"], &[("SYMBOLON_IDENTITY_KEY", OLD)], "cannot be decrypted");
-    home.succeeds(&["identity", "unprotect"], &[("SYMBOLON_IDENTITY_KEY", NEW)]);
-    home.succeeds(&CHECK, &[]);
+    home.assert_succeeds(&["identity", "protect", "--key-file", &new], &[("SYMBOLON_IDENTITY_KEY", OLD_PASSPHRASE)]);
+    home.assert_fails(&CHECK, &[("SYMBOLON_IDENTITY_KEY", OLD_PASSPHRASE)], "cannot be decrypted");
+    home.assert_fails(
+        &["identity", "unprotect"],
+        &[("SYMBOLON_IDENTITY_KEY", OLD_PASSPHRASE)],
+        "cannot be decrypted",
+    );
+    home.assert_succeeds(&["identity", "unprotect"], &[("SYMBOLON_IDENTITY_KEY", NEW_PASSPHRASE)]);
+    home.assert_succeeds(&CHECK, &[]);
 }
 
 #[test]
 fn keys_that_protect_nothing_are_refused() {
     let home = StoppedNode::new();
     let before = fs::read(home.path("identity.key")).expect("init made it");
-    home.fails(&["identity", "protect", "--key-file", &home.key("short", "12345678901")], &[], "at least 12 bytes");
-    home.fails(&["identity", "protect", "--key-file", &home.key("empty", "")], &[], "1 to 1024 bytes");
-    home.fails(&["identity", "protect", "--key-file", &home.key("long", &"x".repeat(1025))], &[], "larger than 1024");
-    home.fails(&["identity", "protect", "--key-file", "/nowhere"], &[], "--key-file: /nowhere: ");
-    let open = home.key("open", OLD);
+    home.assert_fails(
+        &["identity", "protect", "--key-file", &home.write_key_file("short", "12345678901")],
+        &[],
+        "at least 12 bytes",
+    );
+    home.assert_fails(
+        &["identity", "protect", "--key-file", &home.write_key_file("empty", "")],
+        &[],
+        "1 to 1024 bytes",
+    );
+    home.assert_fails(
+        &["identity", "protect", "--key-file", &home.write_key_file("long", &"x".repeat(1025))],
+        &[],
+        "larger than 1024",
+    );
+    home.assert_fails(&["identity", "protect", "--key-file", "/nowhere"], &[], "--key-file: /nowhere: ");
+    let open = home.write_key_file("open", OLD_PASSPHRASE);
     fs::set_permissions(&open, fs::Permissions::from_mode(0o644)).expect("our file");
-    home.fails(&["identity", "protect", "--key-file", &open], &[], "chmod 600");
+    home.assert_fails(&["identity", "protect", "--key-file", &open], &[], "chmod 600");
     assert_eq!(fs::read(home.path("identity.key")).expect("it is there"), before, "nothing was changed");
 }
 
@@ -118,20 +138,20 @@ fn interrupted_change_leaves_an_intact_identity() {
     let path = directory.path().join("identity.key");
     let keys = IdentityKeys::generate(&crypto);
     identity::create(&path, &keys).expect("it is new");
-    identity::rewrite(&path, &keys, Some(&key(OLD)), &crypto).expect("our directory");
+    identity::rewrite(&path, &keys, Some(&key(OLD_PASSPHRASE)), &crypto).expect("our directory");
     assert_eq!(fs::metadata(&path).expect("it is there").permissions().mode() & 0o777, 0o600);
 
     // A crash left a half-written new file. The old file still applies, and the change can be repeated.
     fs::write(path.with_extension("key.new"), "symbolon-identity-v2\n$arg").expect("our directory");
-    assert_eq!(load(&path, Some(OLD), &crypto).expect("it is whole"), *keys.to_bytes());
-    identity::rewrite(&path, &keys, Some(&key(NEW)), &crypto).expect("our directory");
-    assert_eq!(load(&path, Some(NEW), &crypto).expect("it is whole"), *keys.to_bytes());
+    assert_eq!(load(&path, Some(OLD_PASSPHRASE), &crypto).expect("it is whole"), *keys.to_bytes());
+    identity::rewrite(&path, &keys, Some(&key(NEW_PASSPHRASE)), &crypto).expect("our directory");
+    assert_eq!(load(&path, Some(NEW_PASSPHRASE), &crypto).expect("it is whole"), *keys.to_bytes());
     assert!(!path.with_extension("key.new").exists());
 
     // If the new file cannot be written, the current file is untouched.
     fs::create_dir(path.with_extension("key.new")).expect("our directory");
     identity::rewrite(&path, &keys, None, &crypto).expect_err("there is no place beside it");
-    assert_eq!(load(&path, Some(NEW), &crypto).expect("it is whole"), *keys.to_bytes());
+    assert_eq!(load(&path, Some(NEW_PASSPHRASE), &crypto).expect("it is whole"), *keys.to_bytes());
 }
 
 #[test]
@@ -140,22 +160,22 @@ fn damaged_file_is_distinguished_from_a_wrong_key() {
     let path = directory.path().join("identity.key");
     let keys = IdentityKeys::generate(&crypto);
     identity::create(&path, &keys).expect("it is new");
-    identity::rewrite(&path, &keys, Some(&key(OLD)), &crypto).expect("our directory");
+    identity::rewrite(&path, &keys, Some(&key(OLD_PASSPHRASE)), &crypto).expect("our directory");
     assert!(matches!(load(&path, None, &crypto), Err(IdentityError::Locked { .. })));
-    assert!(matches!(load(&path, Some(NEW), &crypto), Err(IdentityError::WrongKey { .. })));
+    assert!(matches!(load(&path, Some(NEW_PASSPHRASE), &crypto), Err(IdentityError::WrongKey { .. })));
     let text = fs::read_to_string(&path).expect("text");
-    assert!(!text.contains(&text_of(&keys)), "the keys are not in it");
+    assert!(!text.contains(&encoded_key_prefix(&keys)), "the keys are not in it");
     let (at, _) = text.char_indices().rev().nth(20).expect("it is longer");
     let letter = if text[at..].starts_with('A') { "B" } else { "A" };
     fs::write(&path, [&text[..at], letter, &text[at + 1..]].concat()).expect("our file");
-    assert!(matches!(load(&path, Some(OLD), &crypto), Err(IdentityError::Damaged { .. })));
+    assert!(matches!(load(&path, Some(OLD_PASSPHRASE), &crypto), Err(IdentityError::Damaged { .. })));
     // The file states the Argon2 cost, which is bounded.
     fs::write(&path, text.replace("m=65536", "m=9999999")).expect("our file");
-    assert!(matches!(load(&path, Some(OLD), &crypto), Err(IdentityError::Damaged { .. })));
+    assert!(matches!(load(&path, Some(OLD_PASSPHRASE), &crypto), Err(IdentityError::Damaged { .. })));
 }
 
 /// The beginning of the keys, as an unprotected file shows it.
-fn text_of(keys: &IdentityKeys) -> String {
+fn encoded_key_prefix(keys: &IdentityKeys) -> String {
     use base64::Engine;
     base64::engine::general_purpose::STANDARD_NO_PAD.encode(&keys.to_bytes()[..30])
 }

@@ -6,10 +6,10 @@ use symbolon_core::config::MAX_IMPORT_BATCH;
 use symbolon_server::http::{report_shared_emails, split_import};
 
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, at};
+use crate::common::{TestNode, path_in};
 
 /// More users than fit into one batch.
-const USERS: usize = MAX_IMPORT_BATCH + 10;
+const USER_COUNT: usize = MAX_IMPORT_BATCH + 10;
 
 fn user(number: usize) -> ImportedUser {
     let (location, name) = (format!("row {number}"), format!("user{number}"));
@@ -28,26 +28,30 @@ fn options() -> ImportOptions {
 #[test]
 fn command_changes_nothing_until_the_file_is_valid_and_confirmed() {
     let solo = SingleNode::start("");
-    let file = at(solo.dir.path(), "users.csv");
+    let file = path_in(solo.dir.path(), "users.csv");
     let save = |rows: &str| std::fs::write(&file, format!("username,email,groups\n{rows}")).expect("a writable file");
     let import = |flags: &[&str]| {
         let output = solo.run(&[&["--json", "import", "csv", &file], flags].concat(), "");
         (output.status.code(), serde_json::from_slice::<Value>(&output.stdout).unwrap_or_default())
     };
-    let rows: String = (0..USERS).map(|number| format!("user{number},user{number}@example.org,crew\n")).collect();
+    let rows: String =
+        (0..USER_COUNT).map(|number| format!("user{number},user{number}@example.org,crew\n")).collect();
     save(&format!("{rows}Alice,ada@example.org,crew\n"));
     let (code, report) = import(&["--yes"]);
     assert_eq!((code, report["errors"].as_array().map(Vec::len)), (Some(1), Some(1)), "{report}");
     assert_eq!(import(&[]).0, Some(2));
     let (code, plan) = import(&["--plan", "--map-user", "alice=ada"]);
-    assert_eq!((code, &plan["users"]["created"], &plan["imported"]), (Some(0), &json!(USERS + 1), &json!(false)));
+    assert_eq!(
+        (code, &plan["users"]["created"], &plan["imported"]),
+        (Some(0), &json!(USER_COUNT + 1), &json!(false))
+    );
     solo.run_failing(&["user", "show", "user0"]);
 
     let (code, report) = import(&["--yes", "--map-user", "alice=ada"]);
     assert_eq!((code, &report["imported"]), (Some(0), &json!(true)), "{report}");
     assert_eq!(solo.run_json(&["user", "show", "ada"], "")["groups"], json!(["crew"]));
     let (code, again) = import(&["--yes"]);
-    assert_eq!((code, &again["users"]["already_imported"]), (Some(0), &json!(USERS + 1)), "{again}");
+    assert_eq!((code, &again["users"]["already_imported"]), (Some(0), &json!(USER_COUNT + 1)), "{again}");
     assert_eq!(again["imported"], false);
 
     let sparse = std::fs::File::create(&file).expect("a writable file");
@@ -60,7 +64,7 @@ fn directory_addresses_reach_saml_apps_only_if_they_are_trusted() {
     let solo = SingleNode::start("");
     let saml = ["saml_entity_id=sp", "saml_acs_urls=https://sp.example/acs", "saml_name_id=email"];
     solo.run_json(&[&["app", "add", "crm"][..], &saml].concat(), "");
-    let file = at(solo.dir.path(), "users.ldif");
+    let file = path_in(solo.dir.path(), "users.ldif");
     for (user, flags, reason) in [("ada", &[][..], json!("no_name_id")), ("zoe", &["--trust-email"], Value::Null)] {
         std::fs::write(&file, format!("dn: uid={user}\nuid: {user}\nmail: {user}@example.org\n"))
             .expect("a writable file");
@@ -76,7 +80,7 @@ fn directory_addresses_reach_saml_apps_only_if_they_are_trusted() {
 fn second_keycloak_realm_is_refused_unless_it_is_merged() {
     let solo = SingleNode::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
     let import = |realm: &str, flags: &[&str]| {
-        let file = at(solo.dir.path(), "realm.json");
+        let file = path_in(solo.dir.path(), "realm.json");
         let app = json!({ "clientId": format!("{realm}-app"), "redirectUris": ["https://app.example/callback"] });
         let user = json!({ "id": format!("{realm}-id"), "username": format!("{realm}-user"), "enabled": true });
         let export = json!({ "realm": realm, "enabled": true, "clients": [app], "users": [user] });
@@ -98,15 +102,15 @@ fn second_keycloak_realm_is_refused_unless_it_is_merged() {
 #[tokio::test]
 async fn interrupted_import_completes_after_a_restart_and_every_user_is_in_the_audit_log() {
     let eva =
-        ImportedUser { name: "eva".into(), password: Some("a plain password".to_owned().into()), ..user(USERS) };
-    let batches = split_import(records((0..USERS).map(user).chain([eva])), &options()).expect("valid records");
+        ImportedUser { name: "eva".into(), password: Some("a plain password".to_owned().into()), ..user(USER_COUNT) };
+    let batches = split_import(records((0..USER_COUNT).map(user).chain([eva])), &options()).expect("valid records");
     let send = async |world: &TestNode, path: &str, batch: usize| {
         world.json("POST", path, Some(json!(batches[batch]))).await
     };
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
     assert_eq!(send(&world, "/api/admin/import/plan", 1).await.expect(200).json()["errors"], json!([]));
-    send(&world, "/api/admin/import", 1).await.error(400, "invalid");
+    send(&world, "/api/admin/import", 1).await.expect_error(400, "invalid");
     send(&world, "/api/admin/import", 0).await.expect(200);
 
     let world = TestNode::start_in(world.stop().await, &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
@@ -123,7 +127,7 @@ async fn interrupted_import_completes_after_a_restart_and_every_user_is_in_the_a
         );
     }
     world.login("eva", "a plain password").await.expect(200);
-    send(&world, "/api/admin/import/plan", 0).await.error(403, "not_an_admin");
+    send(&world, "/api/admin/import/plan", 0).await.expect_error(403, "not_an_admin");
 }
 
 #[test]
@@ -131,22 +135,22 @@ fn users_who_share_an_email_address_have_one_notice_each_even_in_different_batch
     let with_email = |number| {
         let email = match number {
             0 => "Shared@example.org".to_owned(),
-            USERS => "shared@example.org".to_owned(),
+            USER_COUNT => "shared@example.org".to_owned(),
             2 => "user1@example.org".to_owned(),
             _ => format!("user{number}@example.org"),
         };
         ImportedUser { profile: [("email".to_owned(), json!(email))].into_iter().collect(), ..user(number) }
     };
     let options = ImportOptions { skip_users: ["user2".to_owned()].into(), ..options() };
-    let batches = split_import(records((0..=USERS).map(with_email)), &options).expect("valid records");
+    let batches = split_import(records((0..=USER_COUNT).map(with_email)), &options).expect("valid records");
     let mut report = ImportReport::default();
     report_shared_emails(&batches, &mut report);
     assert!(report.notices.is_empty(), "a repeated import creates no users");
-    report.users.created = USERS;
+    report.users.created = USER_COUNT;
     for _ in 0..2 {
         report_shared_emails(&batches, &mut report);
         let found = Vec::from_iter(report.notices.iter().map(|notice| format!("{} {}", notice.code, notice.name)));
-        assert_eq!(found, ["shared_email user0".to_owned(), format!("shared_email user{USERS}")]);
+        assert_eq!(found, ["shared_email user0".to_owned(), format!("shared_email user{USER_COUNT}")]);
     }
 }
 
@@ -158,8 +162,10 @@ fn batches_respect_the_limits_and_duplicates_between_them_are_found() {
     assert_eq!(count((0..50).map(plain).collect()), Ok(1));
     assert_eq!(count((0..51).map(plain).collect()), Ok(2));
     assert_eq!(count(vec![large(0, 600 << 10), large(1, 600 << 10)]), Ok(2));
-    let duplicate = ImportedUser { name: "USER0".into(), ..user(USERS) };
-    for (users, row) in [(vec![large(0, 1 << 20)], 0), ((0..USERS).map(user).chain([duplicate]).collect(), USERS)] {
+    let duplicate = ImportedUser { name: "USER0".into(), ..user(USER_COUNT) };
+    for (users, row) in
+        [(vec![large(0, 1 << 20)], 0), ((0..USER_COUNT).map(user).chain([duplicate]).collect(), USER_COUNT)]
+    {
         let errors = count(users).expect_err("an invalid import");
         assert!(errors.iter().map(|error| &error.location).eq([&format!("row {row}")]), "{errors:?}");
     }
@@ -168,7 +174,7 @@ fn batches_respect_the_limits_and_duplicates_between_them_are_found() {
 #[test]
 fn keycloak_repair_replaces_copied_claims_once() {
     let solo = SingleNode::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
-    let file = at(solo.dir.path(), "realm.json");
+    let file = path_in(solo.dir.path(), "realm.json");
     let config = json!({ "claim.name": "team", "user.attribute": "unit", "id.token.claim": "true" });
     let mapper = json!({ "protocolMapper": "oidc-usermodel-attribute-mapper", "config": config });
     let export = json!({
@@ -199,7 +205,7 @@ fn keycloak_repair_replaces_copied_claims_once() {
 #[test]
 fn large_group_is_listed_in_order_and_deleted_in_batches() {
     let solo = SingleNode::start("");
-    let file = at(solo.dir.path(), "users.csv");
+    let file = path_in(solo.dir.path(), "users.csv");
     let mut names = Vec::from_iter((0..510).map(|number| format!("user{number}")));
     std::fs::write(&file, format!("username,groups\n{},crew\n", names.join(",crew\n"))).expect("a writable file");
     let run = |args: &[&str]| assert!(solo.run(args, "").status.success(), "{args:?}");

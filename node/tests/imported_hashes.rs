@@ -12,10 +12,10 @@ use symbolon_server::crypto::password::verify;
 use crate::common::TestNode;
 
 /// A password that is short and not in normalized form, and the normalized one.
-const TYPED: &str = "Pa\u{308}ss wo\u{308}rd";
+const RAW_PASSWORD: &str = "Pa\u{308}ss wo\u{308}rd";
 const NORMALIZED: &str = "P\u{e4}ss w\u{f6}rd";
 
-/// Hashes of [`TYPED`] from passlib, libxcrypt, the Argon2 reference implementation and Python's hashlib.
+/// Hashes of [`RAW_PASSWORD`] from passlib, libxcrypt, the Argon2 reference implementation and Python's hashlib.
 const HASHES: &[&str] = &[
     "$2a$04$ckRVIjExbCrisrH1eRT1CO/2uosJxCluRe6Sut9piExZ8ZutNmEcG",
     "$2b$04$hjf4wur6CUjl.HE5lAhfaugflOwMAMmPLkfcxvGnxjbucVM/55fSC",
@@ -52,9 +52,9 @@ const HASHES: &[&str] = &[
 ];
 
 /// bcrypt of 72 times `x`, followed by `tail`.
-const TRUNCATED: &str = "$2b$04$1j6WMnV0u56.Cil9HZ6SsO42ZlZEMyhYEBuvMhJdaPIWLWuJ0BYRm";
+const TRUNCATED_BCRYPT_HASH: &str = "$2b$04$1j6WMnV0u56.Cil9HZ6SsO42ZlZEMyhYEBuvMhJdaPIWLWuJ0BYRm";
 /// A hash that takes much longer than salted SHA. No password matches it.
-const SLOW: &str = "$pbkdf2-sha256$100000$xphTKoUQQgghREip9Z4TAg$ws3zB4s2xBayb7EJsel8cWCZDoTLX3NEcWTfjnlJdgI";
+const SLOW_HASH: &str = "$pbkdf2-sha256$100000$xphTKoUQQgghREip9Z4TAg$ws3zB4s2xBayb7EJsel8cWCZDoTLX3NEcWTfjnlJdgI";
 /// A secret that form decoding would change, and its hash.
 const SECRET: &str = "s3cret+with%41";
 const SECRET_HASH: &str = "$pbkdf2-sha512$10$JMSYcw6htJbS2hvj/L/3/g$MFjzJ67LWgl.4vO.I3eX4VH3X6VPTyUAhcoHxPhEOZyL8ciF.oz96d.OUM8E6AWpPB6XEpBa4jZ9YRjJOS18rA";
@@ -63,8 +63,8 @@ const SECRET_HASH: &str = "$pbkdf2-sha512$10$JMSYcw6htJbS2hvj/L/3/g$MFjzJ67LWgl.
 fn every_format_matches_only_its_password() {
     for hash in HASHES {
         assert!(parse(hash).is_ok(), "{hash}");
-        assert!(verify(TYPED, hash), "{hash}");
-        for wrong in ["", "Pass word", &format!("{TYPED}!"), &"x".repeat(1025)] {
+        assert!(verify(RAW_PASSWORD, hash), "{hash}");
+        for wrong in ["", "Pass word", &format!("{RAW_PASSWORD}!"), &"x".repeat(1025)] {
             assert!(!verify(wrong, hash), "{hash}");
         }
     }
@@ -73,9 +73,14 @@ fn every_format_matches_only_its_password() {
 #[tokio::test]
 #[allow(clippy::disallowed_methods, reason = "the delay is a real timer")]
 async fn first_use_upgrades_passwords_and_secrets() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
-    let users = [("ada", HASHES[0]), ("long", TRUNCATED), ("fast", HASHES[HASHES.len() - 1]), ("slow", SLOW)];
+    let users = [
+        ("ada", HASHES[0]),
+        ("long", TRUNCATED_BCRYPT_HASH),
+        ("fast", HASHES[HASHES.len() - 1]),
+        ("slow", SLOW_HASH),
+    ];
     let users = users.map(|(name, hash)| json!({ "name": name, "password_hash": hash }));
     let apps = ["wiki", "guessed"].map(|id| {
         let profile = json!({ "client_name": id, "grant_types": ["client_credentials"] });
@@ -98,14 +103,14 @@ async fn first_use_upgrades_passwords_and_secrets() {
     assert_eq!(algorithm("ada").await.as_deref(), Some("bcrypt"));
     // Other tests compete for the processor, so only a generous lower bound is reliable.
     let check = Instant::now();
-    verify("wrong", SLOW);
+    verify("wrong", SLOW_HASH);
     let (check, failure) = (check.elapsed(), Instant::now());
     assert_eq!(sign_in("fast", "wrong").await, 401);
     assert!(failure.elapsed() > check / 8, "{:?} after {check:?}", failure.elapsed());
 
-    assert_eq!(sign_in("ada", TYPED).await, 200);
+    assert_eq!(sign_in("ada", RAW_PASSWORD).await, 200);
     assert_eq!(algorithm("ada").await, None);
-    assert_eq!((sign_in("ada", TYPED).await, sign_in("ada", NORMALIZED).await), (200, 200));
+    assert_eq!((sign_in("ada", RAW_PASSWORD).await, sign_in("ada", NORMALIZED).await), (200, 200));
     let long = |tail: &str| "x".repeat(72) + tail;
     for (tail, status) in [("other", 200), ("other", 200), ("tail", 401)] {
         assert_eq!(sign_in("long", &long(tail)).await, status, "{tail}");
@@ -113,7 +118,7 @@ async fn first_use_upgrades_passwords_and_secrets() {
 
     let token = async |id: &str, secret: &str| {
         let basic = format!("Basic {}", STANDARD.encode(format!("{id}:{secret}")));
-        world.form("/token", Some(&basic), "grant_type=client_credentials").await.status
+        world.post_form("/token", Some(&basic), "grant_type=client_credentials").await.status
     };
     for _ in 0..6 {
         assert_eq!((token("wiki", SECRET).await, token("wiki", "wrong").await), (200, 401));

@@ -10,7 +10,7 @@ use rustls_pki_types::pem::PemObject;
 use symbolon_server::config::{self, Settings};
 use symbolon_server::crypto::{identity, provider as crypto};
 
-use crate::common::{at, symbolon};
+use crate::common::{path_in, symbolon};
 
 fn settings(home: &str) -> Settings {
     config::read(&Path::new(home).join("symbolon.toml"), []).expect("init writes what serve reads")
@@ -18,17 +18,17 @@ fn settings(home: &str) -> Settings {
 
 #[track_caller]
 fn init(arguments: &[&str]) -> String {
-    let made = symbolon(&[&["init"], arguments].concat());
-    assert!(made.status.success(), "{}", error(&made));
-    String::from_utf8_lossy(&made.stdout).into_owned()
+    let output = symbolon(&[&["init"], arguments].concat());
+    assert!(output.status.success(), "{}", stderr_text(&output));
+    String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-fn error(output: &Output) -> String {
+fn stderr_text(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
 /// Whether the certificate of this node names a host. Host names stand in it as plain bytes.
-fn covers(home: &str, host: &[u8]) -> bool {
+fn certificate_covers(home: &str, host: &[u8]) -> bool {
     let certificate = CertificateDer::from_pem_file(format!("{home}/tls/server.pem")).expect("init made it");
     certificate.windows(host.len()).any(|part| part == host)
 }
@@ -36,38 +36,38 @@ fn covers(home: &str, host: &[u8]) -> bool {
 #[test]
 fn nodes_share_one_issuer_that_all_certificates_cover() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (first, second) = (at(dir.path(), "n1"), at(dir.path(), "n2"));
-    let said = init(&[&first, "--listen", "10.0.0.1:8443", "--issuer", "https://id.example.org"]);
-    assert!(!said.contains("the address of one node"), "{said}");
-    let said = init(&[&second, "--name", "n2", "--listen", "10.0.0.2:8443", "--like", &first]);
-    assert!(!said.contains("the address of one node"), "{said}");
+    let (first, second) = (path_in(dir.path(), "n1"), path_in(dir.path(), "n2"));
+    let stdout = init(&[&first, "--listen", "10.0.0.1:8443", "--issuer", "https://id.example.org"]);
+    assert!(!stdout.contains("the address of one node"), "{stdout}");
+    let stdout = init(&[&second, "--name", "n2", "--listen", "10.0.0.2:8443", "--like", &first]);
+    assert!(!stdout.contains("the address of one node"), "{stdout}");
     for (home, ip) in [(&first, [10, 0, 0, 1]), (&second, [10, 0, 0, 2])] {
         assert_eq!(settings(home).issuer, "https://id.example.org");
-        assert!(covers(home, b"id.example.org") && covers(home, &ip), "{home}");
+        assert!(certificate_covers(home, b"id.example.org") && certificate_covers(home, &ip), "{home}");
     }
 }
 
 #[test]
 fn issuer_that_names_a_single_node_is_reported() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (first, second) = (at(dir.path(), "n1"), at(dir.path(), "n2"));
+    let (first, second) = (path_in(dir.path(), "n1"), path_in(dir.path(), "n2"));
     init(&[&first, "--listen", "0.0.0.0:8443", "--address", "https://n1.example.org:8443"]);
     assert_eq!(settings(&first).issuer, "https://n1.example.org:8443", "a lone node is its own issuer");
-    let said = init(&[&second, "--name", "n2", "--listen", "10.0.0.2:8443", "--like", &first]);
-    assert!(said.contains("issuer URL https://n1.example.org:8443 is the address of one node"), "{said}");
-    assert!(said.contains("cluster.issuer"), "it says how to change that: {said}");
+    let stdout = init(&[&second, "--name", "n2", "--listen", "10.0.0.2:8443", "--like", &first]);
+    assert!(stdout.contains("issuer URL https://n1.example.org:8443 is the address of one node"), "{stdout}");
+    assert!(stdout.contains("cluster.issuer"), "it says how to change that: {stdout}");
 }
 
 #[test]
 fn an_issuer_that_serve_would_refuse_is_refused_at_once() {
     let dir = tempfile::tempdir().expect("a directory");
-    let home = at(dir.path(), "n1");
+    let home = path_in(dir.path(), "n1");
     let refused = symbolon(&["init", &home, "--issuer", "id.example.org"]);
     assert_eq!(refused.status.code(), Some(2));
     assert!(
-        error(&refused).contains("cluster.issuer: \"id.example.org\" is not a valid origin"),
+        stderr_text(&refused).contains("cluster.issuer: \"id.example.org\" is not a valid origin"),
         "{}",
-        error(&refused)
+        stderr_text(&refused)
     );
     assert!(!Path::new(&home).exists(), "nothing was made");
 }
@@ -75,7 +75,7 @@ fn an_issuer_that_serve_would_refuse_is_refused_at_once() {
 #[test]
 fn node_gets_a_unique_name_from_its_directory() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (first, second, third) = (at(dir.path(), "n1"), at(dir.path(), "n2"), at(dir.path(), "n3"));
+    let (first, second, third) = (path_in(dir.path(), "n1"), path_in(dir.path(), "n2"), path_in(dir.path(), "n3"));
     init(&[&first]);
     assert_eq!(settings(&first).node_name, "n1");
     init(&[&second, "--like", &first]);
@@ -83,7 +83,7 @@ fn node_gets_a_unique_name_from_its_directory() {
 
     let refused = symbolon(&["init", &third, "--like", &first, "--name", "n1"]);
     assert_eq!(refused.status.code(), Some(2));
-    let error = error(&refused);
+    let error = stderr_text(&refused);
     assert!(error.contains("is already named n1") && error.contains("--name"), "{error}");
     assert!(!Path::new(&third).exists(), "nothing was made");
 }
@@ -91,7 +91,7 @@ fn node_gets_a_unique_name_from_its_directory() {
 #[test]
 fn leftovers_of_a_crash_are_replaced() {
     let dir = tempfile::tempdir().expect("a directory");
-    let home = at(dir.path(), "n1");
+    let home = path_in(dir.path(), "n1");
     fs::create_dir_all(format!("{home}/tls")).expect("our directory");
     // Every fresh ext4 volume has this directory.
     fs::create_dir_all(format!("{home}/lost+found")).expect("our directory");
@@ -106,7 +106,7 @@ fn leftovers_of_a_crash_are_replaced() {
 #[test]
 fn an_identity_is_never_replaced() {
     let dir = tempfile::tempdir().expect("a directory");
-    let home = at(dir.path(), "n1");
+    let home = path_in(dir.path(), "n1");
     init(&[&home]);
     let path = Path::new(&home).join("identity.key");
     let before = fs::read(&path).expect("init made it");
@@ -123,6 +123,6 @@ fn an_identity_is_never_replaced() {
     }
     fs::remove_dir_all(Path::new(&home).join("tls")).expect("init made it");
     let refused = symbolon(&["init", &home]);
-    assert_eq!(refused.status.code(), Some(2), "{}", error(&refused));
+    assert_eq!(refused.status.code(), Some(2), "{}", stderr_text(&refused));
     assert_eq!(fs::read(&path).expect("it is there"), before);
 }

@@ -3,25 +3,25 @@
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TestNode, directory};
+use crate::common::{TestNode, init_node_dir};
 use crate::password_link_flows::{self, command};
 
 const PASSWORD: &str = "violet harbor quartz 41";
 
-async fn world() -> TestNode {
+async fn start_node() -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(directory(), &options).await;
+    let world = TestNode::start_in(init_node_dir(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/groups/class", Some(json!({}))).await.expect(200);
     world
 }
 
-async fn read(world: &TestNode, path: &str) -> Value {
+async fn admin_get(world: &TestNode, path: &str) -> Value {
     world.json("GET", &format!("/api/admin/{path}"), None).await.expect(200).json()
 }
 
 /// Creates an invitation, and returns its ID and the path of its link.
-async fn create(world: &TestNode, body: Value) -> (String, String) {
+async fn create_invitation(world: &TestNode, body: Value) -> (String, String) {
     let created = world.json("POST", "/api/admin/invitations", Some(body)).await.expect(201);
     assert_eq!(created.header("cache-control"), "no-store");
     let text = |field: &str| created.json()[field].as_str().expect("a string").replace(ISSUER, "");
@@ -34,8 +34,8 @@ fn between<'a>(page: &'a str, before: &str, after: &str) -> &'a str {
 
 #[tokio::test]
 async fn visitor_creates_an_account_and_only_that_counts_as_a_use() {
-    let world = world().await;
-    let (id, link) = create(&world, json!({ "groups": ["class"] })).await;
+    let world = start_node().await;
+    let (id, link) = create_invitation(&world, json!({ "groups": ["class"] })).await;
     let mut eva = Browser::new(&world);
     eva.get(&link).await.expect(200);
     eva.get(&format!("{link}.")).await.expect(200);
@@ -55,12 +55,12 @@ async fn visitor_creates_an_account_and_only_that_counts_as_a_use() {
     assert!(eva.post(&link, &form).await.expect(303).header("location").starts_with("/ui/my-apps"));
     eva.get("/ui/my-apps").await.expect(200);
     eva.get("/ui/invitations").await.expect(403);
-    let user = read(&world, "users/eva").await;
+    let user = admin_get(&world, "users/eva").await;
     assert_eq!(json!([user["name"], user["email_verified"], user["groups"]]), json!(["Eva Morel", false, ["class"]]));
     Browser::new(&world).get(&link).await.expect(410);
     Browser::new(&world).post(&link, &[("username", "ivo"), ("password", PASSWORD)]).await.expect(410);
 
-    let (list, log) = (read(&world, "invitations").await, read(&world, "audit").await);
+    let (list, log) = (admin_get(&world, "invitations").await, admin_get(&world, "audit").await);
     let listed = &list["invitations"][0];
     let shown = json!([listed["id"], listed["status"], listed["created_by"], listed["users"][0]["username"]]);
     assert_eq!(shown, json!([id, "used_up", "alice", "eva"]));
@@ -73,8 +73,8 @@ async fn visitor_creates_an_account_and_only_that_counts_as_a_use() {
 
 #[tokio::test]
 async fn attempts_are_rate_limited_and_unknown_links_do_not_block_valid_ones() {
-    let world = world().await;
-    let ((_, link), mut browser) = (create(&world, json!({})).await, Browser::new(&world));
+    let world = start_node().await;
+    let ((_, link), mut browser) = (create_invitation(&world, json!({})).await, Browser::new(&world));
     for (path, refused) in [("/ui/join/unknown", 404), (&*link, 400)] {
         let mut statuses = Vec::new();
         for _ in 0..70 {
@@ -86,7 +86,7 @@ async fn attempts_are_rate_limited_and_unknown_links_do_not_block_valid_ones() {
 
 #[tokio::test]
 async fn console_creates_lists_and_revokes_links_and_node_invitations() {
-    let world = world().await;
+    let world = start_node().await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await.expect(200);
     for page in ["/ui/people", "/ui/people/new"] {
@@ -114,12 +114,12 @@ async fn console_creates_lists_and_revokes_links_and_node_invitations() {
     assert!(html(&alice.get("/ui/nodes").await.expect(200)).contains(&revoke));
     alice.post(&revoke, &[]).await.expect(303);
     assert!(!html(&alice.get("/ui/nodes").await.expect(200)).contains(&revoke));
-    assert_eq!(read(&world, "members/invitations").await["invitations"][0]["status"], "revoked");
+    assert_eq!(admin_get(&world, "members/invitations").await["invitations"][0]["status"], "revoked");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_create_list_and_revoke_by_id_or_by_the_invitation_itself() {
-    let (world, _) = password_link_flows::world(Default::default()).await;
+    let (world, _) = password_link_flows::start_node(Default::default()).await;
     let create: [&[&str]; 2] =
         [&["invitation", "create", "class", "--uses", "9", "--expires", "2d"], &["node", "invite"]];
     let list = [["invitation", "list"], ["node", "invitations"]];

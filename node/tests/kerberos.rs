@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use common::{Process, TEST_TIMEOUT, TestNode, TestResponse, at, free_address};
+use common::{ChildGuard, TEST_TIMEOUT, TestNode, TestResponse, free_address, path_in};
 use http_body_util::Full;
 use hyper::Request;
 use libgssapi::context::{ClientCtx, CtxFlags, SecurityContext};
@@ -33,7 +33,7 @@ const HOSTS: [&str; 4] = ["127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4"];
 /// A realm with a key for each host, and nodes that are served by processes.
 struct Realm {
     dir: TempDir,
-    running: Vec<Process>,
+    running: Vec<ChildGuard>,
     member: String,
     key: String,
 }
@@ -64,18 +64,18 @@ impl Realm {
             let name = format!("HTTP/{host}");
             realm.run("/usr/sbin/kadmin.local", &["addprinc", "-randkey", &name]);
             for owner in [host, "all"] {
-                let keys = at(realm.dir.path(), &format!("{owner}.keytab"));
+                let keys = path_in(realm.dir.path(), &format!("{owner}.keytab"));
                 realm.run("/usr/sbin/kadmin.local", &["ktadd", "-norandkey", "-k", &keys, &name]);
             }
         }
         let kdc = realm.command(KDC, "all").arg("-n").stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        realm.running.push(Process(kdc.expect("it is here")));
+        realm.running.push(ChildGuard(kdc.expect("it is here")));
         Some(realm)
     }
 
     /// A command on this host.
     fn command(&self, program: &str, host: &str) -> Command {
-        let (home, keys) = (self.dir.path(), at(self.dir.path(), &format!("{host}.keytab")));
+        let (home, keys) = (self.dir.path(), path_in(self.dir.path(), &format!("{host}.keytab")));
         let tickets = home.join(format!("{host}.tickets"));
         std::fs::create_dir_all(&tickets).expect("our directory");
         let mut command = Command::new(program);
@@ -91,13 +91,13 @@ impl Realm {
     }
 
     fn config(&self, name: &str) -> String {
-        at(self.dir.path(), &format!("{name}/symbolon.toml"))
+        path_in(self.dir.path(), &format!("{name}/symbolon.toml"))
     }
 
     /// Makes a node whose address has this host. All nodes share a secret.
     fn init(&mut self, name: &str, host: &str, gossip: &str) {
         use std::os::unix::fs::PermissionsExt;
-        let (home, listen) = (at(self.dir.path(), name), format!("{host}:{}", free_address().port()));
+        let (home, listen) = (path_in(self.dir.path(), name), format!("{host}:{}", free_address().port()));
         if self.member.is_empty() {
             self.member = format!("https://{listen}");
         }
@@ -126,7 +126,7 @@ impl Realm {
         if joins {
             command.args(["--join", &format!("kerberos:{}", self.member)]);
         }
-        self.running.push(Process(command.spawn().expect("the binary runs")));
+        self.running.push(ChildGuard(command.spawn().expect("the binary runs")));
     }
 
     /// Asserts that a node may not join, and that it reports `why`.
@@ -155,7 +155,7 @@ impl Realm {
     }
 
     #[allow(clippy::disallowed_methods, reason = "real processes take real time")]
-    fn until_members_are(&self, name: &str, expected: &[&str]) {
+    fn wait_for_members(&self, name: &str, expected: &[&str]) {
         let begun = Instant::now();
         loop {
             let members = self.run_json(name, &["cluster", "list"]);
@@ -177,12 +177,12 @@ fn host_enrolls_successive_nodes() {
     let gossip = format!("kerberos_realm = \"{REALM}\"\nallowed_nodes = [\"127.0.0.2\"]\n");
     realm.init("n1", "127.0.0.1", &gossip);
     realm.serve("n1", "127.0.0.1", false);
-    realm.until_members_are("n1", &["n1"]);
+    realm.wait_for_members("n1", &["n1"]);
 
     realm.init("n2", "127.0.0.2", "");
     realm.serve("n2", "127.0.0.2", true);
     for name in ["n1", "n2"] {
-        realm.until_members_are(name, &["n1", "n2"]);
+        realm.wait_for_members(name, &["n1", "n2"]);
     }
     realm.init("n3", "127.0.0.2", "");
     realm.assert_rejected("n3", "127.0.0.2", "this host already has a node");
@@ -191,9 +191,9 @@ fn host_enrolls_successive_nodes() {
     realm.assert_rejected("n4", "127.0.0.3", "not listed in gossip.allowed_nodes or in the directory");
 
     assert_eq!(realm.run_json("n2", &["cluster", "leave"])["state"], "left");
-    realm.until_members_are("n1", &["n1"]);
+    realm.wait_for_members("n1", &["n1"]);
     realm.serve("n3", "127.0.0.2", true);
-    realm.until_members_are("n1", &["n1", "n3"]);
+    realm.wait_for_members("n1", &["n1", "n3"]);
     let expelled = realm.expel("n1", "n3");
     assert!(expelled.status.success(), "{expelled:?}");
     realm.init("n5", "127.0.0.2", "");
@@ -202,7 +202,7 @@ fn host_enrolls_successive_nodes() {
 
 /// Kerberos reads the environment of its process, so these tests run in one of their own, which has the keys of all hosts.
 #[test]
-fn tickets_are_judged() {
+fn host_tickets_are_validated() {
     let Some(realm) = Realm::start() else { return };
     let own = std::env::current_exe().expect("this test");
     let done = realm.command(&own.display().to_string(), "all").arg("--ignored").output().expect("it runs");
@@ -218,7 +218,7 @@ struct JoiningNode {
 }
 
 impl JoiningNode {
-    fn at(host: &str) -> JoiningNode {
+    fn for_host(host: &str) -> JoiningNode {
         let keys = IdentityKeys::generate(&crypto::production());
         let info = PeerInfo {
             node: keys.node(),
@@ -251,7 +251,7 @@ impl JoiningNode {
 
     async fn assert_rejected(&self, world: &TestNode, host: &str, why: &str) {
         let ticket = self.ticket(host).await;
-        let answer = self.present_ticket(world, &ticket.token).await.error(403, "not_admitted").json();
+        let answer = self.present_ticket(world, &ticket.token).await.expect_error(403, "not_admitted").json();
         assert!(answer["message"].as_str().is_some_and(|said| said.contains(why)), "{answer}");
     }
 }
@@ -265,17 +265,17 @@ async fn request_join(world: &TestNode, right: Option<&str>, body: String) -> Te
 }
 
 /// A node on 127.0.0.1 that takes hosts of this realm, if they are allowed.
-async fn member(realm: &str, allowed: &str) -> TestNode {
+async fn start_member(realm: &str, allowed: &str) -> TestNode {
     let environment = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
         ("SYMBOLON_GOSSIP__KERBEROS_REALM", realm),
         ("SYMBOLON_GOSSIP__ALLOWED_NODES", allowed),
     ];
-    TestNode::start_in(common::directory(), &environment).await
+    TestNode::start_in(common::init_node_dir(), &environment).await
 }
 
 /// The number of nodes that this node regards as members.
-async fn members(world: &TestNode) -> usize {
+async fn member_count(world: &TestNode) -> usize {
     world.login("alice", "alice123").await.expect(200);
     let told = world.json("GET", "/api/admin/members", None).await.expect(200).json();
     told["members"].as_array().expect("a list").len()
@@ -284,8 +284,8 @@ async fn members(world: &TestNode) -> usize {
 #[tokio::test]
 #[ignore = "tickets_are_judged runs it"]
 async fn allowed_host_enrolls_its_own_node() {
-    let world = member(REALM, "127.0.0.2, 127.0.0.3").await;
-    let newcomer = JoiningNode::at("127.0.0.2");
+    let world = start_member(REALM, "127.0.0.2, 127.0.0.3").await;
+    let newcomer = JoiningNode::for_host("127.0.0.2");
     // Joining works a second time, since the first answer may have been lost.
     for says_another_text in [true, false] {
         let Ticket { token, check } = newcomer.ticket("127.0.0.2").await;
@@ -298,55 +298,59 @@ async fn allowed_host_enrolls_its_own_node() {
         let checked = check(TicketReply { answer: &shown, text: &text, signature: &signature });
         assert_eq!(checked.is_err(), says_another_text, "{checked:?}");
     }
-    JoiningNode::at("127.0.0.2").assert_rejected(&world, "127.0.0.2", "this host already has a node").await;
-    JoiningNode::at("127.0.0.3").assert_rejected(&world, "127.0.0.2", "does not match its Kerberos ticket").await;
-    JoiningNode::at("127.0.0.4").assert_rejected(&world, "127.0.0.4", "not listed in gossip.allowed_nodes").await;
-    assert_eq!(members(&world).await, 2);
+    JoiningNode::for_host("127.0.0.2").assert_rejected(&world, "127.0.0.2", "this host already has a node").await;
+    JoiningNode::for_host("127.0.0.3")
+        .assert_rejected(&world, "127.0.0.2", "does not match its Kerberos ticket")
+        .await;
+    JoiningNode::for_host("127.0.0.4")
+        .assert_rejected(&world, "127.0.0.4", "not listed in gossip.allowed_nodes")
+        .await;
+    assert_eq!(member_count(&world).await, 2);
     world.stop().await;
 }
 
 #[tokio::test]
 #[ignore = "tickets_are_judged runs it"]
 async fn empty_allowlist_admits_no_host() {
-    let world = member(REALM, "").await;
+    let world = start_member(REALM, "").await;
     for host in &HOSTS[1..] {
-        JoiningNode::at(host).assert_rejected(&world, host, "not listed in gossip.allowed_nodes").await;
+        JoiningNode::for_host(host).assert_rejected(&world, host, "not listed in gossip.allowed_nodes").await;
     }
-    assert_eq!(members(&world).await, 1);
+    assert_eq!(member_count(&world).await, 1);
     world.stop().await;
-    let world = member("OTHER.EXAMPLE", "127.0.0.2").await;
-    JoiningNode::at("127.0.0.2").assert_rejected(&world, "127.0.0.2", "in this cluster's realm").await;
+    let world = start_member("OTHER.EXAMPLE", "127.0.0.2").await;
+    JoiningNode::for_host("127.0.0.2").assert_rejected(&world, "127.0.0.2", "in this cluster's realm").await;
     world.stop().await;
-    let world = member("", "127.0.0.2").await;
-    request_join(&world, None, String::new()).await.error(404, "off");
+    let world = start_member("", "127.0.0.2").await;
+    request_join(&world, None, String::new()).await.expect_error(404, "off");
     world.stop().await;
 }
 
 #[tokio::test]
 #[ignore = "tickets_are_judged runs it"]
 async fn request_without_a_valid_ticket_is_challenged() {
-    let world = member(REALM, "127.0.0.2").await;
-    let newcomer = JoiningNode::at("127.0.0.2");
+    let world = start_member(REALM, "127.0.0.2").await;
+    let newcomer = JoiningNode::for_host("127.0.0.2");
     let (body, token) = (newcomer.body.to_string(), newcomer.ticket("127.0.0.2").await.token);
     let cut = format!("Negotiate {}", STANDARD.encode(&token[..token.len() / 2]));
     for right in ["Negotiate", "Negotiate ", "Negotiate !", "Negotiate AAAA", "Basic YTpi", &cut] {
-        let answer = request_join(&world, Some(right), body.clone()).await.error(401, "no_ticket");
+        let answer = request_join(&world, Some(right), body.clone()).await.expect_error(401, "no_ticket");
         assert_eq!(answer.header("www-authenticate"), "Negotiate", "{right}");
     }
     // Kerberos clients usually begin with a request without a ticket.
-    let answer = request_join(&world, None, String::new()).await.error(401, "no_ticket");
+    let answer = request_join(&world, None, String::new()).await.expect_error(401, "no_ticket");
     assert_eq!(answer.header("www-authenticate"), "Negotiate");
-    assert_eq!(members(&world).await, 1);
+    assert_eq!(member_count(&world).await, 1);
     world.stop().await;
 }
 
 #[tokio::test]
 #[ignore = "tickets_are_judged runs it"]
 async fn ticket_is_single_use_and_bound_to_one_node() {
-    let world = member(REALM, "127.0.0.2").await;
-    let (newcomer, thief) = (JoiningNode::at("127.0.0.2"), JoiningNode::at("127.0.0.2"));
+    let world = start_member(REALM, "127.0.0.2").await;
+    let (newcomer, thief) = (JoiningNode::for_host("127.0.0.2"), JoiningNode::for_host("127.0.0.2"));
     let token = newcomer.ticket("127.0.0.2").await.token;
-    thief.present_ticket(&world, &token).await.error(401, "no_ticket");
+    thief.present_ticket(&world, &token).await.expect_error(401, "no_ticket");
     // A ticket as browsers make it, which is not bound to any message.
     let name = Name::new(b"HTTP@127.0.0.1", Some(GSS_NT_HOSTBASED_SERVICE)).expect("a name");
     let mut loose = ClientCtx::new(None, name, CtxFlags::GSS_C_MUTUAL_FLAG, Some(GSS_MECH_SPNEGO));
@@ -354,11 +358,11 @@ async fn ticket_is_single_use_and_bound_to_one_node() {
     let kerberos = kerberos::implementation().expect("this build knows Kerberos");
     let judged = kerberos.accept(loose.to_vec(), join_message(&thief.info)).await;
     assert_eq!(judged.err().as_deref(), Some("the ticket's channel bindings do not match this request"));
-    assert_eq!(members(&world).await, 1);
+    assert_eq!(member_count(&world).await, 1);
 
     let token = newcomer.ticket("127.0.0.2").await.token;
     newcomer.present_ticket(&world, &token).await.expect(200);
-    newcomer.present_ticket(&world, &token).await.error(401, "no_ticket");
+    newcomer.present_ticket(&world, &token).await.expect_error(401, "no_ticket");
     let judged = kerberos.accept(token, join_message(&newcomer.info)).await;
     assert!(judged.as_ref().is_err_and(|problem| problem.contains("replay")), "{:?}", judged.err());
     world.stop().await;

@@ -13,12 +13,12 @@ use symbolon_core::testkit::kerberos::TokenFraming;
 use symbolon_server::runtime::ports::{AcceptError, Acceptor, BoxFuture, Ports, VerifiedTicket};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::slapd::{self, READER, Slapd};
-use crate::common::{TestNode, TestResponse, WriteGate, at, directory, symbolon};
+use crate::common::slapd::{self, BIND_CREDENTIALS, Slapd};
+use crate::common::{TestNode, TestResponse, WriteGate, init_node_dir, path_in, symbolon};
 
 const BASE: &str = "dc=example,dc=org";
 const PAGE: &str = "/ui/sign-in";
-const BUTTON: &str = "/ui/sign-in/kerberos";
+const KERBEROS_PATH: &str = "/ui/sign-in/kerberos";
 const ALLOW_ALL: &str = "userCategory: all\nhostCategory: all\nserviceCategory: all";
 
 /// Accepts a ticket that has its principal in angle brackets.
@@ -52,7 +52,7 @@ fn rule(name: &str, selectors: &str) -> String {
 }
 
 /// A FreeIPA domain in which ada, the issuer's host and the service are each in a group `inner` within a group `outer`.
-fn domain() -> String {
+fn domain_ldif() -> String {
     let accounts = ["users", "groups", "computers", "hostgroups"].map(|name| format!("{name},cn=accounts"));
     let hbac = ["hbacservices", "hbacservicegroups"].map(|name| format!("{name},cn=hbac"));
     let containers = ["accounts".to_owned(), "hbac".to_owned()].into_iter().chain(accounts).chain(hbac);
@@ -92,17 +92,17 @@ fn domain() -> String {
 
 /// Starts slapd and a node whose administrator is signed in. The directory is set in the cluster's settings.
 async fn start() -> (Slapd, TestNode) {
-    let dir = directory();
+    let dir = init_node_dir();
     let schema = include_str!("common/freeipa.schema");
-    let slapd = Slapd::start(&dir.path().join("node/tls"), schema, &(domain() + &rule("all", ALLOW_ALL)));
+    let slapd = Slapd::start(&dir.path().join("node/tls"), schema, &(domain_ldif() + &rule("all", ALLOW_ALL)));
     let ca = std::fs::read_to_string(dir.path().join("node/tls/ca.pem")).expect("init wrote it");
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
     let with_acceptor = |ports: &mut Ports| ports.acceptor = Some(Arc::new(TestAcceptor));
     let world = TestNode::spawn_with(dir, &environment, WriteGate::default(), with_acceptor).await;
-    world.ready().await;
+    world.wait_until_ready().await;
     world.login("alice", "alice123").await.expect(200);
     let values = json!({
-        "urls": [slapd.ldaps], "ca": ca, "bind_dn": READER.0, "password": READER.1, "recheck_interval_s": 0,
+        "urls": [slapd.ldaps], "ca": ca, "bind_dn": BIND_CREDENTIALS.0, "password": BIND_CREDENTIALS.1, "recheck_interval_s": 0,
         "people": format!("cn=users,cn=accounts,{BASE}"), "kerberos_realm": "EXAMPLE.ORG", "hbac_group": "web",
         // Replacing slapd's entries changes their UUIDs.
         "id": "uid",
@@ -119,13 +119,13 @@ fn token(principal: &str, authenticator: &str) -> Vec<u8> {
     TokenFraming::Windows.token(format!("<<<{principal}>>>").as_bytes(), authenticator.as_bytes())
 }
 
-async fn present(browser: &mut Browser<'_>, path: &str, token: &[u8]) -> TestResponse {
+async fn send_negotiate(browser: &mut Browser<'_>, path: &str, token: &[u8]) -> TestResponse {
     let request = Request::get(path).header("authorization", format!("Negotiate {}", STANDARD.encode(token)));
     browser.send(request, String::new()).await
 }
 
 /// The status of the sign-in page, and whether it has the Kerberos button.
-async fn offer(browser: &mut Browser<'_>, path: &str) -> (u16, bool) {
+async fn kerberos_offer(browser: &mut Browser<'_>, path: &str) -> (u16, bool) {
     let page = browser.get(path).await;
     assert!(html(&page).contains("name=\"password\""), "{path} has no form");
     assert_eq!(page.header("www-authenticate") == "Negotiate", page.status == 401, "{path}");
@@ -157,7 +157,7 @@ async fn ticket_signs_in_only_its_own_active_directory_user_and_others_get_the_f
     let refused = refused.into_iter().chain(["ada@OTHER.ORG".into()]).map(|name| (token(&name, &name), 400, None));
     for (index, (token, status, user)) in cases.into_iter().chain(refused).enumerate() {
         let mut browser = Browser::new(&world);
-        let page = present(&mut browser, PAGE, &token).await;
+        let page = send_negotiate(&mut browser, PAGE, &token).await;
         assert_eq!((page.status, session(&mut browser).await["user"].as_str()), (status, user), "case {index}");
         assert_eq!(html(&page).contains("name=\"password\""), user.is_none(), "case {index}");
         assert_eq!(page.headers.contains_key("www-authenticate"), user.is_some(), "case {index}");
@@ -172,12 +172,12 @@ async fn ticket_signs_in_only_its_own_active_directory_user_and_others_get_the_f
     let mut statuses = Vec::new();
     for number in 0..55 {
         let token = token("zoe@EXAMPLE.ORG", &format!("burst {number}"));
-        statuses.push(present(&mut Browser::new(&world), BUTTON, &token).await.status);
+        statuses.push(send_negotiate(&mut Browser::new(&world), KERBEROS_PATH, &token).await.status);
     }
     assert!(statuses[..49].iter().all(|status| *status == 200) && statuses.contains(&400), "{statuses:?}");
 
     slapd.stop();
-    let page = present(&mut Browser::new(&world), PAGE, &token("ada@EXAMPLE.ORG", "4")).await.expect(400);
+    let page = send_negotiate(&mut Browser::new(&world), PAGE, &token("ada@EXAMPLE.ORG", "4")).await.expect(400);
     assert!(html(&page).contains("name=\"password\""), "local users need the form during an outage");
 }
 
@@ -195,25 +195,29 @@ async fn ticket_is_requested_only_where_it_is_enough_and_the_user_has_not_signed
     let request = "client_id=notes&response_type=code&scope=openid&redirect_uri=https://notes.example/back";
     let mut browser = Browser::new(&world);
     for (more, expected) in [("", (401, true)), ("&prompt=login", (200, false)), ("&max_age=9999", (200, false))] {
-        assert_eq!(offer(&mut browser, &format!("{PAGE}?{request}{more}")).await, expected, "{more}");
+        assert_eq!(kerberos_offer(&mut browser, &format!("{PAGE}?{request}{more}")).await, expected, "{more}");
     }
-    present(&mut browser, PAGE, &token("ada@EXAMPLE.ORG", "1")).await.expect(200);
+    send_negotiate(&mut browser, PAGE, &token("ada@EXAMPLE.ORG", "1")).await.expect(200);
     for (more, next) in [("", "https://notes.example/back?code="), ("&prompt=login", PAGE), ("&max_age=9999", PAGE)] {
         let answer = browser.get(&format!("/authorize?{request}{more}")).await.expect(303);
         assert!(answer.header("location").starts_with(next), "{more}: {}", answer.header("location"));
     }
-    assert_eq!(offer(&mut browser, PAGE).await, (200, false), "a signed-in user is asked to confirm");
+    assert_eq!(kerberos_offer(&mut browser, PAGE).await, (200, false), "a signed-in user is asked to confirm");
 
     browser.post("/ui/sign-out", &[]).await.expect(200);
-    assert_eq!(offer(&mut browser, PAGE).await, (200, true));
-    assert_eq!(offer(&mut browser, BUTTON).await, (401, true));
-    present(&mut browser, BUTTON, &token("ada@EXAMPLE.ORG", "2")).await.expect(200);
+    assert_eq!(kerberos_offer(&mut browser, PAGE).await, (200, true));
+    assert_eq!(kerberos_offer(&mut browser, KERBEROS_PATH).await, (401, true));
+    send_negotiate(&mut browser, KERBEROS_PATH, &token("ada@EXAMPLE.ORG", "2")).await.expect(200);
     assert!(!browser.cookies.contains_key("symbolon_signed_out"));
     world.json("DELETE", "/api/admin/users/ada/sessions", None).await.expect(204);
-    assert_eq!(offer(&mut browser, PAGE).await, (200, true), "a revoked session is not replaced automatically");
+    assert_eq!(
+        kerberos_offer(&mut browser, PAGE).await,
+        (200, true),
+        "a revoked session is not replaced automatically"
+    );
 
     configure(&world, json!({ "kerberos_manual": true })).await;
-    assert_eq!(offer(&mut Browser::new(&world), PAGE).await, (200, true));
+    assert_eq!(kerberos_offer(&mut Browser::new(&world), PAGE).await, (200, true));
 
     let values = json!({ "two_factor_groups": ["web"] });
     let policy = SetPolicies { values, replaces: true, author: None };
@@ -228,12 +232,12 @@ async fn ticket_is_requested_only_where_it_is_enough_and_the_user_has_not_signed
     // ada is in the group already, and zoe joins it at this sign-in. Neither may enroll with a ticket.
     for name in ["ada", "zoe"] {
         let mut browser = Browser::new(&world);
-        present(&mut browser, BUTTON, &token(&format!("{name}@EXAMPLE.ORG"), name)).await.expect(400);
+        send_negotiate(&mut browser, KERBEROS_PATH, &token(&format!("{name}@EXAMPLE.ORG"), name)).await.expect(400);
         assert!(browser.cookies.is_empty(), "{name}: {:?}", browser.cookies.keys());
     }
 
     configure(&world, json!({ "kerberos_realm": null })).await;
-    assert_eq!(offer(&mut Browser::new(&world), PAGE).await, (200, false));
+    assert_eq!(kerberos_offer(&mut Browser::new(&world), PAGE).await, (200, false));
 }
 
 #[tokio::test]
@@ -266,7 +270,7 @@ async fn hbac_group_follows_the_rules_at_password_sign_ins_and_rechecks() {
     ];
     let mut browsers = [Browser::new(&world), Browser::new(&world)];
     for (index, (rules, expected)) in cases.into_iter().enumerate() {
-        slapd.replace_entries(&(domain() + &rules));
+        slapd.replace_entries(&(domain_ldif() + &rules));
         if index % 2 == 1 {
             world.json("POST", "/api/admin/directory/recheck", Some(json!({}))).await.expect(200);
         }
@@ -284,8 +288,8 @@ async fn hbac_group_follows_the_rules_at_password_sign_ins_and_rechecks() {
 
 #[test]
 fn config_check_reports_a_wrong_keytab_and_a_build_without_kerberos() {
-    let dir = directory();
-    let (config, keytab) = (at(dir.path(), "node/symbolon.toml"), dir.path().join("node/http.keytab"));
+    let dir = init_node_dir();
+    let (config, keytab) = (path_in(dir.path(), "node/symbolon.toml"), dir.path().join("node/http.keytab"));
     let text = std::fs::read_to_string(&config).expect("init wrote it");
     std::fs::write(&config, text + "\n[kerberos]\nkeytab = \"http.keytab\"\n").expect("a writable file");
     let with_key = |host: &[u8; 9]| {

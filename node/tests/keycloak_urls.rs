@@ -10,14 +10,14 @@ use serde_json::{Value, json};
 use symbolon_core::oauth::{MAX_FORM_BYTES, pkce_challenge};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{FORM, TEST_TIMEOUT, TestNode, TestResponse, directory};
+use crate::common::{FORM_CONTENT_TYPE, TEST_TIMEOUT, TestNode, TestResponse, init_node_dir};
 
 const SETTINGS: &str = "/api/admin/settings/keycloak";
 const REALM: &str = "https://id.example/realms/acme";
 const DISCOVERY: &str = "/realms/acme/.well-known/openid-configuration";
 const SHOP: &str = "https://shop.example";
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
-const API: &str = "client_id=api&client_secret=a-secret-that-an-administrator-gave";
+const API_CREDENTIALS: &str = "client_id=api&client_secret=a-secret-that-an-administrator-gave";
 
 fn endpoint(name: &str) -> String {
     format!("/realms/acme/protocol/openid-connect/{name}")
@@ -28,18 +28,18 @@ fn text<'a>(tokens: &'a Value, name: &str) -> &'a str {
 }
 
 /// The header (0) or the claims (1) of a JWT.
-fn part(token: &str, index: usize) -> Value {
+fn jwt_part(token: &str, index: usize) -> Value {
     let bytes = URL_SAFE_NO_PAD.decode(token.split('.').nth(index).expect("a JWT")).expect("base64url");
     serde_json::from_slice(&bytes).expect("JSON")
 }
 
 /// Opens a realm's page, and follows its redirect to the cluster's issuer.
-async fn open(browser: &mut Browser<'_>, path: &str) -> TestResponse {
+async fn open_realm_page(browser: &mut Browser<'_>, path: &str) -> TestResponse {
     let redirect = browser.get(path).await.expect(303);
     browser.get(redirect.header("location").strip_prefix(ISSUER).expect("the cluster's issuer")).await
 }
 
-fn authorization(redirect_uri: &str) -> String {
+fn authorization_url(redirect_uri: &str) -> String {
     format!(
         "{}?client_id=shop&redirect_uri={redirect_uri}&response_mode=fragment&response_type=code&scope=openid+roles&\
          nonce=n1&kc_idp_hint=github&code_challenge_method=S256&code_challenge={}",
@@ -49,7 +49,7 @@ fn authorization(redirect_uri: &str) -> String {
 }
 
 async fn sign_in(browser: &mut Browser<'_>) -> Value {
-    let back = open(browser, &authorization(&format!("{SHOP}/cart"))).await.expect(303);
+    let back = open_realm_page(browser, &authorization_url(&format!("{SHOP}/cart"))).await.expect(303);
     let response = back.header("location").strip_prefix(&format!("{SHOP}/cart#")).expect("a fragment");
     let response: BTreeMap<String, String> = serde_urlencoded::from_str(response).expect("pairs");
     assert_eq!(response["iss"], REALM);
@@ -57,7 +57,7 @@ async fn sign_in(browser: &mut Browser<'_>) -> Value {
         "grant_type=authorization_code&client_id=shop&redirect_uri={SHOP}/cart&code_verifier={VERIFIER}&code={}",
         response["code"]
     );
-    let request = Request::post(endpoint("token")).header("content-type", FORM).header("origin", SHOP);
+    let request = Request::post(endpoint("token")).header("content-type", FORM_CONTENT_TYPE).header("origin", SHOP);
     let answer = browser.send(request, form).await.expect(200);
     assert_eq!(answer.header("access-control-allow-origin"), SHOP);
     assert_eq!(answer.header("access-control-allow-credentials"), "true");
@@ -66,21 +66,25 @@ async fn sign_in(browser: &mut Browser<'_>) -> Value {
 
 async fn refresh(world: &TestNode, path: &str, tokens: &Value) -> TestResponse {
     let form = format!("grant_type=refresh_token&client_id=shop&refresh_token={}", text(tokens, "refresh_token"));
-    world.form(path, None, &form).await
+    world.post_form(path, None, &form).await
 }
 
 async fn introspect(world: &TestNode, path: &str, tokens: &Value) -> Value {
-    world.form(path, None, &format!("{API}&token={}", text(tokens, "access_token"))).await.expect(200).json()
+    world
+        .post_form(path, None, &format!("{API_CREDENTIALS}&token={}", text(tokens, "access_token")))
+        .await
+        .expect(200)
+        .json()
 }
 
 /// A node with the public app `shop` from Keycloak, the native service `api`, and roles for bob.
-async fn world() -> TestNode {
+async fn start_node() -> TestNode {
     let options = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
         ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ("SYMBOLON_TOKENS__ID_TOKEN_ALGORITHMS", "ES256,RS256"),
     ];
-    let world = TestNode::start_in(directory(), &options).await;
+    let world = TestNode::start_in(init_node_dir(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     let shop = json!({
         "client_id": "shop",
@@ -91,7 +95,8 @@ async fn world() -> TestNode {
         "id_token_signed_response_alg": "RS256",
         "keycloak_realm": "acme",
     });
-    let api = json!({ "client_id": "api", "client_name": "API", "client_secret": API.rsplit('=').next() });
+    let api =
+        json!({ "client_id": "api", "client_name": "API", "client_secret": API_CREDENTIALS.rsplit('=').next() });
     for app in [shop, api] {
         world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
     }
@@ -130,30 +135,37 @@ async fn verify_documents(world: &TestNode) {
         world.get(path).await.expect(404);
     }
     for name in ["token", "token/introspect", "revoke", "auth/device", "ext/par/request", "logout"] {
-        world.form(&endpoint(name), None, "client_id=absent&refresh_token=a").await.error(401, "invalid_client");
+        world
+            .post_form(&endpoint(name), None, "client_id=absent&refresh_token=a")
+            .await
+            .expect_error(401, "invalid_client");
     }
-    world.form(&endpoint("logout"), None, &"a".repeat(MAX_FORM_BYTES + 1)).await.expect(413);
+    world.post_form(&endpoint("logout"), None, &"a".repeat(MAX_FORM_BYTES + 1)).await.expect(413);
     assert_eq!(world.get("/.well-known/openid-configuration").await.json()["issuer"], ISSUER);
-    let native = world.form("/token", None, &format!("grant_type=client_credentials&{API}")).await.expect(200).json();
-    assert_eq!(part(text(&native, "access_token"), 0)["typ"], "at+jwt");
-    assert_eq!(part(text(&native, "access_token"), 1)["iss"], ISSUER);
+    let native = world
+        .post_form("/token", None, &format!("grant_type=client_credentials&{API_CREDENTIALS}"))
+        .await
+        .expect(200)
+        .json();
+    assert_eq!(jwt_part(text(&native, "access_token"), 0)["typ"], "at+jwt");
+    assert_eq!(jwt_part(text(&native, "access_token"), 1)["iss"], ISSUER);
 }
 
 async fn verify_tokens(browser: &mut Browser<'_>, tokens: &Value) {
     assert_eq!(tokens["scope"], "email openid profile");
     assert!(tokens["refresh_expires_in"].as_u64().is_some_and(|seconds| seconds > 0), "{tokens}");
     for (name, kind) in [("id_token", "ID"), ("access_token", "Bearer"), ("refresh_token", "Refresh")] {
-        let claims = part(text(tokens, name), 1);
+        let claims = jwt_part(text(tokens, name), 1);
         assert_eq!([&claims["iss"], &claims["typ"], &claims["azp"]], [REALM, kind, "shop"], "{name}");
         assert_eq!(claims["sid"], text(tokens, "session_state"), "{name}");
     }
     let access = text(tokens, "access_token");
-    assert_eq!([&part(access, 0)["typ"], &part(access, 0)["alg"]], ["JWT", "RS256"]);
+    assert_eq!([&jwt_part(access, 0)["typ"], &jwt_part(access, 0)["alg"]], ["JWT", "RS256"]);
     let request = Request::get(endpoint("userinfo")).header("authorization", format!("Bearer {access}"));
     let userinfo = browser.send(request, String::new()).await.expect(200).json();
     let introspection = introspect(browser.world, &endpoint("token/introspect"), tokens).await;
     assert_eq!(introspection["iss"], REALM);
-    for claims in [part(access, 1), userinfo, introspection] {
+    for claims in [jwt_part(access, 1), userinfo, introspection] {
         assert_eq!(claims["preferred_username"], "bob");
         assert_eq!(claims["realm_access"], json!({ "roles": ["staff"] }));
         assert_eq!(claims["resource_access"], json!({ "api": { "roles": ["read"] } }));
@@ -165,31 +177,37 @@ async fn verify_sign_outs(bob: &mut Browser<'_>) {
     let (world, token) = (bob.world, endpoint("token"));
     let tokens = sign_in(bob).await;
     let form = format!("client_id=shop&token={}", text(&tokens, "refresh_token"));
-    world.form(&endpoint("revoke"), None, &form).await.expect(200);
+    world.post_form(&endpoint("revoke"), None, &form).await.expect(200);
     assert_eq!(introspect(world, "/introspect", &tokens).await["active"], false);
     world
-        .form(&endpoint("logout"), None, &form.replace("&token", "&refresh_token"))
+        .post_form(&endpoint("logout"), None, &form.replace("&token", "&refresh_token"))
         .await
-        .error(400, "invalid_grant");
+        .expect_error(400, "invalid_grant");
 
     let tokens = sign_in(bob).await;
     let hint = format!("id_token_hint={}&post_logout_redirect_uri={SHOP}/bye", text(&tokens, "id_token"));
-    assert_eq!(open(bob, &format!("{}?{hint}", endpoint("logout"))).await.header("location"), format!("{SHOP}/bye"));
-    refresh(world, &token, &tokens).await.error(400, "invalid_grant");
-    world.form(&endpoint("logout"), None, &hint).await.expect(307);
+    assert_eq!(
+        open_realm_page(bob, &format!("{}?{hint}", endpoint("logout"))).await.header("location"),
+        format!("{SHOP}/bye")
+    );
+    refresh(world, &token, &tokens).await.expect_error(400, "invalid_grant");
+    world.post_form(&endpoint("logout"), None, &hint).await.expect(307);
 
     bob.password("bob").await.expect(200);
     let tokens = sign_in(bob).await;
     let form = format!("refresh_token={}", text(&tokens, "refresh_token"));
-    world.form(&endpoint("logout"), None, &format!("{form}&{API}")).await.error(400, "unauthorized_client");
-    world.form(&endpoint("logout"), None, &format!("{form}&client_id=shop")).await.expect(204);
-    refresh(world, &token, &tokens).await.error(400, "invalid_grant");
+    world
+        .post_form(&endpoint("logout"), None, &format!("{form}&{API_CREDENTIALS}"))
+        .await
+        .expect_error(400, "unauthorized_client");
+    world.post_form(&endpoint("logout"), None, &format!("{form}&client_id=shop")).await.expect(204);
+    refresh(world, &token, &tokens).await.expect_error(400, "invalid_grant");
     bob.get("/api/auth/session").await.expect(401);
 }
 
 #[tokio::test]
 async fn realm_urls_serve_an_unchanged_app_until_they_are_turned_off() {
-    let world = world().await;
+    let world = start_node().await;
     world.get(DISCOVERY).await.expect(404);
     let too_many: Vec<String> = (0..17).map(|number| format!("realm{number}")).collect();
     for values in [json!({ "realms": ["a/b"] }), json!({ "realms": too_many }), json!({ "base_url": REALM })] {
@@ -204,7 +222,7 @@ async fn realm_urls_serve_an_unchanged_app_until_they_are_turned_off() {
     for page in ["/ui/apps/shop", "/ui/apps/shop/settings"] {
         assert!(html(&alice.get(page).await.expect(200)).contains("acme"), "{page}");
     }
-    open(&mut bob, &authorization("https://shop.example.other.example/")).await.expect(400);
+    open_realm_page(&mut bob, &authorization_url("https://shop.example.other.example/")).await.expect(400);
     let tokens = sign_in(&mut bob).await;
     verify_tokens(&mut bob, &tokens).await;
     let tokens = refresh(&world, &endpoint("token"), &tokens).await.expect(200).json();
@@ -223,8 +241,11 @@ async fn realm_urls_serve_an_unchanged_app_until_they_are_turned_off() {
     }
     refresh(&world, &endpoint("token"), &tokens).await.expect(404);
     let renewed = refresh(&world, "/token", &tokens).await.expect(200).json();
-    assert_eq!(part(text(&renewed, "id_token"), 1)["iss"], ISSUER);
+    assert_eq!(jwt_part(text(&renewed, "id_token"), 1)["iss"], ISSUER);
     assert_eq!(introspect(&world, "/introspect", &tokens).await["active"], true);
-    world.form("/revoke", None, &format!("client_id=shop&token={}", text(&tokens, "access_token"))).await.expect(200);
+    world
+        .post_form("/revoke", None, &format!("client_id=shop&token={}", text(&tokens, "access_token")))
+        .await
+        .expect(200);
     assert_eq!(introspect(&world, "/introspect", &tokens).await["active"], false);
 }

@@ -19,7 +19,7 @@ use symbolon_server::pki::tls;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::common::{TEST_TIMEOUT, TestNode, directory, free_address};
+use crate::common::{TEST_TIMEOUT, TestNode, free_address, init_node_dir};
 
 const BASE: &str = "dc=mail,dc=symbolon";
 const SERVICE: &str = "cn=service,dc=mail,dc=symbolon";
@@ -27,7 +27,7 @@ const PEOPLE: &str = "ou=people,dc=mail,dc=symbolon";
 const BOB: &str = "uid=bob,ou=people,dc=mail,dc=symbolon";
 const EVA: &str = "uid=eva,ou=people,dc=mail,dc=symbolon";
 const STAFF: &str = "cn=staff,ou=groups,dc=mail,dc=symbolon";
-const ANY: &str = "(objectClass=*)";
+const MATCH_ALL: &str = "(objectClass=*)";
 
 /// A node with the LDAP app `mail` for the group staff, which has bob and eva but not alice.
 struct Server {
@@ -39,7 +39,7 @@ impl Server {
     async fn start(more: &[(&str, &str)]) -> Server {
         let [ldaps, starttls] = [(); 2].map(|()| free_address().to_string());
         let ports = [("SYMBOLON_LDAP__LISTEN", &*ldaps), ("SYMBOLON_LDAP__STARTTLS_LISTEN", &*starttls)];
-        let world = TestNode::start_in(directory(), &[&ports[..], more].concat()).await;
+        let world = TestNode::start_in(init_node_dir(), &[&ports[..], more].concat()).await;
         world.login("alice", "alice123").await.expect(200);
         let app = json!({ "client_id": "mail", "client_name": "Mail", "ldap": true, "for": ["staff"] });
         let created = world.json("POST", "/api/admin/clients", Some(app)).await.expect(201).json();
@@ -55,19 +55,21 @@ impl Server {
         Some(ldap)
     }
 
-    fn trusting(&self, version: &'static SupportedProtocolVersion) -> LdapConnSettings {
+    fn tls_settings(&self, version: &'static SupportedProtocolVersion) -> LdapConnSettings {
         let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from_pem_file(self.world.ca()).expect("the CA")).expect("a certificate");
+        roots.add(CertificateDer::from_pem_file(self.world.ca_path()).expect("the CA")).expect("a certificate");
         let builder = ClientConfig::builder_with_provider(tls::provider()).with_protocol_versions(&[version]);
         let config = builder.expect("a version").with_root_certificates(roots).with_no_client_auth();
         LdapConnSettings::new().set_config(Arc::new(config))
     }
 
     async fn connect(&self) -> Ldap {
-        self.open(&self.world.settings.ldap.url, self.trusting(&rustls::version::TLS13)).await.expect("a connection")
+        self.open(&self.world.settings.ldap.url, self.tls_settings(&rustls::version::TLS13))
+            .await
+            .expect("a connection")
     }
 
-    async fn service(&self) -> Ldap {
+    async fn bind_as_service(&self) -> Ldap {
         let mut ldap = self.connect().await;
         assert_eq!(bind(&mut ldap, SERVICE, &self.secret).await, 0);
         ldap
@@ -100,16 +102,16 @@ async fn find(ldap: &mut Ldap, base: &str, scope: Scope, filter: &str) -> (u32, 
 }
 
 async fn read(ldap: &mut Ldap, dn: &str, attributes: &[&str]) -> Value {
-    let SearchResult(mut entries, _) = ldap.search(dn, Scope::Base, ANY, attributes).await.expect("a response");
+    let SearchResult(mut entries, _) = ldap.search(dn, Scope::Base, MATCH_ALL, attributes).await.expect("a response");
     json!(SearchEntry::construct(entries.pop().expect("an entry")).attrs)
 }
 
 #[tokio::test]
 async fn searches_follow_filters_scopes_and_limits() {
     let server = Server::start(&[]).await;
-    let ldap = &mut server.service().await;
+    let ldap = &mut server.bind_as_service().await;
     let filters = [
-        (ANY, "mail service people groups bob eva admins staff"),
+        (MATCH_ALL, "mail service people groups bob eva admins staff"),
         ("(UID=EVA)", "eva"),
         ("(uid=alice)", ""),
         ("(cn~=eva novák)", "eva"),
@@ -142,11 +144,11 @@ async fn searches_follow_filters_scopes_and_limits() {
         ("mail", Scope::Subtree, 34, ""),
     ];
     for (base, scope, code, expected) in bases {
-        assert_eq!(find(ldap, base, scope, ANY).await, (code, expected.to_owned()), "{base}");
+        assert_eq!(find(ldap, base, scope, MATCH_ALL).await, (code, expected.to_owned()), "{base}");
     }
     for (limit, code, expected) in [(1, 4, "bob"), (2, 0, "bob eva")] {
         let limited = ldap.with_search_options(SearchOptions::new().sizelimit(limit));
-        assert_eq!(find(limited, PEOPLE, Scope::OneLevel, ANY).await, (code, expected.to_owned()));
+        assert_eq!(find(limited, PEOPLE, Scope::OneLevel, MATCH_ALL).await, (code, expected.to_owned()));
     }
     let nested = |depth: usize| format!("{}(uid=eva){}", "(&".repeat(depth - 1), ")".repeat(depth - 1));
     let wide = |terms: usize| format!("(|{})", "(uid=eva)".repeat(terms - 1));
@@ -156,7 +158,7 @@ async fn searches_follow_filters_scopes_and_limits() {
         }
     }
     for size in [1, 3, 8] {
-        let pages = ldap.streaming_search_with(PagedResults::new(size), BASE, Scope::Subtree, ANY, vec!["1.1"]);
+        let pages = ldap.streaming_search_with(PagedResults::new(size), BASE, Scope::Subtree, MATCH_ALL, vec!["1.1"]);
         let (mut pages, mut dns) = (pages.await.expect("a search"), Vec::new());
         while let Some(entry) = pages.next().await.expect("a page") {
             dns.push(SearchEntry::construct(entry).dn);
@@ -168,7 +170,7 @@ async fn searches_follow_filters_scopes_and_limits() {
 #[tokio::test]
 async fn entries_have_the_selected_attributes_and_cannot_be_changed() {
     let server = Server::start(&[]).await;
-    let ldap = &mut server.service().await;
+    let ldap = &mut server.bind_as_service().await;
     let sub = server.world.node.handle.view().user("eva").expect("she exists").sub.to_string();
     let eva = json!({
         "objectClass": ["top", "person", "organizationalPerson", "inetOrgPerson"], "uid": ["eva"], "cn": ["Eva Novák"],
@@ -193,7 +195,7 @@ async fn entries_have_the_selected_attributes_and_cannot_be_changed() {
     assert_eq!(ldap.modifydn(EVA, "uid=eve", true, None).await.expect("a response").rc, 53);
     for (crit, code) in [(false, 0), (true, 12)] {
         let controlled = ldap.with_controls(RawControl { ctype: "1.2.3".into(), crit, val: None });
-        assert_eq!(find(controlled, EVA, Scope::Base, ANY).await.0, code);
+        assert_eq!(find(controlled, EVA, Scope::Base, MATCH_ALL).await.0, code);
     }
     let uppercase = json!({ "client_id": "Mail", "client_name": "Mail", "ldap": true });
     server.world.json("POST", "/api/admin/clients", Some(uppercase)).await.expect(400);
@@ -229,9 +231,9 @@ async fn binds_require_tls_access_and_the_dn_of_the_entry() {
         read(plain, "", &["supportedLDAPVersion", "namingContexts"]).await,
         json!({ "supportedLDAPVersion": ["3"] })
     );
-    assert_eq!(find(plain, BASE, Scope::Subtree, ANY).await.0, 50);
+    assert_eq!(find(plain, BASE, Scope::Subtree, MATCH_ALL).await.0, 50);
 
-    let settings = server.trusting(&rustls::version::TLS13).set_starttls(true);
+    let settings = server.tls_settings(&rustls::version::TLS13).set_starttls(true);
     let ldap = &mut server.open(&url, settings).await.expect("StartTLS");
     let address = json!({ "email": "bob@example.org", "email_verified": true });
     server.world.json("PATCH", "/api/admin/users/bob", Some(address)).await.expect(204);
@@ -246,7 +248,7 @@ async fn binds_require_tls_access_and_the_dn_of_the_entry() {
     for (dn, password) in refused {
         assert_eq!(bind(ldap, SERVICE, &server.secret).await, 0);
         assert_eq!(bind(ldap, dn, password).await, 49, "{dn}");
-        assert_eq!(find(ldap, BASE, Scope::Subtree, ANY).await.0, 50, "{dn}");
+        assert_eq!(find(ldap, BASE, Scope::Subtree, MATCH_ALL).await.0, 50, "{dn}");
     }
     for _ in 0..2 {
         assert_eq!(bind(ldap, &BOB.to_uppercase(), "alice123").await, 0);
@@ -255,13 +257,13 @@ async fn binds_require_tls_access_and_the_dn_of_the_entry() {
     assert_eq!(identity.authzid, format!("dn:{BOB}"));
     server.world.json("PUT", "/api/admin/groups/staff", Some(json!({ "description": "A note" }))).await.expect(200);
     for (filter, expected) in
-        [(ANY, "bob staff"), (&*format!("(member={BOB})"), "staff"), (&*format!("(member={EVA})"), "")]
+        [(MATCH_ALL, "bob staff"), (&*format!("(member={BOB})"), "staff"), (&*format!("(member={EVA})"), "")]
     {
         assert_eq!(find(ldap, BASE, Scope::Subtree, filter).await, (0, expected.to_owned()), "{filter}");
     }
     assert_eq!(read(ldap, STAFF, &["member", "description"]).await, json!({ "member": [BOB] }));
     for other in [EVA, "cn=admins,ou=groups,dc=mail,dc=symbolon"] {
-        assert_eq!(find(ldap, other, Scope::Base, ANY).await.0, 32);
+        assert_eq!(find(ldap, other, Scope::Base, MATCH_ALL).await.0, 32);
     }
 
     let audit = server.world.json("GET", "/api/admin/audit", None).await.expect(200).json();
@@ -282,9 +284,9 @@ async fn root_dse_announces_what_the_port_and_the_options_offer() {
     let root = read(plain, "", &["+"]).await;
     assert_eq!((&root["namingContexts"], &root["subschemaSubentry"]), (&json!([BASE]), &json!(["cn=Subschema"])));
     assert_eq!(root["supportedExtension"], json!([START_TLS, WHO_AM_I]));
-    assert_eq!(find(plain, BASE, Scope::Subtree, ANY).await.0, 50);
+    assert_eq!(find(plain, BASE, Scope::Subtree, MATCH_ALL).await.0, 50);
 
-    let (schema, ldap) = (read(plain, "cn=subschema", &["+"]).await.to_string(), &mut server.service().await);
+    let (schema, ldap) = (read(plain, "cn=subschema", &["+"]).await.to_string(), &mut server.bind_as_service().await);
     assert!(schema.contains("'createTimestamp'") && schema.contains("'modifyTimestamp'"));
     for dn in ["", BASE, SERVICE, PEOPLE, EVA, STAFF] {
         let entry = read(ldap, dn, &["*", "+"]).await;
@@ -314,14 +316,15 @@ async fn failing_binds_cannot_occupy_every_connection() {
     }
     let refused = tokio::time::timeout(TEST_TIMEOUT, clients.join_next()).await.expect("a bind returns busy");
     assert!(refused.expect("a client").expect("no panic").simple_bind("", "").await.is_err());
-    assert_eq!(find(&mut server.service().await, EVA, Scope::Base, ANY).await.0, 0);
+    assert_eq!(find(&mut server.bind_as_service().await, EVA, Scope::Base, MATCH_ALL).await.0, 0);
 }
 
 #[tokio::test]
 async fn tls12_is_accepted_only_with_its_option() {
     for is_allowed in [false, true] {
         let server = Server::start(&[("SYMBOLON_LDAP__ALLOW_TLS12", &is_allowed.to_string())]).await;
-        let connection = server.open(&server.world.settings.ldap.url, server.trusting(&rustls::version::TLS12)).await;
+        let connection =
+            server.open(&server.world.settings.ldap.url, server.tls_settings(&rustls::version::TLS12)).await;
         assert_eq!(connection.is_some(), is_allowed);
     }
 }
@@ -347,7 +350,7 @@ async fn invalid_oversized_and_idle_connections_are_closed() {
 #[tokio::test]
 async fn open_connection_does_not_delay_shutdown() {
     let server = Server::start(&[]).await;
-    let mut ldap = server.service().await;
+    let mut ldap = server.bind_as_service().await;
     tokio::time::timeout(Duration::from_secs(8), server.world.stop()).await.expect("before the drain timeout");
-    assert!(ldap.search(BASE, Scope::Base, ANY, ["1.1"]).await.is_err());
+    assert!(ldap.search(BASE, Scope::Base, MATCH_ALL, ["1.1"]).await.is_err());
 }

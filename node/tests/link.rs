@@ -1,4 +1,5 @@
-//! The replica link over real sockets: only members can use it, whatever else arrives at its port.
+//! Tests the replica link, the dedicated port for traffic between members, over real sockets. Only members can use
+//! it, whatever else arrives at the port.
 
 mod common;
 
@@ -8,7 +9,7 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use common::{TEST_TIMEOUT, TestNode, at, directory, free_address, settings, symbolon};
+use common::{TEST_TIMEOUT, TestNode, free_address, init_node_dir, path_in, settings, symbolon};
 use http_body_util::Full;
 use hyper::Request;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -25,14 +26,14 @@ use symbolon_server::cluster::link::{
     HEAD_BYTES, HandshakeSlots, Identity, Link, Links, MAX_HANDSHAKES, MAX_IN_FLIGHT, MAX_PER_ADDRESS,
     MemberAddresses, exporter_secret,
 };
-use symbolon_server::cluster::peer_http::{FRAME_HEADER, FRAME_TYPE, HttpNet, SECRET_HEADER};
+use symbolon_server::cluster::peer_http::{FRAME_CONTENT_TYPE, FRAME_HEADER, HttpNet, SECRET_HEADER};
 use symbolon_server::crypto::{identity, provider as crypto};
 use symbolon_server::net::dial::TcpDial;
 use symbolon_server::pki::tls;
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::handle::{DriverInput, Handle, SharedState};
 use symbolon_server::runtime::ports::{Clock, Net, Payload, PeerRequest};
-use symbolon_server::telemetry::{FactLogger, Metrics};
+use symbolon_server::telemetry::{EventLogger, Metrics};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -41,7 +42,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 const SECRET: &str = "the secret that these nodes share among them";
-const OTHER: &str = "a secret that nobody else in this cluster has";
+const OTHER_SECRET: &str = "a secret that nobody else in this cluster has";
 
 /// A node with a port for links, and the environment that made it.
 struct Member {
@@ -59,7 +60,7 @@ impl Member {
             ("SYMBOLON_LINK__MODE", mode.to_owned()),
         ];
         environment.extend(secret.map(|secret| ("SYMBOLON_LINK__SECRET", secret.to_owned())));
-        let world = TestNode::start_in(directory(), &borrowed(&environment)).await;
+        let world = TestNode::start_in(init_node_dir(), &as_str_pairs(&environment)).await;
         world.login("alice", "alice123").await.expect(200);
         Member { world, environment }
     }
@@ -72,7 +73,7 @@ impl Member {
         self.world.settings.link.listen.expect("it has a port for links")
     }
 
-    fn links(&self) -> usize {
+    fn link_count(&self) -> usize {
         self.world.node.links.as_ref().expect("each node has them").peers().len()
     }
 
@@ -88,35 +89,35 @@ impl Member {
     async fn reload(&mut self, changes: &[(&'static str, &str)]) {
         self.environment.retain(|(name, _)| changes.iter().all(|(changed, _)| changed != name));
         self.environment.extend(changes.iter().map(|(name, value)| (*name, (*value).to_owned())));
-        let new = settings(self.world.dir.path(), &borrowed(&self.environment));
+        let new = settings(self.world.dir.path(), &as_str_pairs(&self.environment));
         let kept = self.world.node.reloader(self.world.settings.clone()).reload(&new).await.expect("good settings");
         assert_eq!(kept, Vec::<&str>::new(), "none of them needs a restart");
         self.world.settings = new;
     }
 
     /// Calls another node's port with the identity of this one.
-    async fn call(&self, other: &Member) -> TlsStream<TcpStream> {
+    async fn connect_to(&self, other: &Member) -> TlsStream<TcpStream> {
         let keys =
             identity::load(&self.world.settings.identity_file, None, &crypto::production()).expect("init made it");
-        call(&keys, other).await.expect("TLS lets members in")
+        connect_link(&keys, other).await.expect("TLS lets members in")
     }
 }
 
-fn borrowed<'a>(environment: &'a [(&'static str, String)]) -> Vec<(&'static str, &'a str)> {
+fn as_str_pairs<'a>(environment: &'a [(&'static str, String)]) -> Vec<(&'static str, &'a str)> {
     environment.iter().map(|(name, value)| (*name, &**value)).collect()
 }
 
 /// Opens a TLS connection to a node's link port with these identity keys.
-async fn call(keys: &IdentityKeys, to: &Member) -> std::io::Result<TlsStream<TcpStream>> {
+async fn connect_link(keys: &IdentityKeys, to: &Member) -> std::io::Result<TlsStream<TcpStream>> {
     let key = to.world.node.handle.view().nodes[&to.id()].gossip_key;
     let name = rustls_pki_types::ServerName::try_from("link").expect("a name");
     let stream = TcpStream::connect(to.port()).await?;
     TlsConnector::from(Identity::new(keys.shared_signer()).client_config(key)).connect(name, stream).await
 }
 
-async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+async fn wait_until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
     let waiting = async {
-        while !holds().await {
+        while !condition().await {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
@@ -124,9 +125,9 @@ async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
 }
 
 /// Makes members know each other, and waits until each has links with all others.
-async fn introduce(members: &[Member]) {
+async fn connect_members(members: &[Member]) {
     for (one, other) in pairs(members) {
-        one.world.pin(&other.world).await;
+        one.world.pin_peer(&other.world).await;
     }
 }
 
@@ -138,7 +139,8 @@ fn pairs(members: &[Member]) -> impl Iterator<Item = (&Member, &Member)> {
 }
 
 async fn wait_for_links(members: &[Member]) {
-    until("all have links", async || members.iter().all(|member| member.links() == members.len() - 1)).await;
+    wait_until("all have links", async || members.iter().all(|member| member.link_count() == members.len() - 1))
+        .await;
 }
 
 /// Defines a scope at the first member, and waits until all have it.
@@ -146,7 +148,7 @@ async fn replicate_scope(members: &[Member], name: &str) {
     let path = format!("/api/admin/scopes/{name}");
     members[0].world.json("PUT", &path, Some(json!({ "description": name }))).await.expect(200);
     for member in members {
-        until("the scope is everywhere", async || {
+        wait_until("the scope is everywhere", async || {
             let scopes = member.world.json("GET", "/api/admin/scopes", None).await.expect(200);
             String::from_utf8_lossy(&scopes.body).contains(name)
         })
@@ -169,19 +171,19 @@ async fn start_three(mode: &str, secret: Option<&str>) -> Vec<Member> {
 #[tokio::test]
 async fn three_nodes_replicate_over_links_alone() {
     let members = start_three("required", Some(SECRET)).await;
-    introduce(&members).await;
+    connect_members(&members).await;
     wait_for_links(&members).await;
-    const OVER_HTTP: &str = "symbolon_requests_total{route=\"sync\",status=\"200\"}";
+    const HTTP_SYNC_METRIC: &str = "symbolon_requests_total{route=\"sync\",status=\"200\"}";
     let frames = async || {
         let mut sum = 0.0;
         for member in &members {
-            sum += member.metric(OVER_HTTP).await;
+            sum += member.metric(HTTP_SYNC_METRIC).await;
         }
         sum
     };
     // Wait for the HTTP exchanges that were in flight when the links opened.
     let mut before = frames().await;
-    until("HTTP rests", async || {
+    wait_until("HTTP rests", async || {
         tokio::time::sleep(Duration::from_millis(300)).await;
         std::mem::replace(&mut before, frames().await) == before
     })
@@ -194,17 +196,20 @@ async fn three_nodes_replicate_over_links_alone() {
 }
 
 #[tokio::test]
-async fn another_secret_is_refused_and_both_sides_say_why() {
+async fn mismatched_link_secret_is_rejected_and_reported_by_both_nodes() {
     let (one, other) =
-        tokio::join!(Member::start("permissive", Some(SECRET)), Member::start("permissive", Some(OTHER)));
+        tokio::join!(Member::start("permissive", Some(SECRET)), Member::start("permissive", Some(OTHER_SECRET)));
     let mut members = vec![one, other];
-    introduce(&members).await;
+    connect_members(&members).await;
     members.sort_by_key(Member::id);
     let [caller, called] = &members[..] else { unreachable!("there are two") };
-    const CALLING: &str = "symbolon_link_handshakes_total{side=\"calling\",outcome=\"mac_mismatch\"}";
-    const CALLED: &str = "symbolon_link_handshakes_total{side=\"called\",outcome=\"mac_mismatch\"}";
-    until("both count it", async || caller.metric(CALLING).await > 0.0 && called.metric(CALLED).await > 0.0).await;
-    assert_eq!((caller.links(), called.links()), (0, 0));
+    const OUTBOUND_MISMATCHES: &str = "symbolon_link_handshakes_total{side=\"calling\",outcome=\"mac_mismatch\"}";
+    const INBOUND_MISMATCHES: &str = "symbolon_link_handshakes_total{side=\"called\",outcome=\"mac_mismatch\"}";
+    wait_until("both count it", async || {
+        caller.metric(OUTBOUND_MISMATCHES).await > 0.0 && called.metric(INBOUND_MISMATCHES).await > 0.0
+    })
+    .await;
+    assert_eq!((caller.link_count(), called.link_count()), (0, 0));
     // Gossip uses HTTP meanwhile, and the right secret opens the link.
     replicate_scope(&members, "meanwhile").await;
     members[1].reload(&[("SYMBOLON_LINK__SECRET", SECRET)]).await;
@@ -217,16 +222,17 @@ async fn another_secret_is_refused_and_both_sides_say_why() {
 async fn a_stolen_identity_alone_opens_no_link() {
     let (one, other) = tokio::join!(Member::start("required", Some(SECRET)), Member::start("required", Some(SECRET)));
     let mut members = vec![one, other];
-    introduce(&members).await;
+    connect_members(&members).await;
     wait_for_links(&members).await;
     members.sort_by_key(Member::id);
     let (victim, target) = (&members[0], &members[1]);
     // An attacker has a member's identity file, but no link secret or a wrong one.
-    let other = Secrets::new(SecretMode::Required, Secret::new(OTHER.as_bytes()).ok(), None).expect("a secret");
+    let other =
+        Secrets::new(SecretMode::Required, Secret::new(OTHER_SECRET.as_bytes()).ok(), None).expect("a secret");
     for (secrets, status) in
         [(Secrets::default(), HandshakeStatus::AuthRequired), (other, HandshakeStatus::MacMismatch)]
     {
-        let mut stream = victim.call(target).await;
+        let mut stream = victim.connect_to(target).await;
         let view = victim.world.node.handle.view();
         let party = HandshakeParty {
             secrets: &secrets,
@@ -243,11 +249,11 @@ async fn a_stolen_identity_alone_opens_no_link() {
         assert_eq!(waiting.verify_reply(&answer), Err(status));
         assert_eq!(stream.read(&mut answer).await.unwrap_or(0), 0, "and says no more");
     }
-    assert_eq!(target.links(), 1, "the member's own link goes on");
+    assert_eq!(target.link_count(), 1, "the member's own link goes on");
     // An unknown node does not get past the TLS handshake.
     let stranger = IdentityKeys::generate(&crypto::production());
     let refused = async {
-        let mut stream = call(&stranger, target).await?;
+        let mut stream = connect_link(&stranger, target).await?;
         stream.write_all(&[1; FRAME_BYTES]).await?;
         stream.read_exact(&mut [0; FRAME_BYTES]).await
     };
@@ -264,7 +270,7 @@ async fn over_http_the_secret_is_proved_before_a_body_is_read() {
     let proof = |text: &str, place, body: &[u8]| secrets(text).sign_request(place, body).map(|asked| *asked.header());
     let send = async |proof: Option<[u8; HEADER_BYTES]>, body: &'static str| {
         // The frame header is ignored on routes that take the frame from the body.
-        let mut request = Request::post("/api/gossip/sync").header("content-type", FRAME_TYPE);
+        let mut request = Request::post("/api/gossip/sync").header("content-type", FRAME_CONTENT_TYPE);
         request = request.header(FRAME_HEADER, URL_SAFE_NO_PAD.encode("junk"));
         if let Some(proof) = proof {
             request = request.header(SECRET_HEADER, URL_SAFE_NO_PAD.encode(proof));
@@ -273,13 +279,13 @@ async fn over_http_the_secret_is_proved_before_a_body_is_read() {
     };
     let good = proof(SECRET, sync, b"junk");
     // This request reaches the replica, which finds that the body is not a frame.
-    send(good, "junk").await.error(400, "malformed");
-    send(good, "other junk").await.error(400, "invalid");
-    send(proof(OTHER, sync, b"junk"), "junk").await.error(403, "not_admitted");
+    send(good, "junk").await.expect_error(400, "malformed");
+    send(good, "other junk").await.expect_error(400, "invalid");
+    send(proof(OTHER_SECRET, sync, b"junk"), "junk").await.expect_error(403, "not_admitted");
     for elsewhere in [RequestTarget { to: [1; 16], ..sync }, RequestTarget { path: "/api/gossip/join", ..sync }] {
-        send(proof(SECRET, elsewhere, b"junk"), "junk").await.error(403, "not_admitted");
+        send(proof(SECRET, elsewhere, b"junk"), "junk").await.expect_error(403, "not_admitted");
     }
-    member.world.get("/api/gossip/wrapping-key").await.error(403, "not_admitted");
+    member.world.get("/api/gossip/wrapping-key").await.expect_error(403, "not_admitted");
     for path in ["sync", "join", "register-kem"] {
         let mut stream = TcpStream::connect(member.world.node.address).await.expect("it listens");
         let head = format!("POST /api/gossip/{path} HTTP/1.1\r\nHost: a\r\nContent-Length: 1000\r\n\r\n");
@@ -313,15 +319,15 @@ async fn stolen_identity_alone_does_not_authenticate_an_operator() {
         }
         member.world.send(request.body(Full::default()).expect("a request")).await
     };
-    ask(None, b"", 1).await.error(401, "not_the_operator");
-    ask(Some(OTHER), b"", 2).await.error(401, "not_the_operator");
-    ask(Some(SECRET), b"another body", 3).await.error(401, "not_the_operator");
+    ask(None, b"", 1).await.expect_error(401, "not_the_operator");
+    ask(Some(OTHER_SECRET), b"", 2).await.expect_error(401, "not_the_operator");
+    ask(Some(SECRET), b"another body", 3).await.expect_error(401, "not_the_operator");
     ask(Some(SECRET), b"", 4).await.expect(200);
     member.world.stop().await;
 }
 
 /// A question to the node with this id.
-fn question(peer: NodeId, origin: &str) -> PeerRequest {
+fn peer_request(peer: NodeId, origin: &str) -> PeerRequest {
     let (path, payload) = ("/api/gossip/sync", Payload::Body(b"question".to_vec()));
     let (node, timeout) = (String::new(), TEST_TIMEOUT);
     PeerRequest { peer, origin: origin.into(), path, payload, node, proof: None, timeout, max_reply_bytes: 100 }
@@ -345,7 +351,7 @@ async fn http_response_without_the_link_secret_is_rejected() {
     let ask = async |mode| {
         let secrets = Secrets::new(mode, Secret::new(SECRET.as_bytes()).ok(), None).expect("a secret");
         let http = HttpNet::new(Arc::new(TcpDial), tls::node_client_config(None).expect("no file is read"));
-        Links::new(Arc::new(http), secrets).exchange(question(NodeId([1; 16]), &origin)).await
+        Links::new(Arc::new(http), secrets).exchange(peer_request(NodeId([1; 16]), &origin)).await
     };
     assert_eq!(ask(SecretMode::Permissive).await, Ok(b"answer".to_vec()));
     let refused = ask(SecretMode::Required).await.expect_err("it proves nothing");
@@ -360,9 +366,9 @@ async fn a_caller_that_hangs_up_on_the_answer_opens_nothing() {
     members.sort_by_key(Member::id);
     members[0].reload(&[("SYMBOLON_LINK__MODE", "required"), ("SYMBOLON_LINK__SECRET", SECRET)]).await;
     // The nodes do not meet over HTTP either, so the called node is given its peer's address, and the test calls.
-    introduce(&members).await;
+    connect_members(&members).await;
     let (caller, called) = (&members[0], &members[1]);
-    let mut stream = caller.call(called).await;
+    let mut stream = caller.connect_to(called).await;
     let (secrets, view) = (Secrets::default(), caller.world.node.handle.view().clone());
     let (hello, waiting) = HandshakeParty {
         secrets: &secrets,
@@ -381,7 +387,7 @@ async fn a_caller_that_hangs_up_on_the_answer_opens_nothing() {
     let outcome = async |outcome: &str| {
         called.metric(&format!("symbolon_link_handshakes_total{{side=\"called\",outcome=\"{outcome}\"}}")).await
     };
-    until("it counts the failure", async || outcome("broken").await > 0.0).await;
+    wait_until("it counts the failure", async || outcome("broken").await > 0.0).await;
     assert_eq!(outcome("ok").await, 0.0, "nothing was open");
     stop(members).await;
 }
@@ -390,23 +396,25 @@ async fn a_caller_that_hangs_up_on_the_answer_opens_nothing() {
 async fn links_end_with_the_membership() {
     let (one, other) = tokio::join!(Member::start("off", None), Member::start("off", None));
     let mut members = vec![one, other];
-    introduce(&members).await;
+    connect_members(&members).await;
     wait_for_links(&members).await;
     let own = members[0].id().to_string();
     members[0].reload(&[("SYMBOLON_GOSSIP__ALLOWED_NODES", &own)]).await;
-    until("both links are gone", async || members.iter().all(|member| member.links() == 0)).await;
+    wait_until("both links are gone", async || members.iter().all(|member| member.link_count() == 0)).await;
     members[0].reload(&[("SYMBOLON_GOSSIP__ALLOWED_NODES", "")]).await;
     wait_for_links(&members).await;
     let links: Vec<_> = members.iter().filter_map(|member| member.world.node.links.clone()).collect();
     stop(members).await;
-    until("nobody finds a link of a node that stopped", async || links.iter().all(|links| links.peers().is_empty()))
-        .await;
+    wait_until("nobody finds a link of a node that stopped", async || {
+        links.iter().all(|links| links.peers().is_empty())
+    })
+    .await;
 }
 
 /// The number of unauthenticated connections to each port of each node.
 const FLOOD_CONNECTIONS: u16 = 1_000;
 /// The limit on open files must cover both ends of every connection.
-const OPEN_FILES: u64 = 16_000;
+const OPEN_FILE_LIMIT: u64 = 16_000;
 /// An unauthenticated connection uses less memory than this, whatever it sends.
 const MAX_CONNECTION_BYTES: usize = 64 << 10;
 
@@ -420,7 +428,7 @@ async fn connect_and_send(from: Ipv4Addr, to: SocketAddr, says: &[u8]) -> TcpStr
 }
 
 /// Opens silent and garbage connections to both ports of each node, from many addresses including the members' own.
-async fn noise(members: &[&Member]) -> Vec<TcpStream> {
+async fn flood_ports(members: &[&Member]) -> Vec<TcpStream> {
     let mut noise = Vec::new();
     for at in 0..FLOOD_CONNECTIONS {
         let from = Ipv4Addr::new(127, 0, (at / 250) as u8, 1 + (at % 250) as u8);
@@ -442,39 +450,39 @@ fn resident_bytes() -> usize {
 #[tokio::test]
 async fn members_are_served_despite_garbage_and_idle_connections() {
     let files = getrlimit(Resource::Nofile);
-    setrlimit(Resource::Nofile, Rlimit { current: files.maximum.or(Some(OPEN_FILES)), ..files })
+    setrlimit(Resource::Nofile, Rlimit { current: files.maximum.or(Some(OPEN_FILE_LIMIT)), ..files })
         .expect("its own limit");
     let mut members = start_three("required", Some(SECRET)).await;
     let late = members.pop().expect("there are three");
-    introduce(&members).await;
+    connect_members(&members).await;
     wait_for_links(&members).await;
     let (before, begun) = (resident_bytes(), Instant::now());
-    let noise = noise(&[&members[0], &members[1], &late]).await;
+    let noise = flood_ports(&[&members[0], &members[1], &late]).await;
     let (grown, came) = (resident_bytes().saturating_sub(before), begun.elapsed());
     assert!(grown < noise.len() * MAX_CONNECTION_BYTES, "{grown} bytes for {} strangers", noise.len());
-    let (id, secret) = members[0].world.client("client_secret_post").await;
+    let (id, secret) = members[0].world.create_client("client_secret_post").await;
     let client = format!("client_id={id}&client_secret={secret}");
     let issued = async || {
         let form = format!("grant_type=client_credentials&{client}");
-        let token = members[0].world.form("/token", None, &form).await.expect(200).json();
+        let token = members[0].world.post_form("/token", None, &form).await.expect(200).json();
         token["access_token"].as_str().expect("a token").to_owned()
     };
     let is_active = async |member: &Member, token: &str| {
-        let answer = member.world.form("/introspect", None, &format!("token={token}&{client}")).await;
+        let answer = member.world.post_form("/introspect", None, &format!("token={token}&{client}")).await;
         answer.status == 200 && answer.json()["active"] == true
     };
     let (token, other) = (issued().await, issued().await);
-    until("the other node knows the client", async || is_active(&members[1], &token).await).await;
+    wait_until("the other node knows the client", async || is_active(&members[1], &token).await).await;
     let begun = Instant::now();
-    members[0].world.form("/revoke", None, &format!("token={token}&{client}")).await.expect(200);
-    until("the revocation is there", async || !is_active(&members[1], &token).await).await;
+    members[0].world.post_form("/revoke", None, &format!("token={token}&{client}")).await.expect(200);
+    wait_until("the revocation is there", async || !is_active(&members[1], &token).await).await;
     let revoked = begun.elapsed();
     assert!(revoked < Duration::from_secs(1), "{revoked:?}");
     // A new member gets through too, although the connection table is full.
     let begun = Instant::now();
     members.push(late);
-    introduce(&members).await;
-    until("the new member knows all", async || is_active(&members[2], &other).await).await;
+    connect_members(&members).await;
+    wait_until("the new member knows all", async || is_active(&members[2], &other).await).await;
     let joined = begun.elapsed();
     assert!(joined < Duration::from_secs(2), "{joined:?}");
     wait_for_links(&members).await;
@@ -491,13 +499,13 @@ async fn members_are_served_despite_garbage_and_idle_connections() {
 #[tokio::test]
 async fn the_secret_is_turned_on_and_changed_while_the_cluster_runs() {
     let mut members = start_three("off", None).await;
-    introduce(&members).await;
+    connect_members(&members).await;
     wait_for_links(&members).await;
     let rolls: [&[(&str, &str)]; 5] = [
         &[("SYMBOLON_LINK__MODE", "permissive"), ("SYMBOLON_LINK__SECRET", SECRET)],
         &[("SYMBOLON_LINK__MODE", "required")],
-        &[("SYMBOLON_LINK__PREVIOUS_SECRET", OTHER)],
-        &[("SYMBOLON_LINK__SECRET", OTHER), ("SYMBOLON_LINK__PREVIOUS_SECRET", SECRET)],
+        &[("SYMBOLON_LINK__PREVIOUS_SECRET", OTHER_SECRET)],
+        &[("SYMBOLON_LINK__SECRET", OTHER_SECRET), ("SYMBOLON_LINK__PREVIOUS_SECRET", SECRET)],
         &[],
     ];
     // While nodes are introduced, the first rounds fail.
@@ -564,7 +572,7 @@ fn a_member_keeps_its_slot_where_it_was_seen() {
 #[tokio::test]
 async fn busy_link_declines_a_further_request_so_that_it_goes_over_http() {
     let (link, _outbox) = Link::new(NodeId([1; 16]), SecretProof::default(), IpAddr::from([127, 0, 0, 1]));
-    let request = question(link.peer, "");
+    let request = peer_request(link.peer, "");
     let mut waiting: Vec<_> = (0..MAX_IN_FLIGHT).map(|_| Box::pin(link.exchange(&request))).collect();
     for exchange in &mut waiting {
         assert!(tokio::time::timeout(Duration::ZERO, exchange).await.is_err(), "the request waits for its answer");
@@ -575,11 +583,11 @@ async fn busy_link_declines_a_further_request_so_that_it_goes_over_http() {
 #[tokio::test]
 async fn frame_concurrency_and_size_are_limited_per_peer() {
     let world = TestNode::start_in(
-        directory(),
+        init_node_dir(),
         &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_GOSSIP__ROUND_TIMEOUT_MS", "4000")],
     )
     .await;
-    let shared = SharedState::new(world.node.handle.view().clone(), FactLogger::new(&Metrics::default()));
+    let shared = SharedState::new(world.node.handle.view().clone(), EventLogger::new(&Metrics::default()));
     let (handle, mut inputs) = Handle::new(Arc::new(shared));
     let (mut peer, stream) = tokio::io::duplex(1 << 20);
     let (link, outbox) = Link::new(NodeId([1; 16]), SecretProof::default(), IpAddr::from([127, 0, 0, 1]));
@@ -602,7 +610,7 @@ async fn frame_concurrency_and_size_are_limited_per_peer() {
     // Meanwhile this end of the link sends a request, and gets its answer.
     let asking = tokio::spawn({
         let link = link.clone();
-        async move { link.exchange(&question(link.peer, "")).await }
+        async move { link.exchange(&peer_request(link.peer, "")).await }
     });
     peer.read_exact(&mut [0; HEAD_BYTES + 8]).await.expect("a question");
     peer.write_all(&[2, 0, 0, 0, 1, 0, 0, 0, 1, b'x']).await.expect("it reads");
@@ -627,14 +635,14 @@ async fn frame_concurrency_and_size_are_limited_per_peer() {
 
 #[tokio::test]
 async fn requests_do_not_hang_after_the_link_task_ends() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let (mut peer, stream) = tokio::io::duplex(1 << 10);
     let (link, outbox) = Link::new(NodeId([1; 16]), SecretProof::default(), IpAddr::from([127, 0, 0, 1]));
     let carried = tokio::spawn({
         let (link, handle) = (link.clone(), world.node.handle.clone());
         async move { link.run(stream, outbox, &handle).await }
     });
-    let asking = tokio::spawn(async move { link.exchange(&question(link.peer, "")).await });
+    let asking = tokio::spawn(async move { link.exchange(&peer_request(link.peer, "")).await });
     peer.read_exact(&mut [0; HEAD_BYTES + 8]).await.expect("a question");
     carried.abort();
     let outcome = tokio::time::timeout(TEST_TIMEOUT / 2, asking).await.expect("at once").expect("no panic");
@@ -644,11 +652,11 @@ async fn requests_do_not_hang_after_the_link_task_ends() {
 
 #[test]
 fn secret_files_must_be_private() {
-    let dir: TempDir = directory();
-    let (config, file) = (at(dir.path(), "node/symbolon.toml"), dir.path().join("node/link.secret"));
-    let made = symbolon(&["cluster", "secret"]);
-    let (made, another) = (made.stdout, symbolon(&["cluster", "secret"]).stdout);
-    assert!(made.len() == 44 && another.len() == 44 && made != another, "32 random bytes as text, and a newline");
+    let dir: TempDir = init_node_dir();
+    let (config, file) = (path_in(dir.path(), "node/symbolon.toml"), dir.path().join("node/link.secret"));
+    let output = symbolon(&["cluster", "secret"]);
+    let (output, another) = (output.stdout, symbolon(&["cluster", "secret"]).stdout);
+    assert!(output.len() == 44 && another.len() == 44 && output != another, "32 random bytes as text, and a newline");
     let text = std::fs::read_to_string(&config).expect("init made it");
     let link = "\n[link]\nlisten = \"127.0.0.1:0\"\nmode = \"required\"\nsecret_file = \"link.secret\"\n";
     std::fs::write(&config, text + link).expect("our directory");
@@ -659,9 +667,9 @@ fn secret_files_must_be_private() {
         let checked = symbolon(&["config", "check", "--config", &config]);
         (checked.status.code(), String::from_utf8_lossy(&checked.stderr).into_owned())
     };
-    assert_eq!(check(&made, 0o600).0, Some(0));
+    assert_eq!(check(&output, 0o600).0, Some(0));
     let refused = [
-        (&made[..], 0o644, "run chmod 600 on it"),
+        (&output[..], 0o644, "run chmod 600 on it"),
         (b"short and bad", 0o600, "shorter than 32 bytes"),
         (&[b'x'; 5000], 0o600, "larger than 4096 bytes"),
     ];

@@ -1,4 +1,4 @@
-//! The log stays short under a flood of refused frames.
+//! Tests that a flood of rejected peer messages produces only a few log lines.
 
 use std::io::Read;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
-use symbolon_server::telemetry::{FactLogger, Metrics};
+use symbolon_server::telemetry::{EventLogger, Metrics};
 
 #[test]
 fn refused_frames_do_not_fill_the_log() {
@@ -20,7 +20,7 @@ fn refused_frames_do_not_fill_the_log() {
     };
     let writer = Arc::new(file.reopen().expect("our file"));
     let subscriber = tracing_subscriber::fmt().with_writer(writer).with_ansi(false).finish();
-    let facts = FactLogger::new(&Metrics::default());
+    let facts = EventLogger::new(&Metrics::default());
     let peer = NodeId([7; 16]);
     let now = tokio::time::Instant::now();
     tracing::subscriber::with_default(subscriber, || {

@@ -1,5 +1,5 @@
-//! Trust files next to the identity that are lost or belong to another node. A missing file never causes a node to
-//! trust all peers.
+//! Tests startup when the files that determine which peers a node trusts are missing or belong to another node. A
+//! missing file never causes a node to trust all peers.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -17,13 +17,13 @@ use tempfile::TempDir;
 
 use crate::common::output::test_output;
 use crate::common::trio::eventually;
-use crate::common::{Process, TestNode, WriteGate, at, directory, settings, symbolon};
+use crate::common::{ChildGuard, TestNode, WriteGate, init_node_dir, path_in, settings, symbolon};
 
-const PLAIN: [(&str, &str); 1] = [("SYMBOLON_HTTP__PLAIN", "true")];
+const PLAIN_HTTP: [(&str, &str); 1] = [("SYMBOLON_HTTP__PLAIN", "true")];
 
 /// A node that ran, and one of its files.
-async fn after_a_run(file: &str) -> (TempDir, PathBuf) {
-    let dir = TestNode::plain().await.stop().await;
+async fn used_node_dir(file: &str) -> (TempDir, PathBuf) {
+    let dir = TestNode::start_plain().await.stop().await;
     let path = dir.path().join("node").join(file);
     assert!(path.exists(), "{file} is there");
     (dir, path)
@@ -31,18 +31,18 @@ async fn after_a_run(file: &str) -> (TempDir, PathBuf) {
 
 /// Why a node does not start.
 async fn startup_error(dir: &Path) -> String {
-    let settings = settings(dir, &PLAIN);
+    let settings = settings(dir, &PLAIN_HTTP);
     let started = Node::start(&settings, production_ports(&settings).expect("ports")).await;
     started.err().expect("it does not start").to_string()
 }
 
 #[tokio::test]
 async fn the_cluster_key_comes_from_the_nodes_own_disk() {
-    let (dir, path) = after_a_run("identity.cluster").await;
+    let (dir, path) = used_node_dir("identity.cluster").await;
     let before = ClusterFile::read(&path).expect("it is sound").expect("it is there");
     for lost in [&["identity.cluster"][..], &["identity.cluster", "data/symbolon.db"]] {
         lost.iter().for_each(|file| std::fs::remove_file(dir.path().join("node").join(file)).expect("it is there"));
-        let settings = settings(dir.path(), &PLAIN);
+        let settings = settings(dir.path(), &PLAIN_HTTP);
         let node = Node::start(&settings, production_ports(&settings).expect("ports"))
             .await
             .expect("its disk names the key");
@@ -56,28 +56,28 @@ async fn the_cluster_key_comes_from_the_nodes_own_disk() {
 
 #[tokio::test]
 async fn missing_peers_file_is_rewritten() {
-    let (dir, path) = after_a_run("identity.peers").await;
+    let (dir, path) = used_node_dir("identity.peers").await;
     let before = std::fs::read(&path).expect("it is there");
     std::fs::remove_file(&path).expect("it is there");
-    let world = TestNode::spawn(dir, &PLAIN, WriteGate::default()).await;
+    let world = TestNode::spawn(dir, &PLAIN_HTTP, WriteGate::default()).await;
     assert_eq!(std::fs::read(&path).expect("it was written again"), before);
     world.stop().await;
 }
 
 #[tokio::test]
 async fn file_of_another_node_is_not_trusted() {
-    let (dir, path) = after_a_run("identity.cluster").await;
-    let made = symbolon(&["init", &at(dir.path(), "other"), "--listen", "127.0.0.1:0"]);
-    assert!(made.status.success(), "{made:?}");
+    let (dir, path) = used_node_dir("identity.cluster").await;
+    let output = symbolon(&["init", &path_in(dir.path(), "other"), "--listen", "127.0.0.1:0"]);
+    assert!(output.status.success(), "{output:?}");
     std::fs::copy(dir.path().join("other/identity.cluster"), &path).expect("it is ours");
-    let said = startup_error(dir.path()).await;
-    assert!(said.contains("identity.cluster: the file does not match the membership statements"), "{said}");
+    let message = startup_error(dir.path()).await;
+    assert!(message.contains("identity.cluster: the file does not match the membership statements"), "{message}");
     std::fs::remove_file(&path).expect("it is there");
-    TestNode::spawn(dir, &PLAIN, WriteGate::default()).await.stop().await;
+    TestNode::spawn(dir, &PLAIN_HTTP, WriteGate::default()).await.stop().await;
 }
 
 /// Sets a node up as if it had joined a cluster, and returns the member that invited it.
-fn as_if_joined(settings: &Settings) -> PinnedPeer {
+fn simulate_join(settings: &Settings) -> PinnedPeer {
     let crypto = crypto::production();
     let own = identity::load(&settings.identity_file, None, &crypto).expect("init made it").node();
     let (key, member) = (crypto.generate_signing_key().1, IdentityKeys::generate(&crypto));
@@ -92,13 +92,13 @@ fn as_if_joined(settings: &Settings) -> PinnedPeer {
 
 #[tokio::test]
 async fn member_without_known_peers_does_not_serve() {
-    let dir = directory();
-    let settings = settings(dir.path(), &PLAIN);
-    as_if_joined(&settings);
-    let said = startup_error(dir.path()).await;
+    let dir = init_node_dir();
+    let settings = settings(dir.path(), &PLAIN_HTTP);
+    simulate_join(&settings);
+    let message = startup_error(dir.path()).await;
     assert!(
-        said.contains("identity.peers: this file and the database are both missing") && said.contains("--join"),
-        "{said}"
+        message.contains("identity.peers: this file and the database are both missing") && message.contains("--join"),
+        "{message}"
     );
     assert!(!settings.database_file().exists(), "an invitation counts only where there is no database");
 }
@@ -106,16 +106,16 @@ async fn member_without_known_peers_does_not_serve() {
 /// A systemd unit keeps passing the old invitation, and one day the database is lost.
 #[test]
 fn expired_invitation_does_not_prevent_recovery_from_peers() {
-    let dir = directory();
-    let settings = settings(dir.path(), &PLAIN);
-    let peer = as_if_joined(&settings);
+    let dir = init_node_dir();
+    let settings = settings(dir.path(), &PLAIN_HTTP);
+    let peer = simulate_join(&settings);
     let over = format!("http://127.0.0.1:1/{}", "A".repeat(43));
-    let config = at(dir.path(), "node/symbolon.toml");
+    let config = path_in(dir.path(), "node/symbolon.toml");
     let serve = || {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        command.args(["serve", "--config", &config, "--join", &over]).envs(PLAIN);
+        command.args(["serve", "--config", &config, "--join", &over]).envs(PLAIN_HTTP);
         command.stdout(Stdio::null()).stderr(test_output());
-        Process(command.spawn().expect("the binary runs"))
+        ChildGuard(command.spawn().expect("the binary runs"))
     };
     let mut alone = serve();
     assert_eq!(alone.0.wait().expect("it ends").code(), Some(1), "who never had peers needs a good invitation");

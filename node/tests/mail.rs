@@ -16,7 +16,7 @@ use symbolon_server::telemetry::Metrics;
 
 use crate::common::smtp::{ACCOUNT, PLAIN, ReceivedMail, Smtp, SmtpBehavior, Tls};
 use crate::common::solo::SingleNode;
-use crate::common::{self, TestNode, at, directory, settings, symbolon};
+use crate::common::{self, TestNode, init_node_dir, path_in, settings, symbolon};
 
 const WITH_PASSWORD: SmtpBehavior = SmtpBehavior { tls: Tls::FromTheStart, asks_password: true, ..PLAIN };
 
@@ -44,15 +44,15 @@ pub fn mailer(node: &Path, server: &Smtp, more: &[(&str, &str)]) -> (Mailer, Arc
 
 #[tokio::test]
 async fn mail_requires_tls_except_on_loopback() {
-    let dir = directory();
-    let (tls, ca) = (dir.path().join("node/tls"), at(dir.path(), "node/tls/ca.pem"));
+    let dir = init_node_dir();
+    let (tls, ca) = (dir.path().join("node/tls"), path_in(dir.path(), "node/tls/ca.pem"));
     let known = [("SYMBOLON_MAIL__CA", &*ca)];
     for (how, more) in [(Tls::FromTheStart, &known[..]), (Tls::OnRequest, &known[..]), (Tls::Never, &[])] {
         let mut server = Smtp::start(&tls, SmtpBehavior { tls: how, ..PLAIN }).await;
         let (mailer, _) = mailer(dir.path(), &server, more);
         let answer = mailer.try_once(message("eva@example.org")).await.expect("it is taken");
         assert_eq!(answer, "250 2.0.0 Ok: queued as 4F2A");
-        let ReceivedMail { from, to, over_tls, text } = server.next().await;
+        let ReceivedMail { from, to, over_tls, text } = server.next_mail().await;
         assert_eq!((&*from, &*to), ("FROM:<login@example.org>", "TO:<eva@example.org>"));
         assert_eq!(over_tls, how != Tls::Never);
         assert!(text.contains("\r\nAuto-Submitted: auto-generated\r\n"), "{text}");
@@ -68,7 +68,7 @@ async fn mail_requires_tls_except_on_loopback() {
 
 #[tokio::test]
 async fn untrusted_certificate_prevents_delivery() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), WITH_PASSWORD).await;
     let (mailer, _) = mailer(dir.path(), &server, &[]);
     let unsent = mailer.try_once(message("eva@example.org")).await.expect_err("nobody knows this certificate");
@@ -78,16 +78,16 @@ async fn untrusted_certificate_prevents_delivery() {
 
 #[tokio::test]
 async fn rejected_password_is_reported_with_the_server_response() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), WITH_PASSWORD).await;
-    let ca = at(dir.path(), "node/tls/ca.pem");
+    let ca = path_in(dir.path(), "node/tls/ca.pem");
     let as_user = |password| {
         [("SYMBOLON_MAIL__CA", &*ca), ("SYMBOLON_MAIL__USER", ACCOUNT.0), ("SYMBOLON_MAIL__PASSWORD", password)]
     };
     let as_saved = format!("{}\r\n", ACCOUNT.1);
     let (right, _) = mailer(dir.path(), &server, &as_user(&as_saved));
     right.try_once(message("eva@example.org")).await.expect("a line end is no part of a password");
-    server.next().await;
+    server.next_mail().await;
     let (wrong, _) = mailer(dir.path(), &server, &as_user("hunter2"));
     let DeliveryError { problem, is_final, .. } =
         wrong.try_once(message("eva@example.org")).await.expect_err("another one");
@@ -100,12 +100,12 @@ async fn rejected_password_is_reported_with_the_server_response() {
 
 #[tokio::test]
 async fn deferred_mail_is_retried() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { puts_off: 2, ..PLAIN }).await;
     let (mailer, meters) = mailer(dir.path(), &server, &[]);
     let mailer = mailer.with_retry_delays(&[Duration::from_millis(1); 2]);
     mailer.send_in_background(message("eva@example.org"));
-    assert_eq!(server.next().await.to, "TO:<eva@example.org>");
+    assert_eq!(server.next_mail().await.to, "TO:<eva@example.org>");
     let sent = async {
         while !meters.render_recorded().contains("symbolon_mails_total{outcome=\"sent\"} 1") {
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -117,7 +117,7 @@ async fn deferred_mail_is_retried() {
 /// The clock is paused and skips idle time, so the test does not really wait for the server.
 #[tokio::test(start_paused = true)]
 async fn queue_stays_bounded_while_the_server_hangs() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { is_silent: true, ..PLAIN }).await;
     let (mailer, meters) = mailer(dir.path(), &server, &[]);
     let unsent = mailer.try_once(message("eva@example.org")).await.expect_err("it says nothing");
@@ -134,7 +134,7 @@ async fn queue_stays_bounded_while_the_server_hangs() {
 
 #[tokio::test(start_paused = true)]
 async fn deferred_notifications_wait_and_leave_room_for_other_mail() {
-    let dir = directory();
+    let dir = init_node_dir();
     let server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { is_silent: true, ..PLAIN }).await;
     let (mailer, meters) = mailer(dir.path(), &server, &[]);
     let mailer = mailer.with_retry_delays(&[Duration::from_secs(86_400)]);
@@ -150,14 +150,14 @@ async fn deferred_notifications_wait_and_leave_room_for_other_mail() {
 
 #[tokio::test]
 async fn user_input_cannot_inject_headers() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let (mailer, _) = mailer(dir.path(), &server, &[]);
     let odd = "Ex\"ample\" <b>\r\nBcc: all@example.org\r\n\r\n.\r\nMAIL FROM:<x@example.org> ünd";
     let message =
         Message { place: odd.into(), subject: odd.into(), text: format!("{odd}\n.\n"), ..message("eva@example.org") };
     mailer.try_once(message.clone()).await.expect("it is taken");
-    let arrived = server.next().await;
+    let arrived = server.next_mail().await;
     assert!(arrived.header("Bcc").is_empty() && arrived.header("Subject").starts_with("=?utf-8?"), "{arrived:?}");
     assert!(arrived.header("From").ends_with("<login@example.org>"), "{arrived:?}");
     assert!(arrived.parts()[0].contains("MAIL FROM:<x@example.org> ünd\n.\n"), "{arrived:?}");
@@ -188,43 +188,47 @@ fn mail_server_option_accepts_common_spellings() {
     ];
     right.into_iter().for_each(|(text, expected)| assert_eq!(read(text, from).as_deref(), Ok(expected)));
     for wrong in ["mail.example.org", "https://mail.example.org", "smtp://", "smtp://host:x", "smtp://host:70000"] {
-        let told = read(wrong, from).expect_err(wrong);
-        assert!(told.starts_with("s.toml:2: mail.server: ") && told.contains("smtps://mail.example.org"), "{told}");
+        let message = read(wrong, from).expect_err(wrong);
+        assert!(
+            message.starts_with("s.toml:2: mail.server: ") && message.contains("smtps://mail.example.org"),
+            "{message}"
+        );
     }
-    let told = |server: &str, more: &str| read(server, more).expect_err("something is wrong");
-    assert!(told("smtp://mail.example.org:465", from).ends_with("use smtps://mail.example.org"));
-    assert!(told("smtps://mail.example.org:587", from).ends_with("use smtp://mail.example.org"));
-    let with_password = told("smtps://eva:hunter2@mail.example.org", from);
+    let message = |server: &str, more: &str| read(server, more).expect_err("something is wrong");
+    assert!(message("smtp://mail.example.org:465", from).ends_with("use smtps://mail.example.org"));
+    assert!(message("smtps://mail.example.org:587", from).ends_with("use smtp://mail.example.org"));
+    let with_password = message("smtps://eva:hunter2@mail.example.org", from);
     assert!(with_password.contains("mail.password_file") && !with_password.contains("hunter2"), "{with_password}");
-    assert!(told("smtps://mail.example.org", "").contains("mail.from: is required when mail.server is set"));
-    assert!(told("smtps://mail.example.org", "from = \"Example\"").contains("\"Example\" is not a valid sender"));
-    assert!(told("smtps://mail.example.org", &format!("{from}\nuser = \"login\"")).contains("mail.password_file"));
+    assert!(message("smtps://mail.example.org", "").contains("mail.from: is required when mail.server is set"));
+    assert!(message("smtps://mail.example.org", "from = \"Example\"").contains("\"Example\" is not a valid sender"));
+    assert!(message("smtps://mail.example.org", &format!("{from}\nuser = \"login\"")).contains("mail.password_file"));
 }
 
 #[test]
 fn the_check_of_the_configuration_reads_the_password_too() {
-    let dir = directory();
-    let config = at(dir.path(), "node/symbolon.toml");
+    let dir = init_node_dir();
+    let config = path_in(dir.path(), "node/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init wrote it");
     let mail = "[mail]\nserver = \"smtps://mail.example.org\"\nfrom = \"login@example.org\"\nuser = \"login\"\npassword_file = \"mail.password\"";
     std::fs::write(&config, format!("{text}\n{mail}\n")).expect("our file");
-    let told = || String::from_utf8_lossy(&symbolon(&["config", "check", "--config", &config]).stderr).into_owned();
-    assert!(told().contains("mail.password_file: ") && told().contains("No such file"), "{}", told());
+    let message =
+        || String::from_utf8_lossy(&symbolon(&["config", "check", "--config", &config]).stderr).into_owned();
+    assert!(message().contains("mail.password_file: ") && message().contains("No such file"), "{}", message());
     std::fs::write(dir.path().join("node/mail.password"), "\n").expect("our directory");
     std::fs::set_permissions(dir.path().join("node/mail.password"), Permissions::from_mode(0o600)).expect("our file");
-    assert!(told().contains("is empty"), "{}", told());
+    assert!(message().contains("is empty"), "{}", message());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn command_tests_the_mail_server() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let lines = format!("[mail]\nserver = {:?}\nfrom = {:?}\n[pages]\nname = \"Example\"", server.url(), ACCOUNT.0);
     let solo = SingleNode::start(&lines);
-    let told = solo.run(&["mail", "test", "eva@example.org"], "");
-    let told = String::from_utf8_lossy(&told.stdout).into_owned();
-    assert_eq!(told, "the mail server accepted a test email for eva@example.org: 250 2.0.0 Ok: queued as 4F2A\n");
-    let arrived = server.next().await;
+    let message = solo.run(&["mail", "test", "eva@example.org"], "");
+    let message = String::from_utf8_lossy(&message.stdout).into_owned();
+    assert_eq!(message, "the mail server accepted a test email for eva@example.org: 250 2.0.0 Ok: queued as 4F2A\n");
+    let arrived = server.next_mail().await;
     assert_eq!(arrived.header("Subject"), "Test email from Example");
     assert_eq!(arrived.header("From"), "\"Example\" <login@example.org>");
     assert!(arrived.parts()[0].starts_with("Hello,\n\nThis test confirms"), "{arrived:?}");
@@ -236,12 +240,12 @@ async fn command_tests_the_mail_server() {
 
 #[tokio::test]
 async fn reload_switches_the_mail_server() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let world = TestNode::start_in(dir, &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
     world.login("alice", "alice123").await.expect(200);
     let test = async || world.json("POST", "/api/admin/mail/test", Some(json!({ "to": "eva@example.org" }))).await;
-    test().await.error(404, "no_mail_server");
+    test().await.expect_error(404, "no_mail_server");
     let url = server.url();
     let new = settings(
         world.dir.path(),
@@ -250,5 +254,5 @@ async fn reload_switches_the_mail_server() {
     let mut reloader = world.node.reloader(world.settings.clone());
     assert!(reloader.reload(&new).await.expect("it can be used").is_empty());
     test().await.expect(200);
-    server.next().await;
+    server.next_mail().await;
 }

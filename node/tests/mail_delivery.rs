@@ -13,8 +13,8 @@ use symbolon_server::config::parse;
 use symbolon_server::mail::Mailer;
 use symbolon_server::telemetry::Metrics;
 
-use crate::common::smtp::{ACCOUNT, AfterDot, PLAIN, Smtp, SmtpBehavior, Tls};
-use crate::common::{TEST_TIMEOUT, TestNode, at, directory, symbolon};
+use crate::common::smtp::{ACCOUNT, EndOfDataAction, PLAIN, Smtp, SmtpBehavior, Tls};
+use crate::common::{TEST_TIMEOUT, TestNode, init_node_dir, path_in, symbolon};
 use crate::mail::{mailer, message};
 
 /// Writes a self-signed certificate that is marked as a CA, as `openssl req -x509` does.
@@ -26,7 +26,7 @@ fn self_signed(dir: &Path, hosts: &[&str], last_year: i32) -> String {
     std::fs::create_dir_all(dir).expect("a directory");
     std::fs::write(dir.join("server.pem"), params.self_signed(&key).expect("a certificate").pem()).expect("a file");
     std::fs::write(dir.join("server.key"), key.serialize_pem()).expect("a file");
-    at(dir, "server.pem")
+    path_in(dir, "server.pem")
 }
 
 async fn wait_for_count(meters: &Metrics, outcome: &str, count: usize) {
@@ -43,7 +43,7 @@ async fn wait_for_count(meters: &Metrics, outcome: &str, count: usize) {
 
 #[tokio::test]
 async fn pinned_certificate_is_accepted_and_rejections_name_their_cause() {
-    let dir = directory();
+    let dir = init_node_dir();
     let other = self_signed(&dir.path().join("other"), &["127.0.0.1"], 2999);
     let cases: [(&[&str], i32, bool, Option<&str>); 6] = [
         (&["127.0.0.1"], 2999, true, None),
@@ -59,7 +59,7 @@ async fn pinned_certificate_is_accepted_and_rejections_name_their_cause() {
         let (mailer, _) =
             mailer(dir.path(), &server, &[("SYMBOLON_MAIL__CA", if is_pinned { &own } else { &other })]);
         match (mailer.try_once(message("eva@example.org")).await, cause) {
-            (Ok(_), None) => assert!(server.next().await.over_tls),
+            (Ok(_), None) => assert!(server.next_mail().await.over_tls),
             (Err(unsent), Some(cause)) => {
                 assert!(unsent.problem.contains(cause) && !unsent.problem.contains("Other"), "{unsent}");
                 assert!(server.is_empty());
@@ -71,10 +71,10 @@ async fn pinned_certificate_is_accepted_and_rejections_name_their_cause() {
 
 #[tokio::test]
 async fn server_without_tls_is_explained_and_the_plain_option_warns() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { asks_password: true, ..PLAIN }).await;
-    let (ca, smtps) = (at(dir.path(), "node/tls/ca.pem"), format!("smtps://{}", server.address));
-    let config = at(dir.path(), "node/symbolon.toml");
+    let (ca, smtps) = (path_in(dir.path(), "node/tls/ca.pem"), format!("smtps://{}", server.address));
+    let config = path_in(dir.path(), "node/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init wrote it");
     let configure = |url: &str, more: &str| {
         let (user, password) = ACCOUNT;
@@ -89,7 +89,7 @@ async fn server_without_tls_is_explained_and_the_plain_option_warns() {
     }
     assert!(server.is_empty());
     configure(&server.url(), "plain = true").await.expect("it is accepted");
-    assert!(!server.next().await.over_tls);
+    assert!(!server.next_mail().await.over_tls);
     let checked = symbolon(&["config", "check", "--config", &config]);
     assert!(String::from_utf8_lossy(&checked.stdout).contains("warning: mail.plain"), "{checked:?}");
 }
@@ -119,7 +119,7 @@ fn contradictory_options_are_refused() {
 
 #[tokio::test]
 async fn domains_are_sent_as_punycode_and_only_local_parts_require_smtputf8() {
-    let dir = directory();
+    let dir = init_node_dir();
     let cases = [
         ("max@müller.example", false, Some("max@xn--mller-kva.example")),
         ("Max@MU\u{308}LLER.example", false, Some("Max@xn--mller-kva.example")),
@@ -139,7 +139,7 @@ async fn domains_are_sent_as_punycode_and_only_local_parts_require_smtputf8() {
             continue;
         };
         outcome.expect(to);
-        let arrived = server.next().await;
+        let arrived = server.next_mail().await;
         let parameter = if expected.is_ascii() { "" } else { " SMTPUTF8" };
         assert_eq!(arrived.from, format!("FROM:<login@xn--bcher-kva.example>{parameter}"));
         assert_eq!(arrived.to, format!("TO:<{expected}>"));
@@ -150,7 +150,7 @@ async fn domains_are_sent_as_punycode_and_only_local_parts_require_smtputf8() {
 
 #[tokio::test]
 async fn invitation_is_not_reported_as_mailed_if_it_cannot_be_sent() {
-    let dir = directory();
+    let dir = init_node_dir();
     let server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let url = server.url();
     let options =
@@ -159,8 +159,9 @@ async fn invitation_is_not_reported_as_mailed_if_it_cannot_be_sent() {
     world.login("alice", "alice123").await.expect(200);
     for (user, email, is_mailed) in [("max", "max@müller.example", true), ("joerg", "jörg@example.org", false)] {
         world.json("POST", "/api/admin/users", Some(json!({ "username": user, "email": email }))).await.expect(201);
-        let made = world.json("POST", &format!("/api/admin/users/{user}/invitation"), None).await.expect(201).json();
-        assert_eq!((made["mailed_to"].is_string(), made["link"].is_string()), (is_mailed, true), "{made}");
+        let created =
+            world.json("POST", &format!("/api/admin/users/{user}/invitation"), None).await.expect(201).json();
+        assert_eq!((created["mailed_to"].is_string(), created["link"].is_string()), (is_mailed, true), "{created}");
     }
 }
 
@@ -195,20 +196,25 @@ fn oauth_mailer(dir: &Path, server: &Smtp, url: &str, more: &[(&str, &str)]) -> 
     mailer(dir, server, &[&options, more].concat()).0
 }
 
-fn token(access_token: &str, expires_in: u64) -> (u16, Value) {
+fn token_response(access_token: &str, expires_in: u64) -> (u16, Value) {
     (200, json!({ "access_token": access_token, "token_type": "Bearer", "expires_in": expires_in }))
 }
 
 #[tokio::test]
 async fn access_tokens_are_cached_and_replaced_when_they_expire_or_are_rejected() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { asks_password: true, ..PLAIN }).await;
-    let (url, forms) = token_endpoint(vec![token("brief", 30), token("first", 3600), token("second", 3600)]).await;
+    let (url, forms) = token_endpoint(vec![
+        token_response("brief", 30),
+        token_response("first", 3600),
+        token_response("second", 3600),
+    ])
+    .await;
     let mailer = oauth_mailer(dir.path(), &server, &url, &[("SYMBOLON_MAIL__OAUTH_SCOPE", "https://mail/.default")]);
     for (valid, requests) in [("brief", 1), ("first", 2), ("first", 2), ("second", 3)] {
         server.accept_token(valid);
         mailer.try_once(message("eva@example.org")).await.expect(valid);
-        server.next().await;
+        server.next_mail().await;
         assert_eq!(forms.lock().expect("no panic").len(), requests);
     }
     let expected = json!({
@@ -222,28 +228,28 @@ async fn access_tokens_are_cached_and_replaced_when_they_expire_or_are_rejected(
 
 #[tokio::test]
 async fn token_requests_use_the_proxy_unless_excepted() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { asks_password: true, ..PLAIN }).await;
-    let (url, _) = token_endpoint(vec![token("direct", 3600)]).await;
+    let (url, _) = token_endpoint(vec![token_response("direct", 3600)]).await;
     // A proxy receives the same request with an absolute URL, so a second endpoint can act as one.
-    let (proxy, _) = token_endpoint(vec![token("proxied", 3600)]).await;
+    let (proxy, _) = token_endpoint(vec![token_response("proxied", 3600)]).await;
     for (exceptions, valid) in [("other.example", "proxied"), ("127.0.0.1", "direct")] {
         let variables = [("HTTP_PROXY", proxy.trim_end_matches("/token")), ("NO_PROXY", exceptions)];
         server.accept_token(valid);
         oauth_mailer(dir.path(), &server, &url, &variables).try_once(message("eva@example.org")).await.expect(valid);
-        server.next().await;
+        server.next_mail().await;
     }
 }
 
 #[tokio::test]
 async fn refresh_tokens_rotate_and_failures_reveal_no_secret() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { asks_password: true, ..PLAIN }).await;
     let responses = vec![
         (200, json!({ "access_token": "unaccepted", "expires_in": "3600", "refresh_token": "rotated" })),
         (503, json!({})),
         (400, json!({ "error": "invalid_grant", "error_description": "rotated and client&secret are wrong" })),
-        token("valid", 3600),
+        token_response("valid", 3600),
     ];
     let (url, forms) = token_endpoint(responses).await;
     let mailer = oauth_mailer(dir.path(), &server, &url, &[("SYMBOLON_MAIL__OAUTH_REFRESH_TOKEN", "configured")]);
@@ -254,7 +260,7 @@ async fn refresh_tokens_rotate_and_failures_reveal_no_secret() {
         assert!(!["unaccepted", "rotated", "client&secret"].iter().any(|secret| unsent.problem.contains(secret)));
     }
     mailer.try_once(message("eva@example.org")).await.expect("a valid token");
-    server.next().await;
+    server.next_mail().await;
     let forms = forms.lock().expect("no panic");
     assert!(forms.iter().all(|form| form["grant_type"] == "refresh_token"));
     assert_eq!(
@@ -265,16 +271,18 @@ async fn refresh_tokens_rotate_and_failures_reveal_no_secret() {
 
 #[tokio::test]
 async fn message_is_sent_again_only_after_an_explicit_temporary_rejection() {
-    let dir = directory();
-    for (after_dot, outcome, copies) in
-        [(AfterDot::HangUp, "unconfirmed", 1), (AfterDot::AcceptAndHangUp, "sent", 1), (AfterDot::Defer, "failed", 3)]
-    {
+    let dir = init_node_dir();
+    for (after_dot, outcome, copies) in [
+        (EndOfDataAction::HangUp, "unconfirmed", 1),
+        (EndOfDataAction::AcceptAndHangUp, "sent", 1),
+        (EndOfDataAction::Defer, "failed", 3),
+    ] {
         let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { after_dot, ..PLAIN }).await;
         let (mailer, meters) = mailer(dir.path(), &server, &[]);
         mailer.with_retry_delays(&[Duration::from_millis(1); 2]).send_in_background(message("eva@example.org"));
         wait_for_count(&meters, outcome, 1).await;
         for _ in 0..copies {
-            server.next().await;
+            server.next_mail().await;
         }
         assert!(server.is_empty(), "{outcome}");
     }
@@ -283,23 +291,23 @@ async fn message_is_sent_again_only_after_an_explicit_temporary_rejection() {
 #[tokio::test]
 async fn slow_acceptance_is_awaited_and_does_not_block_other_messages() {
     /// Skips time while no other timeout is running, and then lets the sockets work in real time again.
-    async fn skip(seconds: u64) {
+    async fn advance_time(seconds: u64) {
         tokio::time::pause();
         tokio::time::advance(Duration::from_secs(seconds)).await;
         tokio::time::resume();
     }
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server =
-        Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { after_dot: AfterDot::Wait, ..PLAIN }).await;
+        Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { after_dot: EndOfDataAction::Wait, ..PLAIN }).await;
     let (mailer, meters) = mailer(dir.path(), &server, &[]);
     for _ in 0..5 {
         mailer.send_in_background(message("eva@example.org"));
     }
     for _ in 0..4 {
-        server.next().await;
+        server.next_mail().await;
     }
-    skip(120).await;
-    server.next().await;
+    advance_time(120).await;
+    server.next_mail().await;
     assert!(!meters.render_recorded().contains("symbolon_mails_total{"), "{}", meters.render_recorded());
     server.release(5);
     wait_for_count(&meters, "sent", 5).await;

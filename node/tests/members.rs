@@ -1,4 +1,4 @@
-//! Nodes join with one string, and leave with one command: real processes, from the command line alone.
+//! Tests joining a cluster with an invitation and leaving it, using real processes and only the command line.
 
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
@@ -19,7 +19,7 @@ use symbolon_server::net::client::{Client, ServerTrust};
 use tempfile::TempDir;
 use zeroize::Zeroizing;
 
-use crate::common::{Process, TEST_TIMEOUT, at, free_address, symbolon};
+use crate::common::{ChildGuard, TEST_TIMEOUT, free_address, path_in, symbolon};
 
 #[allow(clippy::disallowed_methods, reason = "real processes take real time")]
 fn now() -> Wall {
@@ -29,14 +29,14 @@ fn now() -> Wall {
 /// A directory with nodes, each served by a process.
 struct Cluster {
     dir: TempDir,
-    running: Vec<Process>,
+    running: Vec<ChildGuard>,
     issuer: String,
     key: String,
 }
 
 impl Cluster {
     /// One node, which began the cluster.
-    fn begin() -> Cluster {
+    fn with_first_node() -> Cluster {
         let (dir, address) = (tempfile::tempdir().expect("a directory"), free_address());
         let issuer = format!("https://{address}");
         let mut cluster = Cluster { dir, running: Vec::new(), issuer, key: String::new() };
@@ -48,14 +48,14 @@ impl Cluster {
     }
 
     fn init(&self, name: &str, address: SocketAddr) -> String {
-        let (place, listen) = (at(self.dir.path(), name), address.to_string());
-        let made = symbolon(&["init", &place, "--listen", &listen, "--issuer", &self.issuer]);
-        assert!(made.status.success(), "{made:?}");
-        String::from_utf8(made.stdout).expect("text")
+        let (node_dir, listen) = (path_in(self.dir.path(), name), address.to_string());
+        let output = symbolon(&["init", &node_dir, "--listen", &listen, "--issuer", &self.issuer]);
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).expect("text")
     }
 
     fn config(&self, name: &str) -> String {
-        at(self.dir.path(), &format!("{name}/symbolon.toml"))
+        path_in(self.dir.path(), &format!("{name}/symbolon.toml"))
     }
 
     fn log(&self, name: &str) -> PathBuf {
@@ -65,7 +65,7 @@ impl Cluster {
     /// Serves a node until it is ready.
     fn serve(&mut self, name: &str, invitation: Option<&str>) {
         self.start(name, invitation);
-        self.until(&format!("{name} is ready"), |cluster| {
+        self.wait_until(&format!("{name} is ready"), |cluster| {
             let status = cluster.run_json(name, &["status"]);
             let nodes = status.as_array().map_or(&[][..], Vec::as_slice);
             nodes.iter().any(|node| node["name"] == *name && node["state"] == "ready")
@@ -79,7 +79,7 @@ impl Cluster {
         if let Some(invitation) = invitation {
             command.args(["--join", invitation]);
         }
-        self.running.push(Process(command.spawn().expect("the binary runs")));
+        self.running.push(ChildGuard(command.spawn().expect("the binary runs")));
     }
 
     /// What a command prints as JSON; `null` if it fails.
@@ -90,7 +90,7 @@ impl Cluster {
     }
 
     /// Runs a command that asks for the cluster key.
-    fn with_key(&self, name: &str, command: &[&str]) -> std::process::Output {
+    fn run_with_key(&self, name: &str, command: &[&str]) -> std::process::Output {
         use std::io::Write;
         let mut process = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         process.args(["--config", &self.config(name)]).args(command);
@@ -120,7 +120,7 @@ impl Cluster {
     }
 
     /// Gives a node a port for links, and this secret.
-    fn link(&self, name: &str, secret: &[u8]) {
+    fn enable_link(&self, name: &str, secret: &[u8]) {
         use std::os::unix::fs::PermissionsExt;
         let file = self.dir.path().join(name).join("link.secret");
         std::fs::write(&file, secret).expect("our directory");
@@ -145,9 +145,9 @@ impl Cluster {
     }
 
     #[allow(clippy::disallowed_methods, reason = "real processes take real time")]
-    fn until(&self, what: &str, holds: impl Fn(&Cluster) -> bool) {
+    fn wait_until(&self, what: &str, condition: impl Fn(&Cluster) -> bool) {
         let begun = Instant::now();
-        while !holds(self) {
+        while !condition(self) {
             if begun.elapsed() > TEST_TIMEOUT {
                 let logs = std::fs::read_dir(self.dir.path()).expect("ours").flatten().map(|entry| entry.path());
                 let logs = logs.filter(|path| path.extension().is_some_and(|extension| extension == "log"));
@@ -163,13 +163,13 @@ impl Cluster {
 
 #[test]
 fn nodes_join_by_invitation_and_leave_by_command() {
-    let mut cluster = Cluster::begin();
+    let mut cluster = Cluster::with_first_node();
     let invitation = cluster.invite("n1");
     for name in ["n2", "n3"] {
         cluster.init(name, free_address());
     }
     cluster.serve("n2", Some(&invitation));
-    cluster.until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
+    cluster.wait_until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
 
     // An invitation is single-use.
     cluster.start("n3", Some(&invitation));
@@ -182,7 +182,7 @@ fn nodes_join_by_invitation_and_leave_by_command() {
     let invitation = cluster.invite("n2");
     cluster.serve("n3", Some(&invitation));
     for name in ["n1", "n2", "n3"] {
-        cluster.until("all know all", |cluster| cluster.members(name) == ["n1", "n2", "n3"]);
+        cluster.wait_until("all know all", |cluster| cluster.members(name) == ["n1", "n2", "n3"]);
     }
     let added =
         cluster.run_json("n3", &["scope", "set", "read", "description=x", "--wait", "all", "--timeout", "20"]);
@@ -191,7 +191,7 @@ fn nodes_join_by_invitation_and_leave_by_command() {
     // n3's membership depends on n2, so n1 vouches for n3 before n2 leaves.
     assert_eq!(cluster.run_json("n2", &["cluster", "leave"])["state"], "left");
     for name in ["n1", "n3"] {
-        cluster.until("n2 is gone", |cluster| cluster.members(name) == ["n1", "n3"]);
+        cluster.wait_until("n2 is gone", |cluster| cluster.members(name) == ["n1", "n3"]);
     }
 
     let again = symbolon(&["--config", &cluster.config("n2"), "cluster", "leave"]);
@@ -201,25 +201,25 @@ fn nodes_join_by_invitation_and_leave_by_command() {
     let stays = symbolon(&["--config", &cluster.config("n1"), "cluster", "leave"]);
     assert!(String::from_utf8_lossy(&stays.stderr).contains("symbolon node renew"), "{stays:?}");
     // A thief may have made n2 leave, so n2 can still be expelled permanently afterwards.
-    let expelled = cluster.with_key("n3", &["cluster", "expel", "n2", "--keep", "n3"]);
+    let expelled = cluster.run_with_key("n3", &["cluster", "expel", "n2", "--keep", "n3"]);
     assert!(String::from_utf8_lossy(&expelled.stdout).contains("expelled n2"), "{expelled:?}");
     assert!(
-        !cluster.with_key("n3", &["cluster", "expel", "n2", "--keep", "n3"]).status.success(),
+        !cluster.run_with_key("n3", &["cluster", "expel", "n2", "--keep", "n3"]).status.success(),
         "nobody is called so any more"
     );
-    let renewed = cluster.with_key("n1", &["cluster", "renew"]);
+    let renewed = cluster.run_with_key("n1", &["cluster", "renew"]);
     assert!(renewed.status.success(), "{renewed:?}");
     // n1 was compromised: after the expulsion, nothing that the attacker holds gives access.
-    let expelled = cluster.with_key("n3", &["cluster", "expel", "n1", "--compromised"]);
+    let expelled = cluster.run_with_key("n3", &["cluster", "expel", "n1", "--compromised"]);
     assert!(expelled.status.success(), "{expelled:?}");
     let said = String::from_utf8_lossy(&expelled.stdout).into_owned();
     assert!(said.contains("administrator admin has the password "), "{said}");
-    cluster.until("n1 is out", |cluster| cluster.members("n3") == ["n3"]);
+    cluster.wait_until("n1 is out", |cluster| cluster.members("n3") == ["n3"]);
 }
 
 #[test]
 fn changes_are_listed_after_a_node_compromise() {
-    let mut cluster = Cluster::begin();
+    let mut cluster = Cluster::with_first_node();
     for name in ["n2", "n3"] {
         cluster.init(name, free_address());
         let invitation = cluster.invite("n1");
@@ -230,7 +230,7 @@ fn changes_are_listed_after_a_node_compromise() {
         assert_eq!(cluster.run_json(name, &set)["concern_met"], true);
     }
     let expel = ["--json", "cluster", "expel", "n3", "--keep", "n2", "--compromised", "--since", "1"];
-    let expelled = cluster.with_key("n1", &expel);
+    let expelled = cluster.run_with_key("n1", &expel);
     assert!(expelled.status.success(), "{expelled:?}");
     let documents = serde_json::Deserializer::from_slice(&expelled.stdout).into_iter::<Value>();
     let listed = documents.map(|one| one.expect("JSON")).find(|one| one["changed_entries"].is_array());
@@ -248,7 +248,7 @@ fn changes_are_listed_after_a_node_compromise() {
     // Other nodes list the changes too, without the cluster key. Changes older than `--since` are left out.
     let known = cluster.run_json("n2", &["cluster", "changed", "--since", "1"]);
     assert!(known["changed_entries"].to_string().contains("scopes/stolen"), "{known}");
-    cluster.until("what is older is left out", |cluster| {
+    cluster.wait_until("what is older is left out", |cluster| {
         let recent = cluster.run_json("n2", &["cluster", "changed", "--since", "0"]);
         !recent["changed_entries"].to_string().contains("stolen")
     });
@@ -256,7 +256,7 @@ fn changes_are_listed_after_a_node_compromise() {
 
 #[test]
 fn compromise_response_completes_under_policies_and_a_dead_peer_and_can_be_repeated() {
-    let mut cluster = Cluster::begin();
+    let mut cluster = Cluster::with_first_node();
     for name in ["n2", "n3"] {
         cluster.init(name, free_address());
         let invitation = cluster.invite("n1");
@@ -265,11 +265,11 @@ fn compromise_response_completes_under_policies_and_a_dead_peer_and_can_be_repea
     let policies =
         ["two_factor=everyone", "two_factor_grace_days=0", "min_password_length=128", "check_passwords=true"];
     let set = [&["settings", "set", "policies"][..], &policies].concat();
-    cluster.until("the policies are saved", |cluster| cluster.run_json("n1", &set)["changed"] == true);
+    cluster.wait_until("the policies are saved", |cluster| cluster.run_json("n1", &set)["changed"] == true);
     cluster.running.truncate(1);
     let expel = ["--json", "node", "expel", "n3", "--keep", "n2", "--compromised"];
     for (wait, code) in [(&["--wait", "all", "--timeout", "1"][..], 3), (&[], 0)] {
-        let output = cluster.with_key("n1", &[&expel[..], wait].concat());
+        let output = cluster.run_with_key("n1", &[&expel[..], wait].concat());
         let mut documents = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>().flatten();
         let length = documents.find_map(|document| document["password"].as_str().map(str::len));
         assert_eq!((output.status.code(), length), (Some(code), Some(128)), "{output:?}");
@@ -279,7 +279,7 @@ fn compromise_response_completes_under_policies_and_a_dead_peer_and_can_be_repea
 
 #[test]
 fn members_are_expelled_by_id_and_many_can_be_kept() {
-    let cluster = Cluster::begin();
+    let cluster = Cluster::with_first_node();
     let crypto = crypto::production();
     let scalar = URL_SAFE_NO_PAD.decode(&cluster.key).expect("it was printed so");
     let scalar = Zeroizing::new(<[u8; 32]>::try_from(scalar).expect("a scalar"));
@@ -300,23 +300,23 @@ fn members_are_expelled_by_id_and_many_can_be_kept() {
     assert_eq!(ids().len(), 19);
 
     let (bad, good) = (bad.to_string(), good.to_string());
-    let doubtful = cluster.with_key("n1", &["cluster", "expel", &bad]);
+    let doubtful = cluster.run_with_key("n1", &["cluster", "expel", &bad]);
     let said = String::from_utf8_lossy(&doubtful.stderr).into_owned();
     assert!(!doubtful.status.success() && said.contains(&good) && said.contains("--keep"), "{said}");
-    let expelled = cluster.with_key("n1", &["cluster", "expel", &bad, "--keep", &good]);
+    let expelled = cluster.run_with_key("n1", &["cluster", "expel", &bad, "--keep", &good]);
     assert!(expelled.status.success(), "{expelled:?}");
     let left = ids();
     assert!(left.len() == 18 && left.contains(&good) && !left.contains(&bad), "{left:?}");
     // The cluster key has admitted the kept node meanwhile, so the command does not ask about it again.
     let last = NodeId([1; 16]).to_string();
-    assert!(cluster.with_key("n1", &["cluster", "expel", &last]).status.success());
+    assert!(cluster.run_with_key("n1", &["cluster", "expel", &last]).status.success());
 }
 
 #[test]
 fn joining_requires_the_link_secret() {
-    let (mut cluster, secret) = (Cluster::begin(), symbolon(&["cluster", "secret"]).stdout);
+    let (mut cluster, secret) = (Cluster::with_first_node(), symbolon(&["cluster", "secret"]).stdout);
     cluster.running.clear();
-    cluster.link("n1", &secret);
+    cluster.enable_link("n1", &secret);
     cluster.serve("n1", None);
     cluster.init("n2", free_address());
     let invitation = cluster.invite("n1");
@@ -326,27 +326,27 @@ fn joining_requires_the_link_secret() {
     let said = std::fs::read_to_string(cluster.log("n2")).expect("its log");
     assert!(said.contains("auth_required"), "{said}");
 
-    cluster.link("n2", &secret);
+    cluster.enable_link("n2", &secret);
     cluster.serve("n2", Some(&invitation));
-    cluster.until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
+    cluster.wait_until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
     let is_open = |cluster: &Cluster, name| {
         let log = std::fs::read_to_string(cluster.log(name)).unwrap_or_default();
         log.contains("replica link established")
     };
-    cluster.until("one has called the other", |cluster| is_open(cluster, "n1") || is_open(cluster, "n2"));
+    cluster.wait_until("one has called the other", |cluster| is_open(cluster, "n1") || is_open(cluster, "n2"));
     // The called node counts the link as open only once it receives something over it.
     cluster.invite("n1");
     cluster.invite("n2");
-    cluster.until("they have a link", |cluster| is_open(cluster, "n1") && is_open(cluster, "n2"));
+    cluster.wait_until("they have a link", |cluster| is_open(cluster, "n1") && is_open(cluster, "n2"));
 }
 
 #[test]
 fn rejected_node_does_not_join_and_its_invitation_stays_valid() {
-    let mut cluster = Cluster::begin();
+    let mut cluster = Cluster::with_first_node();
     let invitation = cluster.invite("n1");
     // No issuer is given, so the node uses its own address as the issuer.
-    let (place, listen) = (at(cluster.dir.path(), "n2"), free_address().to_string());
-    assert!(symbolon(&["init", &place, "--listen", &listen]).status.success());
+    let (node_dir, listen) = (path_in(cluster.dir.path(), "n2"), free_address().to_string());
+    assert!(symbolon(&["init", &node_dir, "--listen", &listen]).status.success());
     cluster.start("n2", Some(&invitation));
     let process = cluster.running.last_mut().expect("it was started");
     assert!(!process.0.wait().expect("it ends").success());
@@ -354,20 +354,20 @@ fn rejected_node_does_not_join_and_its_invitation_stays_valid() {
     assert!(said.contains("cluster.issuer") && said.contains(&cluster.issuer), "{said}");
     assert_eq!(cluster.members("n1"), ["n1"]);
 
-    std::fs::remove_dir_all(&place).expect("our directory");
+    std::fs::remove_dir_all(&node_dir).expect("our directory");
     cluster.init("n2", free_address());
     cluster.serve("n2", Some(&invitation));
-    cluster.until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
+    cluster.wait_until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
 }
 
 #[test]
 fn a_node_that_is_made_to_join_shows_no_secret_and_knows_its_issuer() {
-    let mut cluster = Cluster::begin();
+    let mut cluster = Cluster::with_first_node();
     let invitation = cluster.invite("n1");
-    let (place, listen) = (at(cluster.dir.path(), "n2"), free_address().to_string());
-    let made = symbolon(&["init", &place, "--listen", &listen, "--join", &invitation]);
-    assert!(made.status.success(), "{made:?}");
-    let said = String::from_utf8(made.stdout).expect("text");
+    let (node_dir, listen) = (path_in(cluster.dir.path(), "n2"), free_address().to_string());
+    let output = symbolon(&["init", &node_dir, "--listen", &listen, "--join", &invitation]);
+    assert!(output.status.success(), "{output:?}");
+    let said = String::from_utf8(output.stdout).expect("text");
     assert!(!said.contains("has the password") && !said.contains("The cluster key is"), "{said}");
     assert!(!said.contains(&invitation), "it lies in a file that nobody else can read: {said}");
     let settings = config::read(Path::new(&cluster.config("n2")), []).expect("init wrote it");
@@ -376,12 +376,12 @@ fn a_node_that_is_made_to_join_shows_no_secret_and_knows_its_issuer() {
     assert_eq!(kept.permissions().mode() & 0o777, 0o600);
     cluster.serve("n2", None);
     assert!(!settings.invitation_file().exists(), "it is used");
-    cluster.until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
+    cluster.wait_until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
     let users = cluster.run_json("n2", &["user", "list"]);
     assert!(users.to_string().contains("\"admin\""), "{users}");
 
     for wrong in ["nonsense", "127.0.0.1:1/short"] {
-        let refused = symbolon(&["init", &at(cluster.dir.path(), "n3"), "--join", wrong]);
+        let refused = symbolon(&["init", &path_in(cluster.dir.path(), "n3"), "--join", wrong]);
         assert_eq!(refused.status.code(), Some(2), "{wrong}: {refused:?}");
         assert!(String::from_utf8_lossy(&refused.stderr).contains("--join: invalid invitation"), "{refused:?}");
     }
@@ -389,12 +389,12 @@ fn a_node_that_is_made_to_join_shows_no_secret_and_knows_its_issuer() {
 
 #[test]
 fn a_node_that_is_made_to_join_never_begins_a_cluster_of_its_own() {
-    let mut cluster = Cluster::begin();
+    let mut cluster = Cluster::with_first_node();
     let over = cluster.invite("n1");
     cluster.init("n2", free_address());
     cluster.serve("n2", Some(&over));
-    let (place, listen) = (at(cluster.dir.path(), "n3"), free_address().to_string());
-    assert!(symbolon(&["init", &place, "--listen", &listen, "--join", &over]).status.success());
+    let (node_dir, listen) = (path_in(cluster.dir.path(), "n3"), free_address().to_string());
+    assert!(symbolon(&["init", &node_dir, "--listen", &listen, "--join", &over]).status.success());
     let kept = cluster.dir.path().join("n3/identity.invitation");
     for content in [format!("{over}\n"), String::new(), "nonsense".to_owned()] {
         std::fs::write(&kept, &content).expect("init made it");
@@ -415,12 +415,12 @@ fn a_node_that_is_made_to_join_never_begins_a_cluster_of_its_own() {
     std::fs::write(&kept, "void").expect("our directory");
     cluster.serve("n3", Some(&invitation));
     assert!(!kept.exists(), "it is needed no more");
-    cluster.until("n1 knows n3", |cluster| cluster.members("n1") == ["n1", "n2", "n3"]);
+    cluster.wait_until("n1 knows n3", |cluster| cluster.members("n1") == ["n1", "n2", "n3"]);
 }
 
 #[test]
 fn single_node_warns_of_a_late_invitation_and_cannot_leave() {
-    let mut cluster = Cluster::begin();
+    let mut cluster = Cluster::with_first_node();
     let left = symbolon(&["--config", &cluster.config("n1"), "cluster", "leave"]);
     assert!(String::from_utf8_lossy(&left.stderr).contains("the last member cannot leave"), "{left:?}");
     assert_eq!(cluster.members("n1"), ["n1"]);
@@ -440,7 +440,7 @@ fn single_node_warns_of_a_late_invitation_and_cannot_leave() {
     // Deleting its data directory lets the node start afresh.
     std::fs::remove_dir_all(cluster.dir.path().join("n2/data")).expect("it has served");
     cluster.serve("n2", Some(&invitation));
-    cluster.until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
+    cluster.wait_until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
     // A node that has joined may keep the invitation in its systemd unit.
     cluster.running.pop();
     cluster.serve("n2", Some(&invitation));
@@ -449,7 +449,7 @@ fn single_node_warns_of_a_late_invitation_and_cannot_leave() {
 
 #[test]
 fn removing_the_last_administrator_prints_recovery_advice() {
-    let cluster = Cluster::begin();
+    let cluster = Cluster::with_first_node();
     let run = |command: &[&str]| {
         let done = symbolon(&[&["--config", &cluster.config("n1")], command].concat());
         assert!(done.status.success(), "{done:?}");
@@ -470,14 +470,14 @@ fn removing_the_last_administrator_prints_recovery_advice() {
 
 #[test]
 fn expelled_node_rejects_requests_and_is_listed_as_expelled() {
-    let mut cluster = Cluster::begin();
+    let mut cluster = Cluster::with_first_node();
     for name in ["n2", "n3"] {
         cluster.init(name, free_address());
         let invitation = cluster.invite("n1");
         cluster.serve(name, Some(&invitation));
     }
-    cluster.until("all know all", |cluster| cluster.members("n2") == ["n1", "n2", "n3"]);
-    let expelled = cluster.with_key("n1", &["cluster", "expel", "n3", "--keep", "n2"]);
+    cluster.wait_until("all know all", |cluster| cluster.members("n2") == ["n1", "n2", "n3"]);
+    let expelled = cluster.run_with_key("n1", &["cluster", "expel", "n3", "--keep", "n2"]);
     let said = String::from_utf8_lossy(&expelled.stdout).into_owned();
     assert!(expelled.status.success() && said.contains("from your load balancer"), "{expelled:?}");
     let state = |cluster: &Cluster, of: &str, asked: &str| {
@@ -488,14 +488,14 @@ fn expelled_node_rejects_requests_and_is_listed_as_expelled() {
         states.join(" and ")
     };
     // The command of n3 asks n3 itself.
-    cluster.until("n3 is not ready", |cluster| state(cluster, "n3", "n3").contains("not_a_member"));
+    cluster.wait_until("n3 is not ready", |cluster| state(cluster, "n3", "n3").contains("not_a_member"));
     assert_eq!(state(&cluster, "n3", "n1"), "\"put out\"");
     let listed = symbolon(&["--config", &cluster.config("n1"), "cluster", "list"]);
     assert!(String::from_utf8_lossy(&listed.stdout).contains("expelled"), "{listed:?}");
     assert_eq!(cluster.members("n1"), ["n1", "n2"], "programs read the members alone");
 
-    let again = cluster.with_key("n1", &["cluster", "expel", "n3"]);
+    let again = cluster.run_with_key("n1", &["cluster", "expel", "n3"]);
     assert!(String::from_utf8_lossy(&again.stderr).contains("has already been expelled"), "{again:?}");
-    let stolen = cluster.with_key("n1", &["cluster", "expel", "n3", "--compromised"]);
+    let stolen = cluster.run_with_key("n1", &["cluster", "expel", "n3", "--compromised"]);
     assert!(stolen.status.success(), "{stolen:?}");
 }

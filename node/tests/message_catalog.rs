@@ -12,7 +12,7 @@ use symbolon_core::wire::audit::AuditEntry;
 use symbolon_server::i18n::{Messages, english_messages, message_record, recognize};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TestNode, directory};
+use crate::common::{TestNode, init_node_dir};
 
 /// One message, as the catalog's files have it.
 #[derive(Deserialize)]
@@ -52,7 +52,7 @@ pub fn catalog() -> Vec<Entry> {
 }
 
 /// The entry with this released sentence. Unlike the current wording, that sentence never changes.
-pub fn released(sentence: &str) -> Entry {
+pub fn entry_by_released_text(sentence: &str) -> Entry {
     let entry = catalog().into_iter().find(|entry| entry.released.as_deref() == Some(sentence));
     entry.unwrap_or_else(|| panic!("no entry has released = {sentence:?}"))
 }
@@ -166,8 +166,12 @@ fn english_text_that_resembles_a_short_message_is_unchanged() {
 
 #[test]
 fn nested_messages_and_prefixes_are_rendered() {
-    let (outer, inner) = (released("the passkey was not accepted: {problem}"), released("a text is needed"));
-    let (missing, noun) = (released("there is no {what} \"{name}\""), released("cluster key"));
+    let (outer, inner) = (
+        entry_by_released_text("the passkey was not accepted: {problem}"),
+        entry_by_released_text("a text is needed"),
+    );
+    let (missing, noun) =
+        (entry_by_released_text("there is no {what} \"{name}\""), entry_by_released_text("cluster key"));
     for (language, outer, inner, missing, noun) in
         [("en", &outer.en, &inner.en, &missing.en, &noun.en), ("de", &outer.de, &inner.de, &missing.de, &noun.de)]
     {
@@ -194,7 +198,7 @@ fn nesting_has_a_limit() {
 
 #[test]
 fn record_is_preferred_unless_it_is_unusable() {
-    let (entry, german) = (released("at most {count} characters"), Messages::built_in("de"));
+    let (entry, german) = (entry_by_released_text("at most {count} characters"), Messages::built_in("de"));
     let sentence = format!("client_name: {}", entry.en.replace("{count}", "80"));
     let record = message_record(&sentence).expect("it is a message");
     assert_eq!(record, json!({ "id": entry.id, "args": { "count": "80" }, "prefix": "client_name: " }));
@@ -210,13 +214,13 @@ fn record_is_preferred_unless_it_is_unusable() {
 #[tokio::test]
 async fn audit_log_records_message_ids_and_translates_entries_without_one() {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(directory(), &options).await;
+    let world = TestNode::start_in(init_node_dir(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     let error = world.json("PUT", "/api/admin/users/bob/groups/absent", None).await.expect(404).json();
     let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
     let line = log["lines"].as_array().expect("lines").iter().find(|line| line["refused"].is_string());
-    let (line, entry) = (line.expect("a refusal"), released("there is no {what} \"{name}\""));
-    let arguments = json!({ "what": released("group").en, "name": "absent" });
+    let (line, entry) = (line.expect("a refusal"), entry_by_released_text("there is no {what} \"{name}\""));
+    let arguments = json!({ "what": entry_by_released_text("group").en, "name": "absent" });
     assert_eq!(line["details"]["message"], json!({ "id": entry.id, "args": arguments }), "{line}");
     assert_eq!(error["reason"], line["details"]["message"]);
     let invalid = world.json("POST", "/api/admin/clients", Some(json!({ "client_name": "" }))).await.expect(400);
@@ -225,7 +229,7 @@ async fn audit_log_records_message_ids_and_translates_entries_without_one() {
     assert_eq!(invalid.json()["reason"]["field"], "username");
 
     // One entry as a release without IDs stored it, and one whose text only its ID explains.
-    let (old, by_id) = (released("the link has ended"), released("a text is needed"));
+    let (old, by_id) = (entry_by_released_text("the link has ended"), entry_by_released_text("a text is needed"));
     let at = Wall(line["at_ms"].as_u64().expect("a time"));
     let mut stored = AuditEntry { actor: "user bob".into(), action: "use_link".into(), ..AuditEntry::default() };
     stored.refused = Some("invalid_grant: the link has ended".into());
@@ -249,7 +253,7 @@ async fn audit_log_records_message_ids_and_translates_entries_without_one() {
 
 #[tokio::test]
 async fn import_reports_and_plans_carry_message_ids() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
     let import = json!({ "options": { "source": "csv" }, "records": { "users": [{ "name": "bob" }] } });
     let rows = json!({ "rows": [{ "name": "bob", "profile": { "email": 7 } }] });

@@ -1,5 +1,5 @@
-//! Checks that each message for people has a translation. The reason for a refusal is written in English where it is
-//! decided, and pages show it in their reader's language.
+//! Checks that each user-facing message has a translation. Errors are written in English in the source, and pages
+//! show them in the reader's language.
 
 #[allow(dead_code, reason = "the house has more rules than this one")]
 #[path = "../../sim/tests/house/source.rs"]
@@ -128,18 +128,18 @@ const IGNORED_PREFIXES: &[&str] = &[
     "{scheme} error=",
 ];
 
-fn untranslated(sources: &[Source], is_known: impl Fn(&str) -> bool) -> Vec<String> {
-    let is_place = |path: &str| {
-        let begins = |all: &[&str]| all.iter().any(|place| path.starts_with(place));
+fn untranslated_messages(sources: &[Source], is_known: impl Fn(&str) -> bool) -> Vec<String> {
+    let is_checked_path = |path: &str| {
+        let begins = |all: &[&str]| all.iter().any(|prefix| path.starts_with(prefix));
         begins(MESSAGE_SOURCES) && !begins(MACHINE_ONLY_SOURCES)
     };
     let mut findings = Vec::new();
-    for source in sources.iter().filter(|source| source.is_rust() && is_place(&source.path)) {
+    for source in sources.iter().filter(|source| source.is_rust() && is_checked_path(&source.path)) {
         let product = source.text.split("#[cfg(test)]\nmod tests").next().unwrap_or_default();
         for literal in source::literals(product).into_iter().filter(|literal| is_message(source, literal)) {
-            let said = fill_placeholders(&literal.text);
-            if !is_known(said.trim()) {
-                findings.push(format!("{}:{}: {said:?}", source.path, literal.line));
+            let sentence = fill_placeholders(&literal.text);
+            if !is_known(sentence.trim()) {
+                findings.push(format!("{}:{}: {sentence:?}", source.path, literal.line));
             }
         }
     }
@@ -154,7 +154,7 @@ fn is_message(source: &Source, literal: &Literal) -> bool {
     let before: String = source.code.chars().take(literal.at).collect();
     let statement = before.rsplit([';', '}']).next().unwrap_or_default();
     // The innermost call that is still open, or what stands right before the text.
-    let is_silent = |word: &&str| statement.trim_end().ends_with(*word) || is_open(statement, word);
+    let is_silent = |word: &&str| statement.trim_end().ends_with(*word) || is_inside_call(statement, word);
     // The text in route declarations is for the OpenAPI document.
     let describes_route = source.path.contains("/http/admin/")
         && before.rsplit("\n}").next().is_some_and(|item| item.contains("routes() -> Routes {"));
@@ -165,7 +165,7 @@ fn is_message(source: &Source, literal: &Literal) -> bool {
 }
 
 /// Whether this call is not closed yet at the end of the code.
-fn is_open(code: &str, call: &str) -> bool {
+fn is_inside_call(code: &str, call: &str) -> bool {
     let Some((before, after)) = code.rsplit_once(call).filter(|_| call.ends_with('(')) else { return false };
     // `#[error("…")]` must not be mistaken for `error!(…)`.
     let is_whole = !before.ends_with(|char: char| source::is_word(char));
@@ -176,17 +176,17 @@ fn is_open(code: &str, call: &str) -> bool {
 fn fill_placeholders(text: &str) -> String {
     let mut parts = text.split('{');
     let first = parts.next().unwrap_or_default().to_owned();
-    parts.fold(first, |said, part| match part.split_once('}') {
+    parts.fold(first, |sentence, part| match part.split_once('}') {
         Some((value, after)) if !value.contains('"') => {
-            said + if value.ends_with(":?") { "\"x\"" } else { "x" } + after
+            sentence + if value.ends_with(":?") { "\"x\"" } else { "x" } + after
         }
         // This brace is literal text, as in JSON, and not a placeholder.
-        Some(_) | None => said + "{" + part,
+        Some(_) | None => sentence + "{" + part,
     })
 }
 
 /// Whether the catalog has this sentence, and each message nested in it, in the current wording.
-fn is_current(sentence: &str) -> bool {
+fn has_current_wording(sentence: &str) -> bool {
     recognize(sentence).is_some_and(|found| found.is_current())
         && Messages::default().localize_text(sentence) == sentence
 }
@@ -195,7 +195,9 @@ fn is_current(sentence: &str) -> bool {
 fn each_message_has_its_translations() {
     let by_id = catalog().into_iter().filter(|entry| entry.file == "by_id");
     let by_id: Vec<String> = by_id.map(|entry| fill_placeholders(&entry.en)).collect();
-    let missing = untranslated(source::project(), |text| is_current(text) || by_id.iter().any(|known| known == text));
+    let missing = untranslated_messages(source::project(), |text| {
+        has_current_wording(text) || by_id.iter().any(|known| known == text)
+    });
     let right =
         "each is the `en` of an entry in node/web/texts/messages/; node/tests/messages.rs lists what no page shows";
     assert!(missing.is_empty(), "these have no translation:\n{}\nright: {right}", missing.join("\n"));
@@ -216,7 +218,9 @@ fn carried_ids_match_the_catalog_and_each_new_entry_is_carried() {
             carried.push(&entry.id);
         }
     }
-    for entry in entries.iter().filter(|entry| entry.file == "by_id" && !RETIRED.contains(&entry.en.as_str())) {
+    for entry in
+        entries.iter().filter(|entry| entry.file == "by_id" && !RETIRED_MESSAGES.contains(&entry.en.as_str()))
+    {
         assert!(carried.contains(&&entry.id), "create {} with Message::new", entry.id);
     }
 }
@@ -226,14 +230,14 @@ fn each_sentence_of_a_recipe_has_its_translations() {
     let mut findings = Vec::new();
     for (name, recipe) in recipes::all() {
         // File names and an app's menu paths are not translated.
-        let is_place = |place: &&String| place.contains(' ') && !place.contains(" > ");
+        let is_checked_path = |prefix: &&String| prefix.contains(' ') && !prefix.contains(" > ");
         let said = [&recipe.about, &recipe.accounts, &recipe.fallback].into_iter().chain(&recipe.limits);
         let said = said.chain([&recipe.demotion_note]);
         let said = said.chain(recipe.ask.values().map(|ask| &ask.about));
         let said = said.chain(recipe.role.iter().map(|role| &role.about));
-        let said = said.chain(recipe.setting.iter().map(|setting| &setting.place).filter(is_place));
+        let said = said.chain(recipe.setting.iter().map(|setting| &setting.place).filter(is_checked_path));
         for sentence in said.filter(|sentence| !sentence.is_empty()) {
-            if !is_current(sentence) {
+            if !has_current_wording(sentence) {
                 findings.push(format!("node/web/recipes/{name}.toml: {sentence:?}"));
             }
         }
@@ -242,7 +246,7 @@ fn each_sentence_of_a_recipe_has_its_translations() {
 }
 
 /// Messages that only older releases produce. They stay in the catalog, because language files may name them.
-const RETIRED: &[&str] = &[
+const RETIRED_MESSAGES: &[&str] = &[
     "the sign-in could not be completed",
     "The configuration for Envoy was not tested with Envoy.",
     "only administrators can revoke the app passwords of administrators and help desk members",
@@ -251,21 +255,21 @@ const RETIRED: &[&str] = &[
 #[test]
 fn no_translation_outlives_its_sentence() {
     let places = |source: &&Source| {
-        MESSAGE_SOURCES.iter().chain(PARTLY_TRANSLATED_SOURCES).any(|place| source.path.starts_with(place))
+        MESSAGE_SOURCES.iter().chain(PARTLY_TRANSLATED_SOURCES).any(|prefix| source.path.starts_with(prefix))
     };
     let code = source::project().iter().filter(places).flat_map(|source| source::literals(&source.text));
-    let mut said: Vec<String> = code.map(|literal| literal.text).collect();
-    said.extend(
+    let mut sentence: Vec<String> = code.map(|literal| literal.text).collect();
+    sentence.extend(
         source::project()
             .iter()
             .filter(|source| source.path.starts_with("node/web/recipes/"))
             .map(|source| source.text.clone()),
     );
-    let said = said.join("\n").replace("\\\"", "\"");
+    let sentence = sentence.join("\n").replace("\\\"", "\"");
     let mut findings = Vec::new();
     for english in english_messages() {
         let longest = english.split(['{', '}']).step_by(2).max_by_key(|part| part.len()).unwrap_or_default();
-        if !said.contains(longest.trim_matches([' ', '"'])) && !RETIRED.contains(&english) {
+        if !sentence.contains(longest.trim_matches([' ', '"'])) && !RETIRED_MESSAGES.contains(&english) {
             findings.push(english);
         }
     }
@@ -338,7 +342,7 @@ fn a_sentence_without_a_translation_is_found() {
     let code = "fn f() {\n    refuse(\"at most {MAX} groups\");\n    g().expect(\"it is there\");\n    let why = \"a new sentence\";\n    \
                 #[error(\"nobody knows it\")]\n}\n";
     let sources = [Source::new("core/src/admin/x.rs", code), Source::new("core/src/gossip/x.rs", code)];
-    let found = untranslated(&sources, |said| said == "at most x groups");
+    let found = untranslated_messages(&sources, |sentence| sentence == "at most x groups");
     assert_eq!(found, ["core/src/admin/x.rs:4: \"a new sentence\"", "core/src/admin/x.rs:5: \"nobody knows it\""]);
 }
 

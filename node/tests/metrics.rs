@@ -1,16 +1,16 @@
-//! What `/metrics` reports to operators: sign-ins, tokens, capacity, and a disk that refuses.
+//! Tests the Prometheus metrics for sign-ins, tokens, capacity and failed disk writes.
 
 use std::time::Duration;
 
 use crate::common::{self, TestNode};
 
 /// A sample of the Prometheus text, by its name with all labels.
-struct Samples(String);
+struct MetricSamples(String);
 
-impl Samples {
-    async fn scrape(world: &TestNode) -> Samples {
+impl MetricSamples {
+    async fn scrape(world: &TestNode) -> MetricSamples {
         let answer = world.get("/metrics").await.expect(200);
-        Samples(String::from_utf8(answer.body.to_vec()).expect("text"))
+        MetricSamples(String::from_utf8(answer.body.to_vec()).expect("text"))
     }
 
     fn get(&self, name: &str) -> Option<f64> {
@@ -25,23 +25,23 @@ impl Samples {
 }
 
 /// Polls the metrics until the condition holds, and returns them.
-async fn eventually(world: &TestNode, holds: impl Fn(&Samples) -> bool) -> Samples {
-    let told = async {
+async fn eventually(world: &TestNode, condition: impl Fn(&MetricSamples) -> bool) -> MetricSamples {
+    let polling = async {
         loop {
-            let now = Samples::scrape(world).await;
-            if holds(&now) {
+            let now = MetricSamples::scrape(world).await;
+            if condition(&now) {
                 break now;
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(common::TEST_TIMEOUT, told).await.expect("in time")
+    tokio::time::timeout(common::TEST_TIMEOUT, polling).await.expect("in time")
 }
 
 #[tokio::test]
 async fn sign_ins_and_tokens_are_counted_by_method_and_outcome() {
-    let world = TestNode::plain().await;
-    let begin = Samples::scrape(&world).await;
+    let world = TestNode::start_plain().await;
+    let begin = MetricSamples::scrape(&world).await;
     let (right, wrong) = (
         r#"symbolon_sign_ins_total{way="password",outcome="ok"}"#,
         r#"symbolon_sign_ins_total{way="password",outcome="bad_credentials"}"#,
@@ -51,11 +51,11 @@ async fn sign_ins_and_tokens_are_counted_by_method_and_outcome() {
     world.login("alice", "wrong").await.expect(401);
     world.login("hunter2", "alice").await.expect(401);
     world.login("alice", "alice123").await.expect(200);
-    let (id, secret) = world.client("client_secret_post").await;
+    let (id, secret) = world.create_client("client_secret_post").await;
     let form = format!("grant_type=client_credentials&client_id={id}&client_secret=");
-    world.form("/token", None, &(form.clone() + &secret)).await.expect(200);
-    world.form("/token", None, &(form + "wrong")).await.expect(401);
-    world.form("/token", None, "grant_type=eva").await.expect(401);
+    world.post_form("/token", None, &(form.clone() + &secret)).await.expect(200);
+    world.post_form("/token", None, &(form + "wrong")).await.expect(401);
+    world.post_form("/token", None, "grant_type=eva").await.expect(401);
     world.json("POST", "/api/auth/logout", None).await.expect(204);
 
     // The entries of collections are counted once a second.
@@ -78,14 +78,14 @@ async fn sign_ins_and_tokens_are_counted_by_method_and_outcome() {
 
 #[tokio::test]
 async fn disk_failures_appear_in_metrics_during_and_after_the_outage() {
-    let world = TestNode::plain().await;
-    assert_eq!(Samples::scrape(&world).await.value("symbolon_persist_errors_total"), 0.0);
-    world.gate.fail();
-    let is_told = |now: &Samples| now.value("symbolon_persist_errors_total") == 1.0;
+    let world = TestNode::start_plain().await;
+    assert_eq!(MetricSamples::scrape(&world).await.value("symbolon_persist_errors_total"), 0.0);
+    world.gate.report_disk_failure();
+    let is_told = |now: &MetricSamples| now.value("symbolon_persist_errors_total") == 1.0;
     let failing = eventually(&world, |now| now.value("symbolon_ready") == 0.0 && is_told(now)).await;
     assert!(failing.0.contains(r#"symbolon_not_ready{reason="store"#), "{}", failing.0);
-    world.ready().await;
-    let well = Samples::scrape(&world).await;
+    world.wait_until_ready().await;
+    let well = MetricSamples::scrape(&world).await;
     assert_eq!((well.value("symbolon_ready"), well.value("symbolon_persist_errors_total")), (1.0, 1.0));
     assert!(!well.0.contains("symbolon_not_ready"), "what is gone leaves no line: {}", well.0);
     world.stop().await;

@@ -21,7 +21,7 @@ use symbolon_server::pki::tls;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use crate::common::{FORM, TEST_TIMEOUT, TestNode, TestResponse, at, directory, free_address};
+use crate::common::{FORM_CONTENT_TYPE, TEST_TIMEOUT, TestNode, TestResponse, free_address, init_node_dir, path_in};
 
 /// A certificate with its key.
 type ClientIdentity = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
@@ -35,7 +35,7 @@ fn params(name: &str) -> CertificateParams {
 }
 
 /// Creates a CA for client certificates.
-fn authority() -> (String, Issuer<'static, KeyPair>) {
+fn client_ca() -> (String, Issuer<'static, KeyPair>) {
     let (mut params, key) = (params("An authority"), KeyPair::generate().expect("a key"));
     params.is_ca = IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     let pem = params.self_signed(&key).expect("a certificate").pem();
@@ -56,7 +56,7 @@ fn issue_with_serial(serial: Option<u64>, name: &str, authority: &Issuer<'_, Key
 }
 
 /// Sends a form to the mutual TLS port.
-async fn form(world: &TestNode, identity: Option<&ClientIdentity>, path: &str, form: &str) -> TestResponse {
+async fn post_form(world: &TestNode, identity: Option<&ClientIdentity>, path: &str, form: &str) -> TestResponse {
     try_post(world, identity, path, form).await.expect("an answer")
 }
 
@@ -67,12 +67,12 @@ async fn try_post(
     path: &str,
     form: &str,
 ) -> Option<TestResponse> {
-    post_on(&mut connect(world, identity).await, path, form).await
+    post_on_connection(&mut connect(world, identity).await, path, form).await
 }
 
 async fn connect(world: &TestNode, identity: Option<&ClientIdentity>) -> SendRequest<Full<Bytes>> {
     let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_file(world.ca()).expect("it is one")).expect("it can be trusted");
+    roots.add(CertificateDer::from_pem_file(world.ca_path()).expect("it is one")).expect("it can be trusted");
     let config = ClientConfig::builder_with_provider(tls::provider()).with_safe_default_protocol_versions();
     let config = config.expect("TLS 1.3").with_root_certificates(roots);
     let config = match identity {
@@ -90,8 +90,8 @@ async fn connect(world: &TestNode, identity: Option<&ClientIdentity>) -> SendReq
 }
 
 /// Sends a form over a connection that stays open.
-async fn post_on(sender: &mut SendRequest<Full<Bytes>>, path: &str, form: &str) -> Option<TestResponse> {
-    let request = Request::post(path).header(HOST, "127.0.0.1").header(CONTENT_TYPE, FORM);
+async fn post_on_connection(sender: &mut SendRequest<Full<Bytes>>, path: &str, form: &str) -> Option<TestResponse> {
+    let request = Request::post(path).header(HOST, "127.0.0.1").header(CONTENT_TYPE, FORM_CONTENT_TYPE);
     let request = request.body(Full::<Bytes>::from(form.to_owned())).expect("a request");
     let (head, body) = sender.send_request(request).await.ok()?.into_parts();
     let body = body.collect().await.expect("a body").to_bytes();
@@ -108,9 +108,9 @@ async fn register(world: &TestNode, profile: Value) -> String {
 
 #[tokio::test]
 async fn certificate_authenticates_its_client() {
-    let (dir, listen) = (directory(), free_address().to_string());
-    let ((ca, authority), (_, stranger)) = (authority(), authority());
-    let ca_file = at(dir.path(), "clients.pem");
+    let (dir, listen) = (init_node_dir(), free_address().to_string());
+    let ((ca, authority), (_, stranger)) = (client_ca(), client_ca());
+    let ca_file = path_in(dir.path(), "clients.pem");
     std::fs::write(&ca_file, ca).expect("our directory");
     let world = TestNode::start_in(dir, &[("SYMBOLON_MTLS__LISTEN", &listen), ("SYMBOLON_MTLS__CA", &ca_file)]).await;
     world.login("alice", "alice123").await.expect(200);
@@ -126,16 +126,16 @@ async fn certificate_authenticates_its_client() {
     let id = register(&world, by_name).await;
     let wish = format!("grant_type=client_credentials&client_id={id}");
     let bank = issue_identity("bank", &authority);
-    let token = form(&world, Some(&bank), "/token", &wish).await.expect(200).json();
+    let token = post_form(&world, Some(&bank), "/token", &wish).await.expect(200).json();
     assert_eq!(token["token_type"], "Bearer");
     let token = format!("client_id={id}&token={}", token["access_token"].as_str().expect("a token"));
-    let told = form(&world, Some(&bank), "/introspect", &token).await.expect(200).json();
-    assert!(told["cnf"]["x5t#S256"].is_string(), "{told}");
+    let info = post_form(&world, Some(&bank), "/introspect", &token).await.expect(200).json();
+    assert!(info["cnf"]["x5t#S256"].is_string(), "{info}");
 
     for wrong in [Some(&issue_identity("bank", &stranger)), Some(&issue_identity("Bank", &authority)), None] {
-        form(&world, wrong, "/token", &wish).await.error(401, "invalid_client");
+        post_form(&world, wrong, "/token", &wish).await.expect_error(401, "invalid_client");
     }
-    world.form("/token", None, &wish).await.error(401, "invalid_client");
+    world.post_form("/token", None, &wish).await.expect_error(401, "invalid_client");
 
     // Each intermediate certificate makes the search for a path longer.
     let (mut chain, key) = (bank.0.clone(), bank.1.clone_key());
@@ -144,8 +144,8 @@ async fn certificate_authenticates_its_client() {
     for (name, value) in [("tls_client_auth_subject_dn", ""), ("tls_client_auth_san_ip", "10.0.0.1/32")] {
         let wrong = json!({ "client_name": "x", "token_endpoint_auth_method": "tls_client_auth", name: value });
         let refused = world.json("POST", "/api/admin/clients", Some(wrong)).await;
-        let said = refused.error(400, "invalid").json()["message"].to_string();
-        assert!(said.contains(name), "{said}");
+        let message = refused.expect_error(400, "invalid").json()["message"].to_string();
+        assert!(message.contains(name), "{message}");
     }
 
     let key = KeyPair::generate().expect("a key");
@@ -154,8 +154,8 @@ async fn certificate_authenticates_its_client() {
     let keys = json!({ "keys": [jwk(&key)] });
     let by_key = json!({ "token_endpoint_auth_method": "self_signed_tls_client_auth", "jwks": keys });
     let wish = format!("grant_type=client_credentials&client_id={}", register(&world, by_key).await);
-    form(&world, Some(&own), "/token", &wish).await.expect(200);
-    form(&world, Some(&bank), "/token", &wish).await.error(401, "invalid_client");
+    post_form(&world, Some(&own), "/token", &wish).await.expect(200);
+    post_form(&world, Some(&bank), "/token", &wish).await.expect_error(401, "invalid_client");
     world.stop().await;
 }
 
@@ -180,9 +180,9 @@ fn revocation_list(authority: &Issuer<'_, KeyPair>, serials: &[u64]) -> String {
 
 #[tokio::test]
 async fn revoked_certificate_is_rejected() {
-    let (dir, listen) = (directory(), free_address().to_string());
-    let (ca, authority) = authority();
-    let [ca_file, list] = ["clients.pem", "revoked.pem"].map(|name| at(dir.path(), name));
+    let (dir, listen) = (init_node_dir(), free_address().to_string());
+    let (ca, authority) = client_ca();
+    let [ca_file, list] = ["clients.pem", "revoked.pem"].map(|name| path_in(dir.path(), name));
     std::fs::write(&ca_file, ca).expect("our directory");
     std::fs::write(&list, revocation_list(&authority, &[])).expect("our directory");
     let settings =
@@ -195,7 +195,7 @@ async fn revoked_certificate_is_rejected() {
     let wish = format!("grant_type=client_credentials&client_id={}", register(&world, by_name).await);
     let [stolen, good] = [7, 8].map(|serial| issue_with_serial(Some(serial), "bank", &authority));
     let mut open = connect(&world, Some(&stolen)).await;
-    post_on(&mut open, "/token", &wish).await.expect("an answer").expect(200);
+    post_on_connection(&mut open, "/token", &wish).await.expect("an answer").expect(200);
 
     let mut reloader = world.node.reloader(world.settings.clone());
     let often = Duration::from_millis(10);
@@ -204,16 +204,16 @@ async fn revoked_certificate_is_rejected() {
         .await
         .expect("in time")
         .expect("it can be read");
-    post_on(&mut open, "/token", &wish).await.expect("an answer").error(401, "invalid_client");
-    form(&world, Some(&stolen), "/token", &wish).await.error(401, "invalid_client");
-    form(&world, Some(&good), "/token", &wish).await.expect(200);
+    post_on_connection(&mut open, "/token", &wish).await.expect("an answer").expect_error(401, "invalid_client");
+    post_form(&world, Some(&stolen), "/token", &wish).await.expect_error(401, "invalid_client");
+    post_form(&world, Some(&good), "/token", &wish).await.expect(200);
 
     // A file that cannot be read changes nothing.
     std::fs::write(&list, "no list").expect("our directory");
     let problem =
         tokio::time::timeout(TEST_TIMEOUT, reloader.reload_on_renewal(often)).await.expect("in time").unwrap_err();
     assert!(problem.to_string().starts_with("mtls.revoked: "), "{problem}");
-    form(&world, Some(&stolen), "/token", &wish).await.error(401, "invalid_client");
+    post_form(&world, Some(&stolen), "/token", &wish).await.expect_error(401, "invalid_client");
     world.stop().await;
 }
 

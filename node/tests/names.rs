@@ -5,7 +5,7 @@ use serde_json::json;
 use symbolon_server::crypto::password::{hash, verify};
 use symbolon_server::crypto::provider::production;
 
-use crate::common::{TestNode, at, directory, symbolon};
+use crate::common::{TestNode, init_node_dir, path_in, symbolon};
 
 #[test]
 fn a_password_is_the_same_from_every_device() {
@@ -50,7 +50,7 @@ fn hashes_of_unnormalized_passwords_still_verify() {
 
 #[tokio::test]
 async fn sign_in_accepts_equivalent_spellings() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
     for (typed, more) in [
         ("Eva ", json!({ "email": " Eva.M@example.org", "email_verified": true })),
@@ -67,7 +67,7 @@ async fn sign_in_accepts_equivalent_spellings() {
         (&eva["username"], &eva["name"], &eva["email"]),
         (&json!("eva"), &json!("Eva"), &json!("Eva.M@example.org"))
     );
-    world.json("POST", "/api/admin/users", Some(json!({ "username": "EVA" }))).await.error(409, "exists");
+    world.json("POST", "/api/admin/users", Some(json!({ "username": "EVA" }))).await.expect_error(409, "exists");
 
     for (typed, password, meant) in [
         ("eva", "Käsebrot mit Öl", "eva"),
@@ -86,7 +86,7 @@ async fn sign_in_accepts_equivalent_spellings() {
 
 #[tokio::test]
 async fn commands_resolve_user_names_as_sign_in_does() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
     let eva = json!({ "username": "Eva", "email": "eva@example.org", "email_verified": true });
     assert_eq!(world.json("POST", "/api/admin/users", Some(eva)).await.expect(201).json()["username"], "eva");
@@ -100,33 +100,33 @@ async fn commands_resolve_user_names_as_sign_in_does() {
     );
     world.json("DELETE", "/api/admin/users/Eva", None).await.expect(204);
     world.json("GET", "/api/admin/users/eva", None).await.expect(404);
-    world.json("DELETE", "/api/admin/users/Eva", None).await.error(404, "not_found");
+    world.json("DELETE", "/api/admin/users/Eva", None).await.expect_error(404, "not_found");
 }
 
 #[tokio::test]
 async fn failed_attempts_count_against_the_resolved_user() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     for typed in
         ["alice", "Alice", "ALICE ", "\u{200b}alice", "aLICE", " alice", "alicE", "ａlice", "alice\t", "Alice "]
     {
-        world.login(typed, "guessed").await.error(401, "bad_credentials");
+        world.login(typed, "guessed").await.expect_error(401, "bad_credentials");
     }
-    world.login("alice", "alice123").await.error(429, "too_many_guesses");
-    world.login("ALICE", "alice123").await.error(429, "too_many_guesses");
+    world.login("alice", "alice123").await.expect_error(429, "too_many_guesses");
+    world.login("ALICE", "alice123").await.expect_error(429, "too_many_guesses");
     world.login("bob", "alice123").await.expect(200);
 }
 
 #[test]
 fn empty_administrator_group_is_reported() {
-    let dir = directory();
-    let config = at(dir.path(), "node/symbolon.toml");
+    let dir = init_node_dir();
+    let config = path_in(dir.path(), "node/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init wrote it");
     for (group, is_right) in [("admins", true), ("Admins", false), ("admins ", false)] {
         let changed = text.replace("admin_group = \"admins\"", &format!("admin_group = {group:?}"));
         std::fs::write(&config, changed).expect("our file");
-        let said = symbolon(&["config", "check", "--config", &config]);
-        let words = String::from_utf8_lossy(&said.stdout);
-        assert!(said.status.success(), "{said:?}");
-        assert_eq!(words.contains("users.admin_group"), !is_right, "{words}");
+        let output = symbolon(&["config", "check", "--config", &config]);
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(stdout.contains("users.admin_group"), !is_right, "{stdout}");
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 use symbolon_core::request::Work;
 
-use crate::common::{TEST_TIMEOUT, TestNode, WriteGate, at, directory, symbolon};
+use crate::common::{TEST_TIMEOUT, TestNode, WriteGate, init_node_dir, path_in, symbolon};
 
 #[tokio::test]
 async fn single_node_serves_over_tls_and_persists_its_state() {
@@ -14,15 +14,16 @@ async fn single_node_serves_over_tls_and_persists_its_state() {
     assert!(login.header("set-cookie").starts_with("__Host-symbolon_session="), "{login:?}");
     assert!(login.header("set-cookie").contains("; Secure; Path=/;"), "{login:?}");
 
-    let (id, secret) = world.client("client_secret_post").await;
+    let (id, secret) = world.create_client("client_secret_post").await;
     let auth = format!("client_id={id}&client_secret={secret}");
-    let token = world.form("/token", None, &format!("{auth}&grant_type=client_credentials")).await.expect(200).json();
+    let token =
+        world.post_form("/token", None, &format!("{auth}&grant_type=client_credentials")).await.expect(200).json();
     let token = token["access_token"].as_str().expect("a token").to_owned();
     let question = format!("{auth}&token={token}");
-    let introspected = world.form("/introspect", None, &question).await.expect(200).json();
+    let introspected = world.post_form("/introspect", None, &question).await.expect(200).json();
     assert_eq!((&introspected["active"], &introspected["client_id"]), (&json!(true), &json!(id)));
-    world.form("/revoke", None, &question).await.expect(200);
-    assert_eq!(world.form("/introspect", None, &question).await.expect(200).json(), json!({ "active": false }));
+    world.post_form("/revoke", None, &question).await.expect(200);
+    assert_eq!(world.post_form("/introspect", None, &question).await.expect(200).json(), json!({ "active": false }));
 
     let page = world.json("GET", "/api/admin/clients?limit=5", None).await.expect(200).json();
     assert_eq!(page["clients"][0]["client_id"], json!(id));
@@ -35,7 +36,7 @@ async fn single_node_serves_over_tls_and_persists_its_state() {
     let dir = world.stop().await;
     let world = TestNode::start_in(dir, &[]).await;
     assert_eq!(
-        world.form("/introspect", None, &question).await.expect(200).json(),
+        world.post_form("/introspect", None, &question).await.expect(200).json(),
         json!({ "active": false }),
         "a revocation outlives the process"
     );
@@ -43,8 +44,11 @@ async fn single_node_serves_over_tls_and_persists_its_state() {
     let scopes = world.json("GET", "/api/admin/scopes", None).await.expect(200).json();
     assert_eq!(scopes, json!({ "scopes": [{ "id": "read", "description": "to read" }] }));
     world.json("DELETE", &path, None).await.expect(204);
-    world.json("GET", &path, None).await.error(404, "not_found");
-    world.form("/token", None, &format!("{auth}&grant_type=client_credentials")).await.error(401, "invalid_client");
+    world.json("GET", &path, None).await.expect_error(404, "not_found");
+    world
+        .post_form("/token", None, &format!("{auth}&grant_type=client_credentials"))
+        .await
+        .expect_error(401, "invalid_client");
 
     world.json("POST", "/api/auth/logout", None).await.expect(204);
     world.json("GET", "/api/auth/session", None).await.expect(401);
@@ -53,13 +57,13 @@ async fn single_node_serves_over_tls_and_persists_its_state() {
 
 #[tokio::test]
 async fn a_blocked_disk_stops_writes_and_nothing_else() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
-    let (id, secret) = world.client("client_secret_post").await;
+    let (id, secret) = world.create_client("client_secret_post").await;
     let auth = format!("client_id={id}&client_secret={secret}");
     let grant = format!("{auth}&grant_type=client_credentials");
 
-    world.gate.shut();
+    world.gate.block_writes();
     let mut write = Box::pin(world.json("PUT", "/api/admin/scopes/late", Some(json!({ "description": "" }))));
     tokio::time::timeout(Duration::from_millis(300), &mut write)
         .await
@@ -67,30 +71,30 @@ async fn a_blocked_disk_stops_writes_and_nothing_else() {
 
     let began = tokio::time::Instant::now();
     for _ in 0..50 {
-        let token = world.form("/token", None, &grant).await.expect(200).json();
+        let token = world.post_form("/token", None, &grant).await.expect(200).json();
         let question = format!("{auth}&token={}", token["access_token"].as_str().expect("a token"));
-        assert_eq!(world.form("/introspect", None, &question).await.expect(200).json()["active"], true);
+        assert_eq!(world.post_form("/introspect", None, &question).await.expect(200).json()["active"], true);
     }
     assert!(began.elapsed() < Duration::from_secs(10), "{:?}", began.elapsed());
     let scopes = world.json("GET", "/api/admin/scopes", None).await.expect(200).json();
     assert_eq!(scopes, json!({ "scopes": [] }), "what is not durable is not shown");
 
-    world.gate.open();
+    world.gate.release_writes();
     tokio::time::timeout(TEST_TIMEOUT, write).await.expect("the disk is back").expect(200);
     world.stop().await;
 }
 
 #[tokio::test]
 async fn disk_failure_is_reported_and_the_replica_restarts() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
     let scope = || Some(json!({ "description": "" }));
     world.json("PUT", "/api/admin/scopes/before", scope()).await.expect(200);
-    world.gate.shut();
+    world.gate.block_writes();
     let mut lost = Box::pin(world.json("PUT", "/api/admin/scopes/lost", scope()));
     tokio::time::timeout(Duration::from_millis(300), &mut lost).await.expect_err("it is not durable");
-    world.gate.fail();
-    lost.await.error(503, "unavailable");
+    world.gate.report_disk_failure();
+    lost.await.expect_error(503, "unavailable");
     assert_eq!(world.get("/readyz").await.expect(503).json()["ready"], false);
     world.gate.discard_writes();
 
@@ -109,17 +113,18 @@ async fn disk_failure_is_reported_and_the_replica_restarts() {
 
 #[tokio::test]
 async fn while_the_disk_stays_broken_readers_see_what_was_durable() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
-    let (id, secret) = world.client("client_secret_post").await;
+    let (id, secret) = world.create_client("client_secret_post").await;
     let auth = format!("client_id={id}&client_secret={secret}");
-    let token = world.form("/token", None, &format!("{auth}&grant_type=client_credentials")).await.expect(200).json();
+    let token =
+        world.post_form("/token", None, &format!("{auth}&grant_type=client_credentials")).await.expect(200).json();
     let question = format!("{auth}&token={}", token["access_token"].as_str().expect("a token"));
     let keys = world.get("/jwks").await.expect(200).json();
     assert_eq!(keys["keys"].as_array().map(Vec::len), Some(1));
 
-    world.gate.shut();
-    world.gate.fail();
+    world.gate.block_writes();
+    world.gate.report_disk_failure();
     let next_incarnation = async {
         while world.gate.blocked_writes() == 0 {
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -131,13 +136,13 @@ async fn while_the_disk_stays_broken_readers_see_what_was_durable() {
     let ready = world.get("/readyz").await.expect(503).json();
     assert!(ready["reasons"].to_string().contains("store_failed"), "{ready}");
     assert_eq!(world.get("/jwks").await.expect(200).json(), keys);
-    assert_eq!(world.form("/introspect", None, &question).await.expect(200).json()["active"], true);
+    assert_eq!(world.post_form("/introspect", None, &question).await.expect(200).json()["active"], true);
     world.json("GET", "/api/admin/clients", None).await.expect(200);
     let change = Some(json!({ "description": "" }));
     let refused = tokio::time::timeout(TEST_TIMEOUT / 6, world.json("PUT", "/api/admin/scopes/late", change)).await;
-    refused.expect("whoever asks is told at once").error(503, "unavailable");
-    world.gate.open();
-    world.ready().await;
+    refused.expect("whoever asks is told at once").expect_error(503, "unavailable");
+    world.gate.release_writes();
+    world.wait_until_ready().await;
     let scopes = world.json("GET", "/api/admin/scopes", None).await.expect(200).json();
     assert_eq!(scopes, json!({ "scopes": [] }), "nothing is done that somebody was told is not");
     world.stop().await;
@@ -146,7 +151,7 @@ async fn while_the_disk_stays_broken_readers_see_what_was_durable() {
 /// A full disk keeps the replica from booting, perhaps for hours.
 #[tokio::test]
 async fn requests_do_not_wait_for_the_replica_while_the_disk_is_full() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
     let database = rusqlite::Connection::open(world.settings.data_dir.join("symbolon.db")).expect("a database");
     let tables = "SELECT group_concat(name) FROM sqlite_schema WHERE type = 'table'";
@@ -161,61 +166,62 @@ async fn requests_do_not_wait_for_the_replica_while_the_disk_is_full() {
         )
     });
     let change = || world.json("PUT", "/api/admin/scopes/late", Some(json!({ "description": "" })));
-    change().await.error(503, "unavailable");
+    change().await.expect_error(503, "unavailable");
     let no_replica = async { while world.get("/readyz").await.status != 503 {} };
     tokio::time::timeout(TEST_TIMEOUT, no_replica).await.expect("the node is not ready");
     for _ in 0..3 {
         let asked = async {
             world.get("/api/gossip/stats").await.expect(503);
-            change().await.error(503, "unavailable");
+            change().await.expect_error(503, "unavailable");
         };
         tokio::time::timeout(TEST_TIMEOUT / 6, asked).await.expect("they are answered at once");
         tokio::time::sleep(Duration::from_millis(400)).await;
     }
     on_each(&|table| format!("DROP TRIGGER full_{table};"));
-    world.ready().await;
+    world.wait_until_ready().await;
     change().await.expect(200);
     world.stop().await;
 }
 
 #[tokio::test]
 async fn before_its_first_write_a_single_node_validates_but_does_not_issue() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
-    let (id, secret) = world.client("client_secret_post").await;
+    let (id, secret) = world.create_client("client_secret_post").await;
     let auth = format!("client_id={id}&client_secret={secret}");
-    let token = world.form("/token", None, &format!("{auth}&grant_type=client_credentials")).await.expect(200).json();
+    let token =
+        world.post_form("/token", None, &format!("{auth}&grant_type=client_credentials")).await.expect(200).json();
     let question = format!("{auth}&token={}", token["access_token"].as_str().expect("a token"));
     let dir = world.stop().await;
 
     let gate = WriteGate::default();
-    gate.shut();
+    gate.block_writes();
     let world = TestNode::spawn(dir, &[("SYMBOLON_HTTP__PLAIN", "true")], gate).await;
     assert_eq!(world.get("/jwks").await.expect(200).json()["keys"].as_array().map(Vec::len), Some(1));
-    assert_eq!(world.form("/introspect", None, &question).await.expect(200).json()["active"], true);
+    assert_eq!(world.post_form("/introspect", None, &question).await.expect(200).json()["active"], true);
     let issuance = format!("{auth}&grant_type=client_credentials");
-    let refusal = world.form("/token", None, &issuance).await.error(503, "temporarily_unavailable");
+    let refusal = world.post_form("/token", None, &issuance).await.expect_error(503, "temporarily_unavailable");
     assert_eq!(refusal.header("cache-control"), "no-store");
     world.get("/livez").await.expect(200);
     world.get("/readyz").await.expect(503);
-    world.gate.open();
-    world.ready().await;
-    assert_eq!(world.form("/introspect", None, &question).await.expect(200).json()["active"], true);
+    world.gate.release_writes();
+    world.wait_until_ready().await;
+    assert_eq!(world.post_form("/introspect", None, &question).await.expect(200).json()["active"], true);
     assert_eq!(world.get("/jwks").await.expect(200).json()["keys"].as_array().map(Vec::len), Some(1));
     world.stop().await;
 }
 
 #[tokio::test]
 async fn stopping_node_completes_requests_in_flight() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
-    world.gate.shut();
+    world.gate.block_writes();
     let mut write = Box::pin(world.json("PUT", "/api/admin/scopes/last", Some(json!({ "description": "" }))));
     tokio::time::timeout(Duration::from_millis(300), &mut write).await.expect_err("it is not durable");
     world.node.stop();
     tokio::time::sleep(Duration::from_millis(100)).await;
     tokio::net::TcpStream::connect(world.node.address).await.expect_err("nobody new is let in");
-    world.gate.open();
+    world.gate.release_writes();
     write.await.expect(200);
     world.stop().await;
 }
@@ -223,7 +229,7 @@ async fn stopping_node_completes_requests_in_flight() {
 #[tokio::test]
 async fn the_key_exchange_is_the_hybrid_one() {
     let world = TestNode::start().await;
-    let trust = symbolon_server::pki::tls::node_client_config(Some(&world.ca())).expect("the CA of init");
+    let trust = symbolon_server::pki::tls::node_client_config(Some(&world.ca_path())).expect("the CA of init");
     let stream = tokio::net::TcpStream::connect(world.node.address).await.expect("it listens");
     let name = rustls_pki_types::ServerName::try_from("localhost").expect("a name");
     let stream = tokio_rustls::TlsConnector::from(trust).connect(name, stream).await.expect("a handshake");
@@ -239,11 +245,11 @@ async fn the_key_exchange_is_the_hybrid_one() {
 async fn password_hashes_are_bounded() {
     let mut pool = None;
     let world =
-        TestNode::spawn_with(directory(), &[("SYMBOLON_HTTP__PLAIN", "true")], WriteGate::default(), |ports| {
+        TestNode::spawn_with(init_node_dir(), &[("SYMBOLON_HTTP__PLAIN", "true")], WriteGate::default(), |ports| {
             pool = Some(ports.blocking_pool.clone())
         })
         .await;
-    world.ready().await;
+    world.wait_until_ready().await;
     let pool = pool.expect("the node has a pool");
     // A job occupies its place from its creation, and does not run until it is polled.
     let create_job = |_| pool.work(Work::HashPassword { password: String::new().into() });
@@ -256,7 +262,7 @@ async fn password_hashes_are_bounded() {
 
 #[tokio::test]
 async fn simultaneous_sign_ins_wait_for_the_rate_limit_and_only_wrong_ones_count() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     for (password, expected) in [("alice123", [14, 0, 0]), ("wrong", [0, 10, 4])] {
         let responses = join_all((0..14).map(|_| world.login("alice", password)).collect()).await;
         let count = |status| responses.iter().filter(|response| response.status == status).count();
@@ -291,7 +297,7 @@ fn a_port_in_use_names_who_has_it_and_what_to_change() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = taken.local_addr().expect("an address").to_string();
     let dir = tempfile::tempdir().expect("a directory");
-    let node = at(dir.path(), "n");
+    let node = path_in(dir.path(), "n");
     assert!(symbolon(&["init", &node, "--listen", &address]).status.success());
     let served = symbolon(&["serve", "--config", &format!("{node}/symbolon.toml")]);
     let error = String::from_utf8_lossy(&served.stderr).into_owned();
@@ -303,8 +309,8 @@ fn a_port_in_use_names_who_has_it_and_what_to_change() {
 
 #[test]
 fn cli_reports_errors_with_matching_exit_codes() {
-    let dir = directory();
-    let node = at(dir.path(), "node");
+    let dir = init_node_dir();
+    let node = path_in(dir.path(), "node");
     let config = format!("{node}/symbolon.toml");
     let run = |arguments: &[&str]| {
         let out = symbolon(arguments);
@@ -313,7 +319,7 @@ fn cli_reports_errors_with_matching_exit_codes() {
     assert_eq!(run(&["config", "check", "--config", &config]).0, Some(0));
     assert_eq!(run(&["init", &node]).0, Some(2));
     assert_eq!(run(&["frobnicate"]).0, Some(2));
-    let (code, error) = run(&["serve", "--config", &at(dir.path(), "none.toml")]);
+    let (code, error) = run(&["serve", "--config", &path_in(dir.path(), "none.toml")]);
     assert!(code == Some(2) && error.contains("none.toml: cannot be read:"), "{error}");
 
     let identity = format!("{node}/identity.key");
@@ -333,8 +339,8 @@ fn cli_reports_errors_with_matching_exit_codes() {
 
 #[test]
 fn a_second_node_takes_ca_and_users_of_the_first() {
-    let dir = directory();
-    let (first, second) = (at(dir.path(), "node"), at(dir.path(), "second"));
+    let dir = init_node_dir();
+    let (first, second) = (path_in(dir.path(), "node"), path_in(dir.path(), "second"));
     assert!(symbolon(&["init", &second, "--like", &first, "--name", "n2"]).status.success());
     let read = |of: &str| std::fs::read_to_string(of).expect("init made it");
     assert_eq!(read(&format!("{first}/tls/ca.pem")), read(&format!("{second}/tls/ca.pem")));
@@ -345,7 +351,7 @@ fn a_second_node_takes_ca_and_users_of_the_first() {
 /// Damages the database of a stopped node; it starts empty and unconfirmed, and the damaged file is kept.
 async fn assert_starts_empty_after(damage: impl FnOnce(&std::path::Path)) {
     let plain = [("SYMBOLON_HTTP__PLAIN", "true")];
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
     for scope in 0..100 {
         let path = format!("/api/admin/scopes/read.{scope}");

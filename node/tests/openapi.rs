@@ -11,9 +11,9 @@ use symbolon_server::http::route_list;
 
 use crate::common::TestNode;
 
-/// Pages for people are not in the OpenAPI document, except the one to which apps send them. Neither are the
-/// paths that exist on protected sites and not on the issuer.
-fn is_described(path: &str) -> bool {
+/// HTML pages are not in the OpenAPI document, except the one to which apps redirect users. Neither are the paths
+/// that exist on protected sites and not on the issuer.
+fn belongs_in_openapi(path: &str) -> bool {
     !path.starts_with("/ui/") && !path.starts_with("/.symbolon/") || path == "/ui/sign-out"
 }
 
@@ -43,9 +43,9 @@ fn documented_paths(document: &Value) -> BTreeSet<String> {
 
 #[tokio::test]
 async fn every_route_is_described_with_its_methods_and_nothing_else_is() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let document = world.get("/api/openapi.json").await.expect(200).json();
-    let paths: BTreeSet<String> = routed_paths().into_iter().filter(|path| is_described(path)).collect();
+    let paths: BTreeSet<String> = routed_paths().into_iter().filter(|path| belongs_in_openapi(path)).collect();
     assert_eq!(
         documented_paths(&document),
         paths,
@@ -57,14 +57,15 @@ async fn every_route_is_described_with_its_methods_and_nothing_else_is() {
         let allowed = refused.header("allow").split(',').map(str::to_lowercase);
         let allowed: BTreeSet<String> =
             allowed.filter(|name| !["head", "options"].contains(&name.as_str())).collect();
-        let told: BTreeSet<String> = document["paths"][&path].as_object().expect("methods").keys().cloned().collect();
-        assert_eq!(told, allowed, "{path}");
+        let documented: BTreeSet<String> =
+            document["paths"][&path].as_object().expect("methods").keys().cloned().collect();
+        assert_eq!(documented, allowed, "{path}");
     }
 }
 
 #[tokio::test]
 async fn document_is_complete() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let document = world.get("/api/openapi.json").await.expect(200).json();
     assert_eq!(document["openapi"], "3.1.0");
     let schemas = document["components"]["schemas"].as_object().expect("schemas");
@@ -92,7 +93,7 @@ async fn document_is_complete() {
 
 #[tokio::test]
 async fn the_page_shows_every_operation_and_runs_no_code() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let document = world.get("/api/openapi.json").await.expect(200).json();
     let page = world.get("/api/docs").await.expect(200);
     assert!(page.header("content-security-policy").starts_with("default-src 'none'"), "{page:?}");
@@ -107,10 +108,10 @@ async fn the_page_shows_every_operation_and_runs_no_code() {
 
 #[tokio::test]
 async fn non_utf8_path_gets_the_documented_error() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
-    let answer = world.get("/register/%ff").await.error(400, "invalid_request").json();
+    let answer = world.get("/register/%ff").await.expect_error(400, "invalid_request").json();
     assert!(answer["error_description"].is_string(), "{answer}");
-    let answer = world.json("PUT", "/api/admin/users/bob/groups/%ff", None).await.error(400, "invalid").json();
+    let answer = world.json("PUT", "/api/admin/users/bob/groups/%ff", None).await.expect_error(400, "invalid").json();
     assert!(answer["message"].is_string(), "{answer}");
 }

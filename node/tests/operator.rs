@@ -9,11 +9,11 @@ use symbolon_core::login::operator::{Request, sign};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock;
 
-use crate::common::{TEST_TIMEOUT, TestNode, at, symbolon};
+use crate::common::{TEST_TIMEOUT, TestNode, path_in, symbolon};
 
 #[tokio::test]
 async fn the_identity_file_is_enough_to_administer_a_node() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let crypto = symbolon_server::crypto::provider::production();
     let keys =
         symbolon_server::crypto::identity::load(&world.settings.identity_file, None, &crypto).expect("init made it");
@@ -30,16 +30,16 @@ async fn the_identity_file_is_enough_to_administer_a_node() {
     };
     let proof = signed("{}");
     put(&proof, "{}").await.expect(200);
-    put(&proof, "{}").await.error(401, "replayed");
-    put(&signed("{}"), r#"{"description":"another"}"#).await.error(401, "not_the_operator");
-    put("Symbolon-Operator AAAA", "{}").await.error(401, "not_the_operator");
-    put("Basic YTpi", "{}").await.error(401, "no_session");
+    put(&proof, "{}").await.expect_error(401, "replayed");
+    put(&signed("{}"), r#"{"description":"another"}"#).await.expect_error(401, "not_the_operator");
+    put("Symbolon-Operator AAAA", "{}").await.expect_error(401, "not_the_operator");
+    put("Basic YTpi", "{}").await.expect_error(401, "no_session");
 
     world.login("bob", "alice123").await.expect(200);
-    world.json("GET", "/api/admin/audit", None).await.error(403, "not_an_admin");
+    world.json("GET", "/api/admin/audit", None).await.expect_error(403, "not_an_admin");
     world.login("alice", "alice123").await.expect(200);
     let founding = Some(json!({ "statement": "" }));
-    world.json("POST", "/api/admin/members/found", founding).await.error(403, "not_the_operator");
+    world.json("POST", "/api/admin/members/found", founding).await.expect_error(403, "not_the_operator");
     let lines = world.json("GET", "/api/admin/audit", None).await.expect(200).json()["lines"].clone();
     let has = |actor: &str, action: &str, refused: bool| {
         let is = |line: &Value| {
@@ -53,14 +53,14 @@ async fn the_identity_file_is_enough_to_administer_a_node() {
 
 #[tokio::test]
 async fn audit_log_names_sessions_but_omits_passwords_entered_as_names() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     for typed in ["Corr3ct horse", "corr3ct HORSE ", "another"] {
-        world.login(typed, "alice").await.error(401, "bad_credentials");
+        world.login(typed, "alice").await.expect_error(401, "bad_credentials");
     }
-    world.login(" ALICE", "wrong").await.error(401, "bad_credentials");
+    world.login(" ALICE", "wrong").await.expect_error(401, "bad_credentials");
     world.login("alice", "alice123").await.expect(200);
     // The audit lines of log-ins are written in the background, so they may come a moment later.
-    let told = async {
+    let polling = async {
         loop {
             let lines = world.json("GET", "/api/admin/audit", None).await.expect(200).json()["lines"].clone();
             if lines.as_array().expect("lines").iter().any(|line| line["session"].is_string()) {
@@ -69,7 +69,7 @@ async fn audit_log_names_sessions_but_omits_passwords_entered_as_names() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    let lines = tokio::time::timeout(TEST_TIMEOUT, told).await.expect("a log-in has its session");
+    let lines = tokio::time::timeout(TEST_TIMEOUT, polling).await.expect("a log-in has its session");
     let all = lines.to_string().to_lowercase();
     assert!(!all.contains("horse") && !all.contains("another"), "{all}");
     let refused = lines.as_array().expect("lines").iter().filter(|line| line["refused"].is_string());
@@ -81,7 +81,7 @@ async fn audit_log_names_sessions_but_omits_passwords_entered_as_names() {
     let opened = lines.as_array().expect("lines").iter().find_map(|line| line["session"].as_str());
     let path = format!("/api/admin/sessions/{}", opened.expect("a log-in has its session"));
     world.json("DELETE", &path, None).await.expect(204);
-    world.json("GET", "/api/auth/session", None).await.error(401, "invalid_session");
+    world.json("GET", "/api/auth/session", None).await.expect_error(401, "invalid_session");
     world.stop().await;
 }
 
@@ -91,7 +91,7 @@ async fn audit_log_names_sessions_but_omits_passwords_entered_as_names() {
 fn a_command_waits_for_a_node_that_has_only_just_begun() {
     let (dir, listener) =
         (tempfile::tempdir().expect("a directory"), TcpListener::bind("127.0.0.1:0").expect("a port"));
-    let (home, listen) = (at(dir.path(), "node"), listener.local_addr().expect("it is bound").to_string());
+    let (home, listen) = (path_in(dir.path(), "node"), listener.local_addr().expect("it is bound").to_string());
     assert!(symbolon(&["init", &home, "--listen", &listen]).status.success());
     let config = format!("{home}/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init made it");

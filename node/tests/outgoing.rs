@@ -18,16 +18,17 @@ use crate::common::TestNode;
 const CREDENTIALS: &str = "proxy-authorization: Basic dXNlcjpwQHNz";
 
 /// A server or proxy that records the head of each request.
-struct Recorder {
+struct RecordingServer {
     address: SocketAddr,
     heads: Arc<Mutex<Vec<String>>>,
 }
 
-impl Recorder {
+impl RecordingServer {
     /// Responds with `status`. If `tunnel` is set, it then relays the connection there, whatever the request names.
-    async fn start(status: u16, tunnel: Option<SocketAddr>) -> Recorder {
+    async fn start(status: u16, tunnel: Option<SocketAddr>) -> RecordingServer {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let recorder = Recorder { address: listener.local_addr().expect("it is bound"), heads: Arc::default() };
+        let recorder =
+            RecordingServer { address: listener.local_addr().expect("it is bound"), heads: Arc::default() };
         let heads = recorder.heads.clone();
         tokio::spawn(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
@@ -48,7 +49,7 @@ impl Recorder {
         recorder
     }
 
-    fn take(&self) -> Vec<String> {
+    fn take_requests(&self) -> Vec<String> {
         std::mem::take(&mut *self.heads.lock().expect("no panic"))
     }
 
@@ -58,7 +59,7 @@ impl Recorder {
 }
 
 /// A server that sends these bytes in response to anything, and then closes its side of the connection.
-async fn responding(response: String) -> SocketAddr {
+async fn canned_server(response: String) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("it is bound");
     tokio::spawn(async move {
@@ -79,7 +80,7 @@ fn fetcher(ca: Option<&Path>, allows_private: bool, variables: &[(&str, &str)]) 
     Fetcher::new(ca, allows_private).expect("a CA").with_proxies(&settings.proxies)
 }
 
-async fn fetches(fetcher: &Fetcher, source: UrlSource, url: &str) -> bool {
+async fn can_fetch(fetcher: &Fetcher, source: UrlSource, url: &str) -> bool {
     let fetched = fetcher.document_for(source, url.to_owned(), Duration::from_secs(600)).await;
     matches!(fetched, WorkResult::Fetched { text: Some(_), .. })
 }
@@ -100,10 +101,10 @@ async fn cached_documents_outlast_an_outage_unless_the_caller_needs_a_recent_cop
     });
     let fetcher = fetcher(None, false, &[]);
     let calls = async |call| matches!(fetcher.call_upstream(call).await, WorkResult::Called { text: Some(_), .. });
-    assert!(fetches(&fetcher, Administrator, &url).await && calls(UpstreamRequest::read(&url)).await);
+    assert!(can_fetch(&fetcher, Administrator, &url).await && calls(UpstreamRequest::read(&url)).await);
     let recent = fetcher.document_for(Administrator, url.clone(), Duration::ZERO).await;
     assert!(matches!(recent, WorkResult::Fetched { text: None, is_fresh: true, .. }));
-    assert!(fetches(&fetcher, Administrator, &url).await);
+    assert!(can_fetch(&fetcher, Administrator, &url).await);
     tokio::time::sleep(Duration::from_secs(1)).await;
     assert!(!calls(UpstreamRequest { anew: true, ..UpstreamRequest::read(&url) }).await);
     assert!(!calls(UpstreamRequest { accepts_stale: false, ..UpstreamRequest::read(&url) }).await);
@@ -112,15 +113,15 @@ async fn cached_documents_outlast_an_outage_unless_the_caller_needs_a_recent_cop
 
 #[tokio::test]
 async fn private_addresses_are_reached_for_administrators_and_by_option() {
-    let server = Recorder::start(200, None).await;
+    let server = RecordingServer::start(200, None).await;
     let url = format!("http://{}/path", server.address);
     for allows_private in [false, true] {
         let fetcher = fetcher(None, allows_private, &[]);
         // The administrator's document is cached first, and must not be served for the other source.
         for (source, is_reached) in [(Administrator, true), (SelfRegistered, allows_private)] {
-            assert_eq!(fetches(&fetcher, source, &url).await, is_reached, "{source:?}");
+            assert_eq!(can_fetch(&fetcher, source, &url).await, is_reached, "{source:?}");
             assert_eq!(fetcher.send_logout_token_for(source, &url, "token").await, is_reached, "{source:?}");
-            let heads = server.take();
+            let heads = server.take_requests();
             assert_eq!(heads.len(), if is_reached { 2 } else { 0 }, "{source:?}");
             assert!(heads.iter().all(|head| head.contains("\r\nuser-agent: Symbolon/")), "{heads:?}");
         }
@@ -129,7 +130,7 @@ async fn private_addresses_are_reached_for_administrators_and_by_option() {
 
 #[tokio::test]
 async fn plain_requests_use_the_proxy_for_their_scheme_unless_excepted() {
-    let (server, proxy) = (Recorder::start(200, None).await, Recorder::start(200, None).await);
+    let (server, proxy) = (RecordingServer::start(200, None).await, RecordingServer::start(200, None).await);
     let url = format!("http://{}/path?query", server.address);
     let cases = [
         ("HTTP_PROXY", "", true),
@@ -141,11 +142,14 @@ async fn plain_requests_use_the_proxy_for_their_scheme_unless_excepted() {
     ];
     for (variable, exceptions, is_proxied) in cases {
         let fetcher = fetcher(None, false, &[(variable, &proxy.as_proxy()), ("no_proxy", exceptions)]);
-        assert!(fetches(&fetcher, Administrator, &url).await, "{variable} {exceptions}");
+        assert!(can_fetch(&fetcher, Administrator, &url).await, "{variable} {exceptions}");
         let (used, unused, target) =
             if is_proxied { (&proxy, &server, &*url) } else { (&server, &proxy, "/path?query") };
-        let head = used.take().pop().expect("a request");
-        assert!(head.starts_with(&format!("GET {target} HTTP/1.1\r\n")) && unused.take().is_empty(), "{head}");
+        let head = used.take_requests().pop().expect("a request");
+        assert!(
+            head.starts_with(&format!("GET {target} HTTP/1.1\r\n")) && unused.take_requests().is_empty(),
+            "{head}"
+        );
         assert_eq!(head.contains(CREDENTIALS), is_proxied, "{head}");
     }
 }
@@ -153,32 +157,33 @@ async fn plain_requests_use_the_proxy_for_their_scheme_unless_excepted() {
 #[tokio::test]
 async fn https_requests_are_tunneled_and_the_guard_still_applies() {
     let world = TestNode::start().await;
-    let (ca, port) = (world.ca(), world.node.address.port());
-    let proxy = Recorder::start(200, Some(world.node.address)).await;
-    let through =
-        |proxy: &Recorder, allows_private| fetcher(Some(&ca), allows_private, &[("HTTPS_PROXY", &proxy.as_proxy())]);
+    let (ca, port) = (world.ca_path(), world.node.address.port());
+    let proxy = RecordingServer::start(200, Some(world.node.address)).await;
+    let through = |proxy: &RecordingServer, allows_private| {
+        fetcher(Some(&ca), allows_private, &[("HTTPS_PROXY", &proxy.as_proxy())])
+    };
     let (by_address, by_name) = (format!("https://127.0.0.1:{port}/jwks"), format!("https://localhost:{port}/jwks"));
 
-    assert!(fetches(&through(&proxy, false), Administrator, &by_address).await);
-    let head = proxy.take().pop().expect("a request");
+    assert!(can_fetch(&through(&proxy, false), Administrator, &by_address).await);
+    let head = proxy.take_requests().pop().expect("a request");
     assert!(head.starts_with(&format!("CONNECT 127.0.0.1:{port} ")) && head.contains(CREDENTIALS), "{head}");
 
     for url in [&by_address, &by_name] {
-        assert!(!fetches(&through(&proxy, false), SelfRegistered, url).await, "{url}");
-        assert_eq!(proxy.take(), [""; 0], "{url}");
+        assert!(!can_fetch(&through(&proxy, false), SelfRegistered, url).await, "{url}");
+        assert_eq!(proxy.take_requests(), [""; 0], "{url}");
     }
 
-    let refusing = Recorder::start(407, None).await;
+    let refusing = RecordingServer::start(407, None).await;
     for (source, host) in [(Administrator, "localhost"), (SelfRegistered, "127.0.0.1")] {
-        assert!(!fetches(&through(&refusing, true), source, &by_name).await, "there is no direct fallback");
-        let head = refusing.take().pop().expect("a request");
+        assert!(!can_fetch(&through(&refusing, true), source, &by_name).await, "there is no direct fallback");
+        let head = refusing.take_requests().pop().expect("a request");
         assert!(head.starts_with(&format!("CONNECT {host}:{port} ")), "{head}");
     }
 }
 
 #[tokio::test]
 async fn a_node_uses_its_proxy_for_providers_but_not_for_peers() {
-    let (provider, proxy) = (Recorder::start(200, None).await, Recorder::start(200, None).await);
+    let (provider, proxy) = (RecordingServer::start(200, None).await, RecordingServer::start(200, None).await);
     let (listen, issuer) = (crate::common::free_address().to_string(), format!("http://{}", provider.address));
     let environment = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
@@ -189,13 +194,13 @@ async fn a_node_uses_its_proxy_for_providers_but_not_for_peers() {
         ("ALL_PROXY", &*proxy.as_proxy()),
     ];
     let (world, peer) =
-        (TestNode::start_in(crate::common::directory(), &environment).await, TestNode::member().await);
+        (TestNode::start_in(crate::common::init_node_dir(), &environment).await, TestNode::start_member().await);
     world.get("/ui/upstream/work?to=/ui/account").await.expect(400);
-    assert_eq!((proxy.take().len(), provider.take().len()), (1, 0));
+    assert_eq!((proxy.take_requests().len(), provider.take_requests().len()), (1, 0));
 
     world.login("alice", "alice123").await.expect(200);
-    world.pin(&peer).await;
-    peer.pin(&world).await;
+    world.pin_peer(&peer).await;
+    peer.pin_peer(&world).await;
     let replicated = async {
         while world.json("PUT", "/api/admin/groups/shared", Some(serde_json::json!({}))).await.status >= 300
             || peer.node.handle.view().get::<symbolon_core::state::Group>("shared").is_none()
@@ -204,15 +209,15 @@ async fn a_node_uses_its_proxy_for_providers_but_not_for_peers() {
         }
     };
     tokio::time::timeout(crate::common::TEST_TIMEOUT, replicated).await.expect("the change reaches the peer");
-    assert_eq!(proxy.take(), [""; 0]);
+    assert_eq!(proxy.take_requests(), [""; 0]);
 }
 
 #[tokio::test]
 async fn failed_handshakes_with_servers_and_proxies_name_the_remedy() {
-    let (world, other) = (TestNode::start().await, crate::common::directory());
+    let (world, other) = (TestNode::start().await, crate::common::init_node_dir());
     let ca = other.path().join("node/tls/ca.pem");
-    let plain = responding("HTTP/1.1 400 Bad Request\r\n\r\n".to_owned()).await;
-    let closing = responding(String::new()).await;
+    let plain = canned_server("HTTP/1.1 400 Bad Request\r\n\r\n".to_owned()).await;
+    let closing = canned_server(String::new()).await;
     for (address, remedy) in [(plain, "http://"), (closing, "http://"), (world.node.address, "outgoing.ca")] {
         let url = format!("https://{address}");
         for variables in [&[][..], &[("HTTPS_PROXY", &*url)]] {
@@ -230,7 +235,7 @@ async fn unreadable_bodies_matter_only_for_successful_documents() {
     for (status, is_logout_finished) in [(200, true), (400, true), (407, false), (503, false)] {
         for body in ["x".repeat(LENGTH), "truncated".to_owned()] {
             let response = format!("HTTP/1.1 {status} Status\r\ncontent-length: {LENGTH}\r\n\r\n{body}");
-            let url = format!("http://{}/", responding(response).await);
+            let url = format!("http://{}/", canned_server(response).await);
             let is_finished = fetcher.send_logout_token_for(Administrator, &url, "token").await;
             assert_eq!(is_finished, is_logout_finished, "{status} {}", body.len());
             let reported = fetcher.send("GET", &url, None).await.ok().map(|(status, _)| status.as_u16());

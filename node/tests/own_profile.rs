@@ -2,21 +2,21 @@
 
 use serde_json::{Value, json};
 
-use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::smtp::{PLAIN, Smtp};
-use crate::common::{TestNode, directory};
+use crate::common::{TestNode, init_node_dir};
 
 const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-const EMAIL: &str = "/ui/account/email";
+const EMAIL_PATH: &str = "/ui/account/email";
 
-async fn stored(world: &TestNode) -> Value {
+async fn stored_profile(world: &TestNode) -> Value {
     let bob = world.json("GET", "/api/admin/users/bob", None).await.expect(200).json();
     json!([bob["email"], bob["email_verified"]])
 }
 
 #[tokio::test]
 async fn address_changes_only_by_posting_the_mailed_link() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let url = server.url();
     let mail = [("SYMBOLON_MAIL__SERVER", &*url), ("SYMBOLON_MAIL__FROM", "login@example.org")];
@@ -28,24 +28,24 @@ async fn address_changes_only_by_posting_the_mailed_link() {
     bob.password("bob").await;
 
     for address in ["", "no address", "old@example.org"] {
-        bob.post(EMAIL, &[("email", address)]).await.expect(400);
+        bob.post(EMAIL_PATH, &[("email", address)]).await.expect(400);
     }
-    bob.post(EMAIL, &[("email", "new@example.org")]).await.expect(303);
+    bob.post(EMAIL_PATH, &[("email", "new@example.org")]).await.expect(303);
     assert!(html(&bob.get("/ui/account").await).contains("/ui/account/email/cancel"));
-    let arrived = server.next().await;
+    let arrived = server.next_mail().await;
     assert_eq!(arrived.to, "TO:<new@example.org>");
     let [text, _] = arrived.parts();
     let path = text.lines().find_map(|line| line.strip_prefix(ISSUER)).expect("a link");
-    let link = value(&html(&reader.get(path).await.expect(200)), "link");
-    assert_eq!(stored(&world).await, json!(["old@example.org", true]));
+    let link = form_value(&html(&reader.get(path).await.expect(200)), "link");
+    assert_eq!(stored_profile(&world).await, json!(["old@example.org", true]));
 
     reader.post("/ui/confirm-email", &[("link", &link)]).await.expect(200);
-    assert_eq!(stored(&world).await, json!(["new@example.org", true]));
-    assert_eq!(server.next().await.to, "TO:<old@example.org>");
+    assert_eq!(stored_profile(&world).await, json!(["new@example.org", true]));
+    assert_eq!(server.next_mail().await.to, "TO:<old@example.org>");
     reader.post("/ui/confirm-email", &[("link", &link)]).await.expect(410);
 
     for status in [303, 303, 303, 303, 429] {
-        bob.post(EMAIL, &[("email", "third@example.org")]).await.expect(status);
+        bob.post(EMAIL_PATH, &[("email", "third@example.org")]).await.expect(status);
     }
     bob.post("/ui/account/email/cancel", &[]).await.expect(303);
     assert!(!html(&bob.get("/ui/account").await).contains("third@example.org"));
@@ -53,15 +53,15 @@ async fn address_changes_only_by_posting_the_mailed_link() {
 
 #[tokio::test]
 async fn display_name_needs_no_mail_server_and_adds_no_one_to_a_group_unchecked() {
-    let world = TestNode::start_in(directory(), &OPTIONS).await;
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
     let (mut alice, mut bob) = (Browser::new(&world), Browser::new(&world));
     alice.password("alice").await;
     bob.password("bob").await;
-    bob.post(EMAIL, &[("email", "new@example.org")]).await.expect(400);
+    bob.post(EMAIL_PATH, &[("email", "new@example.org")]).await.expect(400);
     bob.post("/ui/account/name", &[("name", &"x".repeat(257))]).await.expect(400);
     bob.post("/ui/account/name", &[("name", "Carol King")]).await.expect(303);
     let page = html(&bob.get("/ui/account").await.expect(200));
-    assert!(page.contains("<h1>Carol King</h1>") && !page.contains(EMAIL), "{page}");
+    assert!(page.contains("<h1>Carol King</h1>") && !page.contains(EMAIL_PATH), "{page}");
 
     alice.post("/ui/groups", &[("name", "payroll")]).await.expect(303);
     let offer = html(&alice.post("/ui/groups/payroll/people", &[("add", "Carol King")]).await.expect(400));

@@ -3,23 +3,23 @@
 use serde_json::json;
 
 use crate::common::browser::{Browser, html};
-use crate::common::{TestNode, directory};
+use crate::common::{TestNode, init_node_dir};
 use crate::factors::enroll_totp;
-use crate::password_link_flows::request;
-use crate::shared_browser::{OPTIONS, create_passkey, invite, open, world};
+use crate::password_link_flows::authorize_query;
+use crate::shared_browser::{OPTIONS, create_passkey, invite, open_link, start_node};
 use crate::software_key::SoftwareKey;
 
 #[tokio::test]
 async fn passkey_only_user_opens_an_app_that_requires_two_factors() {
-    let world = world().await;
+    let world = start_node().await;
     let back = "https://notes.example/back";
     let app =
         json!({ "client_id": "notes", "client_name": "Notes", "redirect_uris": [back], "second_factor": "required" });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
     let mut browser = Browser::new(&world);
-    open(&mut browser, &invite(&world, "eva").await).await;
+    open_link(&mut browser, &invite(&world, "eva").await).await;
     create_passkey(&mut browser, "/ui/link/passkey", "", &mut SoftwareKey::new(7, "id.example")).await;
-    let redirect = browser.get(&format!("/authorize?{}", request("notes"))).await.expect(303);
+    let redirect = browser.get(&format!("/authorize?{}", authorize_query("notes"))).await.expect(303);
     assert!(redirect.header("location").starts_with(&format!("{back}?code=")), "{redirect:?}");
     let account = html(&browser.get("/ui/account").await.expect(200));
     assert!(!account.contains("/ui/account/recovery-codes") && !account.contains("your password"), "{account}");
@@ -27,9 +27,9 @@ async fn passkey_only_user_opens_an_app_that_requires_two_factors() {
 
 #[tokio::test]
 async fn pages_name_the_way_to_recover_after_the_host_name_has_changed() {
-    let world = world().await;
+    let world = start_node().await;
     let mut eva = Browser::new(&world);
-    open(&mut eva, &invite(&world, "eva").await).await;
+    open_link(&mut eva, &invite(&world, "eva").await).await;
     create_passkey(&mut eva, "/ui/link/passkey", "", &mut SoftwareKey::new(7, "id.example")).await;
     let mut bob = Browser::new(&world);
     bob.password("bob").await.expect(200);
@@ -55,7 +55,7 @@ async fn pages_name_the_way_to_recover_after_the_host_name_has_changed() {
 async fn other_sessions_end_only_with_changes_that_announce_it() {
     let (before, after) = ("signs out your other sessions", "other sessions were signed out");
     let world =
-        TestNode::start_in(directory(), &[OPTIONS[0], OPTIONS[1], ("SYMBOLON_PAGES__NAME", "Acme: Staff")]).await;
+        TestNode::start_in(init_node_dir(), &[OPTIONS[0], OPTIONS[1], ("SYMBOLON_PAGES__NAME", "Acme: Staff")]).await;
     let (mut own, mut other) = (Browser::new(&world), Browser::new(&world));
     own.password("bob").await.expect(200);
     other.password("bob").await.expect(200);
@@ -75,9 +75,9 @@ async fn other_sessions_end_only_with_changes_that_announce_it() {
 
 #[tokio::test]
 async fn signing_in_again_asks_for_a_password_only_if_the_user_has_one() {
-    let world = world().await;
+    let world = start_node().await;
     let (mut eva, mut bob, mut visitor) = (Browser::new(&world), Browser::new(&world), Browser::new(&world));
-    open(&mut eva, &invite(&world, "eva").await).await;
+    open_link(&mut eva, &invite(&world, "eva").await).await;
     create_passkey(&mut eva, "/ui/link/passkey", "", &mut SoftwareKey::new(7, "id.example")).await;
     bob.password("bob").await.expect(200);
     create_passkey(&mut bob, "/ui/account/passkeys", "", &mut SoftwareKey::new(8, "id.example")).await;

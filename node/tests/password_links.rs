@@ -5,15 +5,15 @@ use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::solo::SingleNode;
-use crate::common::{self, TestNode, directory};
+use crate::common::{self, TestNode, init_node_dir};
 use crate::software_key::SoftwareKey;
 
 const NEW_PASSWORD: &str = "a long new password";
 
 /// A node where alice administers, and eva has no password yet.
-async fn world() -> TestNode {
+async fn start_node() -> TestNode {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(common::directory(), &environment).await;
+    let world = TestNode::start_in(common::init_node_dir(), &environment).await;
     world.login("alice", "alice123").await.expect(200);
     let eva = json!({ "username": "eva", "given_name": "Eva <3" });
     world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
@@ -21,17 +21,17 @@ async fn world() -> TestNode {
 }
 
 /// A link that alice makes, without the issuer.
-async fn link(world: &TestNode, user: &str, purpose: &str) -> String {
-    let made = world.json("POST", &format!("/api/admin/users/{user}/{purpose}"), None).await.expect(201);
-    assert_eq!(made.header("cache-control"), "no-store");
-    let address = made.json()["link"].as_str().expect("a link").to_owned();
+async fn create_link(world: &TestNode, user: &str, purpose: &str) -> String {
+    let created = world.json("POST", &format!("/api/admin/users/{user}/{purpose}"), None).await.expect(201);
+    assert_eq!(created.header("cache-control"), "no-store");
+    let address = created.json()["link"].as_str().expect("a link").to_owned();
     address.strip_prefix(ISSUER).expect("at the issuer").to_owned()
 }
 
 #[tokio::test]
 async fn invitation_sets_a_password_and_signs_in() {
-    let world = world().await;
-    let link = link(&world, "EVA", "invitation").await;
+    let world = start_node().await;
+    let link = create_link(&world, "EVA", "invitation").await;
     let value = link.strip_prefix("/ui/link/").expect("a page of ours");
     // Mail scanners open the link first, and mail programs append the punctuation that follows it.
     for opened in [link.clone(), link.clone(), format!("{link}."), format!("{link}%29")] {
@@ -50,8 +50,9 @@ async fn invitation_sets_a_password_and_signs_in() {
     assert!(!page.contains(value), "the value stays in its cookie");
     let short = html(&browser.post("/ui/link", &[("new", "too short")]).await.expect(400));
     assert!(short.contains("at least 12 characters"), "{short}");
-    let foreign =
-        Request::post("/ui/link").header("content-type", common::FORM).header("origin", "https://evil.example");
+    let foreign = Request::post("/ui/link")
+        .header("content-type", common::FORM_CONTENT_TYPE)
+        .header("origin", "https://evil.example");
     browser.send(foreign, format!("new={NEW_PASSWORD}")).await.expect(403);
 
     let set = browser.post("/ui/link", &[("new", NEW_PASSWORD)]).await.expect(303);
@@ -68,57 +69,57 @@ async fn invitation_sets_a_password_and_signs_in() {
     assert!(page.contains("This link is no longer valid") && page.contains("mailto:it@example.org"), "{page}");
     late.post("/ui/link", &[("new", NEW_PASSWORD)]).await.expect(410);
 
-    // The audit trail records who made the link and who used it, but not its secret value.
-    let trail = world.json("GET", "/api/admin/audit", None).await.expect(200);
-    assert!(!String::from_utf8_lossy(&trail.body).contains(value));
-    let trail = trail.json();
+    // The audit log records who created the link and who used it, but not its secret value.
+    let audit_log = world.json("GET", "/api/admin/audit", None).await.expect(200);
+    assert!(!String::from_utf8_lossy(&audit_log.body).contains(value));
+    let audit_log = audit_log.json();
     let has = |action: &str, actor: &str, subject: &str| {
         let is_it = |line: &Value| line["action"] == action && line["subject"] == subject;
-        let mut lines = trail["lines"].as_array().expect("lines").iter();
+        let mut lines = audit_log["lines"].as_array().expect("lines").iter();
         lines.any(|line| is_it(line) && line["actor"].as_str().is_some_and(|by| by.starts_with(actor)))
     };
-    assert!(has("make_link", "user alice", "invite eva") && has("use_link", "anonymous", "eva"), "{trail}");
+    assert!(has("make_link", "user alice", "invite eva") && has("use_link", "anonymous", "eva"), "{audit_log}");
 }
 
 #[tokio::test]
 async fn invited_user_can_choose_a_passkey_instead_of_a_password() {
-    let world = world().await;
-    let link = link(&world, "eva", "invitation").await;
+    let world = start_node().await;
+    let link = create_link(&world, "eva", "invitation").await;
     let mut browser = Browser::new(&world);
     browser.json("/ui/link/passkey", json!({})).await.expect(410);
     browser.get(&link).await.expect(303);
     assert!(html(&browser.get("/ui/link").await.expect(200)).contains("data-passkey-add=\"/ui/link/passkey\""));
     let mut key = SoftwareKey::new(7, "id.example");
     let options = browser.json("/ui/link/passkey", json!({})).await.expect(200).json();
-    let made = json!({ "name": "", "credential": key.create_json(&options) });
-    let added = browser.json("/ui/link/passkey/answer", made).await.expect(200).json();
+    let created = json!({ "name": "", "credential": key.create_json(&options) });
+    let added = browser.json("/ui/link/passkey/answer", created).await.expect(200).json();
     let page = html(&browser.get(added["next"].as_str().expect("a page")).await.expect(200));
     assert!(page.contains("Your passkey is set"), "{page}");
     browser.get(&link).await.expect(303);
     browser.get("/ui/link").await.expect(410);
 
     // After a password reset, the page reminds eva that the passkey also opens the account.
-    let link = self::link(&world, "eva", "reset").await;
+    let link = self::create_link(&world, "eva", "reset").await;
     let mut browser = Browser::new(&world);
     browser.get(&link).await.expect(303);
     assert!(!html(&browser.get("/ui/link").await.expect(200)).contains("data-passkey-add"));
     let set = browser.post("/ui/link", &[("new", NEW_PASSWORD)]).await.expect(303);
     let page = html(&browser.get(set.header("location")).await.expect(200));
     assert!(page.contains("Remove any that you do not recognize") && page.contains("Passkey"), "{page}");
-    let id = common::browser::value(&page, "remove");
+    let id = common::browser::form_value(&page, "remove");
     browser.post("/ui/account/passkeys/remove", &[("remove", &id)]).await.expect(303);
     let last = browser.get("/ui/account/ways-in").await.expect(303);
     assert_eq!(last.header("location"), "/ui/account?done=password", "nothing else is left");
 }
 
 #[tokio::test]
-async fn links_are_made_by_administrators_and_broken_ones_say_what_to_do() {
-    let world = world().await;
+async fn only_administrators_create_links_and_invalid_links_show_a_remedy() {
+    let world = start_node().await;
     for (path, status) in [("nobody/reset", 404), ("bob/invitation", 400), ("nobody/invitation", 404)] {
         world.json("POST", &format!("/api/admin/users/{path}"), None).await.expect(status);
     }
     world.login("bob", "alice123").await.expect(200);
-    world.json("POST", "/api/admin/users/alice/reset", None).await.error(403, "not_an_admin");
+    world.json("POST", "/api/admin/users/alice/reset", None).await.expect_error(403, "not_an_admin");
     for broken in ["/ui/link/abc", "/ui/link/a%20b", "/ui/link/%C3%A4", &format!("/ui/link/{}", "a".repeat(4000))] {
         let mut browser = Browser::new(&world);
         let mut answer = browser.get(broken).await;
@@ -154,13 +155,13 @@ fn commands_print_a_link_and_nothing_else() {
 
 #[tokio::test]
 async fn help_desk_can_create_links_but_change_nothing_else() {
-    let world = TestNode::start_in(directory(), &[("SYMBOLON_USERS__HELPER_GROUP", "staff")]).await;
+    let world = TestNode::start_in(init_node_dir(), &[("SYMBOLON_USERS__HELPER_GROUP", "staff")]).await;
     world.login("alice", "alice123").await.expect(200);
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
     world.login("bob", "alice123").await.expect(200);
     world.json("POST", "/api/admin/users/eva/invitation", None).await.expect(201);
-    world.json("POST", "/api/admin/users/alice/reset", None).await.error(400, "invalid");
-    world.json("PUT", "/api/admin/users/eva/disabled", None).await.error(403, "not_an_admin");
-    world.json("PUT", "/api/admin/users/bob/groups/admins", None).await.error(403, "not_an_admin");
-    world.json("GET", "/api/admin/clients", None).await.error(403, "not_an_admin");
+    world.json("POST", "/api/admin/users/alice/reset", None).await.expect_error(400, "invalid");
+    world.json("PUT", "/api/admin/users/eva/disabled", None).await.expect_error(403, "not_an_admin");
+    world.json("PUT", "/api/admin/users/bob/groups/admins", None).await.expect_error(403, "not_an_admin");
+    world.json("GET", "/api/admin/clients", None).await.expect_error(403, "not_an_admin");
 }

@@ -3,12 +3,12 @@
 use serde_json::{Value, json};
 use symbolon_core::oauth::MAX_TOKEN_BYTES;
 
-use crate::common::{self, TestNode, directory};
+use crate::common::{self, TestNode, init_node_dir};
 
 /// A node that gives tokens for passwords. alice may write, and she is logged in as an administrator.
-async fn world() -> TestNode {
+async fn start_node() -> TestNode {
     let plain = ("SYMBOLON_HTTP__PLAIN", "true");
-    let world = TestNode::start_in(directory(), &[plain]).await;
+    let world = TestNode::start_in(init_node_dir(), &[plain]).await;
     world.login("alice", "alice123").await.expect(200);
     let profile = json!({ "client_name": "direct", "token_endpoint_auth_method": "none", "scope": "openid" });
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
@@ -39,17 +39,17 @@ fn claims(answer: &common::TestResponse) -> Value {
 
 #[tokio::test]
 async fn disabled_password_login_checks_no_password() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     for password in ["alice123", "wrong"] {
-        let answer = log_in(&world, password, json!({})).await.error(404, "off");
+        let answer = log_in(&world, password, json!({})).await.expect_error(404, "off");
         assert!(answer.json()["message"].as_str().is_some_and(|why| why.contains("tokens.password_login")));
     }
-    world.json("POST", "/api/refresh", Some(json!({ "refresh": "x" }))).await.error(404, "off");
+    world.json("POST", "/api/refresh", Some(json!({ "refresh": "x" }))).await.expect_error(404, "off");
 }
 
 #[tokio::test]
 async fn password_login_issues_a_token_with_the_requested_claims() {
-    let world = world().await;
+    let world = start_node().await;
     let all = log_in(&world, "alice123", json!({})).await.expect(200);
     assert_eq!((all.json()["username"].as_str(), all.header("cache-control")), (Some("alice"), "no-store"));
     assert!(all.header("set-cookie").is_empty(), "a program gets no session");
@@ -81,7 +81,7 @@ async fn password_login_issues_a_token_with_the_requested_claims() {
 
 #[tokio::test]
 async fn blocked_user_can_neither_log_in_nor_refresh() {
-    let world = world().await;
+    let world = start_node().await;
     let add = json!({ "username": "eva", "password": "correct horse battery" });
     assert!(world.json("POST", "/api/admin/users", Some(add.clone())).await.status < 300);
     let first = world.json("POST", "/api/login", Some(add.clone())).await.expect(200).json();
@@ -91,18 +91,24 @@ async fn blocked_user_can_neither_log_in_nor_refresh() {
     let unknown = json!({ "username": "nobody", "password": "correct horse battery" });
     let unknown = world.json("POST", "/api/login", Some(unknown)).await.expect(401).json();
     assert_eq!(refused, unknown, "nobody learns who exists");
-    world.json("POST", "/api/refresh", Some(json!({ "refresh": first["refresh"] }))).await.error(401, "refused");
-    world.json("POST", "/api/refresh", Some(json!({ "refresh": "x".repeat(10_000) }))).await.error(401, "refused");
+    world
+        .json("POST", "/api/refresh", Some(json!({ "refresh": first["refresh"] })))
+        .await
+        .expect_error(401, "refused");
+    world
+        .json("POST", "/api/refresh", Some(json!({ "refresh": "x".repeat(10_000) })))
+        .await
+        .expect_error(401, "refused");
 }
 
 #[tokio::test]
 async fn guesses_count_here_as_they_do_for_browsers() {
-    let world = world().await;
+    let world = start_node().await;
     for _ in 0..10 {
         log_in(&world, "wrong", json!({})).await.expect(401);
     }
-    log_in(&world, "alice123", json!({})).await.error(429, "too_many_guesses");
-    world.login("alice", "alice123").await.error(429, "too_many_guesses");
+    log_in(&world, "alice123", json!({})).await.expect_error(429, "too_many_guesses");
+    world.login("alice", "alice123").await.expect_error(429, "too_many_guesses");
     let bob = json!({ "username": "bob", "password": "alice123" });
     world.json("POST", "/api/login", Some(bob)).await.expect(200);
 }

@@ -1,5 +1,5 @@
-//! Each row of certain tables generates routes, commands and metadata. These tests cover all rows, so none needs its
-//! own.
+//! Table-driven tests of the routes, commands and metadata that are generated from the tables of CRUD collections and
+//! grant types. They cover every row, so a new row needs no test of its own.
 
 mod common;
 
@@ -10,7 +10,7 @@ use symbolon_core::state::CollectionInfo;
 
 #[tokio::test]
 async fn every_plain_collection_has_its_routes_and_its_command() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
     let help = symbolon(&["--help"]);
     let help = String::from_utf8_lossy(&help.stdout);
@@ -25,15 +25,15 @@ async fn every_plain_collection_has_its_routes_and_its_command() {
         let list = world.json("GET", &all, None).await.expect(200).json();
         assert!(list[kind.name].as_array().expect("a list").iter().any(|member| member["id"] == "one"), "{list}");
         world.json("DELETE", &one, None).await.expect(204);
-        world.json("GET", &one, None).await.error(404, "not_found");
+        world.json("GET", &one, None).await.expect_error(404, "not_found");
         assert!(help.contains(&format!("\n  {} ", plain.noun)), "symbolon {}: {help}", plain.noun);
     }
 }
 
 #[tokio::test]
 async fn every_grant_is_in_the_metadata() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let metadata = world.get("/.well-known/oauth-authorization-server").await.expect(200).json();
-    let told = metadata["grant_types_supported"].as_array().expect("a list").clone();
-    assert!(grants::ALL.iter().all(|grant| told.contains(&grant.name.into())), "{metadata}");
+    let advertised = metadata["grant_types_supported"].as_array().expect("a list").clone();
+    assert!(grants::ALL.iter().all(|grant| advertised.contains(&grant.name.into())), "{metadata}");
 }

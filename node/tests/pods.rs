@@ -18,19 +18,19 @@ use symbolon_server::runtime::ports::{PodVerifier, Ports};
 use tempfile::TempDir;
 
 use crate::common::output::test_output;
-use crate::common::{Process, TEST_TIMEOUT, TestNode, WriteGate, at, directory, free_address, settings};
+use crate::common::{ChildGuard, TEST_TIMEOUT, TestNode, WriteGate, free_address, init_node_dir, path_in, settings};
 
 const SECRET: &str = "c2l4dGVlbiBieXRlcyBhbmQgc2l4dGVlbiBtb3JlIQ";
 
 /// Answers a TokenReview as the Kubernetes API does.
-async fn review(headers: HeaderMap, Json(asked): Json<Value>) -> Json<Value> {
+async fn token_review(headers: HeaderMap, Json(request): Json<Value>) -> Json<Value> {
     assert_eq!(headers["authorization"], "Bearer token-of-the-member");
-    assert_eq!((&asked["kind"], &asked["spec"]["audiences"]), (&json!("TokenReview"), &json!(["symbolon"])));
+    assert_eq!((&request["kind"], &request["spec"]["audiences"]), (&json!("TokenReview"), &json!(["symbolon"])));
     let of = |user: &str, audience: &str| {
         let extra = json!({ "authentication.kubernetes.io/pod-name": ["symbolon-1"] });
         json!({ "authenticated": true, "audiences": [audience], "user": { "username": user, "extra": extra } })
     };
-    let status = match asked["spec"]["token"].as_str() {
+    let status = match request["spec"]["token"].as_str() {
         Some("right") => of("system:serviceaccount:auth:symbolon", "symbolon"),
         Some("of another account") => of("system:serviceaccount:auth:default", "symbolon"),
         Some("for the interface") => of("system:serviceaccount:auth:symbolon", "https://kubernetes.default.svc"),
@@ -42,7 +42,7 @@ async fn review(headers: HeaderMap, Json(asked): Json<Value>) -> Json<Value> {
 async fn mock_api(dir: &TempDir) -> KubernetesClient {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let origin = format!("http://{}", listener.local_addr().expect("bound"));
-    let router = Router::new().route("/apis/authentication.k8s.io/v1/tokenreviews", post(review));
+    let router = Router::new().route("/apis/authentication.k8s.io/v1/tokenreviews", post(token_review));
     tokio::spawn(async move { axum::serve(listener, router).await });
     write_secret(&dir.path().join("token"), "token-of-the-member\n");
     std::fs::copy(dir.path().join("node/tls/ca.pem"), dir.path().join("ca.crt")).expect("our directory");
@@ -55,12 +55,12 @@ fn write_secret(path: &Path, text: &str) {
 }
 
 /// A member that lets pods join, if `with_pods` gives it a Kubernetes API.
-async fn member(with_pods: bool) -> TestNode {
-    member_at(&free_address().to_string(), with_pods, "permissive").await
+async fn start_member(with_pods: bool) -> TestNode {
+    start_member_at(&free_address().to_string(), with_pods, "permissive").await
 }
 
-async fn member_at(listen: &str, with_pods: bool, link_mode: &str) -> TestNode {
-    let dir = directory();
+async fn start_member_at(listen: &str, with_pods: bool, link_mode: &str) -> TestNode {
+    let dir = init_node_dir();
     let interface = mock_api(&dir).await;
     let environment = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
@@ -71,14 +71,14 @@ async fn member_at(listen: &str, with_pods: bool, link_mode: &str) -> TestNode {
     let pods = with_pods.then(|| Arc::new(Arc::new(interface)) as Arc<dyn PodVerifier>);
     let world =
         TestNode::spawn_with(dir, &environment, WriteGate::default(), |ports: &mut Ports| ports.pods = pods).await;
-    world.ready().await;
+    world.wait_until_ready().await;
     world
 }
 
 /// A new pod with this token asks to join.
 async fn join_with_token(member: &TestNode, token: &str, secret: &[(&str, &str)]) -> Result<(), String> {
-    let (dir, listen) = (directory(), free_address().to_string());
-    let file = at(dir.path(), "token");
+    let (dir, listen) = (init_node_dir(), free_address().to_string());
+    let file = path_in(dir.path(), "token");
     write_secret(Path::new(&file), token);
     let mut environment = vec![
         ("SYMBOLON_HTTP__PLAIN", "true"),
@@ -93,7 +93,7 @@ async fn join_with_token(member: &TestNode, token: &str, secret: &[(&str, &str)]
 
 #[tokio::test]
 async fn a_pod_joins_by_a_token_of_its_account() {
-    let member = member(true).await;
+    let member = start_member(true).await;
     let knows = [("SYMBOLON_LINK__SECRET", SECRET), ("SYMBOLON_LINK__MODE", "required")];
     for token in ["of another account", "for the interface", "expired"] {
         let refused = join_with_token(&member, token, &knows).await.expect_err(token);
@@ -105,23 +105,23 @@ async fn a_pod_joins_by_a_token_of_its_account() {
     join_with_token(&member, "right", &other).await.expect_err("it knows another secret");
     // An attacker who intercepted a valid token cannot prove the link secret.
     let overheard = Some(json!({ "token": "right" }));
-    member.json("POST", "/api/gossip/pod", overheard).await.error(403, "not_admitted");
+    member.json("POST", "/api/gossip/pod", overheard).await.expect_error(403, "not_admitted");
     join_with_token(&member, " right\n", &knows).await.expect("it joins");
 
     member.login("alice", "alice123").await.expect(200);
     let members = member.json("GET", "/api/admin/members", None).await.expect(200).json();
     assert_eq!(members["members"].as_array().map(Vec::len), Some(2), "{members}");
-    let trail = member.json("GET", "/api/admin/audit", None).await.expect(200).json().to_string();
+    let audit_log = member.json("GET", "/api/admin/audit", None).await.expect(200).json().to_string();
     assert!(
-        trail.contains("pod symbolon-1") && trail.contains("is not the service account auth/symbolon"),
-        "{trail}"
+        audit_log.contains("pod symbolon-1") && audit_log.contains("is not the service account auth/symbolon"),
+        "{audit_log}"
     );
     member.stop().await;
 }
 
 #[tokio::test]
 async fn no_pod_joins_without_a_configured_service_account() {
-    let member = member(false).await;
+    let member = start_member(false).await;
     let knows = [("SYMBOLON_LINK__SECRET", SECRET), ("SYMBOLON_LINK__MODE", "required")];
     let refused = join_with_token(&member, "right", &knows).await.expect_err("pods are off");
     assert!(refused.contains("kubernetes.account"), "{refused}");
@@ -130,7 +130,7 @@ async fn no_pod_joins_without_a_configured_service_account() {
 
 /// `symbolon serve` with an empty volume and the variables that the Helm chart sets.
 struct Pod {
-    process: Process,
+    process: ChildGuard,
     dir: TempDir,
     origin: String,
     health: String,
@@ -143,23 +143,24 @@ impl Pod {
         write_secret(&dir.path().join("token"), token);
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.arg("serve").envs([
-            ("SYMBOLON_DIR", &*at(dir.path(), "node")),
+            ("SYMBOLON_DIR", &*path_in(dir.path(), "node")),
             ("SYMBOLON_NODE__NAME", name),
             ("SYMBOLON_HTTP__PLAIN", "true"),
             ("SYMBOLON_HTTP__LISTEN", &*listen),
             ("SYMBOLON_HEALTH__LISTEN", &*health),
             ("SYMBOLON_LINK__SECRET", SECRET),
             ("SYMBOLON_LINK__MODE", "required"),
-            ("SYMBOLON_KUBERNETES__TOKEN_FILE", &*at(dir.path(), "token")),
+            ("SYMBOLON_KUBERNETES__TOKEN_FILE", &*path_in(dir.path(), "token")),
             ("SYMBOLON_JOIN", &*format!("kubernetes:http://{service}")),
         ]);
-        let process = Process(command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("the binary runs"));
+        let process =
+            ChildGuard(command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("the binary runs"));
         Pod { process, dir, origin: format!("http://{listen}"), health: format!("http://{health}") }
     }
 
     /// Waits until the pod is not ready for this reason or, without one, until it is ready.
     async fn wait_for_readiness(&self, reason: Option<&str>) {
-        until(&format!("/readyz reports {reason:?}"), async || {
+        wait_until(&format!("/readyz reports {reason:?}"), async || {
             get(&self.health, "/readyz").await.is_some_and(|(status, body)| {
                 (status == 200, body["reasons"][0]["name"].as_str()) == (reason.is_none(), reason)
             })
@@ -174,7 +175,7 @@ async fn get(origin: &str, path: &str) -> Option<(u16, Value)> {
     Some((response.status, response.body))
 }
 
-async fn until(what: &str, is_met: impl AsyncFn() -> bool) {
+async fn wait_until(what: &str, is_met: impl AsyncFn() -> bool) {
     let waiting = async {
         while !is_met().await {
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -199,7 +200,7 @@ async fn pods_that_start_before_the_cluster_wait_and_then_join_it() {
     assert_eq!(tenth.process.0.wait().expect("it exits").code(), Some(0));
 
     // The first pod closes its setup page, which could otherwise create a second cluster.
-    let member = member_at(&service, true, "required").await;
+    let member = start_member_at(&service, true, "required").await;
     first.wait_for_readiness(None).await;
     assert!(!first.dir.path().join("node/setup.key").exists());
 
@@ -207,7 +208,7 @@ async fn pods_that_start_before_the_cluster_wait_and_then_join_it() {
     member.login("alice", "alice123").await.expect(200);
     let audit_log = async || member.json("GET", "/api/admin/audit", None).await.expect(200).json();
     let is_refusal = |line: &Value| line["subject"] == "a pod" && line["refused"].is_string();
-    until("the token is refused", async || {
+    wait_until("the token is refused", async || {
         audit_log().await["lines"].as_array().is_some_and(|lines| lines.iter().any(is_refusal))
     })
     .await;

@@ -12,7 +12,7 @@ use crate::common::solo::SingleNode;
 const FORMATS: [&str; 5] = ["traefik", "caddy", "nginx", "haproxy", "envoy"];
 const CA: &str = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
 /// Characters with a meaning in the syntax of at least one proxy, or in the templates.
-const HOSTILE: [&str; 19] = [
+const SPECIAL_CHARACTERS: [&str; 19] = [
     "\n", "\r", "\t", " ", "\"", "'", "`", ";", "{", "}", "$", "#", "\\", "%", "(", "|", ",", "<<name>>", "\u{2028}",
 ];
 
@@ -21,7 +21,7 @@ fn forward_auth() -> &'static dyn ProtocolSetup {
 }
 
 #[derive(Clone)]
-struct Case {
+struct ProxyTestApp {
     id: String,
     client: Client,
     recipe: Option<&'static str>,
@@ -30,8 +30,8 @@ struct Case {
     ca: Option<&'static str>,
 }
 
-impl Case {
-    fn wiki() -> Case {
+impl ProxyTestApp {
+    fn wiki() -> ProxyTestApp {
         let client = Client {
             name: "Wiki".into(),
             protect: Some(true),
@@ -42,7 +42,7 @@ impl Case {
         };
         let nodes =
             ["https://10.0.0.1:8443", "https://n2.example", "https://[fd00::3]:8443"].map(str::to_owned).into();
-        Case {
+        ProxyTestApp {
             id: "wiki".into(),
             client,
             recipe: None,
@@ -52,8 +52,8 @@ impl Case {
         }
     }
 
-    fn with<T>(&self, read: impl FnOnce(&ConnectedApp<'_>) -> T) -> T {
-        let Case { id, client, recipe, issuer, nodes, ca } = self;
+    fn with_connected_app<T>(&self, read: impl FnOnce(&ConnectedApp<'_>) -> T) -> T {
+        let ProxyTestApp { id, client, recipe, issuer, nodes, ca } = self;
         read(&ConnectedApp {
             id,
             client,
@@ -67,7 +67,7 @@ impl Case {
     }
 
     fn files(&self, format: &str) -> Result<Vec<FilledSetting>, String> {
-        self.with(|connection| forward_auth().settings(connection, format))
+        self.with_connected_app(|connection| forward_auth().settings(connection, format))
     }
 
     fn text(&self, format: &str) -> String {
@@ -79,7 +79,7 @@ impl Case {
 fn every_format_has_all_nodes_sites_and_public_paths() {
     assert_eq!(Vec::from_iter(forward_auth().formats().iter().map(|format| format.name))[..FORMATS.len()], FORMATS);
     for format in FORMATS {
-        let text = Case::wiki().text(format);
+        let text = ProxyTestApp::wiki().text(format);
         assert!(!text.contains("<<"), "{format}: {text}");
         let text = text.replace("[.]", ".");
         let nodes = ["10.0.0.1", "n2.example", "fd00::3", "id.example.org", "/etc/symbolon/ca.pem", CA];
@@ -93,7 +93,7 @@ fn every_format_has_all_nodes_sites_and_public_paths() {
 #[test]
 fn middleware_checks_every_request_and_leaves_routing_to_the_operator() {
     for proxy in FORMATS {
-        let text = Case::wiki().text(&format!("{proxy}-middleware"));
+        let text = ProxyTestApp::wiki().text(&format!("{proxy}-middleware"));
         for expected in ["10.0.0.1", "n2.example", "-all", "symbolon/", CA].iter().chain(failover_directives(proxy)) {
             assert!(text.contains(expected), "{proxy} lacks {expected}");
         }
@@ -112,7 +112,7 @@ fn other_routers_error_pages_and_address_rules_cannot_replace_the_check() {
         ("nginx-middleware", "satisfy all;"),
         ("envoy-middleware", r#"if not headers:get("symbolon-result")"#),
     ] {
-        assert!(Case::wiki().text(format).contains(expected), "{format} lacks {expected}");
+        assert!(ProxyTestApp::wiki().text(format).contains(expected), "{format} lacks {expected}");
     }
 }
 
@@ -124,14 +124,14 @@ fn inherited_defaults_do_not_break_routing_failover_or_sign_in() {
         ("haproxy", "fields[name:lower()] or value"),
         ("traefik", "ruleSyntax: v3"),
     ] {
-        assert!(Case::wiki().text(format).contains(expected), "{format} lacks {expected}");
+        assert!(ProxyTestApp::wiki().text(format).contains(expected), "{format} lacks {expected}");
     }
 }
 
 #[test]
 fn nginx_checks_inherit_no_cache_error_page_or_other_check() {
     for format in ["nginx", "nginx-middleware"] {
-        let text = Case::wiki().text(format);
+        let text = ProxyTestApp::wiki().text(format);
         for expected in ["proxy_cache off;", "error_page 502", "auth_request off;", "proxy_pass_header Set-Cookie;"] {
             assert!(text.contains(expected), "{format} lacks {expected}");
         }
@@ -141,10 +141,11 @@ fn nginx_checks_inherit_no_cache_error_page_or_other_check() {
 #[test]
 fn every_format_has_translated_notes_and_sends_x_scheme_only_where_needed() {
     for format in forward_auth().formats().iter().map(|format| format.name) {
-        for note in Case::wiki().with(|connection| forward_auth().notes(connection, format)) {
+        for note in ProxyTestApp::wiki().with_connected_app(|connection| forward_auth().notes(connection, format)) {
             assert!(recognize(&note).is_some_and(|found| found.is_current()), "{format}: {note}");
         }
-        let sends = |recipe| Case { recipe, ..Case::wiki() }.text(format).to_lowercase().contains("x-scheme");
+        let sends =
+            |recipe| ProxyTestApp { recipe, ..ProxyTestApp::wiki() }.text(format).to_lowercase().contains("x-scheme");
         // ingress-nginx always sends the header.
         assert_eq!((sends(None), sends(Some("calibre-web"))), (false, format != "ingress-nginx"), "{format}");
     }
@@ -153,14 +154,14 @@ fn every_format_has_translated_notes_and_sends_x_scheme_only_where_needed() {
 #[test]
 fn ingress_calls_the_charts_service_or_the_issuer_and_refuses_what_the_controller_would() {
     let pods = vec!["https://sso-0.sso-nodes.auth.svc:8443".to_owned()];
-    for (nodes, host) in [(pods, "sso.auth.svc.cluster.local"), (Case::wiki().nodes, "id.example.org")] {
-        let text = Case { nodes, ..Case::wiki() }.text("ingress-nginx");
+    for (nodes, host) in [(pods, "sso.auth.svc.cluster.local"), (ProxyTestApp::wiki().nodes, "id.example.org")] {
+        let text = ProxyTestApp { nodes, ..ProxyTestApp::wiki() }.text("ingress-nginx");
         assert!(text.contains(&format!("https://{host}:443/forward-auth/wiki/ingress/$host")), "{text}");
         assert!(text.contains("*.home.example") && !text.contains("<<"), "{text}");
     }
-    assert!(Case { id: "a b".into(), ..Case::wiki() }.files("ingress-nginx").is_err());
+    assert!(ProxyTestApp { id: "a b".into(), ..ProxyTestApp::wiki() }.files("ingress-nginx").is_err());
     for origin in ["http://plain.example", "https://192.0.2.1"] {
-        let mut case = Case::wiki();
+        let mut case = ProxyTestApp::wiki();
         case.client.origins.push(origin.into());
         assert!(case.files("ingress-nginx").is_err(), "{origin}");
     }
@@ -187,7 +188,7 @@ fn every_printed_configuration_avoids_a_node_that_returns_503() {
     let proxy_of = |section: &str| section.split_whitespace().next().unwrap_or_default().to_lowercase();
     let examples: Vec<_> = examples.map(|section| (proxy_of(section), section.to_owned())).collect();
     assert!(examples.len() >= 5, "the manual's examples with several nodes were not found");
-    let recipes = FORMATS.map(|format| (format.to_owned(), Case::wiki().text(format)));
+    let recipes = FORMATS.map(|format| (format.to_owned(), ProxyTestApp::wiki().text(format)));
     for (proxy, text) in examples.into_iter().chain(recipes) {
         for directive in failover_directives(&proxy) {
             assert!(text.contains(directive), "{proxy} lacks {directive}:\n{text}");
@@ -198,26 +199,26 @@ fn every_printed_configuration_avoids_a_node_that_returns_503() {
 #[test]
 fn nodes_are_verified_as_their_scheme_and_ca_require() {
     for format in FORMATS {
-        let public = Case { ca: None, ..Case::wiki() }.text(format);
+        let public = ProxyTestApp { ca: None, ..ProxyTestApp::wiki() }.text(format);
         assert!(!public.contains("/etc/symbolon/ca.pem") && public.contains("id.example.org"), "{format}");
 
-        let mut case = Case { nodes: vec!["http://10.0.0.7:8080".into()], ..Case::wiki() };
+        let mut case = ProxyTestApp { nodes: vec!["http://10.0.0.7:8080".into()], ..ProxyTestApp::wiki() };
         let plain = case.text(format);
         assert!(plain.contains("10.0.0.7") && !plain.contains("ca.pem") && !plain.contains(CA), "{format}");
         case.nodes.push("https://10.0.0.8".into());
         let mixed = case.text(format);
         assert!(mixed.contains("10.0.0.8") && !mixed.contains("10.0.0.7"), "{format}");
 
-        let by_address = Case { issuer: "https://10.0.0.1:8443".into(), ..Case::wiki() };
+        let by_address = ProxyTestApp { issuer: "https://10.0.0.1:8443".into(), ..ProxyTestApp::wiki() };
         assert_eq!(by_address.files(format).is_err(), format == "nginx", "{format}");
     }
 }
 
 #[test]
 fn hostile_values_are_refused_when_stored_and_when_printed() {
-    for hostile in HOSTILE {
-        let changed = |change: fn(&mut Case, &str)| {
-            let mut case = Case::wiki();
+    for hostile in SPECIAL_CHARACTERS {
+        let changed = |change: fn(&mut ProxyTestApp, &str)| {
+            let mut case = ProxyTestApp::wiki();
             change(&mut case, hostile);
             case
         };
@@ -241,13 +242,13 @@ fn hostile_values_are_refused_when_stored_and_when_printed() {
 fn any_id_yields_distinct_names_and_no_further_syntax() {
     let plain = ["ab", "a-b", "a_b", "a.b", "AB", "../ab"].map(str::to_owned);
     let long = ["a".repeat(100), "a".repeat(101)];
-    let ids = plain.into_iter().chain(long).chain(HOSTILE.map(|text| format!("a{text}b")));
+    let ids = plain.into_iter().chain(long).chain(SPECIAL_CHARACTERS.map(|text| format!("a{text}b")));
     let syntax = |text: String| text.replace(|char: char| char.is_ascii_alphanumeric() || "-_.%".contains(char), "");
     let mut places = std::collections::BTreeSet::new();
     for id in ids {
-        let case = Case { id: id.clone(), ..Case::wiki() };
+        let case = ProxyTestApp { id: id.clone(), ..ProxyTestApp::wiki() };
         for format in FORMATS {
-            assert_eq!(syntax(case.text(format)), syntax(Case::wiki().text(format)), "{format}: {id:?}");
+            assert_eq!(syntax(case.text(format)), syntax(ProxyTestApp::wiki().text(format)), "{format}: {id:?}");
         }
         let place = case.files("nginx").expect("nginx").remove(0).place;
         assert!(!place.contains("..") && places.insert(place), "{id:?}");
@@ -256,7 +257,7 @@ fn any_id_yields_distinct_names_and_no_further_syntax() {
 
 #[test]
 fn public_paths_and_upstreams_have_one_form_and_limits() {
-    let accepts = |public_paths: Vec<String>| Client { public_paths, ..Case::wiki().client }.check().is_ok();
+    let accepts = |public_paths: Vec<String>| Client { public_paths, ..ProxyTestApp::wiki().client }.check().is_ok();
     let of_length = |bytes: usize| vec![format!("/{}", "a".repeat(bytes - 1))];
     assert!(accepts(of_length(MAX_PUBLIC_PATH_BYTES)) && !accepts(of_length(MAX_PUBLIC_PATH_BYTES + 1)));
     assert!(accepts(vec!["/a".into(); MAX_PUBLIC_PATHS]) && !accepts(vec!["/a".into(); MAX_PUBLIC_PATHS + 1]));
@@ -269,7 +270,8 @@ fn public_paths_and_upstreams_have_one_form_and_limits() {
         assert!(!accepts(vec![path.into()]), "{path}");
     }
 
-    let accepts = |url: &str| Client { upstream_url: Some(url.into()), ..Case::wiki().client }.check().is_ok();
+    let accepts =
+        |url: &str| Client { upstream_url: Some(url.into()), ..ProxyTestApp::wiki().client }.check().is_ok();
     for url in ["http://app", "https://my_app.internal:8443/", "http://[::1]:80", "http://[::1]"] {
         assert!(accepts(url), "{url}");
     }
@@ -303,10 +305,10 @@ fn every_recipe_is_valid_translated_and_in_the_manual() {
             manual.lines().find(|line| line.starts_with("| `") && line.contains(&format!("`{name}`"))).expect(name);
         assert!(client.public_paths.iter().all(|path| row.contains(&format!("`{path}`"))), "{name}");
 
-        let without = Case { client, ..Case::wiki() };
-        let case = Case { recipe: Some(name), ..without.clone() };
+        let without = ProxyTestApp { client, ..ProxyTestApp::wiki() };
+        let case = ProxyTestApp { recipe: Some(name), ..without.clone() };
         assert!(case.files("caddy").expect(name).len() > without.files("caddy").expect(name).len(), "{name}");
-        let notes = case.with(|connection| forward_auth().notes(connection, "envoy"));
+        let notes = case.with_connected_app(|connection| forward_auth().notes(connection, "envoy"));
         for sentence in notes.iter().map(String::as_str).chain([recipe.about]) {
             assert!(recognize(sentence).is_some_and(|found| found.is_current()), "{name}: {sentence}");
         }

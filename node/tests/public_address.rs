@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{self, TestNode, at, directory, free_address, settings, symbolon};
+use crate::common::{self, TestNode, free_address, init_node_dir, path_in, settings, symbolon};
 
 /// The text of an element with commands, as a browser copies it.
 fn commands(page: &str) -> String {
@@ -16,8 +16,8 @@ fn commands(page: &str) -> String {
 #[tokio::test]
 async fn the_commands_change_the_file_of_a_node() {
     for line in ["issuer = \"https://id.example\"\n", ""] {
-        let dir = directory();
-        let config = at(dir.path(), "node/symbolon.toml");
+        let dir = init_node_dir();
+        let config = path_in(dir.path(), "node/symbolon.toml");
         let text = std::fs::read_to_string(&config).expect("init wrote it");
         std::fs::write(&config, text.replace("[cluster]\n", &format!("[cluster]\n{line}"))).expect("our directory");
         let address = ("SYMBOLON_HTTP__ADDRESS", ISSUER);
@@ -40,21 +40,21 @@ async fn the_commands_change_the_file_of_a_node() {
 }
 
 #[tokio::test]
-async fn each_node_says_where_its_address_is_set() {
+async fn each_node_reports_where_its_address_is_configured() {
     let world = |issuer: &'static str| async move {
         let listen = free_address().to_string();
         let settings =
             [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__LISTEN", &*listen), ("SYMBOLON_ISSUER", issuer)];
-        let world = TestNode::start_in(directory(), &settings).await;
+        let world = TestNode::start_in(init_node_dir(), &settings).await;
         world.login("alice", "alice123").await.expect(200);
         world
     };
     let (one, other) = (world(ISSUER).await, world("https://former.example").await);
-    one.pin(&other).await;
-    other.pin(&one).await;
+    one.pin_peer(&other).await;
+    other.pin_peer(&one).await;
     let mut alice = Browser::new(&one);
     alice.password("alice").await;
-    let told = async {
+    let polling = async {
         loop {
             let page = html(&alice.get("/ui/advanced/address?new=https://login.example.org/a").await.expect(200));
             if page.contains("https://former.example") {
@@ -63,7 +63,7 @@ async fn each_node_says_where_its_address_is_set() {
             tokio::time::sleep(std::time::Duration::from_millis(100)).await;
         }
     };
-    let page = tokio::time::timeout(common::TEST_TIMEOUT, told).await.expect("the other node tells");
+    let page = tokio::time::timeout(common::TEST_TIMEOUT, polling).await.expect("the other node tells");
     assert!(page.contains("The nodes have different issuer URLs"), "{page}");
     assert_eq!(page.matches("Environment variable SYMBOLON_ISSUER").count(), 2, "{page}");
     assert_eq!(commands(&page), "SYMBOLON_ISSUER=https://login.example.org/a");

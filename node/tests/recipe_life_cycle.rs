@@ -1,4 +1,5 @@
-//! Recipes cover the life cycle: who is admitted, how a role is lost, and where signing in starts and signing out ends.
+//! Tests that the built-in app recipes cover more than sign-in: access restrictions, the removal of roles, and the
+//! URLs for starting a sign-in and returning from a sign-out.
 
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use symbolon_server::recipes::{
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, directory};
+use crate::common::{TestNode, init_node_dir};
 
 const HTTPS: &str = "https://app.example";
 const HTTP: &str = "http://app.example:8080";
@@ -49,7 +50,7 @@ fn settings(name: &str, address: &str) -> String {
 }
 
 /// A field of the app's first client.
-fn registered(name: &str, field: &str) -> Value {
+fn client_field(name: &str, field: &str) -> Value {
     let clients = registrations(recipe(name), &[HTTPS.to_owned()], &values_at(name, HTTPS)).expect("clients");
     clients[0].1.get(field).cloned().unwrap_or_default()
 }
@@ -139,7 +140,7 @@ fn the_page_after_sign_out_is_registered() {
         ("wiki-js", "/", Some("post_logout_redirect_uri=")),
         ("jenkins", "/OicLogout", Some("postLogoutRedirectUrl: ")),
     ] {
-        let (uri, uris) = (format!("{HTTPS}{path}"), registered(name, "post_logout_redirect_uris"));
+        let (uri, uris) = (format!("{HTTPS}{path}"), client_field(name, "post_logout_redirect_uris"));
         assert!(uris.as_array().is_some_and(|uris| uris.contains(&json!(uri))), "{name}: {uris}");
         assert!(setting.is_none_or(|setting| settings(name, HTTPS).contains(&format!("{setting}{uri}\n"))), "{name}");
     }
@@ -158,7 +159,7 @@ fn start_urls_are_pages_that_accept_get() {
 fn apps_that_overwrite_groups_receive_all_groups_and_share_a_warning() {
     let warning = &recipe("paperless").limits[1];
     for name in ["bookstack", "homarr", "nextcloud", "paperless", "proxmox", "sonarqube", "wiki-js"] {
-        assert_eq!(registered(name, "token_groups"), json!(["*"]), "{name}");
+        assert_eq!(client_field(name, "token_groups"), json!(["*"]), "{name}");
         assert!(recipe(name).limits.contains(warning), "{name}");
     }
 }
@@ -251,9 +252,9 @@ fn app_add_names_users_whose_address_is_not_verified() {
 }
 
 /// A node whose pages browsers find at [`ISSUER`], with an API session of an administrator.
-async fn world() -> TestNode {
+async fn start_node() -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(directory(), &options).await;
+    let world = TestNode::start_in(init_node_dir(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world
 }
@@ -266,7 +267,7 @@ async fn signed_in<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
 
 #[tokio::test]
 async fn console_limits_access_to_the_roles_unless_a_rule_is_given_or_inherited() {
-    let world = world().await;
+    let world = start_node().await;
     let mut alice = signed_in(&world, "alice").await;
     let default = json!(["homebox-users"]);
     for (typed, rule, is_inherited) in [
@@ -305,23 +306,23 @@ async fn userinfo(browser: &mut Browser<'_>, id: &str, query: &str) -> Option<Va
     let (code, secret) = (code.split('&').next()?, secret["client_secret"].as_str().expect("a secret"));
     let form =
         format!("grant_type=authorization_code&code={code}&{client}&code_verifier={VERIFIER}&client_secret={secret}");
-    let mut response = world.form("/token", None, &form).await;
+    let mut response = world.post_form("/token", None, &form).await;
     // The node creates its first RSA key in the background, once a client needs one.
     for _ in 0..600 {
         if response.status != 503 {
             break;
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
-        response = world.form("/token", None, &form).await;
+        response = world.post_form("/token", None, &form).await;
     }
     let tokens = response.expect(200).json();
     let bearer = format!("Bearer {}", tokens["access_token"].as_str().expect("a token"));
-    Some(world.form("/userinfo", Some(&bearer), "").await.expect(200).json())
+    Some(world.post_form("/userinfo", Some(&bearer), "").await.expect(200).json())
 }
 
 #[tokio::test]
 async fn immich_receives_a_role_at_every_sign_in_that_is_admitted() {
-    let world = world().await;
+    let world = start_node().await;
     // The users' group sorts first, and so would decide a single-valued claim.
     let form = [("recipe", "immich"), ("address", HTTPS), ("chosen-admin", "it"), ("chosen-user", "family")];
     signed_in(&world, "alice").await.post("/ui/apps/new", &form).await.expect(200);
@@ -340,7 +341,7 @@ async fn immich_receives_a_role_at_every_sign_in_that_is_admitted() {
 
 #[tokio::test]
 async fn wiki_js_receives_groups_without_the_groups_scope() {
-    let world = world().await;
+    let world = start_node().await;
     let mut alice = signed_in(&world, "alice").await;
     alice.post("/ui/apps/new", &[("recipe", "wiki-js"), ("address", HTTPS), ("chosen-key", "k")]).await.expect(200);
     let text = settings("wiki-js", HTTPS);

@@ -1,4 +1,5 @@
-//! Every recipe parses, can be filled in, and registers an app that a command can connect.
+//! Tests the built-in recipes, which describe how to connect particular apps. Each must parse, render its settings,
+//! and register its app from the command line.
 
 use std::collections::BTreeMap;
 
@@ -59,10 +60,14 @@ fn each_recipe_is_without_mistakes_and_can_be_filled_in() {
     assert_eq!(all().count(), count, "all of them are in the program");
     for (name, recipe) in all() {
         let values = values(&recipe);
-        let ways = recipe.config_methods().into_iter().map(|way| Some(way.to_owned())).chain([None]);
-        for way in ways {
-            let filling =
-                RenderContext { values: values.clone(), way, has_private_ca: true, ..RenderContext::default() };
+        let methods = recipe.config_methods().into_iter().map(|method| Some(method.to_owned())).chain([None]);
+        for method in methods {
+            let filling = RenderContext {
+                values: values.clone(),
+                way: method,
+                has_private_ca: true,
+                ..RenderContext::default()
+            };
             let filled = recipe.settings(&filling).unwrap_or_else(|problem| panic!("{name}: {problem}"));
             let is_whole = filled.iter().all(|filled| !filled.text.contains("<<") && !filled.place.contains("<<"));
             assert!(is_whole && !filled.is_empty(), "{name}: {filled:?}");
@@ -77,17 +82,18 @@ fn each_recipe_is_without_mistakes_and_can_be_filled_in() {
 fn private_ca_instructions_appear_in_every_format_before_they_are_needed() {
     for (name, recipe) in all() {
         let values = values(&recipe);
-        let filled = |way: Option<&str>, has_private_ca| {
-            let way = way.map(str::to_owned);
-            let filling = RenderContext { values: values.clone(), way, has_private_ca, ..RenderContext::default() };
+        let filled = |method: Option<&str>, has_private_ca| {
+            let method = method.map(str::to_owned);
+            let filling =
+                RenderContext { values: values.clone(), way: method, has_private_ca, ..RenderContext::default() };
             recipe.settings(&filling).expect("each value has a name")
         };
         if !recipe.setting.iter().any(|setting| setting.when == SettingCondition::PrivateCa) {
             continue;
         }
-        for way in recipe.config_methods().into_iter().map(Some).chain([None]) {
-            let (public, private) = (filled(way, false), filled(way, true));
-            assert!(private.len() > public.len(), "{name} as {way:?} leaves the authority out");
+        for method in recipe.config_methods().into_iter().map(Some).chain([None]) {
+            let (public, private) = (filled(method, false), filled(method, true));
+            assert!(private.len() > public.len(), "{name} as {method:?} leaves the authority out");
             let is_late = |at: usize| {
                 let is_of_authority = !public.contains(&private[at]) && !private[at].text.contains("value-of-ca");
                 is_of_authority && private[..at].iter().any(|one| one.syntax == Syntax::Sh && public.contains(one))
@@ -96,10 +102,13 @@ fn private_ca_instructions_appear_in_every_format_before_they_are_needed() {
             let late = (0..private.len()).filter(|at| matches!(private[*at].syntax, Syntax::Sh | Syntax::Env));
             assert!(
                 !late.into_iter().any(is_late),
-                "{name} as {way:?}: a command runs before it knows the authority"
+                "{name} as {method:?}: a command runs before it knows the authority"
             );
             let all: String = private.iter().map(|one| format!("{}\n", one.text)).collect();
-            assert!(all.matches("environment:\n").count() <= 1, "{name} as {way:?}: a service has one environment");
+            assert!(
+                all.matches("environment:\n").count() <= 1,
+                "{name} as {method:?}: a service has one environment"
+            );
             let replaces = ["REQUESTS_CA_BUNDLE", "SSL_CERT_FILE"].iter().any(|variable| all.contains(variable));
             let is_whole = all.contains("cat /etc/ssl/certs/ca-certificates.crt ca.pem");
             assert!(!replaces || is_whole, "{name}: the public authorities are lost");
@@ -175,8 +184,8 @@ fn values_are_quoted_for_their_syntax() {
 #[test]
 fn an_app_is_connected_by_one_command() {
     let node = SingleNode::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
-    let said = node.run_failing(&["app", "add", "grafana"]);
-    assert!(said.contains("symbolon app add grafana https://"), "{said}");
+    let message = node.run_failing(&["app", "add", "grafana"]);
+    assert!(message.contains("symbolon app add grafana https://"), "{message}");
     let added = node.run_json(&["app", "add", "grafana", "grafana.example.org/", "admin=it"], "");
     let secret = added["client_secret"].as_str().expect("it is shown this once");
     assert_eq!(added["start"], "https://grafana.example.org/login/generic_oauth");
@@ -206,8 +215,8 @@ fn an_app_is_connected_by_one_command() {
 
     assert!(node.run_failing(&["app", "add", "wiki", "https://wiki.example.org"]).contains("no recipe"));
     let wiki = node.run(&["app", "add", "wiki", "https://wiki.example.org/callback"], "");
-    let said = String::from_utf8_lossy(&wiki.stdout);
-    assert!(wiki.status.success() && said.contains("/.well-known/openid-configuration"), "{said}");
+    let message = String::from_utf8_lossy(&wiki.stdout);
+    assert!(wiki.status.success() && message.contains("/.well-known/openid-configuration"), "{message}");
     let profile = node.run_json(&["app", "show", "wiki"], "");
     assert_eq!(
         (&profile["id_token_signed_response_alg"], &profile["pkce_optional"]),
@@ -218,8 +227,8 @@ fn an_app_is_connected_by_one_command() {
 #[test]
 fn settings_of_an_app_without_a_recipe_are_those_that_it_can_use() {
     let node = SingleNode::start("");
-    let labels = |told: &serde_json::Value| {
-        let fields = told["settings"][0]["fields"].as_array().cloned().unwrap_or_default();
+    let labels = |output: &serde_json::Value| {
+        let fields = output["settings"][0]["fields"].as_array().cloned().unwrap_or_default();
         fields.into_iter().map(|field| (field[0].clone(), field[1].clone())).collect::<Vec<_>>()
     };
     let (login, scopes) = (json!("Authorization"), json!("Scopes"));
@@ -254,19 +263,20 @@ fn settings_match_the_location_of_the_server() {
         ("memos", "127.0.0.1:5230", false),
     ] {
         let added = node.run(&["app", "add", name, address], "");
-        let said = String::from_utf8_lossy(&added.stderr);
-        assert!(added.status.success() && said.contains(warning) == is_elsewhere, "{address}: {said}");
+        let message = String::from_utf8_lossy(&added.stderr);
+        assert!(added.status.success() && message.contains(warning) == is_elsewhere, "{address}: {message}");
     }
     let back = json!(["https://reader.example.org/News/oauth2/oidc/callback"]);
     assert_eq!(node.run_json(&["app", "show", "miniflux"], "")["redirect_uris"], back);
 
-    let key = |told: &serde_json::Value| {
-        let texts = told["settings"].as_array().into_iter().flatten().filter_map(|setting| setting["text"].as_str());
+    let key = |output: &serde_json::Value| {
+        let texts =
+            output["settings"].as_array().into_iter().flatten().filter_map(|setting| setting["text"].as_str());
         let mut keys = texts.filter_map(|text| text.trim().strip_prefix("JUPYTERHUB_CRYPT_KEY="));
         keys.next().expect("it has a key").to_owned()
     };
-    let drawn = key(&node.run_json(&["app", "add", "jupyterhub", "https://hub.example.org"], ""));
-    assert!(drawn.len() == 64 && drawn[..32] != drawn[32..], "{drawn}");
+    let generated = key(&node.run_json(&["app", "add", "jupyterhub", "https://hub.example.org"], ""));
+    assert!(generated.len() == 64 && generated[..32] != generated[32..], "{generated}");
     assert_eq!(key(&node.run_json(&["app", "settings", "jupyterhub"], "")), "THE_RANDOM_KEY");
 
     node.run_json(&["client", "add", "The shop", "redirect_uris=https://shop.example/cb"], "");
@@ -281,22 +291,22 @@ fn ca_counts_as_private_only_if_apps_see_its_certificates() {
     let node = SingleNode::start("");
     node.run_json(&["app", "add", "miniflux", "https://reader.example.org"], "");
     let knows = |config: &str| {
-        let told = common::symbolon(&["--config", config, "--json", "app", "settings", "miniflux"]);
-        assert!(told.status.success(), "{}", String::from_utf8_lossy(&told.stderr));
-        String::from_utf8_lossy(&told.stdout).contains("SSL_CERT_DIR")
+        let output = common::symbolon(&["--config", config, "--json", "app", "settings", "miniflux"]);
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8_lossy(&output.stdout).contains("SSL_CERT_DIR")
     };
     assert!(knows(&node.config()), "init made it");
 
     let text = std::fs::read_to_string(node.config()).expect("init wrote it");
-    let behind = common::at(node.dir.path(), "solo/behind.toml");
+    let behind = common::path_in(node.dir.path(), "solo/behind.toml");
     let proxied = text.replace("[http]\n", "[http]\nproxies = [\"127.0.0.2\"]\n");
     std::fs::write(&behind, proxied).expect("it can be written");
     assert!(!knows(&behind), "apps see the certificate of the proxy");
 
-    let other = common::at(node.dir.path(), "other");
+    let other = common::path_in(node.dir.path(), "other");
     assert!(common::symbolon(&["init", &other]).status.success());
-    let ca = common::at(node.dir.path(), "solo/tls/ca.pem");
-    std::fs::copy(common::at(node.dir.path(), "other/tls/ca.pem"), ca).expect("both are there");
+    let ca = common::path_in(node.dir.path(), "solo/tls/ca.pem");
+    std::fs::copy(common::path_in(node.dir.path(), "other/tls/ca.pem"), ca).expect("both are there");
     assert!(!knows(&node.config()), "another authority signed the certificate");
 }
 

@@ -1,5 +1,5 @@
-//! A node's recording is a file of bounded size that only its owner can read. Errors in writing it never affect the
-//! node.
+//! Tests the recording, a file in which a node logs its replication events. Its size is bounded, only its owner can
+//! read it, and write errors never affect the node.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -15,19 +15,19 @@ use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Observer;
 use symbolon_server::storage::recording::Recording;
 
-use crate::common::{TestNode, WriteGate, directory};
+use crate::common::{TestNode, WriteGate, init_node_dir};
 
 /// More lines than the queue to the disk can hold.
 const OVERFLOW_LINES: usize = 20_000;
 
 async fn recording_node(file: &str) -> TestNode {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_RECORD__FILE", file)];
-    let world = TestNode::spawn(directory(), &environment, WriteGate::default()).await;
-    world.ready().await;
+    let world = TestNode::spawn(init_node_dir(), &environment, WriteGate::default()).await;
+    world.wait_until_ready().await;
     world
 }
 
-fn lines(path: &Path) -> Vec<RecordingLine> {
+fn read_recording(path: &Path) -> Vec<RecordingLine> {
     let text: &'static str = std::fs::read_to_string(path).expect("it was written").leak();
     let lines = text.lines().filter(|line| !line.is_empty());
     lines.map(|line| serde_json::from_str(line).expect("a line")).collect()
@@ -39,20 +39,23 @@ async fn recording_contains_the_lifecycle_but_no_secrets() {
     let path = world.dir.path().join("node/record");
     let cookie = world.login("alice", "alice123").await.expect(200).header("set-cookie").to_owned();
     world.login("hunter2", "hunter2").await.expect(401);
-    let (id, secret) = world.client("client_secret_post").await;
+    let (id, secret) = world.create_client("client_secret_post").await;
     let form = format!("grant_type=client_credentials&client_id={id}&client_secret={secret}");
-    let token = world.form("/token", None, &form).await.expect(200).json();
+    let token = world.post_form("/token", None, &form).await.expect(200).json();
     let dir = world.stop().await;
     let mode = std::fs::metadata(&path).expect("it is there").permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
-    let told = lines(&path);
+    let recorded = read_recording(&path);
     assert!(
-        matches!(&told[0].what, RecordedEvent::Recording(head) if head.name == "node" && !head.goes_on),
-        "{told:?}"
+        matches!(&recorded[0].what, RecordedEvent::Recording(head) if head.name == "node" && !head.goes_on),
+        "{recorded:?}"
     );
-    assert!(told.iter().any(|line| matches!(&line.what, RecordedEvent::Fact(Fact::Changed { .. }))), "{told:?}");
-    assert!(told.iter().any(|line| matches!(&line.what, RecordedEvent::Digest(_))), "{told:?}");
-    assert_eq!(told.last().map(|line| &line.what), Some(&RecordedEvent::Stopped));
+    assert!(
+        recorded.iter().any(|line| matches!(&line.what, RecordedEvent::Fact(Fact::Changed { .. }))),
+        "{recorded:?}"
+    );
+    assert!(recorded.iter().any(|line| matches!(&line.what, RecordedEvent::Digest(_))), "{recorded:?}");
+    assert_eq!(recorded.last().map(|line| &line.what), Some(&RecordedEvent::Stopped));
     let text = std::fs::read_to_string(&path).expect("text");
     let value = cookie.split(['=', ';']).nth(1).expect("a cookie has a value");
     for secret in ["alice", "hunter2", "127.0.0.1", value, &id, &secret, token["access_token"].as_str().expect("one")]
@@ -75,9 +78,9 @@ async fn recording_rotates_between_two_bounded_files() {
     recording.end().await;
     let bytes = [&path, &former].map(|path| std::fs::metadata(path).expect("both are there").len());
     assert!(bytes.iter().sum::<u64>() <= 40_000 && bytes[1] > 19_000, "{bytes:?}");
-    let (before, after) = (lines(&former), lines(&path));
-    for told in [&before, &after] {
-        assert!(matches!(&told[0].what, RecordedEvent::Recording(head) if head.goes_on), "{:?}", told[0]);
+    let (before, after) = (read_recording(&former), read_recording(&path));
+    for recorded in [&before, &after] {
+        assert!(matches!(&recorded[0].what, RecordedEvent::Recording(head) if head.goes_on), "{:?}", recorded[0]);
     }
     let dropped = before.iter().chain(&after).filter_map(|line| match line.what {
         RecordedEvent::Fact(Fact::Dropped { cells }) => Some(cells),
@@ -109,7 +112,7 @@ async fn changes_of_plain_collections_are_recorded_under_their_own_names() {
         });
     }
     recording.end().await;
-    let recorded = lines(&path).into_iter().filter_map(|line| match line.what {
+    let recorded = read_recording(&path).into_iter().filter_map(|line| match line.what {
         RecordedEvent::Fact(Fact::Changed { request, .. }) => Some(request),
         _ => None,
     });
@@ -128,7 +131,7 @@ async fn unauthenticated_clients_cannot_fill_the_recording() {
     }
     recording.noted(&Fact::Rejected { from: Some(NodeId([7; 16])), reason });
     recording.end().await;
-    assert!((3..10).contains(&lines(&path).len()), "a line a second, one of the peer, and the last one");
+    assert!((3..10).contains(&read_recording(&path).len()), "a line a second, one of the peer, and the last one");
 }
 
 #[tokio::test]

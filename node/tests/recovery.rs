@@ -10,23 +10,30 @@ use symbolon_server::net::client::{Client, NodeResponse};
 use tempfile::TempDir;
 
 use crate::common::output::test_output;
-use crate::common::trio::{eventually, with_input};
-use crate::common::{Process, at, directory, free_address, symbolon};
+use crate::common::trio::{eventually, run_with_input};
+use crate::common::{ChildGuard, free_address, init_node_dir, path_in, symbolon};
 
 /// A node in a directory of its own, with the users `alice` and `bob` in its users file.
 struct Member {
     home: PathBuf,
     origin: String,
     ca: PathBuf,
-    process: Option<Process>,
+    process: Option<ChildGuard>,
 }
 
 impl Member {
     /// A node made with `init --like`.
     fn joining(dir: &TempDir, name: &str) -> Member {
         let listen = free_address().to_string();
-        let made = symbolon(&["init", &at(dir.path(), name), "--listen", &listen, "--like", &at(dir.path(), "node")]);
-        assert!(made.status.success(), "{made:?}");
+        let output = symbolon(&[
+            "init",
+            &path_in(dir.path(), name),
+            "--listen",
+            &listen,
+            "--like",
+            &path_in(dir.path(), "node"),
+        ]);
+        assert!(output.status.success(), "{output:?}");
         let (home, ca) = (dir.path().join(name), dir.path().join("node/tls/ca.pem"));
         Member { home, origin: format!("https://{listen}"), ca, process: None }
     }
@@ -42,14 +49,15 @@ impl Member {
     fn serve(&mut self) {
         self.process = None;
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        command.args(["serve", "--config", &at(&self.home, "symbolon.toml")]);
-        self.process = Some(Process(command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("it runs")));
+        command.args(["serve", "--config", &path_in(&self.home, "symbolon.toml")]);
+        self.process =
+            Some(ChildGuard(command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("it runs")));
         eventually("the node answers", || self.run(&["user", "list"]).is_some());
     }
 
     /// The JSON output of a command, if it succeeds.
     fn run(&self, arguments: &[&str]) -> Option<Value> {
-        let output = symbolon(&[&["--config", &at(&self.home, "symbolon.toml"), "--json"], arguments].concat());
+        let output = symbolon(&[&["--config", &path_in(&self.home, "symbolon.toml"), "--json"], arguments].concat());
         output.status.success().then(|| serde_json::from_slice(&output.stdout).unwrap_or_default())
     }
 
@@ -84,12 +92,15 @@ impl Member {
 
 fn bootstrap(one: &Member, other: &Member) -> std::process::Output {
     let ca = one.ca.display().to_string();
-    with_input(&["cluster", "bootstrap", "--user", "alice", "--ca", &ca, &one.origin, &other.origin], "alice123\n")
+    run_with_input(
+        &["cluster", "bootstrap", "--user", "alice", "--ca", &ca, &one.origin, &other.origin],
+        "alice123\n",
+    )
 }
 
 #[test]
 fn lone_node_with_lost_database_needs_acceptance_and_does_not_reimport() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut node = Member::first(&dir);
     node.serve();
     assert_eq!(node.run(&["node", "accept-database"]), None, "an intact database cannot be accepted");
@@ -97,10 +108,10 @@ fn lone_node_with_lost_database_needs_acceptance_and_does_not_reimport() {
     fs::remove_dir_all(node.home.join("data")).expect("the node has served");
     node.serve();
     node.assert_unconfirmed();
-    let (files, exported) = (at(dir.path(), "files"), at(dir.path(), "exported"));
+    let (files, exported) = (path_in(dir.path(), "files"), path_in(dir.path(), "exported"));
     fs::create_dir(&files).expect("our directory");
-    fs::write(at(dir.path(), "files/main.toml"), "name = 'main'\n[groups.staff]").expect("our file");
-    let csv = at(dir.path(), "users.csv");
+    fs::write(path_in(dir.path(), "files/main.toml"), "name = 'main'\n[groups.staff]").expect("our file");
+    let csv = path_in(dir.path(), "users.csv");
     fs::write(&csv, "username\nada\n").expect("our file");
     let commands: [&[&str]; 3] =
         [&["apply", &files, "--yes"], &["export", &exported], &["import", "csv", &csv, "--yes"]];
@@ -113,17 +124,17 @@ fn lone_node_with_lost_database_needs_acceptance_and_does_not_reimport() {
 
     node.process = None;
     fs::write(node.home.join("identity.imports"), "damaged").expect("our file");
-    let refused = symbolon(&["serve", "--config", &at(&node.home, "symbolon.toml")]);
+    let refused = symbolon(&["serve", "--config", &path_in(&node.home, "symbolon.toml")]);
     assert!(String::from_utf8_lossy(&refused.stderr).contains("identity.imports"), "{refused:?}");
 }
 
 #[test]
 fn backup_of_unconfirmed_database_replaces_no_earlier_backup() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut node = Member::first(&dir);
-    let config = at(&node.home, "symbolon.toml");
+    let config = path_in(&node.home, "symbolon.toml");
     let back_up = |file: &str| symbolon(&["--config", &config, "backup", file, "--without-identity", "--force"]);
-    let nightly = at(dir.path(), "nightly.tar");
+    let nightly = path_in(dir.path(), "nightly.tar");
     node.serve();
     node.wait_until_ready();
     assert!(back_up(&nightly).status.success());
@@ -132,14 +143,14 @@ fn backup_of_unconfirmed_database_replaces_no_earlier_backup() {
     node.process = None;
     fs::remove_dir_all(node.home.join("data")).expect("the node has served");
     node.serve();
-    let other = at(dir.path(), "other.tar");
+    let other = path_in(dir.path(), "other.tar");
     eventually("a backup under a new name succeeds with a warning", || {
         fs::remove_file(&other).unwrap_or_default();
-        let made = back_up(&other);
-        made.status.success() && String::from_utf8_lossy(&made.stderr).contains("unconfirmed")
+        let output = back_up(&other);
+        output.status.success() && String::from_utf8_lossy(&output.stderr).contains("unconfirmed")
     });
     assert!(!back_up(&nightly).status.success(), "the database was lost");
-    let invited = symbolon(&["--config", &at(&node.home, "symbolon.toml"), "node", "invite"]);
+    let invited = symbolon(&["--config", &path_in(&node.home, "symbolon.toml"), "node", "invite"]);
     assert!(String::from_utf8_lossy(&invited.stderr).contains("unconfirmed"), "{invited:?}");
 
     node.process = None;
@@ -153,16 +164,16 @@ fn backup_of_unconfirmed_database_replaces_no_earlier_backup() {
 
 #[test]
 fn restore_without_known_peers_warns_only_on_a_new_machine() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut node = Member::first(&dir);
     node.serve();
     node.wait_until_ready();
-    let (config, backup) = (at(&node.home, "symbolon.toml"), at(dir.path(), "full.tar"));
+    let (config, backup) = (path_in(&node.home, "symbolon.toml"), path_in(dir.path(), "full.tar"));
     let passphrase = "a long enough passphrase\n";
-    assert!(with_input(&["--config", &config, "backup", &backup], passphrase).status.success());
+    assert!(run_with_input(&["--config", &config, "backup", &backup], passphrase).status.success());
     node.process = None;
     let warns = || {
-        let restored = with_input(&["restore", &backup, &at(dir.path(), "node"), "--force"], passphrase);
+        let restored = run_with_input(&["restore", &backup, &path_in(dir.path(), "node"), "--force"], passphrase);
         assert!(restored.status.success(), "{restored:?}");
         String::from_utf8_lossy(&restored.stdout).contains("If other nodes joined")
     };
@@ -173,7 +184,7 @@ fn restore_without_known_peers_warns_only_on_a_new_machine() {
 
 #[test]
 fn restore_without_the_peers_file_waits_for_all_peers_or_a_named_one() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut one = Member::first(&dir);
     one.serve();
     let [mut two, mut three] = ["n2", "n3"].map(|name| Member::joining(&dir, name));
@@ -183,7 +194,7 @@ fn restore_without_the_peers_file_waits_for_all_peers_or_a_named_one() {
         let joined = bootstrap(&one, other);
         assert!(joined.status.success(), "{joined:?}");
     }
-    let backup = at(dir.path(), "n1.tar");
+    let backup = path_in(dir.path(), "n1.tar");
     one.run(&["backup", &backup, "--without-identity"]).expect("the backup is written");
     (one.process, three.process) = (None, None);
     let peers = one.home.join("identity.peers");
@@ -205,7 +216,7 @@ fn restore_without_the_peers_file_waits_for_all_peers_or_a_named_one() {
 
 #[test]
 fn like_node_revives_no_deleted_user_and_its_restore_waits_for_the_peer() {
-    let dir = directory();
+    let dir = init_node_dir();
     let mut one = Member::first(&dir);
     one.serve();
     one.run(&["user", "delete", "bob"]).expect("bob was imported");
@@ -222,7 +233,7 @@ fn like_node_revives_no_deleted_user_and_its_restore_waits_for_the_peer() {
     assert!(joined.status.success(), "{joined:?}");
     assert!([&one, &two].iter().all(|node| node.run(&["user", "show", "bob"]).is_none()));
 
-    let backup = at(dir.path(), "n2.tar");
+    let backup = path_in(dir.path(), "n2.tar");
     two.run(&["backup", &backup, "--without-identity"]).expect("the backup is written");
     one.run(&["user", "disable", "alice"]).expect("alice exists");
     (one.process, two.process) = (None, None);
@@ -236,7 +247,7 @@ fn like_node_revives_no_deleted_user_and_its_restore_waits_for_the_peer() {
 
 #[test]
 fn bootstrap_of_like_nodes_alone_fails_until_one_is_accepted() {
-    let dir = directory();
+    let dir = init_node_dir();
     let [mut one, mut two] = ["n1", "n2"].map(|name| Member::joining(&dir, name));
     one.serve();
     two.serve();

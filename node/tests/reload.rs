@@ -21,14 +21,14 @@ use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use crate::common::{Process, TEST_TIMEOUT, at, directory, free_address, symbolon, terminal};
+use crate::common::{ChildGuard, TEST_TIMEOUT, free_address, init_node_dir, open_pty, path_in, symbolon};
 
 /// A node in a process of its own, with its log in a file.
 struct NodeProcess {
     dir: TempDir,
     home: PathBuf,
     address: SocketAddr,
-    process: Process,
+    process: ChildGuard,
 }
 
 /// One open connection to a node.
@@ -44,7 +44,7 @@ impl NodeProcess {
 
     /// A node that logs to this terminal, or to its file.
     async fn start_with(terminal: Option<OwnedFd>) -> NodeProcess {
-        let (dir, address) = (directory(), free_address());
+        let (dir, address) = (init_node_dir(), free_address());
         let home = dir.path().join("node");
         let config = home.join("symbolon.toml");
         let text = fs::read_to_string(&config).expect("init made it").replace("127.0.0.1:0", &address.to_string());
@@ -53,15 +53,17 @@ impl NodeProcess {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.arg("serve").arg("--config").arg(config).stdout(Stdio::null());
         command.stderr(terminal.map_or_else(|| log.into(), Stdio::from));
-        let process = Process(command.spawn().expect("the binary runs"));
+        let process = ChildGuard(command.spawn().expect("the binary runs"));
         let served = NodeProcess { dir, home, address, process };
         served
-            .until("it is ready", async |served| served.get("/readyz").await.is_some_and(|(status, _)| status == 200))
+            .wait_until("it is ready", async |served| {
+                served.get("/readyz").await.is_some_and(|(status, _)| status == 200)
+            })
             .await;
         served
     }
 
-    fn edit(&self, change: impl FnOnce(String) -> String) {
+    fn edit_config(&self, change: impl FnOnce(String) -> String) {
         let path = self.home.join("symbolon.toml");
         fs::write(&path, change(fs::read_to_string(&path).expect("our file"))).expect("our directory");
     }
@@ -87,9 +89,9 @@ impl NodeProcess {
         self.connect().await?.get(path).await
     }
 
-    async fn until(&self, what: &str, holds: impl AsyncFn(&NodeProcess) -> bool) {
+    async fn wait_until(&self, what: &str, condition: impl AsyncFn(&NodeProcess) -> bool) {
         let wait = async {
-            while !holds(self).await {
+            while !condition(self).await {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
         };
@@ -98,8 +100,8 @@ impl NodeProcess {
         }
     }
 
-    async fn until_it_logs(&self, text: &str) {
-        self.until(text, async |served| served.log().contains(text)).await;
+    async fn wait_for_log(&self, text: &str) {
+        self.wait_until(text, async |served| served.log().contains(text)).await;
     }
 
     fn log(&self) -> String {
@@ -125,13 +127,13 @@ async fn reload_applies_new_files_and_keeps_open_connections() {
     let mut old = served.connect().await.expect("it serves");
     assert_eq!(old.get("/jwks").await, Some((200, "public, max-age=60".to_owned())));
 
-    let (home, spare) = (at(served.dir.path(), "node"), at(served.dir.path(), "spare"));
-    let made = symbolon(&["init", &spare, "--name", "spare", "--like", &home]);
-    assert!(made.status.success(), "{made:?}");
+    let (home, spare) = (path_in(served.dir.path(), "node"), path_in(served.dir.path(), "spare"));
+    let output = symbolon(&["init", &spare, "--name", "spare", "--like", &home]);
+    assert!(output.status.success(), "{output:?}");
     for file in ["tls/server.pem", "tls/server.key"] {
         fs::copy(format!("{spare}/{file}"), served.home.join(file)).expect("our directory");
     }
-    served.edit(|text| {
+    served.edit_config(|text| {
         let text =
             text.replace("name = \"node\"", "name = \"another\"").replace("name = \"n1\"", "name = \"another\"");
         text.replace("level = \"warn\"", "level = \"info\"") + "\n[tokens]\njwks_max_age_s = 7\n"
@@ -141,12 +143,12 @@ async fn reload_applies_new_files_and_keeps_open_connections() {
     let expected = CertificateDer::from_pem_file(served.home.join("tls/server.pem")).expect("our file");
     let shows_it =
         async |served: &NodeProcess| served.connect().await.is_some_and(|caller| caller.certificate == expected);
-    served.until("the new certificate is served", shows_it).await;
+    served.wait_until("the new certificate is served", shows_it).await;
     let tells_it =
         async |served: &NodeProcess| served.get("/jwks").await.is_some_and(|(_, cache)| cache.ends_with("=7"));
-    served.until("the new value counts", tells_it).await;
+    served.wait_until("the new value counts", tells_it).await;
     // This line is an `info`, so it shows that the log level changed too.
-    served.until_it_logs("configuration and certificates were reloaded").await;
+    served.wait_for_log("configuration and certificates were reloaded").await;
     assert!(served.log().contains("node.name"), "a value that stays as it was is named: {}", served.log());
 
     assert_ne!(old.certificate, expected);
@@ -164,34 +166,34 @@ async fn broken_files_change_nothing_and_are_named() {
     };
 
     let tokens = "\n[tokens]\njwks_max_age_s = 7\n";
-    served.edit(|text| text.replace("[gossip]\n", "[gossip]\nintervall_ms = 900\n") + tokens);
+    served.edit_config(|text| text.replace("[gossip]\n", "[gossip]\nintervall_ms = 900\n") + tokens);
     served.send_sighup();
-    served.until_it_logs("gossip.intervall_ms: unknown key; did you mean gossip.interval_ms?").await;
+    served.wait_for_log("gossip.intervall_ms: unknown key; did you mean gossip.interval_ms?").await;
     let text = fs::read_to_string(served.home.join("symbolon.toml")).expect("our file");
     let line = 1 + text.lines().position(|line| line.starts_with("intervall_ms")).expect("it was written");
     assert!(served.log().contains(&format!("symbolon.toml:{line}: gossip.intervall_ms")), "{}", served.log());
     works_as_before().await;
 
-    served.edit(|text| text.replace("intervall_ms = 900\n", ""));
+    served.edit_config(|text| text.replace("intervall_ms = 900\n", ""));
     fs::write(served.home.join("tls/server.pem"), "no certificate").expect("our directory");
     served.send_sighup();
-    served.until_it_logs("tls.cert: ").await;
+    served.wait_for_log("tls.cert: ").await;
     works_as_before().await;
 }
 
 #[tokio::test]
 async fn node_keeps_serving_after_its_terminal_closes() {
-    let (keyboard, screen) = terminal();
+    let (keyboard, screen) = open_pty();
     let served = NodeProcess::start_with(Some(screen)).await;
     drop(keyboard);
     for age in ["7", "8"] {
-        served.edit(|text| {
+        served.edit_config(|text| {
             let text = text.split("\n[tokens]\n").next().expect("the first part").replace("\"warn\"", "\"info\"");
             format!("{text}\n[tokens]\njwks_max_age_s = {age}\n")
         });
         served.send_sighup();
         let tells_it =
             async |served: &NodeProcess| served.get("/jwks").await.is_some_and(|(_, cache)| cache.ends_with(age));
-        served.until("the new value counts", tells_it).await;
+        served.wait_until("the new value counts", tells_it).await;
     }
 }

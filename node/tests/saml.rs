@@ -12,25 +12,25 @@ use symbolon_core::time::Wall;
 use x509_cert::Certificate;
 use x509_cert::der::{Decode, Encode};
 
-use crate::common::browser::{Browser, ISSUER, html, value};
-use crate::common::{FORM, TestNode, TestResponse, directory};
+use crate::common::browser::{Browser, ISSUER, form_value, html};
+use crate::common::{FORM_CONTENT_TYPE, TestNode, TestResponse, init_node_dir};
 use crate::saml_documents::{ENTITY_ID, authn_request, deflated, metadata};
 
-const APP: &str = "/api/admin/clients/crm";
-const LOGIN: &str = "/saml/crm/login";
+const APP_PATH: &str = "/api/admin/clients/crm";
+const LOGIN_PATH: &str = "/saml/crm/login";
 
 fn between<'a>(text: &'a str, before: &str, after: &str) -> &'a str {
     let (_, rest) = text.split_once(before).unwrap_or_else(|| panic!("{before} is missing: {text}"));
     rest.split_once(after).expect("it ends").0
 }
 
-fn sso(xml: &str, relay_state: &str) -> String {
+fn sso_url(xml: &str, relay_state: &str) -> String {
     let query = serde_urlencoded::to_string([("SAMLRequest", &*deflated(xml)), ("RelayState", relay_state)]);
     format!("/saml/crm/sso?{}", query.expect("pairs"))
 }
 
 /// Verifies the first signature in an element that is in canonical form, and the certificate's own signature.
-fn verify(element: &str) {
+fn verify_signature(element: &str) {
     let signature = format!("<ds:Signature {}</ds:Signature>", between(element, "<ds:Signature ", "</ds:Signature>"));
     let decoded = |name: &str| STANDARD.decode(between(&signature, &format!("<ds:{name}>"), "<")).expect("Base64");
     assert_eq!(digest(&SHA256, element.replacen(&signature, "", 1).as_bytes()).as_ref(), decoded("DigestValue"));
@@ -48,12 +48,12 @@ fn verify(element: &str) {
 
 /// The verified response in a page that posts one to the app.
 #[track_caller]
-fn response(page: TestResponse) -> String {
-    let encoded = value(&html(&page.expect(200)), "SAMLResponse");
+fn saml_response(page: TestResponse) -> String {
+    let encoded = form_value(&html(&page.expect(200)), "SAMLResponse");
     let xml = String::from_utf8(STANDARD.decode(encoded).expect("Base64")).expect("UTF-8");
-    verify(&xml);
+    verify_signature(&xml);
     if xml.contains("<saml:Assertion ") {
-        verify(&format!(
+        verify_signature(&format!(
             "<saml:Assertion {}</saml:Assertion>",
             between(&xml, "<saml:Assertion ", "</saml:Assertion>")
         ));
@@ -66,7 +66,7 @@ fn status(xml: &str) -> &str {
     between(&xml[xml.rfind("<samlp:StatusCode ").expect("a status")..], ":status:", "\"")
 }
 
-async fn follow(browser: &mut Browser<'_>, path: &str) -> TestResponse {
+async fn follow_redirects(browser: &mut Browser<'_>, path: &str) -> TestResponse {
     let mut answer = browser.get(path).await;
     while answer.status == 303 {
         answer = browser.get(answer.header("location")).await;
@@ -81,19 +81,22 @@ async fn sign_in(browser: &mut Browser<'_>, path: &str) -> TestResponse {
     assert!(html(&browser.get(redirect.header("location")).await.expect(200)).contains("Customers"));
     let form = [("request", request), ("username", "bob"), ("password", "alice123")];
     let page = html(&browser.post("/ui/sign-in", &form).await.expect(200));
-    follow(browser, &between(&page, "content=\"0;url=", "\"").replace("&#38;", "&").replace("&amp;", "&")).await
+    follow_redirects(browser, &between(&page, "content=\"0;url=", "\"").replace("&#38;", "&").replace("&amp;", "&"))
+        .await
 }
 
 async fn edit(world: &TestNode, path: &str, fields: Value) {
-    world.json("PATCH", path, Some(fields)).await.expect(if path == APP { 200 } else { 204 });
+    world.json("PATCH", path, Some(fields)).await.expect(if path == APP_PATH { 200 } else { 204 });
 }
 
 /// Generating RSA keys is slow, so all cases share one node.
 #[tokio::test]
 async fn sign_ins_follow_the_request_the_profile_and_the_access_rule() {
-    let world =
-        TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)])
-            .await;
+    let world = TestNode::start_in(
+        init_node_dir(),
+        &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)],
+    )
+    .await;
     world.login("alice", "alice123").await.expect(200);
     let document = metadata(&[("POST", "acs", "index='1'"), ("POST", "other", "index='7'")]);
     let app = json!({ "client_id": "crm", "client_name": "Customers", "saml_metadata": document });
@@ -101,19 +104,22 @@ async fn sign_ins_follow_the_request_the_profile_and_the_access_rule() {
     edit(&world, "/api/admin/users/bob", json!({ "name": "B<!--&\"\u{ffff}", "email": "bob@example.org" })).await;
 
     let mut bob = Browser::new(&world);
-    assert_eq!(status(&response(bob.get(&sso(&authn_request("IsPassive='true'", ""), "")).await)), "NoPassive");
-    let page = sign_in(&mut bob, &sso(&authn_request("", ""), "a b+c")).await;
-    assert_eq!(value(&html(&page), "RelayState"), "a b+c");
-    let xml = response(page);
+    assert_eq!(
+        status(&saml_response(bob.get(&sso_url(&authn_request("IsPassive='true'", ""), "")).await)),
+        "NoPassive"
+    );
+    let page = sign_in(&mut bob, &sso_url(&authn_request("", ""), "a b+c")).await;
+    assert_eq!(form_value(&html(&page), "RelayState"), "a b+c");
+    let xml = saml_response(page);
     let sub = world.json("GET", "/api/admin/users/bob", None).await.json()["sub"].clone();
     assert_eq!(between(&xml, ":persistent\">", "<"), sub);
     assert_eq!(between(&xml, "<saml:Audience>", "<"), ENTITY_ID);
     assert_eq!(xml.matches("InResponseTo=\"_request\"").count(), 2);
     assert!(xml.contains(">B&lt;!--&amp;\"\u{fffd}<") && xml.contains(">staff<"), "{xml}");
     assert!(!xml.contains("bob@example.org"), "the address is not verified");
-    assert!(!response(bob.get(LOGIN).await).contains("InResponseTo"));
-    let forced = sign_in(&mut bob, &sso(&authn_request("ForceAuthn='true'", ""), "")).await;
-    assert_eq!(status(&response(forced)), "Success");
+    assert!(!saml_response(bob.get(LOGIN_PATH).await).contains("InResponseTo"));
+    let forced = sign_in(&mut bob, &sso_url(&authn_request("ForceAuthn='true'", ""), "")).await;
+    assert_eq!(status(&saml_response(forced)), "Success");
     let sessions = world.json("GET", "/api/admin/users/bob/sessions", None).await.expect(200).json();
     assert!(sessions.to_string().contains("\"crm\""), "{sessions}");
 
@@ -130,9 +136,11 @@ async fn sign_ins_follow_the_request_the_profile_and_the_access_rule() {
 async fn post_binding_continues_with_the_cookie(bob: &mut Browser<'_>) {
     let form =
         serde_urlencoded::to_string([("SAMLRequest", STANDARD.encode(authn_request("", "")))]).expect("a pair");
-    let request = Request::post("/saml/crm/sso").header("content-type", FORM).header("origin", "https://crm.example");
+    let request = Request::post("/saml/crm/sso")
+        .header("content-type", FORM_CONTENT_TYPE)
+        .header("origin", "https://crm.example");
     let redirect = Browser::new(bob.world).send(request, form).await.expect(303);
-    assert_eq!(status(&response(bob.get(redirect.header("location")).await)), "Success");
+    assert_eq!(status(&saml_response(bob.get(redirect.header("location")).await)), "Success");
 }
 
 async fn invalid_requests_get_no_response(bob: &mut Browser<'_>) {
@@ -144,21 +152,23 @@ async fn invalid_requests_get_no_response(bob: &mut Browser<'_>) {
         "ProtocolBinding='urn:oasis:names:tc:SAML:2.0:bindings:HTTP-Artifact'",
     ];
     let others = [
-        sso(&plain.replace(ENTITY_ID, "urn:other"), ""),
-        sso(&plain.replace("_request", &"a".repeat(MAX_SAML_ID_BYTES + 1)), ""),
-        sso(&plain, &"a".repeat(MAX_RELAY_STATE_BYTES + 1)),
-        sso(&plain, "a\0"),
-        sso(&plain, "").replace("/crm/", "/wiki/"),
+        sso_url(&plain.replace(ENTITY_ID, "urn:other"), ""),
+        sso_url(&plain.replace("_request", &"a".repeat(MAX_SAML_ID_BYTES + 1)), ""),
+        sso_url(&plain, &"a".repeat(MAX_RELAY_STATE_BYTES + 1)),
+        sso_url(&plain, "a\0"),
+        sso_url(&plain, "").replace("/crm/", "/wiki/"),
         "/saml/crm/sso".to_owned(),
         "/saml/crm/continue?client_id=crm&acs=https://other.example/acs".to_owned(),
         "/saml/crm/continue?client_id=wiki".to_owned(),
     ];
-    for path in attributes.map(|attribute| sso(&authn_request(attribute, ""), "")).into_iter().chain(others) {
+    for path in attributes.map(|attribute| sso_url(&authn_request(attribute, ""), "")).into_iter().chain(others) {
         let page = bob.get(&path).await;
         assert!(page.status == 400 && !html(&page).contains("SAMLResponse"), "{path}");
     }
-    let page = follow(bob, "/authorize?client_id=crm&response_type=code&redirect_uri=https://other.example/").await;
-    assert!(response(page).contains("Destination=\"https://crm.example/acs\""));
+    let page =
+        follow_redirects(bob, "/authorize?client_id=crm&response_type=code&redirect_uri=https://other.example/")
+            .await;
+    assert!(saml_response(page).contains("Destination=\"https://crm.example/acs\""));
 }
 
 async fn requests_select_among_permitted_values(bob: &mut Browser<'_>) {
@@ -183,7 +193,7 @@ async fn requests_select_among_permitted_values(bob: &mut Browser<'_>) {
         ("ForceAuthn='true' IsPassive='true'", String::new(), "NoPassive", ""),
     ];
     for (attributes, content, expected, part) in cases {
-        let xml = response(bob.get(&sso(&authn_request(attributes, &content), "")).await);
+        let xml = saml_response(bob.get(&sso_url(&authn_request(attributes, &content), "")).await);
         assert!(status(&xml) == expected && xml.contains(part), "{attributes}{content}: {xml}");
         assert_eq!(xml.contains("<saml:Assertion"), expected == "Success");
     }
@@ -191,10 +201,10 @@ async fn requests_select_among_permitted_values(bob: &mut Browser<'_>) {
 
 async fn profile_selects_name_id_and_attributes(bob: &mut Browser<'_>) {
     let attributes = ["urn:role=claim:role", "uid=username", "given_name"];
-    edit(bob.world, APP, json!({ "saml_name_id": "email", "saml_attributes": attributes })).await;
-    bob.get(LOGIN).await.expect(403);
+    edit(bob.world, APP_PATH, json!({ "saml_name_id": "email", "saml_attributes": attributes })).await;
+    bob.get(LOGIN_PATH).await.expect(403);
     edit(bob.world, "/api/admin/users/bob", json!({ "email_verified": true, "claims": { "role": ["sales"] } })).await;
-    let xml = response(bob.get(LOGIN).await);
+    let xml = saml_response(bob.get(LOGIN_PATH).await);
     assert_eq!(between(&xml, ":emailAddress\">", "<"), "bob@example.org");
     let attributes = xml.split("<saml:Attribute Name=\"").skip(1);
     let received: Vec<_> = attributes.map(|it| (it.split('"').next(), between(it, "Value>", "<"))).collect();
@@ -211,17 +221,17 @@ async fn name_id_claim_needs_the_administrators_grant(bob: &mut Browser<'_>) {
         Browser::new(world).send(request.header("content-type", "application/json"), body).await
     };
     let (source, claim) = (json!({ "saml_name_id": "claim:id" }), json!({ "claims": { "id": "e17" } }));
-    by_token("PATCH", APP, source.clone()).await.expect(403);
-    edit(world, APP, source).await;
-    bob.get(LOGIN).await.expect(403);
+    by_token("PATCH", APP_PATH, source.clone()).await.expect(403);
+    edit(world, APP_PATH, source).await;
+    bob.get(LOGIN_PATH).await.expect(403);
     by_token("PATCH", user, claim.clone()).await.expect(403);
     by_token("POST", "/api/admin/users", json!({ "username": "max", "claims": { "id": "e1" } })).await.expect(403);
-    by_token("PATCH", APP, json!({ "saml_name_id": "username" })).await.expect(403);
-    by_token("DELETE", APP, Value::Null).await.expect(403);
+    by_token("PATCH", APP_PATH, json!({ "saml_name_id": "username" })).await.expect(403);
+    by_token("DELETE", APP_PATH, Value::Null).await.expect(403);
     edit(world, user, claim).await;
     by_token("PATCH", user, json!({ "claims": { "team": "sales" } })).await.expect(204);
-    assert_eq!(between(&response(bob.get(LOGIN).await), ":persistent\">", "<"), "e17");
-    edit(world, APP, json!({ "saml_name_id": null })).await;
+    assert_eq!(between(&saml_response(bob.get(LOGIN_PATH).await), ":persistent\">", "<"), "e17");
+    edit(world, APP_PATH, json!({ "saml_name_id": null })).await;
     by_token("PATCH", user, json!({ "claims": { "id": null } })).await.expect(204);
 }
 
@@ -231,22 +241,22 @@ async fn request_for_two_factors_steps_up(bob: &mut Browser<'_>) {
     let page = html(&bob.post("/ui/account/authenticator", &[]).await.expect(200));
     let secret = data_encoding::BASE32_NOPAD.decode(between(&page, "<code>", "<").replace(' ', "").as_bytes());
     let now = Wall(std::time::UNIX_EPOCH.elapsed().expect("after 1970").as_millis() as u64);
-    let (hidden, code) = (value(&page, "hidden"), totp::code(&secret.expect("Base32"), now));
+    let (hidden, code) = (form_value(&page, "hidden"), totp::code(&secret.expect("Base32"), now));
     let page = html(&bob.post("/ui/account/authenticator/confirm", &[("hidden", &hidden), ("code", &code)]).await);
     let class = "https://refeds.org/profile/mfa";
     let context = format!(
         "<p:RequestedAuthnContext><AuthnContextClassRef>{class}</AuthnContextClassRef></p:RequestedAuthnContext>"
     );
     for code in between(&page, "<pre id=\"codes\">", "<").lines().take(2) {
-        let passive = bob.get(&sso(&authn_request("IsPassive='true'", &context), "")).await;
-        assert_eq!(status(&response(passive)), "NoAuthnContext");
-        let redirect = bob.get(&sso(&authn_request("", &context), "")).await.expect(303);
+        let passive = bob.get(&sso_url(&authn_request("IsPassive='true'", &context), "")).await;
+        assert_eq!(status(&saml_response(passive)), "NoAuthnContext");
+        let redirect = bob.get(&sso_url(&authn_request("", &context), "")).await.expect(303);
         let request =
             ("request", redirect.header("location").strip_prefix("/ui/sign-in?").expect("the sign-in page"));
         bob.post("/ui/sign-in", &[request, ("username", "bob"), ("password", "alice123")]).await.expect(303);
         bob.post("/ui/sign-in/second", &[request, ("code", code), ("trust", "on")]).await.expect(200);
-        assert!(response(follow(bob, &format!("/authorize?{}", request.1)).await).contains(class));
-        let trusted = response(sign_in(bob, &sso(&authn_request("ForceAuthn='true'", ""), "")).await);
+        assert!(saml_response(follow_redirects(bob, &format!("/authorize?{}", request.1)).await).contains(class));
+        let trusted = saml_response(sign_in(bob, &sso_url(&authn_request("ForceAuthn='true'", ""), "")).await);
         assert!(status(&trusted) == "Success" && !trusted.contains(class));
     }
 }
@@ -254,7 +264,7 @@ async fn request_for_two_factors_steps_up(bob: &mut Browser<'_>) {
 async fn rollover_changes_the_signer(bob: &mut Browser<'_>) {
     let world = bob.world;
     let signer = |xml: &str| between(xml, "<ds:X509Certificate>", "<").to_owned();
-    let old = signer(&response(bob.get(LOGIN).await));
+    let old = signer(&saml_response(bob.get(LOGIN_PATH).await));
     let created = world.json("POST", "/api/admin/saml-certificates", None).await.expect(201).json();
     let id = created["id"].as_str().expect("an ID");
     let mut alice = Browser::new(world);
@@ -262,7 +272,8 @@ async fn rollover_changes_the_signer(bob: &mut Browser<'_>) {
     assert!(html(&alice.get("/ui/apps/crm/certificate").await.expect(200)).contains(id));
     alice.post("/ui/apps/crm/certificate", &[("unpublish", "unknown")]).await.expect(400);
     alice.post("/ui/apps/crm/certificate", &[("activate", id)]).await.expect(303);
-    let (new, published) = (signer(&response(bob.get(LOGIN).await)), html(&world.get("/saml/crm/metadata").await));
+    let (new, published) =
+        (signer(&saml_response(bob.get(LOGIN_PATH).await)), html(&world.get("/saml/crm/metadata").await));
     assert!(new != old && signer(&published) == new && published.contains(&old));
     assert_eq!(html(&world.get("/saml/crm/certificate").await.expect(200)), created["pem"]);
     world.json("PUT", &format!("/api/admin/saml-certificates/{id}/compromised"), None).await.expect(204);
@@ -270,10 +281,10 @@ async fn rollover_changes_the_signer(bob: &mut Browser<'_>) {
 }
 
 async fn denied_user_gets_no_assertion(bob: &mut Browser<'_>) {
-    edit(bob.world, APP, json!({ "for": ["admins"] })).await;
-    let page = html(&bob.get(&sso(&authn_request("", ""), "")).await.expect(403));
+    edit(bob.world, APP_PATH, json!({ "for": ["admins"] })).await;
+    let page = html(&bob.get(&sso_url(&authn_request("", ""), "")).await.expect(403));
     let back = between(&page, "id=\"refuse\" href=\"", "\"").replace("&#38;", "&").replace("&amp;", "&");
-    assert_eq!(status(&response(follow(bob, &back).await)), "RequestDenied");
+    assert_eq!(status(&saml_response(follow_redirects(bob, &back).await)), "RequestDenied");
     let log = bob.world.json("GET", "/api/admin/audit", None).await.expect(200).json();
     let lines = log["lines"].as_array().expect("lines").iter();
     let lines: Vec<_> = lines.filter(|line| line["action"] == "authorize" && line["actor"] == "user bob").collect();

@@ -4,15 +4,15 @@ use serde_json::json;
 use symbolon_server::config::claim;
 use symbolon_server::recipes::protocols::saml_recipes;
 
-use crate::common::at;
+use crate::common::path_in;
 use crate::common::solo::SingleNode;
 use crate::saml_documents::metadata;
 
-const MAIL: &str = "urn:oid:0.9.2342.19200300.100.1.3";
-const PRINCIPAL: &str = "urn:oid:1.3.6.1.4.1.5923.1.1.1.6";
+const MAIL_OID: &str = "urn:oid:0.9.2342.19200300.100.1.3";
+const PRINCIPAL_NAME_OID: &str = "urn:oid:1.3.6.1.4.1.5923.1.1.1.6";
 const CLAIMS_NAME: &str = "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/name";
 
-fn requesting(attributes: &[String]) -> String {
+fn metadata_requesting(attributes: &[String]) -> String {
     let attributes: String = attributes.iter().map(|it| format!("<RequestedAttribute {it}/>")).collect();
     let content = format!(
         "<NameIDFormat>urn:oasis:names:tc:SAML:1.1:nameid-format:emailAddress</NameIDFormat>\
@@ -26,37 +26,37 @@ fn metadata_maps_well_known_attributes_and_lists_the_others() {
     let node = SingleNode::with_usable_issuer();
     let run = |line: &str| node.run_json(&Vec::from_iter(line.split(' ')), "");
     let dir = tempfile::tempdir().expect("a directory");
-    let write = |name: &str, text: &str| std::fs::write(at(dir.path(), name), text).expect("our directory");
+    let write = |name: &str, text: &str| std::fs::write(path_in(dir.path(), name), text).expect("our directory");
     let saml1 = "Name='urn:mace:dir:attribute-def:mail' NameFormat='urn:mace:shibboleth:1.0:attributeNamespace:uri'";
     let requested = [
-        format!("Name='{MAIL}' FriendlyName='mail'"),
+        format!("Name='{MAIL_OID}' FriendlyName='mail'"),
         format!("{saml1} FriendlyName='mail' isRequired='true'"),
-        format!("Name='{PRINCIPAL}' FriendlyName='email' isRequired='1'"),
+        format!("Name='{PRINCIPAL_NAME_OID}' FriendlyName='email' isRequired='1'"),
         format!("Name='{CLAIMS_NAME}'"),
     ];
-    write("sp.xml", &requesting(&requested));
+    write("sp.xml", &metadata_requesting(&requested));
     write("apps.toml", "name = 'main'\n[apps.wiki]\nfor = 'everyone'\nsaml_metadata = 'sp.xml'\n");
     let (import, apply) =
-        (format!("saml_metadata={}", at(dir.path(), "sp.xml")), format!("apply --yes {}", dir.path().display()));
+        (format!("saml_metadata={}", path_in(dir.path(), "sp.xml")), format!("apply --yes {}", dir.path().display()));
     let notes = run(&format!("app add crm {import} saml_name_id=claim:id"))["notes"].to_string();
-    assert!(notes.contains("eduPersonPrincipalName") && !notes.contains(MAIL), "{notes}");
+    assert!(notes.contains("eduPersonPrincipalName") && !notes.contains(MAIL_OID), "{notes}");
     run(&apply);
-    let (mail, name) = (format!("{MAIL}=email"), format!("{CLAIMS_NAME}=username"));
+    let (mail, name) = (format!("{MAIL_OID}=email"), format!("{CLAIMS_NAME}=username"));
     let mapping = json!(["username=username", "name=name", "email=email", "groups=groups", mail, name]);
     for app in ["app show crm", "app show wiki"].map(run) {
         assert_eq!(
             (&app["saml_attributes"], &app["saml_required_attributes"]),
-            (&mapping, &json!([MAIL, PRINCIPAL]))
+            (&mapping, &json!([MAIL_OID, PRINCIPAL_NAME_OID]))
         );
     }
 
     // A later import keeps the administrator's choices, whereas the files follow the metadata.
-    write("sp.xml", &requesting(&[]));
+    write("sp.xml", &metadata_requesting(&[]));
     let app = run(&format!("app set crm {import}"));
     assert_eq!((&app["saml_attributes"], &app["saml_name_id"]), (&mapping, &json!("claim:id")));
     assert!(app["saml_required_attributes"].is_null());
     run(&apply);
-    assert!(!run("app show wiki").to_string().contains(MAIL));
+    assert!(!run("app show wiki").to_string().contains(MAIL_OID));
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn recipes_register_their_providers_and_are_marked_as_untested() {
 fn aws_role_and_provider_stay_one_claim_value() {
     let (role, provider) = ("arn:aws:iam::1:role/Dev", "arn:aws:iam::1:saml-provider/Idp");
     let (pair, reversed) = (format!("{role},{provider}"), format!("{provider},{role}"));
-    assert_eq!(claim::read(&pair), json!(pair));
-    assert_eq!(claim::read(&format!("{pair}, {reversed}")), json!([pair, reversed]));
-    assert_eq!(claim::read(&format!("{role},{role}")), json!([role, role]));
+    assert_eq!(claim::parse_value(&pair), json!(pair));
+    assert_eq!(claim::parse_value(&format!("{pair}, {reversed}")), json!([pair, reversed]));
+    assert_eq!(claim::parse_value(&format!("{role},{role}")), json!([role, role]));
 }

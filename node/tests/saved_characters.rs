@@ -10,7 +10,7 @@ use symbolon_server::crypto::secret_text;
 use symbolon_server::i18n::Languages;
 use symbolon_server::recipes;
 
-use crate::common::trio::with_input;
+use crate::common::trio::run_with_input;
 
 const HASH: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$MLfyeNuoPSBn+0iqlxcWEA$BQ6p0j/nLLCHDbPXDJSFZDl3DHvy4rk+vqv7zujHTPk";
@@ -23,7 +23,7 @@ fn save(dir: &Path, name: &str, bytes: impl AsRef<[u8]>) -> PathBuf {
     path
 }
 
-fn read(dir: &Path, text: impl AsRef<[u8]>, variables: &[(&str, &str)]) -> Result<Settings, String> {
+fn read_settings(dir: &Path, text: impl AsRef<[u8]>, variables: &[(&str, &str)]) -> Result<Settings, String> {
     let variables = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
     config::read(&save(dir, "s.toml", text), variables).map_err(|problems| problems[0].to_string())
 }
@@ -41,7 +41,7 @@ fn encodings(text: &str) -> Vec<Vec<u8>> {
 }
 
 #[track_caller]
-fn assert_names(message: &str, location: &str, cause: &str) {
+fn assert_mentions(message: &str, location: &str, cause: &str) {
     assert!(message.contains(location) && message.contains(cause), "expected {location} and {cause}: {message}");
 }
 
@@ -51,14 +51,14 @@ fn all_encodings_give_the_same_text() {
     let text = "[node]\nname = \"Zürich\"\n";
     for bytes in encodings(text) {
         assert_eq!(config::read_text(&save(dir.path(), "file", &bytes)).expect("it is text"), text.trim_end());
-        assert_eq!(read(dir.path(), &bytes, &[]).expect("it is valid").node_name, "Zürich");
+        assert_eq!(read_settings(dir.path(), &bytes, &[]).expect("it is valid").node_name, "Zürich");
     }
     for (bytes, location, cause) in [
         (&b"[node]\nname = \"Z\xfcrich\""[..], "s.toml:2: ", "UTF-8"),
         (b"\xff\xfe#\0\n\0\0\xd8#\0", "s.toml:2: ", "UTF-16"),
         (b"\xff\xfe\0\0#\0\0\0", "s.toml:1: ", "UTF-32"),
     ] {
-        assert_names(&read(dir.path(), bytes, &[]).expect_err(cause), location, cause);
+        assert_mentions(&read_settings(dir.path(), bytes, &[]).expect_err(cause), location, cause);
     }
 }
 
@@ -79,7 +79,7 @@ fn configuration_errors_name_the_character_and_its_line() {
         ("[node]\ndata_dir = \"data\u{200e}\"", 2, "U+200E"),
         (&format!("{UPSTREAM}client_id = \"a\u{200b}b\""), 5, "U+200B"),
     ] {
-        assert_names(&read(dir.path(), text, &[]).expect_err(text), &format!("s.toml:{line}: "), cause);
+        assert_mentions(&read_settings(dir.path(), text, &[]).expect_err(text), &format!("s.toml:{line}: "), cause);
     }
 }
 
@@ -98,9 +98,9 @@ fn values_that_may_be_intended_keep_working() {
         ("[gossip]\nallowed_nodes = [\"a\", \"b\u{ad}\"]", Some("U+00AD")),
         ("[node]\nname = \"Rack\u{a0}1\"", Some("U+00A0")),
     ] {
-        let notices = read(dir.path(), text, &[]).expect(text).notices;
+        let notices = read_settings(dir.path(), text, &[]).expect(text).notices;
         assert_eq!(notices.len(), usize::from(warning.is_some()), "{text}: {notices:?}");
-        warning.into_iter().for_each(|cause| assert_names(&notices[0], "s.toml:2: ", cause));
+        warning.into_iter().for_each(|cause| assert_mentions(&notices[0], "s.toml:2: ", cause));
     }
 }
 
@@ -113,7 +113,7 @@ fn environment_errors_and_warnings_name_the_character_and_the_variable() {
         ("SYMBOLON_ISSUER", "\u{201c}https://id.example\u{201d}", "U+201C"),
         ("SYMBOLON_HTTP__PLAIN", "true\r", "U+000D"),
     ] {
-        assert_names(&read(dir.path(), "", &[(name, value)]).expect_err(value), name, cause);
+        assert_mentions(&read_settings(dir.path(), "", &[(name, value)]).expect_err(value), name, cause);
     }
     for (name, value, cause) in [
         ("SYMBOLON_USERS__ADMIN_GROUP", "admins\r", "U+000D"),
@@ -121,10 +121,14 @@ fn environment_errors_and_warnings_name_the_character_and_the_variable() {
         ("SYMBOLON_GOSSIP__ALLOWED_NODES", "['a', 'b']", "U+0027"),
         ("SYMBOLON_GOSSIP__ALLOWED_NODES", "a,b\u{200b}", "U+200B"),
     ] {
-        assert_names(&read(dir.path(), "", &[(name, value)]).expect(value).notices.join("\n"), name, cause);
+        assert_mentions(
+            &read_settings(dir.path(), "", &[(name, value)]).expect(value).notices.join("\n"),
+            name,
+            cause,
+        );
     }
     for value in ["[a, b]", "a,\u{a0}b\r"] {
-        let settings = read(dir.path(), "", &[("SYMBOLON_GOSSIP__ALLOWED_NODES", value)]).expect(value);
+        let settings = read_settings(dir.path(), "", &[("SYMBOLON_GOSSIP__ALLOWED_NODES", value)]).expect(value);
         assert_eq!(Vec::from_iter(settings.allowed_nodes), ["a", "b"]);
     }
     assert_eq!(
@@ -142,17 +146,17 @@ fn secrets_get_a_warning_that_does_not_reveal_them() {
         [("\u{feff}hunter2\r\n", None), ("hunter2\u{200b}\n", Some("U+200B")), ("hunter2\r\nnote", Some("U+000D"))]
     {
         save(dir.path(), "secret", secret);
-        let from_file = read(dir.path(), format!("{mail}password_file = \"secret\""), &[]);
-        for settings in [from_file, read(dir.path(), mail, &[("SYMBOLON_MAIL__PASSWORD", secret)])] {
+        let from_file = read_settings(dir.path(), format!("{mail}password_file = \"secret\""), &[]);
+        for settings in [from_file, read_settings(dir.path(), mail, &[("SYMBOLON_MAIL__PASSWORD", secret)])] {
             let notices = settings.expect("the secret may be right").notices.join("\n");
             assert_eq!((notices.is_empty(), notices.contains("hunter2")), (cause.is_none(), false), "{notices}");
-            cause.into_iter().for_each(|cause| assert_names(&notices, "mail.password", cause));
+            cause.into_iter().for_each(|cause| assert_mentions(&notices, "mail.password", cause));
         }
     }
     let wide = secret_text::read_password(&save(dir.path(), "secret", "h\0u\0n\0t\0"));
     assert!(wide.is_err_and(|problem| problem.contains("UTF-16")));
     for (input, succeeds, cause) in [("h\0u\0\n\0", false, "UTF-16"), ("correct horse\u{200b}\n", true, "U+200B")] {
-        let hashed = with_input(&["user", "hash"], input);
+        let hashed = run_with_input(&["user", "hash"], input);
         assert_eq!(hashed.status.success(), succeeds, "{hashed:?}");
         assert!(String::from_utf8_lossy(&hashed.stderr).contains(cause), "{hashed:?}");
     }
@@ -171,7 +175,7 @@ fn lookalike_names_in_a_users_file_are_reported() {
         (format!("{eva}\u{feff}{}", user("bob", "staff")), 5, "U+FEFF"),
         (user("eva", "admins "), 1, "\"admins \""),
     ] {
-        assert_names(&parse(&text).expect_err(cause).to_string(), &format!("users.toml:{line}: "), cause);
+        assert_mentions(&parse(&text).expect_err(cause).to_string(), &format!("users.toml:{line}: "), cause);
     }
     // Nodes of the last release start with these names.
     for (text, line, cause) in [
@@ -184,7 +188,7 @@ fn lookalike_names_in_a_users_file_are_reported() {
     ] {
         let (users, warnings) = parse(&text).expect(cause);
         assert_eq!((users.len(), warnings.len()), (text.matches("[[user]]").count(), 1), "{text}");
-        assert_names(&warnings[0].to_string(), &format!("users.toml:{line}: "), cause);
+        assert_mentions(&warnings[0].to_string(), &format!("users.toml:{line}: "), cause);
     }
     let many: String = (0..30).map(|number| user(&format!("u{number}"), "a\u{a0}b")).collect();
     assert_eq!(parse(&many).expect("valid names").1.len(), 20);
@@ -207,7 +211,7 @@ fn language_files_and_recipes_name_the_character_and_its_line() {
     }
     for line in ["wrong\u{200b} = \"a\"", "\"wrong\u{200b}\" = \"a\"", "for_app = \"{app\u{200b}}\""] {
         let (Ok(message) | Err(message)) = language(format!("[sign_in]\n{line}").as_bytes());
-        assert_names(&message, "fr.toml:2: ", "U+200B");
+        assert_mentions(&message, "fr.toml:2: ", "U+200B");
     }
     let recipe = "title = \"L\u{2019}app\u{a0}2\"\nabout = \"Notes\"\nguide = [\"https://a.example\"]\nread = 2026-01-01\n\
                   [[client]]\nredirect_uris = [\"/back\"]\n[[setting]]\nwhere = \"a\"\nsyntax = \"env\"\ntext = \"A=b\"\n";
@@ -228,8 +232,8 @@ fn mail_oauth_secrets_are_checked_like_passwords() {
         let variable = format!("SYMBOLON_MAIL__{}", key.to_uppercase());
         for (secret, warnings) in [("hunter2\r\n", 0), ("hunter2\u{200b}", 1)] {
             save(dir.path(), "secret", secret);
-            let from_file = read(dir.path(), format!("{mail}{key}_file = \"secret\""), &[]);
-            for settings in [from_file, read(dir.path(), mail, &[(variable.as_str(), secret)])] {
+            let from_file = read_settings(dir.path(), format!("{mail}{key}_file = \"secret\""), &[]);
+            for settings in [from_file, read_settings(dir.path(), mail, &[(variable.as_str(), secret)])] {
                 assert_eq!(settings.expect(key).notices.len(), warnings, "{key}: {secret:?}");
             }
         }

@@ -1,5 +1,5 @@
-//! Secrets, certificates and settings as people, editors and containers save them: each works like its clean form, or
-//! gives an error that names the fix.
+//! Tests secrets, certificates and settings in the forms in which operators, editors and containers save them. Each
+//! works like its clean form, or gives an error that names the fix.
 
 use std::fs::{self, Permissions};
 use std::io::Write;
@@ -14,7 +14,7 @@ use symbolon_server::crypto::secret_text;
 use symbolon_server::pki::authority::{CertificateAuthority, Validity, new_key};
 use symbolon_server::pki::tls;
 
-use crate::common::{at, directory, symbolon};
+use crate::common::{init_node_dir, path_in, symbolon};
 
 const SECRET: &str = "correct horse 5#ö";
 
@@ -52,7 +52,7 @@ fn a_secret_may_have_the_modes_that_containers_give_it() {
     fs::write(&file, SECRET).expect("our directory");
     let read = |path: &Path, mode: u32| {
         fs::set_permissions(&file, Permissions::from_mode(mode)).expect("our file");
-        secret_text::read(path, 100).map(|secret| secret.to_vec()).map_err(|flaw| flaw.to_string())
+        secret_text::read(path, 100).map(|secret| secret.to_vec()).map_err(|error| error.to_string())
     };
     for mode in [0o600, 0o400, 0o640, 0o440, 0o444] {
         assert_eq!(read(&file, mode), Ok(SECRET.into()), "{mode:o}");
@@ -109,7 +109,7 @@ impl CertificateFixture {
     }
 
     /// The error of a server that starts with these files; `None` if it serves.
-    fn refusal(&self, certificates: impl AsRef<[u8]>, key: impl AsRef<[u8]>) -> Option<String> {
+    fn startup_error(&self, certificates: impl AsRef<[u8]>, key: impl AsRef<[u8]>) -> Option<String> {
         let (certificates, key) = (self.file("server.pem", certificates), self.file("server.key", key));
         tls::load_server_tls(&certificates, &key).err().map(|problem| problem.to_string())
     }
@@ -135,10 +135,10 @@ fn certificates_serve_however_they_were_saved() {
         utf_16(own, false),
     ];
     for bytes in saved {
-        assert_eq!(pair.refusal(&bytes, key), None, "{}", String::from_utf8_lossy(&bytes));
+        assert_eq!(pair.startup_error(&bytes, key), None, "{}", String::from_utf8_lossy(&bytes));
     }
     for bytes in [format!("\u{feff}{key}").into_bytes(), format!("{own}{key}").into_bytes(), utf_16(key, true)] {
-        assert_eq!(pair.refusal(own, &bytes), None);
+        assert_eq!(pair.startup_error(own, &bytes), None);
     }
 }
 
@@ -164,7 +164,7 @@ fn unusable_certificate_error_names_the_fix() {
         (own, b"", "contains no PEM private key"),
     ];
     for (certificates, private, expected) in cases {
-        let refusal = pair.refusal(certificates, private).expect(expected);
+        let refusal = pair.startup_error(certificates, private).expect(expected);
         assert!(refusal.contains(expected), "{refusal}");
         assert!(!refusal.contains(&pair.key[40..60]), "it shows the key: {refusal}");
     }
@@ -216,7 +216,7 @@ fn the_check_reads_what_a_node_reads() {
         ("[mtls]\nlisten = \"127.0.0.1:0\"\nca = \"none.pem\"\n".to_owned(), "mtls.ca"),
         ("[pages]\nlogo = \"none.svg\"\n".to_owned(), "pages.logo"),
     ];
-    let dir = directory();
+    let dir = init_node_dir();
     let node = dir.path().join("node");
     for (name, text, mode) in [("empty", "", 0o600), ("open", "x", 0o644), ("good", "x", 0o600)] {
         fs::write(node.join(name), text).expect("our directory");
@@ -224,7 +224,7 @@ fn the_check_reads_what_a_node_reads() {
     }
     let before = fs::read_to_string(node.join("symbolon.toml")).expect("init made it");
     let check = || {
-        let checked = symbolon(&["config", "check", "--config", &at(&node, "symbolon.toml")]);
+        let checked = symbolon(&["config", "check", "--config", &path_in(&node, "symbolon.toml")]);
         (checked.status.code(), String::from_utf8_lossy(&checked.stderr).into_owned())
     };
     for (text, key) in cases {

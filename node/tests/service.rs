@@ -14,14 +14,14 @@ use symbolon_server::runtime::systemd::ServiceManager;
 use tempfile::TempDir;
 
 use crate::common::output::test_output;
-use crate::common::{Process, TEST_TIMEOUT, at, directory, free_address, symbolon};
+use crate::common::{ChildGuard, TEST_TIMEOUT, free_address, init_node_dir, path_in, symbolon};
 
 /// Plays the part of systemd for one service.
 struct SystemdUnit {
     dir: TempDir,
     health: SocketAddr,
     notices: UnixDatagram,
-    process: Process,
+    process: ChildGuard,
 }
 
 impl SystemdUnit {
@@ -34,7 +34,7 @@ impl SystemdUnit {
         command.args(["-c", script, env!("CARGO_BIN_EXE_symbolon"), "serve"]).args(arguments);
         command.env("NOTIFY_SOCKET", dir.path().join("notify")).env("SYMBOLON_HEALTH__LISTEN", health.to_string());
         let process =
-            Process(command.stdin(stdin).stdout(stdout).stderr(test_output()).spawn().expect("there is a shell"));
+            ChildGuard(command.stdin(stdin).stdout(stdout).stderr(test_output()).spawn().expect("there is a shell"));
         SystemdUnit { dir, health, notices, process }
     }
 
@@ -43,7 +43,7 @@ impl SystemdUnit {
         let mut bytes = [0; 4096];
         loop {
             let length = self.notices.recv(&mut bytes).unwrap_or_else(|problem| panic!("{line}: {problem}"));
-            if String::from_utf8_lossy(&bytes[..length]).lines().any(|said| said.starts_with(line)) {
+            if String::from_utf8_lossy(&bytes[..length]).lines().any(|received| received.starts_with(line)) {
                 return;
             }
         }
@@ -54,8 +54,10 @@ impl SystemdUnit {
         kill_process(pid, signal).expect("it is our child");
     }
 
-    fn check(&self, more: &[&str]) -> Output {
-        symbolon(&[&["status", "--check", "--config", &at(self.dir.path(), "node/symbolon.toml")], more].concat())
+    fn check_status(&self, more: &[&str]) -> Output {
+        symbolon(
+            &[&["status", "--check", "--config", &path_in(self.dir.path(), "node/symbolon.toml")], more].concat(),
+        )
     }
 
     /// The first line of an answer without TLS.
@@ -71,8 +73,8 @@ impl SystemdUnit {
 
 #[test]
 fn service_notifies_systemd_from_start_to_stop() {
-    let (dir, socket) = (directory(), TcpListener::bind("127.0.0.1:0").expect("a free port"));
-    let config = at(dir.path(), "node/symbolon.toml");
+    let (dir, socket) = (init_node_dir(), TcpListener::bind("127.0.0.1:0").expect("a free port"));
+    let config = path_in(dir.path(), "node/symbolon.toml");
     let listen = socket.local_addr().expect("it is bound");
     let text = fs::read_to_string(&config).expect("init made it");
     let text = text.replace("127.0.0.1:0", &listen.to_string()).replace("[http]\n", "[http]\ndrain_s = 3600\n");
@@ -84,12 +86,12 @@ fn service_notifies_systemd_from_start_to_stop() {
     unit.wait_for_notification("READY=1");
     unit.wait_for_notification("STATUS=ready");
     // Local commands use the address in the configuration, which has no port for probes.
-    let ready = unit.check(&[]);
+    let ready = unit.check_status(&[]);
     assert_eq!((ready.status.code(), &*ready.stdout), (Some(0), &b"ready\n"[..]), "{ready:?}");
 
     // The node uses the inherited socket, and has a second one for monitoring.
     let origin = format!("https://{listen}");
-    assert_eq!(unit.check(&["--json"]).status.code(), Some(0));
+    assert_eq!(unit.check_status(&["--json"]).status.code(), Some(0));
     assert_eq!(symbolon(&["status", "--check", "--url", &origin]).status.code(), Some(0));
     assert_eq!(unit.probe("/livez"), "HTTP/1.1 200 OK");
     assert_eq!(unit.probe("/metrics"), "HTTP/1.1 200 OK");
@@ -104,21 +106,21 @@ fn service_notifies_systemd_from_start_to_stop() {
     unit.wait_for_notification("STATUS=not ready: stopping");
     assert_eq!(unit.probe("/readyz"), "HTTP/1.1 503 Service Unavailable");
     assert_eq!(unit.probe("/livez"), "HTTP/1.1 200 OK");
-    let leaving = unit.check(&[]);
-    let told = String::from_utf8_lossy(&leaving.stderr);
-    assert!(leaving.status.code() == Some(1) && told.contains("not ready: stopping"), "{leaving:?}");
+    let leaving = unit.check_status(&[]);
+    let stderr = String::from_utf8_lossy(&leaving.stderr);
+    assert!(leaving.status.code() == Some(1) && stderr.contains("not ready: stopping"), "{leaving:?}");
     assert_eq!(symbolon(&["status", "--check", "--url", &origin]).status.code(), Some(1), "it answers callers still");
 
     unit.signal(Signal::TERM);
     assert!(unit.process.0.wait().expect("it is our child").success(), "a second signal ends the wait");
-    assert_eq!(unit.check(&[]).status.code(), Some(1));
+    assert_eq!(unit.check_status(&[]).status.code(), Some(1));
     TcpStream::connect(listen).expect("callers wait for the next process");
 }
 
 #[test]
 fn a_new_node_waits_for_its_first_administrator_as_a_service() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (home, listen) = (at(dir.path(), "home"), free_address().to_string());
+    let (home, listen) = (path_in(dir.path(), "home"), free_address().to_string());
     let arguments = ["--dir", &home, "--listen", &listen];
     let mut unit = SystemdUnit::start(dir, ("exec \"$0\" \"$@\"", &arguments), Stdio::null(), Stdio::piped());
     unit.wait_for_notification("STATUS=not set up yet");
@@ -128,10 +130,10 @@ fn a_new_node_waits_for_its_first_administrator_as_a_service() {
 
     unit.signal(Signal::TERM);
     assert!(unit.process.0.wait().expect("it is our child").success());
-    let mut told = String::new();
-    unit.process.0.stdout.take().expect("it is piped").read_to_string(&mut told).expect("text");
+    let mut stderr = String::new();
+    unit.process.0.stdout.take().expect("it is piped").read_to_string(&mut stderr).expect("text");
     let port = listen.rsplit(':').next().expect("a port");
-    assert!(told.contains(&format!("https://localhost:{port}/ui/setup?token=")), "{told}");
+    assert!(stderr.contains(&format!("https://localhost:{port}/ui/setup?token=")), "{stderr}");
 }
 
 #[test]

@@ -4,18 +4,18 @@ use hyper::Request;
 use serde_json::json;
 use symbolon_core::oauth::pkce_challenge;
 
-use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::trio::{TestCluster, eventually};
-use crate::common::{self, FORM, TEST_TIMEOUT, TestNode, directory, free_address};
+use crate::common::{self, FORM_CONTENT_TYPE, TEST_TIMEOUT, TestNode, free_address, init_node_dir};
 
-const APP: &str = "https://app.example/back";
+const REDIRECT_URI: &str = "https://app.example/back";
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const FIREFOX: &str = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0";
 const IPHONE: &str = "Mozilla/5.0 (iPhone; CPU iPhone OS 18_1 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) Version/18.1 \
                       Mobile/15E148 Safari/604.1";
 
 /// Two nodes of one cluster, with alice signed in at both.
-async fn pair() -> (TestNode, TestNode) {
+async fn two_nodes() -> (TestNode, TestNode) {
     let node = async || {
         let listen = free_address().to_string();
         let environment = [
@@ -24,14 +24,14 @@ async fn pair() -> (TestNode, TestNode) {
             ("SYMBOLON_HTTP__LISTEN", &*listen),
             ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ];
-        let world = TestNode::start_in(directory(), &environment).await;
+        let world = TestNode::start_in(init_node_dir(), &environment).await;
         world.login("alice", "alice123").await.expect(200);
         world
     };
     let (one, other) = tokio::join!(node(), node());
-    one.pin(&other).await;
-    other.pin(&one).await;
-    tokio::join!(one.ready(), other.ready());
+    one.pin_peer(&other).await;
+    other.pin_peer(&one).await;
+    tokio::join!(one.wait_until_ready(), other.wait_until_ready());
     (one, other)
 }
 
@@ -39,7 +39,7 @@ async fn pair() -> (TestNode, TestNode) {
 async fn sign_in<'a>(world: &'a TestNode, agent: &str) -> Browser<'a> {
     let mut browser = Browser::new(world);
     let form = [("request", "to=/ui/account"), ("username", "bob"), ("password", "alice123")];
-    let request = Request::post("/ui/sign-in").header("content-type", FORM).header("origin", ISSUER);
+    let request = Request::post("/ui/sign-in").header("content-type", FORM_CONTENT_TYPE).header("origin", ISSUER);
     let request = request.header("user-agent", agent);
     browser.send(request, serde_urlencoded::to_string(form).expect("pairs")).await.expect(200);
     browser
@@ -53,7 +53,7 @@ struct TrustedApp {
 
 impl TrustedApp {
     async fn register(world: &TestNode) -> TrustedApp {
-        let profile = json!({ "client_name": "Orders Desk", "redirect_uris": [APP] });
+        let profile = json!({ "client_name": "Orders Desk", "redirect_uris": [REDIRECT_URI] });
         let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
         let text = |name: &str| created[name].as_str().expect("it has one").to_owned();
         TrustedApp { id: text("client_id"), secret: text("client_secret") }
@@ -70,7 +70,8 @@ impl TrustedApp {
         let back = browser.get(&format!("/authorize?{query}")).await.expect(303);
         let (_, code) = back.header("location").split_once("?code=").expect("a code");
         let code = code.split('&').next().expect("it ends");
-        let grant = format!("grant_type=authorization_code&code={code}&redirect_uri={APP}&code_verifier={VERIFIER}");
+        let grant =
+            format!("grant_type=authorization_code&code={code}&redirect_uri={REDIRECT_URI}&code_verifier={VERIFIER}");
         let tokens = self.token(browser.world, &grant).await.expect(200).json();
         tokens["refresh_token"].as_str().expect("it may refresh").to_owned()
     }
@@ -80,44 +81,44 @@ impl TrustedApp {
     }
 
     async fn token(&self, world: &TestNode, grant: &str) -> common::TestResponse {
-        world.form("/token", None, &format!("{grant}&client_id={}&client_secret={}", self.id, self.secret)).await
+        world.post_form("/token", None, &format!("{grant}&client_id={}&client_secret={}", self.id, self.secret)).await
     }
 }
 
 /// Waits until the account page contains these words, and returns it.
-async fn page_with(browser: &mut Browser<'_>, words: &str) -> String {
+async fn wait_for_page_text(browser: &mut Browser<'_>, text: &str) -> String {
     let shown = async {
         loop {
             let page = html(&browser.get("/ui/account").await.expect(200));
-            if page.contains(words) {
+            if page.contains(text) {
                 return page;
             }
             tokio::time::sleep(std::time::Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(TEST_TIMEOUT, shown).await.unwrap_or_else(|_| panic!("the page never says {words:?}"))
+    tokio::time::timeout(TEST_TIMEOUT, shown).await.unwrap_or_else(|_| panic!("the page never says {text:?}"))
 }
 
 #[tokio::test]
 async fn one_browser_signs_another_out_at_all_nodes_and_nothing_else_ends() {
-    let (one, other) = pair().await;
-    let desk = TrustedApp::register(&one).await;
+    let (one, other) = two_nodes().await;
+    let app = TrustedApp::register(&one).await;
     let (mut laptop, mut phone) = (sign_in(&one, FIREFOX).await, sign_in(&other, IPHONE).await);
-    let (of_laptop, of_phone) = (desk.open(&mut laptop).await, desk.open(&mut phone).await);
+    let (of_laptop, of_phone) = (app.open(&mut laptop).await, app.open(&mut phone).await);
 
-    let page = page_with(&mut laptop, "Safari on iPhone").await;
+    let page = wait_for_page_text(&mut laptop, "Safari on iPhone").await;
     assert!(page.contains("Firefox on Linux <span class=\"tag\">this browser</span>"), "{page}");
     assert!(page.contains("<small>127.0.0.1</small>") && page.contains("Orders Desk"), "{page}");
     assert_eq!(page.matches("name=\"end\"").count(), 1, "this browser signs out by the button above");
-    let ended = laptop.post("/ui/account/sessions/end", &[("end", &value(&page, "end"))]).await.expect(303);
+    let ended = laptop.post("/ui/account/sessions/end", &[("end", &form_value(&page, "end"))]).await.expect(303);
     let page = html(&laptop.get(ended.header("location")).await.expect(200));
     assert!(page.contains("The session was signed out.") && !page.contains("Safari on iPhone"), "{page}");
 
     for world in [&one, &other] {
         let mut phone = phone.routed_to(world);
         assert_eq!(phone.get("/ui/account").await.expect(303).header("location"), "/ui/sign-in?to=/ui/account");
-        desk.refresh(world, &of_phone).await.error(400, "invalid_grant");
-        desk.refresh(world, &of_laptop).await.expect(200);
+        app.refresh(world, &of_phone).await.expect_error(400, "invalid_grant");
+        app.refresh(world, &of_laptop).await.expect(200);
         let mut laptop = laptop.routed_to(world);
         laptop.get("/ui/account").await.expect(200);
     }
@@ -127,7 +128,7 @@ async fn one_browser_signs_another_out_at_all_nodes_and_nothing_else_ends() {
 #[tokio::test]
 async fn user_cannot_revoke_unknown_or_foreign_sessions() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(directory(), &environment).await;
+    let world = TestNode::start_in(init_node_dir(), &environment).await;
     world.login("alice", "alice123").await.expect(200);
     let mut bob = sign_in(&world, FIREFOX).await;
     let of_alice = async {
@@ -144,63 +145,64 @@ async fn user_cannot_revoke_unknown_or_foreign_sessions() {
         assert!(html(&answer).contains("That session has already ended"), "{id}");
     }
     world.json("GET", "/api/auth/session", None).await.expect(200);
-    let forged = Request::post("/ui/account/sessions/end").header("content-type", FORM);
+    let forged = Request::post("/ui/account/sessions/end").header("content-type", FORM_CONTENT_TYPE);
     let forged = forged.header("origin", "https://evil.example");
-    bob.send(forged, format!("end={of_alice}")).await.error(403, "foreign_origin");
+    bob.send(forged, format!("end={of_alice}")).await.expect_error(403, "foreign_origin");
     world.stop().await;
 }
 
 #[tokio::test]
 async fn app_without_consent_can_have_its_access_revoked() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(directory(), &environment).await;
+    let world = TestNode::start_in(init_node_dir(), &environment).await;
     world.login("alice", "alice123").await.expect(200);
-    let desk = TrustedApp::register(&world).await;
+    let app = TrustedApp::register(&world).await;
     let mut browser = sign_in(&world, FIREFOX).await;
-    let token = desk.open(&mut browser).await;
-    let page = page_with(&mut browser, "Orders Desk").await;
-    assert_eq!(value(&page, "remove"), desk.id);
-    browser.post("/ui/account/apps/remove", &[("remove", &desk.id)]).await.expect(303);
+    let token = app.open(&mut browser).await;
+    let page = wait_for_page_text(&mut browser, "Orders Desk").await;
+    assert_eq!(form_value(&page, "remove"), app.id);
+    browser.post("/ui/account/apps/remove", &[("remove", &app.id)]).await.expect(303);
     assert!(!html(&browser.get("/ui/account").await.expect(200)).contains("Orders Desk"));
-    desk.refresh(&world, &token).await.error(400, "invalid_grant");
+    app.refresh(&world, &token).await.expect_error(400, "invalid_grant");
     world.stop().await;
 }
 
 #[tokio::test]
 async fn a_device_is_listed_and_loses_its_access_by_a_button() {
-    const DEVICE: &str = "urn:ietf:params:oauth:grant-type:device_code";
+    const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(directory(), &environment).await;
+    let world = TestNode::start_in(init_node_dir(), &environment).await;
     world.login("alice", "alice123").await.expect(200);
-    let grants = [DEVICE, "refresh_token"];
+    let grants = [DEVICE_GRANT, "refresh_token"];
     let profile = json!({ "client_name": "Wallboard", "token_endpoint_auth_method": "none", "grant_types": grants });
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
     let id = created["client_id"].as_str().expect("it has one");
-    let begun = world.form("/device_authorization", None, &format!("client_id={id}&scope=openid")).await.expect(200);
+    let begun =
+        world.post_form("/device_authorization", None, &format!("client_id={id}&scope=openid")).await.expect(200);
     let begun = begun.json();
-    let told = |name: &str| begun[name].as_str().expect("it is told").to_owned();
+    let field = |name: &str| begun[name].as_str().expect("it is told").to_owned();
     let mut browser = sign_in(&world, FIREFOX).await;
-    let allow = [("user_code", &*told("user_code")), ("client", id), ("answer", "allow")];
+    let allow = [("user_code", &*field("user_code")), ("client", id), ("answer", "allow")];
     browser.post("/ui/device/confirm", &allow).await.expect(200);
-    let poll = format!("grant_type={DEVICE}&client_id={id}&device_code={}", told("device_code"));
-    let tokens = world.form("/token", None, &poll).await.expect(200).json();
+    let poll = format!("grant_type={DEVICE_GRANT}&client_id={id}&device_code={}", field("device_code"));
+    let tokens = world.post_form("/token", None, &poll).await.expect(200).json();
     let token = tokens["refresh_token"].as_str().expect("it may refresh");
 
-    let page = page_with(&mut browser, "Wallboard").await;
+    let page = wait_for_page_text(&mut browser, "Wallboard").await;
     assert!(page.contains("On a device that you connected"), "{page}");
-    browser.post("/ui/account/apps/remove", &[("remove", &value(&page, "remove"))]).await.expect(303);
+    browser.post("/ui/account/apps/remove", &[("remove", &form_value(&page, "remove"))]).await.expect(303);
     let refresh = format!("grant_type=refresh_token&client_id={id}&refresh_token={token}");
-    world.form("/token", None, &refresh).await.error(400, "invalid_grant");
+    world.post_form("/token", None, &refresh).await.expect_error(400, "invalid_grant");
     world.stop().await;
 }
 
 #[tokio::test]
 async fn sign_in_does_not_wait_for_the_disk() {
-    let world = TestNode::plain().await;
-    world.gate.shut();
+    let world = TestNode::start_plain().await;
+    world.gate.block_writes();
     world.login("bob", "alice123").await.expect(200);
     world.json("GET", "/api/auth/session", None).await.expect(200);
-    world.gate.open();
+    world.gate.release_writes();
     world.stop().await;
 }
 

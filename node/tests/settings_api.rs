@@ -15,9 +15,9 @@ use symbolon_server::settings::{SectionCandidate, UpdateMode};
 
 use crate::common::browser::html;
 use crate::common::offset_clock::OffsetClock;
-use crate::common::slapd::{self, READER, Slapd};
+use crate::common::slapd::{self, BIND_CREDENTIALS, Slapd};
 use crate::common::smtp::{ACCOUNT, PLAIN, Smtp, SmtpBehavior, Tls};
-use crate::common::{self, TEST_TIMEOUT, TestNode, TestResponse, WriteGate, directory};
+use crate::common::{self, TEST_TIMEOUT, TestNode, TestResponse, WriteGate, init_node_dir};
 
 const PLAIN_HTTP: (&str, &str) = ("SYMBOLON_HTTP__PLAIN", "true");
 const SECRET: &str = "a-secret-that-no-response-contains";
@@ -28,11 +28,11 @@ async fn start(dir: tempfile::TempDir, environment: &[(&str, &str)]) -> TestNode
     world
 }
 
-async fn write(world: &TestNode, method: &str, section: &str, values: Value) -> TestResponse {
+async fn write_section(world: &TestNode, method: &str, section: &str, values: Value) -> TestResponse {
     world.json(method, &format!("/api/admin/settings/{section}"), Some(json!({ "values": values }))).await
 }
 
-async fn read(world: &TestNode, path: &str) -> Value {
+async fn admin_get(world: &TestNode, path: &str) -> Value {
     world.json("GET", &format!("/api/admin/{path}"), None).await.expect(200).json()
 }
 
@@ -58,11 +58,11 @@ fn png(length: usize) -> Vec<u8> {
 
 #[tokio::test]
 async fn invalid_change_names_its_key_and_leaves_the_stored_value() {
-    let world = start(directory(), &[]).await;
+    let world = start(init_node_dir(), &[]).await;
     for (section, values) in [("mail", mail()), ("directory", ldap()), ("upstream.work", provider())] {
-        write(&world, "PUT", section, values).await.expect(200);
+        write_section(&world, "PUT", section, values).await.expect(200);
     }
-    let before = read(&world, "settings").await;
+    let before = admin_get(&world, "settings").await;
     let cases = [
         ("mail", json!({ "server": "mail.example.org", "password": "new" }), "server"),
         ("mail", json!({ "server": "smtps://other.example.org" }), "password"),
@@ -89,25 +89,25 @@ async fn invalid_change_names_its_key_and_leaves_the_stored_value() {
         ("pages", json!({ "logo": STANDARD.encode(png(MAX_SITE_LOGO_BYTES + 1)) }), "logo"),
     ];
     for (section, values, key) in cases {
-        let error = write(&world, "PATCH", section, values).await.error(400, "invalid").json();
+        let error = write_section(&world, "PATCH", section, values).await.expect_error(400, "invalid").json();
         let message = error["message"].as_str().expect("a message");
         assert!(message.starts_with(&format!("{key}: ")) && !message.contains(SECRET), "{section}.{key}: {message}");
     }
     let moved = json!({ "urls": ["ldaps://other.example.org"], "password": "new" });
-    write(&world, "PATCH", "directory", moved).await.error(409, "same_users_required");
-    write(&world, "PUT", "upstream.Work", provider()).await.error(404, "not_found");
-    assert_eq!(read(&world, "settings").await, before);
+    write_section(&world, "PATCH", "directory", moved).await.expect_error(409, "same_users_required");
+    write_section(&world, "PUT", "upstream.Work", provider()).await.expect_error(404, "not_found");
+    assert_eq!(admin_get(&world, "settings").await, before);
 }
 
 #[tokio::test]
 async fn secrets_are_kept_but_never_returned_audited_or_stored_in_clear() {
-    let world = start(directory(), &[]).await;
-    let mut seen = write(&world, "PUT", "mail", mail()).await.expect(200).json().to_string();
-    let unchanged = write(&world, "PUT", "mail", mail()).await.expect(200).json();
+    let world = start(init_node_dir(), &[]).await;
+    let mut seen = write_section(&world, "PUT", "mail", mail()).await.expect(200).json().to_string();
+    let unchanged = write_section(&world, "PUT", "mail", mail()).await.expect(200).json();
     assert_eq!(unchanged["changed"], false, "{unchanged}");
-    let edited = write(&world, "PATCH", "mail", json!({ "from": "id@example.org", "plain": false })).await;
+    let edited = write_section(&world, "PATCH", "mail", json!({ "from": "id@example.org", "plain": false })).await;
     assert_eq!(edited.expect(200).json()["secrets"], json!(["password"]));
-    let (list, audit) = (read(&world, "settings").await, read(&world, "audit").await);
+    let (list, audit) = (admin_get(&world, "settings").await, admin_get(&world, "audit").await);
     assert_eq!(list["cluster_secrets"], json!(["mail.password"]));
     let lines = audit["lines"].as_array().expect("lines").iter().filter(|line| line["action"] == "save_settings");
     let keys: Vec<&Value> = lines.map(|line| &line["details"]["keys"]).collect();
@@ -125,34 +125,34 @@ async fn secrets_are_kept_but_never_returned_audited_or_stored_in_clear() {
 
 #[tokio::test]
 async fn mail_applies_at_once_and_after_a_reload_and_a_restart() {
-    let dir = directory();
+    let dir = init_node_dir();
     let tls = dir.path().join("node/tls");
     let mut server = Smtp::start(&tls, SmtpBehavior { tls: Tls::FromTheStart, asks_password: true, ..PLAIN }).await;
     let ca = std::fs::read_to_string(tls.join("ca.pem")).expect("init wrote it");
     let world = start(dir, &[]).await;
     let values =
         json!({ "server": server.url(), "from": ACCOUNT.0, "user": ACCOUNT.0, "password": ACCOUNT.1, "ca": ca });
-    write(&world, "PUT", "mail", values).await.expect(200);
+    write_section(&world, "PUT", "mail", values).await.expect(200);
     world.node.reloader(world.settings.clone()).reload(&world.settings).await.expect("nothing changed");
     send_mail(&world).await.expect(200);
-    server.next().await;
+    server.next_mail().await;
 
     let world = start(world.stop().await, &[]).await;
     send_mail(&world).await.expect(200);
-    server.next().await;
+    server.next_mail().await;
     world.json("DELETE", "/api/admin/settings/mail", None).await.expect(204);
-    send_mail(&world).await.error(404, "no_mail_server");
+    send_mail(&world).await.expect_error(404, "no_mail_server");
 }
 
 #[tokio::test]
 async fn branding_and_providers_apply_on_a_node_that_joins_later() {
-    let (first, logo) = (TestNode::member().await, png(MAX_SITE_LOGO_BYTES));
+    let (first, logo) = (TestNode::start_member().await, png(MAX_SITE_LOGO_BYTES));
     let pages = json!({ "name": "Kestrel Supply", "accent": "#1d4ed8", "logo": STANDARD.encode(&logo) });
-    write(&first, "PUT", "pages", pages).await.expect(200);
-    write(&first, "PUT", "upstream.work", provider()).await.expect(200);
-    let second = TestNode::member().await;
-    first.pin(&second).await;
-    second.pin(&first).await;
+    write_section(&first, "PUT", "pages", pages).await.expect(200);
+    write_section(&first, "PUT", "upstream.work", provider()).await.expect(200);
+    let second = TestNode::start_member().await;
+    first.pin_peer(&second).await;
+    second.pin_peer(&first).await;
     let arrived = async {
         while second.node.handle.view().upstreams().next().is_none() {
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -165,22 +165,22 @@ async fn branding_and_providers_apply_on_a_node_that_joins_later() {
 
 #[tokio::test]
 async fn pages_follow_each_change_of_branding_and_providers() {
-    let world = start(directory(), &[]).await;
+    let world = start(init_node_dir(), &[]).await;
     let page = async || html(&world.get("/ui/sign-in?to=/ui/account").await.expect(200));
-    write(&world, "PUT", "pages", json!({ "name": "Kestrel Supply", "logo": STANDARD.encode(png(20)) }))
+    write_section(&world, "PUT", "pages", json!({ "name": "Kestrel Supply", "logo": STANDARD.encode(png(20)) }))
         .await
         .expect(200);
-    write(&world, "PUT", "upstream.work", provider()).await.expect(200);
+    write_section(&world, "PUT", "upstream.work", provider()).await.expect(200);
     let shown = page().await;
     assert!(shown.contains("Kestrel Supply") && shown.contains("/ui/upstream/work"), "{shown}");
 
-    write(&world, "PATCH", "pages", json!({ "logo": STANDARD.encode(png(30)) })).await.expect(200);
-    write(&world, "PATCH", "pages", json!({ "help": "it@example.org" })).await.expect(200);
+    write_section(&world, "PATCH", "pages", json!({ "logo": STANDARD.encode(png(30)) })).await.expect(200);
+    write_section(&world, "PATCH", "pages", json!({ "help": "it@example.org" })).await.expect(200);
     assert_eq!(world.get("/ui/assets/logo").await.expect(200).body, png(30));
-    write(&world, "PUT", "pages", json!({ "name": "Osprey" })).await.expect(200);
-    world.get("/ui/assets/logo").await.error(404, "not_found");
+    write_section(&world, "PUT", "pages", json!({ "name": "Osprey" })).await.expect(200);
+    world.get("/ui/assets/logo").await.expect_error(404, "not_found");
     world.json("DELETE", "/api/admin/settings/upstream.work", None).await.expect(204);
-    world.json("GET", "/api/admin/settings/upstream.work", None).await.error(404, "not_found");
+    world.json("GET", "/api/admin/settings/upstream.work", None).await.expect_error(404, "not_found");
     let shown = page().await;
     assert!(shown.contains("Osprey") && !shown.contains("/ui/upstream/work"), "{shown}");
 }
@@ -190,17 +190,17 @@ async fn directory_applies_at_once_and_its_removal_signs_its_users_out() {
     if !slapd::is_available() {
         return;
     }
-    let dir = directory();
+    let dir = init_node_dir();
     let tls = dir.path().join("node/tls");
     let ada = "dn: uid=ada,dc=example,dc=org\nobjectClass: inetOrgPerson\nuid: ada\ncn: Ada\nsn: Lovelace\n\
                userPassword: lovelace\n";
     let server = Slapd::start(&tls, "", ada);
     let ca = std::fs::read_to_string(tls.join("ca.pem")).expect("init wrote it");
     let world = start(dir, &[]).await;
-    let (bind_dn, password) = READER;
+    let (bind_dn, password) = BIND_CREDENTIALS;
     let mut values = json!({ "urls": [server.ldaps], "people": "dc=example,dc=org", "ca": ca });
     (values["bind_dn"], values["password"]) = (json!(bind_dn), json!(password));
-    write(&world, "PUT", "directory", values).await.expect(200);
+    write_section(&world, "PUT", "directory", values).await.expect(200);
     let signed_in = world.login("ada", "lovelace").await.expect(200);
     let cookie = signed_in.header("set-cookie").split(';').next().expect("a cookie").to_owned();
 
@@ -212,12 +212,12 @@ async fn directory_applies_at_once_and_its_removal_signs_its_users_out() {
     world.send(request.body(Default::default()).expect("a request")).await.expect(401);
     world.login("ada", "lovelace").await.expect(401);
     // Another directory would inherit the accounts of the removed one.
-    write(&world, "PUT", "directory", ldap()).await.error(409, "same_users_required");
+    write_section(&world, "PUT", "directory", ldap()).await.expect_error(409, "same_users_required");
 }
 
 #[tokio::test]
 async fn own_section_overrides_the_cluster_and_can_be_adopted_with_its_files() {
-    let dir = directory();
+    let dir = init_node_dir();
     std::fs::write(dir.path().join("node/logo.png"), png(20)).expect("our directory");
     let own = [
         ("SYMBOLON_PAGES__NAME", "Kestrel Supply"),
@@ -227,18 +227,19 @@ async fn own_section_overrides_the_cluster_and_can_be_adopted_with_its_files() {
         ("SYMBOLON_UPSTREAM__WORK__ISSUER", "https://work.example"),
     ];
     let world = start(dir, &own).await;
-    let (pages, work) = (read(&world, "settings/pages").await, read(&world, "settings/upstream.work").await);
+    let (pages, work) =
+        (admin_get(&world, "settings/pages").await, admin_get(&world, "settings/upstream.work").await);
     assert_eq!((&pages["source"], &work["secrets"]), (&json!("file"), &json!(["client_secret"])));
-    write(&world, "PATCH", "pages", json!({ "name": "Osprey" })).await.error(409, "overridden");
-    world.json("DELETE", "/api/admin/settings/upstream.work", None).await.error(409, "overridden");
+    write_section(&world, "PATCH", "pages", json!({ "name": "Osprey" })).await.expect_error(409, "overridden");
+    world.json("DELETE", "/api/admin/settings/upstream.work", None).await.expect_error(409, "overridden");
     let adopt = async |body| world.json("POST", "/api/admin/settings/adopt", Some(body)).await;
-    adopt(json!({ "sections": ["mail"] })).await.error(400, "invalid");
+    adopt(json!({ "sections": ["mail"] })).await.expect_error(400, "invalid");
     assert!(!adopt(json!({})).await.expect(200).json().to_string().contains(SECRET));
-    assert_eq!(read(&world, "status").await["warnings"], Value::Null, "the file and the cluster are equal");
+    assert_eq!(admin_get(&world, "status").await["warnings"], Value::Null, "the file and the cluster are equal");
 
     let world = start(world.stop().await, &[]).await;
     for before in [pages, work] {
-        let after = read(&world, &format!("settings/{}", before["section"].as_str().expect("a name"))).await;
+        let after = admin_get(&world, &format!("settings/{}", before["section"].as_str().expect("a name"))).await;
         assert_eq!(after["source"], "cluster");
         assert_eq!((&after["values"], &after["secrets"]), (&before["values"], &before["secrets"]));
     }
@@ -247,31 +248,32 @@ async fn own_section_overrides_the_cluster_and_can_be_adopted_with_its_files() {
         common::settings(world.dir.path(), &[PLAIN_HTTP, own[2], own[3], (own[4].0, "https://other.example")]);
     world.node.reloader(world.settings.clone()).reload(&other).await.expect("it is valid");
     let warned = async {
-        while read(&world, "status").await["warnings"][0]["name"] != "settings_differ" {
+        while admin_get(&world, "status").await["warnings"][0]["name"] != "settings_differ" {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
     tokio::time::timeout(TEST_TIMEOUT, warned).await.expect("the difference is reported");
-    assert_eq!(read(&world, "settings/upstream.work").await["values"]["issuer"], "https://other.example");
+    assert_eq!(admin_get(&world, "settings/upstream.work").await["values"]["issuer"], "https://other.example");
 }
 
 #[tokio::test]
 async fn change_requires_a_recent_sign_in_of_a_script_too() {
     let clock = Arc::new(OffsetClock::default());
-    let world =
-        TestNode::spawn_with(directory(), &[PLAIN_HTTP], WriteGate::default(), |ports| ports.clock = clock.clone())
-            .await;
-    world.ready().await;
+    let world = TestNode::spawn_with(init_node_dir(), &[PLAIN_HTTP], WriteGate::default(), |ports| {
+        ports.clock = clock.clone()
+    })
+    .await;
+    world.wait_until_ready().await;
     world.login("alice", "alice123").await.expect(200);
     clock.1.store(16, Ordering::SeqCst);
-    read(&world, "settings").await;
-    write(&world, "PUT", "mail", mail()).await.error(403, "sign_in_again");
-    world.json("DELETE", "/api/admin/settings/mail", None).await.error(403, "sign_in_again");
+    admin_get(&world, "settings").await;
+    write_section(&world, "PUT", "mail", mail()).await.expect_error(403, "sign_in_again");
+    world.json("DELETE", "/api/admin/settings/mail", None).await.expect_error(403, "sign_in_again");
 }
 
 #[tokio::test]
 async fn provider_is_the_same_from_the_file_the_api_and_a_query() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let providers = [
         json!({ "issuer": " https://work.example " }),
         json!({
@@ -306,7 +308,7 @@ async fn provider_is_the_same_from_the_file_the_api_and_a_query() {
 
 #[tokio::test]
 async fn core_and_ldap_client_agree_on_group_mappings() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let mut values: BTreeMap<String, Value> = serde_json::from_value(ldap()).expect("an object");
     values.insert("groups".into(), json!(["cn=it,dc=example,dc=org=admins", "ou=groups,dc=example,dc=org"]));
     let section = SectionName::Directory;

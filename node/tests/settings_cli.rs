@@ -13,11 +13,11 @@ use symbolon_api::presets::PRESETS;
 use symbolon_server::i18n::recognize;
 use symbolon_server::runtime::ports::{BoxFuture, Connector, Ports};
 
-use crate::common::slapd::{self, READER, Slapd};
+use crate::common::slapd::{self, BIND_CREDENTIALS, Slapd};
 use crate::common::smtp::{ACCOUNT, PLAIN, Smtp, SmtpBehavior, Tls};
 use crate::common::solo::SingleNode;
 use crate::common::trio::{TestCluster, eventually};
-use crate::common::{TestNode, WriteGate, at, directory, free_address, symbolon};
+use crate::common::{TestNode, WriteGate, free_address, init_node_dir, path_in, symbolon};
 
 const CLIENT_SECRET: &str = "the secret of the client";
 const USERS_LDIF: &str = "\
@@ -39,7 +39,7 @@ fn with_prefix<'a>(prefix: &[&'a str], arguments: &'a [String]) -> Vec<&'a str> 
 
 /// Runs a test at n1, and returns the status of each node and the details of all. `secret` is its standard input.
 #[track_caller]
-fn test(trio: &TestCluster, arguments: &[&str], secret: &str) -> (Vec<String>, String) {
+fn test_settings(trio: &TestCluster, arguments: &[&str], secret: &str) -> (Vec<String>, String) {
     let output = trio.run(0, &[&["settings", "test"], arguments].concat(), secret);
     let printed = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
     assert!(secret.is_empty() || !printed.contains(secret), "{printed}");
@@ -64,7 +64,7 @@ fn await_peers(trio: &TestCluster) {
 }
 
 /// A provider that accepts one client secret and no code. Returns its issuer URL.
-async fn provider() -> String {
+async fn mock_provider() -> String {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let issuer = format!("http://{}", listener.local_addr().expect("it is bound"));
     let metadata = |path: &str, keys: &str| {
@@ -106,7 +106,7 @@ async fn provider() -> String {
 fn large_ca(dir: &Path) -> String {
     let ca = std::fs::read_to_string(dir.join("node/tls/ca.pem")).expect("init wrote it");
     std::fs::write(dir.join("bundle.pem"), ca.repeat((20 << 10) / ca.len() + 1)).expect("our directory");
-    format!("ca=@{}", at(dir, "bundle.pem"))
+    format!("ca=@{}", path_in(dir, "bundle.pem"))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -117,8 +117,8 @@ async fn mail_is_tested_on_every_node_and_a_stored_password_stays_with_its_serve
     let (mut smtp, other) = (Smtp::start(&tls, manners).await, Smtp::start(&tls, manners).await);
     let (server, user) = (format!("server={}", smtp.url()), format!("user={}", ACCOUNT.0));
     let values = [server, user, large_ca(trio.dir.path()), "from=login@example.org".into(), "password=-".into()];
-    assert_eq!(test(&trio, &with_prefix(&["mail"], &values), "a wrong password").0, ["failed"; 3]);
-    assert_eq!(test(&trio, &with_prefix(&["mail"], &values), ACCOUNT.1).0, ["passed"; 3]);
+    assert_eq!(test_settings(&trio, &with_prefix(&["mail"], &values), "a wrong password").0, ["failed"; 3]);
+    assert_eq!(test_settings(&trio, &with_prefix(&["mail"], &values), ACCOUNT.1).0, ["passed"; 3]);
     assert!(smtp.is_empty());
     assert_eq!(
         trio.run_expecting(0, &["settings", "show", "mail"], "", 0)["source"],
@@ -127,8 +127,8 @@ async fn mail_is_tested_on_every_node_and_a_stored_password_stays_with_its_serve
     );
 
     trio.run_expecting(1, &with_prefix(&["settings", "set", "mail", "--wait", "all"], &values), ACCOUNT.1, 0);
-    assert_eq!(test(&trio, &["mail", "--to", "eva@example.org"], "").0, ["passed"; 3]);
-    assert!(smtp.next().await.to.contains("eva@example.org"));
+    assert_eq!(test_settings(&trio, &["mail", "--to", "eva@example.org"], "").0, ["passed"; 3]);
+    assert!(smtp.next_mail().await.to.contains("eva@example.org"));
     assert!(smtp.is_empty(), "only one node sends an email");
     let moved = format!("server={}", other.url());
     for refused in [
@@ -149,8 +149,8 @@ async fn mail_is_tested_on_every_node_and_a_stored_password_stays_with_its_serve
     trio.serve(1);
     await_peers(&trio);
     trio.stop(2);
-    assert_eq!(test(&trio, &["mail"], "").0, ["passed", "failed", "unreachable"]);
-    let (statuses, details) = test(&trio, &["mail", "from=other@example.org"], "");
+    assert_eq!(test_settings(&trio, &["mail"], "").0, ["passed", "failed", "unreachable"]);
+    let (statuses, details) = test_settings(&trio, &["mail", "from=other@example.org"], "");
     assert_eq!(statuses, ["passed", "passed", "unreachable"]);
     let is_note = |line: &&str| recognize(line).is_some_and(|found| found.id() == "settings_test_overridden");
     assert_eq!(details.lines().filter(is_note).count(), 1, "{details}");
@@ -158,7 +158,7 @@ async fn mail_is_tested_on_every_node_and_a_stored_password_stays_with_its_serve
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn provider_test_checks_metadata_keys_and_client_credentials() {
-    let (trio, url) = (cluster(), provider().await);
+    let (trio, url) = (cluster(), mock_provider().await);
     let issuer = |path: &str| vec![format!("issuer={url}{path}")];
     let github = || vec!["--preset=github".to_owned(), format!("base_url={url}")];
     for (values, secret, status, message) in [
@@ -172,12 +172,12 @@ async fn provider_test_checks_metadata_keys_and_client_credentials() {
         (github(), "a wrong secret", "failed", Some("settings_test_client_rejected")),
     ] {
         let arguments = with_prefix(&["upstream.work", "client_id=us", "client_secret=-"], &values);
-        let (statuses, details) = test(&trio, &arguments, secret);
+        let (statuses, details) = test_settings(&trio, &arguments, secret);
         assert_eq!(statuses, [status; 3], "{values:?}: {details}");
         let has = |id: &str| details.lines().any(|line| recognize(line).is_some_and(|found| found.id() == id));
         assert!(message.is_none_or(has), "{values:?}: {details}");
     }
-    assert_eq!(test(&trio, &["policies", "min_password_length=14"], "").0, ["passed"; 3]);
+    assert_eq!(test_settings(&trio, &["policies", "min_password_length=14"], "").0, ["passed"; 3]);
 }
 
 #[test]
@@ -187,25 +187,26 @@ fn directory_test_checks_every_server_and_shows_mapped_groups() {
     }
     let trio = cluster();
     let slapd = Slapd::start(&trio.dir.path().join("node/tls"), "", USERS_LDIF);
-    let ca = format!("ca=@{}", at(trio.dir.path(), "node/tls/ca.pem"));
-    let values = [ca, format!("bind_dn={}", READER.0), "password=-".into()];
+    let ca = format!("ca=@{}", path_in(trio.dir.path(), "node/tls/ca.pem"));
+    let values = [ca, format!("bind_dn={}", BIND_CREDENTIALS.0), "password=-".into()];
     let (urls, people) = (format!("urls={},{}", slapd.ldaps, slapd.ldap), "people=dc=example,dc=org");
     let (urls, one_down) = (urls.as_str(), format!("urls={},ldaps://{}", slapd.ldaps, free_address()));
-    let run =
-        |more: &[&str], password| test(&trio, &[&with_prefix(&["directory"], &values)[..], more].concat(), password);
+    let run = |more: &[&str], password| {
+        test_settings(&trio, &[&with_prefix(&["directory"], &values)[..], more].concat(), password)
+    };
 
     let (statuses, details) =
-        run(&[urls, people, "groups=cn=it,dc=example,dc=org = operators", "--user=ada"], READER.1);
+        run(&[urls, people, "groups=cn=it,dc=example,dc=org = operators", "--user=ada"], BIND_CREDENTIALS.1);
     assert_eq!(statuses, ["passed"; 3], "{details}");
     assert_eq!(details.matches("operators").count(), 6, "two servers on three nodes: {details}");
     for (more, password) in [
         (&[urls, people][..], "a wrong password"),
-        (&[one_down.as_str(), people], READER.1),
-        (&[urls, "people=ou=absent,dc=example,dc=org"], READER.1),
-        (&[urls, people, "filter=(uid=absent)"], READER.1),
-        (&[urls, people, "id=absentAttribute"], READER.1),
-        (&[urls, people, "groups=cn=absent,dc=example,dc=org = staff"], READER.1),
-        (&[urls, people, "--user=absent"], READER.1),
+        (&[one_down.as_str(), people], BIND_CREDENTIALS.1),
+        (&[urls, "people=ou=absent,dc=example,dc=org"], BIND_CREDENTIALS.1),
+        (&[urls, people, "filter=(uid=absent)"], BIND_CREDENTIALS.1),
+        (&[urls, people, "id=absentAttribute"], BIND_CREDENTIALS.1),
+        (&[urls, people, "groups=cn=absent,dc=example,dc=org = staff"], BIND_CREDENTIALS.1),
+        (&[urls, people, "--user=absent"], BIND_CREDENTIALS.1),
     ] {
         assert_eq!(run(more, password).0, ["failed"; 3], "{more:?}");
     }
@@ -216,7 +217,7 @@ fn arguments_become_typed_values_and_secrets_are_never_printed() {
     let solo = SingleNode::start("");
     let set = |arguments: &[&str], input: &str| solo.run_json(&[&["settings", "set"], arguments].concat(), input);
     let values = |section: &str| solo.run_json(&["settings", "show", section], "")["values"].take();
-    let (logo, secret) = (at(solo.dir.path(), "logo.svg"), at(solo.dir.path(), "secret"));
+    let (logo, secret) = (path_in(solo.dir.path(), "logo.svg"), path_in(solo.dir.path(), "secret"));
     std::fs::write(&logo, "<svg xmlns=\"http://www.w3.org/2000/svg\"/>").expect("our directory");
     std::fs::write(&secret, format!("{CLIENT_SECRET}\n")).expect("our directory");
 
@@ -296,8 +297,9 @@ impl Connector for LinkLocalNames {
 async fn test_refuses_a_name_with_a_link_local_address_before_it_connects() {
     let replace = |ports: &mut Ports| ports.connector = Arc::new(LinkLocalNames);
     let world =
-        TestNode::spawn_with(directory(), &[("SYMBOLON_HTTP__PLAIN", "true")], WriteGate::default(), replace).await;
-    world.ready().await;
+        TestNode::spawn_with(init_node_dir(), &[("SYMBOLON_HTTP__PLAIN", "true")], WriteGate::default(), replace)
+            .await;
+    world.wait_until_ready().await;
     world.login("alice", "alice123").await.expect(200);
     for (section, values) in [
         ("mail", json!({ "server": "smtp://localhost", "from": "login@example.org" })),

@@ -20,7 +20,7 @@ pub fn first_backup(directory: &Path) -> String {
     find().expect("a backup").display().to_string()
 }
 
-fn has_alarm(solo: &SingleNode) -> bool {
+fn has_backup_alarm(solo: &SingleNode) -> bool {
     solo.run_json(&["status"], "").to_string().contains("backup_failed")
 }
 
@@ -41,7 +41,7 @@ fn retention_deletes_only_the_nodes_own_scheduled_backups() {
     solo.run_json(&["settings", "set", "backups", "keep=2"], "");
     eventually("the oldest backup is deleted", || !expired.exists());
     assert_eq!(files(&directory).len(), kept.len() + 2);
-    assert!(!has_alarm(&solo));
+    assert!(!has_backup_alarm(&solo));
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn missing_key_raises_the_alarm_until_a_full_backup_succeeds() {
     let options = "[node]\nbackup_dir = \"copies\"\nbackup_key_file = \"backup.key\"";
     let solo = SingleNode::start_with(|text, _| text.replace("[node]", options));
     solo.run_json(&["settings", "set", "backups", "interval_hours=24"], "");
-    eventually("the alarm is raised", || has_alarm(&solo));
+    eventually("the alarm is raised", || has_backup_alarm(&solo));
     solo.run_failing(&["settings", "test", "backups"]);
 
     let key = solo.dir.path().join("solo/backup.key");
@@ -57,7 +57,7 @@ fn missing_key_raises_the_alarm_until_a_full_backup_succeeds() {
     fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
     solo.run_json(&["settings", "set", "backups", "interval_hours=12"], "");
     let backup = first_backup(&solo.dir.path().join("solo/copies"));
-    eventually("the alarm ends", || !has_alarm(&solo));
+    eventually("the alarm ends", || !has_backup_alarm(&solo));
     let verified = solo.run_json(&["backup", "--verify", &backup, "--key-file", key.to_str().unwrap()], "");
     assert!(verified["backup"]["sealed"].is_string());
 }

@@ -6,15 +6,15 @@ use serde_json::json;
 use symbolon_core::oauth::pkce_challenge;
 
 use crate::common::browser::Browser;
-use crate::common::{FORM, TestNode};
+use crate::common::{FORM_CONTENT_TYPE, TestNode};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
-const APP: &str = "https://app.example/back";
+const REDIRECT_URI: &str = "https://app.example/back";
 const POST_LOGOUT_URI: &str = "https://app.example/bye";
 
 /// Registers a confidential web app, and builds the query of its authorization request.
-async fn app(world: &TestNode) -> (String, String, String) {
-    let profile = json!({ "client_name": "Orders <Desk>", "redirect_uris": [APP], "post_logout_redirect_uris": [POST_LOGOUT_URI] });
+async fn register_app(world: &TestNode) -> (String, String, String) {
+    let profile = json!({ "client_name": "Orders <Desk>", "redirect_uris": [REDIRECT_URI], "post_logout_redirect_uris": [POST_LOGOUT_URI] });
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
     assert_eq!(
         created["grant_types"],
@@ -24,7 +24,7 @@ async fn app(world: &TestNode) -> (String, String, String) {
     let text = |name: &str| created[name].as_str().expect("it has one").to_owned();
     let query = [
         ("client_id", text("client_id")),
-        ("redirect_uri", APP.into()),
+        ("redirect_uri", REDIRECT_URI.into()),
         ("response_type", "code".into()),
         ("scope", "openid profile".into()),
         ("state", "s".into()),
@@ -36,9 +36,9 @@ async fn app(world: &TestNode) -> (String, String, String) {
 
 #[tokio::test]
 async fn a_web_app_learns_who_signed_in() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
-    let (id, secret, query) = app(&world).await;
+    let (id, secret, query) = register_app(&world).await;
     let mut browser = Browser::direct(&world);
 
     let first = browser.get(&format!("/authorize?{query}")).await.expect(303);
@@ -61,13 +61,13 @@ async fn a_web_app_learns_who_signed_in() {
     let back = browser.get(next.split('"').next().expect("an address")).await.expect(303);
     let (address, answer) = back.header("location").split_once('?').expect("a query");
     let answer: std::collections::BTreeMap<String, String> = serde_urlencoded::from_str(answer).expect("pairs");
-    assert_eq!((address, answer["state"].as_str()), (APP, "s"));
+    assert_eq!((address, answer["state"].as_str()), (REDIRECT_URI, "s"));
 
     let form = format!(
-        "grant_type=authorization_code&code={}&redirect_uri={APP}&code_verifier={VERIFIER}&client_id={id}&client_secret={secret}",
+        "grant_type=authorization_code&code={}&redirect_uri={REDIRECT_URI}&code_verifier={VERIFIER}&client_id={id}&client_secret={secret}",
         answer["code"]
     );
-    let tokens = world.form("/token", None, &form).await.expect(200).json();
+    let tokens = world.post_form("/token", None, &form).await.expect(200).json();
     assert!(tokens["id_token"].is_string());
     let bearer = format!("Bearer {}", tokens["access_token"].as_str().expect("a token"));
     let ask = Request::get("/userinfo").header("authorization", &bearer).body(Full::default()).expect("a request");
@@ -75,18 +75,22 @@ async fn a_web_app_learns_who_signed_in() {
 
     // A signed-in person is redirected without a page. Redeeming a code twice revokes its tokens.
     let again = browser.get(&format!("/authorize?{query}")).await.expect(303);
-    assert!(again.header("location").starts_with(APP));
-    world.form("/token", None, &form).await.error(400, "invalid_grant");
+    assert!(again.header("location").starts_with(REDIRECT_URI));
+    world.post_form("/token", None, &form).await.expect_error(400, "invalid_grant");
     let ask = Request::get("/userinfo").header("authorization", &bearer).body(Full::default()).expect("a request");
     assert!(world.send(ask).await.expect(401).header("www-authenticate").contains("invalid_token"));
 
-    // An app sends people to sign out too. Without an ID token of this session they must confirm, and stay here.
+    // An app can also redirect users to sign out. Without an ID token of this session they must confirm, and stay
+    // here.
     let farewell = |more: &[(&str, &str)]| {
         let query = [("client_id", id.as_str()), ("post_logout_redirect_uri", POST_LOGOUT_URI), ("state", "a b")];
         serde_urlencoded::to_string([&query[..], more].concat()).expect("pairs")
     };
-    let posted =
-        || Request::post("/ui/sign-out").header("content-type", FORM).header("origin", "https://app.example");
+    let posted = || {
+        Request::post("/ui/sign-out")
+            .header("content-type", FORM_CONTENT_TYPE)
+            .header("origin", "https://app.example")
+    };
     let asked = browser.send(posted(), farewell(&[])).await.expect(303);
     let page = browser.get(asked.header("location")).await.expect(200);
     assert!(String::from_utf8_lossy(&page.body).contains("You are signed in as <b>bob</b>"));
@@ -102,15 +106,15 @@ async fn a_web_app_learns_who_signed_in() {
 
 #[tokio::test]
 async fn password_guessing_is_limited_without_locking_out_known_browsers() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     let known = world.login("alice", "alice123").await.expect(200);
     let mut known =
         known.headers.get_all("set-cookie").iter().filter_map(|cookie| cookie.to_str().ok()?.split(';').next());
     let known = known.next_back().expect("the browser is remembered").to_owned();
     for _ in 0..10 {
-        world.login("alice", "guessed").await.error(401, "bad_credentials");
+        world.login("alice", "guessed").await.expect_error(401, "bad_credentials");
     }
-    world.login("alice", "alice123").await.error(429, "too_many_guesses");
+    world.login("alice", "alice123").await.expect_error(429, "too_many_guesses");
     world.login("bob", "alice123").await.expect(200);
     let credentials = |user: &str, password: &str| json!({ "username": user, "password": password }).to_string();
     let from_known = |user: &str, password: &str| {
@@ -120,27 +124,33 @@ async fn password_guessing_is_limited_without_locking_out_known_browsers() {
     };
     from_known("alice", "alice123").await.expect(200);
     for _ in 0..10 {
-        from_known("alice", "guessed").await.error(401, "bad_credentials");
+        from_known("alice", "guessed").await.expect_error(401, "bad_credentials");
     }
-    from_known("alice", "alice123").await.error(429, "too_many_guesses");
+    from_known("alice", "alice123").await.expect_error(429, "too_many_guesses");
 }
 
 #[tokio::test]
 async fn cross_site_requests_and_invalid_links_are_rejected() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
-    let (_, _, query) = app(&world).await;
+    let (_, _, query) = register_app(&world).await;
     let mut browser = Browser::direct(&world);
     let foreign = query.replace("app.example", "evil.example");
     let page = browser.get(&format!("/authorize?{foreign}")).await.expect(400);
     assert!(String::from_utf8_lossy(&page.body).contains("the redirect URI is not registered"));
-    let posted = Request::post("/authorize").header("content-type", FORM).header("origin", "https://app.example");
+    let posted =
+        Request::post("/authorize").header("content-type", FORM_CONTENT_TYPE).header("origin", "https://app.example");
     assert_eq!(
         browser.send(posted, query.clone()).await.expect(303).header("location"),
         format!("/authorize?{query}")
     );
-    let forged = Request::post("/ui/sign-in").header("content-type", FORM).header("origin", "https://evil.example");
-    browser.send(forged, "request=x&username=bob&password=alice123".to_string()).await.error(403, "foreign_origin");
+    let forged = Request::post("/ui/sign-in")
+        .header("content-type", FORM_CONTENT_TYPE)
+        .header("origin", "https://evil.example");
+    browser
+        .send(forged, "request=x&username=bob&password=alice123".to_string())
+        .await
+        .expect_error(403, "foreign_origin");
     // Browser apps can read public endpoints, but nothing that needs a cookie.
     let from_page = |method, path| {
         let request = Request::builder().method(method).uri(path).header("origin", "https://spa.example");
@@ -166,9 +176,9 @@ async fn cross_site_requests_and_invalid_links_are_rejected() {
 
 #[tokio::test]
 async fn sign_out_without_a_matching_id_token_offers_a_link_to_the_app() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
-    let (id, _, query) = app(&world).await;
+    let (id, _, query) = register_app(&world).await;
     let mut browser = Browser::direct(&world);
     browser.get(&format!("/ui/sign-in?{query}")).await.expect(200);
     browser.sign_in(&query, "bob", "alice123").await.expect(200);
@@ -186,16 +196,16 @@ async fn sign_out_without_a_matching_id_token_offers_a_link_to_the_app() {
 
 #[tokio::test]
 async fn rejected_request_is_audited_with_a_remedy() {
-    let world = TestNode::plain().await;
+    let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
-    let (id, _, query) = app(&world).await;
+    let (id, _, query) = register_app(&world).await;
     let without_pkce = query.split("&code_challenge").next().expect("a query");
     let refused = world.get(&format!("/authorize?{without_pkce}")).await.expect(303);
     assert!(refused.header("location").contains("error=invalid_request"));
     let mut lines = json!([]);
     for _ in 0..100 {
-        let trail = world.json("GET", &format!("/api/admin/audit?subject={id}"), None).await.expect(200).json();
-        lines = trail["lines"].clone();
+        let audit_log = world.json("GET", &format!("/api/admin/audit?subject={id}"), None).await.expect(200).json();
+        lines = audit_log["lines"].clone();
         if lines.to_string().contains("authorize") {
             break;
         }

@@ -10,7 +10,7 @@ use crate::common::TestNode;
 use crate::common::browser::{Browser, html};
 use crate::factors::enroll_totp;
 use crate::password_link_flows::{self, command};
-use crate::shared_browser::{NEW_PASSWORD, create_passkey, world};
+use crate::shared_browser::{NEW_PASSWORD, create_passkey, start_node};
 use crate::software_key::SoftwareKey;
 
 async fn entries(world: &TestNode, query: &str) -> Vec<Value> {
@@ -22,12 +22,12 @@ async fn entries(world: &TestNode, query: &str) -> Vec<Value> {
 #[allow(clippy::disallowed_methods, reason = "an app on a phone has a clock of its own")]
 fn next_code(secret: &[u8]) -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
-    totp::code(secret, Wall::from_seconds(now.as_secs() + totp::STEP_S))
+    totp::code(secret, Wall::from_seconds(now.as_secs() + totp::TIME_STEP_S))
 }
 
 #[tokio::test]
 async fn sign_in_with_a_code_or_passkey_has_one_entry_that_names_the_user() {
-    let world = world().await;
+    let world = start_node().await;
     let (mut browser, mut key) = (Browser::new(&world), SoftwareKey::new(7, "id.example"));
     browser.password("bob").await.expect(200);
     create_passkey(&mut browser, "/ui/account/passkeys", "", &mut key).await;
@@ -67,7 +67,7 @@ async fn sign_in_with_a_code_or_passkey_has_one_entry_that_names_the_user() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn audit_command_shows_the_user_as_the_actor_of_a_sign_in() {
-    let (world, _) = password_link_flows::world(Default::default()).await;
+    let (world, _) = password_link_flows::start_node(Default::default()).await;
     world.login("bob", "alice123").await.expect(200);
     let table = command(&world, &["audit", "--actor", "user bob"]).await;
     assert!(table.contains("user bob at 127.0.0.1") && !table.contains("anonymous"), "{table}");
@@ -75,7 +75,7 @@ async fn audit_command_shows_the_user_as_the_actor_of_a_sign_in() {
 
 #[tokio::test]
 async fn attempt_with_an_unverified_address_is_explained_to_administrators_only() {
-    let world = world().await;
+    let world = start_node().await;
     let tom = json!({ "username": "tom", "email": "tom@example.org", "password": NEW_PASSWORD });
     world.json("POST", "/api/admin/users", Some(tom)).await.expect(201);
     let mut pages = Vec::new();

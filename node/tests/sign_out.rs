@@ -8,9 +8,9 @@ use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TEST_TIMEOUT, TestNode, directory};
+use crate::common::{TEST_TIMEOUT, TestNode, init_node_dir};
 use crate::factors::enroll_totp;
-use crate::shared_browser::{NEW_PASSWORD, link, open};
+use crate::shared_browser::{NEW_PASSWORD, create_link, open_link};
 use crate::software_key::SoftwareKey;
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
@@ -18,13 +18,13 @@ const POST_LOGOUT_URI: &str = "https://wiki.example/bye";
 const SECRET: &str = "a-secret-that-an-administrator-gave";
 
 /// A node with the app `wiki`, which also owns the tokens of `/api/login`.
-async fn world() -> TestNode {
+async fn start_node() -> TestNode {
     let options = [
         ("SYMBOLON_HTTP__PLAIN", "true"),
         ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ("SYMBOLON_TOKENS__PASSWORD_LOGIN", "wiki"),
     ];
-    let world = TestNode::start_in(directory(), &options).await;
+    let world = TestNode::start_in(init_node_dir(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     let app = json!({
         "client_id": "wiki",
@@ -45,13 +45,13 @@ async fn open_app(browser: &mut Browser<'_>) -> Value {
     let form = format!(
         "grant_type=authorization_code&{code}&code_verifier={VERIFIER}&client_id=wiki&client_secret={SECRET}"
     );
-    browser.world.form("/token", None, &form).await.expect(200).json()
+    browser.world.post_form("/token", None, &form).await.expect(200).json()
 }
 
-async fn refreshes(world: &TestNode, tokens: &Value) -> bool {
+async fn can_refresh(world: &TestNode, tokens: &Value) -> bool {
     let token = tokens["refresh_token"].as_str().expect("a refresh token");
     let form = format!("grant_type=refresh_token&refresh_token={token}&client_id=wiki&client_secret={SECRET}");
-    world.form("/token", None, &form).await.status == 200
+    world.post_form("/token", None, &form).await.status == 200
 }
 
 async fn is_signed_in(browser: &mut Browser<'_>) -> bool {
@@ -63,29 +63,29 @@ fn credentials(user: &str) -> Value {
 }
 
 /// Signs in again, and then signs out with the ID token from before.
-async fn verify_continuation(browser: &mut Browser<'_>, sign_in: impl AsyncFnOnce(&mut Browser<'_>)) {
+async fn assert_session_continues(browser: &mut Browser<'_>, sign_in: impl AsyncFnOnce(&mut Browser<'_>)) {
     let (tokens, mut former) = (open_app(browser).await, browser.clone());
     sign_in(browser).await;
     assert_ne!(browser.cookies["symbolon_session"], former.cookies["symbolon_session"]);
-    assert!(refreshes(browser.world, &tokens).await);
+    assert!(can_refresh(browser.world, &tokens).await);
     let mut renewed = browser.clone();
     let hint = tokens["id_token"].as_str().expect("an ID token");
     let left =
         browser.get(&format!("/ui/sign-out?id_token_hint={hint}&post_logout_redirect_uri={POST_LOGOUT_URI}")).await;
     assert_eq!(left.header("location"), POST_LOGOUT_URI);
-    assert!(!refreshes(browser.world, &tokens).await);
+    assert!(!can_refresh(browser.world, &tokens).await);
     assert!(!is_signed_in(&mut former).await && !is_signed_in(&mut renewed).await);
 }
 
 #[tokio::test]
 async fn every_sign_in_method_continues_the_session() {
-    let world = world().await;
+    let world = start_node().await;
     let mut bob = Browser::new(&world);
     bob.password("bob").await.expect(200);
-    verify_continuation(&mut bob, async |bob| drop(bob.password("bob").await.expect(200))).await;
+    assert_session_continues(&mut bob, async |bob| drop(bob.password("bob").await.expect(200))).await;
 
     bob.password("bob").await.expect(200);
-    verify_continuation(&mut bob, async |bob| {
+    assert_session_continues(&mut bob, async |bob| {
         drop(bob.json("/api/auth/login", credentials("bob")).await.expect(200))
     })
     .await;
@@ -93,9 +93,9 @@ async fn every_sign_in_method_continues_the_session() {
     bob.password("bob").await.expect(200);
     let mut key = SoftwareKey::new(7, "id.example");
     let options = bob.json("/ui/account/passkeys", json!({})).await.expect(200).json();
-    let made = json!({ "name": "Laptop", "credential": key.create_json(&options) });
-    bob.json("/ui/account/passkeys/answer", made).await.expect(200);
-    verify_continuation(&mut bob, async |bob| {
+    let body = json!({ "name": "Laptop", "credential": key.create_json(&options) });
+    bob.json("/ui/account/passkeys/answer", body).await.expect(200);
+    assert_session_continues(&mut bob, async |bob| {
         let options = bob.json("/ui/sign-in/passkey", json!({})).await.expect(200).json();
         let shown = json!({ "request": "to=/ui/account", "credential": key.get_json(&options), "stay": true });
         bob.json("/ui/sign-in/passkey/answer", shown).await.expect(200);
@@ -104,7 +104,7 @@ async fn every_sign_in_method_continues_the_session() {
 
     bob.password("bob").await.expect(200);
     let (_, codes) = enroll_totp(&mut bob).await;
-    verify_continuation(&mut bob, async |bob| {
+    assert_session_continues(&mut bob, async |bob| {
         bob.password("bob").await.expect(303);
         bob.post("/ui/sign-in/second", &[("request", "to=/ui/account"), ("code", &codes[0])]).await.expect(200);
     })
@@ -113,21 +113,21 @@ async fn every_sign_in_method_continues_the_session() {
 
 #[tokio::test]
 async fn only_a_successful_sign_in_that_replaces_the_cookie_ends_another_users_session() {
-    let world = world().await;
+    let world = start_node().await;
     let mut browser = Browser::new(&world);
     browser.password("bob").await.expect(200);
     let (tokens, mut bob) = (open_app(&mut browser).await, browser.clone());
     browser.post("/ui/sign-in", &[("username", "alice"), ("password", "mistyped")]).await.expect(400);
     browser.json("/api/login", credentials("alice")).await.expect(200);
-    assert!(is_signed_in(&mut bob).await && refreshes(&world, &tokens).await);
+    assert!(is_signed_in(&mut bob).await && can_refresh(&world, &tokens).await);
     browser.password("alice").await.expect(200);
-    assert!(!is_signed_in(&mut bob).await && !refreshes(&world, &tokens).await);
+    assert!(!is_signed_in(&mut bob).await && !can_refresh(&world, &tokens).await);
     assert_eq!(browser.get("/api/auth/session").await.expect(200).json()["user"], "alice");
 }
 
 #[tokio::test]
 async fn password_tokens_end_with_the_session_whose_cookie_came_with_them() {
-    let world = world().await;
+    let world = start_node().await;
     let mut bob = Browser::new(&world);
     bob.password("bob").await.expect(200);
     let tied = bob.json("/api/login", credentials("bob")).await.expect(200).json();
@@ -140,7 +140,7 @@ async fn password_tokens_end_with_the_session_whose_cookie_came_with_them() {
 
 #[tokio::test]
 async fn a_rejected_post_logout_uri_is_audited_and_can_be_allowed_in_the_console() {
-    let world = world().await;
+    let world = start_node().await;
     let (mut alice, mut bob) = (Browser::new(&world), Browser::new(&world));
     alice.password("alice").await.expect(200);
     bob.password("bob").await.expect(200);
@@ -176,7 +176,7 @@ async fn a_rejected_post_logout_uri_is_audited_and_can_be_allowed_in_the_console
 #[tokio::test]
 async fn new_password_notifies_apps_without_waiting_for_the_periodic_scan() {
     for by_link in [false, true] {
-        let (world, app) = (world().await, TcpListener::bind("127.0.0.1:0").await.expect("a port"));
+        let (world, app) = (start_node().await, TcpListener::bind("127.0.0.1:0").await.expect("a port"));
         let uri = format!("http://{}/logout", app.local_addr().expect("an address"));
         let edit = json!({ "backchannel_logout_uri": uri });
         world.json("PATCH", "/api/admin/clients/wiki", Some(edit)).await.expect(200);
@@ -184,7 +184,7 @@ async fn new_password_notifies_apps_without_waiting_for_the_periodic_scan() {
         other.password("bob").await.expect(200);
         open_app(&mut other).await;
         if by_link {
-            let id = open(&mut own, &link(&world, "bob", "reset").await).await;
+            let id = open_link(&mut own, &create_link(&world, "bob", "reset").await).await;
             own.post("/ui/link", &[("link", &id), ("new", NEW_PASSWORD)]).await.expect(303);
         } else {
             own.password("bob").await.expect(200);

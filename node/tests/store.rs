@@ -30,7 +30,7 @@ fn open(path: &Path) -> Result<OpenStore, StoreError> {
     Ok(OpenStore { store, rows: rows(path).expect("it is open"), reports })
 }
 
-/// The rows that anybody with read access to the file can see.
+/// The rows that any process with read access to the file can see.
 fn rows(path: &Path) -> rusqlite::Result<Vec<Row>> {
     let connection = rusqlite::Connection::open(path)?;
     let mut rows = Vec::new();
@@ -42,7 +42,7 @@ fn rows(path: &Path) -> rusqlite::Result<Vec<Row>> {
     Ok(rows)
 }
 
-fn auditor() -> StoreVerifier {
+fn store_verifier() -> StoreVerifier {
     let crypto = symbolon_server::crypto::provider::production();
     StoreVerifier::new(crypto.clone(), IdentityKeys::generate(&crypto))
 }
@@ -51,13 +51,13 @@ fn put(table: Table, key: &[u8], value: &[u8]) -> Row {
     Row { table, key: key.to_vec(), value: Some(value.to_vec()) }
 }
 
-async fn report(opened: &mut OpenStore) -> StoreReport {
+async fn next_report(opened: &mut OpenStore) -> StoreReport {
     tokio::time::timeout(TIMEOUT, opened.reports.recv()).await.expect("in time").expect("the store lives")
 }
 
 async fn expect_written(opened: &mut OpenStore, id: u64) {
     loop {
-        match report(opened).await {
+        match next_report(opened).await {
             StoreReport::Written(WriteId(written)) if written >= id => return,
             StoreReport::Written(_) => {}
             other => panic!("{other:?}"),
@@ -112,7 +112,7 @@ async fn many_writes_share_few_syncs_and_are_reported_in_order() {
     }
     let (mut last, mut groups) = (0, 0);
     while last < WRITES {
-        let StoreReport::Written(WriteId(id)) = report(&mut store).await else { panic!("the disk is fine") };
+        let StoreReport::Written(WriteId(id)) = next_report(&mut store).await else { panic!("the disk is fine") };
         assert!(id > last);
         (last, groups) = (id, groups + 1);
     }
@@ -199,7 +199,7 @@ async fn a_refusing_disk_is_reported_once_and_nothing_is_written_after() {
     drop(connection);
     let mut store = open(&path).expect("it reads");
     store.store.commit(WriteId(1), vec![put(Table::Marks, b"k", b"v")]);
-    assert!(matches!(report(&mut store).await, StoreReport::Failed(_)));
+    assert!(matches!(next_report(&mut store).await, StoreReport::Failed(_)));
     store.store.commit(WriteId(2), vec![put(Table::Meta, b"k", b"v")]);
     store.store.close().await;
     assert!(store.reports.try_recv().is_err(), "it is said once");
@@ -213,8 +213,8 @@ async fn scrub_passes_an_intact_file_and_damaged_data_is_moved_aside() {
     let mut store = open(&path).expect("a fresh store");
     store.store.commit(WriteId(1), vec![put(Table::Secrets, b"k", b"v")]);
     expect_written(&mut store, 1).await;
-    store.store.scrub(auditor());
-    assert_eq!(report(&mut store).await, StoreReport::Scrubbed { sound: true });
+    store.store.scrub(store_verifier());
+    assert_eq!(next_report(&mut store).await, StoreReport::Scrubbed { sound: true });
     store.store.close().await;
     let lies = storage(&path).set_aside().expect("nobody has it open");
     assert!(lies.contains("symbolon.db.unsound-"), "{lies}");
@@ -237,8 +237,8 @@ async fn scrub_detects_an_overwritten_file() {
     for page in (4096..end).step_by(4096) {
         std::os::unix::fs::FileExt::write_all_at(&file, &[0xa5; 4096], page).expect("our file");
     }
-    store.store.scrub(auditor());
-    assert_eq!(report(&mut store).await, StoreReport::Scrubbed { sound: false });
+    store.store.scrub(store_verifier());
+    assert_eq!(next_report(&mut store).await, StoreReport::Scrubbed { sound: false });
     store.store.close().await;
 }
 
@@ -273,12 +273,12 @@ async fn scrub_validates_row_contents() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("symbolon.db");
     let mut store = open(&path).expect("a fresh store");
-    store.store.scrub(auditor());
-    assert_eq!(report(&mut store).await, StoreReport::Scrubbed { sound: true });
+    store.store.scrub(store_verifier());
+    assert_eq!(next_report(&mut store).await, StoreReport::Scrubbed { sound: true });
     store.store.commit(WriteId(1), vec![put(Table::Cells, b"k", b"no cell")]);
     expect_written(&mut store, 1).await;
-    store.store.scrub(auditor());
-    assert_eq!(report(&mut store).await, StoreReport::Scrubbed { sound: false });
+    store.store.scrub(store_verifier());
+    assert_eq!(next_report(&mut store).await, StoreReport::Scrubbed { sound: false });
     store.store.close().await;
 }
 

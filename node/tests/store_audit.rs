@@ -16,7 +16,7 @@ const RARE_NAMES: [&str; 6] = ["e", "al", "eva", "jörg müller", r#"a "quoted" 
 /// A line with its time.
 type TimedEntry = (i64, AuditEntry);
 
-fn line(number: usize) -> TimedEntry {
+fn sample_entry(number: usize) -> TimedEntry {
     let name = |step: usize| match number % step {
         0 => RARE_NAMES[number / step % RARE_NAMES.len()].to_owned(),
         _ => format!("p{number}"),
@@ -32,21 +32,21 @@ fn line(number: usize) -> TimedEntry {
     (10 * (number % 1700) as i64, line)
 }
 
-fn matches(past: &AuditSearch, id: i64, (at_ms, line): &TimedEntry) -> bool {
-    let is_proven = line.session.is_some() && past.proven.as_ref() == Some(&line.subject);
-    let (is_of_authors, made_ms) = match past.authors {
+fn matches(search: &AuditSearch, id: i64, (at_ms, line): &TimedEntry) -> bool {
+    let is_proven = line.session.is_some() && search.proven.as_ref() == Some(&line.subject);
+    let (is_of_authors, made_ms) = match search.authors {
         OriginFilter::All => (true, *at_ms),
         OriginFilter::This => (line.node.is_none(), *at_ms),
         OriginFilter::Others(_) => (line.node.is_some(), line.written_ms.map_or(*at_ms, |ms| ms as i64)),
     };
     is_of_authors
-        && past.before.is_none_or(|before| id < before)
-        && *at_ms >= past.since_ms
-        && past.until_ms.is_none_or(|until| made_ms <= until)
-        && past.actor.as_ref().is_none_or(|actor| *actor == line.actor || is_proven)
-        && (past.subject.is_none()
-            || past.subject.iter().chain(&past.also).any(|text| line.subject.contains(text))
-            || past.acting.as_ref() == Some(&line.actor))
+        && search.before.is_none_or(|before| id < before)
+        && *at_ms >= search.since_ms
+        && search.until_ms.is_none_or(|until| made_ms <= until)
+        && search.actor.as_ref().is_none_or(|actor| *actor == line.actor || is_proven)
+        && (search.subject.is_none()
+            || search.subject.iter().chain(&search.also).any(|text| line.subject.contains(text))
+            || search.acting.as_ref() == Some(&line.actor))
 }
 
 fn searches() -> Vec<AuditSearch> {
@@ -71,8 +71,8 @@ fn searches() -> Vec<AuditSearch> {
     searches
 }
 
-async fn add(store: &dyn Store, written: &mut Vec<TimedEntry>, numbers: impl Iterator<Item = usize>) {
-    for (at_ms, line) in numbers.map(line) {
+async fn add_entries(store: &dyn Store, written: &mut Vec<TimedEntry>, numbers: impl Iterator<Item = usize>) {
+    for (at_ms, line) in numbers.map(sample_entry) {
         store.note(Row { table: Table::Audit, key: audit::key(Wall(at_ms as u64), 0), value: Some(line.to_bytes()) });
         written.push((at_ms, line));
     }
@@ -80,10 +80,10 @@ async fn add(store: &dyn Store, written: &mut Vec<TimedEntry>, numbers: impl Ite
 }
 
 fn assert_found(storage: &SqliteStorage, written: &[TimedEntry]) {
-    for past in searches() {
-        let ids = (1..=written.len() as i64).rev().filter(|id| matches(&past, *id, &written[*id as usize - 1]));
-        let found: Vec<i64> = storage.past(&past).expect("it is open").into_iter().map(|(id, ..)| id).collect();
-        assert_eq!(found, ids.take(past.limit).collect::<Vec<_>>(), "{past:?} among {} lines", written.len());
+    for search in searches() {
+        let ids = (1..=written.len() as i64).rev().filter(|id| matches(&search, *id, &written[*id as usize - 1]));
+        let found: Vec<i64> = storage.past(&search).expect("it is open").into_iter().map(|(id, ..)| id).collect();
+        assert_eq!(found, ids.take(search.limit).collect::<Vec<_>>(), "{search:?} among {} lines", written.len());
     }
 }
 
@@ -96,20 +96,20 @@ async fn searches_stay_complete_as_the_log_grows_and_after_database_replacement(
     let (store, mut written) = (open(), Vec::new());
     for count in [0, 126, 127, 128, 1000, 2500] {
         let numbers = written.len() + 1..=count;
-        add(&*store, &mut written, numbers).await;
+        add_entries(&*store, &mut written, numbers).await;
         assert_found(&storage, &written);
     }
 
     store.close().await;
     storage.set_aside().expect("it is closed");
     let (store, mut written) = (open(), Vec::new());
-    add(&*store, &mut written, 900..1500).await;
+    add_entries(&*store, &mut written, 900..1500).await;
     assert_found(&storage, &written);
 }
 
 /// Stores 6,000 rows as an older build does. Of each ten, one is replicated with an earlier time, one is an
 /// unreplicated change, and the others are failures.
-fn unindexed(dir: &std::path::Path) -> (SqliteStorage, Database) {
+fn unindexed_database(dir: &std::path::Path) -> (SqliteStorage, Database) {
     let storage = SqliteStorage::new(dir.join("db"), dir.join("peers"), Arc::new(SystemClock::default()));
     let (database, _) = storage.open_database(|_| ()).expect("a new database");
     let insert = r#"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 6000)
@@ -128,7 +128,7 @@ fn user_query(user: &str, limit: usize) -> AuditSearch {
 #[test]
 fn failures_evict_only_the_oldest_failures() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (storage, database) = unindexed(dir.path());
+    let (storage, database) = unindexed_database(dir.path());
     for _ in 0..6 {
         database.maintain_audit_log(700).expect("maintenance");
     }
@@ -142,7 +142,7 @@ fn failures_evict_only_the_oldest_failures() {
 #[test]
 fn search_by_time_is_correct_with_late_rows_and_deleted_summaries() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (storage, database) = unindexed(dir.path());
+    let (storage, database) = unindexed_database(dir.path());
     let connection = database.connection();
     for deleted in ["0", "id % 512 = 0", "id BETWEEN 900 AND 3000", "id % 7 > 0", "id > 5000", "0"] {
         connection.execute_batch(&format!("DELETE FROM audit WHERE {deleted}")).expect("a deletion");

@@ -4,16 +4,17 @@ use std::fs::File;
 use std::io::{Read, Write};
 use std::process::{Command, Stdio};
 
-use crate::common::{Process, terminal};
+use crate::common::{ChildGuard, open_pty};
 
 #[test]
 fn a_password_is_not_shown() {
-    let (keyboard, screen) = terminal();
+    let (keyboard, screen) = open_pty();
     let (mut keyboard, mut screen) = (File::from(keyboard), File::from(screen));
 
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
     command.args(["user", "hash"]).stdin(screen.try_clone().expect("a descriptor"));
-    let mut asks = Process(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the binary runs"));
+    let mut asks =
+        ChildGuard(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the binary runs"));
     let mut prompts = asks.0.stderr.take().expect("it is piped");
     // A new password is entered twice, so that a typo cannot lock the user out.
     for expected in ["Password: ", "Repeat password: "] {

@@ -10,8 +10,8 @@ use symbolon_server::config::{MAX_LANGUAGES, parse};
 use symbolon_server::i18n::{BUILT_IN, ENGLISH, Languages, MAX_PREFERRED_LANGUAGES, MAX_TEXTS_BYTES, Messages};
 use tempfile::TempDir;
 
-use crate::common::{FORM, TestNode, directory, symbolon};
-use crate::message_catalog::{catalog, released};
+use crate::common::{FORM_CONTENT_TYPE, TestNode, init_node_dir, symbolon};
+use crate::message_catalog::{catalog, entry_by_released_text};
 
 const GERMAN: &str = r#"
 [common]
@@ -27,11 +27,11 @@ broken_link = "Dieser Link geht nicht"
 "#;
 
 /// Writes files with these names and contents.
-fn files(all: &[(&str, &str)]) -> (TempDir, Vec<PathBuf>) {
+fn write_files(all: &[(&str, &str)]) -> (TempDir, Vec<PathBuf>) {
     let dir = tempfile::tempdir().expect("a directory");
-    let write = |(name, words): &(&str, &str)| {
+    let write = |(name, content): &(&str, &str)| {
         let path = dir.path().join(name);
-        std::fs::write(&path, words).expect("our directory");
+        std::fs::write(&path, content).expect("our directory");
         path
     };
     let paths = all.iter().map(write).collect();
@@ -39,15 +39,15 @@ fn files(all: &[(&str, &str)]) -> (TempDir, Vec<PathBuf>) {
 }
 
 /// The errors that are reported for a file of texts, without its directory.
-fn problems(name: &str, words: &str) -> String {
-    let (dir, paths) = files(&[(name, words)]);
+fn problems(name: &str, content: &str) -> String {
+    let (dir, paths) = write_files(&[(name, content)]);
     let problems = Languages::read(&paths).expect_err("something is wrong").to_string();
     problems.replace(&format!("{}/", dir.path().display()), "")
 }
 
 /// The warnings about a file of texts that loads, without its directory.
-fn warnings(name: &str, words: &str) -> Vec<String> {
-    let (dir, paths) = files(&[(name, words)]);
+fn warnings(name: &str, content: &str) -> Vec<String> {
+    let (dir, paths) = write_files(&[(name, content)]);
     let languages = Languages::read(&paths).expect("the file loads");
     let directory = format!("{}/", dir.path().display());
     languages.warnings().iter().map(|warning| warning.to_string().replace(&directory, "")).collect()
@@ -67,7 +67,7 @@ fn the_english_file_has_each_key_that_pages_know_and_no_other() {
     for entry in catalog() {
         assert_eq!(by_key.get(&format!("messages.{}", entry.id)), Some(&entry.en), "{}", entry.id);
     }
-    let (_dir, paths) = files(&[("en.toml", ENGLISH), ("pt-BR.toml", &printed)]);
+    let (_dir, paths) = write_files(&[("en.toml", ENGLISH), ("pt-BR.toml", &printed)]);
     let languages = Languages::read(&paths).expect("a translation begins as a copy");
     assert_eq!(languages.tags().collect::<Vec<_>>(), ["en", "pt-BR", "de", "fr"]);
     assert!(languages.warnings().is_empty(), "{:?}", languages.warnings());
@@ -88,8 +88,9 @@ const IDENTICAL_TEXTS: &[(&str, &str)] = &[
 ];
 
 /// The sentences of a file, by section and key.
-fn sentences(words: &str) -> BTreeMap<String, String> {
-    let sections: BTreeMap<String, BTreeMap<String, String>> = toml::from_str(words).expect("sections of sentences");
+fn sentences(content: &str) -> BTreeMap<String, String> {
+    let sections: BTreeMap<String, BTreeMap<String, String>> =
+        toml::from_str(content).expect("sections of sentences");
     let keys = |(section, lines): (String, BTreeMap<String, String>)| {
         lines.into_iter().map(move |(key, text)| (format!("{section}.{key}"), text))
     };
@@ -100,11 +101,11 @@ fn sentences(words: &str) -> BTreeMap<String, String> {
 fn german_and_french_translate_every_text() {
     let english = sentences(ENGLISH);
     for (language, same) in IDENTICAL_TEXTS {
-        let (_, words) = BUILT_IN.iter().find(|(known, _)| known == language).expect("it is built in");
-        let (_dir, paths) = files(&[(&format!("{language}.toml"), words)]);
+        let (_, content) = BUILT_IN.iter().find(|(known, _)| known == language).expect("it is built in");
+        let (_dir, paths) = write_files(&[(&format!("{language}.toml"), content)]);
         let languages = Languages::read(&paths).expect("each sentence has the places of the English one");
         assert!(languages.warnings().is_empty(), "{:?}", languages.warnings());
-        let translated = sentences(words);
+        let translated = sentences(content);
         let lacks = |(key, text): &(&String, &String)| match translated.get(*key) {
             Some(own) => own == *text && !same.split(", ").any(|word| word == own),
             None => true,
@@ -117,8 +118,8 @@ fn german_and_french_translate_every_text() {
 
 #[test]
 fn translations_use_the_punctuation_of_their_language() {
-    for (language, words) in &BUILT_IN[1..] {
-        for (key, text) in sentences(words) {
+    for (language, content) in &BUILT_IN[1..] {
+        for (key, text) in sentences(content) {
             assert!(!text.contains(['\'', '"']), "{language}, {key}: {text}");
             assert_eq!(text.matches('„').count(), text.matches('“').count(), "{language}, {key}: {text}");
             // These colons are syntax, not punctuation.
@@ -147,14 +148,14 @@ fn templates_contain_no_hard_coded_text() {
     let mut seen = 0;
     for path in pages {
         let template = std::fs::read_to_string(&path).expect("a template");
-        let mut words = template.replace("{% block class %} wide{% endblock %}", "");
+        let mut content = template.replace("{% block class %} wide{% endblock %}", "");
         for (begin, end) in [("{%", "%}"), ("{{", "}}"), ("<", ">")] {
-            while let Some((before, rest)) = words.split_once(begin) {
+            while let Some((before, rest)) = content.split_once(begin) {
                 let (_, after) = rest.split_once(end).expect("what begins ends");
-                words = format!("{before} {after}");
+                content = format!("{before} {after}");
             }
         }
-        assert!(!words.contains(char::is_alphabetic), "{}: {:?}", path.display(), words.trim());
+        assert!(!content.contains(char::is_alphabetic), "{}: {:?}", path.display(), content.trim());
         seen += 1;
     }
     assert!(seen > 20, "{seen} templates");
@@ -162,7 +163,7 @@ fn templates_contain_no_hard_coded_text() {
 
 #[tokio::test]
 async fn pages_speak_german_and_french_without_any_setting() {
-    let world = TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
+    let world = TestNode::start_in(init_node_dir(), &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
     for (accepted, language, title) in [
         ("de-AT, en;q=0.5", "de", "Anmelden"),
         ("fr-CA", "fr", "Se connecter"),
@@ -182,12 +183,12 @@ async fn pages_speak_german_and_french_without_any_setting() {
 
 #[tokio::test]
 async fn an_operator_translates_the_reasons_of_refusals_too() {
-    let dir = directory();
-    let entry = released("{name} is missing");
+    let dir = init_node_dir();
+    let entry = entry_by_released_text("{name} is missing");
     let keys = [("it", entry.id.as_str()), ("es", "{name} is missing"), ("nl", entry.en.as_str())];
     for (language, key) in keys {
-        let words = format!("[messages]\nnot_in_the_catalog = \"x\"\n{key:?} = \"{language} lacks {{name}}\"\n");
-        std::fs::write(dir.path().join(format!("node/{language}.toml")), words).expect("our directory");
+        let content = format!("[messages]\nnot_in_the_catalog = \"x\"\n{key:?} = \"{language} lacks {{name}}\"\n");
+        std::fs::write(dir.path().join(format!("node/{language}.toml")), content).expect("our directory");
     }
     let config = dir.path().join("node/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init made it");
@@ -208,14 +209,14 @@ fn a_file_with_every_released_sentence_loads_without_warnings() {
     let sentences = catalog().into_iter().filter_map(|entry| entry.released);
     let section: BTreeMap<String, String> = sentences.map(|sentence| (sentence.clone(), sentence)).collect();
     assert_eq!(section.len(), 744, "no released sentence is ever added or removed");
-    let words = toml::to_string(&BTreeMap::from([("messages", section)])).expect("TOML");
-    assert_eq!(warnings("it.toml", &words), Vec::<String>::new());
+    let content = toml::to_string(&BTreeMap::from([("messages", section)])).expect("TOML");
+    assert_eq!(warnings("it.toml", &content), Vec::<String>::new());
 }
 
 #[test]
 fn unknown_and_duplicate_keys_are_warnings() {
-    let id = released("the link has ended").id;
-    let words = format!(
+    let id = entry_by_released_text("the link has ended").id;
+    let content = format!(
         "[sign_in]\nwrnog = \"x\"\n[zzz]\nb = \"x\"\n[messages]\n\"not in the catalog\" = \"x\"\n\
          {id} = \"x\"\n\"the link has ended\" = \"y\"\n"
     );
@@ -225,7 +226,7 @@ fn unknown_and_duplicate_keys_are_warnings() {
         "it.toml:6: messages.\"not in the catalog\": unknown message",
         "it.toml:8: messages.\"the link has ended\": duplicate message",
     ];
-    let found = warnings("it.toml", &words);
+    let found = warnings("it.toml", &content);
     assert_eq!(found.len(), expected.len(), "{found:?}");
     for (warning, start) in found.iter().zip(expected) {
         assert!(warning.starts_with(start), "{warning}");
@@ -250,7 +251,7 @@ fn messages_keep_placeholders_and_use_local_punctuation() {
 #[test]
 fn operator_file_overrides_its_language() {
     let tags = |names: &[&str]| {
-        let (_dir, paths) = files(&names.iter().map(|name| (*name, "")).collect::<Vec<_>>());
+        let (_dir, paths) = write_files(&names.iter().map(|name| (*name, "")).collect::<Vec<_>>());
         Languages::read(&paths).expect("they are right").tags().map(str::to_owned).collect::<Vec<_>>()
     };
     assert_eq!(tags(&["fr.toml"]), ["en", "fr", "de"]);
@@ -260,7 +261,7 @@ fn operator_file_overrides_its_language() {
 
 #[tokio::test]
 async fn pages_use_the_requested_language() {
-    let dir = directory();
+    let dir = init_node_dir();
     std::fs::write(dir.path().join("node/de.toml"), GERMAN).expect("our directory");
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_PAGES__TEXTS", "de.toml")];
     let world = TestNode::start_in(dir, &options).await;
@@ -302,14 +303,15 @@ async fn pages_use_the_requested_language() {
          &code_challenge=E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM&code_challenge_method=S256"
     );
     let form = serde_urlencoded::to_string([("request", &*query), ("username", "bob"), ("password", "wrong")]);
-    let request = Request::post("/ui/sign-in").header("content-type", FORM).body(Full::from(form.expect("pairs")));
+    let request =
+        Request::post("/ui/sign-in").header("content-type", FORM_CONTENT_TYPE).body(Full::from(form.expect("pairs")));
     let again = world.send(request.expect("a request")).await.expect(400);
     assert!(String::from_utf8_lossy(&again.body).contains("Name oder Passwort ist falsch."), "{again:?}");
 }
 
 #[test]
 fn translation_errors_name_their_location() {
-    let line = |words: &str| problems("de.toml", &format!("[sign_in]\n{words}\n"));
+    let line = |content: &str| problems("de.toml", &format!("[sign_in]\n{content}\n"));
     assert_eq!(
         line("for_app = \"weiter zu {ap}\""),
         "de.toml:2: sign_in.for_app: unknown placeholder {ap}: this text uses {app}"
@@ -339,7 +341,7 @@ fn translation_errors_name_their_location() {
             format!("{name}: the file name must be a language tag, such as de.toml or pt-BR.toml")
         );
     }
-    let (_dir, mut twice) = files(&[("de.toml", ""), ("DE.toml", "")]);
+    let (_dir, mut twice) = write_files(&[("de.toml", ""), ("DE.toml", "")]);
     assert!(
         Languages::read(&twice).expect_err("two of one").to_string().contains("already provides the language DE")
     );
@@ -355,7 +357,7 @@ fn translation_errors_name_their_location() {
 #[test]
 fn language_files_have_size_limits() {
     let longest = usize::try_from(MAX_TEXTS_BYTES).expect("it is small");
-    let (_dir, paths) = files(&[("de.toml", &" ".repeat(longest))]);
+    let (_dir, paths) = write_files(&[("de.toml", &" ".repeat(longest))]);
     Languages::read(&paths).expect("it is just short enough");
     assert_eq!(problems("de.toml", &" ".repeat(longest + 1)), "de.toml: the file is larger than 1024 KiB");
     let many =
@@ -367,7 +369,7 @@ fn language_files_have_size_limits() {
 
 #[test]
 fn config_check_validates_language_files() {
-    let dir = directory();
+    let dir = init_node_dir();
     let config = dir.path().join("node/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init made it");
     std::fs::write(&config, format!("{text}\n[pages]\ntexts = [\"de.toml\"]\n")).expect("our directory");

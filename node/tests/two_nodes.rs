@@ -18,25 +18,25 @@ use tokio_rustls::TlsConnector;
 
 use crate::common::browser::html;
 use crate::common::output::test_output;
-use crate::common::trio::{eventually, with_input};
-use crate::common::{Process, TEST_TIMEOUT, TestResponse, at, free_address, symbolon};
+use crate::common::trio::{eventually, run_with_input};
+use crate::common::{ChildGuard, TEST_TIMEOUT, TestResponse, free_address, path_in, symbolon};
 
 const PASSWORD: &str = "correct horse battery";
-const DOCS: &str = "docs/operate/issuer-url.md";
+const DOCS_PATH: &str = "docs/operate/issuer-url.md";
 
 /// The processes n1 and n2, and the session of an administrator.
-struct Pair {
+struct NodePair {
     dir: TempDir,
     addresses: [SocketAddr; 2],
-    processes: [Option<Process>; 2],
+    processes: [Option<ChildGuard>; 2],
     cookie: String,
 }
 
-impl Pair {
+impl NodePair {
     /// Starts n1 alone, with these further arguments of `init`.
-    async fn first(arguments: &[&str]) -> Pair {
+    async fn start_first(arguments: &[&str]) -> NodePair {
         let (dir, addresses) = (tempfile::tempdir().expect("a directory"), [free_address(), free_address()]);
-        let mut pair = Pair { dir, addresses, processes: [None, None], cookie: String::new() };
+        let mut pair = NodePair { dir, addresses, processes: [None, None], cookie: String::new() };
         pair.init(0, arguments);
         pair.run(0, &["user", "add", "eva"]);
         pair.run(0, &["group", "join", "admins", "eva"]);
@@ -47,7 +47,7 @@ impl Pair {
     }
 
     /// Invites and starts n2. Returns the error output of `node invite`.
-    fn grow(&mut self) -> String {
+    fn add_second_node(&mut self) -> String {
         let (invitation, warnings) = self.run(0, &["node", "invite"]);
         assert_eq!(invitation.lines().count(), 1, "{invitation}");
         self.init(1, &["--join", invitation.trim()]);
@@ -56,26 +56,27 @@ impl Pair {
 
     fn init(&mut self, node: usize, arguments: &[&str]) {
         let (name, listen) = (format!("n{}", node + 1), self.addresses[node].to_string());
-        let home = at(self.dir.path(), &name);
-        let made = symbolon(&[&["init", &home, "--name", &name, "--listen", &listen], arguments].concat());
-        assert!(made.status.success(), "{made:?}");
+        let home = path_in(self.dir.path(), &name);
+        let output = symbolon(&[&["init", &home, "--name", &name, "--listen", &listen], arguments].concat());
+        assert!(output.status.success(), "{output:?}");
         self.serve(node);
     }
 
     fn config(&self, node: usize) -> String {
-        at(self.dir.path(), &format!("n{}/symbolon.toml", node + 1))
+        path_in(self.dir.path(), &format!("n{}/symbolon.toml", node + 1))
     }
 
     fn serve(&mut self, node: usize) {
         let (config, mut command) = (self.config(node), Command::new(env!("CARGO_BIN_EXE_symbolon")));
         command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(test_output());
-        self.processes[node] = Some(Process(command.spawn().expect("the binary runs")));
+        self.processes[node] = Some(ChildGuard(command.spawn().expect("the binary runs")));
         eventually("the node is ready", || symbolon(&["--config", &config, "status", "--check"]).status.success());
     }
 
     /// Runs a command that must succeed. Returns its standard output and its error output.
     fn run(&self, node: usize, arguments: &[&str]) -> (String, String) {
-        let output = with_input(&[&["--config", &self.config(node)], arguments].concat(), &format!("{PASSWORD}\n"));
+        let output =
+            run_with_input(&[&["--config", &self.config(node)], arguments].concat(), &format!("{PASSWORD}\n"));
         assert!(output.status.success(), "{arguments:?}: {output:?}");
         (String::from_utf8_lossy(&output.stdout).into(), String::from_utf8_lossy(&output.stderr).into())
     }
@@ -132,8 +133,8 @@ impl Pair {
 
 #[tokio::test]
 async fn app_without_pkce_signs_in_with_either_node_killed() {
-    let mut pair = Pair::first(&[]).await;
-    pair.grow();
+    let mut pair = NodePair::start_first(&[]).await;
+    pair.add_second_node();
     let profile = json!({
         "client_name": "forge", "token_endpoint_auth_method": "client_secret_post", "pkce_optional": true,
         "redirect_uris": ["https://forge.example/back"],
@@ -143,33 +144,33 @@ async fn app_without_pkce_signs_in_with_either_node_killed() {
     for (killed, survivor) in [(0, 1), (1, 0)] {
         let code = pair.code(killed, &client).await;
         pair.redeem(survivor, &client, &code).await.expect(200);
-        pair.redeem(killed, &client, &code).await.error(400, "invalid_grant");
+        pair.redeem(killed, &client, &code).await.expect_error(400, "invalid_grant");
 
         let orphan = pair.code(killed, &client).await;
         pair.processes[killed] = None;
         let code = pair.code(survivor, &client).await;
         assert!(pair.redeem(survivor, &client, &code).await.expect(200).json()["id_token"].is_string());
-        pair.redeem(survivor, &client, &orphan).await.error(503, "temporarily_unavailable");
+        pair.redeem(survivor, &client, &orphan).await.expect_error(503, "temporarily_unavailable");
 
         pair.serve(killed);
         for node in [killed, survivor] {
-            pair.redeem(node, &client, &orphan).await.error(400, "invalid_grant");
-            pair.redeem(node, &client, &code).await.error(400, "invalid_grant");
+            pair.redeem(node, &client, &orphan).await.expect_error(400, "invalid_grant");
+            pair.redeem(node, &client, &code).await.expect_error(400, "invalid_grant");
         }
     }
 }
 
 #[tokio::test]
 async fn issuer_url_of_one_node_causes_warnings_that_leave_standard_output_parseable() {
-    let mut pair = Pair::first(&[]).await;
+    let mut pair = NodePair::start_first(&[]).await;
     assert_eq!(pair.run(0, &["status"]).1, "", "a single node is not warned");
     assert_eq!(pair.console_warnings(0).await, [false, false, false, true]);
     let issuer = format!("https://{}", pair.addresses[0]);
-    let is_warning = |text: &str| text.contains(&issuer) && text.contains("n1") && text.contains(DOCS);
-    assert!(is_warning(&pair.grow()));
+    let is_warning = |text: &str| text.contains(&issuer) && text.contains("n1") && text.contains(DOCS_PATH);
+    assert!(is_warning(&pair.add_second_node()));
 
     let (table, warnings) = pair.run(0, &["status"]);
-    assert!(is_warning(&warnings) && !table.contains(DOCS), "{table} {warnings}");
+    assert!(is_warning(&warnings) && !table.contains(DOCS_PATH), "{table} {warnings}");
     let (rows, warnings) = pair.run(1, &["--json", "status"]);
     let rows: Value = serde_json::from_str(&rows).expect("JSON");
     assert_eq!([&rows[0]["warnings"], &rows[1]["warnings"]], [&json!(["issuer_on_one_node"]), &json!([])]);
@@ -184,8 +185,8 @@ async fn issuer_url_of_one_node_causes_warnings_that_leave_standard_output_parse
 
 #[tokio::test]
 async fn shared_issuer_url_causes_no_warning() {
-    let mut pair = Pair::first(&["--issuer", "https://id.example.org"]).await;
-    assert_eq!(pair.grow(), "");
+    let mut pair = NodePair::start_first(&["--issuer", "https://id.example.org"]).await;
+    assert_eq!(pair.add_second_node(), "");
     let (rows, warnings) = pair.run(1, &["--json", "status"]);
     assert!(warnings.is_empty() && !rows.contains("issuer_on_one_node"), "{rows} {warnings}");
     assert_eq!(pair.console_warnings(0).await, [false; 4]);

@@ -1,5 +1,5 @@
-//! One node is the OpenID provider of another: a person signs in at the first, and gets a user at the second. Only the
-//! browser calls both.
+//! Tests federated sign-in, with one node as the upstream OpenID provider of another. A user who signs in at the
+//! first gets an account at the second.
 
 use std::fmt::Write as _;
 
@@ -7,20 +7,20 @@ use serde_json::json;
 use symbolon_core::oauth::pkce_challenge;
 
 use crate::common::browser::Browser;
-use crate::common::{TestNode, TestResponse, directory, free_address};
+use crate::common::{TestNode, TestResponse, free_address, init_node_dir};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
-const APP: &str = "https://app.example/back";
+const REDIRECT_URI: &str = "https://app.example/back";
 
 /// Follows redirects until a page is returned or the browser leaves for the app.
-async fn follow(browser: &mut Browser<'_>, address: &str) -> (String, TestResponse) {
+async fn follow_redirects(browser: &mut Browser<'_>, address: &str) -> (String, TestResponse) {
     let mut address = address.to_owned();
     for _ in 0..12 {
-        if address.starts_with(APP) {
+        if address.starts_with(REDIRECT_URI) {
             return (address, TestResponse { status: 0, headers: Default::default(), body: Default::default() });
         }
         let answer = browser.get(&address).await;
-        match next(&answer) {
+        match redirect_target(&answer) {
             Some(next) => address = next,
             None => return (address, answer),
         }
@@ -29,7 +29,7 @@ async fn follow(browser: &mut Browser<'_>, address: &str) -> (String, TestRespon
 }
 
 /// The address to which an answer forwards the browser automatically.
-fn next(answer: &TestResponse) -> Option<String> {
+fn redirect_target(answer: &TestResponse) -> Option<String> {
     match answer.status {
         303 => Some(answer.header("location").to_owned()),
         _ => between(answer, "content=\"0;url=", "\""),
@@ -43,7 +43,7 @@ fn between(answer: &TestResponse, start: &str, end: &str) -> Option<String> {
 
 /// A server that others reach at a free port, with `more` in its configuration.
 async fn server(more: &str) -> TestNode {
-    let (dir, listen) = (directory(), free_address().to_string());
+    let (dir, listen) = (init_node_dir(), free_address().to_string());
     let file = dir.path().join("node/symbolon.toml");
     let mut text = std::fs::read_to_string(&file).expect("init made it");
     text.write_str(more).expect("memory");
@@ -58,18 +58,18 @@ async fn server(more: &str) -> TestNode {
     world
 }
 
-async fn app(world: &TestNode, redirect_uri: &str) -> (String, String) {
+async fn register_app(world: &TestNode, redirect_uri: &str) -> (String, String) {
     let profile = json!({ "client_name": "App", "redirect_uris": [redirect_uri] });
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
     let text = |name: &str| created[name].as_str().expect("it has one").to_owned();
     (text("client_id"), text("client_secret"))
 }
 
-/// Both servers, and the query with which an app sends people to the second one.
+/// Both servers, and the query with which an app redirects users to the second one.
 async fn servers() -> (TestNode, TestNode, String) {
     let there = server("").await;
     // The provider needs this server's redirect URI, and this server needs the client id from the provider.
-    let (id, secret) = app(&there, "http://127.0.0.1:1/ui/upstream/head-office/back").await;
+    let (id, secret) = register_app(&there, "http://127.0.0.1:1/ui/upstream/head-office/back").await;
     let here = server(&format!(
         "\n[[upstream]]\nname = \"head-office\"\ntitle = \"Head <office>\"\nissuer = \"{}\"\nclient_id = \"{id}\"\nclient_secret = \"{secret}\"\n",
         there.settings.issuer
@@ -78,10 +78,10 @@ async fn servers() -> (TestNode, TestNode, String) {
     let back = format!("{}/ui/upstream/head-office/back", here.settings.issuer);
     let edit = json!({ "redirect_uris": [back] });
     there.json("PATCH", &format!("/api/admin/clients/{id}"), Some(edit)).await.expect(200);
-    let (id, _) = app(&here, APP).await;
+    let (id, _) = register_app(&here, REDIRECT_URI).await;
     let query = [
         ("client_id", id.as_str()),
-        ("redirect_uri", APP),
+        ("redirect_uri", REDIRECT_URI),
         ("response_type", "code"),
         ("scope", "openid"),
         ("code_challenge", &pkce_challenge(VERIFIER)),
@@ -95,22 +95,22 @@ async fn user_signs_in_at_an_upstream_provider() {
     let (there, here, query) = servers().await;
     let mut browser = Browser::direct(&here).with_site(&there);
     let start = format!("{}/authorize?{query}&prompt=login&max_age=60", here.settings.address);
-    let (_, page) = follow(&mut browser, &start).await;
+    let (_, page) = follow_redirects(&mut browser, &start).await;
     assert!(String::from_utf8_lossy(&page.body).contains("Head &#60;office&#62;"), "the page has a button: {page:?}");
     let button = between(&page, "<a class=\"btn\" href=\"", "\"").expect("a link");
 
     // The person goes to the provider, and signs in with their account at it.
-    let (_, page) = follow(&mut browser, &button).await;
+    let (_, page) = follow_redirects(&mut browser, &button).await;
     assert_eq!(browser.world.node.address, there.node.address, "{page:?}");
     let request = between(&page, "name=\"request\" value=\"", "\"").expect("a form");
     let form = [("request", request.as_str()), ("username", "alice"), ("password", "alice123")];
     let answer = browser.post("/ui/sign-in", &form).await;
-    let mut way = next(&answer.expect(200)).expect("it goes on");
+    let mut way = redirect_target(&answer.expect(200)).expect("it goes on");
     while !way.starts_with(&here.settings.address) {
-        way = next(&browser.get(&way).await).expect("it leads back");
+        way = redirect_target(&browser.get(&way).await).expect("it leads back");
     }
-    let (address, page) = follow(&mut browser, &way).await;
-    assert!(address.starts_with(&format!("{APP}?code=")), "{address} {page:?}");
+    let (address, page) = follow_redirects(&mut browser, &way).await;
+    assert!(address.starts_with(&format!("{REDIRECT_URI}?code=")), "{address} {page:?}");
 
     // The provider's Alice is not the local Alice, and a returning person gets the same user again.
     let session = browser.get("/api/auth/session").await.expect(200).json();
@@ -120,7 +120,10 @@ async fn user_signs_in_at_an_upstream_provider() {
     assert!(String::from_utf8_lossy(&again.body).contains("started in another browser"));
     browser.clear_cookies(&here);
     let again = format!("{}/ui/upstream/head-office?{query}", here.settings.address);
-    assert!(follow(&mut browser, &again).await.0.starts_with(APP), "they are still signed in there");
+    assert!(
+        follow_redirects(&mut browser, &again).await.0.starts_with(REDIRECT_URI),
+        "they are still signed in there"
+    );
     let session = browser.get("/api/auth/session").await.expect(200).json();
     assert_eq!(session["user"], "alice-2");
 }
@@ -135,7 +138,7 @@ async fn sign_in_that_changes_the_user_has_one_sign_in_entry_and_one_sync_entry(
     for (name, sign_ins, syncs) in [("Bob", 1, 1), ("Bob", 2, 1), ("Robert", 3, 2)] {
         there.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": name }))).await.expect(204);
         browser.clear_cookies(&here);
-        assert!(follow(&mut browser, &start).await.0.starts_with(APP));
+        assert!(follow_redirects(&mut browser, &start).await.0.starts_with(REDIRECT_URI));
         let log = here.json("GET", "/api/admin/audit", None).await.expect(200).json();
         let lines = log["lines"].as_array().expect("lines");
         let of = |action: &str| lines.iter().filter(|line| line["action"] == action).collect::<Vec<_>>();
@@ -164,12 +167,12 @@ async fn signed_in_user_links_an_upstream_account() {
     let tie = format!("{}/ui/upstream/head-office/tie", here.settings.address);
     assert!(String::from_utf8_lossy(&browser.get(&tie).await.expect(200).body).contains("bob"));
     let asked = browser.post(&tie, &[]).await.expect(200);
-    let (_, done) = follow(&mut browser, &next(&asked).expect("it goes on")).await;
+    let (_, done) = follow_redirects(&mut browser, &redirect_target(&asked).expect("it goes on")).await;
     assert!(String::from_utf8_lossy(&done.expect(200).body).contains("You can now also sign in"));
 
     browser.clear_cookies(&here);
     let start = format!("{}/ui/upstream/head-office?{query}", here.settings.address);
-    assert!(follow(&mut browser, &start).await.0.starts_with(APP));
+    assert!(follow_redirects(&mut browser, &start).await.0.starts_with(REDIRECT_URI));
     let session = browser.get("/api/auth/session").await.expect(200).json();
     assert_eq!(session["user"], "bob");
 
@@ -184,7 +187,7 @@ async fn signed_in_user_links_an_upstream_account() {
     let html = String::from_utf8_lossy(&account.body).into_owned();
     assert!(html.contains("Account removed") && !html.contains(&remove), "{html}");
     browser.clear_cookies(&here);
-    assert!(follow(&mut browser, &start).await.0.starts_with(APP));
+    assert!(follow_redirects(&mut browser, &start).await.0.starts_with(REDIRECT_URI));
     let session = browser.get("/api/auth/session").await.expect(200).json();
     assert_eq!(session["user"], "bob-2", "the account opens what was Bob's no more");
 }
@@ -196,7 +199,7 @@ async fn provider_failure_leaves_other_sign_in_methods_available() {
         "\n[[upstream]]\nname = \"x\"\nissuer = \"http://{nobody}\"\nclient_id = \"c\"\nclient_secret = \"s\"\n"
     ))
     .await;
-    let (id, _) = app(&here, APP).await;
+    let (id, _) = register_app(&here, REDIRECT_URI).await;
     let challenge = pkce_challenge(VERIFIER);
     let query = format!("client_id={id}&response_type=code&code_challenge={challenge}&code_challenge_method=S256");
     let page = here.get(&format!("/ui/upstream/x?{query}")).await.expect(400);

@@ -16,15 +16,15 @@ use symbolon_server::runtime::node;
 use symbolon_server::storage::backup::node_files;
 
 use crate::common::browser::{Browser, ISSUER};
-use crate::common::{FORM, TestNode, TestResponse, directory};
+use crate::common::{FORM_CONTENT_TYPE, TestNode, TestResponse, init_node_dir};
 
-type Pairs = BTreeMap<String, String>;
+type FormParams = BTreeMap<String, String>;
 /// The mock's only account: its `user`, and the lists `emails`, `orgs` and `teams`.
 type Account = Arc<Mutex<Value>>;
 
 /// Like GitHub, this reports errors with status 200, and responds with a form unless JSON is requested.
-async fn token(headers: HeaderMap, form: String) -> String {
-    let form: Pairs = serde_urlencoded::from_str(&form).expect("a form");
+async fn token_endpoint(headers: HeaderMap, form: String) -> String {
+    let form: FormParams = serde_urlencoded::from_str(&form).expect("a form");
     let has = |name: &str, value: &str| form.get(name).is_some_and(|given| given == value);
     let is_valid = has("client_id", "us") && has("client_secret", "from a file") && has("code", "valid");
     let response =
@@ -56,13 +56,13 @@ async fn start(fields: &str, account: &Account) -> (TestNode, String) {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let url = format!("http://{}", listener.local_addr().expect("it is bound"));
     let router = Router::new()
-        .route("/login/oauth/access_token", post(token))
+        .route("/login/oauth/access_token", post(token_endpoint))
         .route("/api/v3/user", get(api))
         .route("/api/v3/user/{list}", get(api))
         .with_state(account.clone());
     tokio::spawn(async move { axum::serve(listener, router).await });
 
-    let dir = directory();
+    let dir = init_node_dir();
     write_secret(&dir.path().join("node/mock.secret"), "from a file\n", 0o600);
     let file = dir.path().join("node/symbolon.toml");
     let text = std::fs::read_to_string(&file).expect("init made it");
@@ -80,12 +80,12 @@ fn write_secret(path: &Path, text: &str, mode: u32) {
 }
 
 /// Starts a sign-in, and returns the parameters of the authorization request.
-async fn leave(browser: &mut Browser<'_>) -> Pairs {
+async fn start_sign_in(browser: &mut Browser<'_>) -> FormParams {
     let left = browser.get("/ui/upstream/mock?to=/ui/account").await.expect(303);
     serde_urlencoded::from_str(left.header("location").split_once('?').expect("a query").1).expect("pairs")
 }
 
-async fn user_in(browser: &mut Browser<'_>) -> Option<String> {
+async fn signed_in_user(browser: &mut Browser<'_>) -> Option<String> {
     let session = browser.get("/api/auth/session").await;
     (session.status == 200).then(|| session.json()["user"].as_str().expect("a name").to_owned())
 }
@@ -93,10 +93,10 @@ async fn user_in(browser: &mut Browser<'_>) -> Option<String> {
 /// Signs in with a new browser, and returns the name of the user, if any.
 async fn sign_in(world: &TestNode, code: &str, issuer: &str) -> Option<String> {
     let mut browser = Browser::new(world);
-    let state = leave(&mut browser).await.remove("state").expect("a state");
+    let state = start_sign_in(&mut browser).await.remove("state").expect("a state");
     let query = serde_urlencoded::to_string([("code", code), ("state", &state), ("iss", issuer)]).expect("pairs");
     browser.get(&format!("/ui/upstream/mock/back?{query}")).await;
-    user_in(&mut browser).await
+    signed_in_user(&mut browser).await
 }
 
 #[tokio::test]
@@ -141,7 +141,7 @@ async fn github_admits_members_and_maps_teams_from_all_pages() {
 
 /// Posts a form as the provider's page does: from another site, and so without `Lax` cookies.
 async fn post_from_provider(world: &TestNode, provider: &str, form: String) -> TestResponse {
-    let request = Request::post(format!("/ui/upstream/{provider}/back")).header("content-type", FORM);
+    let request = Request::post(format!("/ui/upstream/{provider}/back")).header("content-type", FORM_CONTENT_TYPE);
     let request = request.header("origin", "https://provider.example").header("sec-fetch-site", "cross-site");
     Browser::new(world).send(request, form).await
 }
@@ -155,8 +155,8 @@ async fn posted_response_signs_in_only_the_browser_that_started() {
                   claims = [\"sub = id\", \"preferred_username = login\"]\n";
     let (world, _) = start(fields, &account).await;
     let (mut browser, mut other) = (Browser::new(&world), Browser::new(&world));
-    let request = leave(&mut browser).await;
-    leave(&mut other).await;
+    let request = start_sign_in(&mut browser).await;
+    start_sign_in(&mut other).await;
     assert_eq!(request["response_mode"], "form_post");
 
     let form = format!("code=valid&state={}&id_token=unused", request["state"]);
@@ -166,7 +166,10 @@ async fn posted_response_signs_in_only_the_browser_that_started() {
     assert!(!posted.headers.contains_key("set-cookie"));
     other.get(next).await.expect(400);
     browser.get(next).await;
-    assert_eq!((user_in(&mut browser).await.as_deref(), user_in(&mut other).await), (Some("octo"), None));
+    assert_eq!(
+        (signed_in_user(&mut browser).await.as_deref(), signed_in_user(&mut other).await),
+        (Some("octo"), None)
+    );
 
     post_from_provider(&world, "unknown", form).await.expect(400);
     post_from_provider(&world, "mock", "code=1&code=2".into()).await.expect(400);

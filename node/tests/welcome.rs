@@ -17,7 +17,7 @@ use symbolon_server::crypto::{identity, provider as crypto};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
-use crate::common::{directory, settings};
+use crate::common::{init_node_dir, settings};
 
 const CREATED_AT: Wall = Wall(1_800_000_000_000);
 
@@ -38,34 +38,34 @@ impl Member {
     }
 
     /// The member's response to this joining node.
-    fn welcome(&self, newcomer: NodeId) -> String {
+    fn join_response(&self, newcomer: NodeId) -> String {
         let (key, encode) = (self.cluster_key.public(), |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes));
-        let said = [
+        let statements = [
             Statement::sign(&*self.cluster_key, &key, (StatementKind::Admit, self.keys.node()), None, CREATED_AT),
             Statement::sign(self.keys.signer(), &key, (StatementKind::Admit, newcomer), Some([1; 16]), CREATED_AT),
         ];
-        let told = json!({
+        let response = json!({
             "cluster": self.settings.cluster_name,
             "issuer": self.settings.issuer,
             "cluster_key": encode(&key),
-            "statements": said.map(|said| encode(&said.to_bytes())),
+            "statements": statements.map(|statements| encode(&statements.to_bytes())),
             "peers": [{
                 "kem_public_key_der": encode(&spki_der_ml_kem(self.keys.kem_key())),
                 "gossip_signing_pub_key_der": encode(&spki_der_p256(&self.keys.gossip_key())),
                 "address": "https://n1.example",
             }],
         });
-        told.to_string()
+        response.to_string()
     }
 
     /// Gives this answer to the new node's request, and returns the result of joining.
-    async fn answers(&self, welcome: &str, signature: &[u8]) -> Result<(), String> {
+    async fn respond_to_join(&self, welcome: &str, signature: &[u8]) -> Result<(), String> {
         let body = json!({ "welcome": welcome, "signature": URL_SAFE_NO_PAD.encode(signature) }).to_string();
         let serve = async {
             let (mut stream, _) = self.listener.accept().await.expect("the new node comes");
-            let mut asked = Vec::new();
-            while !is_complete(&asked) {
-                assert!(stream.read_buf(&mut asked).await.expect("a request") > 0, "it broke off");
+            let mut request = Vec::new();
+            while !is_complete(&request) {
+                assert!(stream.read_buf(&mut request).await.expect("a request") > 0, "it broke off");
             }
             let head = format!(
                 "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n",
@@ -80,8 +80,8 @@ impl Member {
 }
 
 /// Whether a request has arrived with its whole body.
-fn is_complete(asked: &[u8]) -> bool {
-    let text = String::from_utf8_lossy(asked).to_lowercase();
+fn is_complete(request: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(request).to_lowercase();
     let Some((head, body)) = text.split_once("\r\n\r\n") else { return false };
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
     length.is_some_and(|length| body.len() >= length.parse().expect("a number"))
@@ -89,7 +89,7 @@ fn is_complete(asked: &[u8]) -> bool {
 
 #[tokio::test]
 async fn joining_node_trusts_only_its_inviter() {
-    let (dir, crypto) = (directory(), crypto::production());
+    let (dir, crypto) = (init_node_dir(), crypto::production());
     let settings = settings(dir.path(), &[]);
     let newcomer = identity::load(&settings.identity_file, None, &crypto).expect("init made it").node();
     let member = Member {
@@ -98,28 +98,31 @@ async fn joining_node_trusts_only_its_inviter() {
         listener: TcpListener::bind("127.0.0.1:0").await.expect("a free port"),
         settings,
     };
-    let told = member.welcome(newcomer);
-    let sign = |node: NodeId| member.keys.signer().sign(&welcome_message(node, &told));
+    let response = member.join_response(newcomer);
+    let sign = |node: NodeId| member.keys.signer().sign(&welcome_message(node, &response));
     let before = std::fs::read(member.settings.cluster_file()).expect("init made it");
 
-    let altered = told.replace("n1.example", "n9.example");
+    let altered = response.replace("n1.example", "n9.example");
     let stranger = IdentityKeys::generate(&crypto);
-    let by_stranger = stranger.signer().sign(&welcome_message(newcomer, &told));
+    let by_stranger = stranger.signer().sign(&welcome_message(newcomer, &response));
     let for_another = sign(stranger.node());
-    let bad =
-        [(&altered, sign(newcomer), "altered"), (&told, by_stranger, "stranger"), (&told, for_another, "another")];
-    for (told, signature, what) in bad {
-        let refused = member.answers(told, &signature).await.expect_err(what);
+    let bad = [
+        (&altered, sign(newcomer), "altered"),
+        (&response, by_stranger, "stranger"),
+        (&response, for_another, "another"),
+    ];
+    for (response, signature, what) in bad {
+        let refused = member.respond_to_join(response, &signature).await.expect_err(what);
         assert!(refused.contains("not signed by the inviting node"), "{what}: {refused}");
     }
     // The signature is right, but no statement admits the new node.
-    let left_out = member.welcome(stranger.node());
+    let left_out = member.join_response(stranger.node());
     let signature = member.keys.signer().sign(&welcome_message(newcomer, &left_out));
-    let refused = member.answers(&left_out, &signature).await.expect_err("it is no member");
+    let refused = member.respond_to_join(&left_out, &signature).await.expect_err("it is no member");
     assert!(refused.contains("are members of the cluster"), "{refused}");
     assert_eq!(std::fs::read(member.settings.cluster_file()).expect("it is there"), before, "nothing was kept");
 
-    member.answers(&told, &sign(newcomer)).await.expect("this one is true");
+    member.respond_to_join(&response, &sign(newcomer)).await.expect("this one is true");
     assert_ne!(std::fs::read(member.settings.cluster_file()).expect("it is there"), before);
     assert!(member.settings.peers_file().exists());
 }

@@ -4,15 +4,15 @@ use std::fs;
 use std::path::Path;
 
 fn main() {
-    embed("recipes", "toml");
-    embed("recipes/forward-auth", "toml");
-    embed("recipes/saml", "toml");
-    embed("logos", "svg");
+    embed_folder("recipes", "toml");
+    embed_folder("recipes/forward-auth", "toml");
+    embed_folder("recipes/saml", "toml");
+    embed_folder("logos", "svg");
 }
 
 /// Writes `FOLDER.rs`, a table of the names and contents of the folder's files with this extension. A slash in the
 /// folder's path becomes a dash.
-fn embed(folder: &str, extension: &str) {
+fn embed_folder(folder: &str, extension: &str) {
     println!("cargo::rerun-if-changed={folder}");
     let package = std::env::var_os("CARGO_MANIFEST_DIR").expect("cargo names the folder of the package");
     let files = fs::read_dir(Path::new(&package).join(folder)).expect("the folder can be read");

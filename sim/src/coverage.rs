@@ -155,9 +155,9 @@ type Counters = BTreeMap<&'static str, BTreeMap<String, u64>>;
 
 /// Named counters in groups, such as one counter for each route. Clones share their counters.
 #[derive(Clone, Debug, Default)]
-pub struct Tally(Arc<Mutex<Counters>>);
+pub struct NamedCounters(Arc<Mutex<Counters>>);
 
-impl Tally {
+impl NamedCounters {
     /// Increments a counter.
     pub fn increment(&self, group: &'static str, name: &str) {
         *self.lock().entry(group).or_default().entry(name.to_owned()).or_default() += 1;

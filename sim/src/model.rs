@@ -1,6 +1,6 @@
-//! The reference model: it keeps every op that was ever made, with the ops that its author had seen, and computes the
-//! value of a cell from this set of ops alone. It is naive on purpose, and knows no causal contexts, deltas or dropped
-//! cells.
+//! A deliberately naive reference implementation of the replicated store, against which simulated nodes are checked.
+//! It keeps every operation, with those that its author had seen, and computes each value from that set alone. It has
+//! no compact causal contexts, deltas or garbage collection.
 
 pub mod batch;
 mod logical_state;

@@ -1,5 +1,5 @@
-//! Searches for a run that detects a mutant: a seed or scenario that fails with the mutant enabled and passes without
-//! it.
+//! Searches for a run that detects a mutant (a deliberately injected bug): a seed or scenario that fails with the
+//! mutant enabled and passes without it.
 
 use std::time::Duration;
 

@@ -11,8 +11,8 @@ use symbolon_engine::{Bug, Build, Inspection, KeyedRng, Reseed, RunMode, TraceSt
 use crate::active_mutant::ActiveMutant;
 use crate::coverage::Situation;
 use crate::generators::{
-    branch, generate, generate_admin_race, generate_busy, generate_candidate, generate_codes, generate_mixed,
-    generate_race, generate_recoveries, generate_scripted, generate_scripted_http,
+    branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions, generate_mixed,
+    generate_race, generate_recoveries, generate_scripted, generate_scripted_http, generate_with_load,
 };
 use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
@@ -24,7 +24,7 @@ use crate::runner::phases;
 /// The number of hash characters that reports show.
 const SHORT_HASH_LEN: usize = 12;
 
-/// A simulated world, fast enough for many seeds.
+/// A simulation mode that is fast enough to run many seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum SimulationMode {
     /// The state machine alone, with simulated network, disks and clocks.
@@ -108,7 +108,7 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn build(&self) -> Build {
-        build()
+        build_info()
     }
 
     fn situations(&self) -> Vec<&'static str> {
@@ -129,11 +129,11 @@ impl symbolon_engine::World for Simulation {
             _ if seed % 10 == 9 => generate_race(seed, self.world == SimulationMode::Whole),
             _ if matches!(seed % 10, 1 | 2 | 4 | 6 | 7) => generate_mixed(seed, self.world == SimulationMode::Whole),
             SimulationMode::Quick if seed % 10 == 5 => generate_scripted(seed),
-            _ if seed % 20 == 13 => generate_codes(seed),
+            _ if seed % 20 == 13 => generate_code_redemptions(seed),
             _ if seed % 100 == 48 => generate_recoveries(seed),
             SimulationMode::Quick => generate(seed),
             SimulationMode::Whole if seed % 10 == 5 => generate_scripted_http(seed),
-            SimulationMode::Whole => generate_busy(seed),
+            SimulationMode::Whole => generate_with_load(seed),
         };
         Plan {
             origin: self.origin(),
@@ -145,7 +145,7 @@ impl symbolon_engine::World for Simulation {
     fn unsupported(&self, file: &str, plan: &Plan) -> Option<String> {
         let UnsupportedPlan { line, problem } = match self.world {
             SimulationMode::Quick => core_mode::find_unsupported(plan),
-            SimulationMode::Whole => turmoil_mode::unsupported(plan),
+            SimulationMode::Whole => turmoil_mode::find_unsupported(plan),
         }?;
         Some(format!("{file}:{line}: {problem}"))
     }
@@ -154,7 +154,7 @@ impl symbolon_engine::World for Simulation {
         let (verdict, steps) = match self.world {
             SimulationMode::Quick => core_mode::run_plan(plan, self.planted, run_mode),
             SimulationMode::Whole => {
-                let outcome = turmoil_mode::play(plan, self.planted, run_mode);
+                let outcome = turmoil_mode::run_in_mode(plan, self.planted, run_mode);
                 (outcome.verdict, outcome.steps)
             }
         };
@@ -182,7 +182,7 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn branch(&self, from: &Branch<'_, Plan>) -> Option<Plan> {
-        Some(Plan { origin: self.origin(), ..branch(from, self.world == SimulationMode::Whole) })
+        Some(Plan { origin: self.origin(), ..branch_plan(from, self.world == SimulationMode::Whole) })
     }
 
     fn outline(&self, plan: &Plan) -> PlanOutline {
@@ -224,7 +224,7 @@ pub fn set_commit(commit: &'static str) {
 }
 
 /// The commit and lock file hash of this build. Both are fixed at compile time, so nothing is read from the host.
-pub fn build() -> Build {
+pub fn build_info() -> Build {
     let commit = COMMIT.get().copied().unwrap_or("unknown");
     let lock = blake3::hash(include_bytes!("../../Cargo.lock")).to_string();
     Build {
@@ -235,4 +235,4 @@ pub fn build() -> Build {
 
 // Released names.
 #[doc(hidden)]
-pub use self::SimulationMode as World;
+pub use self::{SimulationMode as World, build_info as build};

@@ -1,4 +1,4 @@
-//! Tests that the checks accept valid observations and reject invalid ones.
+//! Tests that the simulator's invariant checks accept valid observations and reject invalid ones.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -11,7 +11,7 @@ use symbolon_sim::model::Batch;
 use symbolon_sim::plan::Plan;
 
 /// The number of offsets at which a secret is placed: enough to cover several strides of the search for secrets.
-const OFFSETS: usize = 70;
+const SECRET_OFFSETS: usize = 70;
 
 fn plan() -> Plan {
     Plan::parse("one.toml", "story = \"One node.\"\nnodes = 1\n").expect("it is a plan")
@@ -36,7 +36,7 @@ fn secret() -> [u8; 32] {
 fn leaked_secret_is_detected_at_every_offset() {
     let crypto = fake_crypto(Arc::new(SeededRandom::new(1)));
     let keys = IdentityKeys::generate(&crypto);
-    for at in 0..OFFSETS {
+    for at in 0..SECRET_OFFSETS {
         for after in [0, 1, 9, 40] {
             let mut bytes = vec![0xa5; at];
             bytes.extend(secret());
@@ -62,7 +62,7 @@ fn bytes_resembling_a_secret_are_not_reported() {
     for (at, byte) in other.iter_mut().enumerate() {
         *byte ^= u8::from(at % 8 == 3);
     }
-    for at in 0..OFFSETS {
+    for at in 0..SECRET_OFFSETS {
         let mut bytes = vec![0xa5; at];
         bytes.extend(other);
         assert_eq!(failed_check(secret(), &Observation::Sent(&bytes)), None, "{at}");

@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read};
 use std::process::{Command, Stdio};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
-const TOUR: &str = "scenarios/tour/gone-too-early.toml";
+const FAILING_SCENARIO: &str = "scenarios/tour/gone-too-early.toml";
 
 /// Runs a command, reads the given number of lines of its output, and closes the pipe. Returns the exit code and what
 /// the command printed on standard error.
@@ -17,21 +17,21 @@ fn read_lines(arguments: &[&str], lines: usize) -> (Option<i32>, String) {
         output.read_line(&mut String::new()).expect("the command prints text");
     }
     drop(output);
-    let mut said = String::new();
-    child.stderr.take().expect("it is a pipe").read_to_string(&mut said).expect("the command prints text");
-    (child.wait().expect("the command ends").code(), said)
+    let mut stderr_text = String::new();
+    child.stderr.take().expect("it is a pipe").read_to_string(&mut stderr_text).expect("the command prints text");
+    (child.wait().expect("the command ends").code(), stderr_text)
 }
 
 #[test]
 fn commands_exit_quietly_when_stdout_is_closed() {
     let commands: [&[&str]; 12] = [
         &["--help"],
-        &["replay", TOUR],
+        &["replay", FAILING_SCENARIO],
         &["replay", "7", "--all"],
         &["timeline", "7"],
-        &["explain", TOUR, "--points", "2", "--salts", "1"],
-        &["run", TOUR, "--world", "quick"],
-        &["run", TOUR, "--world", "quick", "--json"],
+        &["explain", FAILING_SCENARIO, "--points", "2", "--salts", "1"],
+        &["run", FAILING_SCENARIO, "--world", "quick"],
+        &["run", FAILING_SCENARIO, "--world", "quick", "--json"],
         &["fuzz", "--seeds", "0..4"],
         &["fuzz", "--seeds", "0..4", "--json"],
         &["mutants", "--list"],
@@ -39,16 +39,16 @@ fn commands_exit_quietly_when_stdout_is_closed() {
         &["convergence", "--nodes", "3", "--changes", "1", "--runs", "1"],
     ];
     for arguments in commands {
-        let (code, said) = read_lines(arguments, 0);
-        assert_eq!(code, Some(0), "{arguments:?}: {said}");
+        let (code, stderr_text) = read_lines(arguments, 0);
+        assert_eq!(code, Some(0), "{arguments:?}: {stderr_text}");
         let is_progress = |line: &str| line.ends_with('…');
-        let strange: Vec<&str> = said.lines().filter(|line| !is_progress(line)).collect();
-        assert!(strange.is_empty(), "{arguments:?}: {said}");
+        let strange: Vec<&str> = stderr_text.lines().filter(|line| !is_progress(line)).collect();
+        assert!(strange.is_empty(), "{arguments:?}: {stderr_text}");
     }
 }
 
 #[test]
 fn live_run_exits_when_stdout_is_closed() {
-    let (code, said) = read_lines(&["run", "scenarios/demo.toml", "--ports", "auto", "--short"], 9);
-    assert_eq!((code, said.as_str()), (Some(0), ""));
+    let (code, stderr_text) = read_lines(&["run", "scenarios/demo.toml", "--ports", "auto", "--short"], 9);
+    assert_eq!((code, stderr_text.as_str()), (Some(0), ""));
 }

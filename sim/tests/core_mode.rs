@@ -1,4 +1,5 @@
-//! Tests core mode: seeds pass all checks, runs are deterministic, mutants are detected, and plans shrink.
+//! Tests the simulator's core mode, which runs replicas without HTTP: seeds pass all checks, runs are deterministic,
+//! injected bugs (mutants) are detected, and failing plans shrink.
 
 use std::cell::Cell;
 use std::process::Command;
@@ -78,7 +79,7 @@ fn passing_plan_is_not_shrunk() {
 }
 
 /// A step fails because its node is down. A lenient plan would skip it and pass.
-const DOWN: &str = r#"
+const NODE_DOWN_PLAN: &str = r#"
 story = "A step fails."
 nodes = 3
 [[step]]
@@ -95,7 +96,7 @@ do = { define-scope = "read" }
 
 #[test]
 fn a_plan_that_fails_at_a_step_is_shrunk_to_one_that_does() {
-    let plan = Plan::parse("down.toml", DOWN).expect("it is a plan");
+    let plan = Plan::parse("down.toml", NODE_DOWN_PLAN).expect("it is a plan");
     let shrunk = shrink(&SimulationMode::Quick.with_mutant(None), &plan, ShrinkLimits::QUICK).expect("it fails");
     assert_eq!(shrunk.plan.acts.len(), 2, "{}", shrunk.plan.to_toml());
     let written = Plan::parse("least.toml", &shrunk.plan.to_toml()).expect("it is a plan");
@@ -136,7 +137,7 @@ fn the_command_reports_the_limit_that_ended_shrinking() {
 
 #[cfg(not(feature = "mutants"))]
 #[test]
-fn a_build_without_mutants_says_how_to_build_one_with_them() {
+fn build_without_mutants_prints_how_to_enable_them() {
     for arguments in [&["mutants"][..], &["replay", "1", "--bug", "floor-lost"]] {
         let output =
             Command::new(env!("CARGO_BIN_EXE_symbolon-sim")).args(arguments).output().expect("the command runs");

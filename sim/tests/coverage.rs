@@ -1,5 +1,5 @@
-//! Tests that a fixed set of plans reaches every rare situation. A check that watches for trouble in a situation that
-//! is never reached checks nothing. Fixed seeds must also exercise every route, collection and credential kind.
+//! Tests that a fixed set of simulation plans reaches every rare situation, because an invariant about a situation
+//! that never occurs proves nothing. Fixed seeds must also exercise every route, collection and credential kind.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -16,7 +16,7 @@ use symbolon_sim::simulation::SimulationMode;
 /// The gate runs the core seeds below this. In turmoil mode it runs each operation that seeds can generate on a healthy
 /// cluster, so that a change of the generator does not change which routes it reaches.
 const GATE_CORE_SEEDS: u64 = 100;
-const HEALTHY: &str = r#"story = "One operation runs on a healthy cluster."
+const HEALTHY_PLAN: &str = r#"story = "One operation runs on a healthy cluster."
 nodes = 2
 start = "acquainted"
 cluster-key = true
@@ -27,7 +27,7 @@ const SETUP: &str = r#"{ at = "500ms", on = "n1", do = { perform = "populate" } 
 
 /// What the gate's seeds need not exercise, and why. Routes are written as `route PATH METHOD`. A final `*` matches any
 /// suffix.
-const EXEMPT: &[(&str, &str)] = &[
+const COVERAGE_EXEMPTIONS: &[(&str, &str)] = &[
     ("route /api/gossip/pod POST", "Kubernetes is not simulated"),
     ("route /ca.pem GET", "simulated nodes have no TLS"),
     ("route /ui/setup *", "simulated nodes start with a configuration"),
@@ -64,7 +64,7 @@ const EXEMPT: &[(&str, &str)] = &[
 const SEEDS: u64 = 60;
 
 /// Situations that so few seeds may miss, each with a plan that reaches it: a scenario, or a plan of this file.
-const DIRECTED: &[(Situation, &str)] = &[
+const TARGETED_PLANS: &[(Situation, &str)] = &[
     (Situation::Alarm, "equivocation"),
     (Situation::Renewed, "cloned-node"),
     (Situation::FormerIncarnationRefused, "cloned-node"),
@@ -79,7 +79,7 @@ const DIRECTED: &[(Situation, &str)] = &[
 
 /// A clock that is ahead, but within the allowed drift, moves the purge mark of its node before the other nodes move
 /// theirs.
-const PURGED_AHEAD: &str = r#"
+const EARLY_PURGE_PLAN: &str = r#"
 story = "A clock is two seconds ahead while an epoch ends."
 nodes = 3
 until = "8s"
@@ -92,7 +92,7 @@ do = { step-clock = "+2s", for = "4s" }
 "#;
 
 /// A clock steps back behind the purge mark that its node has moved.
-const BEHIND_THE_MARK: &str = r#"
+const CLOCK_STEP_BACK_PLAN: &str = r#"
 story = "A clock steps an hour back once an epoch has ended."
 nodes = 3
 until = "10s"
@@ -108,8 +108,8 @@ do = { step-clock = "-1h", for = "1s" }
 fn plan(name: &str) -> Plan {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(format!("{name}.toml"));
     let text = match name {
-        "purged-ahead" => PURGED_AHEAD.to_owned(),
-        "behind-the-mark" => BEHIND_THE_MARK.to_owned(),
+        "purged-ahead" => EARLY_PURGE_PLAN.to_owned(),
+        "behind-the-mark" => CLOCK_STEP_BACK_PLAN.to_owned(),
         _ => std::fs::read_to_string(&file).expect("the scenario can be read"),
     };
     Plan::parse(name, &text).unwrap_or_else(|error| panic!("{error}"))
@@ -127,7 +127,7 @@ fn random_seeds_reach_all_situations_without_a_plan_of_their_own() {
     let all: Vec<Coverage> =
         (0..SEEDS).map(|seed| coverage(&format!("seed {seed}"), &generate(seed), SimulationMode::Quick)).collect();
     let hits = |mark: Situation| all.iter().filter(|coverage| coverage.hit_count(mark) > 0).count();
-    let is_directed = |mark: &Situation| DIRECTED.iter().any(|(other, _)| other == mark);
+    let is_directed = |mark: &Situation| TARGETED_PLANS.iter().any(|(other, _)| other == mark);
     let never = Situation::ALL.iter().filter(|mark| hits(**mark) == 0 && !is_directed(mark));
     let never: Vec<_> = never.map(|mark| mark.name()).collect();
     assert!(never.is_empty(), "no seed below {SEEDS} reaches these situations any more: {never:?}");
@@ -138,7 +138,7 @@ fn plans_reach_the_situations_that_seeds_rarely_reach() {
     let mut missed = Vec::new();
     for world in [SimulationMode::Quick, SimulationMode::Whole] {
         let unreached =
-            DIRECTED.iter().filter(|(point, name)| coverage(name, &plan(name), world).hit_count(*point) == 0);
+            TARGETED_PLANS.iter().filter(|(point, name)| coverage(name, &plan(name), world).hit_count(*point) == 0);
         missed.extend(
             unreached.map(|(point, name)| format!("{name} misses {} in {} mode", point.name(), world.cli_name())),
         );
@@ -165,8 +165,8 @@ fn operations() -> Vec<(String, String)> {
         let mut steps = SETUP.to_owned();
         let spread = arguments.iter().cycle().step_by(arguments.len().div_ceil(8).max(1));
         for (variant, arguments) in spread.take(if is_procedure(&name) { 1 } else { 8 }).enumerate() {
-            let verb = format!("perform = {name:?}, variant = {variant}, {arguments}");
-            steps += &format!("{{ at = '{}ms', on = 'n1', do = {{ {verb} }} }},", 1000 + 100 * variant);
+            let action = format!("perform = {name:?}, variant = {variant}, {arguments}");
+            steps += &format!("{{ at = '{}ms', on = 'n1', do = {{ {action} }} }},", 1000 + 100 * variant);
         }
         (name, steps)
     };
@@ -191,7 +191,7 @@ fn fixed_seeds_exercise_every_route_collection_and_credential_kind() {
     let total: u64 = report.verdicts.values().sum();
     assert!(report.verdicts["either"] * 3 <= total, "too few definite verdicts: {:?}", report.verdicts);
     for (name, steps) in operations().into_iter().chain(scripts()) {
-        let text = format!("{HEALTHY}\nstep = [{steps}]");
+        let text = format!("{HEALTHY_PLAN}\nstep = [{steps}]");
         let plan = Plan { forgiving: true, ..Plan::parse(&name, &text).unwrap_or_else(|error| panic!("{error}")) };
         let verdict = turmoil_mode::run(&plan).verdict;
         assert_eq!(verdict.failure, None, "{text}");
@@ -207,7 +207,7 @@ fn fixed_seeds_exercise_every_route_collection_and_credential_kind() {
         let names = counts.iter().filter(|(_, count)| **count == 0);
         missed.extend(names.map(|(name, _)| format!("{group} {}", name.rsplit(' ').collect::<Vec<_>>().join(" "))));
     }
-    for (pattern, _) in EXEMPT {
+    for (pattern, _) in COVERAGE_EXEMPTIONS {
         missed.retain(|name| !pattern.strip_suffix('*').map_or(name == pattern, |prefix| name.starts_with(prefix)));
     }
     missed.sort();

@@ -1,12 +1,12 @@
-//! Tests of a recorded history: the timeline shows nodes becoming equal, the story names the cause of a failure, the
-//! page needs no other files, and `explain` finds the moment at which a failure became certain.
+//! Tests the reports of a simulated run: the timeline shows convergence, the explanation names the cause of a
+//! failure, the HTML page is self-contained, and `explain` finds the time at which a failure became inevitable.
 
 use symbolon_engine::explain::{ExplainBudget, explain};
 use symbolon_engine::history::{DeliveryOutcome, Entry, History, HistoryEvent, LossReason};
 use symbolon_engine::report::causes::Tracer;
 use symbolon_engine::report::describe;
 use symbolon_engine::report::html::{Page, render_page};
-use symbolon_engine::report::story::story;
+use symbolon_engine::report::story::explain_failure;
 use symbolon_engine::report::timeline::{DetailLevel, timeline};
 use symbolon_sim::generators::generate;
 use symbolon_sim::modes::core_mode;
@@ -15,7 +15,7 @@ use symbolon_sim::simulation::SimulationMode;
 
 /// One node is cut off when a client is deleted. The expectation fails, because the cut lasts longer than the node has
 /// time to learn of the deletion.
-const SPLIT: &str = r#"
+const PARTITION_PLAN: &str = r#"
 story = "A client is deleted while one node is cut off, and expected to be gone there before the cut ends."
 nodes = 4
 [gossip]
@@ -74,15 +74,15 @@ fn history_of(text: &str) -> History {
 fn recording_changes_nothing() {
     for seed in 0..6 {
         let plan = generate(seed);
-        let (silent, told) = (core_mode::run(&plan), core_mode::run_with_history(&plan));
-        assert_eq!(silent.trace, told.trace, "seed {seed}");
+        let (silent, position_of) = (core_mode::run(&plan), core_mode::run_with_history(&plan));
+        assert_eq!(silent.trace, position_of.trace, "seed {seed}");
         assert!(silent.history.is_none());
     }
 }
 
 #[test]
 fn timeline_shows_convergence() {
-    let text = timeline(&history_of(SPLIT), DetailLevel::Usual);
+    let text = timeline(&history_of(PARTITION_PLAN), DetailLevel::Usual);
     let lines: Vec<&str> = text.lines().collect();
     let heads: Vec<&str> = lines[0].split_whitespace().collect();
     assert_eq!(heads, ["time", "node", "event", "n1", "n2", "n3", "n4"]);
@@ -94,7 +94,7 @@ fn timeline_shows_convergence() {
     assert!(!all_equal(deleted), "{text}");
     assert!(states(lines[lines.len() - 1])[0] != states(lines[lines.len() - 1])[1], "n4 stays behind: {text}");
     assert!(lines.iter().any(|line| line.contains("n3    down")), "{text}");
-    assert_eq!(text, timeline(&history_of(SPLIT), DetailLevel::Usual));
+    assert_eq!(text, timeline(&history_of(PARTITION_PLAN), DetailLevel::Usual));
 }
 
 /// Node records and wrapping keys are part of the state, although no step of a plan names them.
@@ -130,13 +130,13 @@ fn the_timeline_contains_no_random_ids() {
 }
 
 #[test]
-fn the_story_names_the_cause() {
-    let sentences = story(&history_of(SPLIT));
+fn failure_explanation_names_the_cause() {
+    let sentences = explain_failure(&history_of(PARTITION_PLAN));
     let text: Vec<&str> = sentences.iter().map(|sentence| sentence.text.as_str()).collect();
-    let told = |words: &str| text.iter().position(|line| line.contains(words));
-    let split = told("partition n1 n2 n3 | n4").unwrap_or_else(|| panic!("{text:#?}"));
-    let deleted = told("n1: delete client shop").unwrap_or_else(|| panic!("{text:#?}"));
-    let never = told("n4 never receives “delete client shop” from n1").unwrap_or_else(|| panic!("{text:#?}"));
+    let position_of = |words: &str| text.iter().position(|line| line.contains(words));
+    let split = position_of("partition n1 n2 n3 | n4").unwrap_or_else(|| panic!("{text:#?}"));
+    let deleted = position_of("n1: delete client shop").unwrap_or_else(|| panic!("{text:#?}"));
+    let never = position_of("n4 never receives “delete client shop” from n1").unwrap_or_else(|| panic!("{text:#?}"));
     assert!(split < deleted && deleted < never, "{text:#?}");
     assert!(text[never].contains("dropped by a partition"), "{text:#?}");
     assert!(text.last().is_some_and(|line| line.contains("FAILS expectation")), "{text:#?}");
@@ -146,22 +146,23 @@ fn the_story_names_the_cause() {
 /// The causes of the entry that has these words at this node, as text.
 fn causes_of(history: &History, node: usize, words: &str) -> Vec<String> {
     let is_it = |entry: &Entry| entry.node == Some(node) && describe::entry(history, entry).starts_with(words);
-    let place = history.entries.iter().rposition(is_it).unwrap_or_else(|| panic!("{words:?} never happened"));
-    let causes = Tracer::new(history).causes(place).entries;
-    let told = causes.iter().map(|cause| &history.entries[*cause]);
-    told.map(|entry| format!("{} {}", history.node(entry.node.unwrap_or(node)), describe::entry(history, entry)))
+    let index = history.entries.iter().rposition(is_it).unwrap_or_else(|| panic!("{words:?} never happened"));
+    let causes = Tracer::new(history).causes(index).entries;
+    let position_of = causes.iter().map(|cause| &history.entries[*cause]);
+    position_of
+        .map(|entry| format!("{} {}", history.node(entry.node.unwrap_or(node)), describe::entry(history, entry)))
         .collect()
 }
 
 #[test]
 fn causes_lead_back_to_the_steps_of_the_plan_and_no_further() {
-    let history = history_of(SPLIT);
+    let history = history_of(PARTITION_PLAN);
     // The step, and the change that was made durable with it, have the same words.
     assert_eq!(causes_of(&history, 1, "merge 3 cells from n1: client shop"), ["n1 delete client shop"; 2]);
     assert_eq!(causes_of(&history, 2, "up"), ["n3 kill for 300ms", "n3 down"]);
-    let place =
+    let index =
         history.entries.iter().rposition(|entry| matches!(entry.kind, HistoryEvent::RoundFailed { with: 3, .. }));
-    let causes = Tracer::new(&history).causes(place.expect("n4 did not answer"));
+    let causes = Tracer::new(&history).causes(index.expect("n4 did not answer"));
     let is_cut = |cause: &usize| matches!(history.entries[*cause].kind, HistoryEvent::Cut { .. });
     assert!(causes.entries.iter().any(is_cut) && causes.messages.len() == 1, "{causes:?}");
 }
@@ -171,9 +172,9 @@ fn an_entry_has_few_causes_and_all_are_earlier() {
     for seed in 0..8 {
         let history = core_mode::run_with_history(&generate(seed)).history.expect("it was asked for");
         let tracer = Tracer::new(&history);
-        let counts = (0..history.entries.len()).map(|place| {
-            let causes = tracer.causes(place);
-            assert!(causes.entries.iter().all(|cause| *cause < place), "seed {seed}, entry {place}: {causes:?}");
+        let counts = (0..history.entries.len()).map(|index| {
+            let causes = tracer.causes(index);
+            assert!(causes.entries.iter().all(|cause| *cause < index), "seed {seed}, entry {index}: {causes:?}");
             causes.entries.len()
         });
         let counts: Vec<usize> = counts.collect();
@@ -184,7 +185,7 @@ fn an_entry_has_few_causes_and_all_are_earlier() {
 
 #[test]
 fn messages_are_recorded_with_their_outcome() {
-    let history = history_of(SPLIT);
+    let history = history_of(PARTITION_PLAN);
     let cut = history.messages.iter().filter(|message| message.fate == DeliveryOutcome::Lost(LossReason::Cut));
     assert!(cut.clone().count() > 0);
     assert!(cut.clone().all(|message| message.from == 3 || message.to == 3), "only n4 is cut off");
@@ -199,11 +200,11 @@ fn messages_are_recorded_with_their_outcome() {
 
 #[test]
 fn the_page_needs_no_other_files() {
-    let history = history_of(SPLIT);
-    let told = story(&history);
-    let weather = ["calm </script>".to_owned()];
+    let history = history_of(PARTITION_PLAN);
+    let position_of = explain_failure(&history);
+    let faults = ["calm </script>".to_owned()];
     let (title, about, replay) = ("A <split>", "More of it.", "replay");
-    let text = render_page(&Page { title, about, replay, weather: &weather, history: &history, story: &told });
+    let text = render_page(&Page { title, about, replay, weather: &faults, history: &history, story: &position_of });
     for outside in ["src=", "href=", "url(", "import ", "fetch("] {
         assert!(!text.contains(outside), "{outside}");
     }
@@ -213,7 +214,7 @@ fn the_page_needs_no_other_files() {
 
 #[test]
 fn explain_finds_when_a_failure_became_certain() {
-    let plan = Plan::parse("split.toml", SPLIT).expect("the plan is sound");
+    let plan = Plan::parse("split.toml", PARTITION_PLAN).expect("the plan is sound");
     let explained = explain(&SimulationMode::Quick.with_mutant(None), &plan, ExplainBudget { points: 4, salts: 2 })
         .expect("the plan fails");
     assert_eq!(explained.open_ms, None, "the plan alone brings it about");
@@ -228,7 +229,7 @@ fn explain_finds_when_a_failure_became_certain() {
 }
 
 /// Two nodes with names that do not match their positions, as in a plan from which other nodes were removed.
-const RENAMED: &str = r#"
+const RENAMED_NODES_PLAN: &str = r#"
 story = "Clients come and go at two nodes, and tokens are revoked."
 nodes = ["n3", "n7"]
 [[step]]
@@ -256,11 +257,11 @@ do = { delete-client = "shop" }
 #[test]
 fn a_failure_uses_the_names_of_the_plan() {
     let file = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("renamed.toml");
-    std::fs::write(&file, RENAMED).expect("the disk has room");
+    std::fs::write(&file, RENAMED_NODES_PLAN).expect("the disk has room");
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_symbolon-sim"));
     let output = command.arg("replay").arg(&file).args(["--bug", "send-before-durable"]).output();
-    let told = String::from_utf8(output.expect("the command runs").stdout).expect("the output is text");
-    let failure = told.lines().last().expect("the output has lines");
+    let position_of = String::from_utf8(output.expect("the command runs").stdout).expect("the output is text");
+    let failure = position_of.lines().last().expect("the output has lines");
     let (when, what) = failure.split_once(" s on ").expect("the check fails at a node");
     assert!(when.starts_with("FAIL "), "{failure}");
     assert!(what.starts_with("n3: ") || what.starts_with("n7: "), "{failure}");
@@ -272,7 +273,7 @@ fn a_failure_uses_the_names_of_the_plan() {
 fn failure_report(plan: &str) -> String {
     let history = history_of(&format!("story = 'The last expectation is false.'\nnodes = 2\n{plan}"));
     let failure = describe::entry(&history, history.failure().expect("the plan fails"));
-    story(&history).iter().fold(failure, |text, sentence| format!("{text}\n{}", sentence.text))
+    explain_failure(&history).iter().fold(failure, |text, sentence| format!("{text}\n{}", sentence.text))
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! Tests of `World::inspect` in core and turmoil modes: it changes nothing in a run, it records node states, disk
-//! writes and client operations, and the story of a failure names the writes that were lost.
+//! writes and client operations, and the explanation of a failure names the writes that were lost.
 
 use std::collections::BTreeMap;
 
@@ -69,7 +69,7 @@ client = {{ id = "shop", is = "gone" }}
 }
 
 /// A plan in which `fault` hits n1 around the time at which it deletes a client.
-fn deletion(fault_at: &str, fault: &str) -> Plan {
+fn deletion_plan(fault_at: &str, fault: &str) -> Plan {
     let create = "[[step]]\nat = \"1s\"\non = \"n1\"\ndo = { create-client = \"shop\" }";
     let delete = "[[step]]\nat = \"1500ms\"\non = \"n1\"\ndo = { delete-client = \"shop\" }";
     let fault = format!("[[step]]\nat = \"{fault_at}\"\non = \"n1\"\ndo = {fault}");
@@ -87,16 +87,16 @@ fn final_state(details: &RunDetails, node: usize) -> BTreeMap<&str, &str> {
     fields
 }
 
-fn outcomes(inspection: &Inspection, content: &str) -> Vec<WriteOutcome> {
+fn write_outcomes(inspection: &Inspection, content: &str) -> Vec<WriteOutcome> {
     let writes = inspection.details.writes.iter().filter(|write| write.node == 0 && write.what.contains(content));
     writes.filter_map(|write| Some(write.ended?.1)).collect()
 }
 
-/// The index of the first sentence of the story that contains all these texts.
-fn position(inspection: &Inspection, texts: &[&str]) -> usize {
-    let story: Vec<&str> = inspection.story.iter().map(|sentence| sentence.text.as_str()).collect();
-    let found = story.iter().position(|sentence| texts.iter().all(|text| sentence.contains(text)));
-    found.unwrap_or_else(|| panic!("no sentence contains {texts:?}: {story:#?}"))
+/// The index of the first sentence of the failure's explanation that contains all these texts.
+fn sentence_index(inspection: &Inspection, texts: &[&str]) -> usize {
+    let sentences: Vec<&str> = inspection.story.iter().map(|sentence| sentence.text.as_str()).collect();
+    let found = sentences.iter().position(|sentence| texts.iter().all(|text| sentence.contains(text)));
+    found.unwrap_or_else(|| panic!("no sentence contains {texts:?}: {sentences:#?}"))
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn states_writes_and_operations_use_the_names_of_the_plan() {
             }
             assert!(!format!("{state:?}").contains("first password"));
         }
-        assert_eq!(outcomes(&inspection, "revoke token t1"), [WriteOutcome::Durable], "{mode:?}");
+        assert_eq!(write_outcomes(&inspection, "revoke token t1"), [WriteOutcome::Durable], "{mode:?}");
 
         let operations = &details.operations;
         let output = |index: usize| &operations[index].returned.as_ref().expect("the node responds").1;
@@ -135,7 +135,7 @@ fn states_writes_and_operations_use_the_names_of_the_plan() {
 
 #[test]
 fn inspection_changes_neither_the_run_nor_its_history() {
-    let plan = deletion("1520ms", r#"{ kill = true, for = "100ms" }"#);
+    let plan = deletion_plan("1520ms", r#"{ kill = true, for = "100ms" }"#);
     for mode in MODES {
         let world = mode.with_mutant(None);
         let (recorded, inspected) = (world.run(&plan, RunMode::WithHistory), world.inspect(&plan, None).verdict);
@@ -151,34 +151,38 @@ fn inspection_changes_neither_the_run_nor_its_history() {
 }
 
 #[test]
-fn a_crash_that_loses_a_write_is_in_the_story_and_leaves_the_request_open() {
+fn crash_that_loses_a_write_is_explained_and_leaves_the_request_open() {
     for mode in MODES {
-        let mut plan = deletion("1530ms", r#"{ kill = true, for = "100ms" }"#);
+        let mut plan = deletion_plan("1530ms", r#"{ kill = true, for = "100ms" }"#);
         // The seed decides whether the pending write survives the crash.
         let lost = (0..12).find_map(|seed| {
             plan.seed = seed;
             let inspection = mode.with_mutant(None).inspect(&plan, None);
-            (outcomes(&inspection, "delete client shop") == [WriteOutcome::Lost]).then_some(inspection)
+            (write_outcomes(&inspection, "delete client shop") == [WriteOutcome::Lost]).then_some(inspection)
         });
         let lost = lost.expect("some seed loses the write");
-        assert!(position(&lost, &["n1: down"]) < position(&lost, &["crash loses", "delete client shop"]));
-        assert!(position(&lost, &["crash loses"]) < position(&lost, &["n1: up"]));
+        assert!(sentence_index(&lost, &["n1: down"]) < sentence_index(&lost, &["crash loses", "delete client shop"]));
+        assert!(sentence_index(&lost, &["crash loses"]) < sentence_index(&lost, &["n1: up"]));
         assert!(lost.details.operations[1].returned.is_none(), "{mode:?}: {:?}", lost.details.operations[1]);
         assert_eq!(final_state(&lost.details, 0)["incarnation"], "2");
     }
 }
 
 #[test]
-fn a_failed_write_is_in_the_story() {
+fn failed_write_appears_in_the_explanation() {
     for mode in MODES {
-        let inspection = mode.with_mutant(None).inspect(&deletion("1501ms", "{ fail-disk = true }"), None);
-        assert_eq!(outcomes(&inspection, "delete client shop").first(), Some(&WriteOutcome::Failed), "{mode:?}");
-        position(&inspection, &["disk rejects", "delete client shop"]);
+        let inspection = mode.with_mutant(None).inspect(&deletion_plan("1501ms", "{ fail-disk = true }"), None);
+        assert_eq!(
+            write_outcomes(&inspection, "delete client shop").first(),
+            Some(&WriteOutcome::Failed),
+            "{mode:?}"
+        );
+        sentence_index(&inspection, &["disk rejects", "delete client shop"]);
     }
 }
 
 #[test]
-fn a_torn_write_is_in_the_story_only_on_a_node_of_the_failure() {
+fn torn_write_is_explained_only_on_an_affected_node() {
     for (mode, node) in [(SimulationMode::Quick, "n1"), (SimulationMode::Whole, "n1"), (SimulationMode::Quick, "n2")]
     {
         let tear = format!("[[step]]\nat = \"900ms\"\non = \"{node}\"\ndo = {{ tear-disk = true, for = \"10ms\" }}");
@@ -194,11 +198,11 @@ fn a_torn_write_is_in_the_story_only_on_a_node_of_the_failure() {
 }
 
 #[test]
-fn the_story_of_the_mutant_lose_writes_names_the_lost_write() {
+fn explanation_of_the_lose_writes_mutant_names_the_lost_write() {
     let world = SimulationMode::Quick.with_mutant(Some(ActiveMutant::LoseWrites));
     let mut runs = (0..20).map(|seed| world.inspect(&world.draw(seed), None));
     let failed = runs.find(|inspection| inspection.verdict.failure.is_some()).expect("the mutant is caught");
-    position(&failed, &["silently loses"]);
+    sentence_index(&failed, &["silently loses"]);
 }
 
 #[test]

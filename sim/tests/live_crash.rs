@@ -16,9 +16,9 @@ use crate::common;
 const CRASHES: usize = 20;
 const WRITERS: usize = 4;
 /// How long a busy node may take for its first answers.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long peers may take to show what the node that died had acknowledged.
-const PEERS_WITHIN: Duration = Duration::from_secs(5);
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Creates clients until the node is killed, and lists those that were acknowledged. A refusal before the kill is a
 /// failure.
@@ -45,7 +45,7 @@ async fn crash(cluster: &Cluster, admins: &[Session], victim: usize, count: usiz
     let begin = Instant::now();
     // The kill follows an answer without a pause: a write that was acknowledged too early can only be lost then.
     while acknowledged.lock().unwrap().len() < count {
-        assert!(begin.elapsed() < ANSWERED_WITHIN, "{count} writes were not acknowledged in time");
+        assert!(begin.elapsed() < RESPONSE_TIMEOUT, "{count} writes were not acknowledged in time");
         tokio::task::yield_now().await;
     }
     dying.store(true, Ordering::SeqCst);
@@ -70,12 +70,12 @@ async fn acknowledged_writes_survive_twenty_crashes() {
         }
         for (node, admin) in cluster.nodes().iter().zip(&admins) {
             for id in &acknowledged {
-                common::await_client(&node.api, admin, id, PEERS_WITHIN).await;
+                common::await_client(&node.api, admin, id, REPLICATION_TIMEOUT).await;
             }
         }
         all.extend(acknowledged);
     }
-    common::converged(&cluster, &admins).await;
+    common::await_converged(&cluster, &admins).await;
     for (node, admin) in cluster.nodes().iter().zip(&admins) {
         for id in &all {
             assert!(node.api.client(admin, id).await.unwrap().is_some(), "{} lost {id} later", node.name);
@@ -93,7 +93,7 @@ async fn a_node_without_its_database_comes_back_and_catches_up() {
         let api = &cluster.nodes()[at].api;
         clients.push(api.create_client(&admins[at], "kept", Auth::ClientSecretPost, "").await.unwrap());
     }
-    common::converged(&cluster, &admins).await;
+    common::await_converged(&cluster, &admins).await;
     let victim = 1;
     let incarnation =
         |stats: &serde_json::Value| (stats["node_id"].clone(), GossipStats::from_json(stats).incarnation.unwrap());
@@ -114,9 +114,9 @@ async fn a_node_without_its_database_comes_back_and_catches_up() {
         common::await_client(&node.api, &admins[victim], &client.id, Duration::from_secs(10)).await;
     }
     let token = node.api.request_client_token(&clients[0], None).await.unwrap();
-    common::converged(&cluster, &admins).await;
+    common::await_converged(&cluster, &admins).await;
     let peer = &cluster.nodes()[2].api;
-    common::within(Duration::from_secs(5), "its tokens are good elsewhere", async || {
+    common::poll_until(Duration::from_secs(5), "its tokens are good elsewhere", async || {
         peer.introspect(&clients[0], &token).await.unwrap()
     })
     .await;

@@ -8,7 +8,7 @@ use crate::common::HEARTBEAT;
 use symbolon_sim::plan::action::Auth;
 
 /// The extra time that is allowed on each time limit, because the machine may be busy.
-const SLACK: Duration = Duration::from_secs(1);
+const TIMEOUT_SLACK: Duration = Duration::from_secs(1);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn change_replicates_within_a_heartbeat_after_a_lost_push() {
@@ -19,13 +19,15 @@ async fn change_replicates_within_a_heartbeat_after_a_lost_push() {
     network.block_inbound(1);
     for _ in 0..3 {
         let client = first.api.create_client(&admins[0], "unheard", Auth::None, "").await.unwrap();
-        common::await_client(&second.api, &admins[1], &client.id, HEARTBEAT + SLACK).await;
+        common::await_client(&second.api, &admins[1], &client.id, HEARTBEAT + TIMEOUT_SLACK).await;
     }
-    common::within(HEARTBEAT + SLACK, "the first node was refused", async || network.blocked_request_count() > 0)
-        .await;
-    network.open(1);
+    common::poll_until(HEARTBEAT + TIMEOUT_SLACK, "the first node was refused", async || {
+        network.blocked_request_count() > 0
+    })
+    .await;
+    network.unblock_inbound(1);
     let client = first.api.create_client(&admins[0], "heard", Auth::None, "").await.unwrap();
-    common::await_client(&second.api, &admins[1], &client.id, HEARTBEAT + SLACK).await;
+    common::await_client(&second.api, &admins[1], &client.id, HEARTBEAT + TIMEOUT_SLACK).await;
     cluster.stop_all().await.unwrap();
 }
 
@@ -39,15 +41,15 @@ async fn paused_peer_delays_no_other_node_and_catches_up_on_resume() {
     let mut clients = Vec::new();
     for _ in 0..5 {
         let client = writer.create_client(&admins[0], "meanwhile", Auth::ClientSecretBasic, "").await.unwrap();
-        common::await_client(&cluster.nodes()[2].api, &admins[2], &client.id, SLACK).await;
+        common::await_client(&cluster.nodes()[2].api, &admins[2], &client.id, TIMEOUT_SLACK).await;
         let token = writer.request_client_token(&client, None).await.unwrap();
         assert!(cluster.nodes()[2].api.introspect(&client, &token).await.unwrap(), "tokens go on");
         clients.push(client);
     }
-    assert!(begin.elapsed() < 2 * SLACK, "a frozen peer held the others up: {:?}", begin.elapsed());
+    assert!(begin.elapsed() < 2 * TIMEOUT_SLACK, "a frozen peer held the others up: {:?}", begin.elapsed());
     frozen.resume().await.unwrap();
     for client in &clients {
-        common::await_client(&cluster.nodes()[1].api, &admins[1], &client.id, HEARTBEAT + 5 * SLACK).await;
+        common::await_client(&cluster.nodes()[1].api, &admins[1], &client.id, HEARTBEAT + 5 * TIMEOUT_SLACK).await;
     }
     cluster.stop_all().await.unwrap();
 }

@@ -1,5 +1,5 @@
-//! Small plans on real processes: links, restarts, disks and steps with times of their own. Loopback only, and all
-//! processes are stopped.
+//! Runs small scenarios against real node processes, covering network faults, restarts, disk faults and timed steps.
+//! They use only loopback addresses, and stop every process afterwards.
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
@@ -12,7 +12,7 @@ use symbolon_sim::plan::Plan;
 /// No plan here may take longer, however busy the machine is.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
-const HEAD: &str = r#"
+const PLAN_HEADER: &str = r#"
 story = "A test."
 gossip = { interval = "200ms", heartbeat = "1s", round-timeout = "1s" }
 "#;
@@ -24,7 +24,7 @@ impl Progress for NoProgress {
 }
 
 fn plan(text: &str) -> Plan {
-    Plan::parse("test.toml", &format!("{HEAD}{text}")).unwrap()
+    Plan::parse("test.toml", &format!("{PLAN_HEADER}{text}")).unwrap()
 }
 
 /// Runs the plan to its end, and returns the results of all acts and of the final heal.

@@ -4,7 +4,7 @@
 use symbolon_sim::modes::turmoil_mode::{run, run_with_mutant};
 use symbolon_sim::plan::Plan;
 
-const HEAD: &str = r#"
+const PLAN_HEADER: &str = r#"
 story = "Callers check what nodes report about themselves."
 nodes = 2
 start = "acquainted"
@@ -15,7 +15,7 @@ callers = { wait-permille = 1000, poll-readiness = "1s" }
 
 /// Asserts that the plan passes, and that it fails in `check` with the mutant.
 fn assert_catches(plan: &str, mutant: &str, check: &str) {
-    let plan = Plan::parse("liveness", &format!("{HEAD}{plan}")).unwrap_or_else(|error| panic!("{error}"));
+    let plan = Plan::parse("liveness", &format!("{PLAN_HEADER}{plan}")).unwrap_or_else(|error| panic!("{error}"));
     assert_eq!(run(&plan).verdict.failure, None);
     // Builds without the feature `mutants` cannot enable one.
     if cfg!(feature = "mutants") {

@@ -1,4 +1,5 @@
-//! Tests that each mutant is detected quickly, that its failure replays identically, and that its plan shrinks.
+//! Tests that the simulator quickly detects each mutant (a deliberately injected bug), that the failure replays
+//! identically, and that its plan shrinks.
 
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -25,21 +26,21 @@ mod silent_address;
 /// The workspace root, for plans and pages.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// The CPU time that may be spent on each bug. Builds without optimisation need a few seconds, others much less.
-const BUDGET: Duration = Duration::from_secs(60);
+const CPU_BUDGET: Duration = Duration::from_secs(60);
 /// A limit that is enough to see a plan shrink.
-const SHORT: ShrinkLimits = ShrinkLimits { runs: 16, time: Duration::from_secs(120) };
+const QUICK_SHRINK_LIMITS: ShrinkLimits = ShrinkLimits { runs: 16, time: Duration::from_secs(120) };
 
 /// The runs that notice one of the bugs that random seeds find, and all bugs that have a plan of their own.
 fn sample_detections() -> impl Iterator<Item = (&'static CatalogueEntry, Detection)> {
-    let is_wanted = |member: &&CatalogueEntry| member.name == "order-of-arrival" || is_rare(member);
-    CATALOGUE.iter().filter(is_wanted).map(|member| {
-        let catch = find_mutant(member, None, BUDGET).catch;
-        (member, catch.unwrap_or_else(|| panic!("{} is not caught", member.name)))
+    let is_wanted = |entry: &&CatalogueEntry| entry.name == "order-of-arrival" || needs_dedicated_plan(entry);
+    CATALOGUE.iter().filter(is_wanted).map(|entry| {
+        let catch = find_mutant(entry, None, CPU_BUDGET).catch;
+        (entry, catch.unwrap_or_else(|| panic!("{} is not caught", entry.name)))
     })
 }
 
-fn is_rare(member: &CatalogueEntry) -> bool {
-    matches!(member.shown, DetectionMethod::ByPlan(_))
+fn needs_dedicated_plan(entry: &CatalogueEntry) -> bool {
+    matches!(entry.shown, DetectionMethod::ByPlan(_))
 }
 
 #[test]
@@ -54,27 +55,30 @@ fn every_mutant_is_caught() {
 }
 
 /// Runs the plan that was shrunk from a seed, if the mutant has one.
-fn replay_shrunk(member: &CatalogueEntry) -> Option<SearchOutcome> {
-    let found = format!("sim/tests/shrunk/{}.toml", member.name);
+fn replay_shrunk(entry: &CatalogueEntry) -> Option<SearchOutcome> {
+    let found = format!("sim/tests/shrunk/{}.toml", entry.name);
     let plan = Plan::parse(&found, &std::fs::read_to_string(format!("{ROOT}/{found}")).ok()?).expect("a valid plan");
-    let catch = symbolon_engine::mutant_search::mutant_failure(&member.simulation(), &plan)
-        .map(|failure| Detection { found, plan, failure });
+    let catch = symbolon_engine::mutant_search::mutant_failure(&entry.simulation(), &plan).map(|failure| Detection {
+        found,
+        plan,
+        failure,
+    });
     Some(SearchOutcome { catch, runs: 1, spent: Duration::ZERO })
 }
 
-fn assert_caught(members: impl Iterator<Item = &'static CatalogueEntry>) {
+fn assert_caught(entries: impl Iterator<Item = &'static CatalogueEntry>) {
     let (mut missed, mut obscure) = (Vec::new(), Vec::new());
-    for member in members {
+    for entry in entries {
         let hunt =
-            without_panic_output(|| replay_shrunk(member).unwrap_or_else(|| find_mutant(member, None, BUDGET)));
+            without_panic_output(|| replay_shrunk(entry).unwrap_or_else(|| find_mutant(entry, None, CPU_BUDGET)));
         let check = hunt.catch.as_ref().map(|catch| catch.failure.check);
-        println!("{:<26} {check:?} after {} runs, {:?}", member.name, hunt.runs, hunt.spent);
+        println!("{:<26} {check:?} after {} runs, {:?}", entry.name, hunt.runs, hunt.spent);
         match hunt.catch {
             Some(Detection { plan, failure, .. }) => {
-                let named = without_panic_output(|| resolve_names(&member.simulation(), &plan, failure));
-                obscure.extend((!is_plain(&named.what)).then(|| format!("{}: {}", member.name, named.what)));
+                let named = without_panic_output(|| resolve_names(&entry.simulation(), &plan, failure));
+                obscure.extend((!is_human_readable(&named.what)).then(|| format!("{}: {}", entry.name, named.what)));
             }
-            None => missed.push(member.name),
+            None => missed.push(entry.name),
         }
     }
     assert!(missed.is_empty(), "not caught: {missed:?}; to search longer: make mutants");
@@ -87,7 +91,7 @@ fn assert_caught(members: impl Iterator<Item = &'static CatalogueEntry>) {
 
 /// True if a sentence names things as the plan does: it contains no bytes, and no word that is as long as an id.
 /// Long error codes, such as `temporarily_unavailable`, are not ids.
-fn is_plain(sentence: &str) -> bool {
+fn is_human_readable(sentence: &str) -> bool {
     let words = sentence.split(|other: char| !other.is_ascii_alphanumeric() && other != '_' && other != '-');
     let is_error_code = |word: &str| word.contains('_') && word.chars().all(|c| c.is_ascii_lowercase() || c == '_');
     !sentence.contains("([") && words.into_iter().all(|word| word.len() < 20 || is_error_code(word))
@@ -95,12 +99,12 @@ fn is_plain(sentence: &str) -> bool {
 
 #[test]
 fn every_mutant_has_a_unique_name_and_a_description() {
-    let mut names: Vec<_> = CATALOGUE.iter().map(|member| member.name).collect();
+    let mut names: Vec<_> = CATALOGUE.iter().map(|entry| entry.name).collect();
     names.sort_unstable();
     assert!(names.windows(2).all(|pair| pair[0] != pair[1]));
-    for member in CATALOGUE {
-        assert_eq!(member.name.parse(), Ok(member.planted));
-        assert!(member.does.ends_with('.') && !member.source.is_empty(), "{}", member.name);
+    for entry in CATALOGUE {
+        assert_eq!(entry.name.parse(), Ok(entry.planted));
+        assert!(entry.does.ends_with('.') && !entry.source.is_empty(), "{}", entry.name);
     }
 }
 
@@ -114,37 +118,46 @@ fn mutant_is_deactivated_after_the_run() {
 
 #[test]
 fn a_replay_fails_at_the_same_event() {
-    for (member, catch) in sample_detections() {
+    for (entry, catch) in sample_detections() {
         let found = catch.found.to_string();
         let mut replay = Command::new(env!("CARGO_BIN_EXE_symbolon-sim"));
-        let replay = replay.args(["replay", &found, "--bug", member.name]).current_dir(ROOT);
-        let told = String::from_utf8(replay.output().expect("the command runs").stdout).expect("the output is text");
+        let replay = replay.args(["replay", &found, "--bug", entry.name]).current_dir(ROOT);
+        let stdout =
+            String::from_utf8(replay.output().expect("the command runs").stdout).expect("the output is text");
         let at = format!("at {}.{:03} s", catch.failure.at_ms / 1000, catch.failure.at_ms % 1000);
-        assert!(told.contains(&at) && told.contains(catch.failure.check), "{at}, {}:\n{told}", catch.failure.check);
+        assert!(
+            stdout.contains(&at) && stdout.contains(catch.failure.check),
+            "{at}, {}:\n{stdout}",
+            catch.failure.check
+        );
     }
 }
 
 #[test]
 fn a_shrunk_plan_shows_the_same_bug_and_nothing_else() {
-    for (member, catch) in sample_detections() {
-        let shrunk = catch.shrink(member, SHORT).expect("the plan fails");
+    for (entry, catch) in sample_detections() {
+        let shrunk = catch.shrink(entry, QUICK_SHRINK_LIMITS).expect("the plan fails");
         let acts = (catch.plan.acts.len(), shrunk.plan.acts.len());
-        assert!(is_rare(member) || acts.1 < acts.0 / 2, "{}: {acts:?}", member.name);
+        assert!(needs_dedicated_plan(entry) || acts.1 < acts.0 / 2, "{}: {acts:?}", entry.name);
         let written = Plan::parse("least.toml", &shrunk.plan.to_toml()).expect("the text is a plan");
-        let failure = run_with_mutant(&written, Some(member.planted)).failure.expect("the shrunk plan still fails");
-        assert_eq!(failure.check, catch.failure.check, "{}", member.name);
-        assert_eq!(run(&written).failure, None, "{}", member.name);
-        assert!(shrunk.limit.is_none_or(|limit| limit == Limit::Runs(SHORT.runs)), "{:?}", shrunk.limit);
-        assert!(shrunk.runs <= SHORT.runs, "{} runs", shrunk.runs);
+        let failure = run_with_mutant(&written, Some(entry.planted)).failure.expect("the shrunk plan still fails");
+        assert_eq!(failure.check, catch.failure.check, "{}", entry.name);
+        assert_eq!(run(&written).failure, None, "{}", entry.name);
+        assert!(
+            shrunk.limit.is_none_or(|limit| limit == Limit::Runs(QUICK_SHRINK_LIMITS.runs)),
+            "{:?}",
+            shrunk.limit
+        );
+        assert!(shrunk.runs <= QUICK_SHRINK_LIMITS.runs, "{} runs", shrunk.runs);
     }
 }
 
 #[test]
 fn few_mutants_need_a_directed_plan_and_each_matches_its_file() {
-    let rare: Vec<_> = CATALOGUE.iter().filter(|member| is_rare(member)).collect();
+    let rare: Vec<_> = CATALOGUE.iter().filter(|entry| needs_dedicated_plan(entry)).collect();
     assert!(!rare.is_empty() && rare.len() * 8 <= CATALOGUE.len(), "{} of {}", rare.len(), CATALOGUE.len());
-    for member in rare {
-        let DetectionMethod::ByPlan(directed) = member.shown else { continue };
+    for entry in rare {
+        let DetectionMethod::ByPlan(directed) = entry.shown else { continue };
         let text = std::fs::read_to_string(format!("{ROOT}/{}", directed.file)).expect("the file is there");
         let read = Plan::parse(directed.file, &text).expect("the text is a plan");
         assert_eq!(read, directed.plan(), "{}: this build has an older one", directed.file);
@@ -153,10 +166,9 @@ fn few_mutants_need_a_directed_plan_and_each_matches_its_file() {
 
 #[test]
 fn unanswered_request_is_detected_in_turmoil_mode() {
-    let member =
-        CATALOGUE.iter().find(|member| member.name == "caller-forgotten").expect("the bug is in the catalogue");
+    let entry = CATALOGUE.iter().find(|entry| entry.name == "caller-forgotten").expect("the bug is in the catalogue");
     let failure =
-        turmoil_mode::run_with_mutant(&SimulationMode::Whole.with_mutant(None).draw(0), Some(member.planted))
+        turmoil_mode::run_with_mutant(&SimulationMode::Whole.with_mutant(None).draw(0), Some(entry.planted))
             .verdict
             .failure;
     assert_eq!(failure.map(|failure| failure.check), Some("answers"));
@@ -164,19 +176,19 @@ fn unanswered_request_is_detected_in_turmoil_mode() {
 
 #[test]
 fn accepted_forgeries_are_detected_in_turmoil_mode() {
-    let told = [
+    let stdout = [
         ("marks-unverified", "hostile-member", "lies"),
         ("stamps-unjudged", "hostile-member", "lies"),
         ("alarm-silent", "equivocation", "lies"),
         ("clone-goes-on", "cloned-node", "lies"),
     ];
-    for (bug, scenario, check) in told {
-        let member = CATALOGUE.iter().find(|member| member.name == bug).expect("the bug is in the catalogue");
+    for (bug, scenario, check) in stdout {
+        let entry = CATALOGUE.iter().find(|entry| entry.name == bug).expect("the bug is in the catalogue");
         let text = std::fs::read_to_string(format!("{ROOT}/scenarios/{scenario}.toml")).expect("the file is there");
         let mut plan = Plan::parse(scenario, &text).expect("the text is a plan");
         // An expectation without a deadline may notice the bug before the invariant does.
         plan.acts.retain(|act| !matches!(&act.what, PlanItem::Expect(expect) if expect.within.is_none()));
-        let failure = turmoil_mode::run_with_mutant(&plan, Some(member.planted)).verdict.failure;
+        let failure = turmoil_mode::run_with_mutant(&plan, Some(entry.planted)).verdict.failure;
         assert_eq!(failure.map(|failure| failure.check), Some(check), "{bug}");
     }
 }

@@ -1,12 +1,13 @@
-//! The nightly run of seeds opens one issue for each kind of failure, and none for a failure whose issue is open. `gh` is a script here.
+//! Tests the nightly fuzzing job with a fake `gh`. It opens one issue for each kind of failure, and none for a
+//! failure that already has an open issue.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-const NIGHTLY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/nightly");
+const NIGHTLY_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/nightly");
 /// A fake `gh` that stores each issue as a file, and lists their titles.
-const GH: &str = r#"#!/usr/bin/env python3
+const FAKE_GH: &str = r#"#!/usr/bin/env python3
 import json, os, pathlib, sys
 issues = pathlib.Path(os.environ["ISSUES"])
 if sys.argv[1:3] == ["issue", "list"]:
@@ -19,7 +20,7 @@ elif sys.argv[1:3] == ["issue", "create"]:
 /// Runs a night of seeds with this `fuzz` command, and returns what it printed.
 fn run_nightly(dir: &Path, fuzz: &[&str]) -> String {
     let mut command = Command::new("python3");
-    command.args([NIGHTLY, "--budget", "20s", "--"]).args(fuzz);
+    command.args([NIGHTLY_SCRIPT, "--budget", "20s", "--"]).args(fuzz);
     let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap_or_default());
     let output = command.env("PATH", path).env("ISSUES", dir.join("issues")).env("FIRST", "1").output();
     let output = output.expect("there is a Python");
@@ -28,7 +29,7 @@ fn run_nightly(dir: &Path, fuzz: &[&str]) -> String {
 }
 
 /// A fake `fuzz` with two failures that did not reproduce.
-const NOT_REPRODUCED: &str = r#"for check in one other; do
+const FLAKY_FUZZ_SCRIPT: &str = r#"for check in one other; do
     echo '{"kind":"failed","seed":1,"check":"'$check'","what":"x","replay":"r","reproduced":false,"divergence":"the replay passed"}'
 done
 echo '{"kind":"sum","seeds":2,"failed":2}'
@@ -42,12 +43,12 @@ fn a_failure_opens_one_issue() {
     }
     let dir = tempfile::tempdir().expect("there is room");
     std::fs::create_dir(dir.path().join("issues")).expect("there is room");
-    std::fs::write(dir.path().join("gh"), GH).expect("there is room");
+    std::fs::write(dir.path().join("gh"), FAKE_GH).expect("there is room");
     std::fs::set_permissions(dir.path().join("gh"), PermissionsExt::from_mode(0o755)).expect("the file is ours");
     let sim = env!("CARGO_BIN_EXE_symbolon-sim");
     let fuzz = [sim, "fuzz", "--jobs", "1", "--failures", "1", "--shrink-runs", "5", "--bug", "lose-writes"];
-    let told = run_nightly(dir.path(), &fuzz);
-    assert!(told.starts_with("new    Seeds: "), "{told}");
+    let printed = run_nightly(dir.path(), &fuzz);
+    assert!(printed.starts_with("new    Seeds: "), "{printed}");
     let issue = std::fs::read_to_string(dir.path().join("issues/0")).expect("an issue was opened");
     for part in ["symbolon-sim replay ", "--bug lose-writes", "story = "] {
         assert!(issue.contains(part), "{part}: {issue}");
@@ -55,7 +56,7 @@ fn a_failure_opens_one_issue() {
     let again = run_nightly(dir.path(), &fuzz);
     assert!(again.starts_with("known  Seeds: "), "{again}");
     assert_eq!(std::fs::read_dir(dir.path().join("issues")).expect("it is there").count(), 1);
-    let bugs = run_nightly(dir.path(), &["sh", "-c", NOT_REPRODUCED]);
+    let bugs = run_nightly(dir.path(), &["sh", "-c", FLAKY_FUZZ_SCRIPT]);
     assert!(bugs.starts_with("new    Seeds: simulator bug: "), "{bugs}");
     assert_eq!(std::fs::read_dir(dir.path().join("issues")).expect("it is there").count(), 2);
 }

@@ -1,5 +1,5 @@
-//! The page of a run in a real browser: every text is shown in full, and beside the lanes, never under their arrows. Without
-//! Chromium on this machine the test says so and passes.
+//! Tests the layout of a run's HTML report in a real browser: each event's text is shown in full, and does not
+//! overlap the message diagram. Without Chromium, the test prints a notice and passes.
 
 use std::path::Path;
 use std::process::Command;

@@ -6,13 +6,13 @@ use symbolon_sim::plan::action::Auth;
 use symbolon_sim::plan::{NodeSelector, Plan, PlanItem, Presence, Span, StepAction, TokenActivity};
 
 /// Reads a plan with these acts, which begin in line 3.
-fn plan(acts: &str) -> Result<Plan, String> {
-    Plan::parse("p.toml", &format!("story = \"s\"\nnodes = 3\n{acts}")).map_err(|error| error.to_string())
+fn plan(steps: &str) -> Result<Plan, String> {
+    Plan::parse("p.toml", &format!("story = \"s\"\nnodes = 3\n{steps}")).map_err(|error| error.to_string())
 }
 
 #[track_caller]
-fn assert_rejected(acts: &str, with: &str) {
-    let error = plan(acts).expect_err("the plan must be refused");
+fn assert_rejected(steps: &str, with: &str) {
+    let error = plan(steps).expect_err("the plan must be refused");
     assert!(error.contains(with), "{error:?} does not say {with:?}");
 }
 
@@ -141,21 +141,21 @@ const ACTIONS: &[&str] = &[
 
 #[test]
 fn every_action_round_trips_through_toml() {
-    let made = "[[step]]\ndo = { create-client = \"c\" }\n[[step]]\ndo = { token = \"t\", client = \"c\" }\n\
+    let setup = "[[step]]\ndo = { create-client = \"c\" }\n[[step]]\ndo = { token = \"t\", client = \"c\" }\n\
                 [[step]]\ndo = { login = \"alice\", password = \"p\", as = \"s\" }\n";
-    let text: String = ACTIONS.iter().map(|verb| format!("[[step]]\ndo = {{ {verb} }}\n")).collect();
+    let text: String = ACTIONS.iter().map(|action| format!("[[step]]\ndo = {{ {action} }}\n")).collect();
     let head = "story = \"s\"\nnodes = 4\nnewcomers = [\"n4\"]\nlink = \"required\"\nabsent = [\"n3\"]\nuninvited = [\"n3\"]\nheals = [\"n1\", \"n2\"]\n";
     let clone = "[[step]]\non = \"n3\"\ndo = { clone = \"n1\" }\n[[step]]\non = \"n3\"\ndo = { leave = true }\n";
-    let errand = "[[step]]\non = \"n1\"\ndo = { operation = \"sign-in\" }\n";
-    let plan = Plan::parse("p.toml", &format!("{head}{made}{text}{errand}{clone}")).unwrap();
+    let script_step = "[[step]]\non = \"n1\"\ndo = { operation = \"sign-in\" }\n";
+    let plan = Plan::parse("p.toml", &format!("{head}{setup}{text}{script_step}{clone}")).unwrap();
     assert_eq!(
         plan.acts.len() + 1,
         StepAction::KEYS.len(),
         "each verb once, except `perform`, which excludes `operation`"
     );
     let written = plan.to_toml();
-    for verb in ACTIONS {
-        assert!(written.contains(&format!("do = {{ {verb} }}\n")), "{verb:?} is not in {written}");
+    for action in ACTIONS {
+        assert!(written.contains(&format!("do = {{ {action} }}\n")), "{action:?} is not in {written}");
     }
     let mut again = Plan::parse("again.toml", &written).unwrap();
     for (act, before) in again.acts.iter_mut().zip(&plan.acts) {
@@ -327,15 +327,15 @@ fn a_mistake_outside_the_acts_is_reported_at_its_line() {
 fn characters_from_word_processors_are_named() {
     assert_rejected("until = \u{201c}1s\u{201d}\n", "U+201C, a typographic quote");
     assert_rejected("until\u{a0}= \"1s\"\n", "U+00A0, a non-ASCII space");
-    for (acts, line, character) in [
+    for (steps, line, character) in [
         ("\u{feff}[[step]]\n", 3, "U+FEFF"),
         ("until = \"1s\u{a0}\"\n", 3, "U+00A0"),
         ("\"until\u{200b}\" = \"1s\"\n", 3, "U+200B"),
         ("[[step]]\non = [\"n1\u{2060}\"]\ndo = { kill = true }\n", 4, "U+2060"),
         ("[[step]]\ndo = { create-client = \"shop\u{200b}\" }\n", 4, "U+200B"),
     ] {
-        assert_rejected(acts, &format!("p.toml:{line}: "));
-        assert_rejected(acts, character);
+        assert_rejected(steps, &format!("p.toml:{line}: "));
+        assert_rejected(steps, character);
     }
     assert!(plan("[[step]]\nscene = \"\u{201c}Act\u{a0}1\u{201d}\"\ndo = { kill = true }\n").is_ok());
 }

@@ -13,16 +13,16 @@ use symbolon_sim::plan::action::Auth;
 use symbolon_sim::plan::{GossipSettings, Span};
 
 /// Exit code, standard output and standard error of `symbolon-sim recording`.
-fn play(arguments: &[&Path]) -> (Option<i32>, String, String) {
+fn play_recording(arguments: &[&Path]) -> (Option<i32>, String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon-sim"));
     let output = command.arg("recording").args(arguments).output().expect("the command runs");
     let [report, said] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).expect("text"));
     (output.status.code(), report, said)
 }
 
-/// A line of the story or the timeline that has all these words.
+/// A line of the summary or the timeline that has all these words.
 #[track_caller]
-fn line<'a>(report: &'a str, words: &[&str]) -> &'a str {
+fn find_line<'a>(report: &'a str, words: &[&str]) -> &'a str {
     let has_all = |line: &&str| words.iter().all(|word| line.contains(word));
     report.lines().find(has_all).unwrap_or_else(|| panic!("no line with {words:?}:\n{report}"))
 }
@@ -44,37 +44,38 @@ async fn playback_of_three_nodes_reports_outage_and_convergence() {
     }
     cluster.start().await.expect("they start");
     let admins = cluster.bootstrap().await.expect("they join");
-    common::converged(&cluster, &admins).await;
+    common::await_converged(&cluster, &admins).await;
     cluster.kill(2).await.expect("it runs");
     let [first, second, _] = cluster.nodes() else { panic!("three nodes") };
     let client =
         first.api.create_client(&admins[0], "meanwhile", Auth::ClientSecretBasic, "").await.expect("created");
     let lost = |file: &Path| fs::read_to_string(file).expect("it is written").contains("peer_lost");
-    common::within(Duration::from_secs(20), "both miss the third", async || lost(&files[0]) && lost(&files[1])).await;
+    common::poll_until(Duration::from_secs(20), "both miss the third", async || lost(&files[0]) && lost(&files[1]))
+        .await;
     cluster.restart(2).await.expect("it starts");
-    common::converged(&cluster, &admins).await;
+    common::await_converged(&cluster, &admins).await;
     let back = |file: &Path| fs::read_to_string(file).expect("it is written").contains("peer_back");
-    common::within(Duration::from_secs(20), "both hear it", async || back(&files[0]) && back(&files[1])).await;
+    common::poll_until(Duration::from_secs(20), "both hear it", async || back(&files[0]) && back(&files[1])).await;
     let token = second.api.request_client_token(&client, None).await.expect("a token");
     cluster.stop_all().await.expect("they end");
 
     let page = cluster.dir().join("page.html");
     let arguments: Vec<&Path> = files.iter().map(PathBuf::as_path).chain([Path::new("--html"), &page]).collect();
-    let (code, report, said) = play(&arguments);
+    let (code, report, said) = play_recording(&arguments);
     assert_eq!((code, said.as_str()), (Some(0), ""), "{report}");
     let (timeline, short) = report.split_once("Summary").expect("a story");
     let (_, killed) = short.split_once("n3: recording ends unexpectedly").expect("it was killed");
     let (_, started) = killed.split_once("n3: up").expect("it was started again");
     assert!(started.contains("n3: down"), "it was stopped: {short}");
     assert!(!short.contains("partition"), "the crash explains the failed rounds: {short}");
-    let parted = line(short, &["n1 n2 | n3  diverged; converged at "]);
+    let parted = find_line(short, &["n1 n2 | n3  diverged; converged at "]);
     let (_, moment) = parted.split_once("converged at ").expect("it says when");
     let moment = moment.split(',').next().expect("a time");
-    let agreed = line(timeline, &[moment, "n3", "merge"]);
+    let agreed = find_line(timeline, &[moment, "n3", "merge"]);
     let letters: Vec<&str> = agreed.split_whitespace().rev().take(3).collect();
     assert!(letters.iter().all(|letter| *letter == letters[0]), "{agreed}");
-    line(timeline, &["n1", "n3 is unreachable"]);
-    line(timeline, &["key k1 of n2 is active"]);
+    find_line(timeline, &["n1", "n3 is unreachable"]);
+    find_line(timeline, &["key k1 of n2 is active"]);
 
     let page = fs::read_to_string(page).expect("it was drawn");
     assert!(page.contains("diverged; converged at"));
@@ -115,15 +116,15 @@ fn lines_are_in_order_although_clocks_differ() {
         2,
         &[(NOON + HOUR + 7, &clocks), (NOON + HOUR + 8000, r#""digest":"b""#), (NOON + HOUR + 8000, &merged)],
     );
-    let (code, report, _) = play(&[&first, &second]);
+    let (code, report, _) = play_recording(&[&first, &second]);
     assert_eq!(code, Some(0));
-    line(&report, &["clock of n2: +3600000 to +3600000 ms relative to n1"]);
-    line(&report, &["n2", "clock is 60 min ahead"]);
+    find_line(&report, &["clock of n2: +3600000 to +3600000 ms relative to n1"]);
+    find_line(&report, &["n2", "clock is 60 min ahead"]);
     let places =
         ["12:00:05.000  n1    set scope", "12:00:08.000  n2    merge 1 cell from n1"].map(|text| report.find(text));
     assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{report}");
-    line(&report, &["12:00:05.000  n1 | n2  diverged; converged at 12:00:08.000, after 3.0 s"]);
-    let (_, report, _) = play(&[&first, &second, Path::new("--last"), Path::new("2s")]);
+    find_line(&report, &["12:00:05.000  n1 | n2  diverged; converged at 12:00:08.000, after 3.0 s"]);
+    let (_, report, _) = play_recording(&[&first, &second, Path::new("--last"), Path::new("2s")]);
     assert!(
         !report.contains("set scope") && !report.contains("not recorded") && report.contains("merge 1"),
         "{report}"
@@ -136,7 +137,7 @@ fn invalid_recording_is_rejected_with_a_reason() {
     let path = write_recording(dir.path(), 1, &[(5, r#""digest":"b""#), (6, r#""fact":{"sneezed":{}}"#)]);
     let text = fs::read_to_string(&path).expect("text");
     fs::write(&path, format!("{text}{{\"at_ms\":7,\"dig")).expect("there is room");
-    let (code, report, said) = play(&[&path]);
+    let (code, report, said) = play_recording(&[&path]);
     assert_eq!(code, Some(0), "what can be read is told: {report}");
     assert!(
         said.contains(":3: skipped a line that is not valid")
@@ -145,16 +146,16 @@ fn invalid_recording_is_rejected_with_a_reason() {
     let far = format!(r#""clocks":{{"{:032}":{}}}"#, 1, i64::MIN);
     let [first, second] =
         [1, 2].map(|node| write_recording(dir.path(), node, &[(0, &far), (u64::MAX, &far), (7, &far)]));
-    assert_eq!(play(&[&first, &second]).0, Some(0), "nonsense is told as it stands");
+    assert_eq!(play_recording(&[&first, &second]).0, Some(0), "nonsense is told as it stands");
     for (text, why) in [
         (text.replace("\"version\":1", "\"version\":9"), "format 9; this version reads format 1"),
         ("a letter\n".into(), "not a node recording"),
         (String::new(), "not a node recording"),
     ] {
         fs::write(&path, text).expect("there is room");
-        let (code, _, said) = play(&[&path]);
+        let (code, _, said) = play_recording(&[&path]);
         assert!(code == Some(2) && said.contains(why) && said.contains("n1: "), "{said}");
     }
-    let (code, _, said) = play(&[&dir.path().join("missing")]);
+    let (code, _, said) = play_recording(&[&dir.path().join("missing")]);
     assert!(code == Some(2) && said.contains("missing: No such file"), "{said}");
 }

@@ -57,7 +57,7 @@ fn now_ms() -> u64 {
 async fn crash_and_pause(cluster: &mut Cluster) -> [Outage; 2] {
     cluster.start().await.expect("the nodes start");
     let admins = cluster.bootstrap().await.expect("the nodes join");
-    common::converged(cluster, &admins).await;
+    common::await_converged(cluster, &admins).await;
     let [first, second, third] = cluster.nodes() else { panic!("three nodes") };
     // A crash is dated by the node's last line, which this change makes recent.
     third.api.put(&admins[2], "scopes", "payroll", &json!({})).await.expect("the scope is defined");

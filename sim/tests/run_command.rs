@@ -13,14 +13,14 @@ impl Workspace {
         Workspace(tempfile::tempdir().expect("there is room for files"))
     }
 
-    fn plan(&self, acts: &str) -> PathBuf {
+    fn plan(&self, steps: &str) -> PathBuf {
         let file = self.0.path().join("p.toml");
-        std::fs::write(&file, format!("story = \"s\"\nnodes = 3\n{acts}")).expect("there is room for a plan");
+        std::fs::write(&file, format!("story = \"s\"\nnodes = 3\n{steps}")).expect("there is room for a plan");
         file
     }
 
-    fn run(&self, acts: &str, arguments: &[&str]) -> Output {
-        run(&self.plan(acts).display().to_string(), arguments)
+    fn run(&self, steps: &str, arguments: &[&str]) -> Output {
+        run(&self.plan(steps).display().to_string(), arguments)
     }
 }
 
@@ -30,17 +30,17 @@ fn run(file: &str, arguments: &[&str]) -> Output {
     command.output().expect("it was built")
 }
 
-fn out(output: &Output) -> String {
+fn stdout_of(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 /// Asserts a usage error: one line that names the mistake, and exit code 2.
 #[track_caller]
 fn assert_usage_error(output: &Output, with: &str) {
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.contains(with), "{said:?} does not say {with:?}");
-    assert!(output.stdout.is_empty(), "{}", out(output));
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{stderr}");
+    assert!(stderr.contains(with), "{stderr:?} does not say {with:?}");
+    assert!(output.stdout.is_empty(), "{}", stdout_of(output));
 }
 
 const CORE_MODE: [&str; 2] = ["--world", "quick"];
@@ -56,12 +56,12 @@ client = { id = "shop", is = "visible" }
 #[test]
 fn passing_plan_exits_with_0() {
     let output = Workspace::new().run(PASSING_PLAN, &CORE_MODE);
-    let said = out(&output);
-    assert_eq!(output.status.code(), Some(0), "{said}");
+    let stderr = stdout_of(&output);
+    assert_eq!(output.status.code(), Some(0), "{stderr}");
     for line in
         ["create public client shop", "client shop is visible", "PASS  2 of 2 steps and all invariants passed"]
     {
-        assert!(said.contains(line), "{line:?} is not in {said}");
+        assert!(stderr.contains(line), "{line:?} is not in {stderr}");
     }
 }
 
@@ -69,17 +69,18 @@ fn passing_plan_exits_with_0() {
 fn failing_plan_exits_with_1_and_reports_the_line() {
     let broken = PASSING_PLAN.replace("visible", "gone").replace("within = \"5s\"\n", "")
         + "[[step]]\ndo = { wait = \"1s\" }\n";
-    let room = Workspace::new();
+    let workspace = Workspace::new();
     let late = broken.replace("[[expect]]", "[[step]]\ndo = { wait = \"3s\" }\n[[expect]]");
-    let output = room.run(&late, &CORE_MODE);
-    let said = out(&output);
-    assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("p.toml:9: client shop is gone: n1: still present"), "{said}");
+    let output = workspace.run(&late, &CORE_MODE);
+    let stderr = stdout_of(&output);
+    assert_eq!(output.status.code(), Some(1), "{stderr}");
+    assert!(stderr.contains("p.toml:9: client shop is gone: n1: still present"), "{stderr}");
     assert!(
-        said.trim_start().starts_with("FAILED: 1 of 1 expectation not met\n") && said.contains("symbolon-sim replay"),
-        "{said}"
+        stderr.trim_start().starts_with("FAILED: 1 of 1 expectation not met\n")
+            && stderr.contains("symbolon-sim replay"),
+        "{stderr}"
     );
-    assert!(!said.contains("wait 1s"), "nothing is done after a failure: {said}");
+    assert!(!stderr.contains("wait 1s"), "nothing is done after a failure: {stderr}");
 }
 
 #[test]
@@ -87,17 +88,17 @@ fn json_report_matches_text_output() {
     let output = Workspace::new().run(PASSING_PLAN, &["--world", "quick", "--json"]);
     let record: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((&record["world"], &record["pass"]), (&"quick".into(), &true.into()));
-    let acts = record["acts"].as_array().unwrap();
-    assert_eq!(acts.len(), 2);
-    assert_eq!((&acts[0]["line"], &acts[0]["at_ms"], &acts[0]["pass"]), (&3.into(), &1000.into(), &true.into()));
+    let steps = record["acts"].as_array().unwrap();
+    assert_eq!(steps.len(), 2);
+    assert_eq!((&steps[0]["line"], &steps[0]["at_ms"], &steps[0]["pass"]), (&3.into(), &1000.into(), &true.into()));
     assert!(record["simulated"]["converged_ms"].is_u64() && record["simulated"]["failed"].is_null(), "{record}");
 }
 
 #[test]
 fn the_same_plan_gives_the_same_run() {
-    let room = Workspace::new();
+    let workspace = Workspace::new();
     let trace = || {
-        let output = room.run(PASSING_PLAN, &["--world", "quick", "--json"]);
+        let output = workspace.run(PASSING_PLAN, &["--world", "quick", "--json"]);
         serde_json::from_slice::<Value>(&output.stdout).unwrap()["simulated"]["trace"].clone()
     };
     let first = trace();
@@ -107,60 +108,63 @@ fn the_same_plan_gives_the_same_run() {
 
 #[test]
 fn invalid_input_reports_its_line_and_exits_with_2() {
-    let room = Workspace::new();
+    let workspace = Workspace::new();
     assert_usage_error(&run("nowhere.toml", &CORE_MODE), "nowhere.toml: No such file");
     assert_usage_error(&run(".", &CORE_MODE), ".: Is a directory");
-    assert_usage_error(&room.run("wether = 1\n", &CORE_MODE), "p.toml:3: unknown field `wether`");
-    assert_usage_error(&room.run("version = 2\n", &CORE_MODE), "p.toml:3: unsupported scenario format version 2");
+    assert_usage_error(&workspace.run("wether = 1\n", &CORE_MODE), "p.toml:3: unknown field `wether`");
     assert_usage_error(
-        &room.run("[[step]]\ndo = { explode = true }\n", &CORE_MODE),
+        &workspace.run("version = 2\n", &CORE_MODE),
+        "p.toml:3: unsupported scenario format version 2",
+    );
+    assert_usage_error(
+        &workspace.run("[[step]]\ndo = { explode = true }\n", &CORE_MODE),
         "p.toml:4: unknown action `explode`",
     );
     assert_usage_error(
-        &room.run("[[step]]\non = \"n9\"\ndo = { kill = true }\n", &CORE_MODE),
+        &workspace.run("[[step]]\non = \"n9\"\ndo = { kill = true }\n", &CORE_MODE),
         "p.toml:3: unknown node `n9`",
     );
     assert_usage_error(
-        &room.run("[[step]]\ndo = { revoke = \"t\" }\n", &CORE_MODE),
+        &workspace.run("[[step]]\ndo = { revoke = \"t\" }\n", &CORE_MODE),
         "no earlier step creates the token `t`",
     );
-    assert_usage_error(&room.run("story = ", &CORE_MODE), "p.toml:3: ");
-    assert_usage_error(&room.run(PASSING_PLAN, &["--world", "slow"]), "invalid value 'slow'");
-    assert_usage_error(&room.run(PASSING_PLAN, &["--world", "quick", "--interactive"]), "--world live");
-    assert_usage_error(&room.run(PASSING_PLAN, &["--wordl", "quick"]), "unexpected argument '--wordl'");
-    std::fs::write(room.0.path().join("b.toml"), b"# a\n# \xe4\n").unwrap();
+    assert_usage_error(&workspace.run("story = ", &CORE_MODE), "p.toml:3: ");
+    assert_usage_error(&workspace.run(PASSING_PLAN, &["--world", "slow"]), "invalid value 'slow'");
+    assert_usage_error(&workspace.run(PASSING_PLAN, &["--world", "quick", "--interactive"]), "--world live");
+    assert_usage_error(&workspace.run(PASSING_PLAN, &["--wordl", "quick"]), "unexpected argument '--wordl'");
+    std::fs::write(workspace.0.path().join("b.toml"), b"# a\n# \xe4\n").unwrap();
     assert_usage_error(
-        &run(&room.0.path().join("b.toml").display().to_string(), &CORE_MODE),
+        &run(&workspace.0.path().join("b.toml").display().to_string(), &CORE_MODE),
         "b.toml:2: the file is not valid UTF-8",
     );
 }
 
 #[test]
 fn unsupported_plan_is_rejected_before_running() {
-    let room = Workspace::new();
+    let workspace = Workspace::new();
     let traffic =
         "[[step]]\ndo = { create-client = \"c\" }\n[[step]]\ndo = { traffic = \"1s\", clients = [\"c\"] }\n";
-    assert_usage_error(&room.run(traffic, &CORE_MODE), "p.toml:5: `traffic` is not supported in core mode");
+    assert_usage_error(&workspace.run(traffic, &CORE_MODE), "p.toml:5: `traffic` is not supported in core mode");
     let live = ["--world", "live", "--ports", "auto"];
     let steps = "[[step]]\ndo = { step-clock = \"+1h\" }\n";
-    assert_usage_error(&room.run(steps, &live), "p.toml:3: `step-clock` is not supported in live mode");
+    assert_usage_error(&workspace.run(steps, &live), "p.toml:3: `step-clock` is not supported in live mode");
     assert_usage_error(
-        &room.run("clocks.n1.offset = \"+1h\"\n", &live),
+        &workspace.run("clocks.n1.offset = \"+1h\"\n", &live),
         "p.toml:1: `clocks`: real processes use this machine's clock",
     );
 }
 
 #[test]
-fn a_step_must_be_refused_if_the_plan_says_so() {
-    let room = Workspace::new();
+fn step_with_expected_refusal_must_be_refused() {
+    let workspace = Workspace::new();
     let down = "[[step]]\non = \"n1\"\ndo = { kill = true }\n";
     let asks = "[[step]]\non = \"n1\"\nrefused = true\ndo = { define-scope = \"x\" }\n";
-    assert_eq!(room.run(&format!("{down}{asks}"), &CORE_MODE).status.code(), Some(0));
-    let up = room.run(&format!("[[step]]\ndo = {{ wait = \"1s\" }}\n{asks}"), &CORE_MODE);
+    assert_eq!(workspace.run(&format!("{down}{asks}"), &CORE_MODE).status.code(), Some(0));
+    let up = workspace.run(&format!("[[step]]\ndo = {{ wait = \"1s\" }}\n{asks}"), &CORE_MODE);
     assert_eq!(up.status.code(), Some(1));
-    assert!(out(&up).contains("p.toml:5: define scope x: the step succeeded"), "{}", out(&up));
+    assert!(stdout_of(&up).contains("p.toml:5: define scope x: the step succeeded"), "{}", stdout_of(&up));
     let plain = asks.replace("refused = true\n", "");
-    assert_eq!(room.run(&format!("{down}{plain}"), &CORE_MODE).status.code(), Some(1));
+    assert_eq!(workspace.run(&format!("{down}{plain}"), &CORE_MODE).status.code(), Some(1));
 }
 
 #[test]
@@ -176,16 +180,17 @@ do = { define-scope = "read" }
 do = { wait = "100ms" }
 "#;
     let output = Workspace::new().run(late, &["--world", "live", "--ports", "auto"]);
-    let said = out(&output);
-    assert_eq!(output.status.code(), Some(1), "{said}");
-    let (_, after) = said.split_once('✗').unwrap_or_else(|| panic!("a node that is down defines no scope: {said}"));
-    assert!(after.contains("define scope read") && !after.contains('✓'), "{said}");
-    assert!(after.contains("p.toml:6: define scope read: "), "{said}");
+    let stderr = stdout_of(&output);
+    assert_eq!(output.status.code(), Some(1), "{stderr}");
+    let (_, after) =
+        stderr.split_once('✗').unwrap_or_else(|| panic!("a node that is down defines no scope: {stderr}"));
+    assert!(after.contains("define scope read") && !after.contains('✓'), "{stderr}");
+    assert!(after.contains("p.toml:6: define scope read: "), "{stderr}");
 }
 
 #[test]
 fn a_node_can_be_expected_not_to_be_ready() {
-    let room = Workspace::new();
+    let workspace = Workspace::new();
     let jump = r#"[[expect]]
 within = "10s"
 ready = true
@@ -197,17 +202,17 @@ within = "2s"
 on = "n1"
 ready = false
 "#;
-    assert_eq!(room.run(jump, &CORE_MODE).status.code(), Some(0));
-    assert_eq!(room.run(&jump.replace("+1h", "+1s"), &CORE_MODE).status.code(), Some(1));
+    assert_eq!(workspace.run(jump, &CORE_MODE).status.code(), Some(0));
+    assert_eq!(workspace.run(&jump.replace("+1h", "+1s"), &CORE_MODE).status.code(), Some(1));
 }
 
 const WRONG_PASSWORD: &str = "on = \"n1\"\ndo = { login = \"alice\", password = \"wrong\" }\n";
 
 #[test]
 fn a_step_that_fails_after_a_while_gets_a_cross_and_no_tick() {
-    let acts = format!("[[step]]\ndo = {{ wait = \"1s\" }}\n[[step]]\n{WRONG_PASSWORD}");
-    for acts in [acts, format!("[[step]]\n{WRONG_PASSWORD}")] {
-        let text = out(&Workspace::new().run(&acts, &["--world", "quick"]));
+    let steps = format!("[[step]]\ndo = {{ wait = \"1s\" }}\n[[step]]\n{WRONG_PASSWORD}");
+    for steps in [steps, format!("[[step]]\n{WRONG_PASSWORD}")] {
+        let text = stdout_of(&Workspace::new().run(&steps, &["--world", "quick"]));
         let lines: Vec<&str> = text.lines().filter(|line| line.contains("  sign in alice")).collect();
         assert!(matches!(lines[..], [only] if only.contains('✗')), "{text}");
     }
@@ -215,6 +220,7 @@ fn a_step_that_fails_after_a_while_gets_a_cross_and_no_tick() {
 
 #[test]
 fn the_refusal_of_a_timed_step_is_shown() {
-    let text = out(&Workspace::new().run(&format!("[[step]]\nat = \"1s\"\n{WRONG_PASSWORD}"), &["--world", "quick"]));
+    let text =
+        stdout_of(&Workspace::new().run(&format!("[[step]]\nat = \"1s\"\n{WRONG_PASSWORD}"), &["--world", "quick"]));
     assert!(text.contains("rejected (the run did not wait for this step): incorrect username or password"), "{text}");
 }

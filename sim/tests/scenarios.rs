@@ -30,10 +30,10 @@ fn stem(file: &Path) -> String {
 
 /// All scenarios, except those that require another mode.
 fn scenarios() -> Vec<(String, Plan)> {
-    read().filter(|(_, plan)| core_mode::find_unsupported(plan).is_none()).collect()
+    read_scenarios().filter(|(_, plan)| core_mode::find_unsupported(plan).is_none()).collect()
 }
 
-fn read() -> impl Iterator<Item = (String, Plan)> {
+fn read_scenarios() -> impl Iterator<Item = (String, Plan)> {
     files("scenarios", "toml").into_iter().map(|file| {
         let text = std::fs::read_to_string(&file).expect("it can be read");
         let plan = Plan::parse(&file.display().to_string(), &text).unwrap_or_else(|error| panic!("{error}"));
@@ -61,7 +61,7 @@ fn every_scenario_passes_in_core_mode() {
 fn every_scenario_passes_in_turmoil_mode() {
     let mut scenarios = scenarios();
     let left_out: Vec<_> =
-        scenarios.iter().filter_map(|(name, plan)| Some((name, turmoil_mode::unsupported(plan)?))).collect();
+        scenarios.iter().filter_map(|(name, plan)| Some((name, turmoil_mode::find_unsupported(plan)?))).collect();
     assert!(left_out.is_empty(), "{left_out:?}");
     // The snapshot test runs the others.
     scenarios.retain(|(_, plan)| !has_turmoil_snapshot(plan));
@@ -76,7 +76,7 @@ fn every_scenario_passes_in_turmoil_mode() {
 /// Scenarios of the replica link run in turmoil mode only, because core mode has no port for links.
 #[test]
 fn every_replica_link_scenario_passes() {
-    let scenarios: Vec<_> = read().filter(|(_, plan)| plan.link != LinkSetting::None).collect();
+    let scenarios: Vec<_> = read_scenarios().filter(|(_, plan)| plan.link != LinkSetting::None).collect();
     assert!(scenarios.len() >= 3 && scenarios.iter().all(|(_, plan)| core_mode::find_unsupported(plan).is_some()));
     let failures = failures(&scenarios, |plan| turmoil_mode::run(plan).verdict.failure);
     assert!(failures.is_empty(), "{}", failures.join("\n"));
@@ -119,14 +119,14 @@ fn has_turmoil_snapshot(plan: &Plan) -> bool {
         }
         PlanItem::Expect(expect) => expect.converged.is_some(),
     });
-    qualifies && plan.link == LinkSetting::None && turmoil_mode::unsupported(plan).is_none()
+    qualifies && plan.link == LinkSetting::None && turmoil_mode::find_unsupported(plan).is_none()
 }
 
 #[test]
 fn partition_and_convergence_scenarios_pass_and_match_their_turmoil_snapshots() {
-    let scenarios: Vec<_> = read().filter(|(_, plan)| has_turmoil_snapshot(plan)).collect();
+    let scenarios: Vec<_> = read_scenarios().filter(|(_, plan)| has_turmoil_snapshot(plan)).collect();
     for (name, plan) in &scenarios {
-        let verdict = turmoil_mode::play(plan, None, RunMode::WithHistory).verdict;
+        let verdict = turmoil_mode::run_in_mode(plan, None, RunMode::WithHistory).verdict;
         assert_eq!(verdict.failure, None, "symbolon-sim replay scenarios/{name}.toml --world turmoil");
         assert_timeline("snapshots/turmoil", name, plan, &verdict.history.expect("it was asked for"));
     }
@@ -160,14 +160,14 @@ fn regression_plans_pass() {
 }
 
 /// Plans that fail today, each with the check that it fails; the best list is an empty one.
-const OPEN: [(&str, &str); 0] = [];
+const KNOWN_FAILURES: [(&str, &str); 0] = [];
 
 /// Plans of open bugs must still fail. A plan that passes was fixed, and belongs with the regressions.
 #[test]
 fn plans_of_open_bugs_still_fail() {
     let plans = files("scenarios/open", "toml");
-    assert_eq!(plans.iter().map(|file| stem(file)).collect::<Vec<_>>(), OPEN.map(|(name, _)| name));
-    for (file, (name, check)) in plans.iter().zip(OPEN) {
+    assert_eq!(plans.iter().map(|file| stem(file)).collect::<Vec<_>>(), KNOWN_FAILURES.map(|(name, _)| name));
+    for (file, (name, check)) in plans.iter().zip(KNOWN_FAILURES) {
         let text = std::fs::read_to_string(file).expect("it can be read");
         let plan = Plan::parse(&file.display().to_string(), &text).expect("it is a plan");
         let failure = core_mode::run(&plan).failure.expect("it is open still: else move it to scenarios/regressions");

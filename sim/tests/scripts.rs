@@ -16,10 +16,10 @@ fn name(task: Task) -> String {
 #[test]
 fn generated_plans_skip_no_script_and_round_trip() {
     for seed in 0..4 {
-        let drawn = Plan { forgiving: false, ..generate_scripted(seed) };
-        let verdict = core_mode::run(&drawn);
-        assert_eq!((verdict.failure, verdict.acts.len()), (None, drawn.acts.len()), "seed {seed}");
-        let read = Plan::parse("p.toml", &drawn.to_toml()).expect("the text is a plan");
+        let generated = Plan { forgiving: false, ..generate_scripted(seed) };
+        let verdict = core_mode::run(&generated);
+        assert_eq!((verdict.failure, verdict.acts.len()), (None, generated.acts.len()), "seed {seed}");
+        let read = Plan::parse("p.toml", &generated.to_toml()).expect("the text is a plan");
         assert_eq!(core_mode::run(&read).trace, verdict.trace, "seed {seed}");
     }
 }
@@ -39,10 +39,10 @@ fn single_node_passes_every_task() {
 
 #[test]
 fn generated_scripts_pass_over_http_and_replay_from_their_plan_file() {
-    let drawn = generate_scripted_http(5);
-    let verdict = turmoil_mode::run(&drawn).verdict;
-    assert_eq!((verdict.failure, verdict.acts.len()), (None, drawn.acts.len()));
-    let read = Plan::parse("p.toml", &drawn.to_toml()).expect("the text is a plan");
+    let generated = generate_scripted_http(5);
+    let verdict = turmoil_mode::run(&generated).verdict;
+    assert_eq!((verdict.failure, verdict.acts.len()), (None, generated.acts.len()));
+    let read = Plan::parse("p.toml", &generated.to_toml()).expect("the text is a plan");
     assert_eq!(turmoil_mode::run(&read).verdict.trace, verdict.trace);
 }
 
@@ -54,7 +54,7 @@ fn role_table_lists_every_route_of_the_node() {
 #[test]
 fn session_revoked_outside_the_ledger_fails_the_run() {
     let steps = ["errand = \"sign-in\"", "end-sessions = \"jan\"", "errand = \"look\""];
-    let steps = steps.map(|verb| format!("[[step]]\non = \"n1\"\ndo = {{ {verb} }}\n")).concat();
+    let steps = steps.map(|action| format!("[[step]]\non = \"n1\"\ndo = {{ {action} }}\n")).concat();
     let failure = core_mode::run(&plan(2, &steps)).failure.expect("the session is gone");
     assert_eq!(failure.what, "jan's session is rejected, although it is still valid");
 }
@@ -62,10 +62,10 @@ fn session_revoked_outside_the_ledger_fails_the_run() {
 #[test]
 fn modes_reject_unsupported_scripts() {
     let routes = plan(2, "[[step]]\non = \"n1\"\ndo = { errand = \"try-routes\" }\n");
-    assert!(turmoil_mode::unsupported(&routes).is_none() && core_mode::find_unsupported(&routes).is_some());
+    assert!(turmoil_mode::find_unsupported(&routes).is_none() && core_mode::find_unsupported(&routes).is_some());
     let plan = plan(2, "[[step]]\non = \"n1\"\ndo = { errand = \"sign-in\" }\n");
     assert!(
-        turmoil_mode::unsupported(&plan).is_none()
+        turmoil_mode::find_unsupported(&plan).is_none()
             && live::find_unsupported(&plan).is_some()
             && core_mode::find_unsupported(&plan).is_none()
     );

@@ -34,7 +34,7 @@ fn simulator(arguments: &[&str]) -> (Option<i32>, Vec<Value>) {
     (output.status.code(), text.lines().flat_map(serde_json::from_str).collect())
 }
 
-fn assert_reads_back(plan: &Plan) {
+fn assert_round_trips(plan: &Plan) {
     let text = plan.to_toml();
     let read = Plan::parse("plan.toml", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     assert!(read.steps().eq(plan.steps()) && read.to_toml() == text, "{text}");
@@ -65,7 +65,7 @@ fn candidates_and_their_branches_are_valid_in_their_mode() {
             let plan = world.candidate(turn, rng);
             let branch = world.branch(&Branch::new(&plan, 0, &[], rng)).expect("every plan has branches");
             for plan in [plan, branch] {
-                assert_reads_back(&plan);
+                assert_round_trips(&plan);
                 assert_eq!(world.unsupported("plan.toml", &plan), None);
             }
         }
@@ -84,7 +84,7 @@ fn a_branch_repeats_its_run_up_to_the_branch_and_passes() {
     for number in 0..4 {
         let from = Branch::new(&plan, at_ms, exploration.crash_points(), KeyedRng::new(number, 0));
         let branch = world.branch(&from).expect("every plan has branches");
-        assert_reads_back(&branch);
+        assert_round_trips(&branch);
         let branched = world.explore(&branch);
         assert_eq!(branched.verdict.failure, None);
         assert_eq!(early(branched.points().collect()), early(exploration.points().collect()));
@@ -102,7 +102,7 @@ fn branches_of_a_scenario_keep_its_steps_and_drop_its_expectations() {
     for _ in 0..8 {
         let (plan, verdict) = explorer.run_next();
         assert_eq!(verdict.failure, None, "{}", plan.to_toml());
-        assert_reads_back(&plan);
+        assert_round_trips(&plan);
         assert!(scenario.steps().all(|step| plan.steps().any(|kept| kept == step)));
         if plan.steps().any(|step| step.verb.is_fault()) {
             with_faults += 1;

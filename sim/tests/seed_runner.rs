@@ -1,4 +1,4 @@
-//! Tests the seed runner's command line: merging shares, saving and reporting failures, invalid arguments, and
+//! Tests the seed runner's command line: merging shards, saving and reporting failures, invalid arguments, and
 //! interruption.
 
 use std::io::{BufRead, BufReader};
@@ -49,7 +49,7 @@ fn without_timings(text: &str) -> Vec<Value> {
 }
 
 /// Runs one share of the seeds and writes its output to a file.
-fn share(dir: &Path, name: &str, arguments: &[&str]) -> String {
+fn run_shard(dir: &Path, name: &str, arguments: &[&str]) -> String {
     let mut all = vec!["fuzz", "--json", "--failures", "1000"];
     all.extend(arguments);
     let output = sim(&all);
@@ -78,10 +78,10 @@ fn merged_shares_equal_the_run_of_one_machine() {
     let fleet = ["--seeds", "3..12", "--bug", "lose-writes"];
     let shards: Vec<String> = (1..=3)
         .map(|number| {
-            share(dir.path(), &format!("{number}"), &[&fleet[..], &["--shard", &format!("{number}/3")]].concat())
+            run_shard(dir.path(), &format!("{number}"), &[&fleet[..], &["--shard", &format!("{number}/3")]].concat())
         })
         .collect();
-    let alone = share(dir.path(), "alone", &fleet);
+    let alone = run_shard(dir.path(), "alone", &fleet);
     let alone = without_timings(&std::fs::read_to_string(alone).expect("the output was written"));
     assert!(alone.len() > 4, "nothing failed, so nothing is shown: {alone:?}");
     let merged = expect_exit(1, &["merge", "--json", &shards[2], &shards[0], &shards[1]]);
@@ -98,7 +98,7 @@ fn merged_shares_equal_the_run_of_one_machine() {
 #[test]
 fn skipped_steps_are_reported_and_merged() {
     let dir = scratch();
-    let parts = ["0..1", "1..3"].map(|seeds| share(dir.path(), seeds, &["--seeds", seeds]));
+    let parts = ["0..1", "1..3"].map(|seeds| run_shard(dir.path(), seeds, &["--seeds", seeds]));
     let steps = |text: &str| {
         let sum: serde_json::Value = serde_json::from_str(text.lines().last().unwrap()).unwrap();
         ["total", "missing_target", "missing_target_permille"].map(|key| sum["steps"][key].as_u64().unwrap())
@@ -117,17 +117,17 @@ fn skipped_steps_are_reported_and_merged() {
 fn adjacent_ranges_are_merged_into_one() {
     let dir = scratch();
     let (low, high) =
-        (share(dir.path(), "low", &["--seeds", "0..2"]), share(dir.path(), "high", &["--seeds", "2..4"]));
+        (run_shard(dir.path(), "low", &["--seeds", "0..2"]), run_shard(dir.path(), "high", &["--seeds", "2..4"]));
     let merged = expect_exit(0, &["merge", "--json", &high, &low]);
     let alone = expect_exit(0, &["fuzz", "--json", "--seeds", "0..4"]);
     assert_eq!(without_timings(&merged), without_timings(&alone));
 }
 
 #[test]
-fn merge_names_missing_shares() {
+fn merge_names_missing_shards() {
     let dir = scratch();
-    let first = share(dir.path(), "first", &["--seeds", "0..3", "--shard", "1/3"]);
-    let third = share(dir.path(), "third", &["--seeds", "0..3", "--shard", "3/3"]);
+    let first = run_shard(dir.path(), "first", &["--seeds", "0..3", "--shard", "1/3"]);
+    let third = run_shard(dir.path(), "third", &["--seeds", "0..3", "--shard", "3/3"]);
     let message = expect_error(&["merge", &first, &third]);
     assert!(message.contains("shard 2/3 of 0..3"), "{message}");
     let text = std::fs::read_to_string(&first).expect("the output was written");
@@ -140,7 +140,7 @@ fn merge_names_missing_shares() {
 #[test]
 fn merge_refuses_results_that_do_not_belong_together() {
     let dir = scratch();
-    let first = share(dir.path(), "first", &["--seeds", "0..2"]);
+    let first = run_shard(dir.path(), "first", &["--seeds", "0..2"]);
     let changed = |name: &str, from: &str, to: &str| {
         let text = std::fs::read_to_string(&first).expect("the output was written");
         assert!(text.contains(from), "{from} is not in {text}");
@@ -176,7 +176,7 @@ fn binary_build() -> symbolon_engine::Build {
     let (_, rest) = output.split_once("\"commit\":\"").expect("the first line names the commit");
     let commit = rest.split('"').next().unwrap_or_default().to_owned();
     assert!(commit != "unknown" || !root.join(".git/logs/HEAD").exists(), "the binary is not stamped");
-    symbolon_engine::Build { commit, ..symbolon_sim::simulation::build() }
+    symbolon_engine::Build { commit, ..symbolon_sim::simulation::build_info() }
 }
 
 #[test]
@@ -202,10 +202,11 @@ fn the_plan_of_a_failing_seed_is_kept() {
     let dir = scratch();
     let keep = dir.path().join("new/failures");
     let keep = keep.to_str().expect("the path is text");
-    let planted = ["--bug", "lose-writes"];
+    let mutant_args = ["--bug", "lose-writes"];
     expect_exit(
         1,
-        &[&["fuzz", "--seeds", "1..300", "--failures", "1", "--jobs", "1", "--keep", keep], &planted[..]].concat(),
+        &[&["fuzz", "--seeds", "1..300", "--failures", "1", "--jobs", "1", "--keep", keep], &mutant_args[..]]
+            .concat(),
     );
     let kept: Vec<PathBuf> = std::fs::read_dir(keep)
         .expect("the directory was made")
@@ -216,7 +217,7 @@ fn the_plan_of_a_failing_seed_is_kept() {
     let (seed, check) = name.split_once('-').expect("the name is SEED-CHECK");
     assert!(seed.parse::<u64>().is_ok(), "{name}");
     let file = file.to_str().expect("the path is text");
-    let again = expect_exit(1, &[&["replay", file], &planted[..]].concat());
+    let again = expect_exit(1, &[&["replay", file], &mutant_args[..]].concat());
     assert!(again.lines().last().is_some_and(|line| line.starts_with(&format!("FAIL {check} at"))), "{again}");
 }
 
@@ -252,7 +253,7 @@ fn exhausted_budget_is_not_a_failure() {
 }
 
 /// Interrupts the seed runner and returns its exit code and last line.
-fn interrupted(signal: Signal, more: &[&str]) -> (Option<i32>, Value) {
+fn run_and_interrupt(signal: Signal, more: &[&str]) -> (Option<i32>, Value) {
     let mut child = Command::new(BINARY)
         .args(["fuzz", "--json", "--seeds", "1..1000000", "--failures", "1000000", "--jobs", "1"])
         .args(more)
@@ -276,10 +277,10 @@ fn interrupted(signal: Signal, more: &[&str]) -> (Option<i32>, Value) {
 #[test]
 fn interrupted_seed_run_prints_its_totals() {
     for signal in [Signal::INT, Signal::TERM] {
-        let (code, sum) = interrupted(signal, &[]);
+        let (code, sum) = run_and_interrupt(signal, &[]);
         assert_eq!((code, &sum["kind"], &sum["ended"]), (Some(130), &"sum".into(), &"interrupted".into()));
     }
-    let (code, sum) = interrupted(Signal::INT, &["--bug", "lose-writes"]);
+    let (code, sum) = run_and_interrupt(Signal::INT, &["--bug", "lose-writes"]);
     assert_eq!((code, &sum["ended"]), (Some(1), &"interrupted".into()));
     assert_ne!(sum["failed"], 0);
 }

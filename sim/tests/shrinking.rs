@@ -26,7 +26,7 @@ const INACTIVE_ON_N3: &str = "[[expect]]\nwithin = \"1s\"\non = \"n3\"\ntoken = 
 const ISOLATE_N3: &str = r#"partition = [["n1", "n2"], ["n3"]]"#;
 
 /// Shrinks a plan with these steps on n1 and a last act, and returns the actions that remain after those of [`SETUP`].
-fn remaining(steps: &[&str], last: &str) -> Vec<&'static str> {
+fn actions_after_shrink(steps: &[&str], last: &str) -> Vec<&'static str> {
     let steps: String = steps.iter().map(|step| format!("[[step]]\non = \"n1\"\ndo = {{ {step} }}\n")).collect();
     let plan = Plan::parse("p.toml", &format!("{SETUP}{steps}{last}")).expect("the plan is valid");
     let shrunk =
@@ -39,30 +39,33 @@ fn remaining(steps: &[&str], last: &str) -> Vec<&'static str> {
 #[test]
 fn the_revocation_and_the_fault_that_delays_it_are_kept() {
     let steps = ["define-scope = \"unrelated\"", ISOLATE_N3, "token = \"u\", client = \"shop\"", "revoke = \"t\""];
-    assert_eq!(remaining(&steps, INACTIVE_ON_N3), ["partition", "revoke"]);
+    assert_eq!(actions_after_shrink(&steps, INACTIVE_ON_N3), ["partition", "revoke"]);
 }
 
 #[test]
 fn a_step_that_ends_a_token_through_its_client_is_kept() {
-    assert_eq!(remaining(&[ISOLATE_N3, "delete-client = \"shop\""], INACTIVE_ON_N3), ["partition", "delete-client"]);
+    assert_eq!(
+        actions_after_shrink(&[ISOLATE_N3, "delete-client = \"shop\""], INACTIVE_ON_N3),
+        ["partition", "delete-client"]
+    );
 }
 
 #[test]
 fn the_fault_is_not_replaced_by_a_lack_of_time() {
     let steps = [ISOLATE_N3, "define-scope = \"read\"", "wait = \"2s\""];
     let at_once = "[[expect]]\non = \"n3\"\nscope = { id = \"read\", is = \"visible\" }\n";
-    assert_eq!(remaining(&steps, at_once), ["partition", "define-scope", "wait"]);
+    assert_eq!(actions_after_shrink(&steps, at_once), ["partition", "define-scope", "wait"]);
 }
 
 #[test]
 fn a_failure_to_converge_keeps_its_fault() {
     let steps = [ISOLATE_N3, "define-scope = \"read\"", "wait = \"2s\""];
-    assert!(remaining(&steps, "[[expect]]\nconverged = true\n").contains(&"partition"));
+    assert!(actions_after_shrink(&steps, "[[expect]]\nconverged = true\n").contains(&"partition"));
 }
 
 #[test]
 fn the_reason_for_an_expected_refusal_is_kept() {
     let refused = "[[step]]\non = \"n3\"\nrefused = true\ndo = { token = \"u\", client = \"shop\" }\n";
     let steps = [ISOLATE_N3, "delete-client = \"shop\"", "wait = \"1s\""];
-    assert_eq!(remaining(&steps, refused), ["partition", "delete-client", "wait"]);
+    assert_eq!(actions_after_shrink(&steps, refused), ["partition", "delete-client", "wait"]);
 }

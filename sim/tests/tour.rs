@@ -1,9 +1,10 @@
-//! The scenarios of the tour fail on purpose. Each fails as its story says, and only because of what it expects.
+//! Tests the example scenarios in `scenarios/tour`, which fail on purpose. Each must fail as its description states,
+//! and only because of its expectation.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use symbolon_engine::report::story::story;
+use symbolon_engine::report::story::explain_failure;
 use symbolon_engine::shrink::{ShrinkLimits, shrink};
 use symbolon_sim::modes::core_mode;
 use symbolon_sim::plan::{NodeSelector, Plan, PlanItem};
@@ -32,11 +33,11 @@ fn every_scenario_of_the_tour_is_tested_here() {
 
 #[test]
 fn expecting_an_unreplicated_deletion_fails() {
-    let told = core_mode::run_with_history(&read(GONE_TOO_EARLY));
-    let failure = told.failure.expect("the scenario fails on purpose");
+    let outcome = core_mode::run_with_history(&read(GONE_TOO_EARLY));
+    let failure = outcome.failure.expect("the scenario fails on purpose");
     assert_eq!(failure.check, "expectation");
     assert!(failure.what.contains("client shop is gone: n3: still present"), "{}", failure.what);
-    let story = story(&told.history.expect("it was asked for"));
+    let story = explain_failure(&outcome.history.expect("it was asked for"));
     let story: Vec<&str> = story.iter().map(|sentence| sentence.text.as_str()).collect();
     for words in ["partition n1 n2 | n3 n4", "n1: delete client shop", "n3 never receives", "dropped by a partition"]
     {
@@ -58,9 +59,9 @@ fn only_the_expectation_is_wrong() {
 fn tour_command_reports_and_renders_the_failure() {
     let page = Path::new(env!("CARGO_TARGET_TMPDIR")).join("tour.html");
     let output = symbolon_sim(&["replay", GONE_TOO_EARLY, "--html", &page.display().to_string()]);
-    let told = String::from_utf8(output.stdout).expect("it prints text");
-    assert_eq!(output.status.code(), Some(1), "{told}");
-    let last = told.lines().last().expect("it prints something");
+    let outcome = String::from_utf8(output.stdout).expect("it prints text");
+    assert_eq!(output.status.code(), Some(1), "{outcome}");
+    let last = outcome.lines().last().expect("it prints something");
     assert!(last.starts_with("FAIL expectation at 5.") && last.contains("n3: still present"), "{last}");
     let page = std::fs::read_to_string(page).expect("the page was written");
     assert!(page.contains("still present, after 2000 ms"));
@@ -74,9 +75,9 @@ fn a_shrunk_plan_fails_at_the_expectation_that_failed_first() {
     assert!(shrunk.failure.what.contains("client shop is gone: n3: still present"), "{}", shrunk.failure.what);
     let acts: Vec<String> = shrunk.plan.acts.iter().map(title).collect();
     assert_eq!(acts, ["create public client shop", "partition n1 | n3", "delete client shop", "client shop is gone"]);
-    let told = String::from_utf8(symbolon_sim(&["shrink", GONE_TOO_EARLY]).stderr).expect("it prints text");
-    assert!(told.starts_with("shrunk from 5 to 4 steps in "), "{told}");
-    assert!(told.contains(": client shop is gone: n3: still present"), "{told}");
+    let outcome = String::from_utf8(symbolon_sim(&["shrink", GONE_TOO_EARLY]).stderr).expect("it prints text");
+    assert!(outcome.starts_with("shrunk from 5 to 4 steps in "), "{outcome}");
+    assert!(outcome.contains(": client shop is gone: n3: still present"), "{outcome}");
 }
 
 fn title(act: &symbolon_sim::plan::PlanEntry) -> String {

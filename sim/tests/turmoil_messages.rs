@@ -35,7 +35,7 @@ client = { id = "shop", is = "visible" }
 fn messages_are_lost_to_a_partition_and_a_crash_and_otherwise_arrive_after_they_are_sent() {
     for link in [LinkSetting::None, LinkSetting::Required] {
         let plan = Plan { link, ..Plan::parse("test.toml", PLAN).expect("the plan is valid") };
-        let outcome = turmoil_mode::play(&plan, None, RunMode::WithHistory);
+        let outcome = turmoil_mode::run_in_mode(&plan, None, RunMode::WithHistory);
         assert_eq!(outcome.verdict.trace, turmoil_mode::run(&plan).verdict.trace, "{link:?}");
         assert_eq!(outcome.linked > 0, link != LinkSetting::None);
         let history = outcome.verdict.history.expect("the run records a history");

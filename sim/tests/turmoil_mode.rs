@@ -1,4 +1,5 @@
-//! Turmoil mode: production nodes talk on a simulated network, and the same plan gives the same run, in any process.
+//! Tests the mode in which complete nodes run on the simulated network of the `turmoil` crate. The same plan must
+//! give the same run in any process.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -6,13 +7,13 @@ use std::sync::Arc;
 use symbolon_core::crypto::soft;
 use symbolon_engine::{Reseed, RunMode};
 use symbolon_sim::active_mutant::ActiveMutant;
-use symbolon_sim::generators::{generate, generate_busy, generate_busy_for, generate_race_free};
+use symbolon_sim::generators::{generate, generate_race_free, generate_with_load, generate_with_load_for};
 use symbolon_sim::modes::core_mode;
-use symbolon_sim::modes::turmoil_mode::{self, Outcome, play, run, run_with_mutant};
+use symbolon_sim::modes::turmoil_mode::{self, Outcome, run, run_in_mode, run_with_mutant};
 use symbolon_sim::plan::{LinkSetting, Plan, PlanItem, StepAction};
 
 /// A plan in which one side of a partition registers a client, and the other side revokes a token after the partition.
-const CONVERSATION: &str = r#"
+const PARTITION_PLAN: &str = r#"
 story = "A client is registered during a split; after it all sides know it, its token, and its end."
 nodes = 3
 
@@ -71,43 +72,43 @@ on = "n1"
 do = { introspect = "t" }
 "#;
 
-fn conversation(seed: u64) -> Outcome {
-    linked_conversation(seed, LinkSetting::None)
+fn run_partition_plan(seed: u64) -> Outcome {
+    run_with_link(seed, LinkSetting::None)
 }
 
-fn linked_conversation(seed: u64, link: LinkSetting) -> Outcome {
-    let plan = Plan::parse("conversation", CONVERSATION).unwrap_or_else(|error| panic!("{error}"));
+fn run_with_link(seed: u64, link: LinkSetting) -> Outcome {
+    let plan = Plan::parse("conversation", PARTITION_PLAN).unwrap_or_else(|error| panic!("{error}"));
     run(&Plan { seed, link, ..plan })
 }
 
-fn hex(outcome: &Outcome) -> String {
+fn trace_hex(outcome: &Outcome) -> String {
     outcome.verdict.trace.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[test]
 fn three_nodes_converge() {
-    let Outcome { verdict, sense, .. } = conversation(1);
+    let Outcome { verdict, sense, .. } = run_partition_plan(1);
     assert_eq!(verdict.failure, None);
     assert!(verdict.converged_ms.is_some());
     assert!(verdict.counts.delivered > 20, "{:?}", verdict.counts);
-    let heard: Vec<_> = sense.judgements.iter().map(|judgement| judgement.active).collect();
-    assert_eq!(heard, [Some(true), Some(true), Some(true), Some(false)]);
+    let results: Vec<_> = sense.judgements.iter().map(|judgement| judgement.active).collect();
+    assert_eq!(results, [Some(true), Some(true), Some(true), Some(false)]);
 }
 
 #[test]
 fn members_use_replica_links_when_the_plan_enables_them() {
     for link in [LinkSetting::Off, LinkSetting::Permissive, LinkSetting::Required] {
-        let Outcome { verdict, linked, .. } = linked_conversation(1, link);
+        let Outcome { verdict, linked, .. } = run_with_link(1, link);
         assert_eq!(verdict.failure, None, "{link:?}");
         // An exchange is two frames. The first exchanges go over HTTP, before the links are open.
         assert!(6 * linked > verdict.counts.delivered, "{link:?}: {linked} of {:?}", verdict.counts);
     }
-    assert_eq!(conversation(1).linked, 0);
+    assert_eq!(run_partition_plan(1).linked, 0);
 }
 
 #[test]
 fn some_generated_plans_enable_replica_links() {
-    let plans: Vec<Plan> = (0..200).map(generate_busy).filter(|plan| plan.link != LinkSetting::None).collect();
+    let plans: Vec<Plan> = (0..200).map(generate_with_load).filter(|plan| plan.link != LinkSetting::None).collect();
     assert!((30..80).contains(&plans.len()), "{}", plans.len());
     let befalls = |key: &str| plans.iter().any(|plan| plan.steps().any(|step| step.verb.key() == key));
     assert!(["roll-secret", "lose-secret", "relay", "intrude"].into_iter().all(befalls));
@@ -115,15 +116,20 @@ fn some_generated_plans_enable_replica_links() {
 
 #[test]
 fn the_same_seed_gives_the_same_trace() {
-    assert_eq!(hex(&conversation(2)), hex(&conversation(2)));
-    assert_ne!(hex(&conversation(2)), hex(&conversation(3)));
+    assert_eq!(trace_hex(&run_partition_plan(2)), trace_hex(&run_partition_plan(2)));
+    assert_ne!(trace_hex(&run_partition_plan(2)), trace_hex(&run_partition_plan(3)));
 }
 
 /// Prints traces, for the test below.
 #[test]
 fn print_traces() {
-    let linked = linked_conversation(4, LinkSetting::Required);
-    println!("traces {} {} {}", hex(&conversation(4)), hex(&linked), hex(&run(&generate_busy(1))));
+    let linked = run_with_link(4, LinkSetting::Required);
+    println!(
+        "traces {} {} {}",
+        trace_hex(&run_partition_plan(4)),
+        trace_hex(&linked),
+        trace_hex(&run(&generate_with_load(1)))
+    );
 }
 
 #[test]
@@ -139,7 +145,7 @@ fn another_process_gives_the_same_traces() {
     assert_eq!(tell(), tell());
 }
 
-const CRASHES: &str = r#"
+const CRASH_PLAN: &str = r#"
 story = "Nodes with many open connections crash and shut down."
 nodes = 3
 weather = { latency = { min = "1ms", max = "30ms" } }
@@ -155,14 +161,14 @@ step = [
 
 #[test]
 fn crashes_and_shutdowns_give_one_trace_whatever_ran_before() {
-    let plan = Plan::parse("crashes", CRASHES).unwrap_or_else(|error| panic!("{error}"));
+    let plan = Plan::parse("crashes", CRASH_PLAN).unwrap_or_else(|error| panic!("{error}"));
     let traces = (0..4).map(|tasks| {
         // Tokio numbers tasks from one counter for the whole process.
         let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
         (0..tasks).for_each(|_| drop(runtime.spawn(async {})));
         let outcome = run(&plan);
         assert_eq!(outcome.verdict.failure, None);
-        hex(&outcome)
+        trace_hex(&outcome)
     });
     assert_eq!(traces.collect::<std::collections::BTreeSet<_>>().len(), 1);
 }
@@ -170,7 +176,7 @@ fn crashes_and_shutdowns_give_one_trace_whatever_ran_before() {
 #[test]
 fn generated_plans_pass() {
     for seed in 0..3 {
-        let verdict = run(&generate_busy(seed)).verdict;
+        let verdict = run(&generate_with_load(seed)).verdict;
         assert_eq!(verdict.failure, None, "symbolon-sim replay {seed} --world whole");
         assert!(verdict.converged_ms.is_some(), "seed {seed}");
     }
@@ -178,23 +184,24 @@ fn generated_plans_pass() {
 
 #[test]
 fn reseeding_takes_effect_at_the_given_time() {
-    let plan = Plan::parse("conversation", CONVERSATION).unwrap_or_else(|error| panic!("{error}"));
-    let reseeded = |at_ms: u64, salt: u64| hex(&play(&plan, None, RunMode::Reseeded(Reseed { at_ms, salt })));
-    assert_eq!(reseeded(u64::MAX, 1), hex(&run(&plan)));
-    assert_ne!(reseeded(0, 1), hex(&run(&plan)));
+    let plan = Plan::parse("conversation", PARTITION_PLAN).unwrap_or_else(|error| panic!("{error}"));
+    let reseeded =
+        |at_ms: u64, salt: u64| trace_hex(&run_in_mode(&plan, None, RunMode::Reseeded(Reseed { at_ms, salt })));
+    assert_eq!(reseeded(u64::MAX, 1), trace_hex(&run(&plan)));
+    assert_ne!(reseeded(0, 1), trace_hex(&run(&plan)));
     assert_ne!(reseeded(0, 1), reseeded(0, 2));
 }
 
 #[test]
 fn generated_plans_have_client_load() {
-    let answered: Vec<u64> = (1..3).map(|seed| run(&generate_busy_for(seed, 3)).answered).collect();
+    let answered: Vec<u64> = (1..3).map(|seed| run(&generate_with_load_for(seed, 3)).answered).collect();
     assert!(answered.iter().sum::<u64>() >= 2 * 200, "{answered:?}");
 }
 
 #[test]
 fn client_load_is_added_to_the_base_plan_of_the_seed() {
     for seed in 0..50 {
-        let (plain, mut busy) = (generate(seed), generate_busy(seed));
+        let (plain, mut busy) = (generate(seed), generate_with_load(seed));
         let is_callers = |act: &symbolon_sim::plan::PlanEntry| !plain.acts.contains(act);
         assert!(busy.acts.iter().filter(|act| is_callers(act)).count() >= 200, "seed {seed}");
         busy.acts.retain(|act| !is_callers(act));
@@ -205,7 +212,7 @@ fn client_load_is_added_to_the_base_plan_of_the_seed() {
 
 #[test]
 fn plan_with_client_load_round_trips() {
-    let plan = generate_busy(5);
+    let plan = generate_with_load(5);
     let read = Plan::parse("busy", &plan.to_toml()).unwrap_or_else(|error| panic!("{error}"));
     let steps = |plan: &Plan| plan.steps().cloned().collect::<Vec<_>>();
     assert_eq!(steps(&read), steps(&plan));

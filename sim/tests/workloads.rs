@@ -4,7 +4,7 @@ use symbolon_engine::shrink::{ShrinkLimits, shrink};
 use symbolon_engine::{Failure, Plan as _, RunMode, World as _};
 use symbolon_sim::active_mutant::ActiveMutant;
 use symbolon_sim::coverage::Situation;
-use symbolon_sim::generators::{generate, generate_busy};
+use symbolon_sim::generators::{generate, generate_with_load};
 use symbolon_sim::modes::{core_mode, turmoil_mode};
 use symbolon_sim::plan::{Plan, StepAction};
 use symbolon_sim::runner::Verdict;
@@ -23,7 +23,7 @@ fn percent_without_target(verdicts: impl Iterator<Item = Verdict>) -> u32 {
 #[test]
 fn at_most_15_percent_of_generated_steps_lack_a_target() {
     let core = percent_without_target((0..20).map(|seed| core_mode::run(&generate(seed))));
-    let on_nodes = percent_without_target((0..2).map(|seed| turmoil_mode::run(&generate_busy(seed)).verdict));
+    let on_nodes = percent_without_target((0..2).map(|seed| turmoil_mode::run(&generate_with_load(seed)).verdict));
     assert!((1..=15).contains(&core) && on_nodes <= 15, "core mode: {core}%, turmoil mode: {on_nodes}%");
 }
 
@@ -70,7 +70,7 @@ fn shrinking_never_leaves_nodes_running_through_a_long_wait() {
 
 /// Creates three clients, deletes `c1`, and then requests 100 tokens for `c*`.
 fn token_requests(head: &str) -> Plan {
-    let step = |verb: &str| format!("[[step]]\ndo = {{ {verb} }}\n");
+    let step = |action: &str| format!("[[step]]\ndo = {{ {action} }}\n");
     let create = |name| step(&format!("create-client = \"{name}\", auth = \"client_secret_post\""));
     let setup = ["c0", "c1", "other"].map(create).concat() + &step("delete-client = \"c1\"");
     let requests = step("token = \"t\", client = \"c*\"").repeat(100);
@@ -98,7 +98,7 @@ fn names_are_literal_unless_the_plan_enables_patterns() {
 }
 
 /// Runs a plan in both modes, requires it to pass, and returns how often each run reached the situation.
-fn reached(plan: &Plan, situation: Situation) -> [u32; 2] {
+fn situation_counts(plan: &Plan, situation: Situation) -> [u32; 2] {
     [core_mode::run(plan), turmoil_mode::run(plan).verdict].map(|verdict| {
         assert_eq!(verdict.failure, None);
         verdict.coverage.hit_count(situation)
@@ -141,7 +141,7 @@ fn invited_node_joins_and_loses_membership_with_its_inviter() {
         ready = false
         "#,
     );
-    assert_eq!(reached(&plan, Situation::JoinedByInvitation), [1, 1]);
+    assert_eq!(situation_counts(&plan, Situation::JoinedByInvitation), [1, 1]);
 }
 
 #[test]
@@ -169,5 +169,5 @@ fn app_that_was_down_receives_its_logout_token_on_retry() {
         heartbeat = "2s"
         "#,
     );
-    assert_eq!(reached(&plan, Situation::LogoutRetried), [1, 1]);
+    assert_eq!(situation_counts(&plan, Situation::LogoutRetried), [1, 1]);
 }

@@ -2,8 +2,8 @@
 
 use serde_json::{Value as Json, json};
 
-use super::rename::stored_group;
-use super::{apply_patch, must_repeat_denials};
+use super::rename::group_name_to_store;
+use super::{apply_patch, must_rewrite_denial};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
 use crate::state::{AppDenial, AppRule, Client, CollectionValue, View, WriteKind};
 
@@ -24,7 +24,7 @@ pub struct SetDenial {
 }
 
 /// Removes the access rule's fields from a request body and returns them.
-pub(super) fn take_rule(patch: &mut Json) -> Json {
+pub(super) fn extract_rule_fields(patch: &mut Json) -> Json {
     let fields = patch.as_object_mut().into_iter().flat_map(|patch| RULE_FIELDS.map(|name| patch.remove_entry(name)));
     Json::Object(fields.flatten().collect())
 }
@@ -50,15 +50,16 @@ pub(super) fn change_rule(state: &View, client: &str, patch: &Json) -> Result<Op
             return Err(Refusal::invalid("for", problem));
         }
     };
-    let rule = previous.followed_by(patched_rule(state, &previous, patch)?);
+    let rule = previous.replace_with(patched_rule(state, &previous, patch)?);
     // Disabling an app that a configuration has disabled keeps that configuration from enabling it.
     let takes_over = patch["for"] == json!([]) && state.is_restricted_by_apply(AppRule::COLLECTION, client);
     match stored.as_slice() {
         [] if rule.is_open() => Ok(None),
         [Some(one)] if **one == rule && !takes_over => Ok(None),
+        // An app without a rule admits all users, so an open rule need not be stored.
         _ if rule.is_open() => Ok(Some(Change::remove::<AppRule>(client))),
         _ => {
-            check_enforced(state)?;
+            check_cluster_support(state)?;
             Ok(Some(Change::put(client, &rule)?))
         }
     }
@@ -67,7 +68,7 @@ pub(super) fn change_rule(state: &View, client: &str, patch: &Json) -> Result<Op
 /// Applies a patch to a rule, and resolves group names to group keys.
 fn patched_rule(state: &View, previous: &AppRule, patch: &Json) -> Result<AppRule, Refusal> {
     let rule = apply_patch("app", previous, patch)?;
-    let key = |typed: &String| stored_group(state, typed, previous.groups.iter().flatten());
+    let key = |typed: &String| group_name_to_store(state, typed, previous.groups.iter().flatten());
     Ok(AppRule { groups: rule.groups.as_ref().map(|groups| groups.iter().map(key).collect()), ..rule })
 }
 
@@ -93,8 +94,8 @@ pub(super) fn audit_details(before: &View, client: &str, patch: &Json) -> AuditD
 }
 
 /// Refuses a restriction while a member of the cluster runs a build that would ignore it.
-pub(super) fn check_enforced(state: &View) -> Result<(), Refusal> {
-    let older = state.older_members();
+pub(super) fn check_cluster_support(state: &View) -> Result<(), Refusal> {
+    let older = state.members_ignoring_restrictions();
     if older.is_empty() {
         return Ok(());
     }
@@ -129,14 +130,14 @@ impl Decision for SetDenial {
         let changes = match (is_denied, denied) {
             (false, false) => Vec::new(),
             (true, false) => vec![Change::remove::<AppDenial>(&id)],
-            (true, true) if !must_repeat_denials(on.state, AppDenial::COLLECTION, &id) => Vec::new(),
+            (true, true) if !must_rewrite_denial(on.state, AppDenial::COLLECTION, &id) => Vec::new(),
             // A denial is written even if there is one already: another node may have lifted it a moment ago.
             (_, true) => {
-                check_enforced(on.state)?;
+                check_cluster_support(on.state)?;
                 let denial = AppDenial { user: user.clone(), by: by.clone() };
                 // The app's existing tokens for this user remain revoked after the denial is lifted.
                 let mut changes = vec![Change::put(id, &denial)?];
-                changes.extend(Change::revoke(Revocation::Access { user, client }, on.state));
+                changes.extend(Change::revoke(Revocation::UserAppAccess { user, client }, on.state));
                 changes
             }
         };

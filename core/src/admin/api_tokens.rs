@@ -125,6 +125,7 @@ fn hash_token(token: &str) -> [u8; 32] {
 /// The user who manages tokens, or `None` for the operator.
 fn managing_user<'a>(state: &View, actor: &'a Actor) -> Result<Option<&'a str>, Refusal> {
     match actor {
+        // The operator has access to the node's host, and needs no account.
         Actor::Operator => Ok(None),
         Actor::User(user) if state.is_admin(user) && state.user(user).is_some_and(|user| !user.is_disabled) => {
             Ok(Some(user))
@@ -180,7 +181,7 @@ impl CreateApiToken {
         }
     }
 
-    fn check(&self, state: &View, now: Wall) -> Result<(), Refusal> {
+    fn validate_request(&self, state: &View, now: Wall) -> Result<(), Refusal> {
         let older = state.members_without(Capability::API_TOKENS);
         if !older.is_empty() {
             let problem = format!(
@@ -251,9 +252,10 @@ impl Decision for CreateApiToken {
     fn judge(&self, on: &Context<'_>) -> DecisionResult<CreatedApiToken> {
         let (state, now) = (on.state, on.now.wall);
         let creator = managing_user(state, &self.creator)?;
-        self.check(state, now)?;
-        let unnamed = || Refusal::invalid("owner", "an API token that is created on a node's host needs an owner");
-        let owner = eligible_owner(state, self.owner().ok_or_else(unnamed)?, self.role)?;
+        self.validate_request(state, now)?;
+        let missing_owner =
+            || Refusal::invalid("owner", "an API token that is created on a node's host needs an owner");
+        let owner = eligible_owner(state, self.owner().ok_or_else(missing_owner)?, self.role)?;
         let creator = creator.and_then(|user| state.token_owner(user));
         let former_owners = creator.iter().filter(|creator| creator.user != owner.user).cloned().collect();
         let id = format!("{:016x}", u64::from_be_bytes(*on.crypto.bytes()));
@@ -337,6 +339,7 @@ impl Decision for TransferApiToken {
         let former = std::mem::replace(&mut token.owner, owner);
         token.former_owners.push(former);
         token.former_owners.retain(|former| former.user != self.owner);
+        // The current owner counts toward the limit.
         token.former_owners.drain(..token.former_owners.len().saturating_sub(MAX_TOKEN_OWNERS - 1));
         // The write is needed even if it repeats the latest value, because it replaces the concurrent ones.
         let change = Change::edit(state, id, &token)?.map_or_else(|| Change::put(id, &token), Ok)?;
@@ -357,20 +360,22 @@ impl Decision for AuthenticateApiToken {
         }
         let id = api_token_id(&self.token).ok_or(ApiTokenFault::Unknown)?;
         let Some(record) = state.get::<ApiToken>(id) else {
+            // Another node may have just created the token, so ask peers before rejecting it.
             return Err(EarlyExit::Missing(
                 state.newer_lookup(DataKey::ApiToken(id.to_owned())),
                 ApiTokenFault::Unknown,
             ));
         };
+        // The secret is checked first, so that the public ID alone does not reveal the token's status.
         if !bool::from(record.hash[..].ct_eq(&hash_token(&self.token)[..])) {
             return Err(ApiTokenFault::Unknown.into());
         }
-        Ok((active_access(state, id, on.now.wall)?, Vec::new()))
+        Ok((active_token_access(state, id, on.now.wall)?, Vec::new()))
     }
 }
 
 /// The rights of a token, if it is active.
-pub(super) fn active_access(state: &View, id: &str, now: Wall) -> Result<TokenAccess, ApiTokenFault> {
+pub(super) fn active_token_access(state: &View, id: &str, now: Wall) -> Result<TokenAccess, ApiTokenFault> {
     match state.check(&StoredToken::find(state, id).ok_or(ApiTokenFault::Unknown)?, now) {
         Ok(()) => state.token_access(id).ok_or(ApiTokenFault::Unknown),
         Err(CredentialRejection::Unavailable) => Err(ApiTokenFault::NotReady),

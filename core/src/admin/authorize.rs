@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::api_tokens::{ApiTokenFault, active_access};
+use super::api_tokens::{ApiTokenFault, active_token_access};
 use super::node_invitations::record_inviter;
 use super::recovery::{bootstrap_view, refuse_stale_no_op};
 use crate::login::exposure::CredentialChannel;
@@ -66,7 +66,7 @@ impl Principal {
 }
 
 fn check_token(state: &View, id: &str, now: Wall, needed: &[Permission]) -> Result<(), Refusal> {
-    let access = active_access(state, id, now).map_err(|fault| match fault {
+    let access = active_token_access(state, id, now).map_err(|fault| match fault {
         ApiTokenFault::NotReady => Refusal::Unavailable,
         _ => Refusal::Forbidden(TokenDenial::Inactive),
     })?;
@@ -108,7 +108,11 @@ fn is_privileged(needed: &[Permission]) -> bool {
 }
 
 /// An app's forms are open to a stale browser session, because only the guard can tell which edits are privileged.
-fn check_app_freshness(principal: &Principal, before: &Context<'_>, changes: &[Change]) -> Result<(), Refusal> {
+fn check_recent_login_for_app_edit(
+    principal: &Principal,
+    before: &Context<'_>,
+    changes: &[Change],
+) -> Result<(), Refusal> {
     let Principal::Session(session) = principal else { return Ok(()) };
     let is_guarded = |change: &Change| {
         matches!(change, Change::Put(cell, _) | Change::Remove(cell) if cell.collection == Client::COLLECTION)
@@ -135,11 +139,12 @@ pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]
         true => principal.require(&bootstrap_view(before.state), before.now.wall, &needed)?,
         false => principal.require(before.state, before.now.wall, &needed)?,
     }
-    check_app_freshness(principal, before, changes)
+    check_recent_login_for_app_edit(principal, before, changes)
 }
 
 /// All permissions that these changes require.
 pub(super) fn permissions_for(state: &View, changes: &[Change]) -> Vec<Permission> {
+    // An unknown collection fails closed: no API token may write to it.
     let guard = |cell: &CellId| CollectionInfo::lookup(cell.collection).map_or(Guard::NoToken, |kind| kind.guard);
     let disables = |user: &str| {
         let key = CellId::new(status::USERS, user);
@@ -147,7 +152,7 @@ pub(super) fn permissions_for(state: &View, changes: &[Change]) -> Vec<Permissio
             .iter()
             .any(|it| matches!(it, Change::Put(cell, value) if *cell == key && *value == status::denied_value()))
     };
-    let of_change = |change: &Change| match change {
+    let required_by = |change: &Change| match change {
         Change::Put(cell, value) => guard(cell).permissions(state, &cell.id, Some(value)),
         // Offboarding a user ahead of schedule is not a cancellation.
         Change::Remove(cell) if cell.collection == OffboardingSchedule::COLLECTION && disables(&cell.id) => &[],
@@ -166,7 +171,7 @@ pub(super) fn permissions_for(state: &View, changes: &[Change]) -> Vec<Permissio
         | Change::ReplaceWrappingKeys
         | Change::RotateSigningKey => &[Permission::Change],
     };
-    changes.iter().flat_map(of_change).copied().collect()
+    changes.iter().flat_map(required_by).copied().collect()
 }
 
 impl<T, Q, P> Question for OnBehalfOf<Q, P>

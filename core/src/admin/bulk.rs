@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::users::patch_profile;
-use super::{EditUser, SetDisabled, SetMembership, must_repeat_denials};
+use super::{EditUser, SetDisabled, SetMembership, must_rewrite_denial};
 use crate::request::Refusal;
 use crate::state::name::normalize_name;
 use crate::state::{CollectionValue, Group, NameClaimant, Namespace, Profile, User, View, status};
@@ -92,13 +92,14 @@ impl BulkEdit {
             claims.retain(|claim, _| old["claims"][claim] != new["claims"][claim]);
         }
         let before = profile.keys().map(|field| (field.clone(), old[field].clone())).collect();
-        let is_settled = user.is_disabled && !must_repeat_denials(view, status::USERS, name);
+        let is_settled = user.is_disabled && !must_rewrite_denial(view, status::USERS, name);
         let disabled = (disabled && !is_settled).then_some(true);
         let mut edit = BulkEdit { profile, before, disabled, ..BulkEdit::default() };
         if let Some(groups) = groups {
             let wanted: BTreeSet<String> = groups.iter().map(|group| view.group_key(group).to_owned()).collect();
             let current: BTreeSet<String> = view.groups_of(name).map(str::to_owned).collect();
             (edit.add_groups, edit.remove_groups) = (&wanted - &current, &current - &wanted);
+            // Roles cannot be changed in bulk, so a row that omits a role group keeps the membership.
             edit.remove_groups.retain(|group| !view.confers_role(group));
         }
         for group in edit.add_groups.iter().filter(|group| view.get::<Group>(group).is_none()) {
@@ -136,6 +137,7 @@ impl BulkEdit {
             ));
         }
         let (current, new) = (json!(user.profile), json!(new));
+        // A field that already has the new value is not a conflict, so an edit can be retried.
         match self.before.iter().find(|(field, seen)| current[*field] != **seen && current[*field] != new[*field]) {
             Some((field, _)) => Err(Refusal::invalid(
                 "user",

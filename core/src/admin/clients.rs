@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::key_set::with_key_set;
-use super::rename::{check_supported, stored_group};
+use super::rename::{check_rename_support, group_name_to_store};
 use super::{access, apply_patch};
 use crate::apps;
 use crate::crypto::JwsAlgorithm;
@@ -18,7 +18,7 @@ use crate::mutants::perform;
 use crate::oauth::grants::{self, Grant};
 use crate::oauth::pairwise;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
-use crate::state::text::{MAX_NAME_BYTES, check_https_url, check_logout_uri, check_redirect_uri, check_token};
+use crate::state::text::{MAX_NAME_BYTES, check_https_url, check_logout_uri, check_redirect_uri, check_scope_token};
 use crate::state::{
     AppProtocol, Client, ClientAuthMethod, ClientSecret, CollectionValue, ExchangeRule, ImportedSecret,
     PreviousSecret, SharedSecrets, Sub, View, WriteKind, check_wildcard_uri, status,
@@ -91,7 +91,7 @@ impl ClientOptions {
     /// # Errors
     /// Fails if `client_id` or `client_secret` is not a string.
     pub fn take(body: &mut Json) -> Result<ClientOptions, Invalid> {
-        let rule = access::take_rule(body);
+        let rule = access::extract_rule_fields(body);
         let mut text = |field: &'static str| match body.as_object_mut().and_then(|body| body.remove(field)) {
             None | Some(Json::Null) => Ok(None),
             Some(Json::String(text)) => Ok(Some(text)),
@@ -148,9 +148,9 @@ fn with_lowercase_hosts(mut client: Client, stored: &Client) -> Client {
 /// Resolves `token_groups` to group keys. If `current_names` is being enabled, checks that every member supports it.
 fn with_group_keys(state: &View, client: Client, stored: &Client) -> Result<Client, Refusal> {
     if client.current_names == Some(true) && stored.current_names != Some(true) {
-        check_supported(state)?;
+        check_rename_support(state)?;
     }
-    let key = |typed: &String| stored_group(state, typed, stored.token_groups.iter().flatten());
+    let key = |typed: &String| group_name_to_store(state, typed, stored.token_groups.iter().flatten());
     Ok(Client { token_groups: client.token_groups.as_ref().map(|groups| groups.iter().map(key).collect()), ..client })
 }
 
@@ -165,7 +165,7 @@ impl Decision for CreateClient {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<NewClientCredentials> {
-        create(on, &self.0, &ClientOptions::default())
+        create_client(on, &self.0, &ClientOptions::default())
     }
 }
 
@@ -176,38 +176,39 @@ impl Decision for CreateClientWithOptions {
     const NAME: &'static str = CreateClient::NAME;
 
     fn subject(&self) -> String {
-        let CreateClientWithOptions(client, given) = self;
-        given.id.clone().unwrap_or_else(|| client.name.clone())
+        let CreateClientWithOptions(client, supplied) = self;
+        supplied.id.clone().unwrap_or_else(|| client.name.clone())
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<NewClientCredentials> {
-        create(on, &self.0, &self.1)
+        create_client(on, &self.0, &self.1)
     }
 }
 
-pub(super) fn create(
+pub(super) fn create_client(
     on: &Context<'_>,
     client: &Client,
-    given: &ClientOptions,
+    supplied: &ClientOptions,
 ) -> DecisionResult<NewClientCredentials> {
     let client = Client {
         created: on.now.wall,
-        creation: given.id.as_ref().map(|_| *on.crypto.bytes::<16>()),
-        has_given_secret: given.secret.as_ref().map(|_| true),
+        // A chosen ID can be reused, so a random value distinguishes this app from others that had the ID.
+        creation: supplied.id.as_ref().map(|_| *on.crypto.bytes::<16>()),
+        has_given_secret: supplied.secret.as_ref().map(|_| true),
         ..client.clone()
     };
     let client = with_group_keys(on.state, apps::check_profile(on.state, client, None)?, &Client::default())?;
     validate_profile(&client, &Client::default())?;
     check_node_support(on, &client, &Client::default())?;
-    let (id, mut changes) = match &given.id {
-        Some(id) => (id.clone(), claim_id(on, id)?),
+    let (id, mut changes) = match &supplied.id {
+        Some(id) => (id.clone(), reserve_client_id(on, id)?),
         None => (Sub::random(*on.crypto.bytes::<16>()).to_string(), Vec::new()),
     };
     let (client, extra) = apps::prepare_app(on, &id, client, None)?;
     changes.extend(extra);
-    let secret = match (client.auth_method.has_secret(), &given.secret) {
-        (true, Some(given)) => Some((given.clone(), hash_custom_secret(given)?)),
-        (true, None) => Some(fresh_secret(on)),
+    let secret = match (client.auth_method.has_secret(), &supplied.secret) {
+        (true, Some(supplied)) => Some((supplied.clone(), hash_custom_secret(supplied)?)),
+        (true, None) => Some(generate_secret(on)),
         (false, None) => None,
         (false, Some(_)) if !client.protocol().has_secret() => {
             return Err(apps::foreign_field_error("client_secret", client.protocol()).into());
@@ -230,14 +231,14 @@ pub(super) fn create(
     changes.extend(pairwise::ensure_salt(on, &client)?);
     changes.extend(apps::saml::assign_certificate(on, &id, &client)?);
     // The access rule of a deleted app with this ID also applies to the new one, unless the request changes it.
-    changes.extend(access::change_rule(on.state, &id, &given.rule)?);
+    changes.extend(access::change_rule(on.state, &id, &supplied.rule)?);
     Ok((NewClientCredentials { id, secret: secret.map(|(secret, _)| secret) }, changes))
 }
 
 /// Checks that a chosen client ID is valid and free. If a deleted client had it, the returned changes revoke that
 /// client's tokens and remove its token exchange rule.
-fn claim_id(on: &Context<'_>, id: &str) -> Result<Vec<Change>, Refusal> {
-    check_token("client_id", id)?;
+fn reserve_client_id(on: &Context<'_>, id: &str) -> Result<Vec<Change>, Refusal> {
+    check_scope_token("client_id", id)?;
     if id.len() > MAX_NAME_BYTES {
         return Err(Refusal::invalid("client_id", format!("must be at most {MAX_NAME_BYTES} characters long")));
     }
@@ -281,7 +282,7 @@ impl Decision for EditClient {
     /// Records the changes to the access rule, and the names of the other changed fields.
     fn details(&self, before: &View) -> AuditDetails {
         let mut profile = self.profile.clone();
-        let rule = access::take_rule(&mut profile);
+        let rule = access::extract_rule_fields(&mut profile);
         let mut details = access::audit_details(before, &self.id, &rule);
         let stored = before.get::<Client>(&self.id).map_or(Json::Null, |client| json!(client));
         let fields =
@@ -298,8 +299,9 @@ impl Decision for EditClient {
         on.state.check_not_suspended(Client::COLLECTION, &self.id)?;
         let keys = stored.jwks.as_deref().and_then(|keys| serde_json::from_str(keys).ok());
         let mut profile = self.profile.clone();
-        let rule = access::change_rule(on.state, &self.id, &access::take_rule(&mut profile))?;
+        let rule = access::change_rule(on.state, &self.id, &access::extract_rule_fields(&mut profile))?;
         let client = apply_patch("client", stored, &with_key_set(&profile, &keys.unwrap_or_default())?)?;
+        // The server maintains these fields, so a patch must not change them.
         let client = Client {
             created: stored.created,
             is_self_registered: stored.is_self_registered,
@@ -373,7 +375,7 @@ impl Decision for RotateSecret {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<NewClientCredentials> {
-        let (secret, hash) = fresh_secret(on);
+        let (secret, hash) = generate_secret(on);
         let changes = replace_secret(on, &self.id, (&secret, hash), None)?;
         Ok((NewClientCredentials { id: self.id.clone(), secret: Some(secret) }, changes))
     }
@@ -469,6 +471,7 @@ fn check_urls(client: &Client, stored: &Client) -> Result<(), Invalid> {
         for uri in uris {
             match uri.contains('*') {
                 true if client.allows_wildcards() => check_wildcard_uri(field, uri)?,
+                // Wildcards are being turned off, so even a stored URI must be checked again.
                 true if had_wildcards => check_redirect_uri(field, uri, is_trusted)?,
                 _ if stored.contains(uri) => {}
                 _ => check_redirect_uri(field, uri, is_trusted)?,
@@ -544,7 +547,7 @@ pub(super) fn remove_shared_secret(id: &str, client: &Client, before: &Client) -
 }
 
 /// Generates a 256-bit secret, and returns its base64url encoding and the hash of that text.
-pub(super) fn fresh_secret(on: &Context<'_>) -> (Zeroizing<String>, [u8; 32]) {
+pub(super) fn generate_secret(on: &Context<'_>) -> (Zeroizing<String>, [u8; 32]) {
     let secret = Zeroizing::new(URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<32>()));
     let hash = Sha256::digest(secret.as_bytes()).into();
     (secret, hash)

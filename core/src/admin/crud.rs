@@ -3,7 +3,7 @@
 use serde_json::Value as Json;
 
 use super::key_set::with_key_set;
-use super::{check_patch, merge};
+use super::{check_patch, merge_patch};
 use crate::request::{Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::text::check_https_url;
 use crate::state::{CellId, CollectionInfo, CrudOperations, Value};
@@ -40,14 +40,14 @@ impl Decision for PutItem {
 
     /// Returns the item as it is after the change.
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Json> {
-        let crud = crud_kind(self.kind)?;
+        let crud = crud_operations(self.kind)?;
         (crud.check_id)(&self.id)?;
         on.state.check_not_suspended(self.kind.collection, &self.id)?;
         let previous = on.state.value(self.kind.collection, &self.id);
         let stored = previous.map_or(Json::Null, crud.render);
         let (mut json, patch) = (stored.clone(), with_key_set(&self.fields, &stored["jwks"])?);
         check_patch(&stored, &patch, crud.schema)?;
-        merge(&mut json, &patch);
+        merge_patch(&mut json, &patch);
         // `jwks_uri` means the same in each collection.
         if let Some(address) = json["jwks_uri"].as_str().filter(|_| json["jwks_uri"] != stored["jwks_uri"]) {
             check_https_url("jwks_uri", address)?;
@@ -77,13 +77,13 @@ impl Decision for RemoveItem {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        let crud = crud_kind(self.kind)?;
+        let crud = crud_operations(self.kind)?;
         let found: Option<&Value> = on.state.value(self.kind.collection, &self.id);
         found.ok_or_else(|| Refusal::not_found(crud.noun, self.id.as_str()))?;
         Ok(((), vec![Change::Remove(CellId::new(self.kind.collection, self.id.as_str()))]))
     }
 }
 
-fn crud_kind(kind: &'static CollectionInfo) -> Result<&'static CrudOperations, Refusal> {
+fn crud_operations(kind: &'static CollectionInfo) -> Result<&'static CrudOperations, Refusal> {
     kind.plain.as_ref().ok_or_else(|| Refusal::not_found("plain collection", kind.name))
 }

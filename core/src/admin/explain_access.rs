@@ -127,12 +127,13 @@ impl Decision for ExplainAccess {
         // The rules of all MCP servers with one URL apply together.
         let servers = app.mcp_resource.iter().flat_map(|url| view.mcp_servers_at(url)).map(|(id, _)| id);
         let apps: Vec<&str> = std::iter::once(id).chain(servers).collect();
-        let barred = if key.is_some() { user_denial(on, user, &apps)? } else { new_user_denial(on, user, &apps)? };
+        let denial =
+            if key.is_some() { existing_user_denial(on, user, &apps)? } else { new_user_denial(on, user, &apps)? };
         let mut verdict = AccessExplanation {
             user: user.to_owned(),
             client: id.to_owned(),
-            barred: mutate!(WhyIgnoresDenial, barred, {
-                barred.filter(|why| !matches!(why, DenialReason::Denied { .. }))
+            barred: mutate!(WhyIgnoresDenial, denial, {
+                denial.filter(|reason| !matches!(reason, DenialReason::Denied { .. }))
             }),
             obstacle: SignInObstacle::of_account(view, user),
             awaits_invitation: key.is_some() && !view.has_sign_in_method(user),
@@ -150,14 +151,18 @@ impl Decision for ExplainAccess {
 }
 
 /// Why an existing user would be denied after a sign-in, which first updates their groups from the directory.
-fn user_denial(on: &Context<'_>, user: &str, apps: &[&str]) -> Result<Option<DenialReason>, EarlyExit<Refusal>> {
+fn existing_user_denial(
+    on: &Context<'_>,
+    user: &str,
+    apps: &[&str],
+) -> Result<Option<DenialReason>, EarlyExit<Refusal>> {
     let view = on.state;
     let denial = |changes: &[Change]| {
         let is_member =
-            |group: &str| membership_in(changes, user, group).unwrap_or_else(|| view.is_member(user, group));
+            |group: &str| membership_change(changes, user, group).unwrap_or_else(|| view.is_member(user, group));
         // Under a policy, every sign-in has two factors.
         let is_mfa = view.requires_two_factors(user);
-        apps.iter().find_map(|app| view.may_use_as_member(user, app, is_mfa, is_member).err())
+        apps.iter().find_map(|app| view.may_use_with_groups(user, app, is_mfa, is_member).err())
     };
     Ok(match (denial(&[]), directory_status(on, user)) {
         (stored @ Some(DenialReason::Disabled), _) | (stored, DirectoryStatus::Unmanaged) => stored,
@@ -169,12 +174,13 @@ fn user_denial(on: &Context<'_>, user: &str, apps: &[&str]) -> Result<Option<Den
 }
 
 /// Whether the changes add the user to the group or remove them; `None` if they do neither.
-fn membership_in(changes: &[Change], user: &str, group: &str) -> Option<bool> {
+fn membership_change(changes: &[Change], user: &str, group: &str) -> Option<bool> {
     let id = Membership::id(user, group);
-    let is_meant = |cell: &CellId| cell.collection == Membership::COLLECTION && *cell.id == *id;
+    let is_membership = |cell: &CellId| cell.collection == Membership::COLLECTION && *cell.id == *id;
+    // The last change to the cell determines the result.
     changes.iter().rev().find_map(|change| match change {
-        Change::Put(cell, _) if is_meant(cell) => Some(true),
-        Change::Remove(cell) if is_meant(cell) => Some(false),
+        Change::Put(cell, _) if is_membership(cell) => Some(true),
+        Change::Remove(cell) if is_membership(cell) => Some(false),
         _ => None,
     })
 }
@@ -214,11 +220,11 @@ impl AccessExplanation {
 
     /// Yes or no with the reason, and what would change it: a sentence or two for administrators.
     pub fn sentence(&self) -> String {
-        let AccessExplanation { user, client, barred, obstacle, lockout, enrolment, .. } = self;
-        match (barred, obstacle, enrolment) {
+        let AccessExplanation { user, client, barred: denial, obstacle, lockout, enrolment, .. } = self;
+        match (denial, obstacle, enrolment) {
             (Some(DenialReason::NoSecondFactor), _, Some(enrolment)) if lockout.is_none() => enrolment.explain(user),
             (Some(DenialReason::NoSecondFactor), Some(obstacle), _) if lockout.is_some() => format!("no: {obstacle}"),
-            (Some(barred), ..) => self.explain_denial(barred),
+            (Some(denial), ..) => self.explain_denial(denial),
             (None, Some(obstacle), _) => format!("no: {obstacle}"),
             (None, None, _) if lockout.is_some() => format!(
                 "yes: {user} may use {client}, but their second factor is a passkey for another host name; they must \
@@ -228,15 +234,15 @@ impl AccessExplanation {
                 format!("yes: {user} may use {client} after setting up a sign-in method, such as with an invitation")
             }
             (None, None, _) => {
-                let how = ", but only with an app password, which the user creates on the account page";
-                format!("yes: {user} may use {client}{}", if self.needs_app_password { how } else { "" })
+                let condition = ", but only with an app password, which the user creates on the account page";
+                format!("yes: {user} may use {client}{}", if self.needs_app_password { condition } else { "" })
             }
         }
     }
 
-    fn explain_denial(&self, barred: &DenialReason) -> String {
+    fn explain_denial(&self, denial: &DenialReason) -> String {
         let AccessExplanation { user, client, has_passkey, needs_app_password, .. } = self;
-        match barred {
+        match denial {
             DenialReason::Unknown => format!("no: user {user} does not exist"),
             DenialReason::Disabled => {
                 format!("no: {user} is disabled; to enable the account, run `symbolon user enable {user}`")

@@ -242,7 +242,7 @@ impl Decision for SetMembership {
             (true, false) => vec![Change::remove::<Membership>(&id)],
         };
         if self.belongs && !changes.is_empty() {
-            exposure::record_acceptance(on.state, &self.user, &self.group, &mut changes);
+            exposure::record_accepted_group(on.state, &self.user, &self.group, &mut changes);
         }
         Ok(((), changes))
     }

@@ -49,16 +49,18 @@ impl Decision for JoinByHost {
     fn judge(&self, on: &Context<'_>) -> DecisionResult<(), HostFault> {
         let (state, name) = (on.state, principal_hash(&self.principal));
         self.check_host(state)?;
+        // The ticket authenticates only the host. The signature proves that the node has the private gossip key.
         let key = on.crypto.ecdsa.verifying_key(&self.node.gossip_key);
         if !key.is_some_and(|key| key.verify(&join_message(&self.node), &self.by_newcomer)) {
             let problem = "the join request is not signed with the joining node's gossip key";
             return Err(HostFault::from(Refusal::invalid("by_newcomer", problem)).into());
         }
-        let is_known = state.roster.invited_nodes(name).any(|guest| guest == self.node.node);
+        let is_known = state.roster.invited_nodes(name).any(|invited| invited == self.node.node);
+        // A node that repeats its own request does not count as a second node on the host.
         if !is_known && let Some(problem) = self.host_conflict(state, name) {
             return Err(HostFault::Forbidden(problem).into());
         }
-        admit_node(on, &self.node, name, is_known).map_err(|stop| stop.map(HostFault::from))
+        admit_node(on, &self.node, name, is_known).map_err(|exit| exit.map(HostFault::from))
     }
 }
 
@@ -66,9 +68,9 @@ impl JoinByHost {
     /// Checks that the ticket is for the host of this node, and that the host may have a node.
     fn check_host(&self, state: &View) -> Result<(), HostFault> {
         let config: &Config = &state.config;
-        let named = self.principal.strip_prefix("HTTP/").and_then(|rest| rest.rsplit_once('@'));
+        let host_and_realm = self.principal.strip_prefix("HTTP/").and_then(|rest| rest.rsplit_once('@'));
         let is_own_realm = |realm: &str| !realm.is_empty() && realm == config.gossip.kerberos_realm;
-        let Some((host, _)) = named.filter(|(_, realm)| is_own_realm(realm)) else {
+        let Some((host, _)) = host_and_realm.filter(|(_, realm)| is_own_realm(realm)) else {
             return Err(HostFault::Forbidden(
                 "the Kerberos ticket must belong to a principal of the form HTTP/HOST in this cluster's realm",
             ));

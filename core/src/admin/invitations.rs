@@ -108,12 +108,12 @@ impl From<Invalid> for EarlyExit<InvitationFault> {
 }
 
 impl CreateInvitation {
-    fn check(&self, state: &View, now: Wall) -> Result<(), Refusal> {
+    fn validate_request(&self, state: &View, now: Wall) -> Result<(), Refusal> {
         if !(MIN_TTL..=MAX_USER_INVITATION_TTL).contains(&self.lifetime) {
             return Err(Refusal::invalid("expires_in_s", "an invitation must expire after 1 minute to 28 days"));
         }
         for group in &self.groups {
-            if !state.may_preset_group(group) {
+            if !state.may_invite_to_group(group) {
                 let problem = format!(
                     "an invitation cannot grant the administrator or help desk group {group:?}: add users to it \
                      after they have joined"
@@ -123,17 +123,18 @@ impl CreateInvitation {
             state.get::<Group>(group).ok_or_else(|| Refusal::not_found("group", group.as_str()))?;
         }
         // Such a node cannot serve the link, and does not record that a preset group was deleted.
-        let older = Vec::from_iter(state.members_without(Capability::USER_INVITATIONS));
-        if !older.is_empty() {
+        let outdated_nodes = Vec::from_iter(state.members_without(Capability::USER_INVITATIONS));
+        if !outdated_nodes.is_empty() {
             let problem = format!(
                 "these nodes run a version without reusable invitations: {}. Upgrade them first, or expel those that \
                  no longer exist",
-                older.join(", ")
+                outdated_nodes.join(", ")
             );
             return Err(Refusal::invalid("nodes", problem));
         }
         let all = state.all::<UserInvitation>("");
-        let open = all.filter(|(id, one)| state.invitation_status(id, one, now) == InvitationStatus::Open);
+        let open =
+            all.filter(|(id, invitation)| state.invitation_status(id, invitation, now) == InvitationStatus::Open);
         if open.count() >= MAX_OPEN_USER_INVITATIONS {
             let problem = format!("at most {MAX_OPEN_USER_INVITATIONS} invitations can be open: revoke one first");
             return Err(Refusal::invalid("invitation", problem));
@@ -173,11 +174,11 @@ impl Decision for CreateInvitation {
             }
             Actor::Anonymous(_) | Actor::Client(_) => return Err(forbidden().into()),
         };
-        self.check(state, now)?;
+        self.validate_request(state, now)?;
         let secret = Zeroizing::new(URL_SAFE_NO_PAD.encode(&on.crypto.bytes::<32>()[..]));
         let with_cutoffs = |group: &String| (group.clone(), state.encoded_cutoffs(CutoffSubject::Group(group)));
         let invitation = UserInvitation {
-            hash: UserInvitation::hash_of(&secret),
+            hash: UserInvitation::hash_secret(&secret),
             description: self.description.clone(),
             created: now,
             expires: now.after(self.lifetime),
@@ -186,7 +187,7 @@ impl Decision for CreateInvitation {
             cutoffs: state.encoded_cutoffs(CutoffSubject::Everybody),
             creator,
         };
-        let id = UserInvitation::id_of(&secret);
+        let id = UserInvitation::id_from_secret(&secret);
         let mut changes = vec![Change::put(id.as_str(), &invitation)?];
         changes.extend(prune_invitations(state, now));
         let link = format!("{}{INVITATION_PATH}{}", state.config.issuer.trim_end_matches('/'), *secret).into();
@@ -196,7 +197,9 @@ impl Decision for CreateInvitation {
 
 /// Removes invitations that expired long ago, with their uses and revocations.
 fn prune_invitations(state: &View, now: Wall) -> Vec<Change> {
-    let old = state.all::<UserInvitation>("").filter(|(_, one)| one.expires.after(USER_INVITATION_RETENTION) <= now);
+    let old = state
+        .all::<UserInvitation>("")
+        .filter(|(_, invitation)| invitation.expires.after(USER_INVITATION_RETENTION) <= now);
     let mut changes = Vec::new();
     for (id, _) in old.take(MAX_PRUNED_PER_WRITE) {
         changes.push(Change::remove::<UserInvitation>(id));
@@ -222,6 +225,7 @@ impl Decision for RevokeInvitation {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         if on.state.value(UserInvitation::COLLECTION, &self.id).is_none() {
+            // The invitation may have been created on another node and not replicated yet.
             let missing = on.state.newer_lookup(DataKey::Invitation(self.id.clone()));
             return Err(EarlyExit::Missing(missing, Refusal::not_found("invitation", self.id.as_str())));
         }
@@ -230,14 +234,18 @@ impl Decision for RevokeInvitation {
 }
 
 /// The invitation with this secret and its ID, if it can be used now.
-fn open<'a>(on: &Context<'a>, secret: &str) -> Result<(String, &'a UserInvitation), EarlyExit<InvitationFault>> {
+fn find_usable_invitation<'a>(
+    on: &Context<'a>,
+    secret: &str,
+) -> Result<(String, &'a UserInvitation), EarlyExit<InvitationFault>> {
     let state = on.state;
+    // A node with stale data may not have received the invitation's revocation.
     if !state.may(Activity::Validate) {
         return Err(InvitationFault::NotReady.into());
     }
     let Some((id, invitation)) = state.find_invitation(secret) else {
         // It may have been created on another node a moment ago.
-        let missing = state.newer_lookup(DataKey::Invitation(UserInvitation::id_of(secret)));
+        let missing = state.newer_lookup(DataKey::Invitation(UserInvitation::id_from_secret(secret)));
         return Err(EarlyExit::Missing(missing, InvitationFault::Unknown));
     };
     match (state.check(&(&*id, invitation), on.now.wall), state.invitation_status(&id, invitation, on.now.wall)) {
@@ -254,25 +262,25 @@ impl Decision for ReadInvitation {
     const NAME: &'static str = "read_invitation";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<(), InvitationFault> {
-        open(on, &self.secret).map(|_| ((), Vec::new()))
+        find_usable_invitation(on, &self.secret).map(|_| ((), Vec::new()))
     }
 }
 
-fn name_taken() -> Invalid {
+fn name_taken_error() -> Invalid {
     Invalid::new("user", "this username is not available: choose another one")
 }
 
 /// Converts a refusal to add the user. It does not reveal the name of the user who already exists.
-fn as_form_fault(refusal: Refusal) -> InvitationFault {
-    InvitationFault::Invalid(if let Refusal::Invalid(invalid) = refusal { invalid } else { name_taken() })
+fn to_invitation_fault(refusal: Refusal) -> InvitationFault {
+    InvitationFault::Invalid(if let Refusal::Invalid(invalid) = refusal { invalid } else { name_taken_error() })
 }
 
 impl UseInvitation {
     /// The profile of the new user. Many apps match accounts by address without reading `email_verified`, so an address
     /// that another user has is refused even though it would be unverified.
     fn new_user_profile(&self, state: &View) -> Result<Profile, Invalid> {
-        let filled = |text: &str| Some(text.trim().to_owned()).filter(|text| !text.is_empty());
-        let email = filled(&self.email).map(|typed| name::email_address(&typed)).transpose()?;
+        let non_empty = |text: &str| Some(text.trim().to_owned()).filter(|text| !text.is_empty());
+        let email = non_empty(&self.email).map(|typed| name::email_address(&typed)).transpose()?;
         if email
             .as_deref()
             .is_some_and(|email| state.is_address_in_use(email) || state.user_with_same_name(email).is_some())
@@ -281,15 +289,15 @@ impl UseInvitation {
         }
         // An unset flag would mean that an administrator entered the address, and password links could be sent to it.
         let email_verified = email.as_ref().map(|_| false);
-        Ok(Profile { name: filled(&name::display_name(&self.name)), email, email_verified, ..Profile::default() })
+        Ok(Profile { name: non_empty(&name::display_name(&self.name)), email, email_verified, ..Profile::default() })
     }
 }
 
 /// Refuses the name of a directory user who has not signed in yet, and who would otherwise be locked out.
-fn check_directory(on: &Context<'_>, user: &str) -> Result<(), EarlyExit<InvitationFault>> {
+fn reject_directory_username(on: &Context<'_>, user: &str) -> Result<(), EarlyExit<InvitationFault>> {
     match (on.state.directory(), on.known.directory_response()) {
         (None, _) | (_, Some(DirectoryResponse::Nobody)) => Ok(()),
-        (_, Some(DirectoryResponse::Person { .. })) => Err(name_taken().into()),
+        (_, Some(DirectoryResponse::Person { .. })) => Err(name_taken_error().into()),
         (_, Some(DirectoryResponse::Silent)) => Err(InvitationFault::DirectoryUnreachable.into()),
         (_, None) => Err(EarlyExit::Work(Work::AskDirectory(DirectoryQuery::Named { username: user.to_owned() }))),
     }
@@ -307,20 +315,20 @@ impl Decision for UseInvitation {
     }
 
     fn details(&self, _: &View) -> AuditDetails {
-        AuditDetails::from_iter([("invitation".to_owned(), json!(UserInvitation::id_of(&self.secret)))])
+        AuditDetails::from_iter([("invitation".to_owned(), json!(UserInvitation::id_from_secret(&self.secret)))])
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<String, InvitationFault> {
-        let (state, (id, invitation)) = (on.state, open(on, &self.secret)?);
+        let (state, (id, invitation)) = (on.state, find_usable_invitation(on, &self.secret)?);
         let (user, profile) = (name::normalize_name(&self.username), self.new_user_profile(state)?);
         let add = |password| {
             let (name, groups) = (self.username.clone(), state.invitation_groups(invitation));
             let question = AddUser { name, profile: json!(profile), groups, password };
-            question.add_user(on, NameClaimant::Visitor).map_err(|stop| stop.map(as_form_fault))
+            question.add_user(on, NameClaimant::Visitor).map_err(|stop| stop.map(to_invitation_fault))
         };
         state.check_new_password(&user, &profile, &self.password).map_err(Invalid::from)?;
         // Claiming the name reads all profiles, so it happens once: after the cheap checks, and before the slow work.
-        check_directory(on, &user).or_else(|stop| add(None).and(Err(stop)))?;
+        reject_directory_username(on, &user).or_else(|stop| add(None).and(Err(stop)))?;
         let (sub, mut changes) = add(Some(Password::Plain(self.password.clone())))?;
         // A membership that an older build left behind has no subject, and would apply to the new owner of the name.
         let prefix = Membership::id_prefix(&user);

@@ -14,7 +14,7 @@ use crate::fault::Invalid;
 const RSA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.1.1");
 const ED25519: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.101.112");
 /// Members that only private and shared keys have (RFC 7518, section 6).
-const PRIVATE_MEMBERS: [&str; 8] = ["d", "p", "q", "dp", "dq", "qi", "oth", "k"];
+const PRIVATE_JWK_FIELDS: [&str; 8] = ["d", "p", "q", "dp", "dq", "qi", "oth", "k"];
 /// A key set may be quoted as text within JSON this many times.
 const MAX_QUOTING_DEPTH: u8 = 2;
 
@@ -48,6 +48,7 @@ fn parse_key_set(keys: Value, depth: u8) -> Result<Value, Invalid> {
         Value::Object(set) if set.contains_key("keys") => Value::Object(set),
         Value::Object(key) => json!({ "keys": [key] }),
         Value::String(text) => {
+            // Text read from a file may start with a byte order mark, which is not valid in JSON.
             let text = text.trim_start_matches('\u{feff}').trim();
             return match text.starts_with("-----BEGIN") {
                 true => Ok(json!({ "keys": [jwk_from_pem(text)?] })),
@@ -58,7 +59,7 @@ fn parse_key_set(keys: Value, depth: u8) -> Result<Value, Invalid> {
         Value::Null | Value::Bool(_) | Value::Number(_) => return invalid(),
     };
     let Some(keys) = set["keys"].as_array() else { return invalid() };
-    if keys.iter().any(|key| PRIVATE_MEMBERS.iter().any(|secret| key.get(secret).is_some())) {
+    if keys.iter().any(|key| PRIVATE_JWK_FIELDS.iter().any(|secret| key.get(secret).is_some())) {
         return Err(private_key_error());
     }
     match keys.iter().all(|key| key["kty"].is_string()) {

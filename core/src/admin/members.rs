@@ -186,7 +186,7 @@ fn count_invitations(on: &Context<'_>, key: &PublicPoint, member: &PublicPoint) 
 }
 
 impl Join {
-    fn is_signed(&self, on: &Context<'_>) -> bool {
+    fn has_valid_signatures(&self, on: &Context<'_>) -> bool {
         let statement = join_message(&self.node);
         let signed = |key: &PublicPoint, signature: &Signature| {
             on.crypto.ecdsa.verifying_key(key).is_some_and(|key| key.verify(&statement, signature))
@@ -199,12 +199,18 @@ impl Join {
     fn targets_this_node(&self, state: &View) -> bool {
         let own = state.nodes.get(&state.identity.node);
         let fingerprint = own.zip(state.roster.key()).map(|(own, key)| fingerprint(key, &own.gossip_key));
+        // If the request does not name its inviter, any member may respond.
         self.node.terms.inviter.is_none_or(|inviter| Some(inviter) == fingerprint)
     }
 
     /// Whether an invitation is valid: a member made it within the last hour, and after the cluster key last expelled a
     /// node, since that node may have made invitations in advance. Accepting an unconfirmed database ends invitations too.
-    pub(super) fn is_open(created: &[u8], name: [u8; 16], (state, now): (&View, Wall), crypto: &Crypto) -> bool {
+    pub(super) fn is_invitation_valid(
+        created: &[u8],
+        name: [u8; 16],
+        (state, now): (&View, Wall),
+        crypto: &Crypto,
+    ) -> bool {
         let roster: &Roster = &state.roster;
         let Some(key) = roster.key() else { return false };
         let accepted = state.last_acceptance().unwrap_or_default();
@@ -214,6 +220,7 @@ impl Join {
                 && statement.is_signed(crypto, key);
             let is_by_member = statement.author(key).is_some_and(|author| roster.is_member(author));
             let is_expired = state.has_expired(statement.made.after(INVITATION_TTL), now);
+            // A statement dated in the future would extend its own lifetime and escape the cutoff below.
             let is_in_future = statement.made > now.after(state.config.gossip.max_clock_drift);
             let is_after_cutoff = statement.made > roster.last_expulsion().max(roster.last_reset()).max(accepted);
             is_invitation && is_by_member && is_after_cutoff && !is_expired && !is_in_future
@@ -253,12 +260,12 @@ impl Decision for Join {
             Err(CredentialRejection::Unavailable) => return Err(Refusal::Unavailable.into()),
             Err(_) => return refuse("an administrator has revoked the invitation: request a new one"),
         }
-        if !Join::is_open(stored.statement, name, (state, on.now.wall), on.crypto) {
+        if !Join::is_invitation_valid(stored.statement, name, (state, on.now.wall), on.crypto) {
             return refuse(
                 "the invitation has expired, or a node was expelled after it was created: request a new one",
             );
         }
-        if !self.is_signed(on) {
+        if !self.has_valid_signatures(on) {
             return refuse("the signatures do not match the invitation");
         }
         if roster.is_removed(self.node.node) {
@@ -266,7 +273,7 @@ impl Decision for Join {
         }
         let is_known = match roster.invited_node(name) {
             // The newcomer retries, because the answer was lost or the member that answered is gone.
-            Some(guest) if guest == self.node.node => true,
+            Some(invited_node) if invited_node == self.node.node => true,
             Some(_) => {
                 return refuse(
                     "another node has already used the invitation: if you do not recognize that node, expel it",
@@ -337,6 +344,8 @@ impl Decision for Leave {
                  its directory";
             return Err(Refusal::invalid("cluster", problem).into());
         }
+        // Leaving invalidates this node's signatures, so members that were admitted only through it would drop out
+        // too.
         let independent = roster.members_without(own);
         let dependent: Vec<NodeId> =
             roster.members().filter(|node| *node != own && !independent.contains(node)).collect();
@@ -344,9 +353,9 @@ impl Decision for Leave {
             (true, _) => (LeaveOutcome::Left, vec![Change::Say(StatementKind::Remove, own, None)]),
             (false, true) => (LeaveOutcome::NeedsKey(dependent), Vec::new()),
             (false, false) => {
-                let ask = |node: &NodeId| Change::Say(StatementKind::TakeOver, *node, None);
+                let request_takeover = |node: &NodeId| Change::Say(StatementKind::TakeOver, *node, None);
                 let needs_request = |node: &&NodeId| !roster.is_takeover_requested(own, **node);
-                let changes = dependent.iter().filter(needs_request).map(ask).collect();
+                let changes = dependent.iter().filter(needs_request).map(request_takeover).collect();
                 (LeaveOutcome::Waits(dependent), changes)
             }
         };
@@ -393,8 +402,8 @@ impl Decision for SubmitStatements {
 
 /// Whether the allowlist contains the joining node's ID or host.
 pub(super) fn is_allowlisted(config: &Config, node: &PeerInfo) -> bool {
-    let listed = &config.allowed_nodes;
-    listed.contains(&node.node.to_string()) || listed.contains(&host_of(&node.address))
+    let allowlist = &config.allowed_nodes;
+    allowlist.contains(&node.node.to_string()) || allowlist.contains(&host_of(&node.address))
 }
 
 /// Checks the joining node against the directory's list of hosts, if one is configured. While the directory is

@@ -62,11 +62,11 @@ pub use members::{
     open_invitations, welcome_message,
 };
 pub use node_invitations::{ListedInvitation, RevokeNodeInvitation, node_invitations};
-pub use nodes::{JoinTerms, PeerInfo, PinPeer};
+pub use nodes::{PeerInfo, PinPeer, SharedClusterSettings};
 pub use offboarding::{CancelOffboarding, MAX_OFFBOARDINGS, OffboardUser, ScheduleOffboarding};
 pub use policies::SetPolicies;
 pub use precondition::{Conditional, EditTarget, Precondition, PreconditionFailed};
-pub use recovery::{AcceptDatabase, DuringBootstrap, RecoveryReview, Resume, bootstrap_view};
+pub use recovery::{AcceptDatabase, DuringBootstrap, RecoveryReview, ResumeWithoutPeers, bootstrap_view};
 pub use register::{ManageRegistration, REGISTRATION_SCOPE, Register, RegistrationAction};
 pub use rename::{RenameGroup, RenameUser};
 pub use roles::SetRoleGroups;
@@ -88,21 +88,21 @@ use crate::state::{Collection, View, claims, schema_of};
 const KINDS_WITH_CLAIMS: [&str; 2] = ["user", "group"];
 
 /// Applies a JSON merge patch (RFC 7396) to a value. Omitted fields are unchanged, and `null` removes a field.
-fn apply_patch<T>(what: &'static str, value: &T, patch: &Value) -> Result<T, Invalid>
+fn apply_patch<T>(kind: &'static str, value: &T, patch: &Value) -> Result<T, Invalid>
 where
     T: Serialize + DeserializeOwned + JsonSchema,
 {
-    let json = serde_json::to_value(value).map_err(|problem| Invalid::new(what, problem.to_string()))?;
+    let json = serde_json::to_value(value).map_err(|problem| Invalid::new(kind, problem.to_string()))?;
     check_patch(&json, patch, schema_of::<T>)?;
-    apply_json_patch(what, json, patch)
+    apply_json_patch(kind, json, patch)
 }
 
 /// Applies a patch to a value in JSON form. Unlike [`apply_patch`], this never generates a schema, which is slow.
-fn apply_json_patch<T: DeserializeOwned>(what: &'static str, mut json: Value, patch: &Value) -> Result<T, Invalid> {
-    let stored = KINDS_WITH_CLAIMS.contains(&what).then(|| claims::normalize_patch(patch, &json)).transpose()?;
-    merge(&mut json, stored.as_ref().unwrap_or(patch));
+fn apply_json_patch<T: DeserializeOwned>(kind: &'static str, mut json: Value, patch: &Value) -> Result<T, Invalid> {
+    let stored = KINDS_WITH_CLAIMS.contains(&kind).then(|| claims::normalize_patch(patch, &json)).transpose()?;
+    merge_patch(&mut json, stored.as_ref().unwrap_or(patch));
     serde_path_to_error::deserialize(json).map_err(|error| match error.path().to_string().as_str() {
-        "." => Invalid::new(what, error.into_inner().to_string()),
+        "." => Invalid::new(kind, error.into_inner().to_string()),
         path => Invalid::new(path.to_owned(), error.into_inner().to_string()),
     })
 }
@@ -111,6 +111,7 @@ fn apply_json_patch<T: DeserializeOwned>(what: &'static str, mut json: Value, pa
 /// object that has members.
 fn check_patch(stored: &Value, patch: &Value, schema: impl FnOnce() -> Value) -> Result<(), Invalid> {
     let mut values = patch.as_object().into_iter().flat_map(|fields| fields.values());
+    // Generating the schema is slow, and only nulls and objects can be dropped by a merge.
     match values.any(|value| value.is_null() || value.is_object()) {
         true => check_fields("", stored, patch, &schema()),
         false => Ok(()),
@@ -118,6 +119,7 @@ fn check_patch(stored: &Value, patch: &Value, schema: impl FnOnce() -> Value) ->
 }
 
 fn check_fields(prefix: &str, stored: &Value, patch: &Value, schema: &Value) -> Result<(), Invalid> {
+    // The schema of an optional field is `anyOf` its type and null.
     let mut choices = schema["anyOf"].as_array().into_iter().flatten();
     let schema = choices.find(|choice| choice["type"] != "null").unwrap_or(schema);
     for (name, value) in patch.as_object().into_iter().flatten() {
@@ -140,21 +142,21 @@ fn check_fields(prefix: &str, stored: &Value, patch: &Value, schema: &Value) -> 
 
 /// Whether repeating a denial needs a new write. A peer may have lifted the stored denial a moment ago, and only a
 /// concurrent write wins against that. A configuration may lift its own denial, but not an administrator's.
-fn must_repeat_denials(state: &View, collection: Collection, id: &str) -> bool {
+fn must_rewrite_denial(state: &View, collection: Collection, id: &str) -> bool {
     !state.pinned.is_empty() || state.is_restricted_by_apply(collection, id)
 }
 
 /// Implements JSON merge patch (RFC 7396, section 2), except that removing members of a missing object does not
 /// create that object.
-fn merge(into: &mut Value, patch: &Value) {
+fn merge_patch(target: &mut Value, patch: &Value) {
     let Value::Object(patch) = patch else {
-        *into = patch.clone();
+        *target = patch.clone();
         return;
     };
-    if !into.is_object() {
-        *into = Value::Object(Default::default());
+    if !target.is_object() {
+        *target = Value::Object(Default::default());
     }
-    let Some(fields) = into.as_object_mut() else { return };
+    let Some(fields) = target.as_object_mut() else { return };
     for (name, value) in patch {
         match value {
             Value::Null => {
@@ -162,7 +164,7 @@ fn merge(into: &mut Value, patch: &Value) {
             }
             Value::Object(members)
                 if !fields.contains_key(name) && !members.is_empty() && members.values().all(Value::is_null) => {}
-            value => merge(fields.entry(name.clone()).or_insert(Value::Null), value),
+            value => merge_patch(fields.entry(name.clone()).or_insert(Value::Null), value),
         }
     }
 }
@@ -171,8 +173,8 @@ fn merge(into: &mut Value, patch: &Value) {
 #[doc(hidden)]
 pub use self::{
     AccessExplanation as Verdict, ClientOptions as Given, CreateClientWithOptions as CreateGiven,
-    ExplainAccess as Why, FoundCluster as Found, JoinTerms as Terms, LeaveOutcome as Departure,
-    NewClientCredentials as Created, PutItem as PutPlain, RecoveryReview as Review, RegistrationAction as Manage,
-    RemoveItem as RemovePlain, RevokeEverything as EndEverything, SubmitStatements as TellRoster,
+    ExplainAccess as Why, FoundCluster as Found, LeaveOutcome as Departure, NewClientCredentials as Created,
+    PutItem as PutPlain, RecoveryReview as Review, RegistrationAction as Manage, RemoveItem as RemovePlain,
+    RevokeEverything as EndEverything, SharedClusterSettings as Terms, SubmitStatements as TellRoster,
     import_users_file as take_up, join_message as joining, welcome_message as welcoming,
 };

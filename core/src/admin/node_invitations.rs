@@ -67,7 +67,7 @@ pub fn node_invitations(state: &View, now: Wall, crypto: &Crypto) -> Vec<ListedI
             InvitationStatus::Revoked
         } else if !joined.is_empty() {
             InvitationStatus::UsedUp
-        } else if Join::is_open(stored.statement, entry.id, (state, now), crypto)
+        } else if Join::is_invitation_valid(stored.statement, entry.id, (state, now), crypto)
             && state.recorded_validity(&stored, now).is_ok()
         {
             InvitationStatus::Open

@@ -1,4 +1,5 @@
-//! Pins the peers that an operator adds to a node, after validating their keys and settings.
+//! Pins a peer that an operator adds to a node, which means storing its public keys as trusted. The peer's keys and
+//! settings are validated first.
 
 use std::sync::Arc;
 
@@ -21,13 +22,13 @@ pub struct PeerInfo {
     /// Its origin.
     pub address: String,
     /// The cluster-wide settings, as the peer has them.
-    pub terms: JoinTerms,
+    pub terms: SharedClusterSettings,
 }
 
 /// One node's values of the settings that must match across the cluster. Older nodes do not send them, and a missing
 /// value is not compared.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct JoinTerms {
+pub struct SharedClusterSettings {
     /// The name of the cluster.
     pub cluster: Option<String>,
     /// The issuer.
@@ -37,26 +38,26 @@ pub struct JoinTerms {
     pub inviter: Option<[u8; 16]>,
 }
 
-impl JoinTerms {
+impl SharedClusterSettings {
     /// Compares these settings with this node's, so that an incompatible node is rejected before it joins.
     ///
     /// # Errors
     /// If a setting differs. The error names the option, both values, and what to do.
     pub fn check(&self, config: &Config) -> Result<(), Refusal> {
         self.check_name(config)?;
-        check_match("cluster.issuer", self.issuer.as_ref(), &config.issuer)
+        check_setting_matches("cluster.issuer", self.issuer.as_ref(), &config.issuer)
     }
 
     /// Compares the name of the cluster alone: nodes of clusters with different names never accept each other's frames.
     ///
     /// # Errors
-    /// As [`JoinTerms::check`].
+    /// As [`SharedClusterSettings::check`].
     pub fn check_name(&self, config: &Config) -> Result<(), Refusal> {
-        check_match("cluster.name", self.cluster.as_ref(), &config.cluster)
+        check_setting_matches("cluster.name", self.cluster.as_ref(), &config.cluster)
     }
 }
 
-fn check_match(option: &'static str, theirs: Option<&String>, ours: &str) -> Result<(), Refusal> {
+fn check_setting_matches(option: &'static str, theirs: Option<&String>, ours: &str) -> Result<(), Refusal> {
     match theirs.filter(|theirs| *theirs != ours) {
         None => Ok(()),
         Some(theirs) => Err(Refusal::invalid(

@@ -11,10 +11,10 @@ use crate::request::{Actor, AuditDetails, Change, Context, Decision, DecisionRes
 use crate::state::{Capability, CollectionValue, OffboardingRecord, OffboardingSchedule, View, WriteKind};
 use crate::time::Wall;
 
-/// The most pending offboardings. Every round of maintenance reads them.
+/// The maximum number of pending offboardings. Every round of maintenance reads them.
 pub const MAX_OFFBOARDINGS: usize = 10_000;
 /// A later time is a mistake, such as milliseconds instead of seconds.
-const MAX_NOTICE: Duration = Duration::from_secs(3653 * 24 * 3600);
+const MAX_SCHEDULE_AHEAD: Duration = Duration::from_secs(3653 * 24 * 3600);
 /// The maximum number of apps in a record. Others are listed for as long as their rules admit the user.
 const MAX_RECORDED_APPS: usize = 128;
 
@@ -106,8 +106,8 @@ impl Decision for ScheduleOffboarding {
         if pending.is_some_and(|pending| pending.at == self.at) {
             return Ok(((), Vec::new()));
         }
-        check_not_in_effect(on, name)?;
-        if self.at <= on.now.wall || self.at > on.now.wall.after(MAX_NOTICE) {
+        check_not_offboarded(on, name)?;
+        if self.at <= on.now.wall || self.at > on.now.wall.after(MAX_SCHEDULE_AHEAD) {
             return Err(Invalid::new("at", "choose a time in the next ten years, or offboard the user now").into());
         }
         let nodes = Vec::from_iter(state.members_without(Capability::OFFBOARDING)).join(", ");
@@ -140,14 +140,14 @@ impl Decision for CancelOffboarding {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         on.state.user(&self.name).ok_or_else(|| Refusal::not_found("user", self.name.as_str()))?;
-        check_not_in_effect(on, &self.name)?;
+        check_not_offboarded(on, &self.name)?;
         Ok(((), Vec::from_iter(Change::remove_if_present::<OffboardingSchedule>(on.state, &self.name))))
     }
 }
 
 /// Refuses to change an offboarding whose time has come. Until maintenance has run it, only the schedule causes the
 /// user's credentials to be rejected, so a change would make them valid again.
-fn check_not_in_effect(on: &Context<'_>, name: &str) -> Result<(), Invalid> {
+fn check_not_offboarded(on: &Context<'_>, name: &str) -> Result<(), Invalid> {
     match on.state.offboarding_schedule(name) {
         Some(pending) if pending.at <= on.now.wall => Err(Invalid::new(
             "user",

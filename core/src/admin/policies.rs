@@ -10,7 +10,7 @@ use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Re
 use crate::state::{Capability, ClusterPolicies, CollectionValue, PolicyAuthor, View};
 
 /// An administrator who requires two-factor authentication of themselves can enrol for at least this long.
-const AUTHOR_GRACE: Duration = Duration::from_secs(24 * 3600);
+const AUTHOR_ENROLMENT_GRACE: Duration = Duration::from_secs(24 * 3600);
 
 /// Changes the cluster's policies.
 #[derive(Debug)]
@@ -41,7 +41,11 @@ impl SetPolicies {
         let (state, user) = (on.state, self.author.as_deref()?);
         let is_newly_covered = policies.applies_to_user(state, user) && !state.requires_two_factors(user);
         let sub = state.user(user).filter(|_| is_newly_covered && !state.is_enrolled(user))?.sub;
-        Some(PolicyAuthor { sub, until: on.now.wall.after(AUTHOR_GRACE), resets: state.known_resets(user, sub) })
+        Some(PolicyAuthor {
+            sub,
+            until: on.now.wall.after(AUTHOR_ENROLMENT_GRACE),
+            resets: state.known_resets(user, sub),
+        })
     }
 }
 
@@ -67,6 +71,7 @@ impl Decision for SetPolicies {
         let (state, id) = (on.state, ClusterPolicies::ID);
         let (policies, former) = (self.resulting_policies(state)?, state.cluster_policies());
         let stored: Vec<&ClusterPolicies> = state.stored_policies().collect();
+        // Concurrent values need a write to replace them, even if the effective policies do not change.
         if policies == former && stored.len() <= 1 && !state.has_conflict(ClusterPolicies::COLLECTION, id) {
             return Ok(((), Vec::new()));
         }
@@ -75,15 +80,17 @@ impl Decision for SetPolicies {
         }
         // Relaxing the policies in use always works, because it is the way out of a lock-out.
         if stored.is_empty() || policies.tightens(&former) {
-            check_enforced(state, Capability::POLICIES)?;
+            check_cluster_support(state, Capability::POLICIES)?;
         }
         if policies.suspend_app_passwords > former.suspend_app_passwords {
-            check_enforced(state, Capability::APP_PASSWORD_SUSPENSION)?;
+            check_cluster_support(state, Capability::APP_PASSWORD_SUSPENSION)?;
         }
         if policies.require_recent_sign_in > former.require_recent_sign_in {
-            check_enforced(state, Capability::RECENT_SIGN_IN)?;
+            check_cluster_support(state, Capability::RECENT_SIGN_IN)?;
         }
         let since = |audience: String| {
+            // An audience that is already covered keeps its start time, so that saving again does not restart its
+            // grace period.
             let earliest = stored.iter().filter_map(|stored| stored.since.get(&audience)).min().copied();
             (audience, earliest.unwrap_or(on.now.wall))
         };
@@ -95,12 +102,12 @@ impl Decision for SetPolicies {
 }
 
 /// Refuses a policy while a member runs a build that would ignore it.
-fn check_enforced(state: &View, capability: Capability) -> Result<(), Refusal> {
-    let older = state.members_without(capability);
-    if older.is_empty() {
+fn check_cluster_support(state: &View, capability: Capability) -> Result<(), Refusal> {
+    let outdated_nodes = state.members_without(capability);
+    if outdated_nodes.is_empty() {
         return Ok(());
     }
-    let nodes = older.into_iter().collect::<Vec<_>>().join(", ");
+    let nodes = outdated_nodes.into_iter().collect::<Vec<_>>().join(", ");
     let problem = format!(
         "these nodes run a version that does not enforce policies: {nodes}. Upgrade them first, or expel those that \
          no longer exist"

@@ -37,6 +37,7 @@ impl EditTarget {
             EditTarget::App(id) => {
                 let client = state.get::<Client>(id)?;
                 let mut rules: Vec<_> = state.app_rules(id).into_iter().map(|it| minicbor::to_vec(it).ok()).collect();
+                // The revision must not depend on the order in which a node stores concurrent rules.
                 rules.sort();
                 json!([client, client.created.0, rules])
             }
@@ -69,7 +70,7 @@ impl EditTarget {
     }
 }
 
-/// A condition on an object's [revision](Editable::revision), as in RFC 9110, section 13.1.
+/// A condition on an object's [revision](EditTarget::revision), as in RFC 9110, section 13.1.
 #[derive(Clone, Debug)]
 pub struct Precondition {
     /// The object.

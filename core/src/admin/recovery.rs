@@ -1,5 +1,6 @@
-//! Requests to a node whose database is unconfirmed: accepting or resuming it, and authenticating `cluster bootstrap`
-//! on a node that has not imported its users file yet.
+//! Recovery requests for a node whose database was lost or restored, and that no peer has confirmed yet. An operator
+//! can accept the database, or end the wait for peers. This module also authenticates `cluster bootstrap` on a node
+//! that has not imported its users file yet.
 
 use std::borrow::Cow;
 
@@ -57,12 +58,12 @@ impl Decision for AcceptDatabase {
 
 /// Ends the wait for peers that will not return. Unlike [`AcceptDatabase`], this revokes nothing.
 #[derive(Debug)]
-pub struct Resume {
+pub struct ResumeWithoutPeers {
     /// After a restore: the name or ID of the member to synchronize with. `None` after a long absence.
     pub peer: Option<String>,
 }
 
-impl Decision for Resume {
+impl Decision for ResumeWithoutPeers {
     type Value = ();
     type Fault = Refusal;
 

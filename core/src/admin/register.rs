@@ -12,7 +12,7 @@ use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
 use super::clients::{
-    fresh_secret, parse_profile, remove_shared_secret, store_shared_secret, validate_profile as check_client,
+    generate_secret, parse_profile, remove_shared_secret, store_shared_secret, validate_profile as check_client,
 };
 use crate::config::Registration;
 use crate::crypto::JwsAlgorithm;
@@ -68,15 +68,15 @@ const METADATA_FIELDS: [&str; 35] = [
     "fapi2",
 ];
 /// The grant types that every self-registered app may use.
-const GRANTS: [&str; 2] = ["authorization_code", "refresh_token"];
-const SCOPE: &str = "openid profile email address phone offline_access";
+const ALLOWED_GRANT_TYPES: [&str; 2] = ["authorization_code", "refresh_token"];
+const ALLOWED_SCOPES: &str = "openid profile email address phone offline_access";
 
 /// `POST /register`: an app registers itself.
 pub struct Register {
     /// The client metadata.
     pub document: Value,
     token: Option<Zeroizing<String>>,
-    proof: SignatureCache,
+    signature_cache: SignatureCache,
 }
 
 /// An app's request to read, replace or delete its own registration.
@@ -103,7 +103,7 @@ pub enum RegistrationAction {
 impl Register {
     /// A registration request, with the initial access token if the app presented one.
     pub fn new(document: Value, token: Option<String>) -> Register {
-        Register { document, token: token.map(Zeroizing::new), proof: SignatureCache::default() }
+        Register { document, token: token.map(Zeroizing::new), signature_cache: SignatureCache::default() }
     }
 
     /// Whether the caller gets a client ID that works only for MCP servers, where it would otherwise be refused.
@@ -126,14 +126,16 @@ impl Register {
             Registration::Token => {}
         }
         let token = self.token.as_ref().ok_or_else(refused)?;
-        let claims = match validate_access_token(on, token, &self.proof) {
+        let claims = match validate_access_token(on, token, &self.signature_cache) {
             Ok(accepted) => accepted.claims,
             Err(fault) => {
                 mutate!(
                     RegistrationIgnoresUser,
                     return Err(fault.into_early_exit(refused(), OAuthError::not_ready())),
                     {
-                        crate::oauth::verify(on.state, token, on.now.wall, &self.proof).map_err(|_| refused())?.claims
+                        crate::oauth::verify(on.state, token, on.now.wall, &self.signature_cache)
+                            .map_err(|_| refused())?
+                            .claims
                     }
                 )
             }
@@ -164,7 +166,7 @@ impl Decision for Register {
         self.check_allowed(on)?;
         let client = Client { created: on.now.wall, ..parse_metadata(on, &self.document, &Client::default())? };
         let id = Sub::random(*on.crypto.bytes::<16>()).to_string();
-        let ((secret, current), (token, registration)) = (fresh_secret(on), fresh_secret(on));
+        let ((secret, current), (token, registration)) = (generate_secret(on), generate_secret(on));
         let secrets = ClientSecret { current, former: None, registration: Some(registration), creation: None };
         let mut changes = vec![Change::put(id.as_str(), &secrets).map_err(to_oauth_error)?];
         changes.push(Change::put(id.as_str(), &client).map_err(to_oauth_error)?);
@@ -194,15 +196,15 @@ impl ManageRegistration {
         // The client gets a new secret if it never received the former one, or if this server has to store the secret
         // itself and has only a hash.
         let is_shared = |client: &Client| client.auth_method == ClientAuthMethod::SecretJwt;
-        let needs_fresh = client.auth_method.has_secret() && !stored.auth_method.has_secret()
+        let needs_secret = client.auth_method.has_secret() && !stored.auth_method.has_secret()
             || is_shared(&client) && !is_shared(stored);
-        let fresh = needs_fresh.then(|| fresh_secret(on));
-        if let Some((secret, current)) = &fresh {
+        let new_secret = needs_secret.then(|| generate_secret(on));
+        if let Some((secret, current)) = &new_secret {
             changes.extend(store_shared_secret(on, &self.id, &client, secret).map_err(to_oauth_error)?);
             let secrets = ClientSecret { current: *current, former: None, ..secrets.clone() };
             changes.push(Change::put(self.id.as_str(), &secrets).map_err(to_oauth_error)?);
         }
-        let secret = fresh.as_ref().map(|(secret, _)| secret.as_str());
+        let secret = new_secret.as_ref().map(|(secret, _)| secret.as_str());
         Ok((client_info(on, &self.id, &client, secret, &self.token), changes))
     }
 }
@@ -249,12 +251,13 @@ fn parse_metadata(on: &Context<'_>, document: &Value, stored: &Client) -> Result
     let Value::Object(metadata) = document else {
         return Err(invalid_metadata("the client metadata must be a JSON object").into());
     };
-    let is_accepted =
-        |name: &String, value: &Value| METADATA_FIELDS.contains(&name.as_str()) && is_supported(on, name, value);
+    let is_accepted = |name: &String, value: &Value| {
+        METADATA_FIELDS.contains(&name.as_str()) && is_supported_metadata(on, name, value)
+    };
     let mut accepted: Map<String, Value> =
         metadata.clone().into_iter().filter(|(name, value)| is_accepted(name, value)).collect();
     accepted.entry("client_name").or_insert_with(|| "Unnamed app".into());
-    accepted.insert("grant_types".into(), json!(GRANTS));
+    accepted.insert("grant_types".into(), json!(ALLOWED_GRANT_TYPES));
     let mut client = parse_profile(&accepted.into()).map_err(to_oauth_error)?;
     // OpenID Connect registration defaults to RS256, but FAPI 2.0 forbids it.
     let allows_rs256 = client.fapi2 != Some(true) && on.state.config.tokens.signs_with(JwsAlgorithm::Rs256);
@@ -268,18 +271,19 @@ fn parse_metadata(on: &Context<'_>, document: &Value, stored: &Client) -> Result
         return Err(OAuthError::with_code("invalid_redirect_uri", "redirect_uris is missing").into());
     }
     if client.jwks.is_some() && client.jwks_uri.is_some() {
+        // RFC 7591, section 2 forbids sending both.
         return Err(invalid_metadata("jwks and jwks_uri are mutually exclusive").into());
     }
-    if client.initiate_login_uri.as_ref().is_some_and(|address| !address.starts_with("https://")) {
+    if client.initiate_login_uri.as_ref().is_some_and(|uri| !uri.starts_with("https://")) {
         return Err(invalid_metadata("initiate_login_uri must be an https URL").into());
     }
     check_client(&client, stored).map_err(to_oauth_error)?;
-    check_sector(on, &client)?;
+    check_sector_identifier(on, &client)?;
     Ok(client)
 }
 
 /// Whether this server supports the value. Other values are ignored, as if the field were missing.
-fn is_supported(on: &Context<'_>, name: &str, value: &Value) -> bool {
+fn is_supported_metadata(on: &Context<'_>, name: &str, value: &Value) -> bool {
     let Some(text) = value.as_str() else { return !value.is_null() };
     match name {
         "token_endpoint_auth_method" => {
@@ -296,9 +300,9 @@ fn is_supported(on: &Context<'_>, name: &str, value: &Value) -> bool {
     }
 }
 
-/// Checks that the list at `sector_identifier_uri`, which the owner of the sector publishes, has all redirect URIs (OpenID Connect Core, section
-/// 8.1).
-fn check_sector(on: &Context<'_>, client: &Client) -> Result<(), EarlyExit<OAuthError>> {
+/// Checks that the list at `sector_identifier_uri` contains all of the client's redirect URIs (OpenID Connect Core,
+/// section 8.1). The sector's owner publishes that list.
+fn check_sector_identifier(on: &Context<'_>, client: &Client) -> Result<(), EarlyExit<OAuthError>> {
     let Some(address) = &client.sector_identifier_uri else {
         let is_pairwise = client.subject_type.as_deref() == Some(pairwise::SUBJECT_TYPES[1]);
         let is_unambiguous = !is_pairwise || pairwise::client_sector(client).is_some();
@@ -326,8 +330,9 @@ fn client_info(on: &Context<'_>, id: &str, client: &Client, secret: Option<&str>
         "registration_access_token": token,
         "registration_client_uri": format!("{base}/register/{id}"),
         "response_types": ["code"],
-        "scope": SCOPE,
+        "scope": ALLOWED_SCOPES,
     });
+    // An expiry of 0 means that the secret does not expire (RFC 7591, section 3.2.1).
     let secret = secret.map(|secret| json!({ "client_secret": secret, "client_secret_expires_at": 0 }));
     for extra in [Some(extra), secret].into_iter().flatten() {
         let (Value::Object(record), Value::Object(extra)) = (&mut record, extra) else { continue };

@@ -76,49 +76,55 @@ impl Decision for RenameGroup {
 }
 
 /// Makes a free name the current one, and releases the owner's aliases that are in conflict with other names.
-fn rename(on: &Context<'_>, namespace: Namespace, key: &str, sub: Option<Sub>, typed: &str) -> DecisionResult {
-    let name = on.state.claim_name(namespace, typed, NameClaimant::Rename(key)).map_err(Refusal::from)?;
-    let known = on.state.aliases_of(namespace, key);
-    let number = known.iter().map(|alias| alias.number).max().unwrap_or_default().saturating_add(1);
+fn rename(on: &Context<'_>, namespace: Namespace, key: &str, sub: Option<Sub>, raw_name: &str) -> DecisionResult {
+    let name = on.state.claim_name(namespace, raw_name, NameClaimant::Rename(key)).map_err(Refusal::from)?;
+    let aliases = on.state.aliases_of(namespace, key);
+    let number = aliases.iter().map(|alias| alias.number).max().unwrap_or_default().saturating_add(1);
     let (kept, released): (Vec<&Alias>, Vec<&Alias>) =
-        known.into_iter().partition(|alias| on.state.alias_resolves(namespace, alias, key));
+        aliases.into_iter().partition(|alias| on.state.alias_resolves(namespace, alias, key));
     let released = released.into_iter().flat_map(|alias| namespace.alias_cell_ids(key, &alias.name));
     let mut changes: Vec<Change> = released.map(Change::Remove).collect();
     if on.state.current_name(namespace, key) == name {
         return Ok(((), changes));
     }
-    check_supported(on.state)?;
+    check_rename_support(on.state)?;
     let others =
         kept.iter().filter(|alias| alias.name != key && normalize_name(&alias.name) != normalize_name(&name));
     if name != key && others.count() >= MAX_ALIASES {
         let problem = format!("a user or group can have at most {MAX_ALIASES} new names: reuse a former name");
         return Err(Refusal::invalid("name", problem).into());
     }
-    let [of_alias, of_owner] = namespace.alias_cell_ids(key, &name);
-    changes.retain(|change| change.cell().is_none_or(|cell| *cell != of_alias && *cell != of_owner));
-    changes.push(Change::put(of_alias.id, &Alias { name, sub, number, renamed: on.now.wall })?);
-    changes.push(Change::put(of_owner.id, &AliasOwner {})?);
+    let [alias_cell, owner_cell] = namespace.alias_cell_ids(key, &name);
+    // The new name may be one of the released aliases, whose cells must not also be removed.
+    changes.retain(|change| change.cell().is_none_or(|cell| *cell != alias_cell && *cell != owner_cell));
+    changes.push(Change::put(alias_cell.id, &Alias { name, sub, number, renamed: on.now.wall })?);
+    changes.push(Change::put(owner_cell.id, &AliasOwner {})?);
     Ok(((), changes))
 }
 
-/// Refuses a change while a member runs a build that would give aliases away, or send an app other names.
-pub(super) fn check_supported(state: &View) -> Result<(), Refusal> {
-    let older: Vec<&str> = state.members_without(Capability::RENAMES).into_iter().collect();
-    if older.is_empty() {
+/// Refuses a change while a member runs a build without renames. Such a node could assign an alias to another user or
+/// group, and would send apps different names.
+pub(super) fn check_rename_support(state: &View) -> Result<(), Refusal> {
+    let outdated_nodes: Vec<&str> = state.members_without(Capability::RENAMES).into_iter().collect();
+    if outdated_nodes.is_empty() {
         return Ok(());
     }
     let problem = format!(
         "these nodes run a version that does not support renaming: {}. Upgrade them first, or expel those that no \
          longer exist",
-        older.join(", ")
+        outdated_nodes.join(", ")
     );
     Err(Refusal::invalid("nodes", problem))
 }
 
 /// Replaces a group's alias by its key. A name that is stored already stays, so that saving a list
 /// again never changes its meaning.
-pub(super) fn stored_group<'a>(state: &View, typed: &str, mut stored: impl Iterator<Item = &'a String>) -> String {
-    if stored.any(|name| name == typed) { typed } else { state.group_key(typed) }.to_owned()
+pub(super) fn group_name_to_store<'a>(
+    state: &View,
+    raw_name: &str,
+    mut stored: impl Iterator<Item = &'a String>,
+) -> String {
+    if stored.any(|name| name == raw_name) { raw_name } else { state.group_key(raw_name) }.to_owned()
 }
 
 fn rename_details(previous: &str, name: &str) -> AuditDetails {

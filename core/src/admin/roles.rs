@@ -1,4 +1,4 @@
-//! Changes the cluster's role groups.
+//! Selects the groups whose members are the cluster's administrators and its help desk.
 
 use serde_json::json;
 
@@ -34,6 +34,7 @@ impl Decision for SetRoleGroups {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (state, [admin, helper]) = (on.state, self.group_keys(on.state));
+        // Role 0 is the administrator role, and role 1 is the help desk role.
         let differs = |role: usize| {
             let key = [admin, helper][role];
             key != [state.admin_group(), state.helper_group()][role]
@@ -69,7 +70,7 @@ fn check_role_groups(state: &View, admin: &str, helper: &str) -> Result<(), Refu
     if let Some(group) = [admin, helper].into_iter().find(is_missing) {
         return Err(Refusal::not_found("group", group));
     }
-    if admin != state.admin_group() && !state.has_acting_member(admin) {
+    if admin != state.admin_group() && !state.has_effective_member(admin) {
         let problem = "no member of this group could act as an administrator: add an enabled user first";
         return Err(Refusal::invalid("admin_group", problem));
     }

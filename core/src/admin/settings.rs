@@ -84,7 +84,7 @@ impl Decision for SaveSettings {
         }
         let mut changes = Vec::new();
         for update in &self.updates {
-            changes.extend(update.write(on.state, self.same_users)?);
+            changes.extend(update.to_change(on.state, self.same_users)?);
             for (id, logo) in [(SiteLogo::ID, &update.logo), (SiteLogo::DARK_ID, &update.dark_logo)] {
                 if update.section == SectionName::Pages && logo.as_ref() != on.state.get(id) {
                     changes.push(match logo {
@@ -100,7 +100,7 @@ impl Decision for SaveSettings {
 
 impl SectionUpdate {
     /// The change to the section's cell; `None` if it has this value already.
-    fn write(&self, state: &View, same_users: bool) -> Result<Option<Change>, Refusal> {
+    fn to_change(&self, state: &View, same_users: bool) -> Result<Option<Change>, Refusal> {
         let current = state.section(&self.section);
         if current.map(|current| &current.settings) != self.based_on.as_ref() {
             let problem = "the section was changed by another request: review it and try again";
@@ -113,12 +113,12 @@ impl SectionUpdate {
         if is_unchanged {
             return Ok(None);
         }
-        let older = state.members_without(Capability::SETTINGS);
-        if self.section.is_user_source() && !older.is_empty() {
+        let outdated_nodes = state.members_without(Capability::SETTINGS);
+        if self.section.is_user_source() && !outdated_nodes.is_empty() {
             let problem = format!(
                 "these nodes run a version that does not apply cluster-wide settings: {}. Upgrade them first, or \
                  expel those that no longer exist",
-                older.into_iter().collect::<Vec<_>>().join(", ")
+                outdated_nodes.into_iter().collect::<Vec<_>>().join(", ")
             );
             return Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem));
         }
@@ -148,12 +148,12 @@ impl SectionUpdate {
             key.restrictive_value(Some(&self.settings))
                 .is_some_and(|new| Some(new) != key.restrictive_value(self.based_on.as_ref()))
         });
-        let older = Vec::from_iter(state.members_without(Capability::GENERAL_SETTINGS)).join(", ");
-        if !is_new || older.is_empty() {
+        let outdated_nodes = Vec::from_iter(state.members_without(Capability::GENERAL_SETTINGS)).join(", ");
+        if !is_new || outdated_nodes.is_empty() {
             return Ok(());
         }
         let problem = format!(
-            "these nodes run a version that does not enforce this setting: {older}. Upgrade them first, or expel those \
+            "these nodes run a version that does not enforce this setting: {outdated_nodes}. Upgrade them first, or expel those \
              that no longer exist"
         );
         Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem))
@@ -161,10 +161,10 @@ impl SectionUpdate {
 
     /// Refuses Kerberos and HBAC while a member would ignore them, and an HBAC group that grants a role.
     fn check_kerberos(&self, state: &View) -> Result<(), Refusal> {
-        let older = Vec::from_iter(state.members_without(Capability::KERBEROS)).join(", ");
-        if self.settings.uses_kerberos() && !older.is_empty() {
+        let outdated_nodes = Vec::from_iter(state.members_without(Capability::KERBEROS)).join(", ");
+        if self.settings.uses_kerberos() && !outdated_nodes.is_empty() {
             let problem = format!(
-                "these nodes run a version without Kerberos sign-in and HBAC rules: {older}. Upgrade them first, or \
+                "these nodes run a version without Kerberos sign-in and HBAC rules: {outdated_nodes}. Upgrade them first, or \
                  expel those that no longer exist"
             );
             return Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem));
@@ -197,16 +197,16 @@ impl SectionUpdate {
     fn changes_subject_source(&self, state: &View) -> bool {
         let Some(provider) = self.settings.provider(&self.section) else { return false };
         let issuer = self.original_issuer(state).unwrap_or(provider.issuer);
-        let mut known = Vec::from_iter(self.based_on.as_ref().map(SectionSettings::subject_source));
-        if known.is_empty() {
+        let mut sources = Vec::from_iter(self.based_on.as_ref().map(SectionSettings::subject_determining_values));
+        if sources.is_empty() {
             // A new provider inherits the accounts of all current and removed providers with its issuer.
             for name in state.ids(StoredSection::COLLECTION, "").filter_map(|id| SectionName::parse(id)) {
                 let mut stored = state.stored_sections(&name);
                 stored.retain(|other| other.account_issuer(&name).as_ref() == Some(&issuer));
-                known.extend(stored.iter().map(|other| other.settings.subject_source()));
+                sources.extend(stored.iter().map(|other| other.settings.subject_determining_values()));
             }
         }
-        known.iter().any(|source| *source != self.settings.subject_source())
+        sources.iter().any(|source| *source != self.settings.subject_determining_values())
             && !state.users_with_account(&[issuer].into()).is_empty()
     }
 
@@ -267,8 +267,10 @@ impl Decision for RemoveSettings {
             return Ok(((), vec![Change::put(section.to_string(), &StoredSection::default())?]));
         }
         let mut values = current.settings.values.clone();
+        // The tombstone keeps the values that identify the server, so that a later section can be compared with them
+        // before it inherits the accounts.
         values.retain(|key, _| section.identity_keys().contains(&key.as_str()));
-        values.extend(current.settings.subject_source());
+        values.extend(current.settings.subject_determining_values());
         let removal = StoredSection {
             settings: SectionSettings { values, ..SectionSettings::default() },
             is_removed: true,

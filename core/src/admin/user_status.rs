@@ -28,7 +28,7 @@ fn days_before(now: Wall, days: u64) -> Wall {
     now.before(Duration::from_secs(days * 24 * 3600))
 }
 
-fn inactivity_unknown(view: &View, days: u64, now: Wall) -> Refusal {
+fn unknown_inactivity_error(view: &View, days: u64, now: Wall) -> Refusal {
     let problem = if view.members_without(Capability::SIGN_IN_TIMES).is_empty() {
         let recorded_s = now.seconds().saturating_sub(view.sign_ins_recorded_since().unwrap_or(now).seconds());
         let count = days.saturating_sub(recorded_s / (24 * 3600));
@@ -65,7 +65,7 @@ impl UserStatus {
                 let names = UserStatus::ALL.map(|(name, _)| name).join(", ");
                 Err(Refusal::invalid("status", format!("{name:?} is not a supported value; use one of: {names}")))
             }
-            Some(UserStatus::Inactive(days)) if !is_recorded(days) => Err(inactivity_unknown(view, days, now)),
+            Some(UserStatus::Inactive(days)) if !is_recorded(days) => Err(unknown_inactivity_error(view, days, now)),
             status => Ok(status),
         }
     }
@@ -78,6 +78,7 @@ impl UserStatus {
             UserStatus::Invited => PendingInvitation::for_user(view, name, now).is_some(),
             UserStatus::NoSecondFactor => !view.signs_in_with_two_factors(name),
             UserStatus::Inactive(days) => {
+                // The account's creation counts as activity, so that a new user is not listed as inactive.
                 let latest = view.last_recorded_sign_in(name).max(view.written(Sub::COLLECTION, name));
                 latest < Some(days_before(now, days))
                     && !view.has_unexpired_listing(name, now)

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value as Json, json};
 use zeroize::Zeroizing;
 
-use super::{SetMembership, apply_patch, must_repeat_denials};
+use super::{SetMembership, apply_patch, must_rewrite_denial};
 use crate::config::StaticUser;
 use crate::fault::Invalid;
 use crate::login::{exposure, foreign_hash};
@@ -94,13 +94,13 @@ impl Decision for AddUser {
 
 impl AddUser {
     /// Adds the user, whose names were chosen by this claimant.
-    pub(super) fn add_user(&self, on: &Context<'_>, by: NameClaimant<'_>) -> DecisionResult<Sub> {
-        let login_name = on.state.claim_name(Namespace::Users, &self.name, by).map_err(Refusal::from)?;
+    pub(super) fn add_user(&self, on: &Context<'_>, claimant: NameClaimant<'_>) -> DecisionResult<Sub> {
+        let login_name = on.state.claim_name(Namespace::Users, &self.name, claimant).map_err(Refusal::from)?;
         let mut profile = patch_profile(&Profile::default(), &self.profile)?;
         let hash = hash_password(self.password.as_ref(), &login_name, &profile, on)?;
         let display = name::display_form(&self.name);
         profile.name = profile.name.or_else(|| Some(display).filter(|display| *display != login_name));
-        profile.chosen_name = profile.name.clone().filter(|_| by == NameClaimant::Visitor);
+        profile.chosen_name = profile.name.clone().filter(|_| claimant == NameClaimant::Visitor);
         let sub =
             mutate!(SubFromName, Sub::random(*on.crypto.bytes::<16>()), { Sub::for_file_user("", &login_name) });
         let mut changes = new_user_changes(&login_name, profile, sub, hash, on.now.wall)?;
@@ -129,7 +129,8 @@ impl Decision for EditUser {
             profile.sub = Some(user.sub);
         }
         let mut changes: Vec<Change> = Change::edit_profile(on.state, &self.name, &profile)?.into_iter().collect();
-        if withdraws_address(user.profile, &profile) {
+        if invalidates_email(user.profile, &profile) {
+            // Links that were sent to the previous address must stop working.
             changes.extend(Change::revoke(Revocation::Mailbox(&self.name), on.state));
         }
         if let Some(password) =
@@ -181,7 +182,7 @@ impl Decision for UpdateUser {
         let [joined, _] = self.membership_diff(on.state);
         joined
             .into_iter()
-            .for_each(|group| exposure::record_acceptance(on.state, &self.edit.name, group, &mut changes));
+            .for_each(|group| exposure::record_accepted_group(on.state, &self.edit.name, group, &mut changes));
         Ok(((), changes))
     }
 }
@@ -212,7 +213,7 @@ impl Decision for SetDisabled {
         let is_disabled = user.is_disabled && on.state.is_denied(status::USERS, &self.name);
         let mut changes = match (is_disabled, self.disabled) {
             (false, false) => Vec::new(),
-            (true, true) if !must_repeat_denials(on.state, status::USERS, &self.name) => Vec::new(),
+            (true, true) if !must_rewrite_denial(on.state, status::USERS, &self.name) => Vec::new(),
             // The denial is written even if the user is disabled here already: another node may have enabled them a moment ago.
             (_, true) => {
                 let mut changes = Change::revoke(Revocation::User(&self.name), on.state);
@@ -261,7 +262,7 @@ impl Decision for DeleteUser {
         let passwords = on.state.stored_app_passwords(&self.name).map(|(id, _)| AppPassword::cell_id(&self.name, id));
         changes.extend(passwords.map(|id| Change::remove::<AppPassword>(&id)));
         changes.extend(on.state.alias_cells(Namespace::Users, &self.name).into_iter().map(Change::Remove));
-        changes.extend(Change::revoke(Revocation::Names(&self.name), on.state));
+        changes.extend(Change::revoke(Revocation::UserNames(&self.name), on.state));
         changes.extend(Change::remove_if_present::<SentInvitation>(on.state, &self.name));
         let pending = on.state.value(EmailChange::COLLECTION, &self.name);
         changes.extend(pending.map(|_| Change::remove::<EmailChange>(&self.name)));
@@ -285,6 +286,7 @@ impl Decision for DeleteUser {
             changes.push(Change::remove::<FormerSubjects>(&self.name));
         }
         if user.is_disabled || has_former_subjects {
+            // The status is stored under the login name, so a later user with this name would inherit it.
             changes.push(Change::reinstate(status::USERS, &self.name));
         }
         for (subject, owner) in on.state.owners_after_deletion(&self.name) {
@@ -304,13 +306,14 @@ pub fn import_users_file(state: &View, now: Wall) -> Vec<Change> {
 pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a StaticUser>, now: Wall) -> Vec<Change> {
     let mut changes = Vec::new();
     let mut groups = BTreeSet::new();
-    let origin = UsersFileMarker { policy_defaults: state.defaults_for_first_users() };
+    let marker = UsersFileMarker { policy_defaults: state.initial_defaults_version() };
     let is_new = |name: &str| state.get::<UsersFileMarker>(name).is_none();
     for user in users.filter(|user| is_new(&user.name)) {
         let mut put = || -> Result<Vec<Change>, Refusal> {
             check_name("user", &user.name)?;
-            let mut changes = vec![Change::put(user.name.as_str(), &origin)?];
+            let mut changes = vec![Change::put(user.name.as_str(), &marker)?];
             if state.claim_name(Namespace::Users, &user.name, NameClaimant::UsersFile).is_err() {
+                // The marker is still written, so that this entry is not imported later when the name becomes free.
                 return Ok(changes);
             }
             let profile = Profile { protected: user.protected.then_some(true), ..Profile::default() };
@@ -332,7 +335,7 @@ pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a Sta
             }
             Ok(changes)
         };
-        // The users file was checked when it was read. A user beyond the bounds of the state is left out.
+        // The users file was validated when it was read. A user who exceeds the state's size limits is skipped.
         changes.extend(put().unwrap_or_default());
     }
     changes
@@ -357,7 +360,7 @@ pub(super) fn patch_profile(previous: &Profile, fields: &Json) -> Result<Profile
 }
 
 /// Whether an edit replaces the email address, removes it or withdraws its verification.
-fn withdraws_address(previous: &Profile, profile: &Profile) -> bool {
+fn invalidates_email(previous: &Profile, profile: &Profile) -> bool {
     let is_demoted = profile.email_verified != previous.email_verified && profile.email_verified != Some(true);
     previous.email.is_some() && (profile.email != previous.email || is_demoted)
 }
@@ -390,7 +393,7 @@ fn password_if_changed<'a>(
     };
     // If the hash covers only a prefix of the password, a match does not prove that the password is the same.
     let is_truncated =
-        |hash: &str, password: &str| foreign_hash::parse(hash).is_ok_and(|hash| hash.truncates(password));
+        |hash: &str, password: &str| foreign_hash::parse(hash).is_ok_and(|hash| hash.truncates_password(password));
     let is_current = match (password, current) {
         (Some(Password::Hash(hash)), Some(current)) => hash == current,
         (Some(Password::Plain(password)), Some(current)) if !is_truncated(current, password) => {

@@ -29,7 +29,7 @@ impl<'a> AppIdentity<'a> {
             name,
             sub: found.sub,
             display_name: found.profile.name.as_deref().filter(|full| !full.trim().is_empty()).unwrap_or(name),
-            email: found.profile.verified_address().filter(|address| !view.is_address_of_another(address, user)),
+            email: found.profile.verified_address().filter(|address| !view.is_other_users_email(address, user)),
             groups: view.groups_of(user).filter_map(|group| Self::group_name(view, client, group)).collect(),
         })
     }

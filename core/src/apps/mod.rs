@@ -19,10 +19,10 @@ use crate::state::{AppProtocol, Client};
 pub fn protocol_fields(protocol: AppProtocol) -> &'static [&'static str] {
     match protocol {
         AppProtocol::OpenId => profile::OAUTH_FIELDS,
-        AppProtocol::ForwardAuth => forward_auth::FIELDS,
-        AppProtocol::Ldap => ldap::FIELDS,
-        AppProtocol::Saml => saml::FIELDS,
-        AppProtocol::Mcp => mcp::FIELDS,
+        AppProtocol::ForwardAuth => forward_auth::PROFILE_FIELDS,
+        AppProtocol::Ldap => ldap::PROFILE_FIELDS,
+        AppProtocol::Saml => saml::PROFILE_FIELDS,
+        AppProtocol::Mcp => mcp::PROFILE_FIELDS,
     }
 }
 

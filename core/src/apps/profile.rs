@@ -1,4 +1,5 @@
-//! Which profile fields belong to which protocol. An app has one protocol, and no fields of any other.
+//! Defines which fields of an app's settings (its profile) belong to which protocol. An app has one protocol, and no
+//! fields of any other.
 
 use serde_json::{Value as Json, json};
 
@@ -7,7 +8,7 @@ use crate::fault::Invalid;
 use crate::request::Refusal;
 use crate::state::{AppProtocol, Client, ClientAuthMethod, View};
 
-const AUTH_METHOD: &str = "token_endpoint_auth_method";
+const AUTH_METHOD_FIELD: &str = "token_endpoint_auth_method";
 /// The fields of every app.
 const COMMON_FIELDS: [&str; 5] = ["client_name", "client_uri", "contacts", "logo_uri", "recipe"];
 /// The fields that shape the identity that an app receives. An MCP server receives tokens of other clients instead.
@@ -62,7 +63,7 @@ pub(super) const OAUTH_FIELDS: &[&str] = &[
     "tls_client_auth_san_uri",
     "tls_client_auth_subject_dn",
     "tls_client_certificate_bound_access_tokens",
-    AUTH_METHOD,
+    AUTH_METHOD_FIELD,
     "token_endpoint_auth_signing_alg",
     "tos_uri",
     "userinfo_signed_response_alg",
@@ -80,37 +81,41 @@ pub fn is_foreign_field(protocol: AppProtocol, field: &str) -> bool {
     !has_field(protocol, field) && AppProtocol::ALL.into_iter().any(|other| has_field(other, field))
 }
 
-/// Checks the rules that all protocols share. `known` is the stored app, and `None` for a new one.
-pub(crate) fn check_profile(view: &View, client: Client, known: Option<&Client>) -> Result<Client, Refusal> {
+/// Checks the rules that all protocols share. `stored` is the stored app, and `None` for a new one.
+pub(crate) fn check_profile(view: &View, client: Client, stored: Option<&Client>) -> Result<Client, Refusal> {
     let is_on = |selector: Option<bool>| selector.filter(|is_on| *is_on);
     let mut client = Client { protect: is_on(client.protect), ldap: is_on(client.ldap), ..client };
     client.keycloak_scope_roles.take_if(|roles| roles.is_empty());
     client.service_attributes.take_if(|attributes| attributes.is_empty());
     let protocol = client.protocol();
     let profile = json!(client);
-    check_selection(&profile, protocol, known.map(Client::protocol))?;
-    if known.is_none() && !protocol.has_secret() && client.auth_method == ClientAuthMethod::default() {
+    check_protocol_selection(&profile, protocol, stored.map(Client::protocol))?;
+    if stored.is_none() && !protocol.has_secret() && client.auth_method == ClientAuthMethod::default() {
         client.auth_method = ClientAuthMethod::None;
     }
     check_auth_method(&client)?;
     let defaults = json!(Client::default());
     for (field, value) in profile.as_object().into_iter().flatten() {
-        if field != AUTH_METHOD && *value != defaults[field] && is_foreign_field(protocol, field) {
+        if field != AUTH_METHOD_FIELD && *value != defaults[field] && is_foreign_field(protocol, field) {
             return Err(foreign_field_error(field, protocol).into());
         }
     }
-    if known.is_none() {
-        check_supported(view, protocol)?;
+    if stored.is_none() {
+        check_protocol_supported(view, protocol)?;
     }
-    if client.is_from_keycloak() && !known.is_some_and(Client::is_from_keycloak) {
+    if client.is_from_keycloak() && !stored.is_some_and(Client::is_from_keycloak) {
         view.check_keycloak_support("keycloak_realm")?;
     }
-    view.check_mappings_of(&client, known)?;
+    view.check_mappings_of(&client, stored)?;
     Ok(client)
 }
 
 /// Checks that the profile selects at most one protocol, and the same one as before.
-fn check_selection(profile: &Json, protocol: AppProtocol, before: Option<AppProtocol>) -> Result<(), Invalid> {
+fn check_protocol_selection(
+    profile: &Json,
+    protocol: AppProtocol,
+    before: Option<AppProtocol>,
+) -> Result<(), Invalid> {
     let selectors = AppProtocol::ALL.into_iter().filter_map(AppProtocol::selector);
     let second = selectors.filter(|selector| !profile[selector].is_null()).nth(1);
     let changed = before.filter(|before| *before != protocol);
@@ -132,7 +137,7 @@ pub(crate) fn check_auth_method(client: &Client) -> Result<(), Invalid> {
         AppProtocol::Ldap => client.auth_method == SecretBasic,
         AppProtocol::Mcp => matches!(client.auth_method, None | SecretBasic | SecretPost),
     };
-    if is_suitable { Ok(()) } else { Err(foreign_field_error(AUTH_METHOD, client.protocol())) }
+    if is_suitable { Ok(()) } else { Err(foreign_field_error(AUTH_METHOD_FIELD, client.protocol())) }
 }
 
 /// The error for a field that the protocol does not have.
@@ -145,7 +150,7 @@ pub(crate) fn foreign_field_error(field: &str, protocol: AppProtocol) -> Invalid
 }
 
 /// Refuses a protocol while a member runs a build that lacks it.
-fn check_supported(view: &View, protocol: AppProtocol) -> Result<(), Invalid> {
+fn check_protocol_supported(view: &View, protocol: AppProtocol) -> Result<(), Invalid> {
     let older = protocol.capability().map(|capability| view.members_without(capability)).unwrap_or_default();
     if older.is_empty() {
         return Ok(());

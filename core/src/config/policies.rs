@@ -70,7 +70,7 @@ impl Policies {
     /// The maximum number of groups in `two_factor_groups`.
     pub const MAX_GROUPS: usize = 64;
 
-    /// The policies that tighten no others.
+    /// The weakest value of each policy. Combining it with other policies leaves them unchanged.
     pub const LEAST_STRICT: Policies = Policies {
         two_factor: TwoFactorScope::Off,
         two_factor_groups: BTreeSet::new(),

@@ -1,5 +1,6 @@
-//! Cells: the causal context of one key and its live siblings. A cell does not choose between siblings; policies
-//! outside this module do.
+//! A cell is the replicated state of one key: a multi-value register. It stores the key's concurrent values
+//! (siblings) and the operations that it has seen (its causal context). Policies outside this module choose between
+//! siblings.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -136,17 +137,17 @@ impl<V: Clone> Cell<V> {
         seen_here: impl Fn(Dot) -> bool,
         seen_there: impl Fn(Dot) -> bool,
     ) -> Cell<V> {
-        let mut mine = ours.map_or(&[][..], |cell| &cell.ops).iter().peekable();
+        let mut our_ops = ours.map_or(&[][..], |cell| &cell.ops).iter().peekable();
         let mut other = theirs.ops.iter().peekable();
         let mut ops = Vec::with_capacity(theirs.ops.len());
         loop {
-            let order = match (mine.peek(), other.peek()) {
+            let order = match (our_ops.peek(), other.peek()) {
                 (None, None) => break,
                 (Some(_), None) => Ordering::Less,
                 (None, Some(_)) => Ordering::Greater,
                 (Some(a), Some(b)) => a.dot.replica.cmp(&b.dot.replica),
             };
-            let a = mine.next_if(|_| order != Ordering::Greater);
+            let a = our_ops.next_if(|_| order != Ordering::Greater);
             let b = other.next_if(|_| order != Ordering::Less);
             ops.push(match (a, b) {
                 // Both sides have the same op. Its value survives only if neither side has superseded it.
@@ -157,6 +158,7 @@ impl<V: Clone> Cell<V> {
                         a.to_superseded()
                     }
                 }
+                // Only this side has the op. If the other side has seen it, the value was replaced or removed there.
                 (Some(a), b) if b.is_none_or(|b| b.dot.seq < a.dot.seq) => {
                     let is_seen = seen_there(a.dot);
                     a.superseded_if(mutate!(OrderOfArrival, is_seen, { is_seen || theirs.is_live() }))
@@ -182,11 +184,11 @@ impl<V: Clone> Cell<V> {
         ops.iter_mut().filter_map(|op| op.value.as_mut())
     }
 
-    /// This cell without the siblings that `gone` selects, or `None` if it selects none.
-    pub(super) fn without_siblings(&self, gone: impl Fn(Dot) -> bool) -> Option<Cell<V>> {
-        self.siblings()
-            .any(|sibling| gone(sibling.dot))
-            .then(|| Cell { ops: Vec::from_iter(self.ops.iter().map(|op| op.superseded_if(gone(op.dot)))).into() })
+    /// This cell without the siblings that the predicate selects, or `None` if it selects none.
+    pub(super) fn without_siblings(&self, is_superseded: impl Fn(Dot) -> bool) -> Option<Cell<V>> {
+        self.siblings().any(|sibling| is_superseded(sibling.dot)).then(|| Cell {
+            ops: Vec::from_iter(self.ops.iter().map(|op| op.superseded_if(is_superseded(op.dot)))).into(),
+        })
     }
 }
 
@@ -245,7 +247,7 @@ impl<V: Clone> Op<V> {
         Op { dot: self.dot, hlc: self.hlc, value: None }
     }
 
-    fn superseded_if(&self, gone: bool) -> Op<V> {
-        if gone { self.to_superseded() } else { self.clone() }
+    fn superseded_if(&self, is_superseded: bool) -> Op<V> {
+        if is_superseded { self.to_superseded() } else { self.clone() }
     }
 }

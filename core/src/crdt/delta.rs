@@ -1,5 +1,5 @@
-//! Deltas: the cells that a peer lacks, computed from one immutable view, sent in parts and merged atomically. This
-//! module is independent of the transport.
+//! Computes deltas: the changes that a peer lacks. A delta is computed ("cut") from one immutable snapshot of the
+//! store, sent in parts and merged atomically. This module is independent of the transport.
 
 use std::ops::Bound;
 
@@ -19,14 +19,14 @@ const SMALL_CUT_CELLS: usize = 512;
 #[derive(Clone)]
 pub struct DeltaCut<K: Ord + Clone, V: Clone> {
     view: DottedStore<K, V>,
-    selection: CutKeys<K>,
+    selection: KeySelection<K>,
     base: VersionVector,
     /// The last key of each part produced so far; `None` for the part that ends the cut.
     part_ends: Vec<Option<K>>,
 }
 
 #[derive(Clone)]
-enum CutKeys<K> {
+enum KeySelection<K> {
     /// These cells, sorted by key: the peer's vector does not cover their contexts.
     Listed(Vec<K>),
     /// The same cells as `Listed`, when they are most of the store. Skipping the others is then cheaper than a list.
@@ -76,19 +76,19 @@ pub struct Changes<K> {
 impl<K: Ord + Clone, V: Clone> DeltaCut<K, V> {
     pub(super) fn new(view: DottedStore<K, V>, peer: &VersionVector) -> DeltaCut<K, V> {
         let is_incremental = enforce(Mutant::NoFullSync, peer.covers(view.floor()));
-        let selection = if is_incremental { Self::select_uncovered(&view, peer) } else { CutKeys::Everything };
+        let selection = if is_incremental { Self::select_uncovered(&view, peer) } else { KeySelection::Everything };
         DeltaCut { view, selection, base: peer.clone(), part_ends: Vec::new() }
     }
 
-    fn select_uncovered(view: &DottedStore<K, V>, peer: &VersionVector) -> CutKeys<K> {
+    fn select_uncovered(view: &DottedStore<K, V>, peer: &VersionVector) -> KeySelection<K> {
         let max_listed = SMALL_CUT_CELLS.max(view.len() / 2);
         if view.vector().count_ops_beyond(peer) > max_listed as u64 {
             let count = view.iter().filter(|(_, cell)| !cell.is_covered_by(peer)).count();
             if count > max_listed {
-                return CutKeys::Uncovered { count };
+                return KeySelection::Uncovered { count };
             }
         }
-        CutKeys::Listed(view.uncovered_keys(peer))
+        KeySelection::Listed(view.uncovered_keys(peer))
     }
 
     /// The peer's vector that this delta was cut for. The cut leaves out every op that this vector covers. A receiver
@@ -109,7 +109,7 @@ impl<K: Ord + Clone, V: Clone> DeltaCut<K, V> {
 
     /// Returns true for a full sync: the peer lacks removals whose cells were dropped, and therefore gets every cell.
     pub fn is_full(&self) -> bool {
-        matches!(self.selection, CutKeys::Everything)
+        matches!(self.selection, KeySelection::Everything)
     }
 
     /// Returns true if the peer already has everything in the view.
@@ -120,9 +120,9 @@ impl<K: Ord + Clone, V: Clone> DeltaCut<K, V> {
     /// The number of cells in all parts together.
     pub fn cell_count(&self) -> usize {
         match &self.selection {
-            CutKeys::Listed(keys) => keys.len(),
-            CutKeys::Uncovered { count } => *count,
-            CutKeys::Everything => self.view.len(),
+            KeySelection::Listed(keys) => keys.len(),
+            KeySelection::Uncovered { count } => *count,
+            KeySelection::Everything => self.view.len(),
         }
     }
 
@@ -143,6 +143,7 @@ impl<K: Ord + Clone, V: Clone> DeltaCut<K, V> {
         let mut last = true;
         for (key, cell) in self.cells_after(self.part_ends.last().and_then(Option::as_ref)) {
             bytes += size(key, cell);
+            // A part always takes its first cell, so that an oversized cell cannot stall the sync.
             if !cells.is_empty() && (cells.len() >= max_cells || bytes > max_bytes) {
                 last = false;
                 break;
@@ -188,11 +189,11 @@ impl<K: Ord + Clone, V: Clone> DeltaCut<K, V> {
 
     fn cells_after<'a>(&'a self, start: Option<&'a K>) -> Box<dyn Iterator<Item = (&'a K, &'a Cell<V>)> + 'a> {
         match &self.selection {
-            CutKeys::Listed(keys) => {
+            KeySelection::Listed(keys) => {
                 let from = start.map_or(0, |start| keys.partition_point(|key| key <= start));
                 Box::new(keys[from..].iter().filter_map(|key| Some((key, self.view.get(key)?))))
             }
-            CutKeys::Uncovered { .. } | CutKeys::Everything => {
+            KeySelection::Uncovered { .. } | KeySelection::Everything => {
                 let from = start.map_or(Bound::Unbounded, Bound::Excluded);
                 let cells = self.view.range::<K>((from, Bound::Unbounded));
                 Box::new(cells.filter(move |(_, cell)| self.is_full() || !cell.is_covered_by(&self.base)))
@@ -205,7 +206,7 @@ impl<K: Ord, V> Delta<K, V> {
     /// Checks that an honest peer could have cut this delta. The claims about other nodes' ops are not checked here:
     /// the replica verifies them against the signed marks of their authors.
     pub fn validate(&self) -> Result<(), DeltaFault> {
-        check_bounds(&self.vector, &self.floor)?;
+        check_vector_bounds(&self.vector, &self.floor)?;
         if self.cells.iter().any(|(_, cell)| !cell.is_covered_by(&self.vector)) {
             return Err(DeltaFault::ContextBeyondVector);
         }
@@ -223,7 +224,7 @@ impl<K: Ord, V> Delta<K, V> {
 }
 
 /// Checks that the sequence numbers of a version vector are in range, and that the vector covers the GC floor.
-pub(super) fn check_bounds(vector: &VersionVector, floor: &VersionVector) -> Result<(), DeltaFault> {
+pub(super) fn check_vector_bounds(vector: &VersionVector, floor: &VersionVector) -> Result<(), DeltaFault> {
     if vector.iter().any(|(_, seq)| seq > MAX_SEQ) {
         return Err(DeltaFault::SequenceOutOfRange);
     }

@@ -94,7 +94,7 @@ impl HashSum {
 }
 
 /// The length of the data hashed before a sibling's value: the hash of the key, the node id and three numbers.
-const HEAD_BYTES: usize = 32 + 16 + 3 * 8;
+const SIBLING_HEADER_BYTES: usize = 32 + 16 + 3 * 8;
 
 impl KeyHash {
     pub(super) fn new(key: &impl Fingerprint) -> KeyHash {
@@ -109,7 +109,7 @@ impl KeyHash {
     /// siblings feed the same bytes.
     pub(super) fn hash_sibling<V: Fingerprint>(&self, sibling: Sibling<&V>) -> HashSum {
         let Sibling { dot, hlc, value } = sibling;
-        let mut head = [0; HEAD_BYTES];
+        let mut head = [0; SIBLING_HEADER_BYTES];
         head[..32].copy_from_slice(&self.0);
         head[32..48].copy_from_slice(&dot.replica.node.0);
         for (index, number) in [dot.replica.incarnation.0, dot.seq, hlc.0].into_iter().enumerate() {

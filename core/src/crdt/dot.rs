@@ -1,4 +1,5 @@
-//! Identifiers of nodes, replicas and ops. An identifier carries no authority; other modules check who may use it.
+//! Identifiers of nodes, replicas and write operations (ops). The ID of an op is called a dot, as in the CRDT
+//! literature. An identifier carries no authority; other modules check who may use it.
 
 use std::cmp::Ordering;
 use std::fmt;

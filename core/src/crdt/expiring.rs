@@ -53,7 +53,7 @@ pub struct ArrivalCursor(pub u64);
 #[derive(Clone, Debug)]
 pub struct ExpiringMap<T: Entry> {
     entries: OrdMap<T, (Wall, T::Value)>,
-    epochs: OrdMap<Span, Bucket<T>>,
+    epochs: OrdMap<Span, ExpiryBucket<T>>,
     arrivals: OrdMap<u64, T>,
     next_arrival: u64,
     purge_mark: Wall,
@@ -61,14 +61,14 @@ pub struct ExpiringMap<T: Entry> {
 
 /// The entries of one span, and the sum of their hashes.
 #[derive(Clone, Debug)]
-struct Bucket<T: Ord> {
+struct ExpiryBucket<T: Ord> {
     items: OrdSet<(Wall, T)>,
     sum: HashSum,
 }
 
-impl<T: Ord> Default for Bucket<T> {
+impl<T: Ord> Default for ExpiryBucket<T> {
     fn default() -> Self {
-        Bucket { items: OrdSet::new(), sum: HashSum::default() }
+        ExpiryBucket { items: OrdSet::new(), sum: HashSum::default() }
     }
 }
 
@@ -110,12 +110,14 @@ impl<T: Entry> ExpiringMap<T> {
     /// An entry that expires at or before the purge mark is ignored.
     pub fn insert(&mut self, expiry: Wall, key: T, value: T::Value) -> bool {
         if self.is_permanently_expired(expiry) {
+            // Otherwise a peer whose clock is behind would restore entries that this replica has purged.
             return false;
         }
         let (expiry, value) = match self.entries.get(&key) {
             Some((known_expiry, known)) => {
                 let joined = (expiry.max(*known_expiry), key.join(known, &value));
                 if joined == (*known_expiry, known.clone()) {
+                    // Logging an unchanged entry as an arrival would make peers send it back and forth.
                     return false;
                 }
                 self.remove_existing(&key);
@@ -239,11 +241,11 @@ impl<T: Entry> ExpiringMap<T> {
     /// The entries that were added or changed since the cursor, at most [`MAX_ARRIVALS_AT_ONCE`], and the new cursor. A reader that
     /// fell behind by more than [`MAX_ARRIVALS`] misses some of them here, and finds them by comparing epochs.
     pub fn arrivals_since(&self, cursor: ArrivalCursor) -> (Vec<(Wall, T, T::Value)>, ArrivalCursor) {
-        self.arrivals_within(cursor, MAX_ARRIVAL_BYTES)
+        self.arrivals_up_to_bytes(cursor, MAX_ARRIVAL_BYTES)
     }
 
     /// Like [`arrivals_since`](Self::arrivals_since), with another limit on bytes.
-    pub(crate) fn arrivals_within(
+    pub(crate) fn arrivals_up_to_bytes(
         &self,
         cursor: ArrivalCursor,
         max_bytes: usize,
@@ -256,6 +258,7 @@ impl<T: Entry> ExpiringMap<T> {
                 break;
             }
             next = ArrivalCursor(at + 1);
+            // The log still lists entries that were removed or purged.
             if let Some((expiry, value)) = self.entries.get(key) {
                 bytes += key.size(value);
                 items.push((*expiry, key.clone(), value.clone()));
@@ -283,6 +286,7 @@ impl<T: Entry> ExpiringMap<T> {
         their_mark: Wall,
         known: impl Fn(u8) -> bool,
     ) -> Vec<Span> {
+        // Replicas purge at different times, so a partly purged span can differ without any entry being missing.
         let mark = self.purge_mark.max(their_mark);
         let ours: BTreeMap<Span, Digest> = self.epoch_digests(&known).into_iter().collect();
         let theirs: BTreeMap<Span, Digest> = theirs.iter().copied().collect();
@@ -298,7 +302,10 @@ impl<T: Entry> ExpiringMap<T> {
         self.epochs.get(&span).into_iter().flat_map(|bucket| self.bucket_items(bucket))
     }
 
-    fn bucket_items<'a>(&'a self, bucket: &'a Bucket<T>) -> impl Iterator<Item = (Wall, &'a T, &'a T::Value)> + 'a {
+    fn bucket_items<'a>(
+        &'a self,
+        bucket: &'a ExpiryBucket<T>,
+    ) -> impl Iterator<Item = (Wall, &'a T, &'a T::Value)> + 'a {
         bucket.items.iter().filter_map(|(expiry, key)| Some((*expiry, key, self.get(key)?)))
     }
 }

@@ -1,4 +1,5 @@
-//! The index from dots to keys. It finds the cells that a vector does not cover without looking at any other cell.
+//! An index from operation IDs (dots) to the keys that they changed. Given a peer's version vector, it finds the keys
+//! to send without scanning the store.
 //!
 //! It keeps only each replica's most recent ops. A peer that lacks an older op lacks so many that
 //! scanning the store costs little compared with sending them.
@@ -80,15 +81,15 @@ impl<K: Ord + Clone> DotIndex<K> {
         }
     }
 
-    /// The keys whose context `peer` does not cover, sorted. `held` is the vector of the store. Only replicas for
+    /// The keys whose context `peer` does not cover, sorted. `local` is the vector of the store. Only replicas for
     /// which it is ahead of `peer` can have such keys, so the others are skipped. `None` if `peer` lacks an
     /// evicted op.
-    pub(super) fn uncovered_keys(&self, held: &VersionVector, peer: &VersionVector) -> Option<Vec<K>> {
+    pub(super) fn uncovered_keys(&self, local: &VersionVector, peer: &VersionVector) -> Option<Vec<K>> {
         if !peer.covers(&self.evicted) {
             return None;
         }
         let mut keys = BTreeSet::new();
-        for (replica, seq) in held.changes_since(peer) {
+        for (replica, seq) in local.changes_since(peer) {
             // An entry that closes an incarnation stands for all earlier ones, too.
             let first = if seq == MAX_SEQ { Incarnation(0) } else { replica.incarnation };
             for (replica, postings) in self.postings.range(ReplicaId { incarnation: first, ..replica }..=replica) {

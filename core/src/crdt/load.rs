@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::cell::Cell;
-use super::delta::check_bounds;
+use super::delta::check_vector_bounds;
 use super::digest::{BucketSums, Digest, Fingerprint, KeyHash};
 use super::dot::{MAX_SEQ, ReplicaId};
 use super::fault::DeltaFault;
@@ -75,7 +75,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> StoreLoader<K, V> {
                 floor.raise(closed, MAX_SEQ);
             }
         }
-        check_bounds(&vector, &floor)?;
+        check_vector_bounds(&vector, &floor)?;
         if self.has_duplicate_key {
             return Err(DeltaFault::RepeatedKey);
         }

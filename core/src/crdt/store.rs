@@ -25,12 +25,12 @@ use crate::mutants::{Mutant, enforce, mutate, trigger};
 #[derive(Clone)]
 pub struct DottedStore<K: Ord + Clone, V: Clone> {
     vector: VersionVector,
-    floor: VersionVector,
+    gc_floor: VersionVector,
     cells: CompactMap<K, Cell<V>>,
     index: DotIndex<K>,
     /// The cells without siblings, sorted by the timestamp of their latest op, so that garbage collection scans only
     /// these.
-    empty: OrdSet<(Hlc, K)>,
+    tombstones: OrdSet<(Hlc, K)>,
     digest: BucketSums,
 }
 
@@ -39,10 +39,10 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
     pub fn new() -> DottedStore<K, V> {
         DottedStore {
             vector: VersionVector::new(),
-            floor: VersionVector::new(),
+            gc_floor: VersionVector::new(),
             cells: CompactMap::new(),
             index: DotIndex::default(),
-            empty: OrdSet::new(),
+            tombstones: OrdSet::new(),
             digest: BucketSums::default(),
         }
     }
@@ -55,7 +55,7 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
     /// The GC floor: the join of the contexts of all dropped cells. A peer whose vector does not cover it needs a
     /// full sync.
     pub fn floor(&self) -> &VersionVector {
-        &self.floor
+        &self.gc_floor
     }
 
     /// The cell of a key. It may be empty.
@@ -103,7 +103,7 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
 
     /// The number of keys that have a sibling.
     pub fn live_len(&self) -> usize {
-        self.cells.len() - self.empty.len()
+        self.cells.len() - self.tombstones.len()
     }
 
     /// The digest of all live siblings.
@@ -154,26 +154,26 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
     }
 
     fn drop_where(&mut self, until: Bound<Hlc>, limit: usize, stable: impl Fn(&Cell<V>) -> bool) -> Vec<K> {
-        let due = |touched: &Hlc| (Bound::Unbounded, until).contains(touched);
+        let is_old = |modified: &Hlc| (Bound::Unbounded, until).contains(modified);
         let mut dropped = Vec::new();
-        for (touched, key) in self.empty.iter().take_while(|(touched, _)| due(touched)) {
+        for (modified, key) in self.tombstones.iter().take_while(|(modified, _)| is_old(modified)) {
             if dropped.len() == limit {
                 break;
             }
             let cell = self.cells.get(key).expect("an empty cell is a cell");
             if cell.is_covered_by(&self.vector) && stable(cell) {
-                dropped.push((*touched, key.clone(), cell.clone()));
+                dropped.push((*modified, key.clone(), cell.clone()));
             }
         }
-        for (touched, key, cell) in &dropped {
+        for (modified, key, cell) in &dropped {
             self.cells.remove(key);
-            self.empty.remove(&(*touched, key.clone()));
+            self.tombstones.remove(&(*modified, key.clone()));
             for dot in cell.context() {
                 self.index.remove(dot, key);
                 mutate!(FloorLost, { continue });
                 mutate!(TombstonesDroppedEarly, { continue });
                 mutate!(ShallowContext, { continue });
-                self.floor.raise(dot.replica, dot.seq);
+                self.gc_floor.raise(dot.replica, dot.seq);
             }
         }
         dropped.into_iter().map(|(_, key, _)| key).collect()
@@ -205,15 +205,15 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
 
     /// Writes a value as `replica`. The value replaces every sibling that this store has for the key.
     pub fn write(&mut self, replica: ReplicaId, key: K, value: V, hlc: Hlc) -> Dot {
-        self.apply(replica, key, Some(value), hlc)
+        self.apply_local_op(replica, key, Some(value), hlc)
     }
 
     /// Removes all siblings of a key as `replica`. If there are none, it does nothing and uses no dot.
     pub fn remove(&mut self, replica: ReplicaId, key: &K, hlc: Hlc) -> Option<Dot> {
-        self.get(key)?.is_live().then(|| self.apply(replica, key.clone(), None, hlc))
+        self.get(key)?.is_live().then(|| self.apply_local_op(replica, key.clone(), None, hlc))
     }
 
-    fn apply(&mut self, replica: ReplicaId, key: K, value: Option<V>, hlc: Hlc) -> Dot {
+    fn apply_local_op(&mut self, replica: ReplicaId, key: K, value: Option<V>, hlc: Hlc) -> Dot {
         let mut last = self.vector.get(replica);
         mutate!(CounterFromCells, {
             last = self.cells.iter().filter_map(|(_, cell)| Some(cell.op_of(replica)?.dot.seq)).max().unwrap_or(0);
@@ -231,8 +231,8 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
 
     /// Merges a whole delta, or refuses all of it. Afterwards this store's vector covers the delta's vector.
     ///
-    /// The store must still hold everything that the delta was cut for ([`Cut::base`](super::Cut::base)), because the
-    /// delta leaves that out.
+    /// The store must still contain every op in [`DeltaCut::base`](super::DeltaCut::base), because the delta omits
+    /// those ops.
     pub fn merge(&mut self, delta: Delta<K, V>) -> Result<Changes<K>, DeltaFault> {
         delta.validate()?;
         let mut changes = Changes::default();
@@ -258,13 +258,13 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     fn apply_implied_removals(&mut self, delta: &Delta<K, V>, changes: &mut Changes<K>) {
         let carried: BTreeSet<&K> = delta.cells.iter().map(|(key, _)| key).collect();
         let seen = |dot| enforce(Mutant::FullSyncDeletesByAbsence, delta.vector.knows(dot));
-        let gone: Vec<_> = self
+        let removals: Vec<_> = self
             .cells
             .iter()
             .filter(|(key, _)| !carried.contains(key))
             .filter_map(|(key, cell)| Some((key.clone(), cell.clone(), cell.without_siblings(seen)?)))
             .collect();
-        for (key, before, after) in gone {
+        for (key, before, after) in removals {
             changes.record_change(&key, true, after.is_live());
             self.replace_cell(key, Some(before), after);
         }
@@ -272,14 +272,14 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
 
     fn merge_cell(&mut self, key: K, theirs: &Cell<V>, peer_vector: &VersionVector, changes: &mut Changes<K>) {
         let before = self.cells.get(&key).cloned();
-        let nothing = VersionVector::new();
-        let here = mutate!(SeenMayComeBack, &self.vector, { &nothing });
-        let peer_vector = mutate!(SenderVectorIgnored, peer_vector, { &nothing });
-        let merged = Cell::merge(before.as_ref(), theirs, |dot| here.knows(dot), |dot| peer_vector.knows(dot));
+        let empty_vector = VersionVector::new();
+        let own_vector = mutate!(SeenMayComeBack, &self.vector, { &empty_vector });
+        let peer_vector = mutate!(SenderVectorIgnored, peer_vector, { &empty_vector });
+        let merged = Cell::merge(before.as_ref(), theirs, |dot| own_vector.knows(dot), |dot| peer_vector.knows(dot));
         match &before {
             Some(before) if before.same_dots(&merged) => return,
             // The empty cell was already dropped here, and the peer's copy adds nothing new.
-            None if !merged.is_live() && merged.is_covered_by(here) => return,
+            None if !merged.is_live() && merged.is_covered_by(own_vector) => return,
             Some(_) | None => {}
         }
         changes.record_change(&key, before.as_ref().is_some_and(Cell::is_live), merged.is_live());
@@ -288,10 +288,10 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
 
     fn advance_vector(&mut self, vector: &VersionVector, floor: Option<&VersionVector>) -> bool {
         mutate!(VectorHeldBack, { return false });
-        let advanced = !self.vector.covers(vector) || floor.is_some_and(|floor| !self.floor.covers(floor));
+        let advanced = !self.vector.covers(vector) || floor.is_some_and(|floor| !self.gc_floor.covers(floor));
         self.vector.join(vector);
         if let Some(floor) = floor {
-            self.floor.join(floor);
+            self.gc_floor.join(floor);
         }
         advanced
     }
@@ -306,7 +306,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
                 .filter(|old| trigger(Mutant::DigestKeepsTheDead, after.sibling(old.dot).is_none()))
                 .for_each(|old| self.digest.subtract(&hash, hash.hash_sibling(old)));
             if !before.is_live() {
-                self.empty.remove(&(before.last_modified(), key.clone()));
+                self.tombstones.remove(&(before.last_modified(), key.clone()));
             }
             for dot in before.context() {
                 if after.op_of(dot.replica).is_none_or(|op| op.dot != dot) {
@@ -314,10 +314,10 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
                 }
             }
         }
-        let had = |dot: Dot| before.as_ref().is_some_and(|before| before.sibling(dot).is_some());
-        self.add_to_digest(&hash, &after, |dot| !had(dot));
+        let had_sibling = |dot: Dot| before.as_ref().is_some_and(|before| before.sibling(dot).is_some());
+        self.add_to_digest(&hash, &after, |dot| !had_sibling(dot));
         if !after.is_live() {
-            self.empty.insert((after.last_modified(), key.clone()));
+            self.tombstones.insert((after.last_modified(), key.clone()));
         }
         for dot in after.context() {
             if before.as_ref().and_then(|before| before.op_of(dot.replica)).is_none_or(|op| op.dot != dot) {
@@ -342,7 +342,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     /// # Panics
     /// If an invariant is broken.
     pub fn assert_invariants(&self) {
-        assert!(self.vector.covers(&self.floor), "the floor runs ahead of the vector");
+        assert!(self.vector.covers(&self.gc_floor), "the floor runs ahead of the vector");
         let mut postings: Vec<(Dot, &K)> = Vec::new();
         let mut empty: Vec<(Hlc, &K)> = Vec::new();
         for (key, cell) in self.iter() {
@@ -355,7 +355,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         postings.sort_unstable();
         empty.sort_unstable();
         assert!(self.index.iter().eq(postings), "the index differs from the contexts");
-        assert!(self.empty.iter().map(|(touched, key)| (*touched, key)).eq(empty), "the empty keys differ");
+        assert!(self.tombstones.iter().map(|(modified, key)| (*modified, key)).eq(empty), "the empty keys differ");
         assert!(self.buckets() == self.recompute_digests(), "the digest differs from the siblings");
     }
 }
@@ -365,7 +365,7 @@ impl<K: Ord + Clone, V: Clone> fmt::Debug for DottedStore<K, V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("DottedStore")
             .field("vector", &self.vector)
-            .field("floor", &self.floor)
+            .field("floor", &self.gc_floor)
             .field("cells", &self.len())
             .field("live", &self.live_len())
             .finish_non_exhaustive()

@@ -28,6 +28,8 @@ impl VersionVector {
     pub fn get(&self, replica: ReplicaId) -> u64 {
         match self.position(replica) {
             Ok(at) => self.entries[at].1,
+            // A closed incarnation may have no entry of its own. The entry that closes it then sorts directly after
+            // it.
             Err(next) => self.entries.get(next).map_or(0, |entry| implied_seq(entry, replica)),
         }
     }
@@ -52,6 +54,7 @@ impl VersionVector {
             return;
         }
         if other.covers(self) {
+            // Sharing the allocation lets later comparisons of the two vectors finish with a pointer check.
             *self = other.clone();
             return;
         }

@@ -1,4 +1,5 @@
-//! Sends this node's new audit entries with every message until the peer has acknowledged them.
+//! Replicates the audit log: attaches this node's new entries to every gossip message until the peer has acknowledged
+//! them.
 
 use super::compose::LocalState;
 use super::peer::Peer;
@@ -6,14 +7,14 @@ use crate::state::{Capability, TimedAuditEntry, View};
 use crate::wire::message::{MAX_AUDIT_ENTRIES, Message};
 
 /// Leaves most of a frame for cells and revocations.
-const MAX_BYTES: usize = 64 << 10;
+const MAX_AUDIT_BYTES: usize = 64 << 10;
 
 /// A peer's position in this node's entries. It outlasts the peer's incarnation, because repair refills a lost database.
 #[derive(Default)]
 pub(super) struct AuditProgress {
     acknowledged: u64,
     /// The last entry in a reply that is presumed to have arrived.
-    pub presumed: u64,
+    pub presumed_delivered: u64,
     /// Whether either side lacks the capability.
     is_unsupported: bool,
 }
@@ -26,11 +27,11 @@ impl Peer {
 
     pub(super) fn lacks_audit_entries(&self, view: &View) -> bool {
         !self.has_audit_entries(view.recent_audit.last_number())
-            && self.audit.presumed < view.recent_audit.last_number()
+            && self.audit.presumed_delivered < view.recent_audit.last_number()
     }
 
     pub(super) fn compose_audit_entries(&mut self, local: &LocalState<'_>) -> Vec<(u64, TimedAuditEntry)> {
-        let (view, max_bytes) = (local.view, (self.known.window.bytes() / 2).min(MAX_BYTES));
+        let (view, max_bytes) = (local.view, (self.known.window.bytes() / 2).min(MAX_AUDIT_BYTES));
         self.audit.is_unsupported = !view.supports(Capability::AUDIT_LOG)
             || view.nodes.get(&self.node).is_some_and(|record| !record.capabilities.contains(&Capability::AUDIT_LOG));
         let (mut entries, mut bytes) = (Vec::new(), 0);
@@ -39,8 +40,9 @@ impl Peer {
         }
         for (number, entry) in view.recent_audit.entries_after(self.audit.acknowledged).take(MAX_AUDIT_ENTRIES) {
             bytes += entry.1.len();
+            // The first entry is sent whatever its size, so that a large one cannot stall replication.
             if bytes > max_bytes && !entries.is_empty() {
-                self.known.window.record_full(view.config.gossip.round_timeout, local.now);
+                self.known.window.record_full_message(view.config.gossip.round_timeout, local.now);
                 break;
             }
             entries.push((*number, entry.clone()));
@@ -50,11 +52,12 @@ impl Peer {
 
     /// Records the message's acknowledgment, and returns its entries that are not stored yet.
     pub(super) fn receive_audit_entries(&mut self, message: &Message) -> Vec<TimedAuditEntry> {
-        self.audit.presumed = 0;
+        self.audit.presumed_delivered = 0;
         if message.audit_stored > self.audit.acknowledged {
             self.audit.acknowledged = message.audit_stored;
             self.record_progress();
         }
+        // The peer resends entries until it receives an acknowledgment, so some may be duplicates.
         let new = message.audit_entries.iter().filter(|(number, _)| *number > self.known.audit_stored);
         new.map(|(_, entry)| entry.clone()).collect()
     }

@@ -1,4 +1,5 @@
-//! Decides when and how a node compares the replicated audit entries on its disk with a peer's, and when they expire.
+//! Anti-entropy for the audit log. Schedules comparisons of this node's stored entries with a peer's, to find those
+//! that the peer lacks, and determines when entries expire.
 
 use std::time::Duration;
 
@@ -12,11 +13,12 @@ use crate::time::{Tick, Wall};
 use crate::wire::audit_copy::AuditKey;
 
 /// The maximum number of keys in a range.
-pub const RANGE_KEYS: usize = 256;
+pub const MAX_KEYS_PER_RANGE: usize = 256;
 /// The maximum number of ranges in a query.
 pub const MAX_RANGES: usize = 64;
-/// Repairs what a peer deleted under a wrong clock or a shorter retention.
-const FULL_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+/// The interval between full comparisons, which restore entries that a peer deleted under a wrong clock or a shorter
+/// retention.
+const FULL_COMPARISON_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
 /// Consecutive entries of one node's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,7 +59,7 @@ pub fn deletable_before(view: &View, clock: Wall) -> Wall {
 }
 
 /// Whether both this node and the peer replicate audit entries.
-pub fn is_supported(view: &View, peer: NodeId) -> bool {
+pub fn replicates_audit_with(view: &View, peer: NodeId) -> bool {
     view.shares_capability(peer, Capability::AUDIT_LOG)
 }
 
@@ -69,29 +71,35 @@ pub struct AuditRepair {
     /// The last local row that `position` accounts for. `None` at the start of a full comparison.
     pub last_row: Option<i64>,
     incarnations: Option<(Incarnation, Incarnation)>,
-    due: Tick,
-    full_due: Tick,
+    next_attempt_at: Tick,
+    next_full_comparison_at: Tick,
     failures: u32,
 }
 
 impl AuditRepair {
     /// Whether to look for added rows, and to compare from `position`.
-    pub fn is_due(&mut self, view: &View, peer: NodeId, now: Tick) -> bool {
-        if !view.may(Activity::Validate) || !is_supported(view, peer) {
+    pub fn poll_comparison_due(&mut self, view: &View, peer: NodeId, now: Tick) -> bool {
+        if !view.may(Activity::Validate) || !replicates_audit_with(view, peer) {
             return false;
         }
         // A new incarnation may run on another database.
         let incarnations = view.nodes.get(&peer).map(|record| (view.identity.incarnation, record.incarnation));
-        if trigger(Mutant::LostAuditLogNotRepaired, incarnations != self.incarnations) || now >= self.full_due {
+        if trigger(Mutant::LostAuditLogNotRepaired, incarnations != self.incarnations)
+            || now >= self.next_full_comparison_at
+        {
             let position = Some(AuditKey(expired_before(view).0 as i64, [0; 16]));
-            *self =
-                AuditRepair { position, incarnations, full_due: now.after(FULL_INTERVAL), ..AuditRepair::default() };
+            *self = AuditRepair {
+                position,
+                incarnations,
+                next_full_comparison_at: now.after(FULL_COMPARISON_INTERVAL),
+                ..AuditRepair::default()
+            };
         }
-        now >= self.due
+        now >= self.next_attempt_at
     }
 
     /// Records the last row, and the earliest time among the replicated entries that were added since `last_row`.
-    pub fn record_added(&mut self, (last_row, earliest_ms): (i64, Option<i64>)) {
+    pub fn record_added_rows(&mut self, (last_row, earliest_ms): (i64, Option<i64>)) {
         self.position = earliest_ms.map(|at_ms| AuditKey(at_ms, [0; 16])).into_iter().chain(self.position).min();
         self.last_row = Some(last_row);
     }
@@ -101,6 +109,6 @@ impl AuditRepair {
         let heartbeat = view.config.gossip.heartbeat;
         self.failures = if self.position.is_some() { (self.failures + 1).min(16) } else { 0 };
         let backoff = Duration::from_millis(250 << self.failures).min(heartbeat);
-        self.due = now.after(if self.failures > 0 { backoff } else { heartbeat });
+        self.next_attempt_at = now.after(if self.failures > 0 { backoff } else { heartbeat });
     }
 }

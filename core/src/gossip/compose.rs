@@ -83,7 +83,7 @@ impl Peer {
             || (self.known.wants_pause && self.known.outgoing.as_ref().is_some_and(OutgoingDelta::is_large));
         let max_cells = local.view.config.gossip.part_cells.min(self.part_cells);
         let max_bytes = self.known.window.bytes();
-        self.last_cut.record_part_bytes(max_bytes);
+        self.last_delta.record_part_bytes(max_bytes);
         let sending = self.known.outgoing.as_mut().filter(|_| !omits_cells);
         let mut part = sending.and_then(|outgoing| outgoing.next_part(local.marks, max_cells, max_bytes));
         mutate!(MovingView, {
@@ -92,10 +92,12 @@ impl Peer {
                 part.cells.iter_mut().for_each(|(key, cell)| *cell = now(key).unwrap_or(cell.clone()));
             }
         });
+        // Without a delta in progress, the message describes the current view. With one, it describes the view from
+        // which the delta was computed.
         let (number, vector, digest) = match mutate!(VectorReadLate, self.known.outgoing.as_ref(), { None }) {
             Some(outgoing) => (outgoing.number, outgoing.vector().clone(), outgoing.digest),
             None => {
-                let number = self.last_cut.current_number(local.number);
+                let number = self.last_delta.current_number(local.number);
                 (number, local.view.cells.vector().clone(), local.view.cells.root())
             }
         };
@@ -105,9 +107,11 @@ impl Peer {
         let (items, arrivals) = self.compose_arrivals(local);
         let (records, record_versions, sent) = self.compose_records(local);
         let has_more_arrivals = arrivals < local.view.entries.arrivals_end();
+        // Only a message that filled the send window measures the link's capacity, so only such a message can enlarge
+        // the window.
         if has_more_arrivals || !self.known.pending_epochs.is_empty() || part.as_ref().is_some_and(|part| !part.last)
         {
-            self.known.window.record_full(local.view.config.gossip.round_timeout, local.now);
+            self.known.window.record_full_message(local.view.config.gossip.round_timeout, local.now);
         }
         let listed = !record_versions.is_empty();
         let cells_out = part.as_ref().map_or(0, |part| part.cells.len() as u64);
@@ -119,12 +123,12 @@ impl Peer {
             heard: self.known.received_vectors.back().map_or(0, |(number, _)| *number),
             // If the last round failed, the peer's reply may be lost. The peer could then refer to a vector that never arrived
             // here.
-            resync: self.known.resync || self.stats.failures > 0,
+            resync: self.known.needs_full_vector || self.stats.failures > 0,
             changes,
             digest,
             buckets: if self.diverged { local.view.cells.buckets().to_vec() } else { Vec::new() },
             part: part.or_else(|| omits_cells.then(DeltaPart::placeholder)),
-            want: self.known.staging.as_ref().map(|staging| (staging.number, staging.next)),
+            want: self.known.incoming.as_ref().map(|staging| (staging.number, staging.next)),
             records,
             record_digest: local.record_digest,
             record_versions,
@@ -151,10 +155,10 @@ impl Peer {
         let complete = self.known.outgoing.as_ref().is_none_or(OutgoingDelta::is_sent);
         if complete && self.vector().is_some() {
             let last_sent = self.known.sent_vectors.back().map(|(_, vector)| vector.clone());
-            self.known.presumed = last_sent.or_else(|| Some(local.view.cells.vector().clone()));
+            self.known.presumed_vector = last_sent.or_else(|| Some(local.view.cells.vector().clone()));
         }
         self.known.arrivals = self.known.arrivals.max(sent.arrivals);
-        self.audit.presumed = sent.audit;
+        self.audit.presumed_delivered = sent.audit;
         self.assume_records_delivered(sent.records);
     }
 
@@ -162,6 +166,7 @@ impl Peer {
     pub fn assume_records_delivered(&mut self, records: impl IntoIterator<Item = (NodeId, u64)>) {
         for (node, version) in records {
             let is_new = self.known.records.insert((node, version));
+            // Only a limited number of records exist per node, so a longer list contains obsolete versions.
             if is_new && self.known.records.range((node, 0)..=(node, u64::MAX)).count() > 1 + MAX_FORMER_INCARNATIONS
             {
                 self.known.records.retain(|known| known.0 != node || known.1 >= version);
@@ -172,10 +177,11 @@ impl Peer {
         }
     }
 
-    /// Drops a delta that the peer does not need any more, and cuts one if it lacks something.
+    /// Drops a delta that the peer no longer needs, and computes a new one if the peer lacks data.
     fn refresh_outgoing(&mut self, local: &LocalState<'_>) {
         self.drop_redundant_staging(local.view.cells.vector());
         let Some(theirs) = self.vector().cloned() else {
+            // A delta is relative to the peer's version vector, so none can be computed until the peer has sent it.
             return;
         };
         // A pulled delta stays after its last part, which a new cut could overtake. The peer would discard all parts.
@@ -183,26 +189,29 @@ impl Peer {
             theirs.covers(outgoing.vector())
                 || (outgoing.is_sent() && !outgoing.is_pulled(local.now))
                 || outgoing.is_mostly_redundant(&theirs)
-                || outgoing.number < self.known.acknowledged
+                || outgoing.number < self.known.acked_vector_number
                 || outgoing.is_stuck(local.now)
         };
         if self.known.outgoing.as_ref().is_some_and(obsolete) {
             self.known.outgoing = None;
             self.part_cells = (self.part_cells * 2).min(MAX_PART_CELLS);
         }
+        // The lost part may be too large to arrive within the round timeout, so start again with parts of half the
+        // size.
         if let Some(cells) = self.known.outgoing.as_ref().and_then(OutgoingDelta::too_large) {
             self.known.outgoing = None;
             self.part_cells = cells / 2;
         }
+        // Avoid sending the cells of our last reply twice. The peer's next message shows whether they arrived.
         let presumed =
-            self.known.presumed.as_ref().is_some_and(|presumed| presumed.covers(local.view.cells.vector()));
+            self.known.presumed_vector.as_ref().is_some_and(|presumed| presumed.covers(local.view.cells.vector()));
         if self.known.outgoing.is_none() && !presumed {
             let cut = local.view.cells.cut_delta(&theirs);
             let refused = cut.is_full() && local.alarmed;
             if !cut.is_empty() && !refused {
                 let root = local.view.cells.root();
                 let number =
-                    self.last_cut.assign_number(local.number, &theirs, self.part_cells, self.known.window.bytes());
+                    self.last_delta.assign_number(local.number, &theirs, self.part_cells, self.known.window.bytes());
                 let part_cells = local.view.config.gossip.part_cells;
                 self.known.outgoing = Some(OutgoingDelta::new(number, root, cut, theirs, part_cells, local.now));
             }
@@ -213,7 +222,7 @@ impl Peer {
     /// our next message. A message with a part of a delta carries the vector of that delta, so our own delta is cut again if its
     /// vector is too old to show this.
     fn drop_redundant_staging(&mut self, held: &VersionVector) {
-        let obsolete = self.known.staging.as_ref().filter(|staging| staging.is_covered_by(held));
+        let obsolete = self.known.incoming.as_ref().filter(|staging| staging.is_covered_by(held));
         let Some(staging) = mutate!(NeedlessDeltaAwaited, obsolete, { None }) else {
             return;
         };
@@ -229,9 +238,10 @@ impl Peer {
             .known
             .sent_vectors
             .iter()
-            .find(|(sent_number, _)| *sent_number == self.known.acknowledged && *sent_number <= number);
+            .find(|(sent_number, _)| *sent_number == self.known.acked_vector_number && *sent_number <= number);
         match base {
             Some((base, known)) => (*base, vector.changes_since(known)),
+            // Base 0 stands for the empty vector, so the peer can decode this without any shared state.
             None => (0, vector.iter().collect()),
         }
     }
@@ -242,7 +252,8 @@ impl Peer {
         }
         self.known.sent_vectors.push_back((number, vector));
         if self.known.sent_vectors.len() > 2 * REMEMBERED_VECTORS {
-            let acknowledged = self.known.acknowledged;
+            // Keep the acknowledged vector, because later messages are encoded relative to it.
+            let acknowledged = self.known.acked_vector_number;
             if let Some(oldest) =
                 self.known.sent_vectors.iter().position(|(sent_number, _)| *sent_number != acknowledged)
             {
@@ -255,32 +266,32 @@ impl Peer {
     fn compose_arrivals(&mut self, local: &LocalState<'_>) -> (Vec<WireEntry>, ArrivalCursor) {
         let entries = &local.view.entries;
         let max_bytes = self.known.window.bytes().min(MAX_ARRIVAL_BYTES);
-        let (items, cursor) = entries.arrivals_within(self.known.arrivals, max_bytes);
+        let (items, cursor) = entries.arrivals_up_to_bytes(self.known.arrivals, max_bytes);
         if cursor > self.known.arrivals {
-            self.idle_continuations = 0; // New arrivals are finite; entries owed by epoch may be refused for ever.
+            self.rounds_without_progress = 0; // New arrivals are finite; entries owed by epoch may be refused for ever.
         }
         let mut bytes: usize = items.iter().map(|(_, name, value)| name.size(value)).sum();
         let mut arrivals: Vec<WireEntry> =
             items.iter().map(|(expiry, name, value)| to_wire_entry(*expiry, name, value)).collect();
         // An earlier reply with these entries may have been lost, and the peer must not reach a quorum without them.
-        let mut contested = std::mem::take(&mut self.known.contested);
+        let mut contested = std::mem::take(&mut self.known.conflicting_redemptions);
         contested.retain(|id| trigger(Mutant::ContestedRedemptionOmitted, items.iter().all(|item| item.1 != *id)));
         let contested =
             contested.iter().filter_map(|id| Some(to_wire_entry(entries.expiry(id)?, id, entries.get(id)?)));
         arrivals.extend(contested.take(MAX_ARRIVALS_PER_FRAME - items.len()));
         while let Some((span, after)) = self.known.pending_epochs.pop_front() {
-            let owed = entries.epoch_items(span);
-            let mut owed =
-                owed.filter(|(expiry, name, _)| after.is_none_or(|after| (*expiry, **name) > after)).peekable();
+            let unsent = entries.epoch_items(span);
+            let mut unsent =
+                unsent.filter(|(expiry, name, _)| after.is_none_or(|after| (*expiry, **name) > after)).peekable();
             let mut last = after;
             while let Some((expiry, name, value)) =
-                owed.next_if(|_| arrivals.len() < MAX_ARRIVALS_PER_FRAME && bytes < 2 * max_bytes)
+                unsent.next_if(|_| arrivals.len() < MAX_ARRIVALS_PER_FRAME && bytes < 2 * max_bytes)
             {
                 bytes += name.size(value);
                 last = Some((expiry, *name));
                 arrivals.push(to_wire_entry(expiry, name, value));
             }
-            if owed.peek().is_some() {
+            if unsent.peek().is_some() {
                 // An epoch that does not fit into this message continues in the next one. If a message is lost, the digests show
                 // what is missing.
                 self.known.pending_epochs.push_front((span, last));
@@ -306,21 +317,22 @@ impl Peer {
         // The peer's own records come first, since the peer may have lost them or know only older ones.
         let (own, others): (Vec<&NodeRecord>, Vec<_>) =
             current.chain(former).map(|record| &**record).partition(|record| record.node == self.node);
-        let mut owed: Vec<_> = own.into_iter().chain(others).collect();
-        if owed.len() > limit {
+        let mut unsent: Vec<_> = own.into_iter().chain(others).collect();
+        if unsent.len() > limit {
             // The peer may reject some records permanently. Rotating the list keeps them from starving the others.
-            let offset = self.records_offered % owed.len();
-            owed.rotate_left(offset);
-            owed.truncate(limit);
-            self.records_offered = offset + limit;
+            let offset = self.next_record_offset % unsent.len();
+            unsent.rotate_left(offset);
+            unsent.truncate(limit);
+            self.next_record_offset = offset + limit;
         }
-        owed
+        unsent
     }
 
-    /// Records, then the list of all versions: in the first message to an incarnation of this peer, and while the digests differ.
+    /// Returns the records to send, the list of all record versions, and the versions of the records to send. The
+    /// list is filled only in the first message to an incarnation of this peer, and while the record digests differ.
     fn compose_records(&mut self, local: &LocalState<'_>) -> (Vec<RawRecord>, RecordVersions, RecordVersions) {
         let differ = self.known.records_differ && self.known.record_digest != Some(local.record_digest);
-        let is_listed = !std::mem::replace(&mut self.known.list_sent, true) || differ;
+        let is_listed = !std::mem::replace(&mut self.known.record_list_sent, true) || differ;
         let records =
             self.records_to_send(local, if is_listed { MAX_RECORDS_WITH_LIST } else { MAX_RECORDS_PER_FRAME });
         let sent: Vec<_> = records.iter().map(|record| (record.node, record.version)).collect();

@@ -1,5 +1,6 @@
-//! Transfers deltas in parts: splits an outgoing delta, and buffers an incoming one until it is complete. The replica
-//! then applies it atomically.
+//! Transfers a delta (the replicated values that a peer lacks) over several gossip messages. The sender splits it
+//! into parts. The receiver buffers the parts until the last one arrives, so that the replica can apply the delta
+//! atomically.
 
 use std::time::Duration;
 
@@ -53,9 +54,9 @@ pub struct OutgoingDelta {
     /// The index of the next part to send.
     pub next: usize,
     /// The peer has all parts before this index.
-    confirmed: usize,
+    acked_parts: usize,
     /// Whether the next part was sent before, and did not arrive.
-    is_lost: bool,
+    is_next_part_lost: bool,
     is_large: bool,
     /// Until this time, the peer is expected to request the next part itself.
     pulled_until: Option<Tick>,
@@ -82,8 +83,8 @@ impl OutgoingDelta {
             number,
             digest,
             next: 0,
-            confirmed: 0,
-            is_lost: false,
+            acked_parts: 0,
+            is_next_part_lost: false,
             is_large: cut.cell_count() > LARGE_DELTA_CELLS.min(part_cells.saturating_mul(LARGE_DELTA_PARTS)),
             pulled_until: None,
             unsent_cells: cut.cell_count(),
@@ -129,7 +130,7 @@ impl OutgoingDelta {
             self.pulled_until = None;
         } else if is_request && self.is_large() {
             // The peer's last round succeeded, so this request has merely crossed the part that it asks for.
-            self.is_lost = false;
+            self.is_next_part_lost = false;
         }
         has_progressed
     }
@@ -157,6 +158,7 @@ impl OutgoingDelta {
             fresh = Some(part);
         }
         let part = fresh.or_else(|| self.cut.part(self.next))?;
+        // The floor and the signed marks apply to the whole delta, so only its first part carries them.
         let first = self.next == 0;
         let floor = if first && self.cut.is_full() { self.cut.floor().iter().collect() } else { Vec::new() };
         let advanced = if first { self.cut.vector().changes_since(&self.base) } else { Vec::new() };
@@ -179,30 +181,31 @@ impl OutgoingDelta {
     /// Continues at the part that the peer expects. Returns true if the peer has received more parts than before.
     pub fn resume(&mut self, next: u32, now: Tick) -> bool {
         let next = next as usize;
+        // The index comes from the peer, which cannot have received a part that was never produced.
         if next > self.cut.parts_produced() {
             return false;
         }
-        let progress = next > self.confirmed;
+        let progress = next > self.acked_parts;
         if progress {
-            (self.last_progress, self.is_lost) = (now, false);
+            (self.last_progress, self.is_next_part_lost) = (now, false);
         } else if next < self.next {
-            self.is_lost = true;
+            self.is_next_part_lost = true;
         }
         self.next = next;
-        self.confirmed = next;
+        self.acked_parts = next;
         progress
     }
 
     /// Goes back to the last part, since it may be lost. A peer that received it asks for the next one.
     pub fn rewind_last_part(&mut self) {
         self.next = self.next.saturating_sub(1);
-        self.is_lost = true;
+        self.is_next_part_lost = true;
     }
 
     /// The number of cells in a part that was lost, and may be too large for the link.
     pub fn too_large(&self) -> Option<usize> {
         let cells = || self.cut.part(self.next).map(|part| part.cells.len());
-        if self.is_lost { cells().filter(|cells| *cells > SMALL_PART_CELLS) } else { None }
+        if self.is_next_part_lost { cells().filter(|cells| *cells > SMALL_PART_CELLS) } else { None }
     }
 
     /// Returns true if the delta has made no progress for `DELTA_STALL_TIMEOUT`.
@@ -280,9 +283,12 @@ impl IncomingDelta {
         part: message::DeltaPart,
         now: Tick,
     ) -> Result<PartOutcome, Reject> {
+        // All parts of a delta come from one snapshot, so an honest sender never changes the vector.
         if *vector != self.vector {
             return Err(Reject::Forged);
         }
+        // A duplicate or a gap is not an error: our next message names the expected part, and the sender resumes
+        // there.
         if part.index != self.next {
             return Ok(PartOutcome::Nothing);
         }
@@ -320,9 +326,9 @@ impl IncomingDelta {
         now.since(self.last_progress) >= DELTA_STALL_TIMEOUT
     }
 
-    /// Returns true if the delta adds nothing to a store with the vector `held`.
-    pub fn is_covered_by(&self, held: &VersionVector) -> bool {
-        held.covers(&self.vector)
+    /// Returns true if the delta adds nothing to a store with the vector `local_vector`.
+    pub fn is_covered_by(&self, local_vector: &VersionVector) -> bool {
+        local_vector.covers(&self.vector)
     }
 
     /// Always `None`, because nothing is merged before the last part has arrived. Only mutants return a delta here.

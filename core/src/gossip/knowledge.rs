@@ -1,5 +1,5 @@
-//! What this replica knows about one incarnation of a peer. Each item is a lower bound, and is discarded when the peer
-//! starts a new incarnation.
+//! Tracks which data a peer already has, so that gossip sends only what is missing. Each item is a lower bound. All
+//! of it is discarded when the peer restarts, which begins a new incarnation.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -17,13 +17,13 @@ pub(super) struct PeerKnowledge {
     /// Our version vectors that were sent to the peer, by our numbers, newest last.
     pub sent_vectors: VecDeque<(u64, VersionVector)>,
     /// The greatest of our numbers that the peer acknowledged, or 0.
-    pub acknowledged: u64,
+    pub acked_vector_number: u64,
     /// The peer's vector if our last reply has arrived. It only saves sending the same cells again; the peer's next
     /// message replaces it.
-    pub presumed: Option<VersionVector>,
+    pub presumed_vector: Option<VersionVector>,
     /// True if the peer's last message was relative to a vector that we do not remember. The peer must then send its
     /// whole vector.
-    pub resync: bool,
+    pub needs_full_vector: bool,
     /// The number of the peer's last audit entry that is durable here.
     pub audit_stored: u64,
     /// How much data fits into one message.
@@ -37,19 +37,19 @@ pub(super) struct PeerKnowledge {
     /// True if the peer's last message set `resync`, so that our replies may not be reaching it.
     pub may_miss_replies: bool,
     /// The delta that is being received.
-    pub staging: Option<IncomingDelta>,
+    pub incoming: Option<IncomingDelta>,
     /// The records that the peer has, by node and version.
     pub records: BTreeSet<(NodeId, u64)>,
     /// True if `records` is complete: the peer has listed its records, and its digest has not changed since.
     pub records_listed: bool,
     /// True if the peer was sent our list of record versions.
-    pub list_sent: bool,
+    pub record_list_sent: bool,
     /// True if the digests of the records differed at the last comparison.
     pub records_differ: bool,
     /// The peer's digest of all its record versions.
     pub record_digest: Option<Digest>,
     /// The version of this node's record that the peer last reported.
-    pub our_record: u64,
+    pub our_record_version: u64,
     /// The peer has received our expiring sets up to this cursor, if our last reply has arrived.
     pub arrivals: ArrivalCursor,
     /// The peer has certainly received our expiring sets up to this point.
@@ -60,11 +60,11 @@ pub(super) struct PeerKnowledge {
     pub epochs_sent: bool,
     /// The last pair of digests, the peer's and ours, that differed only by entries that one side has purged. Such a
     /// pair needs no further comparison.
-    pub reconciled: Option<(Digest, Digest)>,
+    pub reconciled_digests: Option<(Digest, Digest)>,
     /// True if the peer's last message was full of entries of the expiring sets, so that more may follow.
     pub has_more_arrivals: bool,
     /// The redemptions in the peer's last message for which this node has another value.
-    pub contested: BTreeSet<EntryId>,
+    pub conflicting_redemptions: BTreeSet<EntryId>,
     /// Epochs whose expiring entries the peer still needs, each with the last entry that was sent.
     pub pending_epochs: VecDeque<(Span, Option<(Wall, EntryId)>)>,
 }

@@ -1,5 +1,5 @@
-//! The state that this replica keeps for one peer. Its view of the peer's data is a lower bound, and all of it can be
-//! forgotten at any time.
+//! The gossip state for one peer: the data that it is known to have, the round in progress, and retry timing. The
+//! peer may have more data than is recorded here, so this state can safely be discarded at any time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,12 +33,12 @@ pub struct Peer {
     pub(super) audit: super::audit::AuditProgress,
     /// The number of cells in one part of a delta, adapted to what the peer's link can carry within a round.
     pub(super) part_cells: usize,
-    /// The last cut made for this peer.
-    pub(super) last_cut: LastDelta,
+    /// The parameters of the last delta computed for this peer.
+    pub(super) last_delta: LastDelta,
     /// The last delta transfer from this peer that was abandoned.
     pub(super) aborted_transfer: Option<AbortedTransfer>,
     /// The position at which the next offer of records starts, if they do not all fit into one message.
-    pub(super) records_offered: usize,
+    pub(super) next_record_offset: usize,
     /// True if the peer's root digest differed from ours although the version vectors were equal.
     pub(super) diverged: bool,
     /// The open round that this replica started.
@@ -52,13 +52,13 @@ pub struct Peer {
     /// True if something changed during the open round, so that another round must follow it.
     pub(super) push_again: bool,
     /// The number of consecutive rounds that made no progress although something was left to send.
-    pub(super) idle_continuations: u32,
+    pub(super) rounds_without_progress: u32,
     /// Whether the peer can be reached, and takes part in rounds.
     pub(super) reachability: Reachability,
     /// The number of the peer's frames that were accepted and whose replies still wait for the disk.
     pub(super) pending_replies: u32,
     /// True if the peer has held the same expiring entries as this replica at some time since this incarnation of ours began.
-    pub(super) has_agreed: bool,
+    pub(super) has_matched_entries: bool,
     /// When this replica last had all the data of the peer, at a time when the peer's database was not marked as unconfirmed.
     pub(super) confirmed_at: Option<Tick>,
     /// Like `confirmed_at`, but also set by a peer that waits after a long absence.
@@ -68,7 +68,7 @@ pub struct Peer {
     /// True if this replica waits for a confirmation that the peer could give, but its last message did not.
     pub(super) is_confirmation_due: bool,
     /// True if that confirmation would clear this node's `unconfirmed` mark.
-    pub(super) can_clear_mark: bool,
+    pub(super) can_confirm_database: bool,
     /// Counters.
     pub stats: PeerStats,
 }
@@ -90,11 +90,11 @@ pub struct OpenRound {
     pub(super) view: Arc<View>,
 }
 
-/// The view and the base of the last delta cut for a peer. One view cut for two bases gives different parts, so each
-/// such cut needs a number of its own.
+/// The parameters of the last delta computed for a peer. Deltas from one view differ if their base vectors or part
+/// sizes do, so each needs its own number.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LastDelta {
-    view: u64,
+    view_number: u64,
     base: VersionVector,
     part_cells: usize,
     /// The limit on bytes for all of its parts, or `None` if that changed between them.
@@ -108,7 +108,7 @@ impl LastDelta {
 
     /// The number under which messages currently refer to this view.
     pub(super) fn current_number(&self, view: u64) -> u64 {
-        (view << LastDelta::COUNTER_BITS) | if self.view == view { self.count } else { 0 }
+        (view << LastDelta::COUNTER_BITS) | if self.view_number == view { self.count } else { 0 }
     }
 
     /// The number of a delta cut from `view` for `base`, in parts of this size. The number is reused if view, base and
@@ -123,12 +123,12 @@ impl LastDelta {
         let part_bytes = Some(part_bytes);
         let is_same = (&self.base, self.part_cells, self.part_bytes) == (base, part_cells, part_bytes);
         let max_count = (1 << LastDelta::COUNTER_BITS) - 1;
-        let count = match self.view == view {
+        let count = match self.view_number == view {
             false => 0,
             true if enforce(Mutant::CutsShareANumber, is_same) => self.count,
             true => (self.count + 1).min(max_count),
         };
-        *self = LastDelta { view, base: base.clone(), part_cells, part_bytes, count };
+        *self = LastDelta { view_number: view, base: base.clone(), part_cells, part_bytes, count };
         self.current_number(view)
     }
 
@@ -150,32 +150,32 @@ impl Peer {
             known: PeerKnowledge::default(),
             audit: Default::default(),
             part_cells: MAX_PART_CELLS,
-            last_cut: LastDelta::default(),
+            last_delta: LastDelta::default(),
             aborted_transfer: None,
-            records_offered: 0,
+            next_record_offset: 0,
             diverged: false,
             open_round: None,
             last_exchange: None,
             not_before: now,
             urgent: true,
             push_again: false,
-            idle_continuations: 0,
+            rounds_without_progress: 0,
             reachability: Reachability::new(now),
             pending_replies: 0,
-            has_agreed: false,
+            has_matched_entries: false,
             confirmed_at: None,
             has_synchronized: false,
             is_absent: false,
             is_confirmation_due: false,
-            can_clear_mark: false,
+            can_confirm_database: false,
         }
     }
 
     /// The version vector that the peer last sent, or `None` if it has not sent one yet.
     pub fn vector(&self) -> Option<&VersionVector> {
         mutate!(PresumedIsSaid, {
-            if self.known.presumed.is_some() {
-                return self.known.presumed.as_ref();
+            if self.known.presumed_vector.is_some() {
+                return self.known.presumed_vector.as_ref();
             }
         });
         self.known.received_vectors.back().map(|(_, vector)| vector)
@@ -183,7 +183,7 @@ impl Peer {
 
     /// Returns true if a delta from the peer is incomplete.
     pub fn is_staging(&self) -> bool {
-        self.known.staging.is_some()
+        self.known.incoming.is_some()
     }
 
     /// The incarnation that sent the last message.
@@ -193,7 +193,7 @@ impl Peer {
 
     /// The version of this node's record that the peer last reported.
     pub fn our_record(&self) -> u64 {
-        self.known.our_record
+        self.known.our_record_version
     }
 
     /// Returns true if the peer's root digest differed from ours although the version vectors were equal.
@@ -203,13 +203,13 @@ impl Peer {
 
     /// Returns true if the peer has held the same expiring entries as this replica at some time since this incarnation of ours began.
     pub fn has_agreed(&self) -> bool {
-        self.has_agreed
+        self.has_matched_entries
     }
 
     /// Forgets that the peer held the same expiring entries. Needed when entries were purged too early, because the peer may still
     /// hold them.
     pub fn forget_agreement(&mut self) {
-        self.has_agreed = false;
+        self.has_matched_entries = false;
         (self.confirmed_at, self.has_synchronized, self.urgent) = (None, false, true);
     }
 
@@ -220,7 +220,7 @@ impl Peer {
     }
 
     /// Returns true if the peer waits after a long absence.
-    pub(crate) fn is_absent(&self) -> bool {
+    pub(crate) fn waits_after_absence(&self) -> bool {
         self.is_absent
     }
 
@@ -264,7 +264,7 @@ impl Peer {
     pub fn lacks_data(&self, view: &View) -> bool {
         let ours = view.cells.vector();
         let known = |vector: &VersionVector| vector.covers(ours);
-        !(self.vector().is_some_and(known) || self.known.presumed.as_ref().is_some_and(known))
+        !(self.vector().is_some_and(known) || self.known.presumed_vector.as_ref().is_some_and(known))
             || self.known.arrivals < view.entries.arrivals_end()
             || self.lacks_audit_entries(view)
     }
@@ -273,7 +273,10 @@ impl Peer {
     /// record is considered.
     pub(super) fn lacks_records(&self, view: &View) -> bool {
         if !self.known.records_listed {
-            return view.nodes.get(&view.identity.node).is_some_and(|own| self.known.our_record < own.version);
+            return view
+                .nodes
+                .get(&view.identity.node)
+                .is_some_and(|own| self.known.our_record_version < own.version);
         }
         let mut current = view.nodes.values();
         current.any(|record| !self.has_record_or_newer(record))
@@ -320,8 +323,8 @@ impl Peer {
         self.has_sent_message()
             && !self.lacks_data(view)
             && !self.is_ahead(view)
-            && !self.known.resync
-            && self.known.staging.is_none()
+            && !self.known.needs_full_vector
+            && self.known.incoming.is_none()
             && self.known.record_digest == Some(record_digest)
             && !self.known.compare_epochs
             && self.known.pending_epochs.is_empty()
@@ -372,20 +375,22 @@ impl Peer {
         if self.known.outgoing.as_ref().is_some_and(|outgoing| outgoing.is_stuck(now)) {
             self.known.outgoing = None;
         }
-        if self.known.staging.as_ref().is_some_and(|staging| staging.is_stuck(now) || staging.is_covered_by(held)) {
+        if self.known.incoming.as_ref().is_some_and(|staging| staging.is_stuck(now) || staging.is_covered_by(held)) {
             self.discard_staged_delta();
         }
     }
 
     /// Discards the staged delta and remembers its loss.
     pub(super) fn discard_staged_delta(&mut self) {
-        let staging = self.known.staging.take();
+        let staging = self.known.incoming.take();
         self.aborted_transfer = staging.and_then(|staging| staging.lost_progress()).or(self.aborted_transfer);
     }
 
     /// Discards everything known about the peer's former incarnation.
     pub(super) fn begin_incarnation(&mut self, incarnation: Incarnation) {
         self.incarnation = Some(incarnation);
+        // A restarted peer may have lost data, for example by restoring a backup, so its earlier acknowledgements no
+        // longer count.
         perform!(FormerIncarnationAcknowledges, {
             self.discard_staged_delta();
             self.known = PeerKnowledge::default();

@@ -18,7 +18,7 @@ const LOST_AFTER_FAILURES: u32 = 3;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClockVote {
     /// When the reply arrived.
-    pub cast: Tick,
+    pub received_at: Tick,
     /// The peer's clock minus ours.
     pub offset_ms: i64,
     /// False if the peer's clock has just booted or jumped.
@@ -34,11 +34,11 @@ pub(super) struct Reachability {
     /// The time of the peer's last message, set while the peer counts as lost.
     lost_since: Option<Tick>,
     /// True if the peer was able to answer the last round, even if the round failed.
-    answers: bool,
+    did_respond: bool,
     /// The time since which the peer has refused every round because it does not know this node or does not admit it.
     refused_since: Option<Tick>,
     /// True if the last round failed because one of the two nodes did not prove the replica link secret that the other one requires.
-    has_other_secret: bool,
+    has_link_secret_mismatch: bool,
     /// Set while the clocks differ so much that one side refuses the other's frames.
     clock_vote: Option<ClockVote>,
     /// The time of the peer's last signed frame with an acceptable clock.
@@ -46,7 +46,7 @@ pub(super) struct Reachability {
     /// True if the last round failed only after a caller would have stopped waiting.
     fails_slowly: bool,
     /// True if the peer has sent a message since our clock was last in doubt.
-    contact_since_doubt: bool,
+    contact_since_clock_doubt: bool,
 }
 
 impl Reachability {
@@ -56,13 +56,13 @@ impl Reachability {
             first_seen,
             failures_since_contact: 0,
             lost_since: None,
-            answers: false,
+            did_respond: false,
             refused_since: None,
-            has_other_secret: false,
+            has_link_secret_mismatch: false,
             clock_vote: None,
             last_contact: None,
             fails_slowly: false,
-            contact_since_doubt: false,
+            contact_since_clock_doubt: false,
         }
     }
 }
@@ -71,7 +71,7 @@ impl Peer {
     /// Records a signed frame that shows that the peer is running, and that its clock agrees with ours.
     pub(crate) fn record_contact(&mut self, now: Tick) {
         let reach = &mut self.reachability;
-        (reach.failures_since_contact, reach.contact_since_doubt) = (0, true);
+        (reach.failures_since_contact, reach.contact_since_clock_doubt) = (0, true);
         (reach.last_contact, reach.clock_vote) = (Some(now), None);
     }
 
@@ -87,19 +87,19 @@ impl Peer {
     }
 
     /// Returns true if the peer has announced changes that this view lacks, and has long been unreachable.
-    pub(crate) fn has_lost_changes(&self, view: &View, now: Tick) -> bool {
+    pub(crate) fn has_unreachable_changes(&self, view: &View, now: Tick) -> bool {
         !self.is_reachable() && !self.has_recent_contact(view, now) && self.is_ahead(view)
     }
 
     /// Records how long a round took to fail.
-    pub(super) fn record_wait(&mut self, waited: Duration) {
+    pub(super) fn record_failure_duration(&mut self, waited: Duration) {
         self.reachability.fails_slowly = waited >= PULL_TIMEOUT;
     }
 
     /// Returns true if the peer is known to be unreachable, and asking it again would delay a caller. A host that
     /// refuses connections does so at once.
     pub(crate) fn is_timing_out(&self, now: Tick) -> bool {
-        let is_late = self.open_round.as_ref().is_some_and(|flight| now.since(flight.sent) >= PULL_TIMEOUT);
+        let is_late = self.open_round.as_ref().is_some_and(|round| now.since(round.sent) >= PULL_TIMEOUT);
         !self.is_reachable()
             && (is_late || (self.reachability.fails_slowly && self.reachability.failures_since_contact > 0))
     }
@@ -117,7 +117,7 @@ impl Peer {
     /// Returns true if the peer has sent a message, the last round with it succeeded, and no round has been waiting for
     /// it longer than `limit`. This detects a silent peer before the round times out.
     pub fn is_responsive(&self, limit: Duration, now: Tick) -> bool {
-        let is_late = self.open_round.as_ref().is_some_and(|flight| now.since(flight.sent) > limit);
+        let is_late = self.open_round.as_ref().is_some_and(|round| now.since(round.sent) > limit);
         self.has_sent_message() && self.is_reachable() && !is_late
     }
 
@@ -137,12 +137,12 @@ impl Peer {
 
     /// Returns true if the peer was able to answer the last round, even if the round failed.
     pub fn did_respond(&self) -> bool {
-        self.reachability.answers
+        self.reachability.did_respond
     }
 
     /// Returns true if the peer and this node have different link secrets.
     pub fn has_other_secret(&self) -> bool {
-        self.reachability.has_other_secret
+        self.reachability.has_link_secret_mismatch
     }
 
     /// Records a failed round. If the peer now counts as lost, returns the time since its last message.
@@ -153,13 +153,15 @@ impl Peer {
     pub fn record_failure(&mut self, reason: Option<Reject>, heartbeat: Duration, now: Tick) -> Option<Duration> {
         let reach = &mut self.reachability;
         // A peer whose store has failed reports the failure, but it can take no part in a round.
-        reach.answers = reason.is_some_and(|reason| !matches!(reason, Reject::Unavailable | Reject::Busy));
+        reach.did_respond = reason.is_some_and(|reason| !matches!(reason, Reject::Unavailable | Reject::Busy));
         let is_refusal = matches!(reason, Some(Reject::UnknownSender | Reject::NotAdmitted | Reject::LinkSecret));
-        reach.has_other_secret = reason == Some(Reject::LinkSecret);
+        reach.has_link_secret_mismatch = reason == Some(Reject::LinkSecret);
+        // Keep the time of the first refusal, from which `INTRODUCTION_GRACE` is measured.
         reach.refused_since = is_refusal.then(|| reach.refused_since.unwrap_or(now));
         reach.failures_since_contact = reach.failures_since_contact.saturating_add(1);
         let last_message = self.last_exchange.unwrap_or(reach.first_seen);
         let is_lost = reach.failures_since_contact >= LOST_AFTER_FAILURES && now.since(last_message) >= heartbeat;
+        // Report the loss once, not after every further failure.
         if !is_lost || reach.lost_since.is_some() {
             return None;
         }
@@ -169,13 +171,13 @@ impl Peer {
 
     /// Records that a reply arrived which could not be used.
     pub fn record_useless_reply(&mut self) {
-        self.reachability.answers = true;
+        self.reachability.did_respond = true;
     }
 
     /// Records that a round succeeded. Returns how long the peer was away if it had counted as lost.
     pub fn record_success(&mut self, now: Tick) -> Option<Duration> {
         let reach = &mut self.reachability;
-        (reach.answers, reach.refused_since, reach.has_other_secret) = (true, None, false);
+        (reach.did_respond, reach.refused_since, reach.has_link_secret_mismatch) = (true, None, false);
         reach.lost_since.take().map(|since| now.since(since))
     }
 
@@ -190,8 +192,8 @@ impl Peer {
     /// Records a signed reply whose time differs too much from ours.
     pub(crate) fn vote_against_clock(&mut self, is_proven: bool, now: Tick) {
         let offset_ms = self.stats.clock_offset_ms.unwrap_or_default();
-        self.reachability.clock_vote = Some(ClockVote { cast: now, offset_ms, is_proven });
-        self.reachability.contact_since_doubt = false;
+        self.reachability.clock_vote = Some(ClockVote { received_at: now, offset_ms, is_proven });
+        self.reachability.contact_since_clock_doubt = false;
     }
 
     /// The peer's vote against our clock.
@@ -211,12 +213,13 @@ impl Peer {
 
     /// Returns true if the peer has sent a message since our clock was last in doubt.
     pub(super) fn has_contact_since_doubt(&self) -> bool {
-        self.reachability.contact_since_doubt
+        self.reachability.contact_since_clock_doubt
     }
 
-    /// Our clock is in doubt: only the peer can confirm it, so it is contacted at once.
-    pub(super) fn doubt_clock(&mut self) {
+    /// Discards the peer's earlier confirmations and schedules an immediate round, because this node's clock may be
+    /// wrong.
+    pub(super) fn request_clock_confirmation(&mut self) {
         (self.confirmed_at, self.has_synchronized, self.urgent) = (None, false, true);
-        self.reachability.contact_since_doubt = false;
+        self.reachability.contact_since_clock_doubt = false;
     }
 }

@@ -87,7 +87,8 @@ impl Peer {
         self.record_contact(now);
         self.is_absent = message.is_absent;
         self.last_exchange = Some(now);
-        self.known.presumed = None;
+        // The message reports the peer's actual vector, which replaces our assumption about it.
+        self.known.presumed_vector = None;
         let mut is_outdated = false;
         if trigger(Mutant::YourIncarnationIgnored, message.your_incarnation != own) {
             // The message is addressed to a previous incarnation of this node, or to none. Its references to our
@@ -101,9 +102,10 @@ impl Peer {
         let audit_entries = self.receive_audit_entries(&message);
         let vector = self.receive_vector(&message);
         let carries_part = message.part.is_some();
-        self.known.resync = vector.is_none();
+        self.known.needs_full_vector = vector.is_none();
         self.receive_acknowledgement(&message, now);
-        self.known.our_record = self.known.our_record.max(message.your_record);
+        self.known.our_record_version = self.known.our_record_version.max(message.your_record);
+        // If the peer's records have changed, its last list of versions is no longer complete.
         self.known.records_listed &= self.known.record_digest == Some(message.record_digest);
         self.known.record_digest = Some(message.record_digest);
         self.stats.state = Some(joint(message.digest, message.record_digest, message.expiring));
@@ -116,9 +118,10 @@ impl Peer {
         let root = vector.clone().map(|vector| (vector, message.digest));
         let complete = match (message.part, vector) {
             (Some(part), Some(vector)) => self.stage_delta_part(message.number, &vector, part, now)?,
+            // A part cannot be staged without its vector. In that case our next message asks for the full vector.
             (Some(_), None) | (None, Some(_)) | (None, None) => None,
         };
-        if !carries_part && self.known.staging.as_ref().is_some_and(|staging| staging.number <= message.number) {
+        if !carries_part && self.known.incoming.as_ref().is_some_and(|staging| staging.number <= message.number) {
             self.discard_staged_delta(); // The sender has abandoned the staged delta.
         }
         let is_redemption = |arrival: &&WireEntry| arrival.kind == EntryKind::REDEMPTION && message.answers.is_none();
@@ -146,17 +149,17 @@ impl Peer {
         self.known.records_differ = self.known.record_digest.is_some_and(|theirs| theirs != local.record_digest);
         let redemptions = comparison.redemptions.iter().map(|it| (EntryId::new(it.kind, it.id), &it.value));
         let contested = redemptions.filter(|(id, value)| view.entries.get(id) != Some(*value));
-        self.known.contested = contested.map(|(id, _)| id).collect();
+        self.known.conflicting_redemptions = contested.map(|(id, _)| id).collect();
         if let Some((incarnation, number)) = comparison.audit
             && self.incarnation == Some(incarnation)
             && view.supports(Capability::AUDIT_LOG)
         {
             self.known.audit_stored = self.known.audit_stored.max(number);
         }
-        let had_agreed = self.has_agreed;
+        let had_agreed = self.has_matched_entries;
         let has_entries = enforce(Mutant::ConfirmedWithoutRevocations, self.compare_expiring(local, comparison));
         // A vector from before this boot cannot show that this node has caught up.
-        self.has_agreed &= had_agreed || !comparison.is_outdated;
+        self.has_matched_entries &= had_agreed || !comparison.is_outdated;
         // Equal record digests prove that the peer's record in our view is the one it had when it sent this message.
         let has_records = comparison.records == local.record_digest;
         let has_cells = comparison.root.as_ref().is_some_and(|(vector, _)| view.cells.vector().covers(vector));
@@ -166,13 +169,16 @@ impl Peer {
         let is_complete = comparison.purge_mark <= wall.after(view.config.gossip.max_clock_drift * 3);
         if has_entries && has_records && has_cells && is_unmarked && is_complete {
             match comparison.has_part {
+                // The vector in such a message belongs to the delta's snapshot, which may be old. Confirmation needs
+                // another round.
                 true => self.urgent |= local.awaits_confirmation,
                 false if comparison.is_absent => self.has_synchronized = true,
                 false => (self.confirmed_at, self.has_synchronized) = (Some(local.now), true),
             }
         }
         self.is_confirmation_due = local.awaits_confirmation && is_unmarked && !self.has_confirmed(local.now);
-        self.can_clear_mark = self.is_confirmation_due && view.own_recovery_mark().is_some();
+        self.can_confirm_database = self.is_confirmation_due && view.own_recovery_mark().is_some();
+        // Root digests are comparable only if both sides have applied the same operations.
         if let Some((vector, root)) = &comparison.root
             && vector == view.cells.vector()
         {
@@ -198,25 +204,29 @@ impl Peer {
         let pair = (comparison.expiring, ours);
         if common != comparison.kinds && comparison.epochs.is_none() {
             self.known.compare_epochs = false; // The peer knows more kinds than this node, so only the peer can compare.
-            self.has_agreed |= comparison.has_no_arrivals;
+            self.has_matched_entries |= comparison.has_no_arrivals;
             return comparison.has_no_arrivals;
         } else if pair.0 == pair.1 {
-            self.has_agreed = true;
+            // Equal digests prove that the peer has all of our entries, even without an acknowledgement.
+            self.has_matched_entries = true;
             self.known.arrivals = entries.arrivals_end();
             self.known.arrivals_acked = self.known.arrivals;
             self.known.compare_epochs = false;
             self.known.pending_epochs.clear();
         } else if let Some(theirs) = &comparison.epochs {
             let differing = entries.differing_epochs(theirs, comparison.purge_mark, is_common);
-            self.known.reconciled = differing.is_empty().then_some(pair);
+            self.known.reconciled_digests = differing.is_empty().then_some(pair);
             let held = differing.into_iter().filter(|span| entries.epoch_items(*span).next().is_some());
             self.known.pending_epochs = held.map(|span| (span, None)).collect();
+            // The peer needs our per-epoch digests to find what we lack, unless it is already replying to them.
             self.known.compare_epochs = !std::mem::take(&mut self.known.epochs_sent);
         } else {
+            // Entries that we have yet to send may explain the difference, so compare by epoch only after they are
+            // sent.
             self.known.compare_epochs =
-                self.known.arrivals >= entries.arrivals_end() && self.known.reconciled != Some(pair);
+                self.known.arrivals >= entries.arrivals_end() && self.known.reconciled_digests != Some(pair);
         }
-        pair.0 == pair.1 || self.known.reconciled == Some(pair)
+        pair.0 == pair.1 || self.known.reconciled_digests == Some(pair)
     }
 
     /// Decides whether another round with this peer must follow at once. It must if something changed here during this round, or if
@@ -232,18 +242,18 @@ impl Peer {
     ) -> bool {
         let has_updates = std::mem::take(&mut self.push_again);
         if self.is_equal(view, record_digest) {
-            self.idle_continuations = 0;
+            self.rounds_without_progress = 0;
             return false;
         }
         if !(has_updates || eager || self.has_more_to_sync(round, view)) {
-            self.idle_continuations = 0;
+            self.rounds_without_progress = 0;
             return false;
         }
         if !has_updates && self.is_pulling_the_rest(view, round.sent) {
             return false;
         }
-        self.idle_continuations = self.idle_continuations.saturating_add(1);
-        has_updates || self.idle_continuations <= 3
+        self.rounds_without_progress = self.rounds_without_progress.saturating_add(1);
+        has_updates || self.rounds_without_progress <= 3
     }
 
     /// Whether the peer's own rounds are fetching a large delta, and a round of this node would add nothing to them.
@@ -251,14 +261,14 @@ impl Peer {
         let pulled = self.known.outgoing.as_ref().filter(|outgoing| outgoing.is_pulled(now));
         pulled.zip(self.vector()).is_some_and(|(outgoing, theirs)| !theirs.covers(outgoing.vector()))
             && self.known.arrivals_acked >= view.entries.arrivals_end()
-            && self.known.staging.is_none()
+            && self.known.incoming.is_none()
             && self.has_sent_all(view)
     }
 
     /// Whether this round left something to send, in either direction.
     fn has_more_to_sync(&self, round: &OpenRound, view: &View) -> bool {
-        self.known.resync
-            || self.known.staging.is_some()
+        self.known.needs_full_vector
+            || self.known.incoming.is_some()
             || self.known.compare_epochs
             || !self.known.pending_epochs.is_empty()
             || self.known.has_more_arrivals
@@ -271,7 +281,7 @@ impl Peer {
 
     /// Records that data was merged. This distinguishes a long exchange from one that makes no progress.
     pub fn record_progress(&mut self) {
-        self.idle_continuations = 0;
+        self.rounds_without_progress = 0;
     }
 
     /// The sender's whole vector, or `None` if the message is relative to a vector that is not remembered here.
@@ -281,6 +291,7 @@ impl Peer {
             base => self.known.received_vectors.iter().find(|(number, _)| *number == base)?.1.clone(),
         };
         vector.extend(message.changes.iter().copied());
+        // Messages of concurrent rounds can arrive out of order, and an older vector must not become the latest.
         if self.known.received_vectors.back().is_none_or(|(number, _)| *number < message.number) {
             self.known.received_vectors.push_back((message.number, vector.clone()));
             if self.known.received_vectors.len() > REMEMBERED_VECTORS {
@@ -292,18 +303,20 @@ impl Peer {
 
     fn receive_acknowledgement(&mut self, message: &Message, now: Tick) {
         if self.known.sent_vectors.iter().any(|(sent_number, _)| *sent_number == message.heard) {
-            self.known.acknowledged = self.known.acknowledged.max(message.heard);
+            self.known.acked_vector_number = self.known.acked_vector_number.max(message.heard);
         }
+        // The peer has no vector to use as a base, so send the full vector and repeat the unacknowledged entries.
         if message.resync || message.heard == 0 {
-            self.known.acknowledged = 0;
+            self.known.acked_vector_number = 0;
             self.known.arrivals = self.known.arrivals_acked;
         }
-        let acknowledged = self.known.acknowledged;
+        let acknowledged = self.known.acked_vector_number;
+        // Later messages are relative to the acknowledged vector, so older ones are no longer needed.
         self.known.sent_vectors.retain(|(sent_number, _)| *sent_number >= acknowledged);
         (self.known.wants_pause, self.known.may_miss_replies) = (message.wants_pause, message.resync);
         if self.known.outgoing.as_mut().is_some_and(|outgoing| outgoing.apply_want(message, now)) {
             self.known.window.record_ack(now);
-            self.idle_continuations = 0;
+            self.rounds_without_progress = 0;
         }
     }
 
@@ -314,17 +327,17 @@ impl Peer {
         part: crate::wire::message::DeltaPart,
         now: Tick,
     ) -> Result<Option<ReceivedDelta>, Reject> {
-        if self.known.staging.as_ref().is_none_or(|staging| staging.number != number) {
+        if self.known.incoming.as_ref().is_none_or(|staging| staging.number != number) {
             self.discard_staged_delta();
-            self.known.staging = Some(IncomingDelta::new(number, vector.clone(), now));
+            self.known.incoming = Some(IncomingDelta::new(number, vector.clone(), now));
         }
-        let Some(staging) = self.known.staging.as_mut() else {
+        let Some(staging) = self.known.incoming.as_mut() else {
             return Ok(None);
         };
         match staging.stage_part(vector, part, now) {
-            Ok(PartOutcome::Last) => Ok(self.known.staging.take().map(IncomingDelta::into_delta)),
+            Ok(PartOutcome::Last) => Ok(self.known.incoming.take().map(IncomingDelta::into_delta)),
             Ok(PartOutcome::Part) => {
-                self.idle_continuations = 0;
+                self.rounds_without_progress = 0;
                 Ok(staging.premature_delta())
             }
             Ok(PartOutcome::Nothing) => Ok(None),

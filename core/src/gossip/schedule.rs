@@ -83,9 +83,10 @@ impl Gossip {
         }
     }
 
-    /// Schedules a push to peers within `span`, because something changed here.
-    pub fn push_within(&mut self, span: Duration, now: Tick) {
-        let at = now.after(span);
+    /// Schedules a push to peers within `delay`, because something changed here.
+    pub fn push_within(&mut self, delay: Duration, now: Tick) {
+        let at = now.after(delay);
+        // Keep the earlier deadline, so that a stream of changes cannot postpone the push indefinitely.
         self.push_at = Some(self.push_at.map_or(at, |earlier| earlier.min(at)));
     }
 
@@ -99,18 +100,18 @@ impl Gossip {
     pub fn deadline(&self) -> (Tick, WakeReason) {
         let interval = (self.next_interval, WakeReason::Interval);
         let push = self.push_at.map(|at| (at, WakeReason::Push));
-        let flights =
+        let timeouts =
             self.peers.values().filter_map(|peer| Some((peer.open_round.as_ref()?.until, WakeReason::RoundTimeout)));
-        flights.chain(push).chain([interval]).min_by_key(|(at, _)| *at).unwrap_or(interval)
+        timeouts.chain(push).chain([interval]).min_by_key(|(at, _)| *at).unwrap_or(interval)
     }
 
     /// Returns true if no round has to be opened or ended now, which is the case after most events.
     pub fn is_idle(&self, now: Tick) -> bool {
-        let wants = |peer: &Peer| match &peer.open_round {
-            Some(flight) => flight.until <= now,
+        let needs_action = |peer: &Peer| match &peer.open_round {
+            Some(round) => round.until <= now,
             None => peer.urgent && peer.not_before <= now,
         };
-        self.next_interval > now && self.push_at.is_none_or(|at| at > now) && !self.peers.values().any(wants)
+        self.next_interval > now && self.push_at.is_none_or(|at| at > now) && !self.peers.values().any(needs_action)
     }
 
     /// Returns the peers with which to open a round now, and counts skipped rounds.
@@ -168,7 +169,7 @@ impl Gossip {
 
     /// The peer of the open round with this exchange id.
     pub fn in_flight(&self, exchange: ExchangeId) -> Option<NodeId> {
-        let is_match = |peer: &&Peer| peer.open_round.as_ref().is_some_and(|flight| flight.exchange == exchange);
+        let is_match = |peer: &&Peer| peer.open_round.as_ref().is_some_and(|round| round.exchange == exchange);
         self.peers.values().find(is_match).map(|peer| peer.node)
     }
 
@@ -176,27 +177,27 @@ impl Gossip {
     /// sent. From now on the round cannot time out, however long the disk takes.
     pub fn record_reply(&mut self, exchange: ExchangeId) -> Option<(NodeId, Nonce, Tick)> {
         let node = self.in_flight(exchange)?;
-        let flight = self.peers.get_mut(&node)?.open_round.as_mut()?;
-        flight.until = Tick(u64::MAX);
-        Some((node, flight.nonce, flight.sent))
+        let round = self.peers.get_mut(&node)?.open_round.as_mut()?;
+        round.until = Tick(u64::MAX);
+        Some((node, round.nonce, round.sent))
     }
 
     /// Ends a round successfully.
     pub fn complete_round(&mut self, node: NodeId, exchange: ExchangeId, now: Tick) -> Option<OpenRound> {
         let peer = self.peers.get_mut(&node)?;
-        let flight = peer.open_round.take_if(|flight| flight.exchange == exchange)?;
-        peer.acknowledge_arrivals(&flight.contents);
+        let round = peer.open_round.take_if(|round| round.exchange == exchange)?;
+        peer.acknowledge_arrivals(&round.contents);
         if !peer.known.records_listed {
-            peer.assume_records_delivered(flight.contents.records.iter().copied()); // Otherwise the peer lists its records.
+            peer.assume_records_delivered(round.contents.records.iter().copied()); // Otherwise the peer lists its records.
         }
         if peer.known.outgoing.is_none() {
             peer.known.window.record_ack(now); // The parts of a delta are acknowledged individually.
         }
         peer.stats.failures = 0;
-        peer.stats.round_trip = Some(now.since(flight.sent));
+        peer.stats.round_trip = Some(now.since(round.sent));
         peer.not_before = now;
         self.stats.rounds_completed += 1;
-        Some(flight)
+        Some(round)
     }
 
     /// Ends a round that failed. The pause before the next one grows with each failure, up to the heartbeat.
@@ -205,20 +206,22 @@ impl Gossip {
         let failures = self.peers.get(&node).map_or(0, |peer| peer.stats.failures);
         // A peer that has just restarted may reject a request as stale. Failures from before its last message must not delay the
         // confirmation of a marked database.
-        let confirming = self.peers.get(&node).filter(|peer| peer.can_clear_mark);
+        let confirming = self.peers.get(&node).filter(|peer| peer.can_confirm_database);
         let doublings = confirming.map_or(failures, Peer::failures_since_contact);
         let backoff = config.interval.saturating_mul(1 << doublings.min(10)).min(config.heartbeat);
         let backoff = mutate!(BackoffWithoutEnd, self.add_jitter(backoff), {
             if failures >= 2 { Duration::from_secs(3600) } else { self.add_jitter(backoff) }
         });
         if let Some(peer) = self.peers.get_mut(&node) {
-            let waited = peer.open_round.take().map_or(Duration::ZERO, |flight| now.since(flight.sent));
-            peer.record_wait(waited);
+            let waited = peer.open_round.take().map_or(Duration::ZERO, |round| now.since(round.sent));
+            peer.record_failure_duration(waited);
+            // Only a slow failure suggests that the message was too large for the link.
             if waited > config.round_timeout / 2 {
                 peer.known.window.shrink();
             }
             peer.urgent |= std::mem::take(&mut peer.push_again);
-            peer.known.list_sent = false;
+            // The lost message may have carried the list of record versions.
+            peer.known.record_list_sent = false;
             peer.stats.failures = failures.saturating_add(1);
             peer.not_before = now.after(backoff);
             peer.rewind_outgoing(now);
@@ -229,8 +232,8 @@ impl Gossip {
     /// cells, so only the peer that was fastest at first continues.
     pub(crate) fn should_pause_delta(&self, node: NodeId, view: &View, now: Tick) -> bool {
         let timeout = view.config.gossip.round_timeout;
-        let rank = |peer: &Peer| Some((peer.known.staging.as_ref()?.active_large_since(timeout, now)?, peer.node));
-        let staging = self.peers.get(&node).and_then(|peer| peer.known.staging.as_ref());
+        let rank = |peer: &Peer| Some((peer.known.incoming.as_ref()?.active_large_since(timeout, now)?, peer.node));
+        let staging = self.peers.get(&node).and_then(|peer| peer.known.incoming.as_ref());
         staging.is_some_and(|staging| staging.may_pause(now))
             && !view.may(Activity::Validate)
             && self.peers.values().filter_map(rank).min().is_some_and(|(_, first)| first != node)
@@ -238,7 +241,7 @@ impl Gossip {
 
     /// The peers whose open round has timed out.
     pub fn timed_out_peers(&self, now: Tick) -> Vec<NodeId> {
-        let is_overdue = |peer: &&Peer| peer.open_round.as_ref().is_some_and(|flight| flight.until <= now);
+        let is_overdue = |peer: &&Peer| peer.open_round.as_ref().is_some_and(|round| round.until <= now);
         self.peers.values().filter(is_overdue).map(|peer| peer.node).collect()
     }
 
@@ -263,14 +266,14 @@ impl Gossip {
 
     /// Contacts all peers at once, because only they can confirm a clock that is in doubt.
     pub fn doubt_clock(&mut self) {
-        self.peers.values_mut().for_each(Peer::doubt_clock);
+        self.peers.values_mut().for_each(Peer::request_clock_confirmation);
     }
 
     /// Drops the votes that peers have not renewed. Rounds are retried once per heartbeat, so one may be lost.
     pub(crate) fn expire_clock_votes(&mut self, config: &GossipConfig, now: Tick) {
         let lifetime = (config.heartbeat + config.interval + config.round_timeout) * 2;
         for peer in self.peers.values_mut() {
-            let is_expired = peer.clock_vote().is_some_and(|vote| now.since(vote.cast) > lifetime);
+            let is_expired = peer.clock_vote().is_some_and(|vote| now.since(vote.received_at) > lifetime);
             if trigger(Mutant::ClockVotesNeverExpire, is_expired) {
                 peer.refuse_clock(false);
             }
@@ -281,6 +284,7 @@ impl Gossip {
     pub fn select_peers_to_query(&mut self, count: usize) -> Vec<NodeId> {
         let mut candidates: Vec<(u32, NodeId)> = self.peers.values().map(|p| (p.stats.failures, p.node)).collect();
         self.shuffle(&mut candidates);
+        // The sort is stable, so peers with equal failure counts stay in random order.
         candidates.sort_by_key(|(failures, _)| *failures);
         candidates.into_iter().take(count).map(|(_, node)| node).collect()
     }
@@ -297,6 +301,7 @@ impl Gossip {
         };
         for peer in self.peers.values_mut().filter(lacks) {
             if peer.open_round.is_some() {
+                // The open round may have been composed before this change, and only one round per peer can be open.
                 peer.push_again = true;
             } else if peer.not_before <= now {
                 targets.push(peer.node);
@@ -309,11 +314,11 @@ impl Gossip {
 
     /// Selects random peers with which a round may be opened.
     fn choose_peers(&mut self, count: usize, now: Tick) -> Vec<NodeId> {
-        let mut free: Vec<NodeId> =
+        let mut available: Vec<NodeId> =
             self.peers.values().filter(|peer| peer.can_open_round(now)).map(|peer| peer.node).collect();
-        self.shuffle(&mut free);
-        free.truncate(count.max(1));
-        free
+        self.shuffle(&mut available);
+        available.truncate(count.max(1));
+        available
     }
 
     /// Returns true if this peer needs no round in this interval, because it has the same data and was in contact
@@ -332,9 +337,9 @@ impl Gossip {
     }
 
     /// Changes a duration by up to ten per cent, so that nodes that started together do not stay in step.
-    fn add_jitter(&mut self, span: Duration) -> Duration {
+    fn add_jitter(&mut self, delay: Duration) -> Duration {
         let per_mille = 900 + self.rng.next_u32() % 201;
-        span * per_mille / 1000
+        delay * per_mille / 1000
     }
 
     fn shuffle<T>(&mut self, items: &mut [T]) {
@@ -351,7 +356,7 @@ impl Peer {
     pub fn schedule_urgent_round(&mut self, lacks_records: bool, now: Tick) {
         self.urgent = true;
         self.not_before = now;
-        self.known.list_sent &= !lacks_records;
+        self.known.record_list_sent &= !lacks_records;
     }
 
     /// Returns true if a round with this peer may be opened now.

@@ -13,13 +13,13 @@ const MIN_BYTES: usize = 4 << 10;
 /// The most bytes of cells, and separately of expiring entries, in one message to a peer.
 pub(super) struct SendWindow {
     bytes: usize,
-    /// When the oldest unacknowledged message was sent that the window had cut short, and how long a round may take.
-    filled: Option<(Tick, Duration)>,
+    /// The send time and round timeout of the oldest unacknowledged message that filled the window.
+    pending_full_message: Option<(Tick, Duration)>,
 }
 
 impl Default for SendWindow {
     fn default() -> SendWindow {
-        SendWindow { bytes: INITIAL_BYTES, filled: None }
+        SendWindow { bytes: INITIAL_BYTES, pending_full_message: None }
     }
 }
 
@@ -29,21 +29,21 @@ impl SendWindow {
     }
 
     /// Records that a message had more data to send than fitted.
-    pub fn record_full(&mut self, round_timeout: Duration, now: Tick) {
-        self.filled.get_or_insert((now, round_timeout));
+    pub fn record_full_message(&mut self, round_timeout: Duration, now: Tick) {
+        self.pending_full_message.get_or_insert((now, round_timeout));
     }
 
     /// Resizes the window by the time that a full message took to arrive.
     pub fn record_ack(&mut self, now: Tick) {
-        match self.filled.take().map(|(sent, timeout)| (now.since(sent), timeout)) {
-            Some((taken, timeout)) if taken < timeout / 4 => self.bytes = (self.bytes * 2).min(MAX_PART_BYTES),
-            Some((taken, timeout)) if taken > timeout / 2 => self.shrink(),
+        match self.pending_full_message.take().map(|(sent, timeout)| (now.since(sent), timeout)) {
+            Some((elapsed, timeout)) if elapsed < timeout / 4 => self.bytes = (self.bytes * 2).min(MAX_PART_BYTES),
+            Some((elapsed, timeout)) if elapsed > timeout / 2 => self.shrink(),
             Some(_) | None => {}
         }
     }
 
     /// Halves the window, because a message took too long.
     pub fn shrink(&mut self) {
-        (self.bytes, self.filled) = ((self.bytes / 2).max(MIN_BYTES), None);
+        (self.bytes, self.pending_full_message) = ((self.bytes / 2).max(MIN_BYTES), None);
     }
 }

@@ -72,10 +72,10 @@ pub struct RotationContext<'a> {
 pub fn due_steps(keys: &[OwnKey], context: &RotationContext<'_>) -> Vec<KeyStep> {
     let algorithm = context.algorithm;
     let (obsolete, remaining): (Vec<_>, Vec<_>) =
-        keys_for(keys, algorithm).partition(|key| is_obsolete(key, context));
+        keys_with_algorithm(keys, algorithm).partition(|key| is_obsolete(key, context));
     let mut steps = obsolete.into_iter().map(|key| KeyStep::Forget(key.kid())).collect::<Vec<_>>();
     if !context.config.tokens.signs_with(algorithm) {
-        steps.extend(remaining.into_iter().filter_map(|key| phase_out(key, context)));
+        steps.extend(remaining.into_iter().filter_map(|key| plan_phase_out(key, context)));
         return steps;
     }
     let active = newest_active_key(&remaining);
@@ -92,10 +92,12 @@ pub fn due_steps(keys: &[OwnKey], context: &RotationContext<'_>) -> Vec<KeyStep>
         (Some(active), Some(successor)) => {
             steps.extend([plan_retirement(active, context), KeyStep::Activate(successor.kid())])
         }
+        // Without an active key the node cannot issue tokens, so the first key does not wait for JWKS caches to
+        // expire.
         (None, Some(first)) => steps.push(KeyStep::Activate(first.kid())),
         (_, None) => {}
     }
-    let is_overdue = active.is_none_or(|active| is_overdue(active, context));
+    let is_overdue = active.is_none_or(|active| needs_successor(active, context));
     if is_overdue && upcoming.is_empty() && remaining.len() < max_keys(algorithm) {
         steps.push(KeyStep::Mint(algorithm));
     }
@@ -114,9 +116,9 @@ pub fn max_keys(algorithm: JwsAlgorithm) -> usize {
 
 /// Plans a manual rotation: generates a key now, unless one is already upcoming or the key limit is reached.
 pub fn plan_rotation(keys: &[OwnKey], algorithm: JwsAlgorithm) -> Option<KeyStep> {
-    let is_under_way = keys_for(keys, algorithm).any(|key| key.published.stage == KeyStage::Upcoming);
-    let has_room = keys_for(keys, algorithm).count() < max_keys(algorithm);
-    (!is_under_way && has_room).then_some(KeyStep::Mint(algorithm))
+    let is_under_way = keys_with_algorithm(keys, algorithm).any(|key| key.published.stage == KeyStage::Upcoming);
+    let is_below_limit = keys_with_algorithm(keys, algorithm).count() < max_keys(algorithm);
+    (!is_under_way && is_below_limit).then_some(KeyStep::Mint(algorithm))
 }
 
 /// Applies one step. Returns false if it must be retried, because the new key is still being generated.
@@ -150,7 +152,7 @@ fn reuse_retired_key(keys: &mut [OwnKey]) -> bool {
 
 /// The key that signs with an algorithm: the active key, if there is one.
 pub fn active_key(keys: &[OwnKey], algorithm: JwsAlgorithm) -> Option<&OwnKey> {
-    let remaining = keys_for(keys, algorithm).collect::<Vec<_>>();
+    let remaining = keys_with_algorithm(keys, algorithm).collect::<Vec<_>>();
     newest_active_key(&remaining)
 }
 
@@ -198,7 +200,7 @@ fn access_header(kid: &str) -> String {
     URL_SAFE_NO_PAD.encode(format!(r#"{{"typ":"at+jwt","alg":"ES256","kid":"{kid}"}}"#))
 }
 
-fn keys_for(keys: &[OwnKey], algorithm: JwsAlgorithm) -> impl Iterator<Item = &OwnKey> {
+fn keys_with_algorithm(keys: &[OwnKey], algorithm: JwsAlgorithm) -> impl Iterator<Item = &OwnKey> {
     keys.iter().filter(move |key| key.published.algorithm() == algorithm)
 }
 
@@ -227,6 +229,7 @@ fn plan_acknowledgement(key: &OwnKey, context: &RotationContext<'_>) -> Option<K
 
 fn may_activate(key: &OwnKey, is_successor: bool, context: &RotationContext<'_>) -> bool {
     let waited = |since: Tick| context.now.tick.since(since) >= context.config.tokens.jwks_max_age;
+    // Apps may cache the JWKS for `jwks_max_age`, and could not verify tokens of a key that signs sooner.
     let known = (context.peers_know)(&key.published.kid) && (!is_successor || key.acknowledged.is_some_and(waited));
     enforce(Mutant::SignBeforePublish, known)
 }
@@ -239,8 +242,9 @@ fn plan_retirement(key: &OwnKey, context: &RotationContext<'_>) -> KeyStep {
 }
 
 /// Returns the next step for a key whose algorithm is no longer configured.
-fn phase_out(key: &OwnKey, context: &RotationContext<'_>) -> Option<KeyStep> {
+fn plan_phase_out(key: &OwnKey, context: &RotationContext<'_>) -> Option<KeyStep> {
     match key.published.stage {
+        // An upcoming key has signed nothing, so no token depends on it.
         KeyStage::Upcoming => Some(KeyStep::Forget(key.kid())),
         KeyStage::Active => Some(plan_retirement(key, context)),
         KeyStage::Retiring(_) => None,
@@ -249,7 +253,7 @@ fn phase_out(key: &OwnKey, context: &RotationContext<'_>) -> Option<KeyStep> {
 
 /// Whether a key needs a successor. A key with a future date was made by a clock that has jumped back since, so its age is unknown, and it needs
 /// one, too.
-fn is_overdue(key: &OwnKey, context: &RotationContext<'_>) -> bool {
+fn needs_successor(key: &OwnKey, context: &RotationContext<'_>) -> bool {
     let (now, published) = (context.now.wall, key.published.published);
     let is_from_future = published > now.after(context.config.gossip.max_clock_drift);
     is_from_future || published.after(context.config.tokens.key_lifetime) <= now

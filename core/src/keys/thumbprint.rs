@@ -9,7 +9,7 @@ use crate::crypto::JwsPublicKey;
 /// The exponent of all RSA keys, 65537.
 const EXPONENT: [u8; 3] = [1, 0, 1];
 /// The length of the JSON that is hashed for a thumbprint, enough for most keys.
-const MEMBERS_CHARS: usize = 128;
+const JWK_JSON_CAPACITY: usize = 128;
 
 /// Returns the required JWK members of a public key in lexicographic order, as RFC 7638, section 3.2 specifies for
 /// hashing.
@@ -17,6 +17,7 @@ pub fn jwk_members(key: &JwsPublicKey) -> Vec<(&'static str, String)> {
     let encoded = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
     match key {
         JwsPublicKey::Es256(point) => {
+            // An uncompressed SEC 1 point starts with a tag byte, which is not part of the coordinates.
             let (x, y) = point[1..].split_at(32);
             vec![("crv", "P-256".into()), ("kty", "EC".into()), ("x", encoded(x)), ("y", encoded(y))]
         }
@@ -32,7 +33,7 @@ pub fn jwk_members(key: &JwsPublicKey) -> Vec<(&'static str, String)> {
 
 /// The RFC 7638 thumbprint of a key with SHA-256, base64url: its `kid`.
 pub fn thumbprint(key: &JwsPublicKey) -> String {
-    let mut json = String::with_capacity(MEMBERS_CHARS);
+    let mut json = String::with_capacity(JWK_JSON_CAPACITY);
     for (name, value) in jwk_members(key) {
         json.push(if json.is_empty() { '{' } else { ',' });
         // Neither names nor values have characters that JSON would escape.

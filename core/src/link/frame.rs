@@ -98,7 +98,7 @@ impl Hello {
     }
 }
 
-/// The frame that answers a hello, still without a MAC.
+/// Builds the reply to a hello, without its MAC.
 pub(super) fn reply_frame(status: HandshakeStatus, incarnation: Incarnation) -> HandshakeFrame {
     let mut frame = [0; FRAME_BYTES];
     frame[0] = VERSION;
@@ -107,7 +107,7 @@ pub(super) fn reply_frame(status: HandshakeStatus, incarnation: Incarnation) -> 
     frame
 }
 
-/// The status in an answer. A status that this build does not know is a refusal.
+/// The status in a reply. A status that this build does not know counts as a refusal.
 pub(super) fn read_status(answer: &HandshakeFrame) -> HandshakeStatus {
     let known = HandshakeStatus::ALL.into_iter().find(|status| status.to_byte() == answer[1]);
     known.filter(|_| answer[0] == VERSION).unwrap_or(HandshakeStatus::UnknownCommand)

@@ -1,7 +1,7 @@
 //! The replica link handshake: the initiator sends a hello, and the responder verifies it and replies.
 
 use super::frame::{self, HandshakeFrame, HandshakeStatus, Hello};
-use super::secret::{Direction, Secret, SecretProof, Secrets};
+use super::secret::{MacMessageKind, Secret, SecretProof, Secrets};
 use crate::crdt::{Incarnation, NodeId};
 use crate::mutants::{Mutant, trigger};
 
@@ -47,7 +47,7 @@ impl<'a> HandshakeParty<'a> {
     pub fn hello(self) -> (HandshakeFrame, Initiator<'a>) {
         let HandshakeParty { secrets, cluster, own, incarnation, peer, exporter } = self;
         let hello = Hello { cluster, from: own, to: peer, incarnation };
-        (secrets.sign(Direction::Hello, &exporter, hello.to_frame()), Initiator(self))
+        (secrets.sign(MacMessageKind::Hello, &exporter, hello.to_frame()), Initiator(self))
     }
 
     /// Checks a hello. Returns the answer to send, and the peer or the reason for the refusal. A refusal carries no
@@ -60,9 +60,9 @@ impl<'a> HandshakeParty<'a> {
             Ok((incarnation, secret)) => {
                 let frame = frame::reply_frame(HandshakeStatus::Ok, self.incarnation);
                 let frame = match secret {
-                    // Answers with the secret that the peer used, since during a change of secrets it may not know the
-                    // other one.
-                    Some(secret) => secret.sign(Direction::Answer, &self.exporter, frame),
+                    // Reply with the secret that the peer used, because during a rotation it may not have the other
+                    // one.
+                    Some(secret) => secret.sign(MacMessageKind::HelloReply, &self.exporter, frame),
                     None => frame,
                 };
                 (frame, Ok(AuthenticatedPeer { incarnation, proof: SecretProof::from_secret(secret) }))
@@ -80,7 +80,7 @@ impl<'a> HandshakeParty<'a> {
         if ids_differ || !HandshakeParty::is_initiator(self.peer, self.own) {
             return Err(HandshakeStatus::DirectionalRule);
         }
-        let secret = self.secrets.verify_frame(Direction::Hello, &self.exporter, frame)?;
+        let secret = self.secrets.verify_frame(MacMessageKind::Hello, &self.exporter, frame)?;
         Ok((hello.incarnation, secret))
     }
 }
@@ -94,7 +94,7 @@ impl Initiator<'_> {
         let Initiator(party) = self;
         match frame::read_status(answer) {
             HandshakeStatus::Ok => {
-                let secret = party.secrets.verify_frame(Direction::Answer, &party.exporter, answer)?;
+                let secret = party.secrets.verify_frame(MacMessageKind::HelloReply, &party.exporter, answer)?;
                 Ok(AuthenticatedPeer {
                     incarnation: frame::read_incarnation(answer),
                     proof: SecretProof::from_secret(secret),

@@ -1,5 +1,6 @@
-//! The handshake of the replica link: one frame each way, in which both sides prove that they know the shared secret. This module opens no
-//! connection and does no TLS. The caller passes in the exporter value of the TLS session.
+//! Authenticates the replica link, the optional dedicated connection between cluster members. In its handshake, each
+//! side sends one frame to prove that it knows the shared secret. This module does no I/O: the caller passes in the
+//! TLS session's exported keying material.
 //!
 //! The node with the lower ID initiates: [`HandshakeParty::hello`] builds its frame, and [`Initiator::verify_reply`] verifies the
 //! reply. The responder calls [`HandshakeParty::respond_to_hello`]. TLS has already authenticated both nodes; the secret is an

@@ -5,14 +5,14 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 use super::frame::{HandshakeStatus, MAC_BYTES, Mac};
-use super::secret::{Direction, Secret, SecretMode, Secrets};
+use super::secret::{MacMessageKind, Secret, SecretMode, Secrets};
 
 /// Length of the request header: the SHA-256 of the body, then the message authentication code.
 pub const HEADER_BYTES: usize = 32 + MAC_BYTES;
 
 /// Over HTTP the MAC is not bound to a TLS session. A captured request is harmless, because its body is signed and
 /// accepted only once.
-const NO_EXPORTER: [u8; 32] = [0; 32];
+const NO_TLS_EXPORTER: [u8; 32] = [0; 32];
 
 /// Stands for the receiving node while a new node does not know the id of any member: when it joins with a Kerberos ticket, or as a
 /// Kubernetes pod.
@@ -52,7 +52,11 @@ impl Secrets {
     /// The proof for a request with this body; `None` if this node uses no link secret.
     pub fn sign_request(&self, target: RequestTarget<'_>, body: &[u8]) -> Option<RequestProof> {
         let digest = Sha256::digest(body).into();
-        let mac = self.accepted_secrets().next()?.mac(Direction::Request, &NO_EXPORTER, &target.mac_input(&digest));
+        let mac = self.accepted_secrets().next()?.mac(
+            MacMessageKind::Request,
+            &NO_TLS_EXPORTER,
+            &target.mac_input(&digest),
+        );
         let mut header = [0; HEADER_BYTES];
         header[..32].copy_from_slice(&digest);
         header[32..].copy_from_slice(&mac);
@@ -62,17 +66,17 @@ impl Secrets {
     /// Checks the header of a request to this destination. Returns `None` if the header proves nothing and the secret is not required.
     ///
     /// # Errors
-    /// Only where the secret is required: [`HandshakeStatus::AuthRequired`] without a header, [`HandshakeStatus::MacMismatch`] for a header with a wrong
-    /// code.
+    /// Only if the secret is required: [`HandshakeStatus::AuthRequired`] without a header, and
+    /// [`HandshakeStatus::MacMismatch`] for an invalid MAC.
     pub fn verify_request(
         &self,
         target: RequestTarget<'_>,
         header: Option<&[u8]>,
     ) -> Result<Option<VerifiedRequest>, HandshakeStatus> {
-        let admitted =
+        let verified =
             header.ok_or(HandshakeStatus::AuthRequired).and_then(|header| self.verify_header(target, header));
-        match admitted {
-            Ok(admitted) => Ok(Some(admitted)),
+        match verified {
+            Ok(verified) => Ok(Some(verified)),
             Err(status) if self.mode() == SecretMode::Required => Err(status),
             Err(_) => Ok(None),
         }
@@ -82,7 +86,8 @@ impl Secrets {
         let header: &[u8; HEADER_BYTES] = header.try_into().map_err(|_| HandshakeStatus::MacMismatch)?;
         let (digest, mac) = header.split_first_chunk::<32>().expect("a header is longer");
         let mac = mac.try_into().expect("the code is the rest");
-        let secret = self.find_signer(Direction::Request, &NO_EXPORTER, &target.mac_input(digest), mac);
+        let secret =
+            self.find_matching_secret(MacMessageKind::Request, &NO_TLS_EXPORTER, &target.mac_input(digest), mac);
         Ok(VerifiedRequest {
             digest: *digest,
             mac: *mac,
@@ -100,7 +105,8 @@ impl VerifiedRequest {
     /// The header of the response. It is made with the secret that the request used, and is valid only for this response to this
     /// request.
     pub fn sign_response(&self, response: &[u8]) -> [u8; MAC_BYTES] {
-        self.secret.mac(Direction::Response, &self.mac, &Sha256::digest(response))
+        // The request's MAC takes the place of the TLS exporter, which binds the response to that request.
+        self.secret.mac(MacMessageKind::Response, &self.mac, &Sha256::digest(response))
     }
 }
 
@@ -113,8 +119,8 @@ impl RequestProof {
     /// Checks the header of a response.
     ///
     /// # Errors
-    /// Only where the secret is required: [`HandshakeStatus::AuthRequired`] without a header, [`HandshakeStatus::MacMismatch`] for a header with a wrong
-    /// code.
+    /// Only if the secret is required: [`HandshakeStatus::AuthRequired`] without a header, and
+    /// [`HandshakeStatus::MacMismatch`] for an invalid MAC.
     pub fn verify_response(&self, header: Option<&[u8]>, response: &[u8]) -> Result<(), HandshakeStatus> {
         if self.secrets.mode() != SecretMode::Required {
             return Ok(());
@@ -122,7 +128,8 @@ impl RequestProof {
         let presented = header.ok_or(HandshakeStatus::AuthRequired)?;
         let (_, mac) = self.header.split_last_chunk::<32>().expect("a header is longer");
         let digest = Sha256::digest(response);
-        let is_signer = |secret: &Secret| secret.mac(Direction::Response, mac, &digest)[..].ct_eq(presented).into();
+        let is_signer =
+            |secret: &Secret| secret.mac(MacMessageKind::Response, mac, &digest)[..].ct_eq(presented).into();
         self.secrets.accepted_secrets().any(is_signer).then_some(()).ok_or(HandshakeStatus::MacMismatch)
     }
 }

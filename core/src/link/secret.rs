@@ -56,9 +56,9 @@ pub enum InvalidSecret {
 
 /// The kinds of messages. The MAC covers the kind, so a frame cannot be reflected to its sender.
 #[derive(Clone, Copy)]
-pub(super) enum Direction {
+pub(super) enum MacMessageKind {
     Hello,
-    Answer,
+    HelloReply,
     Request,
     Response,
 }
@@ -80,19 +80,24 @@ impl Secret {
     }
 
     /// Computes the MAC of a payload. All preceding inputs have a fixed length, so the encoding is unambiguous.
-    pub(super) fn mac(&self, direction: Direction, exporter: &[u8; 32], payload: &[u8]) -> Mac {
+    pub(super) fn mac(&self, direction: MacMessageKind, exporter: &[u8; 32], payload: &[u8]) -> Mac {
         let tag: &[u8; 8] = match direction {
-            Direction::Hello => b"hello\0\0\0",
-            Direction::Answer => b"answer\0\0",
-            Direction::Request => b"request\0",
-            Direction::Response => b"response",
+            MacMessageKind::Hello => b"hello\0\0\0",
+            MacMessageKind::HelloReply => b"answer\0\0",
+            MacMessageKind::Request => b"request\0",
+            MacMessageKind::Response => b"response",
         };
         let exporter = mutate!(ExporterUnbound, exporter, { &[0; 32] });
         *blake3::Hasher::new_keyed(&self.0).update(tag).update(exporter).update(payload).finalize().as_bytes()
     }
 
     /// Puts a MAC into the frame.
-    pub(super) fn sign(&self, direction: Direction, exporter: &[u8; 32], frame: HandshakeFrame) -> HandshakeFrame {
+    pub(super) fn sign(
+        &self,
+        direction: MacMessageKind,
+        exporter: &[u8; 32],
+        frame: HandshakeFrame,
+    ) -> HandshakeFrame {
         let (payload, _) = frame::split_mac(&frame);
         frame::with_mac(frame, &self.mac(direction, exporter, payload))
     }
@@ -163,7 +168,12 @@ impl Secrets {
     }
 
     /// Puts a MAC into the frame, made with the current secret. Changes nothing if there is no secret.
-    pub(super) fn sign(&self, direction: Direction, exporter: &[u8; 32], frame: HandshakeFrame) -> HandshakeFrame {
+    pub(super) fn sign(
+        &self,
+        direction: MacMessageKind,
+        exporter: &[u8; 32],
+        frame: HandshakeFrame,
+    ) -> HandshakeFrame {
         match self.accepted_secrets().next() {
             Some(secret) => secret.sign(direction, exporter, frame),
             None => frame,
@@ -173,26 +183,29 @@ impl Secrets {
     /// Checks the MAC of a frame. Returns the secret that made it, or `None` if the frame has no MAC and needs none.
     pub(super) fn verify_frame(
         &self,
-        direction: Direction,
+        direction: MacMessageKind,
         exporter: &[u8; 32],
         frame: &HandshakeFrame,
     ) -> Result<Option<&Secret>, HandshakeStatus> {
         let (payload, presented) = frame::split_mac(frame);
         match self.mode {
             SecretMode::Off => return Ok(None),
+            // A peer without a secret leaves the MAC field filled with zeros.
             SecretMode::Permissive if *presented == [0; MAC_BYTES] => return Ok(None),
             SecretMode::Required if *presented == [0; MAC_BYTES] => {
                 return mutate!(UnprovedLetIn, Err(HandshakeStatus::AuthRequired), { Ok(None) });
             }
             SecretMode::Permissive | SecretMode::Required => {}
         }
-        self.find_signer(direction, exporter, payload, presented).map(Some).ok_or(HandshakeStatus::MacMismatch)
+        self.find_matching_secret(direction, exporter, payload, presented)
+            .map(Some)
+            .ok_or(HandshakeStatus::MacMismatch)
     }
 
     /// The secret that made this MAC, if it is a known one.
-    pub(super) fn find_signer(
+    pub(super) fn find_matching_secret(
         &self,
-        direction: Direction,
+        direction: MacMessageKind,
         exporter: &[u8; 32],
         payload: &[u8],
         presented: &Mac,

@@ -12,7 +12,7 @@ use super::encrypted;
 use super::enrolment;
 use super::passkey::{self, Ceremony};
 use super::password::{IssuedSession, LoginFault};
-use super::second_factor::use_code;
+use super::second_factor::consume_totp_code;
 use super::session::{self, Session};
 use super::totp;
 use super::webauthn::{self, PublicKeyCredential, RegisteredCredential};
@@ -35,8 +35,8 @@ const RECOVERY_CODE_COUNT: usize = 8;
 /// Random bytes of a recovery code.
 const RECOVERY_CODE_BYTES: usize = 10;
 /// An authenticator app has to be set up within this time.
-const SET_UP_TTL_MS: u64 = 15 * 60 * 1000;
-const SET_UP_LABEL: &[u8] = b"symbolon new authenticator v1";
+const TOTP_SETUP_TTL_MS: u64 = 15 * 60 * 1000;
+const TOTP_SETUP_LABEL: &[u8] = b"symbolon new authenticator v1";
 
 /// The reason why an account change was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -209,21 +209,23 @@ impl Session {
     /// Validates the session again: on the newest state it may have ended.
     pub(super) fn revalidate(&self, on: &Context<'_>) -> Result<(), AccountFault> {
         match on.state.check(self, on.now.wall) {
-            Ok(()) if !self.is_only_for_link() && !on.state.lacks_exposure(&self.user, self.is_exposed) => Ok(()),
+            Ok(()) if !self.is_only_for_link() && !on.state.lacks_exposure_record(&self.user, self.is_exposed) => {
+                Ok(())
+            }
             Err(CredentialRejection::Unavailable) => Err(LoginFault::NotReady.into()),
             Ok(()) | Err(_) => Err(AccountFault::SignInAgain),
         }
     }
 
     /// Checks that the session is still valid, and recent enough to change the user's credentials.
-    pub(super) fn check_recent(&self, on: &Context<'_>) -> Result<(), AccountFault> {
+    pub(super) fn require_recent_sign_in(&self, on: &Context<'_>) -> Result<(), AccountFault> {
         self.revalidate(on)?;
         let is_recent = self.may_change(on.state, on.now.wall);
         if is_recent { Ok(()) } else { Err(AccountFault::SignInAgain) }
     }
 
     /// Refuses a first factor that a policy requires: only an enrolment may add it.
-    fn check_enrolled(&self, state: &View) -> Result<(), AccountFault> {
+    fn require_enrolled(&self, state: &View) -> Result<(), AccountFault> {
         if state.must_enrol(&self.user) { Err(AccountFault::SignInAgain) } else { Ok(()) }
     }
 
@@ -244,22 +246,23 @@ impl Session {
     }
 }
 
-/// Refuses to remove `what` if the user could not sign in without it.
-fn check_not_last_method(state: &View, user: &str, what: &'static str) -> Result<(), Invalid> {
+/// Refuses to remove `field` if the user could not sign in without it.
+fn check_not_last_method(state: &View, user: &str, field: &'static str) -> Result<(), Invalid> {
     let is_configured =
         |account: &UpstreamIdentity| state.upstreams().any(|upstream| upstream.account_issuer() == account.issuer);
+    // A linked account is no sign-in method once its provider has been removed from the configuration.
     let accounts = state.upstream_identities(user).into_iter().filter(|(_, account)| is_configured(account));
     let has_password = |one: &Credential| !one.is_in_directory() || state.directory().is_some();
     if state.usable_passkeys(user).len() + accounts.count() > 1 || state.credential(user).is_some_and(has_password) {
         return Ok(());
     }
-    Err(Invalid::new(what, "you cannot remove your only sign-in method: set a password or add a passkey first"))
+    Err(Invalid::new(field, "you cannot remove your only sign-in method: set a password or add a passkey first"))
 }
 
 /// Refuses to remove a user's last second factor while a policy requires one.
-fn check_optional(state: &View, user: &str, what: &'static str) -> Result<(), Invalid> {
+fn check_factor_removable(state: &View, user: &str, field: &'static str) -> Result<(), Invalid> {
     let problem = "two-factor authentication is required for your account, so you must keep a second factor";
-    if state.requires_two_factors(user) { Err(Invalid::new(what, problem)) } else { Ok(()) }
+    if state.requires_two_factors(user) { Err(Invalid::new(field, problem)) } else { Ok(()) }
 }
 
 impl Decision for ChangePassword {
@@ -283,13 +286,14 @@ pub(super) fn set_password(
     session: &Session,
     password: &Zeroizing<String>,
 ) -> DecisionResult<(), AccountFault> {
-    session.check_recent(on)?;
+    session.require_recent_sign_in(on)?;
     if on.state.credential(&session.user).is_some_and(Credential::is_in_directory) {
         let problem = "your password is managed by your organization's directory: change it there";
         return Err(Invalid::new("password", problem).into());
     }
     let user = on.state.user(&session.user).ok_or(AccountFault::SignInAgain)?;
     on.state.check_new_password(&session.user, user.profile, password).map_err(Invalid::from)?;
+    // Password hashing is slow, so it runs as blocking work. The request is then evaluated again with the result.
     let hash = on
         .known
         .new_password_hash()
@@ -307,17 +311,20 @@ impl Decision for SetUpAuthenticator {
     const NAME: &'static str = "set_up_authenticator";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<AuthenticatorSetup, AccountFault> {
-        self.session.check_recent(on)?;
-        Ok((begin_set_up(on, &self.session.user, self.session.sub)?, Vec::new()))
+        self.session.require_recent_sign_in(on)?;
+        Ok((begin_totp_setup(on, &self.session.user, self.session.sub)?, Vec::new()))
     }
 }
 
 /// Creates the secret of a new authenticator app.
-pub(super) fn begin_set_up(on: &Context<'_>, user: &str, sub: Sub) -> Result<AuthenticatorSetup, LoginFault> {
+pub(super) fn begin_totp_setup(on: &Context<'_>, user: &str, sub: Sub) -> Result<AuthenticatorSetup, LoginFault> {
     let secret = on.crypto.bytes::<AUTHENTICATOR_SECRET_BYTES>();
-    let expires = Wall(on.now.wall.0.saturating_add(SET_UP_TTL_MS));
-    let encrypted = encrypted::encrypt_value(on, SET_UP_LABEL, &TotpSetupPayload { sub, secret: *secret, expires })
-        .ok_or(LoginFault::NotReady)?;
+    let expires = Wall(on.now.wall.0.saturating_add(TOTP_SETUP_TTL_MS));
+    // The secret travels with the browser in encrypted form, so any node can finish the setup and an abandoned one
+    // stores nothing.
+    let encrypted =
+        encrypted::encrypt_value(on, TOTP_SETUP_LABEL, &TotpSetupPayload { sub, secret: *secret, expires })
+            .ok_or(LoginFault::NotReady)?;
     let secret = Zeroizing::new(BASE32_NOPAD.encode(&*secret));
     let address = Zeroizing::new(totp::key_uri(
         uri::without_scheme(&on.state.config.issuer),
@@ -328,19 +335,21 @@ pub(super) fn begin_set_up(on: &Context<'_>, user: &str, sub: Sub) -> Result<Aut
 }
 
 /// Checks the first code of a new authenticator app. Returns the app, and the change that marks the code as used.
-pub(super) fn confirm_set_up(
+pub(super) fn confirm_totp_setup(
     on: &Context<'_>,
     user: &str,
     sub: Sub,
     encrypted: &str,
     code: &str,
 ) -> Result<(Authenticator, Change), LoginFault> {
-    let set_up: Option<TotpSetupPayload> = encrypted::decrypt_value(on, SET_UP_LABEL, encrypted).ok();
-    let set_up = set_up.filter(|set_up| set_up.sub == sub && !on.state.has_expired(set_up.expires, on.now.wall));
-    let secret = set_up.ok_or(LoginFault::TooLate)?.secret;
+    let setup: Option<TotpSetupPayload> = encrypted::decrypt_value(on, TOTP_SETUP_LABEL, encrypted).ok();
+    // The browser returns this value, so it must not be accepted for a different user.
+    let setup = setup.filter(|setup| setup.sub == sub && !on.state.has_expired(setup.expires, on.now.wall));
+    let secret = setup.ok_or(LoginFault::TooLate)?.secret;
     // Authenticator apps often display a space in the middle of the code.
     let code: String = code.chars().filter(char::is_ascii_digit).collect();
-    let used = use_code(on, user, sub, &TotpKey::native(&secret), &code).ok_or(LoginFault::WrongCode)?;
+    // Consume the code, so that it cannot be replayed to sign in.
+    let used = consume_totp_code(on, user, sub, &TotpKey::native(&secret), &code).ok_or(LoginFault::WrongCode)?;
     Ok((Authenticator { sub, secret, added: on.now.wall, resets: on.state.known_resets(user, sub) }, used))
 }
 
@@ -356,21 +365,25 @@ impl Decision for ConfirmAuthenticator {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<PlainRecoveryCodes, AccountFault> {
-        self.session.check_recent(on)?;
-        self.session.check_enrolled(on.state)?;
+        self.session.require_recent_sign_in(on)?;
+        self.session.require_enrolled(on.state)?;
         let Session { user, sub, .. } = &self.session;
-        let (app, used) = confirm_set_up(on, user, *sub, &self.hidden, &self.code)?;
+        let (app, used) = confirm_totp_setup(on, user, *sub, &self.hidden, &self.code)?;
         let put = Change::put(user.as_str(), &app)?;
         let mut changes = self.session.with_factor_revocation(on, vec![put, used]);
         changes.extend(on.state.totp_key_cell(user).map(Change::Remove));
         let has_codes = on.state.recovery_codes(user).is_some_and(|codes| !codes.is_empty());
-        let codes = if has_codes { Vec::new() } else { new_codes(on, &self.session, &mut changes)? };
+        let codes = if has_codes { Vec::new() } else { replace_recovery_codes(on, &self.session, &mut changes)? };
         Ok((codes, changes))
     }
 }
 
 /// Replaces a user's recovery codes.
-fn new_codes(on: &Context<'_>, session: &Session, changes: &mut Vec<Change>) -> Result<PlainRecoveryCodes, Invalid> {
+fn replace_recovery_codes(
+    on: &Context<'_>,
+    session: &Session,
+    changes: &mut Vec<Change>,
+) -> Result<PlainRecoveryCodes, Invalid> {
     let Session { user, sub, .. } = session;
     store_recovery_codes(on, user, *sub, on.state.known_resets(user, *sub), changes)
 }
@@ -406,14 +419,14 @@ impl Decision for NewRecoveryCodes {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<PlainRecoveryCodes, AccountFault> {
-        self.session.check_recent(on)?;
+        self.session.require_recent_sign_in(on)?;
         let user = &self.session.user;
         if on.state.authenticator(user).is_none() && on.state.usable_passkeys(user).is_empty() {
             let problem = "recovery codes require a second factor: add an authenticator app or a passkey first";
             return Err(Invalid::new("codes", problem).into());
         }
         let mut changes = self.session.with_factor_revocation(on, Vec::new());
-        Ok((new_codes(on, &self.session, &mut changes)?, changes))
+        Ok((replace_recovery_codes(on, &self.session, &mut changes)?, changes))
     }
 }
 
@@ -428,9 +441,9 @@ impl Decision for DisableSecondFactor {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
-        self.session.check_recent(on)?;
+        self.session.require_recent_sign_in(on)?;
         let user = &self.session.user;
-        check_optional(on.state, user, "second_factor")?;
+        check_factor_removable(on.state, user, "second_factor")?;
         let mut factors = vec![Change::remove::<Authenticator>(user), Change::remove::<RecoveryCodes>(user)];
         factors.extend(on.state.totp_key_cell(user).map(Change::Remove));
         Ok(((), self.session.with_revocation(on, factors)))
@@ -445,7 +458,7 @@ impl Decision for BeginPasskeyRegistration {
     const NAME: &'static str = "new_passkey";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, AccountFault> {
-        self.session.check_recent(on)?;
+        self.session.require_recent_sign_in(on)?;
         let Session { sid, user, sub, .. } = &self.session;
         Ok((passkey_options(on, user, *sub, sid)?, Vec::new()))
     }
@@ -479,7 +492,7 @@ impl Decision for AddPasskey {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
-        self.session.check_enrolled(on.state)?;
+        self.session.require_enrolled(on.state)?;
         self.register_passkey(on).map(|(_, changes)| ((), changes))
     }
 }
@@ -487,7 +500,7 @@ impl Decision for AddPasskey {
 impl AddPasskey {
     /// Verifies the browser's response, and stores the passkey.
     pub(super) fn register_passkey(&self, on: &Context<'_>) -> DecisionResult<RegisteredCredential, AccountFault> {
-        self.session.check_recent(on)?;
+        self.session.require_recent_sign_in(on)?;
         let Session { sid, user, sub, .. } = &self.session;
         let (registration, mut passkey, consumed) = verify_passkey(on, user, *sub, sid, &self.name, &self.answer)?;
         let mut changes = vec![consumed];
@@ -517,6 +530,7 @@ pub(super) fn verify_passkey(
         let problem = format!("you can have at most {MAX_PASSKEYS} passkeys: remove one first");
         return Err(Invalid::new("passkeys", problem).into());
     }
+    // Web Authentication, section 7.1 rejects a credential ID that is already registered, for any user.
     if on.state.passkey(&answer.id).is_some() {
         return Err(LoginFault::Passkey("it is already registered").into());
     }
@@ -558,10 +572,11 @@ impl Decision for RemovePasskey {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
-        self.session.check_recent(on)?;
+        self.session.require_recent_sign_in(on)?;
         let user = &self.session.user;
         let own = on.state.passkeys(user);
         let Some(passkey) = own.iter().find(|passkey| passkey.credential == self.credential) else {
+            // A repeated removal succeeds, without revoking the user's sessions again.
             return Ok(((), Vec::new()));
         };
         let mut changes = self.session.with_revocation(on, Vec::new());
@@ -576,7 +591,7 @@ impl Decision for RemovePasskey {
         // Recovery codes alone are not a second factor. They are removed with the last passkey, unless the user has
         // an authenticator app.
         if on.state.usable_passkeys(user).len() == 1 && on.state.authenticator(user).is_none() {
-            check_optional(on.state, user, "passkey")?;
+            check_factor_removable(on.state, user, "passkey")?;
             changes.push(Change::remove::<RecoveryCodes>(user));
         }
         Ok(((), changes))
@@ -594,7 +609,7 @@ impl Decision for UnlinkUpstream {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
-        self.session.check_recent(on)?;
+        self.session.require_recent_sign_in(on)?;
         let user = &self.session.user;
         let own = on.state.upstream_identities(user);
         let Some((account, identity)) = own.iter().find(|(account, _)| *account == self.account) else {

@@ -13,7 +13,7 @@ use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
 pub use self::manage::{CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME, RevokeAppPasswords};
-use super::directory::check_cached_status;
+use super::directory::check_cached_directory_status;
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::state::{
     Activity, AppPassword, AppProtocol, Capability, Client, CredentialRejection, DenialReason, Sub, View,
@@ -26,10 +26,10 @@ const ALPHABET: &[u8] = b"abcdefghjkmnpqrstuvwxyz";
 const LETTER_COUNT: usize = PREFIX.len() + 20;
 const GROUP_LETTERS: usize = 4;
 /// Longer input is refused without being read.
-const MAX_TYPED_BYTES: usize = 64;
+const MAX_INPUT_BYTES: usize = 64;
 
-/// Why an app password does not open an app. Only [`AppPasswordDenial::Wrong`] may be a guess. The other denials are
-/// for the audit log: a caller gets the protocol's usual response to a wrong password or a denied user.
+/// The reason why an app password was rejected. Only [`AppPasswordDenial::Wrong`] may be a guess. The other reasons
+/// are for the audit log: a caller gets the protocol's usual response to a wrong password or a denied user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AppPasswordDenial {
     /// This node may lack revocations. Respond with 503, or `unavailable` in LDAP.
@@ -60,7 +60,7 @@ impl AppPasswordDenial {
     }
 }
 
-/// Whether a password that is not revoked opens its app.
+/// Whether an unrevoked app password is currently accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AppPasswordStatus {
     /// The password is accepted.
@@ -88,12 +88,12 @@ struct ParsedPassword(Zeroizing<[u8; LETTER_COUNT]>);
 
 impl ParsedPassword {
     /// Case, dashes and whitespace are ignored, because keyboards, editors and password files change and add them.
-    fn parse(typed: &str) -> Option<ParsedPassword> {
-        if typed.len() > MAX_TYPED_BYTES {
+    fn parse(input: &str) -> Option<ParsedPassword> {
+        if input.len() > MAX_INPUT_BYTES {
             return None;
         }
-        let is_separator = |typed: char| typed.is_whitespace() || matches!(typed, '-' | '\u{2010}'..='\u{2015}');
-        let mut bytes = typed.split(is_separator).flat_map(str::bytes);
+        let is_separator = |input: char| input.is_whitespace() || matches!(input, '-' | '\u{2010}'..='\u{2015}');
+        let mut bytes = input.split(is_separator).flat_map(str::bytes);
         let mut letters = Zeroizing::new([0; LETTER_COUNT]);
         for letter in letters.iter_mut() {
             *letter = bytes.next().map(|byte| byte.to_ascii_lowercase()).filter(|byte| ALPHABET.contains(byte))?;
@@ -130,8 +130,8 @@ impl ParsedPassword {
 }
 
 /// Whether a typed password has the format of an app password. This needs no lookup.
-pub fn is_app_password(typed: &str) -> bool {
-    ParsedPassword::parse(typed).is_some()
+pub fn is_app_password(input: &str) -> bool {
+    ParsedPassword::parse(input).is_some()
 }
 
 impl View {
@@ -147,10 +147,13 @@ impl View {
         password: &str,
         now: Wall,
     ) -> Result<Arc<str>, AppPasswordDenial> {
+        // A node that may lack revocations could accept a revoked password.
         if !self.may(Activity::Validate) {
             return Err(AppPasswordDenial::NotReady);
         }
         let letters = ParsedPassword::parse(password).ok_or(AppPasswordDenial::Wrong)?;
+        // An unknown user gets the same error as a wrong password, so that the response does not reveal which users
+        // exist.
         let user = self.find_user(typed_user).ok_or(AppPasswordDenial::Wrong)?;
         let hash = letters.hash(*self.get::<Sub>(&user).ok_or(AppPasswordDenial::Wrong)?);
         let mut stored = self.stored_app_passwords(&user).map(|(_, record)| record);
@@ -164,7 +167,7 @@ impl View {
             CredentialRejection::Expired => AppPasswordDenial::Expired,
             _ => AppPasswordDenial::Revoked,
         })?;
-        self.admits_app_password(&user, record).map_err(AppPasswordDenial::Denied)?;
+        self.check_app_password_access(&user, record).map_err(AppPasswordDenial::Denied)?;
         if self.needs_provider_sign_in(&user, record, now) {
             return Err(AppPasswordDenial::ProviderSignInRequired);
         }
@@ -179,12 +182,13 @@ impl View {
         if self.needs_provider_sign_in(user, password, now) {
             return AppPasswordStatus::Suspended;
         }
-        self.admits_app_password(user, password).map_or(AppPasswordStatus::Suspended, |()| AppPasswordStatus::Active)
+        self.check_app_password_access(user, password)
+            .map_or(AppPasswordStatus::Suspended, |()| AppPasswordStatus::Active)
     }
 
     /// Checks that the owner of a password may use its app now, with the factors that its creation had.
-    fn admits_app_password(&self, user: &str, password: &AppPassword) -> Result<(), DenialReason> {
-        check_cached_status(self, user)?;
+    fn check_app_password_access(&self, user: &str, password: &AppPassword) -> Result<(), DenialReason> {
+        check_cached_directory_status(self, user)?;
         mutate!(AppPasswordSkipsRule, { return Ok(()) });
         self.may_use_after(user, &password.client, password.is_mfa)?;
         // The rules assume that a user who cannot sign in with one factor has presented two. An older password has not.

@@ -21,7 +21,7 @@ pub fn audit_user_name(state: &View, typed: &str) -> String {
 /// a misconfigured app may have swapped the two. Shorter ones stay readable, so that typing errors can be found.
 pub fn audit_client_id(state: &View, id: &str) -> String {
     let is_known = state.value(Client::COLLECTION, id).is_some() || state.is_denied(status::CLIENTS, id);
-    let is_mcp_client = state.unstored_client(id) == Some(McpClientKind::Document) || is_mcp_client_key(id);
+    let is_mcp_client = state.unstored_client_kind(id) == Some(McpClientKind::Document) || is_mcp_client_key(id);
     if is_known || is_mcp_client || id.len() < MIN_CLIENT_SECRET_BYTES {
         return id.to_owned();
     }

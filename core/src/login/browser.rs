@@ -29,7 +29,7 @@ impl Decision for IssueBrowserSession {
         let stays = self.stays && on.state.allows_stay_signed_in();
         let mut session = Session { in_browser: true, stays, ..self.session.clone() };
         if stays {
-            session.expires = on.now.wall.after(on.state.stay_ttl());
+            session.expires = on.now.wall.after(on.state.stay_signed_in_ttl());
         }
         let cookie = session::encrypt_cookie(on, &session).ok_or(LoginFault::NotReady)?;
         Ok((IssuedSession { cookie, session }, Vec::new()))
@@ -50,6 +50,6 @@ impl View {
     /// Whether users may stay signed in beyond the normal session lifetime. This is disabled while any member runs an
     /// older build, because such a build keeps a session's revocation only for the normal lifetime.
     pub fn allows_stay_signed_in(&self) -> bool {
-        self.stay_ttl() > self.session_ttl() && self.older_members().is_empty()
+        self.stay_signed_in_ttl() > self.session_ttl() && self.members_ignoring_restrictions().is_empty()
     }
 }

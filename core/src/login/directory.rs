@@ -52,20 +52,21 @@ pub(crate) fn directory_status(on: &Context<'_>, user: &str) -> DirectoryStatus 
 }
 
 /// Checks a user against the result of the last recheck, without asking the directory.
-pub(super) fn check_cached_status(state: &View, user: &str) -> Result<(), DenialReason> {
+pub(super) fn check_cached_directory_status(state: &View, user: &str) -> Result<(), DenialReason> {
     let Some(subject) = state.credential(user).and_then(Credential::directory_subject) else { return Ok(()) };
     // Without a directory, no recheck would notice that the account has ended.
     let directory = state.directory().ok_or(DenialReason::DirectorySilent)?;
     let revocation = state.get::<UpstreamIdentity>(&recheck::revocation_id(directory, subject));
-    let has_ended = revocation.is_some_and(|record| state.get::<Sub>(user) == Some(&record.sub));
-    if has_ended { Err(DenialReason::Ended) } else { Ok(()) }
+    // Compare subject IDs, so that the record does not apply to a later user with the same name.
+    let is_inactive = revocation.is_some_and(|record| state.get::<Sub>(user) == Some(&record.sub));
+    if is_inactive { Err(DenialReason::Ended) } else { Ok(()) }
 }
 
 impl View {
     /// Whether the last recheck found the user's directory account locked or removed.
-    pub(crate) fn has_ended_in_directory(&self, user: &str) -> bool {
+    pub(crate) fn is_inactive_in_directory(&self, user: &str) -> bool {
         // Without a directory, a listing need not decode every user's credential.
-        self.directory().is_some() && check_cached_status(self, user) == Err(DenialReason::Ended)
+        self.directory().is_some() && check_cached_directory_status(self, user) == Err(DenialReason::Ended)
     }
 }
 

@@ -17,13 +17,13 @@ use crate::request::Context;
 use crate::state::{DataKey, WrappingKey, WrappingKeyId, WrappingKeys};
 
 /// The maximum length of an encoded ciphertext.
-const MAX_CHARS: usize = 8192;
+const MAX_CIPHERTEXT_CHARS: usize = 8192;
 const VERSION: u8 = 1;
 const KEY_ID_END: usize = 17;
 const NONCE_END: usize = 29;
 const TAG_BYTES: usize = 16;
 /// The maximum length of a plaintext.
-const MAX_BYTES: usize = MAX_CHARS / 4 * 3 - NONCE_END - TAG_BYTES;
+const MAX_PLAINTEXT_BYTES: usize = MAX_CIPHERTEXT_CHARS / 4 * 3 - NONCE_END - TAG_BYTES;
 
 /// Encrypts values after a decision, on the caller's CPU core.
 #[derive(Clone)]
@@ -46,7 +46,8 @@ impl Encryptor {
     /// Prepares to encrypt a value of this many bytes. `None` while there is no wrapping key, and for a value that is
     /// too long.
     pub fn new(on: &Context<'_>, bytes: usize) -> Option<Encryptor> {
-        let keys = Some(&on.state.wrapping).filter(|keys| keys.sealing().is_some() && bytes <= MAX_BYTES)?;
+        let keys =
+            Some(&on.state.wrapping).filter(|keys| keys.sealing().is_some() && bytes <= MAX_PLAINTEXT_BYTES)?;
         Some(Encryptor { keys: keys.clone(), config: on.state.config.clone(), crypto: on.crypto.clone() })
     }
 
@@ -62,6 +63,7 @@ impl Encryptor {
         out.push(VERSION);
         out.extend_from_slice(&key.id.0);
         let nonce = *self.crypto.bytes::<12>();
+        // The associated data binds the ciphertext to the format version, the key ID and this cluster.
         let aad = [&out[..], self.cluster().as_bytes()].concat();
         out.extend_from_slice(&nonce);
         out.extend_from_slice(&self.crypto.aead.seal(&derive_subkey(key, label), &nonce, &aad, content));
@@ -76,7 +78,7 @@ pub(crate) fn encrypt(on: &Context<'_>, label: &[u8], content: &[u8]) -> Option<
 
 /// Decrypts a value produced by [`encrypt`] on any node of the cluster.
 pub(crate) fn decrypt(on: &Context<'_>, label: &[u8], encrypted: &str) -> Result<Zeroizing<Vec<u8>>, DecryptError> {
-    let bytes = Some(encrypted).filter(|encrypted| encrypted.len() <= MAX_CHARS);
+    let bytes = Some(encrypted).filter(|encrypted| encrypted.len() <= MAX_CIPHERTEXT_CHARS);
     let bytes = bytes.and_then(|encrypted| URL_SAFE_NO_PAD.decode(encrypted).ok()).ok_or(DecryptError::Invalid)?;
     let (head, rest) =
         bytes.split_at_checked(KEY_ID_END).filter(|(head, _)| head[0] == VERSION).ok_or(DecryptError::Invalid)?;
@@ -106,5 +108,6 @@ pub(super) fn decrypt_value<T: for<'b> Decode<'b, ()>>(
 }
 
 fn derive_subkey(key: &WrappingKey, label: &[u8]) -> Secret32 {
+    // Each label has its own key, so a value that was encrypted for one purpose is invalid for any other.
     hkdf32(&key.secret[..], b"", label)
 }

@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
 use super::account::{self, AccountFault, AuthenticatorSetup, PlainRecoveryCodes};
-use super::link::enrolment::link_permits;
+use super::link::enrolment::link_permits_enrolment;
 use super::password::LoginFault;
 use super::second_factor::{self, PendingLogin, Ticket};
 use super::session::{OpenSession, Session, amr};
@@ -21,16 +21,16 @@ use crate::state::{Authenticator, CollectionValue, Enrolment, Passkey, PasskeyHa
 
 /// The lifetime of an enrolment ticket, which leaves time to install an authenticator app.
 pub const ENROLMENT_TTL_MS: u64 = 15 * 60 * 1000;
-const LABEL: &[u8] = b"symbolon enrolment ticket v1";
+const ENCRYPTION_LABEL: &[u8] = b"symbolon enrolment ticket v1";
 
 /// The content of an enrolment ticket.
 #[derive(Encode, Decode)]
 pub(super) struct EnrolmentTicket {
     #[n(0)]
-    pub first: PendingLogin,
+    pub pending_login: PendingLogin,
     /// Whether the sign-in began with an invitation or reset link from an administrator or the operator.
     #[n(1)]
-    is_permitted: bool,
+    is_permitted_by_link: bool,
 }
 
 /// What a browser presents at each step of an enrolment.
@@ -67,14 +67,14 @@ pub struct Enrol {
     /// [`EnrolmentStatus::user`].
     pub user: String,
     /// The factor.
-    pub factor: FirstFactor,
+    pub factor: FactorToEnrol,
 }
 
 /// The factor that a user sets up.
-pub enum FirstFactor {
+pub enum FactorToEnrol {
     /// An authenticator app.
     Authenticator {
-        /// [`AuthenticatorSetup::hidden`].
+        /// The encrypted setup state from [`AuthenticatorSetup::hidden`].
         hidden: Zeroizing<String>,
         /// The code that the app shows.
         code: String,
@@ -111,15 +111,18 @@ pub struct ResumeEnrolment(pub OpenSession);
 
 impl EnrolmentTicket {
     pub(super) fn issue(on: &Context<'_>, first: PendingLogin, is_permitted: bool) -> Result<Ticket, LoginFault> {
-        let ticket = EnrolmentTicket { first, is_permitted };
-        encrypted::encrypt_value(on, LABEL, &ticket).map(Ticket).ok_or(LoginFault::NotReady)
+        let ticket = EnrolmentTicket { pending_login: first, is_permitted_by_link: is_permitted };
+        encrypted::encrypt_value(on, ENCRYPTION_LABEL, &ticket).map(Ticket).ok_or(LoginFault::NotReady)
     }
 
-    pub(super) fn read(on: &Context<'_>, ticket: &str) -> Result<EnrolmentTicket, EarlyExit<LoginFault>> {
-        let ticket: EnrolmentTicket = second_factor::decrypt_ticket(on, LABEL, ticket)?;
-        ticket.first.check_still_valid(on, ENROLMENT_TTL_MS)?;
+    pub(super) fn decrypt_and_validate(
+        on: &Context<'_>,
+        ticket: &str,
+    ) -> Result<EnrolmentTicket, EarlyExit<LoginFault>> {
+        let ticket: EnrolmentTicket = second_factor::decrypt_ticket(on, ENCRYPTION_LABEL, ticket)?;
+        ticket.pending_login.check_still_valid(on, ENROLMENT_TTL_MS)?;
         // Adding a factor requires a fresh sign-in.
-        if ticket.first.first_method == super::session::amr::KERBEROS {
+        if ticket.pending_login.first_method == super::session::amr::KERBEROS {
             return Err(LoginFault::TooLate.into());
         }
         Ok(ticket)
@@ -128,19 +131,20 @@ impl EnrolmentTicket {
 
 impl EnrolmentProof {
     /// The first factor, and whether a link is missing.
-    fn read(&self, on: &Context<'_>) -> Result<(PendingLogin, bool), EarlyExit<LoginFault>> {
-        let EnrolmentTicket { first, is_permitted } = EnrolmentTicket::read(on, &self.ticket)?;
+    fn verify_ticket_and_link(&self, on: &Context<'_>) -> Result<(PendingLogin, bool), EarlyExit<LoginFault>> {
+        let EnrolmentTicket { pending_login: first, is_permitted_by_link: is_permitted } =
+            EnrolmentTicket::decrypt_and_validate(on, &self.ticket)?;
         let enrolment = on.state.enrolment(&first.user, on.now.wall).ok_or(LoginFault::TooLate)?;
         let needs_link = match &self.link {
             _ if is_permitted || !Enrolment::needs_link(enrolment) => false,
-            Some(link) => !link_permits(on, link, first.sub)?,
+            Some(link) => !link_permits_enrolment(on, link, first.sub)?,
             None => true,
         };
         Ok((first, needs_link))
     }
 
-    fn check_permitted(&self, on: &Context<'_>) -> Result<PendingLogin, EarlyExit<AccountFault>> {
-        match self.read(on).map_err(|stop| stop.map(AccountFault::from))? {
+    fn check_may_enrol(&self, on: &Context<'_>) -> Result<PendingLogin, EarlyExit<AccountFault>> {
+        match self.verify_ticket_and_link(on).map_err(|stop| stop.map(AccountFault::from))? {
             (_, true) => Err(AccountFault::LinkRequired.into()),
             (first, false) => Ok(first),
         }
@@ -160,7 +164,7 @@ pub(super) fn record_enrolment(
     sub: Sub,
     changes: &mut Vec<Change>,
 ) -> Result<Option<ResetCounts>, Invalid> {
-    let enrolments = mutate!(ConcurrentEnrolmentsValid, on.state.after_enrolment(user, sub), { None });
+    let enrolments = mutate!(ConcurrentEnrolmentsValid, on.state.incremented_enrolments(user, sub), { None });
     let Some(enrolments) = enrolments else { return Ok(on.state.known_resets(user, sub)) };
     let removed = [Passkey::COLLECTION, PasskeyHandle::COLLECTION, TotpKey::COLLECTION];
     let former = on.state.factor_cells(user).into_iter().filter(|cell| removed.contains(&cell.collection));
@@ -176,7 +180,7 @@ impl Decision for ReadEnrolment {
     const NAME: &'static str = "read_enrolment";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<EnrolmentStatus, LoginFault> {
-        let (PendingLogin { user, .. }, needs_link) = self.0.read(on)?;
+        let (PendingLogin { user, .. }, needs_link) = self.0.verify_ticket_and_link(on)?;
         Ok((EnrolmentStatus { user, needs_link }, Vec::new()))
     }
 }
@@ -188,8 +192,8 @@ impl Decision for BeginAuthenticatorEnrolment {
     const NAME: &'static str = "begin_authenticator_enrolment";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<AuthenticatorSetup, AccountFault> {
-        let PendingLogin { user, sub, .. } = self.0.check_permitted(on)?;
-        Ok((account::begin_set_up(on, &user, sub)?, Vec::new()))
+        let PendingLogin { user, sub, .. } = self.0.check_may_enrol(on)?;
+        Ok((account::begin_totp_setup(on, &user, sub)?, Vec::new()))
     }
 }
 
@@ -201,7 +205,7 @@ impl Decision for BeginPasskeyEnrolment {
     const NAME: &'static str = "begin_passkey_enrolment";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, AccountFault> {
-        let PendingLogin { user, sub, .. } = self.0.check_permitted(on)?;
+        let PendingLogin { user, sub, .. } = self.0.check_may_enrol(on)?;
         Ok((account::passkey_options(on, &user, sub, &self.0.challenge_binding())?, Vec::new()))
     }
 }
@@ -217,27 +221,29 @@ impl Decision for Enrol {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<EnrolmentResult, AccountFault> {
-        let PendingLogin { user, sub, first_method: first, .. } = self.proof.check_permitted(on)?;
+        let PendingLogin { user, sub, first_method: first, .. } = self.proof.check_may_enrol(on)?;
+        // The caller supplies the name that `subject` reports, so it must match the user in the ticket.
         if user != self.user {
             return Err(LoginFault::TooLate.into());
         }
         let mut changes = Vec::new();
         let resets = record_enrolment(on, &user, sub, &mut changes)?;
         let method = match &self.factor {
-            FirstFactor::Authenticator { hidden, code } => {
-                let (app, used) = account::confirm_set_up(on, &user, sub, hidden, code)?;
+            FactorToEnrol::Authenticator { hidden, code } => {
+                let (app, used) = account::confirm_totp_setup(on, &user, sub, hidden, code)?;
                 changes.extend([Change::put(user.as_str(), &Authenticator { resets: resets.clone(), ..app })?, used]);
                 amr::CODE
             }
-            FirstFactor::Passkey { name, answer } => {
-                let (made, key, used) =
+            FactorToEnrol::Passkey { name, answer } => {
+                let (registration, key, used) =
                     account::verify_passkey(on, &user, sub, &self.proof.challenge_binding(), name, answer)?;
                 account::store_passkey(&Passkey { resets: resets.clone(), ..key }, &mut changes)?;
                 changes.push(used);
-                passkey::amr_value(made.is_synced)
+                passkey::amr_value(registration.is_synced)
             }
         };
         let codes = account::store_recovery_codes(on, &user, sub, resets, &mut changes)?;
+        // Existing sessions and tickets were obtained without the new factor.
         changes.extend(Change::revoke(Revocation::FirstFactor(&user), on.state));
         let session = second_factor::open_session(on, &user, sub, &[&first, method, amr::MFA])?.session;
         Ok((EnrolmentResult { session, codes }, changes))
@@ -252,7 +258,7 @@ impl Decision for DemandSecondFactor {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Ticket, LoginFault> {
         let Session { user, sub, amr, .. } = &self.session;
-        on.state.check(&self.session, on.now.wall).map_err(second_factor::login_fault)?;
+        on.state.check(&self.session, on.now.wall).map_err(second_factor::to_login_fault)?;
         let first = PendingLogin::new(on, user, *sub, amr.first().ok_or(LoginFault::TooLate)?);
         let first = PendingLogin { is_exposed: self.session.is_exposed.then_some(true), ..first };
         let ticket = match on.state.must_enrol(user) {
@@ -270,7 +276,7 @@ impl Decision for ResumeEnrolment {
     const NAME: &'static str = "resume_enrolment";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Ticket, LoginFault> {
-        let Outcome::Done { answer: Ok(session), .. } = self.0.open_without_policy(on) else {
+        let Outcome::Done { answer: Ok(session), .. } = self.0.validate_without_policy(on) else {
             return Err(LoginFault::TooLate.into());
         };
         // A session with two factors shows that the user has enrolled on a node whose changes have not arrived yet.

@@ -1,9 +1,9 @@
-//! Tracks which of a user's credentials a less privileged role, such as the help desk, could have chosen (the user's
-//! [`Exposure`]). It examines a request's changes instead of its parameters, so it covers every way of setting a
-//! credential.
+//! Prevents privilege escalation through credential resets. A credential is *exposed* if a less privileged role, such
+//! as the help desk, could have chosen it. This module records such credentials in the user's [`Exposure`]. It
+//! examines a request's changes instead of its parameters, so it covers every way of setting a credential.
 //!
-//! A record only grows, except in [`clear`], which needs a trusted channel and revokes the user's sessions. Concurrent
-//! records merge to their union, and addresses are never cleared.
+//! A record only grows, except in [`clear_exposure`], which needs a trusted channel and revokes the user's sessions.
+//! Concurrent records merge to their union, and email addresses are never cleared.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ pub(crate) enum CredentialChannel {
     /// An administrator, the operator, or a mailbox that no lesser role has chosen.
     Trusted,
     /// The help desk, or an API token without the `administrators` grant, or a mail server that it has configured.
-    Lesser,
+    LessPrivileged,
     /// A mailbox that a lesser role has chosen.
     ExposedMailbox,
     /// The signed-in user, who is a lesser role if that role could have chosen one of the existing credentials.
@@ -32,8 +32,8 @@ pub(crate) enum CredentialChannel {
 enum CredentialEdit {
     Password,
     Factor,
-    Link(String),
-    Address(String),
+    UpstreamLink(String),
+    EmailAddress(String),
 }
 
 impl CredentialChannel {
@@ -43,7 +43,7 @@ impl CredentialChannel {
             Actor::Operator => CredentialChannel::Trusted,
             Actor::User(user) if state.is_admin(user) => CredentialChannel::Trusted,
             Actor::ApiToken(token) => CredentialChannel::for_token(state, &token.id),
-            Actor::User(_) | Actor::Anonymous(_) | Actor::Client(_) => CredentialChannel::Lesser,
+            Actor::User(_) | Actor::Anonymous(_) | Actor::Client(_) => CredentialChannel::LessPrivileged,
         }
     }
 
@@ -51,7 +51,7 @@ impl CredentialChannel {
     pub fn for_token(state: &View, id: &str) -> CredentialChannel {
         let grant = Permission::Granted(TokenGrant::Administrators);
         let is_granted = state.token_access(id).is_some_and(|access| access.check(grant).is_ok());
-        if is_granted { CredentialChannel::Trusted } else { CredentialChannel::Lesser }
+        if is_granted { CredentialChannel::Trusted } else { CredentialChannel::LessPrivileged }
     }
 
     /// Adds the records for the credentials that `changes` set through this channel. A record is written even if it is
@@ -60,34 +60,37 @@ impl CredentialChannel {
         if !state.knows(Exposure::COLLECTION) {
             return;
         }
-        if self == CredentialChannel::Lesser {
-            // Its reset of the factors clears nothing.
+        if self == CredentialChannel::LessPrivileged {
+            // A reset of the factors by a less privileged role must not clear their exposure.
             changes.retain(|change| change.cell().is_none_or(|cell| cell.collection != Exposure::COLLECTION));
         }
         let mut edits =
             Vec::from_iter(changes.iter().filter_map(|change| CredentialEdit::from_change(state, change)));
-        if self == CredentialChannel::Lesser {
+        if self == CredentialChannel::LessPrivileged {
             edits.extend(changes.iter().filter_map(|change| CredentialEdit::from_rename(state, change)).flatten());
         }
         if self == CredentialChannel::Session {
             // A request that writes the record has already been recorded under its actual channel.
             edits.retain(|(user, _)| {
                 state.has_exposed_credential(user)
-                    && record_id(state, user, changes)
+                    && exposure_record_id(state, user, changes)
                         .is_some_and(|id| pending_value::<Exposure>(changes, &id).is_none())
             });
         }
         for (user, edit) in edits {
             match (self, edit) {
-                (CredentialChannel::Trusted, CredentialEdit::Password) => clear(state, &user, changes, |record| {
-                    record.password = false;
-                    record.accounts.retain(|id| id == Exposure::WILDCARD || may_be_linked(state, id, &user));
-                }),
-                (CredentialChannel::Trusted, _) => edit_acceptances(state, &user, changes, |_| {}),
+                (CredentialChannel::Trusted, CredentialEdit::Password) => {
+                    clear_exposure(state, &user, changes, |record| {
+                        record.password = false;
+                        record.accounts.retain(|id| id == Exposure::WILDCARD || may_be_linked(state, id, &user));
+                    })
+                }
+                // Rewrite the unchanged record, so that a concurrent reset does not clear it.
+                (CredentialChannel::Trusted, _) => edit_accepted_groups(state, &user, changes, |_| {}),
                 (_, edit) => {
-                    let mut record = exposure_after(state, &user, changes).unwrap_or_default();
+                    let mut record = exposure_after_changes(state, &user, changes).unwrap_or_default();
                     // An acceptance does not extend to a credential that is exposed after the accepted ones were replaced.
-                    if self == CredentialChannel::Lesser || !record.has_credential() {
+                    if self == CredentialChannel::LessPrivileged || !record.has_credential() {
                         record.accepted.clear();
                     }
                     edit.mark_exposed(&mut record);
@@ -107,7 +110,7 @@ impl CredentialChannel {
         let Some(change) = changes.iter().rfind(|change| change.cell().is_some_and(is_mail)) else { return };
         let is_removal =
             matches!(change, Change::Put(_, value) if value.read::<StoredSection>().is_some_and(|it| it.is_removed));
-        if self == CredentialChannel::Lesser {
+        if self == CredentialChannel::LessPrivileged {
             changes.push(exposure_change(Exposure::MAIL_SETTINGS, &Exposure::default()));
         } else if self == CredentialChannel::Trusted && is_removal {
             changes.extend(Change::remove_if_present::<Exposure>(state, Exposure::MAIL_SETTINGS));
@@ -126,12 +129,12 @@ impl CredentialEdit {
             // The collection's other cells, which list and describe accounts, have a control character in their IDs.
             UpstreamIdentity::COLLECTION if !id.contains(char::is_control) => {
                 let account = value.read::<UpstreamIdentity>().filter(|account| !account.is_removed)?;
-                Some((account.user.clone(), CredentialEdit::Link(id.to_string())))
+                Some((account.user.clone(), CredentialEdit::UpstreamLink(id.to_string())))
             }
             Profile::COLLECTION => {
                 let address = value.read::<Profile>()?.email.as_deref()?;
                 let former = state.user(id).and_then(|user| user.profile.email.as_deref());
-                (former != Some(address)).then(|| (id.to_string(), CredentialEdit::Address(address.to_owned())))
+                (former != Some(address)).then(|| (id.to_string(), CredentialEdit::EmailAddress(address.to_owned())))
             }
             _ => None,
         }
@@ -140,10 +143,10 @@ impl CredentialEdit {
     /// Roles are granted by name, so giving a name to an existing user chooses all the credentials behind that name.
     fn from_rename(state: &View, change: &Change) -> Option<Vec<(String, CredentialEdit)>> {
         let Change::Put(CellId { collection: Alias::COLLECTION, id }, value) = change else { return None };
-        let (user, _) = Namespace::Users.parse(id)?;
+        let (user, _) = Namespace::Users.split_id(id)?;
         value.read::<Alias>().filter(|alias| alias.name != user)?;
-        let address = state.user(user)?.profile.email.clone().map(CredentialEdit::Address);
-        let accounts = state.listed_accounts(user).into_iter().map(CredentialEdit::Link);
+        let address = state.user(user)?.profile.email.clone().map(CredentialEdit::EmailAddress);
+        let accounts = state.listed_accounts(user).into_iter().map(CredentialEdit::UpstreamLink);
         let edits = [CredentialEdit::Password, CredentialEdit::Factor].into_iter().chain(address).chain(accounts);
         Some(edits.map(|edit| (user.to_owned(), edit)).collect())
     }
@@ -151,6 +154,7 @@ impl CredentialEdit {
     fn mark_exposed(self, record: &mut Exposure) {
         let add = |list: &mut BTreeSet<String>, entry: String| {
             list.insert(entry);
+            // Dropping an entry would mark it as safe, so a full list is replaced by one that matches everything.
             if list.len() > Exposure::MAX_LISTED {
                 *list = [Exposure::WILDCARD.to_owned()].into();
             }
@@ -158,9 +162,9 @@ impl CredentialEdit {
         match self {
             CredentialEdit::Password => record.password = true,
             CredentialEdit::Factor => record.factors = true,
-            CredentialEdit::Link(id) => add(&mut record.accounts, id),
+            CredentialEdit::UpstreamLink(id) => add(&mut record.accounts, id),
             // Former addresses stay on record, because a merge or a configuration can bring them back.
-            CredentialEdit::Address(address) => add(&mut record.addresses, Exposure::address_hash(&address)),
+            CredentialEdit::EmailAddress(address) => add(&mut record.addresses, Exposure::address_hash(&address)),
         }
     }
 }
@@ -186,14 +190,14 @@ fn exposure_change(id: &str, record: &Exposure) -> Change {
 }
 
 /// The ID of the record of a user, whom `changes` may create.
-fn record_id(state: &View, user: &str, changes: &[Change]) -> Option<String> {
+fn exposure_record_id(state: &View, user: &str, changes: &[Change]) -> Option<String> {
     let sub = state.user(user).map(|user| user.sub).or_else(|| pending_value::<Sub>(changes, user).flatten())?;
     Some(Exposure::id(user, sub))
 }
 
 /// A user's record after `changes`, without the acceptances of former memberships.
-pub(super) fn exposure_after(state: &View, user: &str, changes: &[Change]) -> Option<Exposure> {
-    let id = record_id(state, user, changes)?;
+pub(super) fn exposure_after_changes(state: &View, user: &str, changes: &[Change]) -> Option<Exposure> {
+    let id = exposure_record_id(state, user, changes)?;
     pending_value(changes, &id).unwrap_or_else(|| {
         let mut record = state.exposure_record(&id)?;
         record.accepted.retain(|group| state.is_member(user, group));
@@ -202,7 +206,7 @@ pub(super) fn exposure_after(state: &View, user: &str, changes: &[Change]) -> Op
 }
 
 fn store_exposure(state: &View, user: &str, record: &Exposure, changes: &mut Vec<Change>) {
-    let Some(id) = record_id(state, user, changes) else { return };
+    let Some(id) = exposure_record_id(state, user, changes) else { return };
     let cell = CellId::of::<Exposure>(id.as_str());
     changes.retain(|change| change.cell() != Some(&cell));
     changes.push(match record.has_credential() || !record.addresses.is_empty() {
@@ -211,9 +215,14 @@ fn store_exposure(state: &View, user: &str, record: &Exposure, changes: &mut Vec
     });
 }
 
-/// Changes the acceptances in a user's record, if there is one.
-fn edit_acceptances(state: &View, user: &str, changes: &mut Vec<Change>, edit: impl FnOnce(&mut BTreeSet<String>)) {
-    if let Some(mut record) = exposure_after(state, user, changes) {
+/// Edits the set of groups to which an administrator added the user despite the exposure, if the user has a record.
+fn edit_accepted_groups(
+    state: &View,
+    user: &str,
+    changes: &mut Vec<Change>,
+    edit: impl FnOnce(&mut BTreeSet<String>),
+) {
+    if let Some(mut record) = exposure_after_changes(state, user, changes) {
         edit(&mut record.accepted);
         store_exposure(state, user, &record, changes);
     }
@@ -221,8 +230,8 @@ fn edit_acceptances(state: &View, user: &str, changes: &mut Vec<Change>, edit: i
 
 /// Clears the exposure of the credentials that `changes` replace or remove, and revokes everything that was obtained
 /// with them.
-fn clear(state: &View, user: &str, changes: &mut Vec<Change>, edit: impl FnOnce(&mut Exposure)) {
-    let Some(mut record) = exposure_after(state, user, changes) else { return };
+fn clear_exposure(state: &View, user: &str, changes: &mut Vec<Change>, edit: impl FnOnce(&mut Exposure)) {
+    let Some(mut record) = exposure_after_changes(state, user, changes) else { return };
     if !changes.iter().any(|change| change.revokes_user(user)) {
         changes.extend(Change::revoke(Revocation::User(user), state));
     }
@@ -231,15 +240,15 @@ fn clear(state: &View, user: &str, changes: &mut Vec<Change>, edit: impl FnOnce(
 }
 
 /// Records that an administrator adds a user to a group by hand.
-pub(crate) fn record_acceptance(state: &View, user: &str, group: &str, changes: &mut Vec<Change>) {
+pub(crate) fn record_accepted_group(state: &View, user: &str, group: &str, changes: &mut Vec<Change>) {
     if state.confers_role(group) && state.has_exposed_credential(user) {
-        edit_acceptances(state, user, changes, |accepted| _ = accepted.insert(group.to_owned()));
+        edit_accepted_groups(state, user, changes, |accepted| _ = accepted.insert(group.to_owned()));
     }
 }
 
 /// Removes the acceptance of each membership that `changes` end. A membership can also end in a merge or on an older
 /// build, so a new one discards the acceptance that its predecessor has left.
-pub(crate) fn end_acceptances(state: &View, changes: &mut Vec<Change>) {
+pub(crate) fn prune_accepted_groups(state: &View, changes: &mut Vec<Change>) {
     let affected = |change: &Change| {
         let cell = change.cell().filter(|cell| cell.collection == Membership::COLLECTION)?;
         let (user, group) = Membership::parse(&cell.id)?;
@@ -248,28 +257,34 @@ pub(crate) fn end_acceptances(state: &View, changes: &mut Vec<Change>) {
     };
     let users: Vec<_> = changes.iter().filter_map(affected).collect();
     for (user, left) in users {
-        // `amend` starts from a record without the acceptances of former memberships.
-        edit_acceptances(state, &user, changes, |accepted| accepted.retain(|group| Some(group) != left.as_ref()));
+        // `edit_accepted_groups` starts from a record without the acceptances of former memberships.
+        edit_accepted_groups(state, &user, changes, |accepted| accepted.retain(|group| Some(group) != left.as_ref()));
     }
 }
 
 /// Adds the changes that remove a user's second factors and passkeys.
 pub(crate) fn remove_factors(state: &View, user: &str, sub: Sub, changes: &mut Vec<Change>) -> Result<(), Invalid> {
     changes.extend(state.factor_cells(user).into_iter().map(Change::Remove));
-    if let Some(resets) = state.after_reset(user, sub) {
+    if let Some(resets) = state.incremented_resets(user, sub) {
         changes.push(Change::put(user, &resets)?);
     }
-    clear(state, user, changes, |record| record.factors = false);
+    clear_exposure(state, user, changes, |record| record.factors = false);
     Ok(())
 }
 
 /// Adds to a password reset the removal of all other credentials that withhold a role.
-pub(super) fn restore_role(state: &View, user: &str, sub: Sub, changes: &mut Vec<Change>) -> Result<(), Invalid> {
+pub(super) fn remove_exposed_credentials(
+    state: &View,
+    user: &str,
+    sub: Sub,
+    changes: &mut Vec<Change>,
+) -> Result<(), Invalid> {
     let Some(exposure) = state.exposure(user).filter(|_| state.has_withheld_role(user)) else { return Ok(()) };
     if exposure.factors {
         remove_factors(state, user, sub, changes)?;
     }
     let ids = match exposure.accounts.contains(Exposure::WILDCARD) {
+        // The record no longer lists the exposed accounts, so every linked account is examined.
         true => state.ids(UpstreamIdentity::COLLECTION, "").map(|id| id.to_string()).collect(),
         false => exposure.accounts,
     };
@@ -281,18 +296,18 @@ pub(super) fn restore_role(state: &View, user: &str, sub: Sub, changes: &mut Vec
             None => {}
         }
     }
-    clear(state, user, changes, |record| record.accounts.clear());
+    clear_exposure(state, user, changes, |record| record.accounts.clear());
     Ok(())
 }
 
 /// The changes that remove a user's password and sessions, if the password is the only exposed credential.
-pub(super) fn remove_password(state: &View, user: &str) -> Option<Vec<Change>> {
+pub(super) fn remove_exposed_password(state: &View, user: &str) -> Option<Vec<Change>> {
     state.exposure(user).filter(|record| record.password && !record.factors && record.accounts.is_empty())?;
     if state.credential(user).is_some_and(Credential::is_in_directory) {
         return None;
     }
     let mut changes = vec![Change::remove::<Credential>(user)];
     changes.extend(Change::remove_if_present::<ImportedPassword>(state, user));
-    clear(state, user, &mut changes, |record| record.password = false);
+    clear_exposure(state, user, &mut changes, |record| record.password = false);
     Some(changes)
 }

@@ -1,5 +1,5 @@
-//! Hashes of passwords and client secrets that another server computed: their algorithms, their cost limits, and the
-//! changes that store them. The node computes the hashes.
+//! Parses and stores hashes of passwords and client secrets that were imported from another server, and limits their
+//! cost. The node, not this crate, runs the hash algorithms.
 
 mod formats;
 mod slowest;
@@ -17,13 +17,13 @@ use crate::state::{
 /// bcrypt ignores the rest of its key.
 pub const BCRYPT_KEY_BYTES: usize = 72;
 
-/// The most memory that checking one hash may require, in KiB.
+/// The maximum memory that verifying one hash may require, in KiB.
 const MAX_MEMORY_KIB: u64 = 128 * 1024;
 /// The limit on Argon2's memory times its passes, in KiB.
 const MAX_ARGON2_WORK_KIB: u64 = 1024 * 1024;
 /// The limit on scrypt's memory times its parallelism, in KiB.
 const MAX_SCRYPT_WORK_KIB: u64 = 256 * 1024;
-/// The most lanes of Argon2, and the greatest parallelism of scrypt.
+/// The maximum parallelism of Argon2 (lanes) and scrypt (`p`).
 const MAX_LANES: u32 = 16;
 const MAX_SCRYPT_BLOCK_SIZE: u32 = 32;
 const MAX_BCRYPT_COST: u32 = 14;
@@ -89,7 +89,8 @@ pub enum Digest {
 /// and contains no part of the hash.
 pub fn parse(text: &str) -> Result<ForeignHash, Invalid> {
     let text = text.trim_ascii();
-    let (scheme, salt, output) = formats::read(text)?;
+    let (scheme, salt, output) = formats::parse_hash_parts(text)?;
+    // Any sign-in attempt makes the node compute this hash, so an unbounded cost would allow denial of service.
     if !scheme.is_within_limits() {
         let name = scheme.name();
         return Err(invalid_hash(format!("the {name} hash exceeds the cost limits for imported hashes")));
@@ -102,7 +103,7 @@ pub fn parse(text: &str) -> Result<ForeignHash, Invalid> {
 /// # Errors
 /// If a value is beyond its bounds.
 pub fn password_changes(on: &Context<'_>, user: &str, sub: Sub, hash: &ForeignHash) -> Result<Vec<Change>, Invalid> {
-    let reference = format!("{}{}", ImportedPassword::PREFIX, HEXLOWER.encode(&*on.crypto.bytes::<12>()));
+    let reference = format!("{}{}", ImportedPassword::REFERENCE_PREFIX, HEXLOWER.encode(&*on.crypto.bytes::<12>()));
     let imported = ImportedPassword { reference: reference.clone(), hash: hash.text.clone(), is_upgraded: false };
     Ok(vec![Change::put(user, &imported)?, Change::put(user, &Credential::new(reference, on.now.wall, sub))?])
 }
@@ -131,7 +132,7 @@ pub fn secret_changes(
 }
 
 /// The scheme of a user's password hash, if it is still the imported one.
-pub fn scheme_of(view: &View, user: &str) -> Option<HashScheme> {
+pub fn imported_password_scheme(view: &View, user: &str) -> Option<HashScheme> {
     parse(&view.foreign_password(user)?.hash).ok().map(|hash| hash.scheme)
 }
 
@@ -146,7 +147,7 @@ impl ForeignHash {
     }
 
     /// Whether other passwords with the same beginning match wherever this one does.
-    pub(crate) fn truncates(&self, password: &str) -> bool {
+    pub(crate) fn truncates_password(&self, password: &str) -> bool {
         matches!(self.scheme, HashScheme::Bcrypt { prehash: Prehash::None, .. }) && password.len() >= BCRYPT_KEY_BYTES
     }
 
@@ -203,6 +204,7 @@ impl HashScheme {
     fn memory_kib(self) -> u64 {
         match self {
             HashScheme::Argon2 { memory_kib, .. } => memory_kib.into(),
+            // scrypt uses 128 * N * r bytes.
             HashScheme::Scrypt { log_n, r, .. } => 2u64.saturating_pow(log_n.into()).saturating_mul(r.into()) / 8,
             _ => 0,
         }
@@ -244,4 +246,4 @@ impl std::fmt::Debug for ForeignHash {
 
 // Released names.
 #[doc(hidden)]
-pub use self::HashScheme as Scheme;
+pub use self::{HashScheme as Scheme, imported_password_scheme as scheme_of};

@@ -1,5 +1,5 @@
 //! Imports a user's subject identifiers, authenticator app and passkeys from another server. The caller writes the
-//! resulting changes together with the user, after [`check_members`].
+//! resulting changes together with the user, after [`check_cluster_support`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,13 +13,13 @@ use crate::mutants::{Mutant, enforce, mutate, perform, trigger};
 use crate::request::{Change, Context};
 use crate::state::{
     Authenticator, Capability, CellId, Client, CollectionValue, FormerSubjects, MAX_PASSKEYS, Passkey, PasskeyHandle,
-    RecoveryCodes, Sub, SubjectOwner, SubjectUse, TotpAlgorithm, TotpKey, View, parent_domains, status,
+    RecoveryCodes, Sub, SubjectOwner, SubjectOwnership, TotpAlgorithm, TotpKey, View, parent_domains, status,
 };
 
 /// The maximum length of a passkey's name. Longer names are shortened.
-const NAME_BYTES: usize = 64;
+const MAX_PASSKEY_NAME_BYTES: usize = 64;
 
-/// How apps knew a user.
+/// The subject identifiers (`sub` claims) by which apps knew a user at the source server.
 #[derive(Clone, Copy, Debug)]
 pub struct SourceSubjects<'a> {
     /// The name of the source. Without a `sub`, users from different sources are different people.
@@ -98,10 +98,10 @@ pub struct ImportedPasskeys {
 pub fn derive_subjects(state: &View, user: &str, source: SourceSubjects<'_>) -> Result<ImportedSubjects, Invalid> {
     for subject in source.sub.into_iter().chain(source.by_app.values().map(String::as_str)) {
         FormerSubjects::check_subject(subject)?;
-        check_unused(state, subject)?;
+        check_subject_unused(state, subject)?;
     }
     let sub = source.sub.and_then(Sub::parse).filter(|sub| !sub.is_external());
-    let sub = sub.unwrap_or_else(|| derived_sub(state, user, source));
+    let sub = sub.unwrap_or_else(|| derive_unused_sub(state, user, source));
     let own = sub.to_string();
     let by_app = source.by_app.iter().filter(|(_, subject)| Some(subject.as_str()) != source.sub);
     let former = FormerSubjects {
@@ -124,13 +124,13 @@ pub fn derive_subjects(state: &View, user: &str, source: SourceSubjects<'_>) -> 
     Ok(ImportedSubjects { sub, reserved, changes })
 }
 
-fn check_unused(state: &View, subject: &str) -> Result<(), Invalid> {
-    let problem = match state.subject_use(subject) {
-        Some(SubjectUse::User(user)) => {
+fn check_subject_unused(state: &View, subject: &str) -> Result<(), Invalid> {
+    let problem = match state.subject_ownership(subject) {
+        Some(SubjectOwnership::User(user)) => {
             let user = state.user_name(&user);
             format!("{subject:?} already identifies the user {user}: skip this user, or remove the sub from the file")
         }
-        Some(SubjectUse::Deleted) => {
+        Some(SubjectOwnership::Deleted) => {
             format!("{subject:?} identified a deleted user: skip this user, or remove the sub from the file")
         }
         // A token that an app obtains for itself has the client ID as its subject.
@@ -142,8 +142,8 @@ fn check_unused(state: &View, subject: &str) -> Result<(), Invalid> {
     Err(Invalid::new("sub", problem))
 }
 
-/// The first identifier for this user that no deleted namesake had.
-fn derived_sub(state: &View, user: &str, source: SourceSubjects<'_>) -> Sub {
+/// Derives a `sub` for the user, skipping any that a deleted user with the same name had.
+fn derive_unused_sub(state: &View, user: &str, source: SourceSubjects<'_>) -> Sub {
     // Namesakes who are imported concurrently must not merge: one's password would get the other's groups and role.
     let name = mutate!(ImportMergesSources, source.source, { "" });
     let seed = source.sub.map_or_else(|| format!("{name}\n{}", source.email.unwrap_or_default()), str::to_owned);
@@ -230,11 +230,12 @@ fn add_passkey(
         .id;
     let rp_id = source.rp_id.filter(|id| !id.is_empty()).map(str::to_ascii_lowercase);
     let other = rp_id.as_deref().filter(|id| *id != host);
+    // WebAuthn lets a site use its own host name or a parent domain as the relying party ID.
     if let Some(id) = other.filter(|id| !parent_domains(&host).any(|parent| parent == *id)) {
         return Err(refuse(&format!("it is registered for {id:?}, so browsers will not use it at {host}")));
     }
     let is_for_parent = other.is_some();
-    let key = webauthn::public_key(&decode("public_key", source.public_key)?)
+    let key = webauthn::parse_cose_key(&decode("public_key", source.public_key)?)
         .filter(|key| on.crypto.jws_verifier(key).is_some())
         .ok_or_else(|| refuse("its key must use ES256, EdDSA (Ed25519) or RS256 (2048 to 4096 bits)"))?;
     let credential = decode("credential_id", source.credential_id)?;
@@ -248,12 +249,13 @@ fn add_passkey(
         sub,
         credential,
         key,
-        name: name[..name.floor_char_boundary(NAME_BYTES)].to_owned(),
+        name: name[..name.floor_char_boundary(MAX_PASSKEY_NAME_BYTES)].to_owned(),
         added: on.now.wall,
         is_synced: source.is_synced,
         resets: on.state.known_resets(user, sub),
         rp_id,
     };
+    // The changes are collected separately, so that a passkey that fails below leaves nothing in the result.
     let mut changes = Vec::new();
     account::store_passkey(&passkey, &mut changes)?;
     let handle = decode("user_handle", source.user_handle)?;
@@ -266,7 +268,7 @@ fn add_passkey(
 }
 
 /// Whether the changes store data that only builds with [`Capability::IMPORTED_IDENTITIES`] read.
-pub fn needs_capability(changes: &[Change]) -> bool {
+pub fn needs_import_capability(changes: &[Change]) -> bool {
     let collections = [FormerSubjects::COLLECTION, TotpKey::COLLECTION, PasskeyHandle::COLLECTION];
     changes.iter().any(|change| matches!(change, Change::Put(cell, _) if collections.contains(&cell.collection)))
 }
@@ -275,8 +277,8 @@ pub fn needs_capability(changes: &[Change]) -> bool {
 ///
 /// # Errors
 /// With the names of the nodes that must be upgraded first.
-pub fn check_members(state: &View, changes: &[Change]) -> Result<(), Invalid> {
-    let older = needs_capability(changes).then(|| state.members_without(Capability::IMPORTED_IDENTITIES));
+pub fn check_cluster_support(state: &View, changes: &[Change]) -> Result<(), Invalid> {
+    let older = needs_import_capability(changes).then(|| state.members_without(Capability::IMPORTED_IDENTITIES));
     let older = Vec::from_iter(older.unwrap_or_default()).join(", ");
     if older.is_empty() {
         return Ok(());
@@ -295,6 +297,7 @@ impl std::fmt::Debug for SourceTotp<'_> {
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    ImportedPasskeys as Passkeys, ImportedSubjects as Subjects, derive_subjects as subjects,
-    import_authenticator as authenticator, import_passkeys as passkeys,
+    ImportedPasskeys as Passkeys, ImportedSubjects as Subjects, check_cluster_support as check_members,
+    derive_subjects as subjects, import_authenticator as authenticator, import_passkeys as passkeys,
+    needs_import_capability as needs_capability,
 };

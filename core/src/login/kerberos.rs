@@ -1,7 +1,8 @@
-//! Sign-in with a Kerberos ticket. The node's acceptor verifies the ticket; the decisions here map its principal to a
-//! directory user, and accept each authenticator once in the whole cluster.
+//! Sign-in with a Kerberos ticket. The node verifies the ticket as a GSS-API acceptor. This module maps the ticket's
+//! principal to a directory user, and rejects replayed authenticators across the cluster.
 //!
-//! A browser sends a ticket without asking its user, so a Kerberos sign-in is one factor and is never fresh.
+//! A browser sends a ticket without asking its user, so a Kerberos sign-in counts as one factor, and never as a
+//! recent (fresh) authentication.
 
 mod token;
 
@@ -98,40 +99,44 @@ impl Decision for LogInWithKerberos {
         }
         mutate!(KerberosMatchesLocalUser, {
             if let Some(user) = on.state.user(name)
-                && let Ok(passed) = second_factor::complete_first_factor(on, name, user.sub, amr::KERBEROS)
+                && let Ok(first_factor) = second_factor::complete_first_factor(on, name, user.sub, amr::KERBEROS)
             {
-                return Ok((passed, Vec::new()));
+                return Ok((first_factor, Vec::new()));
             }
         });
         let (subject, claims) = match on.known.directory_response() {
             Some(DirectoryResponse::Person { subject, claims }) => (subject.clone(), claims.clone()),
             Some(DirectoryResponse::Nobody) => return Err(KerberosFault::NoUser.into()),
             Some(DirectoryResponse::Silent) => return Err(KerberosFault::DirectorySilent.into()),
+            // This crate does no I/O: the node queries the directory, and then evaluates this request again.
             None => {
                 let principal = self.principal.clone();
                 return Err(EarlyExit::Work(Work::AskDirectory(DirectoryQuery::Principal { principal })));
             }
         };
-        let who = ExternalIdentity { upstream: directory.name.clone(), subject, claims, authenticated: None };
-        let (passed, mut changes) = upstream::sign_in(&who, directory, on, amr::KERBEROS).map_err(|stop| {
-            stop.map(|fault| match fault {
-                UpstreamFault::NotReady => KerberosFault::NotReady,
-                UpstreamFault::Disabled => KerberosFault::Disabled,
-                UpstreamFault::Ended | UpstreamFault::MustChange => KerberosFault::Ended,
-                _ => KerberosFault::NoUser,
-            })
-        })?;
-        changes.extend(clear_revocation(on.state, directory, &who.subject));
+        let identity = ExternalIdentity { upstream: directory.name.clone(), subject, claims, authenticated: None };
+        let (first_factor, mut changes) =
+            upstream::sign_in(&identity, directory, on, amr::KERBEROS).map_err(|stop| {
+                stop.map(|fault| match fault {
+                    UpstreamFault::NotReady => KerberosFault::NotReady,
+                    UpstreamFault::Disabled => KerberosFault::Disabled,
+                    UpstreamFault::Ended | UpstreamFault::MustChange => KerberosFault::Ended,
+                    _ => KerberosFault::NoUser,
+                })
+            })?;
+        changes.extend(clear_revocation(on.state, directory, &identity.subject));
+        // This replicated entry is the replay cache that is checked above, so other nodes reject the authenticator
+        // too.
         changes.push(Change::Void { entry, expiry: on.now.wall.after(KERBEROS_REPLAY_TTL), owner: None });
-        Ok((passed, changes))
+        Ok((first_factor, changes))
     }
 }
 
 impl LogInWithKerberos {
     /// The principal without its realm. Realms are case-sensitive (RFC 4120, section 6.1).
     fn strip_realm(&self, realm: &str) -> Result<&str, KerberosFault> {
-        let (name, own) = self.principal.split_once('@').ok_or(KerberosFault::OtherRealm)?;
-        if trigger(Mutant::KerberosRealmUnchecked, own != realm) {
+        let (name, principal_realm) = self.principal.split_once('@').ok_or(KerberosFault::OtherRealm)?;
+        if trigger(Mutant::KerberosRealmUnchecked, principal_realm != realm) {
             return Err(KerberosFault::OtherRealm);
         }
         // A backslash escapes a separator, so such a name could be read in two ways.
@@ -141,20 +146,21 @@ impl LogInWithKerberos {
 }
 
 /// Asks whether the sign-in page may request a ticket before the user has chosen Kerberos.
-pub struct MayNegotiate {
+pub struct MayAutoStartKerberos {
     /// The browser's session cookie. It need not be valid.
     pub cookie: Option<Zeroizing<String>>,
     /// Whether the user has signed out in this browser, or has abandoned a sign-in.
     pub has_signed_out: bool,
 }
 
-impl Question for MayNegotiate {
+impl Question for MayAutoStartKerberos {
     type Answer = bool;
 
     const NAME: &'static str = "may_negotiate";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
         let is_automatic = on.state.kerberos_directory().is_some_and(|directory| !directory.is_kerberos_manual);
+        // Automatic negotiation would immediately undo a sign-out.
         if !is_automatic || trigger(Mutant::KerberosUndoesSignOut, self.has_signed_out) {
             return Outcome::answer(false);
         }

@@ -1,8 +1,8 @@
 //! Invitation and password reset links.
 //!
 //! A link contains an encrypted payload, so any node can accept it without a stored record. It replaces only the
-//! password, never a second factor. Every change made through a link writes a cutoff for the user, which invalidates
-//! that link and all their others.
+//! password, never a second factor. Every change made through a link writes a revocation marker (a cutoff) for the
+//! user, which invalidates that link and all their others.
 
 mod dependencies;
 pub(super) mod enrolment;
@@ -36,7 +36,7 @@ use crate::state::{
 };
 use crate::time::Wall;
 
-const LABEL: &[u8] = b"symbolon way in by a link v1";
+const ENCRYPTION_LABEL: &[u8] = b"symbolon way in by a link v1";
 /// Both kinds of link can set a new password.
 const PASSWORD_PURPOSES: [LinkPurpose; 2] = [LinkPurpose::Invitation, LinkPurpose::Reset];
 const DAY_MS: u64 = 24 * 3600 * 1000;
@@ -158,7 +158,7 @@ pub struct LinkInfo {
 }
 
 /// Sets a new password through a link.
-pub struct UseLink {
+pub struct SetPasswordByLink {
     /// The encrypted payload from the link's URL.
     pub link: Zeroizing<String>,
     /// [`LinkInfo::user`].
@@ -259,12 +259,12 @@ impl LinkPayload {
 
     /// Encrypts the payload into a URL. Returns `None` while there is no wrapping key.
     fn encrypt(&self, on: &Context<'_>) -> Option<Link> {
-        let (value, issuer) = (encrypted::encrypt_value(on, LABEL, self)?, &on.state.config.issuer);
+        let (value, issuer) = (encrypted::encrypt_value(on, ENCRYPTION_LABEL, self)?, &on.state.config.issuer);
         let address = format!("{}/ui/link/{}", issuer.trim_end_matches('/'), *value);
         Some(Link {
             address: address.into(),
             expires: self.expires_at(),
-            needs_trusted_mail: !self.is_by_exposed_mail(),
+            needs_trusted_mail: !self.was_sent_by_untrusted_mail(),
         })
     }
 
@@ -274,7 +274,7 @@ impl LinkPayload {
 
     /// A session id that is derived from the link, so it is the same in each step. The challenge for a passkey is bound
     /// to it.
-    fn sid(&self) -> [u8; 16] {
+    fn session_id(&self) -> [u8; 16] {
         // Nodes of older builds do not read these fields, and have to find the same id.
         let compatible = LinkPayload { mailed_to: None, dependencies: None, app: None, ..self.clone() };
         let hash = Sha256::digest(codec::to_cbor(&compatible));
@@ -286,11 +286,15 @@ impl LinkPayload {
     }
 
     /// Decrypts a link, and validates it against the current state.
-    fn read(on: &Context<'_>, link: &str) -> Result<LinkPayload, EarlyExit<LinkFault>> {
-        LinkPayload::read_as(on, LABEL, link)
+    fn decrypt_and_validate(on: &Context<'_>, link: &str) -> Result<LinkPayload, EarlyExit<LinkFault>> {
+        LinkPayload::decrypt_and_validate_as(on, ENCRYPTION_LABEL, link)
     }
 
-    fn read_as(on: &Context<'_>, label: &[u8], link: &str) -> Result<LinkPayload, EarlyExit<LinkFault>> {
+    fn decrypt_and_validate_as(
+        on: &Context<'_>,
+        label: &[u8],
+        link: &str,
+    ) -> Result<LinkPayload, EarlyExit<LinkFault>> {
         let view = on.state;
         if !view.may(Activity::Validate) {
             return Err(LinkFault::NotReady.into());
@@ -307,6 +311,7 @@ impl LinkPayload {
         let missing = |key| Err(EarlyExit::Missing(view.reference_lookup(key), LinkFault::Void));
         let is_creator_unchanged = match view.check(self, now) {
             Ok(()) => true,
+            // `check_creator` decides this case, because the creator's account or role may still be replicating.
             Err(CredentialRejection::CreatorChanged) => false,
             Err(CredentialRejection::Unavailable) => return Err(LinkFault::NotReady.into()),
             Err(CredentialRejection::Expired) => return Err(LinkFault::Ended.into()),
@@ -339,6 +344,7 @@ impl LinkPayload {
             {
                 Ok(())
             }
+            // The creator's role may not have reached this node yet, so the user is asked to retry.
             LinkCreator::User { .. } if now.0 < self.created.0.saturating_add(REPLICATION_GRACE_MS) => {
                 Err(LinkFault::NotReady.into())
             }
@@ -365,17 +371,19 @@ impl LinkPayload {
         on: &Context<'_>,
         presented: Option<&Session>,
     ) -> Result<Result<Session, Ticket>, EarlyExit<LinkFault>> {
-        let is_theirs = |session: &&Session| session.user == self.user && session.sub == self.sub;
-        let passed = second_factor::complete_link_factor(on, &self.user, self.sub, amr::LINK);
-        match passed.map_err(|_| LinkFault::NotReady)? {
+        let is_same_user = |session: &&Session| session.user == self.user && session.sub == self.sub;
+        let first_factor = second_factor::complete_without_enrolment(on, &self.user, self.sub, amr::LINK);
+        match first_factor.map_err(|_| LinkFault::NotReady)? {
             FirstFactorResult::In(logged_in) => Ok(Ok(lift_link_restriction(Session {
-                sid: self.sid(),
+                sid: self.session_id(),
                 known: self.known_cutoffs(),
                 ..logged_in.session
             }))),
+            // A link replaces only the password, so the second factor must have been presented in the browser's
+            // session.
             FirstFactorResult::Half(ticket) => {
                 let presented =
-                    presented.filter(is_theirs).filter(|session| session.may_change(on.state, on.now.wall));
+                    presented.filter(is_same_user).filter(|session| session.may_change(on.state, on.now.wall));
                 Ok(presented.cloned().map(lift_link_restriction).ok_or(ticket))
             }
         }
@@ -407,6 +415,7 @@ impl MakeLink {
         if user.is_disabled {
             return refused(format!("{name} is disabled: enable the user first"));
         }
+        // An invitation can add a passkey, so it must not be usable to take over an account that is in use.
         if self.purpose == LinkPurpose::Invitation && view.has_sign_in_method(name) {
             return refused(format!(
                 "{name} already has a sign-in method; to reset the password, run: symbolon user reset {name}"
@@ -416,7 +425,7 @@ impl MakeLink {
             return refused(format!("the password for {name} is managed by the directory: change it there"));
         }
         let token = if let Actor::ApiToken(token) = &self.maker { Some(token) } else { None };
-        token.map_or(Ok(()), |token| token.check_link_for(view, name)).map_err(Refusal::Forbidden)?;
+        token.map_or(Ok(()), |token| token.check_may_create_link(view, name)).map_err(Refusal::Forbidden)?;
         let creator = match self.maker.user() {
             Some(creator) => view
                 .user(creator)
@@ -479,7 +488,7 @@ impl Decision for ReadLink {
     const NAME: &'static str = "read_link";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<LinkInfo, LinkFault> {
-        let payload = LinkPayload::read(on, &self.link)?;
+        let payload = LinkPayload::decrypt_and_validate(on, &self.link)?;
         let ticket = payload.sign_in_by_link(on, self.session.as_ref())?.err();
         let (expires, purpose) = (payload.expires_at(), payload.purpose);
         let permits_enrolment = payload.permits_enrolment(on.state);
@@ -490,7 +499,7 @@ impl Decision for ReadLink {
     }
 }
 
-impl Decision for UseLink {
+impl Decision for SetPasswordByLink {
     /// The session with which the browser continues, after [`ReissueSession`](super::ReissueSession).
     type Value = Session;
     type Fault = LinkFault;
@@ -504,7 +513,7 @@ impl Decision for UseLink {
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Session, LinkFault> {
         let set = |session: &Session| set_password(on, session, &self.password);
         let ((session, ()), changes) =
-            with_link(on, &PASSWORD_PURPOSES, &self.link, &self.user, self.session.as_ref(), set)?;
+            with_link_session(on, &PASSWORD_PURPOSES, &self.link, &self.user, self.session.as_ref(), set)?;
         Ok((session, changes))
     }
 }
@@ -517,10 +526,10 @@ impl Decision for NewPasskeyByLink {
     const NAME: &'static str = "new_passkey_by_link";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, LinkFault> {
-        enrolment::check_invitation(on, &self.link)?;
-        let ask = |session: &Session| BeginPasskeyRegistration { session: session.clone() }.judge(on);
+        enrolment::check_invitation_may_enrol(on, &self.link)?;
+        let action = |session: &Session| BeginPasskeyRegistration { session: session.clone() }.judge(on);
         let ((_, mut options), changes) =
-            with_link(on, &[LinkPurpose::Invitation], &self.link, &self.user, self.session.as_ref(), ask)?;
+            with_link_session(on, &[LinkPurpose::Invitation], &self.link, &self.user, self.session.as_ref(), action)?;
         // Without a password, the browser has to find the passkey by itself, and the passkey has to verify its owner.
         options["authenticatorSelection"] =
             json!({ "residentKey": "required", "requireResidentKey": true, "userVerification": "required" });
@@ -529,7 +538,7 @@ impl Decision for NewPasskeyByLink {
 }
 
 impl Decision for AddPasskeyByLink {
-    /// The session, as [`UseLink`] returns it.
+    /// The session, as [`SetPasswordByLink`] returns it.
     type Value = Session;
     type Fault = LinkFault;
 
@@ -540,37 +549,39 @@ impl Decision for AddPasskeyByLink {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Session, LinkFault> {
-        enrolment::check_invitation(on, &self.link)?;
+        enrolment::check_invitation_may_enrol(on, &self.link)?;
         let add = |session: &Session| {
             let (name, answer) = (self.name.clone(), self.answer.clone());
             let (registration, changes) =
                 AddPasskey { session: session.clone(), name, answer }.register_passkey(on)?;
-            if !registration.is_verified {
+            // The browser can alter the options, so user verification is checked in the response.
+            if !registration.is_user_verified {
                 return Err(passkey::USER_NOT_VERIFIED.into());
             }
             Ok((passkey::amr_value(registration.is_synced), session.with_revocation(on, changes)))
         };
         let ((session, method), changes) =
-            with_link(on, &[LinkPurpose::Invitation], &self.link, &self.user, self.session.as_ref(), add)?;
+            with_link_session(on, &[LinkPurpose::Invitation], &self.link, &self.user, self.session.as_ref(), add)?;
         Ok((Session { amr: vec![method.to_owned(), amr::MFA.to_owned()], ..session }, changes))
     }
 }
 
-/// Runs `ask` in a session of the link's user, if the link has one of these purposes and no second factor is missing.
-fn with_link<T>(
+/// Runs `action` in a session of the link's user, if the link has one of these purposes and no second factor is
+/// missing.
+fn with_link_session<T>(
     on: &Context<'_>,
     purposes: &[LinkPurpose],
     link: &str,
     user: &str,
     presented: Option<&Session>,
-    ask: impl FnOnce(&Session) -> DecisionResult<T, AccountFault>,
+    action: impl FnOnce(&Session) -> DecisionResult<T, AccountFault>,
 ) -> DecisionResult<(Session, T), LinkFault> {
-    let payload = LinkPayload::read(on, link)?;
+    let payload = LinkPayload::decrypt_and_validate(on, link)?;
     if payload.user != user || !purposes.contains(&payload.purpose) {
         return Err(LinkFault::Void.into());
     }
     let mut session = payload.sign_in_by_link(on, presented)?.map_err(|_| LinkFault::SecondFactorFirst)?;
-    let (answer, mut changes) = ask(&session).map_err(|stop| {
+    let (answer, mut changes) = action(&session).map_err(|stop| {
         stop.map(|fault| match fault {
             AccountFault::Login(LoginFault::NotReady) => LinkFault::NotReady,
             fault => LinkFault::Account(fault),
@@ -585,11 +596,11 @@ fn with_link<T>(
             (&payload.creator, payload.purpose, channel),
             (LinkCreator::Operator, LinkPurpose::Reset, CredentialChannel::Trusted)
         ) {
-            exposure::restore_role(on.state, user, payload.sub, &mut changes)
+            exposure::remove_exposed_credentials(on.state, user, payload.sub, &mut changes)
                 .map_err(|invalid| LinkFault::Account(invalid.into()))?;
         }
         session.is_exposed =
-            exposure::exposure_after(on.state, user, &changes).is_some_and(|record| record.has_credential());
+            exposure::exposure_after_changes(on.state, user, &changes).is_some_and(|record| record.has_credential());
     }
     Ok(((session, answer), changes))
 }

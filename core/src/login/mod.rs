@@ -1,5 +1,5 @@
 //! User authentication, sessions and self-service credential changes. Sessions are stored in encrypted cookies, so
-//! every node can accept them immediately, and validates them against the user's current state.
+//! every node can accept them immediately. Each node validates them against the user's current state.
 
 mod account;
 mod app_password;
@@ -49,15 +49,15 @@ pub use directory::{
 pub(crate) use directory::{DirectoryStatus, NewUserStatus, directory_status, new_user_status};
 pub use enrolment::{
     BeginAuthenticatorEnrolment, BeginPasskeyEnrolment, DemandSecondFactor, ENROLMENT_TTL_MS, Enrol, EnrolmentProof,
-    EnrolmentResult, EnrolmentStatus, FirstFactor, ReadEnrolment, ResumeEnrolment,
+    EnrolmentResult, EnrolmentStatus, FactorToEnrol, ReadEnrolment, ResumeEnrolment,
 };
-pub use kerberos::{KerberosFault, LogInWithKerberos, MayNegotiate, NegotiateToken, TokenFault};
+pub use kerberos::{KerberosFault, LogInWithKerberos, MayAutoStartKerberos, NegotiateToken, TokenFault};
 pub use link::enrolment::{MakeEnrolmentLink, ReadEnrolmentLink};
 pub use link::owner::ReadLinkOwner;
-pub use link::pending::{InvitationOutcome, InviteOnce, PendingInvitation, RecordDelivery, RecordInvitation};
+pub use link::pending::{InvitationOutcome, InviteIfNeeded, PendingInvitation, RecordDelivery, RecordInvitation};
 pub use link::{
     AddPasskeyByLink, ForgotPassword, ForgotPasswordForApp, Link, LinkFault, LinkInfo, LinkPurpose, MakeLink,
-    MakeMailedLink, NewPasskeyByLink, ReadLink, RequestedResetLink, UseLink,
+    MakeMailedLink, NewPasskeyByLink, ReadLink, RequestedResetLink, SetPasswordByLink,
 };
 pub use notification::{CredentialEvent, CredentialNotice};
 pub use own_profile::{
@@ -69,23 +69,26 @@ pub use password::{IssuedSession, LogIn, LoginFault};
 pub use password_rules::{PasswordWeakness, check_password};
 pub use renewal::{RenewSession, RenewedSession};
 pub use second_factor::{
-    FactorProof, FirstFactorResult, ReadTicket, SecondFactorOptions, TRUST_TTL_MS, Ticket, TrustBrowser,
+    FactorProof, FirstFactorResult, ReadTicket, SecondFactorOptions, TRUSTED_BROWSER_TTL_MS, Ticket, TrustBrowser,
     VerifySecondFactor, complete_first_factor,
 };
 pub use session::{OpenLinkSession, OpenSession, Session, SessionFault};
-pub use session_list::ListSession;
+pub use session_list::AddToSessionList;
 pub(crate) use site_session::{SiteBinding, SiteSession, SiteSessionFault};
-pub use upstream::{ExternalIdentity, LinkUpstream, LogInFromUpstream, MAX_ACCOUNTS, UpstreamFault};
+pub use upstream::{ExternalIdentity, LinkUpstream, LogInFromUpstream, MAX_LINKED_ACCOUNTS, UpstreamFault};
 
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    AuthenticatorSetup as SetUpStarted, BeginPasskeyLogin as AskForPasskey, BeginPasskeyRegistration as NewPasskey,
-    ConfirmAuthenticator as NewAuthenticator, DisableSecondFactor as StopSecondFactor, EnrolmentResult as Enrolled,
-    EnrolmentStatus as Enrolling, ExternalIdentity as Vouched, FirstFactorResult as Passed,
+    AddToSessionList as ListSession, AuthenticatorSetup as SetUpStarted, BeginPasskeyLogin as AskForPasskey,
+    BeginPasskeyRegistration as NewPasskey, ConfirmAuthenticator as NewAuthenticator,
+    DisableSecondFactor as StopSecondFactor, EnrolmentResult as Enrolled, EnrolmentStatus as Enrolling,
+    ExternalIdentity as Vouched, FactorToEnrol as FirstFactor, FirstFactorResult as Passed,
     IsDirectoryAccountInactive as HasEnded, IssueBrowserSession as KeepInBrowser, IssuedSession as LoggedIn,
-    LinkInfo as Opened, LinkUpstream as TieUpstream, PasswordWeakness as Weakness, PlainRecoveryCodes as Codes,
+    LinkInfo as Opened, LinkUpstream as TieUpstream, MAX_LINKED_ACCOUNTS as MAX_ACCOUNTS,
+    MayAutoStartKerberos as MayNegotiate, PasswordWeakness as Weakness, PlainRecoveryCodes as Codes,
     RecheckOutcome as Rechecked, RenewedSession as Renewed, RequestedResetLink as Forgotten,
-    SecondFactorOptions as Awaited, UnlinkUpstream as UntieUpstream, VerifySecondFactor as ShowSecondFactor,
-    audit_client_id as client_in_trail, audit_user_name as name_in_trail, complete_first_factor as admit,
+    SecondFactorOptions as Awaited, SetPasswordByLink as UseLink, TRUSTED_BROWSER_TTL_MS as TRUST_TTL_MS,
+    UnlinkUpstream as UntieUpstream, VerifySecondFactor as ShowSecondFactor, audit_client_id as client_in_trail,
+    audit_user_name as name_in_trail, complete_first_factor as admit,
 };

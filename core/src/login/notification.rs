@@ -51,6 +51,7 @@ impl CredentialNotice {
         for (user, event) in cells.values().filter_map(|change| credential_event(change, before)) {
             users.entry(user).or_default().insert(event);
         }
+        // Deleting a user also removes their credentials, which is not a change to notify them of.
         for (cell, change) in &cells {
             let is_deleted_user = cell.collection == Sub::COLLECTION && matches!(change, Change::Remove(_));
             if is_deleted_user {
@@ -58,6 +59,7 @@ impl CredentialNotice {
             }
         }
         let notices = users.into_iter().filter_map(|(user, events)| {
+            // The request may also replace the address, and the notice must reach its previous owner.
             let profile = before.user(user)?.profile;
             // An unverified address may not belong to the user.
             let address = profile.email.clone().filter(|_| profile.email_verified != Some(false))?;

@@ -1,6 +1,6 @@
-//! Authenticates operator requests. Read access to a node's identity file grants the right to administer the node.
-//! Each request is signed with the gossip key in that file, so a captured request cannot be replayed or sent to
-//! another node.
+//! Authenticates requests from a node's operator: anyone who can read the node's identity file may administer it.
+//! Each request is signed with the node's key from that file. The signature covers the time, a nonce and the node ID,
+//! so a captured request cannot be replayed or sent to another node.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -14,7 +14,7 @@ pub const SCHEME: &str = "Symbolon-Operator";
 /// The header with the signature of [`Request::preflight`].
 pub const PREFLIGHT_HEADER: &str = "symbolon-preflight";
 /// A request is valid for this long before and after its signing time.
-pub const WINDOW_MS: u64 = 30_000;
+pub const VALIDITY_WINDOW_MS: u64 = 30_000;
 
 /// A prefix of everything that is signed here, so that no other signature of the same key is valid as a request.
 const DOMAIN_SEPARATOR: &[u8] = b"symbolon operator request 1\0";
@@ -62,7 +62,7 @@ pub fn sign(request: &Request<'_>, key: &dyn SigningKey, now: Wall, nonce: [u8; 
 /// Verifies an `Authorization` header of the `Symbolon-Operator` scheme.
 ///
 /// # Errors
-/// Fails if the header is malformed, its signature is invalid, or its time is outside [`WINDOW_MS`].
+/// Fails if the header is malformed, its signature is invalid, or its time is outside [`VALIDITY_WINDOW_MS`].
 pub fn verify(
     header: &str,
     request: &Request<'_>,
@@ -79,7 +79,7 @@ pub fn verify(
     if !key.verify(&signing_input(request, &proof), &signature) {
         return Err("the operator request was not signed with this node's identity file");
     }
-    if proof.signed.0.abs_diff(now.0) > WINDOW_MS {
+    if proof.signed.0.abs_diff(now.0) > VALIDITY_WINDOW_MS {
         return Err("the operator request has expired, or the sender's clock differs from this node's");
     }
     Ok(proof)
@@ -94,3 +94,7 @@ fn signing_input(request: &Request<'_>, proof: &OperatorProof) -> Vec<u8> {
     }
     [DOMAIN_SEPARATOR, &request.node, &proof.signed.0.to_be_bytes(), &proof.nonce, &hash.finalize()].concat()
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::VALIDITY_WINDOW_MS as WINDOW_MS;

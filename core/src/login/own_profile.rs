@@ -17,7 +17,7 @@ use crate::state::name::{display_name, email_address};
 use crate::state::{Activity, CollectionValue, DataKey, EmailChange, Profile, Sub, User, View};
 use crate::time::Wall;
 
-const LABEL: &[u8] = b"symbolon email change v1";
+const ENCRYPTION_LABEL: &[u8] = b"symbolon email change v1";
 const MANAGED_BY_ADMINISTRATORS: &str =
     "your organization manages this part of your profile: ask an administrator to change it";
 /// The lifetime of a confirmation link.
@@ -116,7 +116,7 @@ fn session_user<'a>(on: &Context<'a>, session: &Session) -> Result<User<'a>, Acc
     on.state.user(&session.user).ok_or(AccountFault::SignInAgain)
 }
 
-fn check_unmanaged(state: &View, user: &str, field: &'static str) -> Result<(), Invalid> {
+fn check_profile_is_local(state: &View, user: &str, field: &'static str) -> Result<(), Invalid> {
     let problem = "your profile is managed by a directory or another provider: change it there";
     state.profile_source(user).map_or(Ok(()), |_| Err(Invalid::new(field, problem)))
 }
@@ -133,8 +133,9 @@ impl Decision for SetDisplayName {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
         let (user, key) = (session_user(on, &self.session)?, &self.session.user);
-        check_unmanaged(on.state, key, "name")?;
+        check_profile_is_local(on.state, key, "name")?;
         let name = Some(display_name(&self.name)).filter(|name| !name.is_empty());
+        // Submitting the current name succeeds even where changing it is forbidden.
         if name == user.profile.name {
             return Ok(((), Vec::new()));
         }
@@ -163,9 +164,10 @@ impl Decision for RequestEmailChange {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<EmailConfirmation, AccountFault> {
-        self.session.check_recent(on)?;
+        // The address receives password reset links, so changing it requires a recent sign-in.
+        self.session.require_recent_sign_in(on)?;
         let (user, key) = (session_user(on, &self.session)?, &self.session.user);
-        check_unmanaged(on.state, key, "email")?;
+        check_profile_is_local(on.state, key, "email")?;
         let address = email_address(&self.address)?;
         if !on.state.may_choose_address(key, &address) {
             return Err(Invalid::new("email", MANAGED_BY_ADMINISTRATORS).into());
@@ -175,7 +177,7 @@ impl Decision for RequestEmailChange {
         }
         let (id, expires) = (*on.crypto.bytes(), Wall(on.now.wall.0.saturating_add(LINK_TTL_MS)));
         let content = EmailLinkPayload { user: key.clone(), sub: user.sub, address: address.clone(), id };
-        let value = encrypted::encrypt_value(on, LABEL, &content).ok_or(LoginFault::NotReady)?;
+        let value = encrypted::encrypt_value(on, ENCRYPTION_LABEL, &content).ok_or(LoginFault::NotReady)?;
         let url = format!("{}/ui/confirm-email/{}", on.state.config.issuer.trim_end_matches('/'), *value);
         let known = on.state.cutoffs(&EmailChange::cutoff_subjects(key)).to_text();
         let former = user.profile.email.clone();
@@ -205,18 +207,20 @@ impl Decision for CancelEmailChange {
 }
 
 /// Decrypts a link, and validates it against its user's pending request.
-fn open<'a>(on: &Context<'a>, link: &str) -> Result<(EmailLink, User<'a>), EarlyExit<EmailLinkFault>> {
+fn validate_email_link<'a>(on: &Context<'a>, link: &str) -> Result<(EmailLink, User<'a>), EarlyExit<EmailLinkFault>> {
     let view = on.state;
     if !view.may(Activity::Validate) {
         return Err(EmailLinkFault::NotReady.into());
     }
-    let content: EmailLinkPayload = encrypted::decrypt_value(on, LABEL, link).map_err(|fault| match fault {
-        DecryptError::Invalid => EmailLinkFault::Invalid.into(),
-        DecryptError::Missing(key) => EarlyExit::Missing(view.newer_lookup(key), EmailLinkFault::Invalid),
-    })?;
+    let content: EmailLinkPayload =
+        encrypted::decrypt_value(on, ENCRYPTION_LABEL, link).map_err(|fault| match fault {
+            DecryptError::Invalid => EmailLinkFault::Invalid.into(),
+            DecryptError::Missing(key) => EarlyExit::Missing(view.newer_lookup(key), EmailLinkFault::Invalid),
+        })?;
     let EmailLinkPayload { user: key, sub, address, id } = content;
     let pending = view.pending_email(&key, on.now.wall);
     let pending = pending.filter(|pending| view.check(&(&*key, *pending), on.now.wall).is_ok());
+    // Each request has a random ID, so a newer request invalidates the links of earlier ones.
     let is_pending = pending.is_some_and(|pending| (pending.id, &pending.address) == (id, &address));
     let is_valid = |user: &User<'_>| {
         let is_pending = mutate!(EmailLinkReusable, is_pending, {
@@ -239,7 +243,7 @@ impl Decision for ReadEmailLink {
     const NAME: &'static str = "read_email_link";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<EmailLink, EmailLinkFault> {
-        Ok((open(on, &self.link)?.0, Vec::new()))
+        Ok((validate_email_link(on, &self.link)?.0, Vec::new()))
     }
 }
 
@@ -254,19 +258,21 @@ impl Decision for ConfirmEmailChange {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<EmailLink, EmailLinkFault> {
-        let (link, user) = open(on, &self.link)?;
+        let (link, user) = validate_email_link(on, &self.link)?;
         let (key, address) = (link.user.as_str(), link.address.as_str());
         if key != self.user {
             return Err(EmailLinkFault::Invalid.into());
         }
+        // Conflicts are reported only to the mailbox's owner, so that a request does not reveal who has an account.
         let is_name_of_another = on.state.find_by_username(address).is_some_and(|other| *other != *key);
-        if is_name_of_another || on.state.is_address_of_another(address, key) {
+        if is_name_of_another || on.state.is_other_users_email(address, key) {
             return Err(EmailLinkFault::Taken.into());
         }
         let email = Some(address.to_owned());
         let profile = Profile { email, email_verified: Some(true), sub: Some(user.sub), ..user.profile.clone() };
         let edit = Change::edit_profile(on.state, key, &profile).map_err(|_| EmailLinkFault::Invalid)?;
         let mut changes: Vec<Change> = edit.into_iter().chain([Change::remove::<EmailChange>(key)]).collect();
+        // Links that were sent to the former address must stop working.
         if link.replaced.is_some() {
             changes.extend(Change::revoke(Revocation::Mailbox(key), on.state));
         }

@@ -141,16 +141,16 @@ impl Decision for BeginPasskeyLogin {
     const NAME: &'static str = "ask_for_passkey";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, LoginFault> {
-        let ticket = PendingLogin::read(on, &self.browser).ok();
-        let own =
+        let ticket = PendingLogin::from_ticket(on, &self.browser).ok();
+        let user_passkeys =
             ticket.as_ref().map(|first_factor| on.state.usable_passkeys(&first_factor.user)).unwrap_or_default();
         let challenge = create_challenge(on, Ceremony::SignIn, self.browser.as_bytes())?;
-        let rp_ids = rp_ids(on.state, relying_party(on)?.id, &own);
+        let rp_ids = relying_party_ids(on.state, relying_party(on)?.id, &user_passkeys);
         let mut options = json!({
             "challenge": *challenge,
             "rpId": rp_ids[0],
             "timeout": CHALLENGE_TTL_MS,
-            "allowCredentials": credential_descriptors(&own),
+            "allowCredentials": credential_descriptors(&user_passkeys),
             "userVerification": if ticket.is_some() { "preferred" } else { "required" },
         });
         // A browser looks for passkeys under one ID at a time, so the page tries these in turn.
@@ -162,7 +162,7 @@ impl Decision for BeginPasskeyLogin {
 }
 
 /// The relying party IDs of these passkeys, newest first. Without passkeys, all IDs that are in use. Never empty.
-fn rp_ids(state: &View, host: String, passkeys: &[&Passkey]) -> Vec<String> {
+fn relying_party_ids(state: &View, host: String, passkeys: &[&Passkey]) -> Vec<String> {
     if passkeys.is_empty() {
         return state.imported_rp_ids().into_iter().chain([host]).collect();
     }
@@ -184,7 +184,7 @@ impl Decision for LogInWithPasskey {
     fn judge(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
         let (logged_in, mut changes) = self.log_in(on)?;
         // After a first factor, the directory account has already been checked.
-        if PendingLogin::read(on, &self.browser).is_err() {
+        if PendingLogin::from_ticket(on, &self.browser).is_err() {
             match directory_status(on, &logged_in.session.user) {
                 DirectoryStatus::Unmanaged => {}
                 DirectoryStatus::Active(groups) => changes.extend(groups),
@@ -214,18 +214,20 @@ impl LogInWithPasskey {
         })?;
         let Passkey { owner, sub, is_synced, key, .. } = passkey;
         let mut party = relying_party(on)?;
+        // An imported passkey may be registered for a parent domain of the issuer's host.
         if let Some(parent) = on.state.parent_rp_id(passkey) {
             parent.clone_into(&mut party.id);
         }
         let presented = party.verify_assertion(on.crypto, &self.answer, key).map_err(refused)?;
         let (handle, expected) =
             (&self.answer.response.user_handle, on.state.passkey_handle(passkey).unwrap_or(&sub.0));
+        // An authenticator may omit the user handle, and an import may not have included it.
         let is_wrong_handle = !handle.is_empty() && !expected.is_empty() && handle != expected;
         if is_wrong_handle || on.state.user(owner).is_none_or(|user| user.is_disabled) {
             return Err(refused("it is not registered to an active user").into());
         }
         let method = amr_value(*is_synced);
-        let opened = match PendingLogin::read(on, &self.browser) {
+        let opened = match PendingLogin::from_ticket(on, &self.browser) {
             Ok(first_factor) if first_factor.user != *owner => {
                 return Err(refused("it belongs to another user").into());
             }
@@ -234,7 +236,9 @@ impl LogInWithPasskey {
             }
             // A passkey alone counts as two factors: the device, and the PIN or fingerprint that its owner presented to
             // it.
-            Err(_) if presented.is_verified => second_factor::open_session(on, owner, *sub, &[method, amr::MFA])?,
+            Err(_) if presented.is_user_verified => {
+                second_factor::open_session(on, owner, *sub, &[method, amr::MFA])?
+            }
             Err(_) => return Err(USER_NOT_VERIFIED.into()),
         };
         Ok((opened, vec![consumed]))

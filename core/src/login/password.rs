@@ -139,6 +139,7 @@ impl LogIn {
         };
         let name = match (&user, directory) {
             (None, Some(directory)) => return self.check_in_directory(on, directory),
+            // An unknown user continues with an empty name, so that the attempt still costs one hash verification.
             (user, _) => user.as_deref().unwrap_or_default(),
         };
         match (self.verify_password(on, name)?, directory) {
@@ -146,6 +147,7 @@ impl LogIn {
                 second_factor::complete_first_factor(on, name, sub, amr::PASSWORD)?,
                 self.upgrade_hash(on, name, sub)?,
             )),
+            // The email address matched a local user, but a directory user may have the same address.
             (None, Some(directory)) => self.check_in_directory(on, directory),
             (None, None) => Err(self.reject_unless_stale(on, LoginFault::BadCredentials)),
         }
@@ -157,10 +159,13 @@ impl LogIn {
         let user = on.state.user(name).filter(|user| !user.is_disabled && local_credential(on.state, name).is_some());
         let known = user.map(|_| on.state.passwords(name)).unwrap_or_default();
         let hashes: Option<Vec<&str>> = known.iter().map(|one| on.state.password_hash(name, one)).collect();
+        // If any of the hashes is unavailable, the attempt fails like that of an unknown user.
         let (user, hashes) = (user.filter(|_| hashes.is_some()), hashes.unwrap_or_default());
         // Concurrent password changes leave several hashes, and the password must match all of them.
         for hash in if hashes.is_empty() { &[DUMMY_HASH][..] } else { &hashes } {
             match on.known.password_matches(hash) {
+                // Hashing is slow, so the node does it separately and then decides this request again with the
+                // result.
                 None => {
                     let (password, hash) = (self.password.clone(), (*hash).to_owned());
                     return Err(EarlyExit::Work(Work::VerifyPassword { password, hash }));
@@ -175,6 +180,7 @@ impl LogIn {
     /// Replaces the foreign hash of a password that has just been verified. The credential is not written, so this is
     /// not a new password.
     fn upgrade_hash(&self, on: &Context<'_>, name: &str, sub: Sub) -> Result<Vec<Change>, EarlyExit<LoginFault>> {
+        // A node that cannot issue credentials yet leaves the upgrade to a later sign-in.
         let Some(foreign) = on.state.foreign_password(name).filter(|_| on.state.may(Activity::Issue(on.now))) else {
             return Ok(Vec::new());
         };
@@ -212,6 +218,7 @@ impl LogIn {
         let renamed = renamed.and_then(|key| Some((key, on.state.credential(key)?.directory_subject()?)));
         let retry = renamed.filter(|_| on.known.directory_response() == Some(&DirectoryResponse::Nobody));
         let (subject, claims) = match on.known.directory_responses().nth(usize::from(retry.is_some())) {
+            // After a retry, the subject must match: the directory may have given the original name to another user.
             Some(DirectoryResponse::Person { subject, claims }) if retry.is_none_or(|(_, own)| own == subject) => {
                 (subject.clone(), claims.clone())
             }
@@ -231,6 +238,7 @@ impl LogIn {
                 UpstreamFault::NotReady => LoginFault::NotReady,
                 UpstreamFault::MustChange => LoginFault::MustChange,
                 UpstreamFault::Ended => LoginFault::Ended,
+                // Other reasons, such as a disabled user, must look the same as an incorrect password.
                 _ => LoginFault::BadCredentials,
             })
         })?;

@@ -15,15 +15,15 @@ use crate::state::{Namespace, Profile, View};
 /// Common passwords in lowercase, one per line, sorted by byte value.
 const COMMON_PASSWORDS: &str = include_str!("../../data/common-passwords/list.txt");
 /// The lengths of the entries in [`COMMON_PASSWORDS`].
-const COMMON_CHARS: std::ops::RangeInclusive<usize> = 4..=24;
+const COMMON_PASSWORD_LENGTHS: std::ops::RangeInclusive<usize> = 4..=24;
 /// The required length after predictable parts are discounted.
 const MIN_EFFECTIVE_CHARS: usize = 8;
 /// Only this many characters are examined, which bounds the time of a check.
 const MAX_EXAMINED_CHARS: usize = 128;
 /// Shorter names and patterns occur by chance.
-const MIN_PART_CHARS: usize = 3;
+const MIN_PATTERN_CHARS: usize = 3;
 /// Characters that are typed in order, in either direction.
-const SEQUENCES: [&str; 9] = [
+const KEYBOARD_SEQUENCES: [&str; 9] = [
     "abcdefghijklmnopqrstuvwxyz",
     "01234567890123456789",
     "!@#$%^&*()",
@@ -133,6 +133,7 @@ pub fn check_password(password: &str, min_chars: usize, names: &[&str]) -> Resul
         Zeroizing::new(form.chars().flat_map(char::to_lowercase).take(MAX_EXAMINED_CHARS).collect());
     let names = name_parts(names);
     let is_weak = |uses_common, names| effective_length(&chars, uses_common, names) < MIN_EFFECTIVE_CHARS;
+    // A weak password is scored again with fewer kinds of patterns, to find the cause to report.
     if !is_weak(true, &names) {
         Ok(())
     } else if is_weak(false, &[]) {
@@ -152,15 +153,16 @@ fn name_parts(names: &[&str]) -> Vec<String> {
 
 /// The lowest total over all ways to divide the password into single characters and predictable parts.
 fn effective_length(chars: &[char], uses_common: bool, names: &[String]) -> usize {
+    // Dynamic programming: `lowest[n]` is the lowest total for the first `n` characters.
     let mut lowest = vec![0; chars.len() + 1];
     for end in 1..=chars.len() {
         lowest[end] = lowest[end - 1] + 1;
-        for start in 0..end.saturating_sub(MIN_PART_CHARS - 1) {
+        for start in 0..end.saturating_sub(MIN_PATTERN_CHARS - 1) {
             // No part can lower a total that is high enough already, so long passwords are cheap to check.
             if lowest[start] >= MIN_EFFECTIVE_CHARS {
                 continue;
             }
-            if let Some(cost) = part_cost(&chars[..end], start, uses_common, names) {
+            if let Some(cost) = predictable_part_cost(&chars[..end], start, uses_common, names) {
                 lowest[end] = lowest[end].min(lowest[start] + cost);
             }
         }
@@ -169,12 +171,14 @@ fn effective_length(chars: &[char], uses_common: bool, names: &[String]) -> usiz
 }
 
 /// The number of characters that `chars[start..]` counts as, if it is predictable.
-fn part_cost(chars: &[char], start: usize, uses_common: bool, names: &[String]) -> Option<usize> {
+fn predictable_part_cost(chars: &[char], start: usize, uses_common: bool, names: &[String]) -> Option<usize> {
     let part = &chars[start..];
+    // The earlier occurrence may overlap this part, so a run such as "aaaaaa" counts as a repetition too.
     if (0..start).any(|earlier| chars[earlier..].starts_with(part)) {
         return Some(1);
     }
     let text: Zeroizing<String> = Zeroizing::new(part.iter().collect());
+    // The digit 1 can stand for either letter.
     let spellings = [undo_leetspeak(part, 'i'), undo_leetspeak(part, 'l')];
     let mut spellings = spellings.iter().chain([&text]);
     if spellings.clone().any(|spelling| names.contains(spelling)) {
@@ -182,7 +186,10 @@ fn part_cost(chars: &[char], start: usize, uses_common: bool, names: &[String]) 
     } else if is_sequence(&text) || is_year(&text) {
         Some(2)
     } else {
-        (uses_common && COMMON_CHARS.contains(&part.len()) && spellings.any(|word| is_common(word))).then_some(3)
+        (uses_common
+            && COMMON_PASSWORD_LENGTHS.contains(&part.len())
+            && spellings.any(|word| is_common_password(word)))
+        .then_some(3)
     }
 }
 
@@ -202,7 +209,7 @@ fn undo_leetspeak(part: &[char], one: char) -> Zeroizing<String> {
 
 fn is_sequence(text: &str) -> bool {
     let reversed: Zeroizing<String> = Zeroizing::new(text.chars().rev().collect());
-    SEQUENCES.iter().any(|sequence| sequence.contains(text) || sequence.contains(reversed.as_str()))
+    KEYBOARD_SEQUENCES.iter().any(|sequence| sequence.contains(text) || sequence.contains(reversed.as_str()))
 }
 
 fn is_year(text: &str) -> bool {
@@ -210,7 +217,7 @@ fn is_year(text: &str) -> bool {
 }
 
 /// A binary search over the lines of [`COMMON_PASSWORDS`], which needs no index.
-fn is_common(word: &str) -> bool {
+fn is_common_password(word: &str) -> bool {
     let mut lines = COMMON_PASSWORDS;
     while !lines.is_empty() {
         let start = lines[..lines.len() / 2].rfind('\n').map_or(0, |newline| newline + 1);
@@ -233,11 +240,15 @@ mod tests {
     #[test]
     fn every_listed_password_is_found_and_no_other() {
         assert!(COMMON_PASSWORDS.is_ascii() && COMMON_PASSWORDS.lines().is_sorted());
-        assert!(COMMON_PASSWORDS.lines().all(|line| COMMON_CHARS.contains(&line.len()) && is_common(line)));
+        assert!(
+            COMMON_PASSWORDS
+                .lines()
+                .all(|line| COMMON_PASSWORD_LENGTHS.contains(&line.len()) && is_common_password(line))
+        );
         assert!(
             ["", "!", "passwor\u{e9}", "zzzzzzzzzzzzzzzzzzzzzzzzzz", "pass\nword"]
                 .iter()
-                .all(|word| !is_common(word))
+                .all(|word| !is_common_password(word))
         );
     }
 

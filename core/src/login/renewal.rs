@@ -48,7 +48,7 @@ impl Decision for RenewSession {
         let (session, replaced, change) =
             match previous.as_ref().and_then(|previous| self.continue_session(on, previous)) {
                 Some(session) => {
-                    let change = keep_clients(on.state, &session);
+                    let change = extend_session_clients(on.state, &session);
                     (session, None, change)
                 }
                 None => (self.session.clone(), previous, None),
@@ -73,6 +73,7 @@ impl RenewSession {
         let capability = Capability::SESSION_RENEWAL;
         let may_differ = view.supports(capability) && view.members_without(capability).is_empty();
         let expires = if may_differ { fresh.expires } else { previous.expires };
+        // A sign-out is remembered only for the maximum age of a session, so no cookie may outlive that.
         if expires > previous.began.after(MAX_SESSION_AGE) {
             return None;
         }
@@ -84,7 +85,7 @@ impl RenewSession {
 
 /// Keeps the record of a session's clients until its new cookie expires. The record is written even if this node has
 /// none, because a peer may have one, and the later expiry wins the merge.
-fn keep_clients(view: &View, session: &Session) -> Option<Change> {
+fn extend_session_clients(view: &View, session: &Session) -> Option<Change> {
     let entry = SessionClients::entry_id(session.sid);
     let is_kept = view.entries.expiry(&entry).is_some_and(|expiry| expiry >= session.expires);
     mutate!(RenewedSessionForgetsApps, { return None });
@@ -92,6 +93,7 @@ fn keep_clients(view: &View, session: &Session) -> Option<Change> {
         return None;
     }
     let clients = view.session_clients(session.sid).or_else(|| {
+        // The record is needed only if some client expects back-channel logout.
         let is_needed = view.all::<Client>("").any(|(_, client)| client.backchannel_logout_uri.is_some());
         let (user, sub, known) = (session.user.clone(), session.sub.0, session.known.to_text());
         is_needed.then(|| SessionClients { user, sub, known, ..SessionClients::default() })

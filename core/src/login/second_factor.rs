@@ -23,7 +23,7 @@ use crate::time::Wall;
 /// The second factor has to follow the first one within this time.
 pub(super) const TICKET_TTL_MS: u64 = 5 * 60 * 1000;
 /// A browser is trusted for this long. Cutoffs, which can end the trust, are remembered as long.
-pub const TRUST_TTL_MS: u64 = CUTOFF_TTL.as_millis() as u64;
+pub const TRUSTED_BROWSER_TTL_MS: u64 = CUTOFF_TTL.as_millis() as u64;
 
 const TICKET_LABEL: &[u8] = b"symbolon second factor v1";
 const TRUSTED_BROWSER_LABEL: &[u8] = b"symbolon trusted browser v1";
@@ -81,11 +81,12 @@ pub(super) struct PendingLogin {
     pub sub: Sub,
     /// The time when the first factor was accepted.
     #[n(2)]
-    pub since: Wall,
+    pub accepted_at: Wall,
     /// The first factor's `amr` value (RFC 8176).
     #[n(3)]
     pub first_method: String,
-    /// The cutoffs that were known.
+    /// The revocation markers (cutoffs) that were known when the ticket was issued. A later one invalidates the
+    /// ticket.
     #[n(4)]
     pub cutoffs: String,
     /// When the user authenticated at an upstream provider, which can be long before `since`.
@@ -161,12 +162,12 @@ pub fn complete_first_factor(
         return EnrolmentTicket::issue(on, PendingLogin::new(on, user, sub, first), false)
             .map(FirstFactorResult::Half);
     }
-    complete_link_factor(on, user, sub, first)
+    complete_without_enrolment(on, user, sub, first)
 }
 
 /// Like [`complete_first_factor`], but a user who must enrol passes: a link sets their password first. No node accepts the cookie of such
 /// a session.
-pub(super) fn complete_link_factor(
+pub(super) fn complete_without_enrolment(
     on: &Context<'_>,
     user: &str,
     sub: Sub,
@@ -188,6 +189,7 @@ where
     }
     encrypted::decrypt_value(on, label, ticket).map_err(|fault| match fault {
         DecryptError::Invalid => LoginFault::TooLate.into(),
+        // A peer may have encrypted the ticket with a wrapping key that has not reached this node yet.
         DecryptError::Missing(key) => EarlyExit::Missing(on.state.newer_lookup(key), LoginFault::TooLate),
     })
 }
@@ -212,12 +214,13 @@ pub(super) fn backdate_session(
     at: Option<Wall>,
 ) -> Result<IssuedSession, LoginFault> {
     let Some(at) = at else { return Ok(new) };
+    // The provider's clock may be ahead, and a session with a future authentication time would be rejected.
     let session = session::Session { authenticated: at.min(on.now.wall), ..new.session };
     session::encrypt_cookie(on, &session).map(|cookie| IssuedSession { cookie, session }).ok_or(LoginFault::NotReady)
 }
 
 /// The fault of a sign-in whose earlier step is not accepted.
-pub(super) fn login_fault(rejection: CredentialRejection) -> LoginFault {
+pub(super) fn to_login_fault(rejection: CredentialRejection) -> LoginFault {
     if rejection == CredentialRejection::Unavailable { LoginFault::NotReady } else { LoginFault::TooLate }
 }
 
@@ -226,7 +229,7 @@ impl Revocable for (&PendingLogin, Wall) {
     const KIND: CredentialKind = CredentialKind::SignInTicket;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        let (PendingLogin { user, sub, since, cutoffs: known, is_exposed, .. }, expires) = *self;
+        let (PendingLogin { user, sub, accepted_at: since, cutoffs: known, is_exposed, .. }, expires) = *self;
         require.unexpired(expires)?;
         require.plausible_issue_time(*since)?;
         require.no_new_cutoffs_from_text(&CutoffSubject::of_user(user), known)?;
@@ -254,7 +257,7 @@ impl PendingLogin {
         PendingLogin {
             user: user.to_owned(),
             sub,
-            since: on.now.wall,
+            accepted_at: on.now.wall,
             first_method: first.to_owned(),
             cutoffs: known,
             authenticated: None,
@@ -268,7 +271,7 @@ impl PendingLogin {
     }
 
     /// Decrypts a ticket, and validates it against the current state of the user.
-    pub fn read(on: &Context<'_>, ticket: &str) -> Result<PendingLogin, EarlyExit<LoginFault>> {
+    pub fn from_ticket(on: &Context<'_>, ticket: &str) -> Result<PendingLogin, EarlyExit<LoginFault>> {
         let pending: PendingLogin = decrypt_ticket(on, TICKET_LABEL, ticket)?;
         pending.check_still_valid(on, TICKET_TTL_MS)?;
         Ok(pending)
@@ -276,12 +279,13 @@ impl PendingLogin {
 
     /// Checks that the first factor is at most `ttl_ms` old, and that the user has not changed since.
     pub fn check_still_valid(&self, on: &Context<'_>, ttl_ms: u64) -> Result<(), EarlyExit<LoginFault>> {
-        let expires = Wall(self.since.0.saturating_add(ttl_ms));
+        let expires = Wall(self.accepted_at.0.saturating_add(ttl_ms));
         on.state.check(&(self, expires), on.now.wall).map_err(|rejection| match rejection {
+            // The first factor may have been checked on a peer that created the user a moment ago.
             CredentialRejection::UnknownUser => {
                 EarlyExit::Missing(on.state.newer_lookup(DataKey::User(self.user.clone())), LoginFault::TooLate)
             }
-            rejection => login_fault(rejection).into(),
+            rejection => to_login_fault(rejection).into(),
         })
     }
 
@@ -289,19 +293,21 @@ impl PendingLogin {
     fn consume_code(&self, on: &Context<'_>, typed: &str) -> Option<Change> {
         let typed = normalize_code(typed);
         if is_totp_code(&typed) {
-            return use_code(on, &self.user, self.sub, &on.state.totp_key(&self.user)?, &typed);
+            return consume_totp_code(on, &self.user, self.sub, &on.state.totp_key(&self.user)?, &typed);
         }
         let mut remaining = on.state.recovery_codes(&self.user)?;
         let is_valid = remaining.remove(&RecoveryCodes::hash(self.sub, &typed.to_ascii_lowercase()));
         let hashes = remaining.into_iter().map(Into::into).collect();
+        // Recovery codes are single-use, so the list is stored again without this one.
         let rest = RecoveryCodes { sub: self.sub, hashes, resets: on.state.known_resets(&self.user, self.sub) };
         is_valid.then(|| Change::put(self.user.as_str(), &rest).ok()).flatten()
     }
 }
 
 /// The change that marks this code of an authenticator app as used; `None` if it is not valid now, or was used before.
-pub(super) fn use_code(on: &Context<'_>, user: &str, sub: Sub, key: &TotpKey, code: &str) -> Option<Change> {
+pub(super) fn consume_totp_code(on: &Context<'_>, user: &str, sub: Sub, key: &TotpKey, code: &str) -> Option<Change> {
     let step = totp::matching_time_step(key, code, on.now.wall)?;
+    // A code must not be accepted twice (RFC 6238, section 5.2), so its time step is recorded until it expires.
     let entry = used_factor_id(&[b"code", &sub.0, user.as_bytes(), &step.to_be_bytes()]);
     let expiry = totp::step_expiry(key, step, on.state.config.gossip.max_clock_drift);
     (!on.state.entries.contains(&entry)).then_some(Change::Void { entry, expiry, owner: None })
@@ -311,6 +317,7 @@ pub(super) fn use_code(on: &Context<'_>, user: &str, sub: Sub, key: &TotpKey, co
 pub(super) fn used_factor_id(parts: &[&[u8]]) -> EntryId {
     let mut hash = Sha256::new_with_prefix(b"symbolon used factor 1\0");
     for part in parts {
+        // The length prefix keeps different lists of parts from producing the same input.
         hash.update((part.len() as u64).to_be_bytes());
         hash.update(part);
     }
@@ -326,11 +333,13 @@ impl Decision for VerifySecondFactor {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
         mutate!(EnrolmentTicketOpensSession, {
-            if let Ok(EnrolmentTicket { first, .. }) = EnrolmentTicket::read(on, &self.ticket) {
+            if let Ok(EnrolmentTicket { pending_login: first, .. }) =
+                EnrolmentTicket::decrypt_and_validate(on, &self.ticket)
+            {
                 return Ok((open_session(on, &first.user, first.sub, &[&first.first_method])?, Vec::new()));
             }
         });
-        let pending = PendingLogin::read(on, &self.ticket)?;
+        let pending = PendingLogin::from_ticket(on, &self.ticket)?;
         let PendingLogin { user, sub, first_method: first, .. } = &pending;
         let (changes, methods) = match &self.proof {
             FactorProof::Code(typed) => {
@@ -342,7 +351,7 @@ impl Decision for VerifySecondFactor {
                 let used = pending.consume_code(on, typed).ok_or_else(newer)?;
                 (vec![used], vec![first.as_str(), amr::CODE, amr::MFA])
             }
-            FactorProof::TrustedBrowser(cookie) if is_trusted(on, &pending, cookie) => {
+            FactorProof::TrustedBrowser(cookie) if is_trusted_browser(on, &pending, cookie) => {
                 // The cookie does not show that the user is present, so the time of the first factor applies.
                 let at = mutate!(TrustedBrowserRenewsAuthTime, pending.authenticated, { None });
                 return Ok((backdate_session(on, open_session(on, user, *sub, &[first])?, at)?, Vec::new()));
@@ -353,7 +362,7 @@ impl Decision for VerifySecondFactor {
     }
 }
 
-fn is_trusted(on: &Context<'_>, pending: &PendingLogin, cookie: &str) -> bool {
+fn is_trusted_browser(on: &Context<'_>, pending: &PendingLogin, cookie: &str) -> bool {
     let trusted = encrypted::decrypt_value(on, TRUSTED_BROWSER_LABEL, cookie);
     trusted
         .is_ok_and(|trusted: TrustedBrowserCookie| on.state.check(&(&*pending.user, &trusted), on.now.wall).is_ok())
@@ -367,7 +376,7 @@ impl Decision for ReadTicket {
     const NAME: &'static str = "read_ticket";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<SecondFactorOptions, LoginFault> {
-        let PendingLogin { user, .. } = PendingLogin::read(on, &self.ticket)?;
+        let PendingLogin { user, .. } = PendingLogin::from_ticket(on, &self.ticket)?;
         let has_app = on.state.authenticator(&user).is_some();
         let has_passkey = !on.state.usable_passkeys(&user).is_empty();
         Ok((SecondFactorOptions { user, has_app, has_passkey }, Vec::new()))
@@ -387,7 +396,7 @@ impl Question for TrustBrowser {
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
         let trusted = on.state.user(&self.user).map(|user| TrustedBrowserCookie {
             sub: user.sub,
-            expires: Wall(on.now.wall.0.saturating_add(TRUST_TTL_MS)),
+            expires: Wall(on.now.wall.0.saturating_add(TRUSTED_BROWSER_TTL_MS)),
             cutoffs: on.state.cutoffs(&CutoffSubject::of_user(&self.user)).to_text(),
         });
         Outcome::answer(trusted.and_then(|trusted| encrypted::encrypt_value(on, TRUSTED_BROWSER_LABEL, &trusted)))

@@ -23,7 +23,7 @@ use crate::time::Wall;
 pub const COOKIE: &str = "symbolon_session";
 /// The cookie's name over TLS: browsers then enforce `Secure`, `Path=/` and a single host.
 pub const COOKIE_OVER_TLS: &str = "__Host-symbolon_session";
-/// The most characters in a cookie value, within the limit of browsers.
+/// The maximum length of a cookie value, within the limit of browsers.
 pub const MAX_COOKIE_CHARS: usize = 3800;
 
 /// Authentication method reference (`amr`) values (RFC 8176, section 2).
@@ -54,7 +54,7 @@ enum CookieFault {
     Other(SessionFault),
 }
 
-const VERSION: u8 = 2;
+const COOKIE_FORMAT_VERSION: u8 = 2;
 const KEY_ID_END: usize = 17;
 const NONCE_END: usize = 29;
 
@@ -71,7 +71,8 @@ pub struct Session {
     pub authenticated: Wall,
     /// When this cookie of the session expires.
     pub expires: Wall,
-    /// The cluster-wide cutoffs and the user's cutoffs that were known when the session was opened.
+    /// The revocation markers (cutoffs) of the cluster and the user that were known when the session was opened. A
+    /// later one revokes the session.
     pub known: KnownCutoffs,
     /// How the user authenticated, by the names of RFC 8176: `pwd`, `otp`, `hwk`, `swk`, `mfa`.
     pub amr: Vec<String>,
@@ -103,7 +104,7 @@ struct SessionCookie<'a> {
     #[n(4)]
     expires: Wall,
     #[b(5)]
-    known: Cow<'a, str>,
+    known_cutoffs: Cow<'a, str>,
     /// Cookies of older builds lack this field: all their sessions began with a password.
     #[n(6)]
     #[cbor(default)]
@@ -111,8 +112,8 @@ struct SessionCookie<'a> {
     #[n(7)]
     in_browser: Option<bool>,
     #[n(8)]
-    stays: Option<bool>,
-    /// Absent if it equals [`assumed_start`].
+    stay_signed_in: Option<bool>,
+    /// Absent if it equals [`default_start_time`].
     #[n(9)]
     began: Option<Wall>,
     #[n(10)]
@@ -135,10 +136,10 @@ pub struct OpenLinkSession(pub OpenSession);
 /// The reason why a session cookie was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SessionFault {
-    /// No node accepts the cookie: it is not genuine, or the session has ended.
+    /// The cookie is invalid on every node: it is not genuine, or the session has ended.
     #[error("{0}")]
     Void(&'static str),
-    /// This node may lack revocations from the time when it was offline.
+    /// This node is not ready: it may lack revocations from the time when it was offline.
     #[error("this node is not ready and may lack session revocations")]
     NotYet,
 }
@@ -196,19 +197,19 @@ pub(super) fn encrypt_cookie(on: &Context<'_>, session: &Session) -> Option<Zero
         sub: *sub,
         authenticated: *authenticated,
         expires: *expires,
-        known: known.to_text().into(),
+        known_cutoffs: known.to_text().into(),
         amr: amr.clone(),
         in_browser: in_browser.then_some(true),
-        stays: stays.then_some(true),
-        began: Some(*began).filter(|began| *began != assumed_start(*authenticated, *expires)),
+        stay_signed_in: stays.then_some(true),
+        began: Some(*began).filter(|began| *began != default_start_time(*authenticated, *expires)),
         earlier_sign_ins: (!earlier_sign_ins.is_empty()).then(|| earlier_sign_ins.clone()),
         is_exposed: is_exposed.then_some(true),
     };
     let nonce = *crypto.bytes::<12>();
-    let mut out = Vec::from([VERSION]);
+    let mut out = Vec::from([COOKIE_FORMAT_VERSION]);
     out.extend_from_slice(&key.id.0);
     let plaintext = Zeroizing::new(codec::to_cbor(&sealed));
-    let aad = aad(&out, &view.config.cluster);
+    let aad = associated_data(&out, &view.config.cluster);
     out.extend_from_slice(&nonce);
     out.extend_from_slice(&crypto.aead.seal(key.session(), &nonce, &aad, &plaintext));
     Some(Zeroizing::new(URL_SAFE_NO_PAD.encode(out))).filter(|cookie| cookie.len() <= MAX_COOKIE_CHARS)
@@ -246,7 +247,7 @@ impl Question for OpenSession {
     const NAME: &'static str = "session";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        self.open(on).map(|opened| match opened {
+        self.validate(on).map(|opened| match opened {
             Ok(session) if trigger(Mutant::LinkSessionServed, session.is_only_for_link()) => {
                 Err(SessionFault::Void("this session is only valid for setting a password with a link"))
             }
@@ -261,13 +262,13 @@ impl Question for OpenLinkSession {
     const NAME: &'static str = OpenSession::NAME;
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        self.0.open(on)
+        self.0.validate(on)
     }
 }
 
 impl OpenSession {
-    fn open(&self, on: &Context<'_>) -> Outcome<Result<Session, SessionFault>> {
-        match self.open_without_policy(on) {
+    fn validate(&self, on: &Context<'_>) -> Outcome<Result<Session, SessionFault>> {
+        match self.validate_without_policy(on) {
             Outcome::Done { answer: Ok(session), .. }
                 if !enforce(Mutant::PolicyUncheckedOnSession, session.meets_policy(on.state)) =>
             {
@@ -284,7 +285,7 @@ impl OpenSession {
 
     /// Validates the cookie without applying sign-in policies. An unknown wrapping key ID is rejected immediately, so
     /// that arbitrary input cannot trigger peer lookups.
-    pub(super) fn open_without_policy(&self, on: &Context<'_>) -> Outcome<Result<Session, SessionFault>> {
+    pub(super) fn validate_without_policy(&self, on: &Context<'_>) -> Outcome<Result<Session, SessionFault>> {
         self.validate_cookie(on).map(|validated| {
             validated.map_err(|fault| match fault {
                 CookieFault::Revoked => SessionFault::Void("the session was signed out or revoked"),
@@ -306,11 +307,11 @@ impl OpenSession {
         let Some(sealed) = EncryptedCookie::parse(&self.cookie) else {
             return reject("the session cookie is malformed");
         };
-        let Some(key) = on.state.wrapping.get(sealed.key) else {
+        let Some(key) = on.state.wrapping.get(sealed.key_id) else {
             let reason = "the session cookie's wrapping key is unknown or unavailable";
-            return match on.state.wrapping_keys().any(|(id, _)| id == sealed.key) {
+            return match on.state.wrapping_keys().any(|(id, _)| id == sealed.key_id) {
                 true => Outcome::Missing(
-                    on.state.newer_lookup(DataKey::WrappingKey(sealed.key)),
+                    on.state.newer_lookup(DataKey::WrappingKey(sealed.key_id)),
                     Err(CookieFault::Other(SessionFault::Void(reason))),
                 ),
                 false => reject(reason),
@@ -324,6 +325,7 @@ impl OpenSession {
             Err(CredentialRejection::Unavailable) => Outcome::answer(Err(CookieFault::Other(SessionFault::NotYet))),
             Err(CredentialRejection::Expired) => reject("the session has expired"),
             Err(CredentialRejection::NotYetValid) => reject("the session's start time is in the future"),
+            // The cookie is genuine, so the user may exist on a peer and not have replicated here yet.
             Err(CredentialRejection::UnknownUser) => Outcome::Missing(
                 on.state.reference_lookup(DataKey::User(session.user)),
                 Err(CookieFault::Other(SessionFault::Void("the session's user no longer exists"))),
@@ -340,7 +342,7 @@ impl OpenSession {
 /// that the user is signed in.
 pub(crate) fn revocable_session(on: &Context<'_>, cookie: &str) -> Option<Session> {
     let (view, now, sealed) = (on.state, on.now.wall, EncryptedCookie::parse(cookie)?);
-    let session = sealed.decrypt(on, view.wrapping.get(sealed.key)?)?;
+    let session = sealed.decrypt(on, view.wrapping.get(sealed.key_id)?)?;
     // A session that began under a fast clock is not valid yet, but would be later.
     let is_revocable = !has_ended(view, &session, now.max(session.authenticated).max(session.began))
         || view.listed_session(&session.user, session.sid, now).is_some();
@@ -349,31 +351,32 @@ pub(crate) fn revocable_session(on: &Context<'_>, cookie: &str) -> Option<Sessio
 
 struct EncryptedCookie {
     bytes: Vec<u8>,
-    key: WrappingKeyId,
+    key_id: WrappingKeyId,
     nonce: [u8; 12],
 }
 
 impl EncryptedCookie {
     fn parse(cookie: &str) -> Option<EncryptedCookie> {
+        // The cookie is untrusted input, so its length is checked before it is decoded.
         if cookie.len() > MAX_COOKIE_CHARS {
             return None;
         }
         let bytes = URL_SAFE_NO_PAD.decode(cookie).ok()?;
-        if *bytes.first()? != VERSION {
+        if *bytes.first()? != COOKIE_FORMAT_VERSION {
             return None;
         }
         let key = WrappingKeyId(bytes.get(1..KEY_ID_END)?.try_into().ok()?);
         let nonce = bytes.get(KEY_ID_END..NONCE_END)?.try_into().ok()?;
-        Some(EncryptedCookie { bytes, key, nonce })
+        Some(EncryptedCookie { bytes, key_id: key, nonce })
     }
 
     fn decrypt(&self, on: &Context<'_>, key: &WrappingKey) -> Option<Session> {
-        let aad = aad(&self.bytes[..KEY_ID_END], &on.state.config.cluster);
-        read(&on.crypto.aead.open(key.session(), &self.nonce, &aad, &self.bytes[NONCE_END..])?)
+        let aad = associated_data(&self.bytes[..KEY_ID_END], &on.state.config.cluster);
+        decode_session(&on.crypto.aead.open(key.session(), &self.nonce, &aad, &self.bytes[NONCE_END..])?)
     }
 }
 
-fn read(plaintext: &[u8]) -> Option<Session> {
+fn decode_session(plaintext: &[u8]) -> Option<Session> {
     let mut d = minicbor::Decoder::new(plaintext);
     let cookie: SessionCookie<'_> = d.decode().ok()?;
     let session = Session {
@@ -382,11 +385,11 @@ fn read(plaintext: &[u8]) -> Option<Session> {
         sub: cookie.sub,
         authenticated: cookie.authenticated,
         expires: cookie.expires,
-        known: KnownCutoffs::parse(&cookie.known)?,
+        known: KnownCutoffs::parse(&cookie.known_cutoffs)?,
         amr: if cookie.amr.is_empty() { vec![amr::PASSWORD.to_owned()] } else { cookie.amr },
         in_browser: cookie.in_browser.unwrap_or_default(),
-        stays: cookie.stays.unwrap_or_default(),
-        began: cookie.began.unwrap_or(assumed_start(cookie.authenticated, cookie.expires)),
+        stays: cookie.stay_signed_in.unwrap_or_default(),
+        began: cookie.began.unwrap_or(default_start_time(cookie.authenticated, cookie.expires)),
         earlier_sign_ins: cookie.earlier_sign_ins.unwrap_or_default(),
         is_exposed: cookie.is_exposed.unwrap_or_default(),
     };
@@ -395,7 +398,7 @@ fn read(plaintext: &[u8]) -> Option<Session> {
 
 /// The earliest time at which a session with one cookie can have begun. An upstream provider may have authenticated
 /// the user long before.
-fn assumed_start(authenticated: Wall, expires: Wall) -> Wall {
+fn default_start_time(authenticated: Wall, expires: Wall) -> Wall {
     authenticated.max(expires.before(CUTOFF_TTL))
 }
 
@@ -418,11 +421,11 @@ impl Revocable for Session {
         enforce(Mutant::CutoffUnread, require.no_new_cutoffs(&CutoffSubject::of_user(&self.user), &self.known))?;
         enforce(Mutant::EndedSessionServed, require.not_revoked(EntryId::session(self.sid)))?;
         require.enabled_user(&self.user, self.sub)?;
-        require.exposure_for_role(&self.user, self.is_exposed)
+        require.exposure_recorded_if_privileged(&self.user, self.is_exposed)
     }
 }
 
-fn aad(version_and_key: &[u8], cluster: &str) -> Vec<u8> {
+fn associated_data(version_and_key: &[u8], cluster: &str) -> Vec<u8> {
     [version_and_key, cluster.as_bytes()].concat()
 }
 

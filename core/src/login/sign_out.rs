@@ -23,6 +23,7 @@ pub(crate) fn sign_out_expiry(on: &Context<'_>, known_expiry: Option<Wall>) -> W
             return now.after(config.tokens.session_ttl);
         }
     });
+    // Without renewal a session has only one cookie, so the record can expire with it.
     if !trigger(Mutant::SignOutExpiresWithCookie, on.state.supports(Capability::SESSION_RENEWAL)) {
         return known_expiry.unwrap_or(now.after(CUTOFF_TTL));
     }

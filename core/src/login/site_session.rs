@@ -21,9 +21,9 @@ use crate::time::Wall;
 /// The first byte, which is authenticated. The key is that of session cookies, which begin with a small version number.
 const COOKIE_TAG: u8 = b'S';
 const CODE_TAG: u8 = b'C';
-const HEAD_BYTES: usize = 17;
+const HEADER_BYTES: usize = 17;
 
-/// The place for which a [`SiteSession`] is sealed.
+/// The app and site for which a [`SiteSession`] is encrypted.
 #[derive(Clone, Copy)]
 pub(crate) struct SiteBinding<'a> {
     pub app: &'a str,
@@ -71,7 +71,7 @@ struct SiteCookiePayload<'a> {
     #[n(6)]
     is_mfa: bool,
     #[n(7)]
-    stays: bool,
+    stay_signed_in: bool,
     /// Both lists of cutoffs are absent while they are empty, which is the normal case.
     #[b(8)]
     cutoffs: Option<&'a str>,
@@ -85,7 +85,7 @@ impl SiteBinding<'_> {
     }
 
     /// The head has a fixed length, and no other part but the last can contain a zero byte.
-    fn aad(&self, head: &[u8], view: &View) -> Vec<u8> {
+    fn associated_data(&self, head: &[u8], view: &View) -> Vec<u8> {
         let site = mutate!(SiteCookieOpensOtherHost, self.site.as_str(), { "" });
         let state = mutate!(SiteCodeUnbound, self.state, { None }).unwrap_or_default();
         [head, view.config.cluster.as_bytes(), self.app.as_bytes(), site.as_bytes(), state.as_bytes()].join(&0)
@@ -129,12 +129,13 @@ impl SiteSession {
             expires: session.expires,
             issued: self.issued,
             is_mfa: session.is_mfa(),
-            stays: session.stays,
+            stay_signed_in: session.stays,
             cutoffs: cutoffs.as_deref(),
             app_cutoffs: app_cutoffs.as_deref(),
         });
         let (head, nonce) = ([&[binding.type_tag()], &key.id.0[..]].concat(), *on.crypto.bytes::<12>());
-        let sealed = on.crypto.aead.seal(key.session(), &nonce, &binding.aad(&head, on.state), &plaintext);
+        let sealed =
+            on.crypto.aead.seal(key.session(), &nonce, &binding.associated_data(&head, on.state), &plaintext);
         Some(URL_SAFE_NO_PAD.encode([&head[..], &nonce, &sealed].concat()))
             .filter(|text| text.len() <= MAX_COOKIE_CHARS)
     }
@@ -147,13 +148,13 @@ impl SiteSession {
     ) -> Result<SiteSession, EarlyExit<SiteSessionFault>> {
         let opened = SiteSession::decrypt(on, binding, text)?;
         match on.state.check(&(binding.app, &opened), on.now.wall) {
-            Ok(()) => opened.may_use(on, binding.app).map(|()| opened),
+            Ok(()) => opened.check_app_access(on, binding.app).map(|()| opened),
             Err(CredentialRejection::Unavailable) => Err(SiteSessionFault::Unavailable.into()),
             Err(_) if session::has_ended(on.state, &opened.session, on.now.wall) => {
                 Err(SiteSessionFault::Invalid.into())
             }
             // A denial also revokes the cookie, and is the more useful reason.
-            Err(_) => opened.may_use(on, binding.app).and(Err(SiteSessionFault::Invalid.into())),
+            Err(_) => opened.check_app_access(on, binding.app).and(Err(SiteSessionFault::Invalid.into())),
         }
     }
 
@@ -172,19 +173,22 @@ impl SiteSession {
         let (view, invalid) = (on.state, || SiteSessionFault::Invalid);
         let bytes = (text.len() <= MAX_COOKIE_CHARS).then(|| URL_SAFE_NO_PAD.decode(text).ok());
         let bytes = bytes.flatten().ok_or_else(invalid)?;
-        let (head, rest) = bytes.split_first_chunk::<HEAD_BYTES>().ok_or_else(invalid)?;
+        let (head, rest) = bytes.split_first_chunk::<HEADER_BYTES>().ok_or_else(invalid)?;
         let (nonce, sealed) =
             rest.split_first_chunk().filter(|_| head[0] == binding.type_tag()).ok_or_else(invalid)?;
         let id = WrappingKeyId(std::array::from_fn(|at| head[1 + at]));
         let Some(key) = view.wrapping.get(id) else {
+            // Peers are asked only for a key that is known to exist, so that a forged ID cannot cause lookups.
             return Err(match view.wrapping_keys().any(|(known, _)| known == id) {
                 true => EarlyExit::Missing(view.newer_lookup(DataKey::WrappingKey(id)), invalid()),
                 false => invalid().into(),
             });
         };
-        let plaintext = on.crypto.aead.open(key.session(), nonce, &binding.aad(head, view), sealed);
+        let plaintext = on.crypto.aead.open(key.session(), nonce, &binding.associated_data(head, view), sealed);
         let opened = plaintext.and_then(|plaintext| SiteSession::decode(&plaintext)).ok_or_else(invalid)?;
-        let is_late = trigger(Mutant::SiteCodeNeverExpires, binding.state.is_some() && !opened.is_recent(on));
+        // Only the code has a short lifetime. The cookie lasts as long as its session.
+        let is_late =
+            trigger(Mutant::SiteCodeNeverExpires, binding.state.is_some() && !opened.is_within_code_ttl(on));
         if is_late { Err(invalid().into()) } else { Ok(opened) }
     }
 
@@ -200,7 +204,7 @@ impl SiteSession {
             known: cutoffs(encoded.cutoffs)?,
             amr: encoded.is_mfa.then(|| amr::MFA.to_owned()).into_iter().collect(),
             in_browser: true,
-            stays: encoded.stays,
+            stays: encoded.stay_signed_in,
             began: encoded.authenticated,
             earlier_sign_ins: Vec::new(),
             is_exposed: false,
@@ -208,21 +212,22 @@ impl SiteSession {
         Some(SiteSession { session, app_cutoffs: cutoffs(encoded.app_cutoffs)?, issued: encoded.issued })
     }
 
-    fn is_recent(&self, on: &Context<'_>) -> bool {
+    fn is_within_code_ttl(&self, on: &Context<'_>) -> bool {
         !on.state.has_expired(self.issued.after(SITE_CODE_TTL), on.now.wall)
     }
 
     /// Checks that the user of an opened session may use the app now. Peers are asked only just after the sign-in,
     /// when the issuing node may have had newer data, so that a script which keeps polling causes no lookups.
-    fn may_use(&self, on: &Context<'_>, app: &str) -> Result<(), EarlyExit<SiteSessionFault>> {
+    fn check_app_access(&self, on: &Context<'_>, app: &str) -> Result<(), EarlyExit<SiteSessionFault>> {
         let (view, user) = (on.state, self.session.user.as_str());
         let verdict = match self.session.may_use(view, app) {
+            // The login name may now belong to another user, whose access must not apply to this session.
             _ if view.get::<Sub>(user) != Some(&self.session.sub) => Err(SiteSessionFault::Invalid),
             Err(DenialReason::Unknown | DenialReason::Disabled) => Err(SiteSessionFault::Invalid),
             Err(_) => enforce(Mutant::SiteRuleUnchecked, Err(SiteSessionFault::Denied)),
             Ok(()) => Ok(()),
         };
-        verdict.map_err(|fault| match self.is_recent(on) {
+        verdict.map_err(|fault| match self.is_within_code_ttl(on) {
             true => EarlyExit::Missing(view.app_access_lookup(user, app), fault),
             false => fault.into(),
         })

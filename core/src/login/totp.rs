@@ -10,7 +10,7 @@ use crate::time::Wall;
 use crate::uri;
 
 /// An authenticator app displays a new code after this many seconds.
-pub const STEP_S: u64 = 30;
+pub const TIME_STEP_S: u64 = 30;
 /// Codes from this many steps before and after the current one are accepted, to allow for the device's clock drift.
 const LEEWAY_STEPS: u64 = 1;
 
@@ -40,12 +40,12 @@ pub fn code_for(key: &TotpKey, now: Wall) -> String {
 /// The `otpauth` URI from which authenticator apps read an account (the "Key Uri Format" that all of them share).
 /// `site` names this server in the app, and `secret` is in base32.
 pub fn key_uri(site: &str, user: &str, secret: &str) -> String {
-    let (site, user) = (label_part(site), label_part(user));
+    let (site, user) = (encode_label_part(site), encode_label_part(user));
     format!("otpauth://totp/{site}:{user}?secret={secret}&issuer={site}")
 }
 
 /// Encodes one half of the label. Apps split the decoded label at colons, so each colon becomes a space.
-fn label_part(name: &str) -> String {
+fn encode_label_part(name: &str) -> String {
     let words: Vec<&str> = name.split(':').map(str::trim).filter(|word| !word.is_empty()).collect();
     // Authenticator apps do not read a plus sign as a space, so form encoding would be wrong.
     if words.is_empty() { "_".to_owned() } else { uri::encode(&words.join(" ")) }
@@ -73,4 +73,4 @@ fn code_at_step(key: &TotpKey, step: u64) -> String {
 
 // Released names.
 #[doc(hidden)]
-pub use self::hotp_value as number;
+pub use self::{TIME_STEP_S as STEP_S, hotp_value as number};

@@ -20,10 +20,10 @@ use crate::state::name::{new_login_name, normalize_name};
 use crate::state::{Activity, Credential, DataKey, NameClaimant, Namespace, Sub, UpstreamIdentity, View};
 use crate::time::Wall;
 
-/// The most bytes of a generated login name, not counting its numeric suffix.
-const MAX_STEM_BYTES: usize = 100;
-/// The most upstream accounts that one user may link.
-pub const MAX_ACCOUNTS: usize = 20;
+/// The maximum length of a generated login name, not counting its numeric suffix.
+const MAX_BASE_NAME_BYTES: usize = 100;
+/// The maximum number of upstream accounts that one user may link.
+pub const MAX_LINKED_ACCOUNTS: usize = 20;
 /// The highest numeric suffix that is tried when a login name is taken.
 const MAX_NAME_SUFFIX: u32 = 99;
 
@@ -48,7 +48,7 @@ pub struct LogInFromUpstream(pub ExternalIdentity);
 /// Links an account at an upstream provider to a user who is signed in here.
 #[derive(Debug)]
 pub struct LinkUpstream {
-    /// The account.
+    /// The upstream account to link.
     pub who: ExternalIdentity,
     /// The session of the user.
     pub session: Session,
@@ -100,7 +100,7 @@ pub enum UpstreamFault {
     #[error("That account is already linked to another user.")]
     Taken,
     /// The user has already linked the maximum number of upstream accounts.
-    #[error("You can link at most {MAX_ACCOUNTS} accounts. Unlink one first.")]
+    #[error("You can link at most {MAX_LINKED_ACCOUNTS} accounts. Unlink one first.")]
     TooMany,
     /// Linking an account requires a recent sign-in.
     #[error("Sign in again, with your second factor if you have one, and then link the account.")]
@@ -142,7 +142,7 @@ pub(super) fn sign_in(
     if !on.state.may(Activity::Issue(on.now)) {
         return Err(UpstreamFault::NotReady.into());
     }
-    if !identity.is_allowed(upstream) {
+    if !identity.is_in_allowed_group(upstream) {
         return Err(UpstreamFault::NotAllowed.into());
     }
     let id = UpstreamIdentity::id(upstream.account_issuer(), &identity.subject);
@@ -153,7 +153,7 @@ pub(super) fn sign_in(
     if is_directory(on.state, upstream) {
         // An administrator gave this user a password here. Since then the local password counts, and the one in the
         // directory does not.
-        if known.is_some_and(|known| has_password(on.state, &known.user)) {
+        if known.is_some_and(|known| has_local_password(on.state, &known.user)) {
             return Err(UpstreamFault::Unknown.into());
         }
         if let Some(fault) = identity.directory_denial() {
@@ -176,6 +176,8 @@ pub(super) fn sign_in(
         // The removal revokes all sessions, so it must be written before this sign-in opens one.
         return Err(EarlyExit::Work(crate::request::Work::Settle(removal)));
     }
+    // A directory sign-in has just queried the directory. After a sign-in at a provider, a directory user's status
+    // must still be checked there.
     let status =
         if is_directory(on.state, upstream) { DirectoryStatus::Unmanaged } else { directory_status(on, &user) };
     changes.extend(match status {
@@ -192,6 +194,8 @@ pub(super) fn sign_in(
         Ok(FirstFactorResult::In(new)) => {
             second_factor::backdate_session(on, new, identity.authenticated).ok().map(FirstFactorResult::In)
         }
+        // The ticket is issued again with the provider's authentication time, which applies if a trusted browser
+        // skips the second factor.
         Ok(FirstFactorResult::Half(_)) if identity.authenticated.is_some() && !on.state.must_enrol(&user) => {
             let pending = second_factor::PendingLogin::new(on, &user, sub, first);
             let pending = second_factor::PendingLogin { authenticated: identity.authenticated, ..pending };
@@ -211,7 +215,7 @@ fn remove_exposed_password(
     user: &str,
 ) -> Option<Vec<Change>> {
     let is_withheld = |group: &String| state.confers_role(group) && state.withholds_role(user, group);
-    super::exposure::remove_password(state, user)
+    super::exposure::remove_exposed_password(state, user)
         .filter(|_| identity.initial_groups(state, upstream).iter().any(is_withheld))
 }
 
@@ -220,7 +224,7 @@ fn is_directory(state: &View, upstream: &Upstream) -> bool {
 }
 
 /// Whether the cluster has a password of this user.
-fn has_password(state: &View, user: &str) -> bool {
+fn has_local_password(state: &View, user: &str) -> bool {
     state.credential(user).is_some_and(|credential| !credential.is_in_directory())
 }
 
@@ -236,22 +240,26 @@ impl Decision for LinkUpstream {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<(), UpstreamFault> {
         let Some(upstream) = self.who.provider(on.state) else { return Err(UpstreamFault::Unknown.into()) };
-        if !self.who.is_allowed(upstream) {
+        if !self.who.is_in_allowed_group(upstream) {
             return Err(UpstreamFault::NotAllowed.into());
         }
         let id = UpstreamIdentity::id(upstream.account_issuer(), &self.who.subject);
         let Session { user, sub, .. } = &self.session;
+        // The session may have ended while the user was at the provider.
         if self.session.revalidate(on).is_err() {
             return Err(UpstreamFault::Stale.into());
         }
         match on.state.upstream_identity(&id) {
             Some(owner) if owner.user == *user => Ok(((), Vec::new())),
             Some(_) => Err(UpstreamFault::Taken.into()),
+            // Another user may just have linked this account on another node, so peers are asked first.
             None if !on.known.is_not_found(&on.state.newer_lookup(DataKey::Identity(id.clone()))) => {
                 Err(EarlyExit::Missing(on.state.newer_lookup(DataKey::Identity(id)), UpstreamFault::Taken))
             }
-            None if on.state.upstream_identities(user).len() >= MAX_ACCOUNTS => Err(UpstreamFault::TooMany.into()),
-            None => match self.who.link_to(on, upstream, &id, user, *sub) {
+            None if on.state.upstream_identities(user).len() >= MAX_LINKED_ACCOUNTS => {
+                Err(UpstreamFault::TooMany.into())
+            }
+            None => match self.who.link_to_user(on, upstream, &id, user, *sub) {
                 Ok(changes) => Ok(((), changes)),
                 Err(_) => Err(UpstreamFault::Stale.into()),
             },
@@ -302,10 +310,10 @@ impl ExternalIdentity {
         // A former owner of this account was deleted, or removed it. The new user gets another subject identifier.
         let before = state.last_upstream_identity(id).map(|last| (last.sub, last.changes));
         let (user, sub) =
-            (self.login_name(state, upstream, id), Sub::for_upstream_user(&state.config.cluster, id, before));
+            (self.choose_login_name(state, upstream, id), Sub::for_upstream_user(&state.config.cluster, id, before));
         let mut changes = self.create_profile(state, upstream, &user, sub)?;
         changes.push(Change::put(user.as_str(), &sub)?);
-        changes.extend(self.link_to(on, upstream, id, &user, sub)?);
+        changes.extend(self.link_to_user(on, upstream, id, &user, sub)?);
         if is_directory(state, upstream) {
             changes.push(Change::put(user.as_str(), &Credential::in_directory(&self.subject, sub, on.now.wall))?);
         }
@@ -314,7 +322,7 @@ impl ExternalIdentity {
 
     /// Returns the changes that link this account to a user. A directory account is not listed among the user's
     /// accounts, because it cannot be unlinked.
-    fn link_to(
+    fn link_to_user(
         &self,
         on: &Context<'_>,
         upstream: &Upstream,
@@ -339,25 +347,26 @@ impl ExternalIdentity {
     /// Chooses a free login name from the provider's username or email address, with a numeric suffix if needed. The
     /// name is lowercased to prevent impersonation. A full address is used only if it is verified; otherwise its
     /// local part is used.
-    fn login_name(&self, state: &View, upstream: &Upstream, account: &str) -> String {
+    fn choose_login_name(&self, state: &View, upstream: &Upstream, account: &str) -> String {
         let former = state.last_upstream_identity(account).map(|last| last.user.as_str());
-        let by = if is_directory(state, upstream) { NameClaimant::Directory } else { NameClaimant::Provider(former) };
-        let is_free = |name: &str| state.claim_name(Namespace::Users, name, by).is_ok();
+        let claimant =
+            if is_directory(state, upstream) { NameClaimant::Directory } else { NameClaimant::Provider(former) };
+        let is_free = |name: &str| state.claim_name(Namespace::Users, name, claimant).is_ok();
         let (username, email) = (self.string_claim("preferred_username"), self.string_claim("email"));
         let verified = email.clone().filter(|_| self.has_verified_email(upstream));
-        let is_theirs = |name: &String| {
+        let is_claimable = |name: &String| {
             !name.contains('@')
                 || verified.as_ref().is_some_and(|email| normalize_name(email) == normalize_name(name))
         };
         let local_part = |name: &Option<String>| Some(name.as_ref()?.split('@').next()?.to_owned());
         let parts = [local_part(&username), local_part(&email)];
-        let mut names = [username.filter(is_theirs), verified.clone()].into_iter().chain(parts).flatten();
+        let mut names = [username.filter(is_claimable), verified.clone()].into_iter().chain(parts).flatten();
         let candidate = names.find_map(|typed| Some((new_login_name(&typed).ok()?, typed)));
         let (preferred, typed) = candidate.unwrap_or_else(|| (self.upstream.clone(), self.upstream.clone()));
         if is_free(&typed) {
             return preferred;
         }
-        let stem = preferred[..preferred.floor_char_boundary(MAX_STEM_BYTES)].trim_end();
+        let stem = preferred[..preferred.floor_char_boundary(MAX_BASE_NAME_BYTES)].trim_end();
         let numbered = (2..=MAX_NAME_SUFFIX).map(|number| format!("{stem}-{number}")).find(|name| is_free(name));
         // The id of the account is unique, so this name is always free.
         numbered.unwrap_or_else(|| UpstreamIdentity::id(&self.upstream, &self.subject))

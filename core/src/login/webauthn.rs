@@ -68,13 +68,13 @@ pub(super) struct RegisteredCredential {
     pub key: JwsPublicKey,
     pub is_synced: bool,
     /// Whether the authenticator verified its owner.
-    pub is_verified: bool,
+    pub is_user_verified: bool,
 }
 
 /// The authenticator data of a signed WebAuthn response.
 pub(super) struct AuthenticatorData {
     /// Whether the authenticator verified its owner: by a PIN, a fingerprint or a face.
-    pub is_verified: bool,
+    pub is_user_verified: bool,
 }
 
 /// The reason why a response is rejected.
@@ -95,9 +95,9 @@ const RS256: i64 = -257;
 const RSA_EXPONENT: [u8; 3] = [1, 0, 1];
 
 /// Authenticator data before the credential: hash of the relying party id, flags, signature count.
-const HEAD_BYTES: usize = 37;
+const AUTH_DATA_HEADER_BYTES: usize = 37;
 /// The offset of the credential ID, which follows the header, the AAGUID and the ID's length.
-const CREDENTIAL_OFFSET: usize = HEAD_BYTES + 16 + 2;
+const CREDENTIAL_OFFSET: usize = AUTH_DATA_HEADER_BYTES + 16 + 2;
 
 impl RelyingParty {
     /// The relying party of an issuer. `None` if its host is an IP address, for which browsers make no passkeys.
@@ -108,28 +108,28 @@ impl RelyingParty {
     /// Verifies a registration response. The caller checks the challenge.
     pub(super) fn verify_registration(
         &self,
-        answer: &PublicKeyCredential,
+        credential: &PublicKeyCredential,
     ) -> Result<RegisteredCredential, WebAuthnError> {
-        self.check_client(answer, "webauthn.create")?;
+        self.check_client_data(credential, "webauthn.create")?;
         let malformed = "the attestation object is malformed";
-        let data = authenticator_data(&answer.response.attestation_object).ok_or(malformed)?;
+        let data = authenticator_data(&credential.response.attestation_object).ok_or(malformed)?;
         let flags = self.verified_flags(data)?;
         if flags & ATTESTED_DATA == 0 {
             return Err("the attestation object contains no credential");
         }
         let length = data.get(CREDENTIAL_OFFSET - 2..CREDENTIAL_OFFSET).ok_or(malformed)?;
         let end = CREDENTIAL_OFFSET + usize::from(u16::from_be_bytes([length[0], length[1]]));
-        if data.get(CREDENTIAL_OFFSET..end) != Some(answer.id.as_slice()) {
+        if data.get(CREDENTIAL_OFFSET..end) != Some(credential.id.as_slice()) {
             return Err("the credential ID does not match the attestation object");
         }
         let key = data
             .get(end..)
-            .and_then(public_key)
+            .and_then(parse_cose_key)
             .ok_or("its key must use ES256, EdDSA (Ed25519) or RS256 (2048 to 4096 bits)")?;
         Ok(RegisteredCredential {
             key,
             is_synced: flags & BACKUP_ELIGIBLE != 0,
-            is_verified: flags & USER_VERIFIED != 0,
+            is_user_verified: flags & USER_VERIFIED != 0,
         })
     }
 
@@ -140,11 +140,11 @@ impl RelyingParty {
     pub(super) fn verify_assertion(
         &self,
         crypto: &Crypto,
-        answer: &PublicKeyCredential,
+        credential: &PublicKeyCredential,
         key: &JwsPublicKey,
     ) -> Result<AuthenticatorData, WebAuthnError> {
-        self.check_client(answer, "webauthn.get")?;
-        let AuthenticatorResponse { client_data, authenticator_data, signature, .. } = &answer.response;
+        self.check_client_data(credential, "webauthn.get")?;
+        let AuthenticatorResponse { client_data, authenticator_data, signature, .. } = &credential.response;
         let flags = self.verified_flags(authenticator_data)?;
         let signed = [&authenticator_data[..], &Sha256::digest(client_data)].concat();
         // Only signatures of ECDSA are wrapped in DER (section 6.5.5).
@@ -153,20 +153,22 @@ impl RelyingParty {
             JwsAlgorithm::EdDsa | JwsAlgorithm::Rs256 | JwsAlgorithm::MlDsa44 => Some(signature.clone()),
         };
         let key = crypto.jws_verifier(key);
-        let is_genuine = key.zip(signature).is_some_and(|(key, signature)| key.verify(&signed, &signature));
-        if is_genuine {
-            Ok(AuthenticatorData { is_verified: flags & USER_VERIFIED != 0 })
+        let is_valid = key.zip(signature).is_some_and(|(key, signature)| key.verify(&signed, &signature));
+        if is_valid {
+            Ok(AuthenticatorData { is_user_verified: flags & USER_VERIFIED != 0 })
         } else {
             Err("its signature is invalid")
         }
     }
 
     /// Checks the kind and the origin of an answer. The caller checks the challenge.
-    fn check_client(&self, answer: &PublicKeyCredential, kind: &str) -> Result<(), WebAuthnError> {
-        let data = answer.client_data().ok_or("the browser's client data is malformed")?;
+    fn check_client_data(&self, credential: &PublicKeyCredential, kind: &str) -> Result<(), WebAuthnError> {
+        let data = credential.client_data().ok_or("the browser's client data is malformed")?;
         if data.r#type != kind {
             return Err("the response is for a different WebAuthn operation");
         }
+        // The browser sets the origin, so this rejects a response that was obtained on a phishing site or in another
+        // site's frame.
         match data.origin == self.origin && !data.cross_origin {
             true => Ok(()),
             false => Err("the page's origin does not match the issuer URL"),
@@ -174,7 +176,7 @@ impl RelyingParty {
     }
 
     fn verified_flags(&self, data: &[u8]) -> Result<u8, WebAuthnError> {
-        let head = data.get(..HEAD_BYTES).ok_or("the authenticator data is truncated")?;
+        let head = data.get(..AUTH_DATA_HEADER_BYTES).ok_or("the authenticator data is truncated")?;
         if !bool::from(head[..32].ct_eq(&Sha256::digest(&self.id)[..])) {
             return Err("it is registered for a different site (relying party ID)");
         }
@@ -209,7 +211,7 @@ fn authenticator_data(object: &[u8]) -> Option<&[u8]> {
 }
 
 /// Parses a COSE key (RFC 9052, section 7). Its key type, curve and algorithm must be consistent.
-pub(super) fn public_key(cose: &[u8]) -> Option<JwsPublicKey> {
+pub(super) fn parse_cose_key(cose: &[u8]) -> Option<JwsPublicKey> {
     let mut d = Decoder::new(cose);
     let (mut kind, mut algorithm, mut curve, mut parts) = (0, 0, 0, [&[][..]; 3]);
     for _ in 0..d.map().ok()?? {
@@ -228,6 +230,7 @@ pub(super) fn public_key(cose: &[u8]) -> Option<JwsPublicKey> {
     // Key types: 1 is OKP, 2 is EC2 and 3 is RSA. Curves: 1 is P-256 and 6 is Ed25519.
     match (kind, algorithm, curve, parts) {
         (2, ES256, 1, [_, x, y]) if x.len() == y.len() => {
+            // The leading 4 marks an uncompressed point (SEC 1).
             JwsPublicKey::from_bytes(JwsAlgorithm::Es256, &[&[4], x, y].concat())
         }
         (1, EDDSA, 6, [_, point, _]) => JwsPublicKey::from_bytes(JwsAlgorithm::EdDsa, point),

@@ -7,7 +7,7 @@ use sha2::{Digest, Sha256};
 use super::OAuthError;
 use super::client::secret_matches;
 use super::client_keys::is_signed_by;
-use super::jose::{Jws, STRONG_ALGORITHMS};
+use super::jose::{FAPI2_ALGORITHMS, Jws};
 use super::near_miss::{NearMiss, explained};
 use super::replay::ReplayCheck;
 use crate::request::{Context, EarlyExit};
@@ -23,7 +23,7 @@ const CLOCK_SKEW_S: u64 = 30;
 const MAX_JTI_BYTES: usize = 256;
 
 /// Endpoints whose URLs are accepted as `aud`, besides the issuer (RFC 7523, section 3; RFC 9126, section 2).
-const ENDPOINTS: [&str; 5] = ["/token", "/par", "/introspect", "/revoke", "/device_authorization"];
+const AUDIENCE_ENDPOINTS: [&str; 5] = ["/token", "/par", "/introspect", "/revoke", "/device_authorization"];
 
 /// A parsed client assertion. Its signature is not verified yet.
 #[derive(Debug)]
@@ -37,7 +37,7 @@ impl<'a> Assertion<'a> {
             return Err(invalid(&format!("client_assertion_type must be {ASSERTION_TYPE}")));
         }
         let jws = text
-            .and_then(Jws::read_any)
+            .and_then(Jws::parse_allowing_hs256)
             .ok_or_else(|| invalid("expected a JWT signed with ES256, PS256 or EdDSA"))?;
         match (jws.string_claim("sub"), jws.string_claim("iss")) {
             (Some(client), Some(issuer)) if client == issuer => Ok(Assertion(jws)),
@@ -51,7 +51,7 @@ impl<'a> Assertion<'a> {
     }
 
     /// Whether this client signed the assertion for this server, it is valid now, and its `jti` was not used before.
-    pub fn authenticates(
+    pub fn authenticates_client(
         &self,
         on: &Context<'_>,
         client: &Client,
@@ -60,15 +60,15 @@ impl<'a> Assertion<'a> {
         let Assertion(jws) = self;
         let name = jws.string_claim("jti").filter(|name| !name.is_empty() && name.len() <= MAX_JTI_BYTES);
         let (Some(name), Some(expiry)) = (name, self.expires_at(on.now.wall.seconds())) else { return Ok(false) };
-        let is_strict = client.fapi2 == Some(true);
-        let may_sign = match &client.token_endpoint_auth_signing_alg {
+        let is_fapi2 = client.fapi2 == Some(true);
+        let is_alg_allowed = match &client.token_endpoint_auth_signing_alg {
             Some(only) => only == jws.algorithm,
             None => true,
         };
-        let is_strong = STRONG_ALGORITHMS.contains(&jws.algorithm) || !is_strict;
-        let is_for_us = self.is_for_us(on, is_strict) || self.is_for_realm(on, client, is_strict);
-        let near_miss = if is_for_us { None } else { self.audience_near_miss(on, is_strict) };
-        if !may_sign || !is_strong || !is_for_us && near_miss.is_none() {
+        let is_strong = FAPI2_ALGORITHMS.contains(&jws.algorithm) || !is_fapi2;
+        let is_for_us = self.has_issuer_audience(on, is_fapi2) || self.has_realm_audience(on, client, is_fapi2);
+        let near_miss = if is_for_us { None } else { self.audience_near_miss(on, is_fapi2) };
+        if !is_alg_allowed || !is_strong || !is_for_us && near_miss.is_none() {
             return Ok(false);
         }
         let is_signed = match client.auth_method {
@@ -106,6 +106,7 @@ impl<'a> Assertion<'a> {
             nbf.filter(|nbf| *nbf <= latest_s)?;
         }
         let exp = jws.date_claim("exp")??;
+        // The `jti` must be remembered until the assertion expires, so its lifetime is capped with or without `iat`.
         let expiry = match iat {
             Some(iat) => exp.min(iat.saturating_add(MAX_AGE_S)),
             None => Some(exp).filter(|exp| *exp <= latest_s.saturating_add(MAX_AGE_S))?,
@@ -114,33 +115,33 @@ impl<'a> Assertion<'a> {
     }
 
     /// How `aud` differs from an accepted value. It has to be identical (RFC 7523, section 3).
-    fn audience_near_miss(&self, on: &Context<'_>, is_strict: bool) -> Option<NearMiss> {
+    fn audience_near_miss(&self, on: &Context<'_>, is_fapi2: bool) -> Option<NearMiss> {
         let issuer = &on.state.config.issuer;
-        let paths = ENDPOINTS.iter().filter(|_| !is_strict);
+        let paths = AUDIENCE_ENDPOINTS.iter().filter(|_| !is_fapi2);
         let accepted = paths.map(|path| format!("{}{path}", issuer.trim_end_matches('/'))).chain([issuer.clone()]);
         accepted.filter_map(|accepted| NearMiss::in_audience(&accepted, self.0.claims.get("aud"))).min()
     }
 
     /// Whether `aud` names the client's Keycloak realm, by the same rules as for the cluster's issuer.
-    fn is_for_realm(&self, on: &Context<'_>, client: &Client, is_strict: bool) -> bool {
+    fn has_realm_audience(&self, on: &Context<'_>, client: &Client, is_fapi2: bool) -> bool {
         let Some(issuer) = on.state.realm_issuer_of(client) else { return false };
         let is_endpoint = |name: &str| REALM_ENDPOINTS.iter().any(|endpoint| endpoint.url(&issuer) == name);
-        self.has_audience(is_strict, |name| name == issuer || !is_strict && is_endpoint(name))
+        self.has_audience(is_fapi2, |name| name == issuer || !is_fapi2 && is_endpoint(name))
     }
 
     /// Whether `aud` names this server. With `fapi2` it has to be the issuer, and nothing else.
-    fn is_for_us(&self, on: &Context<'_>, is_strict: bool) -> bool {
+    fn has_issuer_audience(&self, on: &Context<'_>, is_fapi2: bool) -> bool {
         let issuer = on.state.config.issuer.as_str();
         let is_endpoint = |name: &str| {
-            name.strip_prefix(issuer.trim_end_matches('/')).is_some_and(|path| ENDPOINTS.contains(&path))
+            name.strip_prefix(issuer.trim_end_matches('/')).is_some_and(|path| AUDIENCE_ENDPOINTS.contains(&path))
         };
-        self.has_audience(is_strict, |name| name == issuer || !is_strict && is_endpoint(name))
+        self.has_audience(is_fapi2, |name| name == issuer || !is_fapi2 && is_endpoint(name))
     }
 
-    fn has_audience(&self, is_strict: bool, is_ours: impl Fn(&str) -> bool) -> bool {
+    fn has_audience(&self, is_fapi2: bool, is_ours: impl Fn(&str) -> bool) -> bool {
         match self.0.claims.get("aud") {
             Some(Value::String(name)) => is_ours(name),
-            Some(Value::Array(names)) => !is_strict && names.iter().filter_map(Value::as_str).any(is_ours),
+            Some(Value::Array(names)) => !is_fapi2 && names.iter().filter_map(Value::as_str).any(is_ours),
             _ => false,
         }
     }

@@ -1,5 +1,5 @@
-//! Rich authorization requests (RFC 9396): an app asks for one thing, such as a payment, and its tokens authorize
-//! exactly that.
+//! Rich authorization requests (RFC 9396): parses and validates `authorization_details`, with which an app requests
+//! tokens for a specific transaction, such as a payment.
 
 use serde_json::Value;
 
@@ -30,7 +30,7 @@ pub(super) fn read(client: &Client, form: &Form) -> Result<Vec<Value>, &'static 
     if serde_json::to_string(&details).is_ok_and(|text| text.contains(BIDI_CONTROLS)) {
         return Err("authorization_details must not contain bidirectional control characters");
     }
-    match details.len() <= MAX_ENTRIES && details.iter().all(|entry| is_allowed(client, entry)) {
+    match details.len() <= MAX_ENTRIES && details.iter().all(|entry| is_type_allowed(client, entry)) {
         true => Ok(details),
         false => Err("authorization_details has more than 16 entries, or a type that is not allowed for this client"),
     }
@@ -38,7 +38,7 @@ pub(super) fn read(client: &Client, form: &Form) -> Result<Vec<Value>, &'static 
 
 /// Reads the authorization details that a client requests on its own behalf. A client that also signs users in may
 /// not do this, because a resource server could not tell whether a user had approved them.
-pub(super) fn for_client(client: &Client, form: &Form) -> Result<Vec<Value>, &'static str> {
+pub(super) fn read_for_client(client: &Client, form: &Form) -> Result<Vec<Value>, &'static str> {
     let signs_users_in = client.grants.iter().any(|name| Grant::parse(name).is_some_and(|grant| grant.for_people));
     match read(client, form)? {
         details if details.is_empty() || !signs_users_in => Ok(details),
@@ -46,7 +46,7 @@ pub(super) fn for_client(client: &Client, form: &Form) -> Result<Vec<Value>, &'s
     }
 }
 
-fn is_allowed(client: &Client, entry: &Value) -> bool {
+fn is_type_allowed(client: &Client, entry: &Value) -> bool {
     let kind = entry.get("type").and_then(Value::as_str);
     kind.is_some_and(|kind| client.authorization_details_types.iter().any(|known| known == kind))
 }
@@ -59,7 +59,7 @@ pub(super) fn narrow_details(client: &Client, form: &Form, granted: &[Value]) ->
         return Err(invalid_details("authorization_details exceeds what was granted"));
     }
     let is_named = |entry: &&Value| form.get(PARAMETER_NAME).is_none() || requested.contains(entry);
-    Ok(granted.iter().filter(|entry| is_allowed(client, entry)).filter(is_named).cloned().collect())
+    Ok(granted.iter().filter(|entry| is_type_allowed(client, entry)).filter(is_named).cloned().collect())
 }
 
 /// The error for an invalid `authorization_details` parameter (section 5).

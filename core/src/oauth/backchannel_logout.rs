@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::jwt::encode_unsigned;
 use super::rp_logout::app_sid;
-use super::{client_alg, pairwise, signer_for};
+use super::{client_signing_alg, pairwise, signer_for};
 use crate::login::Session;
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{Change, Context, Outcome, Question, UrlSource, Work};
@@ -15,18 +15,18 @@ use crate::state::{Client, CutoffSubject, JwsSigner, SessionClients, Sub, View, 
 use crate::time::Wall;
 
 /// A logout token expires after this time.
-const TTL_S: u64 = 120;
+const LOGOUT_TOKEN_TTL_S: u64 = 120;
 /// The member of `events` that makes a JWT a logout token.
 const LOGOUT_EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";
 
 /// Sends a logout token to each app of an ended session, one at a time.
 #[derive(Debug)]
-pub struct NotifyApps {
+pub struct SendLogoutTokens {
     /// The session.
     pub sid: [u8; 16],
 }
 
-impl Question for NotifyApps {
+impl Question for SendLogoutTokens {
     /// Whether every app confirmed its logout token. The others are tried again later.
     type Answer = bool;
 
@@ -52,6 +52,8 @@ impl Question for NotifyApps {
                     None => match logout_token(on, self.sid, app, &clients.user, Sub(clients.sub)) {
                         Some((text, signer)) => {
                             let source = client.map_or(UrlSource::SelfRegistered, UrlSource::for_client);
+                            // The node sends the token, and then evaluates this request again with the app's
+                            // response.
                             return Outcome::Work(Work::Tell { app: app.clone(), address, text, signer, source });
                         }
                         None => false,
@@ -63,7 +65,7 @@ impl Question for NotifyApps {
             all_notified &= confirmed;
         }
         let expiry = on.state.entries.expiry(&SessionClients::entry_id(self.sid)).unwrap_or(on.now.wall);
-        let store = |clients: SessionClients| store_clients(self.sid, &clients, expiry);
+        let store = |clients: SessionClients| store_session_clients(self.sid, &clients, expiry);
         Outcome::Done { answer: all_notified, changes: changed.then(|| store(clients)).into_iter().collect() }
     }
 }
@@ -71,16 +73,17 @@ impl Question for NotifyApps {
 /// A logout token (section 2.4) without its signature.
 fn logout_token(on: &Context<'_>, sid: [u8; 16], app: &str, user: &str, sub: Sub) -> Option<(String, JwsSigner)> {
     let client = on.state.get::<Client>(app)?;
-    let signer = signer_for(on.state, client_alg(client, &client.id_token_signed_response_alg)).ok()?;
+    let signer = signer_for(on.state, client_signing_alg(client, &client.id_token_signed_response_alg)).ok()?;
     let now = on.now.wall.seconds();
+    // The session may have ended because its user was deleted, and the app still needs the `sub` that it knows.
     let former = on.state.former_subjects(user, sub).or_else(|| on.state.former_subjects_of_deleted(sub));
     let claims = json!({
         "iss": on.state.issuer_for(client),
         "aud": app,
-        "sub": pairwise::subject_with(on.state, app, client, former, sub).ok()?,
+        "sub": pairwise::subject_with_former(on.state, app, client, former, sub).ok()?,
         "sid": app_sid(sid, app),
         "iat": now,
-        "exp": now + TTL_S,
+        "exp": now + LOGOUT_TOKEN_TTL_S,
         "jti": URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<16>()),
         "events": { LOGOUT_EVENT: {} },
     });
@@ -88,13 +91,13 @@ fn logout_token(on: &Context<'_>, sid: [u8; 16], app: &str, user: &str, sub: Sub
     Some((encode_unsigned(&URL_SAFE_NO_PAD.encode(header), &claims), signer))
 }
 
-fn store_clients(sid: [u8; 16], clients: &SessionClients, expiry: Wall) -> Change {
+fn store_session_clients(sid: [u8; 16], clients: &SessionClients, expiry: Wall) -> Change {
     let owner = CutoffSubject::User(&clients.user).entry();
     Change::Enter { entry: SessionClients::entry_id(sid), value: clients.write(), expiry, owner: Some(owner) }
 }
 
 /// Remembers that an app was used in a session, if it has a back-channel logout address.
-pub(super) fn remember_client(view: &View, session: &Session, id: &str, client: &Client) -> Option<Change> {
+pub(super) fn track_for_logout(view: &View, session: &Session, id: &str, client: &Client) -> Option<Change> {
     client.backchannel_logout_uri.as_ref()?;
     if view
         .session_clients(session.sid)
@@ -108,5 +111,5 @@ pub(super) fn remember_client(view: &View, session: &Session, id: &str, client: 
         known: session.known.to_text(),
         apps: [(id.to_owned(), false)].into(),
     };
-    Some(store_clients(session.sid, &clients, session.expires))
+    Some(store_session_clients(session.sid, &clients, session.expires))
 }

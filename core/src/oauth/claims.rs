@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use super::jwt::CLUSTER_ISSUER;
+use super::jwt::CLUSTER_ISSUER_CLAIM;
 use super::keycloak::roles;
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::state::{Client, CollectionValue, Namespace, Profile, TOKEN_CLAIMS, User, View};
@@ -45,8 +45,17 @@ const SCOPE_CLAIMS: [(&str, &[&str]); 5] = [
 
 /// The claims of access tokens and introspection responses that [`TOKEN_CLAIMS`] does not reserve. A custom claim with
 /// such a name is left out of both.
-const ACCESS_TOKEN_FIELDS: [&str; 9] =
-    ["cut", "grant", "person", "origin", "authorization_details", "active", "username", "token_type", CLUSTER_ISSUER];
+const ACCESS_TOKEN_FIELDS: [&str; 9] = [
+    "cut",
+    "grant",
+    "person",
+    "origin",
+    "authorization_details",
+    "active",
+    "username",
+    "token_type",
+    CLUSTER_ISSUER_CLAIM,
+];
 
 /// `claims_supported` of the metadata document.
 pub(super) fn claims_supported() -> Vec<&'static str> {
@@ -76,7 +85,8 @@ pub(super) fn for_access_token(view: &View, client: &Client, user: &str, scope: 
     let scopes: Vec<&str> = mutate!(AccessTokenClaimsUnscoped, scope.unwrap_or_default().split(' ').collect(), {
         STANDARD_SCOPES.to_vec()
     });
-    let mut claims = ClaimSelector { view, client: Some(client), scopes: &scopes, named: &[] }.for_user(user);
+    let mut claims =
+        ClaimSelector { view, client: Some(client), scopes: &scopes, requested_claims: &[] }.for_user(user);
     claims.retain(|name, _| !ACCESS_TOKEN_FIELDS.contains(&name.as_str()));
     claims
 }
@@ -89,14 +99,14 @@ pub(super) struct ClaimSelector<'a> {
     /// The scopes that the app was granted.
     pub scopes: &'a [&'a str],
     /// The claims that the app asked for by name.
-    pub named: &'a [String],
+    pub requested_claims: &'a [String],
 }
 
 impl ClaimSelector<'_> {
     /// The claims of a user, without `sub`.
     pub fn for_user(&self, name: &str) -> Map<String, Value> {
         // Most ID tokens carry none.
-        let is_asked = !self.scopes.is_empty() || !self.named.is_empty();
+        let is_asked = !self.scopes.is_empty() || !self.requested_claims.is_empty();
         let Some(user) = self.view.user(name).filter(|_| is_asked) else { return Map::new() };
         let mut claims = self.standard_claims(name, &user);
         if let Some(client) =
@@ -104,15 +114,15 @@ impl ClaimSelector<'_> {
         {
             claims.insert(GROUPS.into(), self.groups_claim(client, name).into_iter().collect());
         }
-        self.add_custom(name, &mut claims);
+        self.add_custom_claims(name, &mut claims);
         if let Some(client) = self.client.filter(|client| client.is_from_keycloak()) {
-            roles::add_for_user(self.view, client, name, &mut claims);
+            roles::add_user_role_claims(self.view, client, name, &mut claims);
         }
         claims
     }
 
     fn includes_claim(&self, scope: &str, claim: &str) -> bool {
-        self.scopes.contains(&scope) || self.named.iter().any(|named| named == claim)
+        self.scopes.contains(&scope) || self.requested_claims.iter().any(|named| named == claim)
     }
 
     fn standard_claims(&self, name: &str, user: &User<'_>) -> Map<String, Value> {
@@ -159,7 +169,8 @@ impl ClaimSelector<'_> {
 
     /// Adds the custom claims of the user and their groups. Lists are merged. For a single-valued claim the first
     /// value wins, so the user's own value takes precedence.
-    fn add_custom(&self, user: &str, claims: &mut Map<String, Value>) {
+    fn add_custom_claims(&self, user: &str, claims: &mut Map<String, Value>) {
+        // A custom claim must not override a claim that the protocol defines, such as `sub` or `email`.
         let reserved = [&claims_supported()[..], &STANDARD_SCOPES, &TOKEN_CLAIMS].concat();
         let has_groups = claims.contains_key(GROUPS);
         for custom in self.view.own_claims(user) {

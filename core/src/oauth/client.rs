@@ -1,5 +1,6 @@
-//! Client authentication (RFC 6749, section 2.3): exactly one method. Every refusal does the same work and takes the same time, so that it does not
-//! reveal whether a client exists. The exception is a client whose keys have to be fetched.
+//! Authenticates OAuth clients (RFC 6749, section 2.3). A request may use only one authentication method. Every
+//! failure does the same work, so that timing does not reveal whether a client exists. The exception is a client
+//! whose keys have to be fetched.
 
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
@@ -12,7 +13,7 @@ use zeroize::Zeroizing;
 
 use super::assertion::Assertion;
 use super::certificate::ClientCertificate;
-use super::client_keys::{CLIENT_KEYS_UNAVAILABLE, is_unavailable};
+use super::client_keys::{CLIENT_KEYS_UNAVAILABLE, jwks_fetch_failed};
 use super::dpop::DpopProof;
 use super::replay::ReplayCheck;
 use super::sealed::DecryptCache;
@@ -38,7 +39,7 @@ pub struct ClientRequest {
     /// The certificate of its connection.
     pub(super) certificate: Option<Arc<ClientCertificate>>,
     /// Whether the client assertion is used for the first time.
-    pub(super) assertion: ReplayCheck,
+    pub(super) assertion_replay_check: ReplayCheck,
     /// Caches the decrypted code or token from the request's form.
     pub(super) decrypted: DecryptCache,
     /// A random id of this request. It stays the same when the request is decided several times.
@@ -63,7 +64,7 @@ impl ClientRequest {
             form,
             proof,
             certificate,
-            assertion,
+            assertion_replay_check: assertion,
             decrypted,
             tag,
             user,
@@ -92,7 +93,7 @@ impl ClientRequest {
     pub(super) fn audit_name(&self) -> String {
         let mcp_client =
             self.form.get("client_id").filter(|id| crate::state::McpClientKind::from_client_id(id).is_some());
-        mcp_client.map_or_else(|| self.client_id(), super::mcp::audit_name)
+        mcp_client.map_or_else(|| self.client_id(), super::mcp::client_id_for_audit)
     }
 
     /// The client ID and both readings of the secret, if the request has a secret. Nothing is verified.
@@ -134,11 +135,11 @@ pub(super) fn authenticate<'a>(
     on: &Context<'a>,
     request: &'a ClientRequest,
 ) -> Result<CallingClient<'a>, EarlyExit<OAuthError>> {
-    authenticate_as(on, request, &[AppProtocol::OpenId])
+    authenticate_for_protocols(on, request, &[AppProtocol::OpenId])
 }
 
 /// Authenticates an app that uses one of these protocols.
-pub(super) fn authenticate_as<'a>(
+pub(super) fn authenticate_for_protocols<'a>(
     on: &Context<'a>,
     request: &'a ClientRequest,
     protocols: &[AppProtocol],
@@ -171,7 +172,9 @@ fn verify_credentials<'a>(
     // `Choice` does not short-circuit, so timing does not reveal which form of the secret matched.
     let matches = matches[0] | matches[1];
     let signed = match (client.filter(|client| client.auth_method.is_by_assertion()), &assertion) {
-        (Some(client), Some(assertion)) => assertion.authenticates(on, client, &request.assertion)?,
+        (Some(client), Some(assertion)) => {
+            assertion.authenticates_client(on, client, &request.assertion_replay_check)?
+        }
         _ => false,
     };
     let is_by_certificate = match (client, &request.certificate) {
@@ -187,7 +190,7 @@ fn verify_credentials<'a>(
         ClientAuthMethod::PrivateKeyJwt | ClientAuthMethod::SecretJwt => signed,
         ClientAuthMethod::TlsClient | ClientAuthMethod::SelfSignedTls => is_by_certificate,
     };
-    let error = || match client.is_some_and(|client| is_unavailable(on, client.into())) {
+    let error = || match client.is_some_and(|client| jwks_fetch_failed(on, client.into())) {
         true => OAuthError::invalid_client(CLIENT_KEYS_UNAVAILABLE),
         false => auth_failed(),
     };
@@ -199,6 +202,7 @@ fn verify_credentials<'a>(
 
 /// Whether this is the hash of a secret that is valid now.
 pub(crate) fn secret_matches(registered: Option<&ClientSecret>, presented: &[u8; 32], now: Wall) -> Choice {
+    // Missing secrets are compared too, so that timing does not reveal whether the client has one.
     let placeholder = ([0; 32], Wall(0));
     let current = registered.map_or(&placeholder.0, |secret| &secret.current);
     let former = registered.and_then(|secret| secret.former.as_ref());
@@ -224,6 +228,7 @@ fn parse_credentials(request: &ClientRequest) -> Result<Credentials<'_>, OAuthEr
     let secret = form.get("client_secret");
     let has_assertion = form.get("client_assertion").or_else(|| form.get("client_assertion_type")).is_some();
     let methods = [authorization.is_some(), secret.is_some(), has_assertion];
+    // RFC 6749, section 2.3 forbids more than one method in a request.
     if methods.into_iter().filter(|is_used| *is_used).count() > 1 {
         return Err(OAuthError::invalid_request("the request uses more than one client authentication method"));
     }

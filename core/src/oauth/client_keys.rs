@@ -1,4 +1,5 @@
-//! Public keys of clients and of other issuers: stored here (`jwks`), or published by their owners (`jwks_uri`).
+//! Verifies signatures with the public keys of clients and of other issuers. The keys are either stored here (`jwks`)
+//! or fetched from their owners (`jwks_uri`).
 
 use std::time::Duration;
 
@@ -36,12 +37,12 @@ impl<'a> From<&'a TrustedIssuer> for KeySet<'a> {
     }
 }
 
-/// The description of a refusal for which [`is_unavailable`] is true of a client.
+/// The description of a refusal for which [`jwks_fetch_failed`] is true of a client.
 pub(super) const CLIENT_KEYS_UNAVAILABLE: &str =
     "cannot fetch the client's keys from its jwks_uri: try again later, or check the URL and the node's log";
 
 /// Whether this request tried to fetch the keys, and got no key set.
-pub(super) fn is_unavailable(on: &Context<'_>, set: KeySet<'_>) -> bool {
+pub(super) fn jwks_fetch_failed(on: &Context<'_>, set: KeySet<'_>) -> bool {
     let is_key_set = |text: &str| serde_json::from_str::<Value>(text).is_ok_and(|set| set["keys"].is_array());
     set.jwks_uri
         .and_then(|address| on.known.fetched_document(address))
@@ -58,7 +59,7 @@ pub(super) fn is_signed_by(on: &Context<'_>, set: KeySet<'_>, jws: &Jws<'_>) -> 
 }
 
 /// Whether one of these keys satisfies `is_wanted`.
-pub(super) fn has_key(
+pub(super) fn has_matching_key(
     on: &Context<'_>,
     set: KeySet<'_>,
     is_wanted: impl Fn(&Value) -> bool,
@@ -83,6 +84,8 @@ fn key_set_matches(
         Some((Some(keys), _)) if predicate(keys) => Ok(true),
         Some((_, true)) => Ok(false),
         known => {
+            // The retry still accepts a very recent copy, so that invalid signatures cannot force one fetch per
+            // request.
             let max_age = if known.is_some() { Duration::from_secs(10) } else { Duration::from_secs(600) };
             Err(EarlyExit::Work(Work::Fetch { address: address.to_owned(), max_age, source: set.source }))
         }

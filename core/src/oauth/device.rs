@@ -4,7 +4,7 @@
 
 use serde::Serialize;
 
-use super::authorize::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES, dropped_scopes, granted_with_defaults};
+use super::authorize::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES_MESSAGE, dropped_scopes, granted_with_defaults};
 use super::claims::OFFLINE_ACCESS;
 use super::client::authenticate;
 use super::grants::{
@@ -26,7 +26,7 @@ use crate::state::{
 use crate::time::Wall;
 
 /// The device code and the user code expire after this time.
-const TTL_S: u64 = 600;
+const DEVICE_CODE_TTL_S: u64 = 600;
 /// The minimum interval between two polls of a device, in seconds.
 pub const POLL_INTERVAL_S: u64 = 5;
 /// The maximum size of a device's request. The other half of the entry is reserved for the user's approval.
@@ -60,14 +60,14 @@ pub struct DeviceAuthorization {
 }
 
 /// Finds the device that shows a code.
-pub struct FindDevice {
+pub struct FindDeviceRequest {
     /// The user code as it was typed.
     pub typed: String,
 }
 
 /// A device request that awaits the user's decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WaitingDevice {
+pub struct PendingDeviceInfo {
     /// The client's id.
     pub client: String,
     /// The client's name.
@@ -85,7 +85,7 @@ pub struct WaitingDevice {
 }
 
 /// Approves or denies a device's request.
-pub struct AnswerDevice {
+pub struct DecideDeviceRequest {
     /// The user code as it was typed.
     pub typed: String,
     /// The client that the approval page showed.
@@ -141,6 +141,7 @@ impl Decision for AuthorizeDevice {
             )
             .into());
         }
+        // A public client needs no credentials here, so the number of replicated requests must be bounded.
         if on.state.entries.count(EntryKind::USER_CODE.0) >= MAX_USER_CODES {
             return Err(OAuthError::temporarily_unavailable(
                 "too many device authorization requests are pending: try again later",
@@ -150,7 +151,7 @@ impl Decision for AuthorizeDevice {
         let form = &self.presentation.form;
         let scope = granted_with_defaults(on, caller.client, form.get("scope"));
         if scope.is_empty() && form.get("scope").is_some() {
-            return Err(OAuthError::invalid_scope(UNKNOWN_SCOPES).into());
+            return Err(OAuthError::invalid_scope(UNKNOWN_SCOPES_MESSAGE).into());
         }
         if scope.len() > MAX_SCOPE_BYTES {
             return Err(OAuthError::invalid_scope("the requested scopes must not exceed 1024 bytes in total").into());
@@ -176,13 +177,13 @@ impl Decision for AuthorizeDevice {
         let candidates = std::iter::repeat_with(|| UserCode::random(*on.crypto.bytes())).take(MAX_CODE_ATTEMPTS);
         let user_code = candidates.into_iter().find(|code| !on.state.entries.contains(&code.entry_id()));
         let user_code = user_code.ok_or_else(unavailable)?;
-        let (entry, expires) = (user_code.entry_id(), Wall(on.now.wall.0.saturating_add(TTL_S * 1000)));
+        let (entry, expires) = (user_code.entry_id(), Wall(on.now.wall.0.saturating_add(DEVICE_CODE_TTL_S * 1000)));
         let code = DeviceCode { device, client: caller.id.to_string(), user_code: entry.id, expires, dropped_scope };
         let answer = DeviceAuthorization {
             device_code: sealed::seal(on, PayloadKind::Device, signer, &code).ok_or_else(unavailable)?,
             user_code: user_code.to_string(),
             verification_uri: format!("{}/ui/device", on.state.config.issuer.trim_end_matches('/')),
-            expires_in: TTL_S,
+            expires_in: DEVICE_CODE_TTL_S,
             interval: POLL_INTERVAL_S,
         };
         Ok((answer, vec![Change::Enter { entry, value, expiry: expires, owner: None }]))
@@ -192,9 +193,9 @@ impl Decision for AuthorizeDevice {
 impl<'a> PendingRequest<'a> {
     /// The device authorization request for a user code. A node that lacks the request asks its peers: the device may
     /// have sent it to one of them a moment ago.
-    fn find(on: &Context<'a>, typed: &str) -> Result<PendingRequest<'a>, EarlyExit<DeviceFault>> {
+    fn find(on: &Context<'a>, user_code: &str) -> Result<PendingRequest<'a>, EarlyExit<DeviceFault>> {
         let (view, unknown) = (on.state, DeviceFault::Unknown);
-        let entry = UserCode::parse(typed).ok_or(unknown)?.entry_id();
+        let entry = UserCode::parse(user_code).ok_or(unknown)?.entry_id();
         let (Some(found), Some(expiry)) = (view.device_request(&entry), view.entries.expiry(&entry)) else {
             return Err(EarlyExit::Missing(view.newer_lookup(DataKey::Entry(entry)), unknown).into_failed_guess());
         };
@@ -213,13 +214,13 @@ impl<'a> PendingRequest<'a> {
     }
 }
 
-impl Decision for FindDevice {
-    type Value = WaitingDevice;
+impl Decision for FindDeviceRequest {
+    type Value = PendingDeviceInfo;
     type Fault = DeviceFault;
 
     const NAME: &'static str = "find_device";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<WaitingDevice, DeviceFault> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<PendingDeviceInfo, DeviceFault> {
         let PendingRequest { params, client, .. } = PendingRequest::find(on, &self.typed)?;
         let resources = if params.resources.is_empty() { client.audience.clone() } else { params.resources };
         let describe = |name: &str| {
@@ -227,7 +228,7 @@ impl Decision for FindDevice {
             (name.to_owned(), scope.map(|scope| scope.description.clone()).unwrap_or_default())
         };
         Ok((
-            WaitingDevice {
+            PendingDeviceInfo {
                 app: client.name.clone(),
                 client: params.client,
                 user_code: UserCode::parse(&self.typed).map(|code| code.to_string()).unwrap_or_default(),
@@ -241,7 +242,7 @@ impl Decision for FindDevice {
     }
 }
 
-impl Decision for AnswerDevice {
+impl Decision for DecideDeviceRequest {
     type Value = ();
     type Fault = DeviceFault;
 
@@ -253,6 +254,7 @@ impl Decision for AnswerDevice {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<(), DeviceFault> {
         let pending = PendingRequest::find(on, &self.typed)?;
+        // The decision applies only to the client that the user saw on the approval page.
         if pending.params.client != self.client {
             return Err(DeviceFault::Unknown.into());
         }
@@ -261,30 +263,32 @@ impl Decision for AnswerDevice {
             return Err(EarlyExit::Missing(wanted, DeviceFault::Barred));
         }
         let is_offline = pending.params.scope.split(' ').any(|name| name == OFFLINE_ACCESS);
+        // Only `offline_access` lets the device's tokens outlive the session in which it was approved.
         let expires = if is_offline { on.now.wall.after(on.state.offline_ttl()) } else { self.session.expires };
         let sign_in = SignIn { expires, ..SignIn::new(on, &self.session, &self.client, String::new()) };
-        let allowed = DeviceApproval { grant: *on.crypto.bytes(), sign_in, redemption: *on.crypto.bytes() };
-        let allowed = codec::to_cbor(&allowed);
+        let approval = DeviceApproval { grant: *on.crypto.bytes(), sign_in, redemption: *on.crypto.bytes() };
+        let approval = codec::to_cbor(&approval);
         let answer = match enforce(Mutant::RefusedDeviceServed, self.allows) {
-            true => DeviceRequest::Allowed(pending.request, &allowed),
+            true => DeviceRequest::Allowed(pending.request, &approval),
             false => DeviceRequest::Denied,
         };
         let Some(value) = answer.write() else { return Err(DeviceFault::TooLong.into()) };
         let owner = Some(CutoffSubject::User(&self.session.user).entry());
         let enter = Change::Enter { entry: pending.entry, value, expiry: pending.expiry, owner };
-        let visit = backchannel_logout::remember_client(on.state, &self.session, &self.client, pending.client);
-        let visit = visit.into_iter().filter(|_| self.allows);
-        Ok(((), [enter].into_iter().chain(visit).collect()))
+        let logout_tracking =
+            backchannel_logout::track_for_logout(on.state, &self.session, &self.client, pending.client);
+        let logout_tracking = logout_tracking.into_iter().filter(|_| self.allows);
+        Ok(((), [enter].into_iter().chain(logout_tracking).collect()))
     }
 }
 
-impl std::fmt::Debug for FindDevice {
+impl std::fmt::Debug for FindDeviceRequest {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("FindDevice")
     }
 }
 
-impl std::fmt::Debug for AnswerDevice {
+impl std::fmt::Debug for DecideDeviceRequest {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("AnswerDevice").field("client", &self.client).finish_non_exhaustive()
     }

@@ -32,18 +32,19 @@ pub fn current_discovery(view: &View) -> Value {
 pub fn discovery(config: &Config) -> Value {
     let base = config.issuer.trim_end_matches('/');
     let offered = ClientAuthMethod::ALL.into_iter().filter(|method| method.is_offered(config));
-    let any: Vec<&str> = offered.map(ClientAuthMethod::name).collect();
-    let confidential: Vec<&str> = any.iter().copied().filter(|name| *name != ClientAuthMethod::None.name()).collect();
+    let auth_methods: Vec<&str> = offered.map(ClientAuthMethod::name).collect();
+    let confidential: Vec<&str> =
+        auth_methods.iter().copied().filter(|name| *name != ClientAuthMethod::None.name()).collect();
     let algorithms = JwsAlgorithm::ALL.into_iter().filter(|algorithm| config.tokens.signs_with(*algorithm));
     let algorithms: Vec<&str> = algorithms.map(JwsAlgorithm::name).collect();
     let registration = (config.registration != Registration::Off).then(|| format!("{base}/register"));
-    let by_assertion = [&jose::ALGORITHMS[..], &[jose::HS256]].concat();
+    let assertion_algorithms = [&jose::ALGORITHMS[..], &[jose::HS256]].concat();
     let mut metadata = json!({
         "issuer": config.issuer,
         "authorization_endpoint": format!("{base}/authorize"),
         "authorization_response_iss_parameter_supported": true,
         "token_endpoint": format!("{base}/token"),
-        "token_endpoint_auth_methods_supported": any,
+        "token_endpoint_auth_methods_supported": auth_methods,
         "end_session_endpoint": format!("{base}/ui/sign-out"),
         "device_authorization_endpoint": format!("{base}/device_authorization"),
         "userinfo_endpoint": format!("{base}/userinfo"),
@@ -51,7 +52,7 @@ pub fn discovery(config: &Config) -> Value {
         "introspection_endpoint_auth_methods_supported": confidential,
         "introspection_signing_alg_values_supported": algorithms,
         "revocation_endpoint": format!("{base}/revoke"),
-        "revocation_endpoint_auth_methods_supported": any,
+        "revocation_endpoint_auth_methods_supported": auth_methods,
         "jwks_uri": format!("{base}/jwks"),
         "grant_types_supported": grants::ALL.iter().map(|grant| grant.name).collect::<Vec<_>>(),
         "response_types_supported": ["code"],
@@ -67,8 +68,8 @@ pub fn discovery(config: &Config) -> Value {
         "subject_types_supported": pairwise::SUBJECT_TYPES,
         "id_token_signing_alg_values_supported": algorithms,
         "userinfo_signing_alg_values_supported": algorithms,
-        "token_endpoint_auth_signing_alg_values_supported": by_assertion,
-        "dpop_signing_alg_values_supported": jose::STRONG_ALGORITHMS,
+        "token_endpoint_auth_signing_alg_values_supported": assertion_algorithms,
+        "dpop_signing_alg_values_supported": jose::FAPI2_ALGORITHMS,
         "backchannel_logout_supported": true,
         "backchannel_logout_session_supported": true,
         "claim_types_supported": ["normal"],

@@ -7,7 +7,7 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 
 use super::OAuthError;
-use super::jose::{Jws, STRONG_ALGORITHMS, thumbprint};
+use super::jose::{FAPI2_ALGORITHMS, Jws, thumbprint};
 use super::near_miss::{NearMiss, explained};
 use super::replay::ReplayCheck;
 use super::sealed::{self, PayloadKind};
@@ -18,7 +18,7 @@ use crate::time::Now;
 use crate::uri::dpop_target;
 
 /// A DPoP proof is accepted for this long after its nonce was made.
-const NONCE_AGE_S: u64 = 300;
+const NONCE_TTL_S: u64 = 300;
 /// Without a nonce, a DPoP proof is valid for this long before and after its `iat`.
 const IAT_WINDOW_S: u64 = 60;
 /// The maximum length of a proof's `jti`.
@@ -60,7 +60,7 @@ impl DpopProof {
     /// Verifies the proof for this request, and returns the thumbprint of its key.
     pub(super) fn verify(&self, on: &Context<'_>, target: &ProofTarget<'_>) -> Result<String, DpopError> {
         let invalid = DpopError::Invalid;
-        let jws = Jws::read(&self.text).filter(|jws| STRONG_ALGORITHMS.contains(&jws.algorithm));
+        let jws = Jws::parse(&self.text).filter(|jws| FAPI2_ALGORITHMS.contains(&jws.algorithm));
         let jws = jws.ok_or(invalid("expected a JWT signed with ES256, PS256 or EdDSA"))?;
         if jws.header.get("typ").and_then(Value::as_str) != Some("dpop+jwt") {
             return Err(invalid("the typ header must be dpop+jwt"));
@@ -68,6 +68,7 @@ impl DpopProof {
         let jti = jws.string_claim("jti").filter(|jti| !jti.is_empty() && jti.len() <= MAX_JTI_BYTES);
         let jti = jti.ok_or(invalid("jti is missing"))?;
         let htu = jws.string_claim("htu").and_then(dpop_target);
+        // A client that uses mutual TLS calls the same endpoint at another origin.
         let origins = [&on.state.config.issuer].into_iter().chain(&on.state.config.certificates_at);
         let own =
             origins.filter_map(|origin| dpop_target(&format!("{}{}", origin.trim_end_matches('/'), target.path)));
@@ -89,9 +90,11 @@ impl DpopProof {
         let key = key
             .and_then(thumbprint)
             .ok_or(invalid("the signature cannot be verified with the key in the jwk header"))?;
+        // The replay cache is updated last, so that invalid proofs do not fill it.
         match self.replay_check.is_first_use(on, &key, jti, expiry) {
             Ok(true) => Ok(key),
             Ok(false) => Err(invalid("it has already been used")),
+            // A proof that cannot be recorded could be replayed, so it is rejected.
             Err(_) => Err(DpopError::Full),
         }
     }
@@ -115,19 +118,21 @@ fn proof_expiry(on: &Context<'_>, jws: &Jws<'_>) -> Result<u64, DpopError> {
             Err(DpopError::Invalid("iat must be within 60 seconds of the server's time"))
         };
     };
+    // The nonce may come from a node whose clock is ahead of this one's.
     let drift_s = on.state.config.gossip.max_clock_drift.as_secs();
-    let plaintext = nonce.as_str().and_then(|nonce| sealed::decrypt(on, PayloadKind::Nonce, nonce).ok());
+    let plaintext = nonce.as_str().and_then(|nonce| sealed::decrypt(on, PayloadKind::DpopNonce, nonce).ok());
     let issued = plaintext.and_then(|bytes| Some(u64::from_be_bytes(bytes.as_slice().try_into().ok()?)));
-    match issued.filter(|issued| *issued <= now_s + drift_s && now_s <= issued + NONCE_AGE_S) {
-        Some(issued) => Ok(issued + NONCE_AGE_S),
+    match issued.filter(|issued| *issued <= now_s + drift_s && now_s <= issued + NONCE_TTL_S) {
+        Some(issued) => Ok(issued + NONCE_TTL_S),
         None => Err(DpopError::StaleNonce),
     }
 }
 
-/// A nonce for the next DPoP proofs of a client, valid on every node. `None` while there is no key to seal it with.
+/// Creates a nonce for a client's next DPoP proofs, valid on every node. `None` while there is no key to encrypt it
+/// with.
 pub fn fresh_nonce(state: &View, now: Now, crypto: &Crypto) -> Option<String> {
     let on = Context { state, known: &WorkResults::default(), now, crypto };
-    sealed::encrypt(&on, PayloadKind::Nonce, &now.wall.seconds().to_be_bytes())
+    sealed::encrypt(&on, PayloadKind::DpopNonce, &now.wall.seconds().to_be_bytes())
 }
 
 impl From<DpopError> for OAuthError {

@@ -8,7 +8,7 @@ use crate::state::CredentialRejection;
 /// Seconds after which a client may try again when this node cannot issue tokens.
 const RETRY_AFTER_S: u32 = 2;
 
-const PENDING: &str = "authorization_pending";
+const AUTHORIZATION_PENDING: &str = "authorization_pending";
 
 /// An error response. It serialises to `{"error", "error_description"}`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub struct OAuthError {
 
 impl OAuthError {
     /// This error for a rejected credential, unless the node could not validate it.
-    pub(crate) fn unless_unavailable(self, rejection: CredentialRejection) -> OAuthError {
+    pub(crate) fn or_not_ready(self, rejection: CredentialRejection) -> OAuthError {
         if rejection == CredentialRejection::Unavailable { OAuthError::not_ready() } else { self }
     }
 
@@ -40,7 +40,7 @@ impl OAuthError {
     }
 
     fn new(error: &'static str, status: u16, description: &str) -> OAuthError {
-        let description = description.chars().map(|c| if is_allowed_char(c) { c } else { '?' }).collect();
+        let description = description.chars().map(|c| if is_description_char(c) { c } else { '?' }).collect();
         OAuthError { error, description, status, challenge: false, retry_after_s: None, reason: None }
     }
 
@@ -77,12 +77,12 @@ impl OAuthError {
 
     /// The user has not decided yet, so the device must poll again (RFC 8628, section 3.5).
     pub fn authorization_pending() -> OAuthError {
-        OAuthError::new(PENDING, 400, "the user has not yet approved or denied the request")
+        OAuthError::new(AUTHORIZATION_PENDING, 400, "the user has not yet approved or denied the request")
     }
 
     /// Whether this is [`OAuthError::authorization_pending`].
     pub fn is_pending(&self) -> bool {
-        self.error == PENDING
+        self.error == AUTHORIZATION_PENDING
     }
 
     /// The request is still pending, and the device is polling too often.
@@ -145,7 +145,7 @@ pub fn sanitize_realm(realm: &str) -> String {
 }
 
 /// `%x20-21 / %x23-5B / %x5D-7E` (RFC 6749, appendix A.8).
-fn is_allowed_char(c: char) -> bool {
+fn is_description_char(c: char) -> bool {
     matches!(c, ' '..='~') && c != '"' && c != '\\'
 }
 

@@ -19,10 +19,12 @@ pub(super) struct ExternalToken<'a> {
 
 /// Verifies a token. `None` if no trusted issuer signed it for this server, or if it is not valid now.
 pub(super) fn verify<'a>(on: &Context<'a>, token: &str) -> Result<Option<ExternalToken<'a>>, EarlyExit<OAuthError>> {
-    let Some(jws) = Jws::read(token) else { return Ok(None) };
+    let Some(jws) = Jws::parse(token) else { return Ok(None) };
     let iss = jws.string_claim("iss").unwrap_or_default();
     let issuers = on.state.all::<TrustedIssuer>("").map(|(_, issuer)| issuer);
+    // Several entries may have the same `iss` with different audiences, so each one is tried.
     for issuer in issuers.filter(|issuer| issuer.issuer == iss) {
+        // The claims come first, because checking the signature may require fetching the issuer's keys.
         if has_valid_claims(on, issuer, &jws) && is_signed_by(on, issuer.into(), &jws)? {
             return Ok(Some(ExternalToken { issuer, claims: jws.claims }));
         }
@@ -38,9 +40,13 @@ fn has_valid_claims(on: &Context<'_>, issuer: &TrustedIssuer, jws: &Jws<'_>) -> 
         _ => false,
     };
     let now = on.now.wall.seconds();
-    let has_begun = |claim: &str| match jws.date_claim(claim) {
+    let is_not_in_future = |claim: &str| match jws.date_claim(claim) {
+        // These claims are optional, but one that is present must be a valid date.
         Some(date) => date.is_some_and(|date| date <= now + CLOCK_SKEW_S),
         None => true,
     };
-    is_for_us && has_begun("iat") && has_begun("nbf") && jws.date_claim("exp").flatten().is_some_and(|exp| now < exp)
+    is_for_us
+        && is_not_in_future("iat")
+        && is_not_in_future("nbf")
+        && jws.date_claim("exp").flatten().is_some_and(|exp| now < exp)
 }

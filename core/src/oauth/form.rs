@@ -13,7 +13,7 @@ pub const MAX_FORM_BYTES: usize = 16 << 10;
 pub const MAX_PARAMETERS: usize = 32;
 
 /// Parameters that may occur several times (RFC 8707, section 2; RFC 8693, section 2.1).
-const REPEATABLE: [&str; 2] = ["resource", "audience"];
+const REPEATABLE_PARAMETERS: [&str; 2] = ["resource", "audience"];
 
 /// A parsed form. All decoded names and values share one buffer, which is zeroized on drop.
 #[derive(Default)]
@@ -23,11 +23,12 @@ pub struct Form {
     len: usize,
 }
 
-/// The offsets of one parameter in the buffer: its name from `start` to `middle`, its value from `middle` to `end`.
+/// The offsets of one parameter in the buffer: its name from `start` to `value_start`, and its value from there to
+/// `end`.
 #[derive(Clone, Copy, Default)]
 struct PairOffsets {
     start: u16,
-    middle: u16,
+    value_start: u16,
     end: u16,
 }
 
@@ -35,7 +36,7 @@ impl Form {
     /// Parses a form. Fails if it exceeds [`MAX_FORM_BYTES`] or [`MAX_PARAMETERS`], repeats a parameter (RFC 6749,
     /// section 3.2), or has invalid percent-encoding or UTF-8.
     pub fn parse(body: &[u8]) -> Result<Form, OAuthError> {
-        let form = Form::read(body)?;
+        let form = Form::parse_with_duplicates(body)?;
         if form.repeated_names(|_| true).next().is_some() {
             return Err(OAuthError::invalid_request("the form contains a duplicate parameter"));
         }
@@ -44,7 +45,7 @@ impl Form {
 
     /// Reads a form in which parameters may occur twice. The first value counts, and [`Form::duplicate_names`] names such
     /// parameters.
-    pub(super) fn read(body: &[u8]) -> Result<Form, OAuthError> {
+    pub(super) fn parse_with_duplicates(body: &[u8]) -> Result<Form, OAuthError> {
         if body.len() > MAX_FORM_BYTES {
             return Err(OAuthError::invalid_request("the form must not exceed 16384 bytes"));
         }
@@ -69,7 +70,8 @@ impl Form {
     /// The value of a parameter. One without a value counts as left out (RFC 6749, section 3.2).
     pub fn get(&self, name: &str) -> Option<&str> {
         // A request looks up dozens of absent parameters, and lengths alone rule out most pairs.
-        let spans = self.spans[..self.len].iter().filter(|span| usize::from(span.middle - span.start) == name.len());
+        let spans =
+            self.spans[..self.len].iter().filter(|span| usize::from(span.value_start - span.start) == name.len());
         spans
             .map(|span| self.pair_at(*span))
             .find(|(n, value)| *n == name && !value.is_empty())
@@ -93,13 +95,13 @@ impl Form {
             self.pairs().take(index).any(|(earlier, value)| earlier == name && counts(value))
         };
         let counted = self.pairs().enumerate().filter(move |(_, (_, value))| counts(value));
-        let repeated =
-            counted.filter(move |(index, (name, _))| !REPEATABLE.contains(name) && is_earlier(*index, name));
+        let repeated = counted
+            .filter(move |(index, (name, _))| !REPEATABLE_PARAMETERS.contains(name) && is_earlier(*index, name));
         repeated.map(|(_, (name, _))| name)
     }
 
     /// These parameters as text that [`Form::parse`] reads, with as few escapes as that allows.
-    pub(super) fn write<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> String {
+    pub(super) fn encode_pairs<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> String {
         let mut text = String::new();
         for (name, value) in pairs {
             if !text.is_empty() {
@@ -118,7 +120,7 @@ impl Form {
     }
 
     fn pair_at(&self, span: PairOffsets) -> (&str, &str) {
-        let (start, middle, end) = (span.start as usize, span.middle as usize, span.end as usize);
+        let (start, middle, end) = (span.start as usize, span.value_start as usize, span.end as usize);
         (&self.text[start..middle], &self.text[middle..end])
     }
 
@@ -127,7 +129,11 @@ impl Form {
     fn check_char_boundaries(&self) -> Result<(), OAuthError> {
         let is_boundary = |at: u16| self.text.is_char_boundary(at as usize);
         let mut spans = self.spans[..self.len].iter();
-        if spans.all(|span| is_boundary(span.start) && is_boundary(span.middle)) { Ok(()) } else { Err(not_utf8()) }
+        if spans.all(|span| is_boundary(span.start) && is_boundary(span.value_start)) {
+            Ok(())
+        } else {
+            Err(not_utf8())
+        }
     }
 }
 
@@ -183,7 +189,7 @@ fn read_pair(pair: &[u8], decoded: &mut Vec<u8>) -> Option<PairOffsets> {
     decode(&pair[..equals], decoded)?;
     let middle = end_offset(decoded);
     decode(pair.get(equals + 1..).unwrap_or_default(), decoded)?;
-    Some(PairOffsets { start, middle, end: end_offset(decoded) })
+    Some(PairOffsets { start, value_start: middle, end: end_offset(decoded) })
 }
 
 fn end_offset(decoded: &[u8]) -> u16 {
@@ -192,6 +198,7 @@ fn end_offset(decoded: &[u8]) -> u16 {
 
 pub(super) fn into_utf8(mut bytes: Zeroizing<Vec<u8>>) -> Result<Zeroizing<String>, OAuthError> {
     String::from_utf8(std::mem::take(&mut *bytes)).map(Zeroizing::new).map_err(|error| {
+        // The error owns the decoded bytes, which may contain secrets.
         drop(Zeroizing::new(error.into_bytes()));
         not_utf8()
     })

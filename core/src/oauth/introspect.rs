@@ -6,13 +6,13 @@ use serde::{Serialize, Serializer};
 use serde_json::{Map, Value, json};
 
 use super::claims::for_access_token;
-use super::client::{CallingClient, authenticate_as};
+use super::client::{CallingClient, authenticate_for_protocols};
 use super::external_token::{self, ExternalToken};
 use super::mapping::ClaimMapper;
 use super::token_user::{AcceptedToken, TokenFault, TokenUser, validate_access_token};
 use super::verify::SignatureCache;
 use super::{
-    AccessTokenClaims, ActClaim, Audience, ClientRequest, Confirmation, OAuthError, UnsignedJwt, client_alg,
+    AccessTokenClaims, ActClaim, Audience, ClientRequest, Confirmation, OAuthError, UnsignedJwt, client_signing_alg,
     signer_for,
 };
 use super::{keycloak, pairwise};
@@ -83,7 +83,7 @@ struct InactiveToken {
 #[derive(Debug)]
 pub struct Introspect {
     request: ClientRequest,
-    proof: SignatureCache,
+    signature_cache: SignatureCache,
 }
 
 /// Introspection with a signed answer, a JWT that the caller can present to others (RFC 9701).
@@ -95,7 +95,8 @@ impl IntrospectSigned {
     fn to_jwt(&self, on: &Context<'_>, response: &Introspection) -> Result<UnsignedJwt, OAuthError> {
         let caller = self.0.request.client_id();
         let profile = on.state.get::<Client>(&caller);
-        let algorithm = profile.and_then(|client| client_alg(client, &client.introspection_signed_response_alg));
+        let algorithm =
+            profile.and_then(|client| client_signing_alg(client, &client.introspection_signed_response_alg));
         let realm_issuer = profile.and_then(|client| on.state.realm_issuer_of(client));
         let claims = json!({
             "iss": realm_issuer.as_ref().unwrap_or(&on.state.config.issuer),
@@ -129,14 +130,16 @@ impl Question for IntrospectSigned {
 impl Introspect {
     /// The introspection request of a client.
     pub fn new(request: ClientRequest) -> Introspect {
-        Introspect { request, proof: SignatureCache::default() }
+        Introspect { request, signature_cache: SignatureCache::default() }
     }
 
     fn introspect_token(
         &self,
         on: &Context<'_>,
     ) -> Result<Outcome<Result<Introspection, OAuthError>>, EarlyExit<OAuthError>> {
-        let caller = authenticate_as(on, &self.request, &[AppProtocol::OpenId, AppProtocol::Mcp])?;
+        let caller = authenticate_for_protocols(on, &self.request, &[AppProtocol::OpenId, AppProtocol::Mcp])?;
+        // The endpoint must authenticate its callers to prevent token scanning (RFC 7662, section 2.1), and a public
+        // client has no credentials.
         if !caller.client.is_confidential() {
             return Err(OAuthError::invalid_client("only confidential clients can introspect tokens").into());
         }
@@ -145,13 +148,14 @@ impl Introspect {
         let response = |response| Ok(Outcome::answer(Ok(response)));
         // If no node knows the key, the token is not ours.
         let unknown = |wanted| Ok(Outcome::Missing(wanted, Ok(Introspection::Inactive)));
-        match validate_access_token(on, token, &self.proof) {
+        match validate_access_token(on, token, &self.signature_cache) {
+            // A token that the caller may not see must look like an invalid one (RFC 7662, section 2.2).
             Ok(AcceptedToken { claims, .. }) if !may_introspect(on.state, &caller, &claims) => {
                 response(Introspection::Inactive)
             }
             // The token may have been issued to another app, whose access rule is not the caller's.
             Ok(AcceptedToken { user: Some(user), .. })
-                if !enforce(Mutant::IntrospectorRuleUnread, user.may_use(on.state, &caller.id)) =>
+                if !enforce(Mutant::IntrospectorRuleUnread, user.may_use_app(on.state, &caller.id)) =>
             {
                 unknown(on.state.app_access_lookup(&user.name, &caller.id))
             }
@@ -160,6 +164,7 @@ impl Introspect {
             }
             Err(TokenFault::Unavailable) => Err(OAuthError::not_ready().into()),
             Err(TokenFault::Missing(wanted)) => unknown(wanted),
+            // A token that is not in this cluster's format may come from a trusted external issuer.
             Err(TokenFault::Malformed) => response(introspect_external(on, &caller, token)?),
             Err(TokenFault::Invalid) => response(Introspection::Inactive),
         }
@@ -254,16 +259,17 @@ impl ActiveToken {
         view: &View,
         caller: &CallingClient<'_>,
         claims: AccessTokenClaims,
-        person: Option<TokenUser>,
+        token_user: Option<TokenUser>,
     ) -> ActiveToken {
-        let user = person.as_ref().map(|person| &*person.name);
+        let user = token_user.as_ref().map(|token_user| &*token_user.name);
         let owner = view.get::<Client>(&claims.client_id);
         let user_claims = owner.map(|client| current_claims(view, client, &claims, user)).unwrap_or_default();
-        let username =
-            |person: TokenUser| view.name_for_app(Some(caller.client), Namespace::Users, &person.name).to_owned();
+        let username = |token_user: TokenUser| {
+            view.name_for_app(Some(caller.client), Namespace::Users, &token_user.name).to_owned()
+        };
         ActiveToken {
             user_claims,
-            username: person.map(username).filter(|_| !hides_username(caller, &claims)),
+            username: token_user.map(username).filter(|_| !hides_username(caller, &claims)),
             active: true,
             scope: claims.scope,
             client_id: claims.client_id,

@@ -12,13 +12,13 @@ use crate::request::Context;
 /// The accepted asymmetric algorithms. RS256 is for signers that support nothing better.
 pub(crate) const ALGORITHMS: [&str; 4] = ["ES256", "PS256", "EdDSA", "RS256"];
 /// The algorithms that FAPI 2.0 allows, which are all but RS256.
-pub(super) const STRONG_ALGORITHMS: [&str; 3] = ["ES256", "PS256", "EdDSA"];
+pub(super) const FAPI2_ALGORITHMS: [&str; 3] = ["ES256", "PS256", "EdDSA"];
 /// The algorithm of `client_secret_jwt`, with the client secret as the key. Only client assertions may use it.
 pub(crate) const HS256: &str = "HS256";
 /// The maximum length of a compact JWS.
-const MAX_BYTES: usize = 16 << 10;
+const MAX_JWS_BYTES: usize = 16 << 10;
 /// The maximum number of keys of one JWK Set that are tried on a signature.
-const MAX_KEYS: usize = 32;
+const MAX_KEYS_TRIED: usize = 32;
 /// The allowed length of an RSA modulus: 2048 to 8192 bits.
 const RSA_MODULUS_BYTES: std::ops::RangeInclusive<usize> = 256..=1024;
 
@@ -36,13 +36,13 @@ pub(super) struct Jws<'a> {
 impl<'a> Jws<'a> {
     /// Reads the compact form. `None` for anything else, for other algorithms, and if there are critical extensions,
     /// none of which is supported.
-    pub fn read(text: &'a str) -> Option<Jws<'a>> {
-        Jws::read_any(text).filter(|jws| jws.algorithm != HS256)
+    pub fn parse(text: &'a str) -> Option<Jws<'a>> {
+        Jws::parse_allowing_hs256(text).filter(|jws| jws.algorithm != HS256)
     }
 
-    /// Reads the compact form like [`Jws::read`], and also accepts HS256, which takes a shared secret.
-    pub fn read_any(text: &'a str) -> Option<Jws<'a>> {
-        let text = Some(text).filter(|text| text.len() <= MAX_BYTES)?;
+    /// Reads the compact form like [`Jws::parse`], and also accepts HS256, which takes a shared secret.
+    pub fn parse_allowing_hs256(text: &'a str) -> Option<Jws<'a>> {
+        let text = Some(text).filter(|text| text.len() <= MAX_JWS_BYTES)?;
         let (signing_input, signature) = text.rsplit_once('.')?;
         let (header, claims) = signing_input.split_once('.')?;
         let header = decode_object(header)?;
@@ -64,7 +64,7 @@ impl<'a> Jws<'a> {
 
     /// Whether the owner of this key signed the JWS.
     pub fn is_signed_with(&self, on: &Context<'_>, key: &Value) -> bool {
-        foreign_key(self.algorithm, key)
+        public_key_from_jwk(self.algorithm, key)
             .is_some_and(|key| on.crypto.is_signed_by(&key, self.signing_input, &self.signature))
     }
 
@@ -78,7 +78,7 @@ impl<'a> Jws<'a> {
         let kid = self.header.get("kid").and_then(Value::as_str);
         let keys = keys.get("keys").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
         let has_kid = |key: &&Value| kid.is_none() || key.get("kid").and_then(Value::as_str) == kid;
-        keys.iter().filter(has_kid).take(MAX_KEYS).any(|key| self.is_signed_with(on, key))
+        keys.iter().filter(has_kid).take(MAX_KEYS_TRIED).any(|key| self.is_signed_with(on, key))
     }
 
     /// Returns a claim if it is a string.
@@ -90,6 +90,7 @@ impl<'a> Jws<'a> {
     /// date.
     pub fn date_claim(&self, name: &str) -> Option<Option<u64>> {
         let value = self.claims.get(name)?;
+        // A NumericDate may have a fractional part (RFC 7519, section 2).
         let fraction =
             || value.as_f64().filter(|seconds| (0.0..1e15).contains(seconds)).map(|seconds| seconds as u64);
         Some(value.as_u64().or_else(fraction))
@@ -106,12 +107,12 @@ fn decode_object(encoded: &str) -> Option<Map<String, Value>> {
 /// Whether a JWK Set has a key that can verify a signature with one of the supported algorithms.
 pub(super) fn has_usable_key(keys: &Value) -> bool {
     let mut keys = keys.get("keys").and_then(Value::as_array).into_iter().flatten();
-    keys.any(|key| ALGORITHMS.iter().any(|algorithm| foreign_key(algorithm, key).is_some()))
+    keys.any(|key| ALGORITHMS.iter().any(|algorithm| public_key_from_jwk(algorithm, key).is_some()))
 }
 
 /// Extracts the public key from a JWK (RFC 7517), if it suits this algorithm. A JWK that includes the private key is
 /// rejected, because that key is no longer secret.
-fn foreign_key(algorithm: &str, key: &Value) -> Option<ForeignKey> {
+fn public_key_from_jwk(algorithm: &str, key: &Value) -> Option<ForeignKey> {
     let text = |name: &str| key.get(name).and_then(Value::as_str);
     let bytes = |name: &str| decode_key_parameter(text(name)?);
     // Java's `BigInteger` adds a sign byte (RFC 7518, section 6.3.1.1), which aws-lc rejects.
@@ -126,6 +127,7 @@ fn foreign_key(algorithm: &str, key: &Value) -> Option<ForeignKey> {
         let is_valid = RSA_MODULUS_BYTES.contains(&modulus.len()) && (1..=8).contains(&exponent.len());
         is_valid.then_some(RsaPublicKey { modulus, exponent })
     };
+    // The key type must match the algorithm, which the untrusted header selects (RFC 8725, section 3.1).
     match (algorithm, text("kty")?, text("crv")) {
         ("ES256", "EC", Some("P-256")) => {
             let (x, y) = (pad_coordinate(&integer("x")?)?, pad_coordinate(&integer("y")?)?);
@@ -153,6 +155,7 @@ fn pad_coordinate(integer: &[u8]) -> Option<Vec<u8>> {
 
 /// The thumbprint of a JWK by RFC 7638, with SHA-256.
 pub(super) fn thumbprint(key: &Value) -> Option<String> {
+    // The hash covers only the required members, in lexicographic order (RFC 7638, section 3.2).
     let names: &[&str] = match key.get("kty")?.as_str()? {
         "EC" => &["crv", "kty", "x", "y"],
         "OKP" => &["crv", "kty", "x"],
@@ -175,7 +178,7 @@ mod tests {
     fn leading_zeros_neither_change_an_rsa_key_nor_count_toward_its_size() {
         let parse = |length: usize| {
             let modulus = STANDARD.encode([vec![0], vec![0xfb; length]].concat());
-            foreign_key("RS256", &json!({ "kty": "RSA", "n": modulus, "e": "AAEAAQ" }))
+            public_key_from_jwk("RS256", &json!({ "kty": "RSA", "n": modulus, "e": "AAEAAQ" }))
         };
         let expected = RsaPublicKey { modulus: vec![0xfb; 256], exponent: vec![1, 0, 1] };
         assert_eq!(parse(256), Some(ForeignKey::Rs256(expected)));
@@ -186,7 +189,7 @@ mod tests {
     fn coordinates_are_padded_but_never_truncated() {
         let parse = |zeros: usize, length: usize| {
             let coordinate = URL_SAFE_NO_PAD.encode([vec![0; zeros], vec![4; length]].concat());
-            foreign_key("ES256", &json!({ "kty": "EC", "crv": "P-256", "x": coordinate, "y": coordinate }))
+            public_key_from_jwk("ES256", &json!({ "kty": "EC", "crv": "P-256", "x": coordinate, "y": coordinate }))
         };
         let mut point = [4; 65];
         (point[1], point[33]) = (0, 0);

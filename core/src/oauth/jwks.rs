@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-use super::verify::is_retired;
+use super::verify::is_key_retired;
 use crate::crypto::JwsAlgorithm;
 use crate::keys::jwk_members;
 use crate::state::{TokenKey, View};
@@ -12,8 +12,9 @@ use crate::time::Wall;
 
 /// The keys that tokens may be signed by, now or soon, in the order of their kids. Retired and withdrawn ones are left out.
 pub fn jwks(view: &View, now: Wall) -> Value {
-    let is_current =
-        |key: &&TokenKey| !is_retired(view, key.published.stage, now) && !view.key_is_withdrawn(&key.published.kid);
+    let is_current = |key: &&TokenKey| {
+        !is_key_retired(view, key.published.stage, now) && !view.key_is_withdrawn(&key.published.kid)
+    };
     let keys = view.token_keys.values().map(|key| &**key).filter(is_current).map(to_jwk).collect::<Vec<_>>();
     json!({ "keys": keys })
 }

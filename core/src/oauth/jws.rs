@@ -1,5 +1,5 @@
-//! JSON Web Tokens that clients verify themselves: ID tokens, signed userinfo, logout tokens. A decision chooses the
-//! key and the claims; the signature is made later, on the caller's CPU core, since it may take long.
+//! Signs and verifies the JWTs that clients verify themselves: ID tokens, signed userinfo responses and logout
+//! tokens. Request handling chooses the key and the claims. The caller signs afterwards, because signing can be slow.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::OAuthError;
 use super::jwt::{self, MAX_MAPPED_TOKEN_BYTES};
-use super::verify::{TokenError, is_retired};
+use super::verify::{TokenError, is_key_retired};
 use crate::crypto::JwsAlgorithm;
 use crate::keys::thumbprint;
 use crate::mutants::mutate;
@@ -35,7 +35,7 @@ impl JwsSigner {
 }
 
 /// The algorithm that a client chose for the JWTs that it verifies itself. RS256 is ignored with `fapi2` (FAPI 2.0 Security Profile, section 5.4).
-pub(super) fn client_alg<'a>(client: &Client, named: &'a Option<String>) -> Option<&'a str> {
+pub(super) fn client_signing_alg<'a>(client: &Client, named: &'a Option<String>) -> Option<&'a str> {
     let is_allowed = |name: &&str| client.fapi2 != Some(true) || *name != JwsAlgorithm::Rs256.name();
     named.as_deref().filter(is_allowed)
 }
@@ -71,8 +71,8 @@ impl View {
     /// # Errors
     /// Why the token is refused. After [`TokenError::UnknownKey`] a peer may have the key.
     pub fn verify_jws(&self, typ: &str, token: &str, now: Wall) -> Result<Value, TokenError> {
-        let ParsedJwt { algorithm, kid, claims, signed, signature } =
-            ParsedJwt::read(typ, token).ok_or(TokenError::Malformed)?;
+        let ParsedJwt { algorithm, kid, claims, signing_input: signed, signature } =
+            ParsedJwt::parse(typ, token).ok_or(TokenError::Malformed)?;
         let issuer = claims.get("iss").and_then(Value::as_str).unwrap_or_default();
         if issuer != self.config.issuer && !self.realm_issuers().any(|realm| realm == issuer) {
             return Err(TokenError::ForeignIssuer);
@@ -81,7 +81,7 @@ impl View {
             return Err(TokenError::WithdrawnKey);
         }
         let Some(key) = self.token_keys.get(kid.as_str()) else { return Err(TokenError::UnknownKey(kid)) };
-        if is_retired(self, key.published.stage, now) {
+        if is_key_retired(self, key.published.stage, now) {
             return Err(TokenError::RetiredKey);
         }
         if key.verify(algorithm, signed, &signature) { Ok(claims) } else { Err(TokenError::BadSignature) }
@@ -90,17 +90,19 @@ impl View {
 
 /// The claims of an ID token that is presented as a hint. Unlike [`View::verify_jws`], this accepts a retired key for
 /// as long as a session of its time can last. A hint grants no access, and the caller checks all claims.
-pub(super) fn verify_hint(on: &Context<'_>, token: &str) -> Result<Value, TokenError> {
+pub(super) fn verify_id_token_hint(on: &Context<'_>, token: &str) -> Result<Value, TokenError> {
     let (view, now) = (on.state, on.now.wall);
     let error = match view.verify_jws("JWT", token, now) {
         Err(error @ (TokenError::RetiredKey | TokenError::UnknownKey(_))) => {
             mutate!(RetiredKeyHintRejected, error, { return Err(error) })
         }
+        // A withdrawn key may be compromised, so it is not trusted even for a hint.
         Err(error @ TokenError::WithdrawnKey) => mutate!(WithdrawnKeyHintTrusted, return Err(error), { error }),
         verdict => return verdict,
     };
-    let ParsedJwt { algorithm, kid, claims, signed, signature } =
-        ParsedJwt::read("JWT", token).ok_or(TokenError::Malformed)?;
+    let ParsedJwt { algorithm, kid, claims, signing_input: signed, signature } =
+        ParsedJwt::parse("JWT", token).ok_or(TokenError::Malformed)?;
+    // A key ID is its key's thumbprint, so this check prevents a stored key from standing in for another.
     let public = view.retired_key(&kid, now).filter(|public| thumbprint(public) == kid).ok_or(error)?;
     let verifier = on.crypto.jws_verifier(&public).filter(|_| public.algorithm() == algorithm);
     if verifier.is_some_and(|key| key.verify(signed, &signature)) {
@@ -115,24 +117,24 @@ struct ParsedJwt<'a> {
     algorithm: JwsAlgorithm,
     kid: String,
     claims: Value,
-    signed: &'a [u8],
+    signing_input: &'a [u8],
     signature: Vec<u8>,
 }
 
 impl ParsedJwt<'_> {
     /// Parses a JWT; `None` unless it has exactly the form of this cluster's tokens.
-    fn read<'a>(typ: &str, token: &'a str) -> Option<ParsedJwt<'a>> {
+    fn parse<'a>(typ: &str, token: &'a str) -> Option<ParsedJwt<'a>> {
         let token = Some(token).filter(|token| token.len() <= MAX_MAPPED_TOKEN_BYTES)?;
         let (signed, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
         let (algorithm, kid) = jwt::parse_header(typ, header)?;
         let claims: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()?;
         // An access token in Keycloak's format has the header of an ID token.
-        if claims.get("client_id").is_some() && claims.get(jwt::CLUSTER_ISSUER).is_some() {
+        if claims.get("client_id").is_some() && claims.get(jwt::CLUSTER_ISSUER_CLAIM).is_some() {
             return None;
         }
         let signature = URL_SAFE_NO_PAD.decode(signature).ok()?;
-        Some(ParsedJwt { algorithm, kid, claims, signed: signed.as_bytes(), signature })
+        Some(ParsedJwt { algorithm, kid, claims, signing_input: signed.as_bytes(), signature })
     }
 }
 

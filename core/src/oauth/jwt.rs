@@ -15,9 +15,9 @@ pub const MAX_TOKEN_BYTES: usize = 8 << 10;
 /// The maximum size in bytes of any token that is parsed. Such a token still fits into an introspection request.
 pub const MAX_MAPPED_TOKEN_BYTES: usize = 15 << 10;
 
-const TYPE: &str = "at+jwt";
+const ACCESS_TOKEN_TYP: &str = "at+jwt";
 /// The claim in which a token in Keycloak's format names the cluster's issuer.
-pub(super) const CLUSTER_ISSUER: &str = "symbolon_iss";
+pub(super) const CLUSTER_ISSUER_CLAIM: &str = "symbolon_iss";
 const ALGORITHM: &str = "ES256";
 /// Characters of a base64url SHA-256.
 const KID_CHARS: usize = 43;
@@ -139,7 +139,7 @@ impl Audience {
 pub(super) struct UnverifiedToken<'a> {
     pub(super) kid: String,
     pub(super) claims: AccessTokenClaims,
-    pub(super) signed: &'a [u8],
+    pub(super) signing_input: &'a [u8],
     pub(super) algorithm: JwsAlgorithm,
     pub(super) signature: Vec<u8>,
 }
@@ -180,6 +180,8 @@ pub(super) fn decode(token: &str) -> Option<UnverifiedToken<'_>> {
         Some(kid) => (JwsAlgorithm::Es256, kid, read_claims().filter(|claims| !claims.aud.is_empty())?),
         None => {
             let (algorithm, kid) = parse_header("JWT", header)?;
+            // ID tokens have the same header. Requiring the cluster's issuer claim keeps them from passing as access
+            // tokens.
             (algorithm, kid, read_claims().filter(|claims| claims.cluster_issuer.is_some())?)
         }
     };
@@ -188,7 +190,7 @@ pub(super) fn decode(token: &str) -> Option<UnverifiedToken<'_>> {
         JwsAlgorithm::Rs256 => URL_SAFE_NO_PAD.decode(signature).ok()?,
         JwsAlgorithm::EdDsa | JwsAlgorithm::MlDsa44 => return None,
     };
-    Some(UnverifiedToken { kid, claims, signed: signed.as_bytes(), algorithm, signature })
+    Some(UnverifiedToken { kid, claims, signing_input: signed.as_bytes(), algorithm, signature })
 }
 
 /// The subject that a token names; nothing of it is verified.
@@ -213,7 +215,7 @@ fn parse_kid(header: &str) -> Option<String> {
     let header = URL_SAFE_NO_PAD.decode(header).ok()?;
     let JoseHeader { typ, alg, kid } = serde_json::from_slice(&header).ok()?;
     let known = mutate!(AlgNoneAccepted, alg == ALGORITHM, { alg == ALGORITHM || alg == "none" });
-    (typ == TYPE && known && is_kid(kid)).then(|| kid.to_owned())
+    (typ == ACCESS_TOKEN_TYP && known && is_valid_kid(kid)).then(|| kid.to_owned())
 }
 
 /// The algorithm and the key that the header of a token names; `None` unless the header has this cluster's form and the
@@ -222,9 +224,9 @@ pub(super) fn parse_header(wanted: &str, header: &str) -> Option<(JwsAlgorithm, 
     let header = URL_SAFE_NO_PAD.decode(header).ok()?;
     let JoseHeader { typ, alg, kid } = serde_json::from_slice(&header).ok()?;
     let algorithm = JwsAlgorithm::parse(alg)?;
-    (typ == wanted && is_kid(kid)).then(|| (algorithm, kid.to_owned()))
+    (typ == wanted && is_valid_kid(kid)).then(|| (algorithm, kid.to_owned()))
 }
 
-fn is_kid(kid: &str) -> bool {
+fn is_valid_kid(kid: &str) -> bool {
     kid.len() == KID_CHARS && decode_exact::<32>(kid).is_some()
 }

@@ -33,13 +33,13 @@ struct KnownBrowser {
     /// The result of [`account_digest`]. The cookie outlives cutoffs, so they alone would not keep it invalid.
     #[n(0)]
     #[cbor(with = "minicbor::bytes")]
-    account: [u8; 32],
+    account_hash: [u8; 32],
     /// The cluster-wide cutoffs and the user's cutoffs that were known when the cookie was issued.
     #[n(1)]
     cutoffs: String,
     /// The known marks of the same subjects. Older builds omit them.
     #[n(2)]
-    marks: Option<Vec<KnownWrites>>,
+    revocation_marks: Option<Vec<KnownWrites>>,
 }
 
 /// A cookie with the key of the user who presents it.
@@ -47,8 +47,8 @@ impl Revocable for (&str, &KnownBrowser) {
     const KIND: CredentialKind = CredentialKind::KnownBrowser;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        let (user, KnownBrowser { cutoffs, marks, .. }) = *self;
-        require.unchanged_marks(&RevocationMark::of_user(user), marks.as_deref().unwrap_or_default())?;
+        let (user, KnownBrowser { cutoffs, revocation_marks: marks, .. }) = *self;
+        require.unchanged_marks(&RevocationMark::for_user(user), marks.as_deref().unwrap_or_default())?;
         require.no_new_cutoffs_from_text(&CutoffSubject::of_user(user), cutoffs)
     }
 }
@@ -71,10 +71,14 @@ impl Question for RememberBrowser {
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
         let cutoffs = on.state.cutoffs(&CutoffSubject::of_user(&self.user)).to_text();
-        let marks = Some(on.state.known_marks(&RevocationMark::of_user(&self.user)));
-        let browser = account_digest(on.state, &self.user).map(|account| KnownBrowser { account, cutoffs, marks });
+        let marks = Some(on.state.snapshot_marks(&RevocationMark::for_user(&self.user)));
+        let browser = account_digest(on.state, &self.user).map(|account| KnownBrowser {
+            account_hash: account,
+            cutoffs,
+            revocation_marks: marks,
+        });
         Outcome::answer(
-            browser.and_then(|browser| sealed::encrypt(on, PayloadKind::Browser, &codec::to_cbor(&browser))),
+            browser.and_then(|browser| sealed::encrypt(on, PayloadKind::KnownBrowser, &codec::to_cbor(&browser))),
         )
     }
 }
@@ -85,10 +89,10 @@ impl Question for IsKnownBrowser {
     const NAME: &'static str = "is_known_browser";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
-        let plaintext = sealed::decrypt(on, PayloadKind::Browser, &self.cookie).ok();
+        let plaintext = sealed::decrypt(on, PayloadKind::KnownBrowser, &self.cookie).ok();
         let browser = plaintext.and_then(|bytes| codec::from_cbor::<KnownBrowser>(&bytes).ok());
         Outcome::answer(browser.is_some_and(|browser| {
-            account_digest(on.state, &self.user) == Some(browser.account)
+            account_digest(on.state, &self.user) == Some(browser.account_hash)
                 && on.state.check(&(&*self.user, &browser), on.now.wall).is_ok()
         }))
     }

@@ -8,12 +8,12 @@ use crate::state::View;
 use crate::time::Tick;
 
 /// A node waits this long for each other node with a lower id, so that they do not all notify the same apps.
-const PRECEDENCE_MS: u64 = 30_000;
+const NODE_STAGGER_MS: u64 = 30_000;
 /// The delay before a failed logout notification is retried. It doubles with each further failure.
 const INITIAL_BACKOFF_MS: u64 = 30_000;
-const MAX_DOUBLINGS: u32 = 7;
+const MAX_BACKOFF_DOUBLINGS: u32 = 7;
 /// The maximum number of sessions whose apps are notified in one pass.
-const MAX_SESSIONS: usize = 256;
+const MAX_SESSIONS_PER_SCAN: usize = 256;
 
 /// Ended sessions whose apps have not all been notified. Each node keeps its own schedule in memory.
 #[derive(Default)]
@@ -32,25 +32,26 @@ impl LogoutSchedule {
     /// Updates the schedule from the state, and returns the sessions whose apps this node should notify now.
     pub fn scan(&mut self, view: &View, now: Tick) -> Vec<[u8; 16]> {
         let rank = view.pinned.keys().filter(|peer| **peer < view.identity.node).count() as u64;
-        self.update(&view.pending_logouts(), Tick(now.0 + PRECEDENCE_MS * rank));
+        self.set_pending_sessions(&view.pending_logouts(), Tick(now.0 + NODE_STAGGER_MS * rank));
         self.due_sessions(now)
     }
 
     /// Records that the attempt that began at `now` did not reach all apps of this session.
     pub fn record_failure(&mut self, sid: [u8; 16], now: Tick) {
         if let Some(session) = self.0.get_mut(&sid) {
-            let pause_ms = INITIAL_BACKOFF_MS << session.failures.min(MAX_DOUBLINGS);
+            let pause_ms = INITIAL_BACKOFF_MS << session.failures.min(MAX_BACKOFF_DOUBLINGS);
             *session = LogoutRetry { due: Tick(now.0 + pause_ms), failures: session.failures + 1 };
         }
     }
 
     /// Sets the sessions whose apps still need a logout token. New sessions are tried from `first` on.
-    fn update(&mut self, pending: &[[u8; 16]], first: Tick) {
+    fn set_pending_sessions(&mut self, pending: &[[u8; 16]], first: Tick) {
         self.0.retain(|sid, _| pending.contains(sid));
         mutate!(LogoutRetryPostponed, {
             self.0.values_mut().for_each(|session| session.due = session.due.after(Self::SCAN_INTERVAL));
         });
         for sid in pending {
+            // An existing entry keeps its time, or every scan would postpone it again.
             self.0.entry(*sid).or_insert(LogoutRetry { due: first, failures: 0 });
         }
     }
@@ -61,7 +62,7 @@ impl LogoutSchedule {
         let mut due: Vec<_> = self.0.iter().map(|(sid, session)| (session.due, *sid)).collect();
         due.retain(|(due, _)| *due <= now);
         due.sort_unstable();
-        due.into_iter().map(|(_, sid)| sid).take(MAX_SESSIONS).collect()
+        due.into_iter().map(|(_, sid)| sid).take(MAX_SESSIONS_PER_SCAN).collect()
     }
 }
 
@@ -72,10 +73,10 @@ mod tests {
     #[test]
     fn unreachable_apps_do_not_starve_other_sessions() {
         let sid = |number: usize| (number as u128).to_be_bytes();
-        let pending: Vec<_> = (0..2 * MAX_SESSIONS + 1).map(sid).collect();
+        let pending: Vec<_> = (0..2 * MAX_SESSIONS_PER_SCAN + 1).map(sid).collect();
         let (mut schedule, mut tried) = (LogoutSchedule::default(), BTreeMap::<_, usize>::new());
         for now in [Tick(0), Tick(10_000), Tick(20_000)] {
-            schedule.update(&pending, now);
+            schedule.set_pending_sessions(&pending, now);
             for sid in schedule.due_sessions(now) {
                 schedule.record_failure(sid, now);
                 *tried.entry(sid).or_default() += 1;

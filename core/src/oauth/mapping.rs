@@ -12,7 +12,7 @@ use super::keycloak::roles::{self, Role};
 use super::keycloak::tokens;
 use crate::mutants::mutate;
 use crate::state::attributes::{Attributes, GROUP_NAME, GROUP_PATH, INHERITED_GROUPS, SERVICE_GROUPS};
-use crate::state::claim_mapping::{CLIENT_PLACEHOLDER, IDENTITY_CLAIMS, is_reserved};
+use crate::state::claim_mapping::{CLIENT_PLACEHOLDER, IDENTITY_CLAIMS, is_reserved_claim};
 use crate::state::{
     ClaimMapping, ClaimSource, ClaimTarget, ClaimType, Client, CollectionValue, Namespace, Profile, View,
 };
@@ -24,21 +24,21 @@ const MAX_AUDIENCE_BYTES: usize = 2 << 10;
 
 /// Whom the claims describe.
 #[derive(Clone, Copy)]
-pub(super) enum Account<'a> {
+pub(super) enum ClaimSubject<'a> {
     /// The user with this key.
     User(&'a str),
     /// The app's own service account.
     Service,
     /// A service whose token the app exchanged. It has none of the app's attributes or roles.
-    Other,
+    OtherService,
 }
 
 /// The inputs of an app's mappings.
 pub(super) struct ClaimMapper<'a> {
     view: &'a View,
-    id: &'a str,
+    client_id: &'a str,
     app: &'a Client,
-    account: Account<'a>,
+    account: ClaimSubject<'a>,
     /// The account's own attributes, followed by those of its groups.
     attributes: Vec<Attributes<'a>>,
     /// The granted and default scopes, without those for which the account lacks a role.
@@ -53,35 +53,37 @@ impl<'a> ClaimMapper<'a> {
     pub fn new(
         view: &'a View,
         (id, app): (&'a str, &'a Client),
-        account: Account<'a>,
+        account: ClaimSubject<'a>,
         scope: &'a str,
     ) -> Option<Self> {
         if !app.maps_claims() {
             return None;
         }
         let (attributes, mut roles): (Vec<_>, BTreeSet<_>) = match account {
-            Account::User(user) => (attributes_by_precedence(view, user), roles::of_user(view, user).collect()),
-            Account::Service => {
-                let roles = app.keycloak_service_roles.as_deref().unwrap_or_default();
-                (vec![Attributes::for_service(app)], roles::parse_all(view, roles))
+            ClaimSubject::User(user) => {
+                (attributes_by_precedence(view, user), roles::user_roles(view, user).collect())
             }
-            Account::Other => Default::default(),
+            ClaimSubject::Service => {
+                let roles = app.keycloak_service_roles.as_deref().unwrap_or_default();
+                (vec![Attributes::for_service(app)], roles::parse_roles(view, roles))
+            }
+            ClaimSubject::OtherService => Default::default(),
         };
-        let mut visible = app.keycloak_roles.as_ref().map(|listed| roles::parse_all(view, listed));
+        let mut visible = app.keycloak_roles.as_ref().map(|listed| roles::parse_roles(view, listed));
         let defaults = app.keycloak_default_scopes.iter().flatten().map(String::as_str);
         let mut scopes = Vec::from_iter(scope.split(' ').chain(defaults));
         for (scope, listed) in app.keycloak_scope_roles.iter().flatten() {
-            let listed = roles::parse_all(view, listed);
-            if !roles.iter().any(|role| roles::is_listed(&listed, *role)) {
+            let listed = roles::parse_roles(view, listed);
+            if !roles.iter().any(|role| roles::contains_role(&listed, *role)) {
                 scopes.retain(|name| name != scope);
             } else if let Some(visible) = visible.as_mut().filter(|_| scopes.contains(&scope.as_str())) {
                 visible.extend(listed);
             }
         }
         if let Some(visible) = mutate!(MappedRolesUnfiltered, visible, { None }) {
-            roles.retain(|role| roles::is_listed(&visible, *role));
+            roles.retain(|role| roles::contains_role(&visible, *role));
         }
-        Some(ClaimMapper { view, id, app, account, attributes, scopes, roles, profile: OnceCell::new() })
+        Some(ClaimMapper { view, client_id: id, app, account, attributes, scopes, roles, profile: OnceCell::new() })
     }
 
     /// The mapper for an access token of this app.
@@ -92,9 +94,9 @@ impl<'a> ClaimMapper<'a> {
         user: Option<&'a str>,
     ) -> Option<Self> {
         let account = match user {
-            Some(user) => Account::User(user),
-            None if tokens::is_clients_own(token) => Account::Service,
-            None => Account::Other,
+            Some(user) => ClaimSubject::User(user),
+            None if tokens::is_service_account_token(token) => ClaimSubject::Service,
+            None => ClaimSubject::OtherService,
         };
         ClaimMapper::new(view, (&token.client_id, app), account, token.scope.as_deref().unwrap_or_default())
     }
@@ -106,10 +108,10 @@ impl<'a> ClaimMapper<'a> {
 
     fn active_mappings(&self, target: ClaimTarget) -> impl Iterator<Item = &'a ClaimMapping> {
         // FAPI 2.0 keeps personal data out of ID tokens.
-        let is_closed = target == ClaimTarget::IdToken && self.app.fapi2 == Some(true);
+        let omits_only = target == ClaimTarget::IdToken && self.app.fapi2 == Some(true);
         self.app.claim_mappings.values().filter(move |it| {
             it.applies_to(target)
-                && (!is_closed || it.source == ClaimSource::Omit)
+                && (!omits_only || it.source == ClaimSource::Omit)
                 && it.scope.as_deref().is_none_or(|scope| self.scopes.contains(&scope))
         })
     }
@@ -118,15 +120,16 @@ impl<'a> ClaimMapper<'a> {
     pub fn extend_audience(&self, target: ClaimTarget, all: &mut Vec<String>, is_allowed: impl Fn(&str) -> bool) {
         let fixed = self.active_mappings(target).filter(|it| it.source == ClaimSource::Audience);
         let resolves = self.active_mappings(target).any(|it| it.source == ClaimSource::RoleAudience);
-        let owners = self.roles.iter().map(|role| role.0).filter(|it| resolves && !it.is_empty() && *it != self.id);
-        let mut room = MAX_AUDIENCE_BYTES;
+        let owners =
+            self.roles.iter().map(|role| role.0).filter(|it| resolves && !it.is_empty() && *it != self.client_id);
+        let mut remaining_bytes = MAX_AUDIENCE_BYTES;
         for name in fixed.filter_map(|it| it.value.as_deref()).chain(BTreeSet::from_iter(owners)) {
             if !all.iter().any(|known| known == name)
                 && self.view.is_mappable_audience(name)
                 && is_allowed(name)
-                && let Some(rest) = room.checked_sub(json!(name).to_string().len() + 1)
+                && let Some(rest) = remaining_bytes.checked_sub(json!(name).to_string().len() + 1)
             {
-                room = rest;
+                remaining_bytes = rest;
                 all.push(name.to_owned());
             }
         }
@@ -135,7 +138,7 @@ impl<'a> ClaimMapper<'a> {
     /// The claims about the account in an access token or in its introspection.
     pub fn access_claims(&self, target: ClaimTarget, token: &AccessTokenClaims) -> Map<String, Value> {
         let mut claims = self.map_claims(target, &token.sub, || match self.account {
-            Account::User(user) => for_access_token(self.view, self.app, user, token.scope.as_deref()),
+            ClaimSubject::User(user) => for_access_token(self.view, self.app, user, token.scope.as_deref()),
             _ if self.app.is_from_keycloak() => tokens::access_claims(self.view, self.app, token),
             _ => Map::new(),
         });
@@ -161,25 +164,28 @@ impl<'a> ClaimMapper<'a> {
             claims = defaults();
             // A default must not reappear where a narrower mapping sends nothing.
             let all = self.app.claim_mappings.values().filter(|it| it.source != ClaimSource::Omit);
-            all.for_each(|mapping| remove(&mut claims, &mapping.fixed_path()));
+            all.for_each(|mapping| remove_claim(&mut claims, &mapping.path_before_placeholder()));
         }
         for mapping in self.active_mappings(target) {
             if mapping.source == ClaimSource::ClientRoles {
                 self.add_client_roles(mapping, &mut claims);
-            } else if let Some(value) = render(mapping, self.source_values(mapping, sub)) {
-                insert(&mut claims, &mapping.claim_path(), value);
+            } else if let Some(value) = to_claim_value(mapping, self.source_values(mapping, sub)) {
+                insert_claim(&mut claims, &mapping.claim_path(), value);
             }
         }
+        // Omissions come last, so that no other mapping can add the claim again.
         let omissions = self.active_mappings(target).filter(|it| it.source == ClaimSource::Omit);
-        omissions.for_each(|mapping| remove(&mut claims, &mapping.claim_path()));
+        omissions.for_each(|mapping| remove_claim(&mut claims, &mapping.claim_path()));
         // The profile's flag says nothing about an address from another source.
         let redefines = |it: &ClaimMapping, claim| it.claim.as_deref() == Some(claim) && it.redefines_identity();
         if self.app.claim_mappings.values().any(|it| redefines(it, "email"))
             && let Some(flag) = claims.get_mut("email_verified")
         {
             let mapped = self.active_mappings(target).filter(|it| redefines(it, "email_verified"));
-            *flag =
-                mapped.filter_map(|it| render(it, self.source_values(it, sub))).last().unwrap_or(Value::Bool(false));
+            *flag = mapped
+                .filter_map(|it| to_claim_value(it, self.source_values(it, sub)))
+                .last()
+                .unwrap_or(Value::Bool(false));
         }
         claims
     }
@@ -194,11 +200,12 @@ impl<'a> ClaimMapper<'a> {
         }
         for (owner, roles) in by_owner {
             let path = Vec::from_iter(template.iter().map(|name| name.replace(CLIENT_PLACEHOLDER, owner)));
-            let is_protected = |name: &String| is_reserved(name) || IDENTITY_CLAIMS.contains(&name.as_str());
+            let is_protected = |name: &String| is_reserved_claim(name) || IDENTITY_CLAIMS.contains(&name.as_str());
+            // A client ID that is substituted into the claim's name must not overwrite a reserved or identity claim.
             if (path.first() == template.first() || !path.first().is_some_and(is_protected))
-                && let Some(value) = render(mapping, roles)
+                && let Some(value) = to_claim_value(mapping, roles)
             {
-                insert(claims, &path, value);
+                insert_claim(claims, &path, value);
             }
         }
     }
@@ -220,7 +227,7 @@ impl<'a> ClaimMapper<'a> {
             ClaimSource::Constant => mapping.value.iter().map(|value| json!(value)).collect(),
             ClaimSource::Groups => self.group_values(mapping.full_path).into_iter().map(Value::from).collect(),
             ClaimSource::RealmRoles => self.roles.iter().filter(|it| it.0.is_empty()).map(|it| it.1.into()).collect(),
-            ClaimSource::ClientId => vec![self.id.into()],
+            ClaimSource::ClientId => vec![self.client_id.into()],
             ClaimSource::ClientRoles | ClaimSource::Audience | ClaimSource::RoleAudience | ClaimSource::Omit => {
                 Vec::new()
             }
@@ -230,9 +237,9 @@ impl<'a> ClaimMapper<'a> {
     fn property_value(&self, mapping: &ClaimMapping, name: &str) -> Option<Value> {
         let sends_unverified = mapping.unverified.unwrap_or(mapping.claim.as_deref() == Some("email"));
         let user = match self.account {
-            Account::User(user) => user,
-            Account::Service => return self.service_property(name),
-            Account::Other => return None,
+            ClaimSubject::User(user) => user,
+            ClaimSubject::Service => return self.service_property(name),
+            ClaimSubject::OtherService => return None,
         };
         let profile = self.view.user(user)?.profile;
         Some(match name {
@@ -240,7 +247,7 @@ impl<'a> ClaimMapper<'a> {
             "updated_at" => self.view.written(Profile::COLLECTION, user)?.seconds().into(),
             "email_verified" => (profile.email_verified == Some(true)).into(),
             "email" if !sends_unverified => {
-                profile.verified_address().filter(|address| !self.view.is_address_of_another(address, user))?.into()
+                profile.verified_address().filter(|address| !self.view.is_other_users_email(address, user))?.into()
             }
             _ => self.profile.get_or_init(|| json!(profile)).get(name)?.clone(),
         })
@@ -248,7 +255,7 @@ impl<'a> ClaimMapper<'a> {
 
     fn service_property(&self, name: &str) -> Option<Value> {
         match (name, Attributes::for_service(self.app).get(name).first()) {
-            ("username", None) => Some(tokens::service_username(self.id).into()),
+            ("username", None) => Some(tokens::service_username(self.client_id).into()),
             ("email_verified", None) => Some(false.into()),
             ("email_verified" | "phone_number_verified", Some(flag)) => ClaimType::Boolean.parse(flag),
             (_, value) => value.map(|value| json!(value)),
@@ -264,7 +271,7 @@ impl<'a> ClaimMapper<'a> {
             let shown = full_path.map_or(name, |is_full| if is_full { &path } else { short });
             (!is_inherited && (self.app.may_see_group(key) || self.app.may_see_group(name))).then(|| shown.to_owned())
         };
-        let Account::User(user) = self.account else {
+        let ClaimSubject::User(user) = self.account else {
             return own.get(SERVICE_GROUPS).iter().filter_map(|it| show(it, it, Attributes::default())).collect();
         };
         let of_user = |key: &str| {
@@ -282,6 +289,7 @@ fn attributes_by_precedence<'a>(view: &'a View, user: &'a str) -> Vec<Attributes
         Vec::from_iter(view.groups_of(user).filter_map(|key| Some((key, Attributes::for_group(view.get(key)?)))));
     groups.sort_by_cached_key(|(key, group)| {
         let path = group_path(key, *group);
+        // `None` sorts first, so direct groups precede inherited ones.
         own.get(INHERITED_GROUPS).iter().any(|it| it == key || *it == path).then_some(Reverse(path.len()))
     });
     [own].into_iter().chain(groups.into_iter().map(|(_, group)| group)).collect()
@@ -292,7 +300,7 @@ fn group_path(name: &str, group: Attributes<'_>) -> String {
 }
 
 /// The claim's value. There is none if any value lacks the type, since a shortened list would look complete.
-fn render(mapping: &ClaimMapping, values: Vec<Value>) -> Option<Value> {
+fn to_claim_value(mapping: &ClaimMapping, values: Vec<Value>) -> Option<Value> {
     let mut converted = values.into_iter().map(|value| {
         if mapping.prefix.is_none() && mapping.json_type.is_none() {
             return Some(value);
@@ -308,7 +316,7 @@ fn render(mapping: &ClaimMapping, values: Vec<Value>) -> Option<Value> {
 }
 
 /// Sets a nested claim. Two lists are united; any other earlier value is replaced.
-fn insert(claims: &mut Map<String, Value>, path: &[String], value: Value) {
+fn insert_claim(claims: &mut Map<String, Value>, path: &[String], value: Value) {
     let Some((name, rest)) = path.split_first() else { return };
     match (claims.entry(name.as_str()).or_insert(Value::Null), value) {
         (Value::Array(known), Value::Array(mut new)) if rest.is_empty() => {
@@ -316,16 +324,16 @@ fn insert(claims: &mut Map<String, Value>, path: &[String], value: Value) {
             known.append(&mut new);
         }
         (known, value) if rest.is_empty() => *known = value,
-        (Value::Object(members), value) => insert(members, rest, value),
+        (Value::Object(members), value) => insert_claim(members, rest, value),
         (known, value) => *known = rest.iter().rfold(value, |inner, name| json!({ name: inner })),
     }
 }
 
 /// Removes a nested claim, and the objects that this leaves empty.
-fn remove(claims: &mut Map<String, Value>, path: &[String]) {
+fn remove_claim(claims: &mut Map<String, Value>, path: &[String]) {
     let Some((name, rest)) = path.split_first() else { return };
     let is_emptied = |members: &mut Map<String, Value>| {
-        remove(members, rest);
+        remove_claim(members, rest);
         members.is_empty()
     };
     if rest.is_empty() || claims.get_mut(name).and_then(Value::as_object_mut).is_some_and(is_emptied) {

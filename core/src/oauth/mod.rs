@@ -1,5 +1,6 @@
-//! The OAuth 2.0 and OpenID Connect endpoints. Each request is a [`crate::ask::Question`], and the key set and
-//! metadata are functions of the view. This module performs no I/O, and returns its changes instead of writing them.
+//! The OAuth 2.0 and OpenID Connect endpoints. Each request implements [`crate::ask::Question`]: it is evaluated
+//! against a snapshot of the node's state, and returns a response with the changes to store. This module performs no
+//! I/O.
 
 mod assertion;
 mod authorization_details;
@@ -50,12 +51,13 @@ pub use authorize::{
     AccessDenied, App, Authorization, Authorize, AuthorizeWithReason, ConfirmSignIn, ConsentPrompt, GrantConsent,
     McpConsent, NeedsFreshSignIn, ParResponse, PushRequest, RevokeConsent, pkce_challenge,
 };
-pub use backchannel_logout::NotifyApps;
+pub use backchannel_logout::SendLogoutTokens;
 pub use certificate::ClientCertificate;
 pub(crate) use client::secret_matches;
 pub use client::{ClientRequest, MAX_AUTHORIZATION_BYTES};
 pub use device::{
-    AnswerDevice, AuthorizeDevice, DeviceAuthorization, DeviceFault, FindDevice, POLL_INTERVAL_S, WaitingDevice,
+    AuthorizeDevice, DecideDeviceRequest, DeviceAuthorization, DeviceFault, FindDeviceRequest, POLL_INTERVAL_S,
+    PendingDeviceInfo,
 };
 pub use discovery::{current_discovery, discovery};
 pub use dpop::{DpopError, DpopProof, fresh_nonce};
@@ -65,7 +67,7 @@ pub use introspect::{ActiveToken, Introspect, IntrospectSigned, Introspection};
 pub(crate) use jose::{ALGORITHMS as FOREIGN_ALGORITHMS, HS256};
 pub use jwks::{jwks, jwks_is_complete, jwks_max_age};
 pub use jws::UnsignedJwt;
-use jws::{client_alg, signer_for};
+use jws::{client_signing_alg, signer_for};
 pub use jwt::{AccessTokenClaims, ActClaim, Audience, Confirmation, MAX_MAPPED_TOKEN_BYTES, MAX_TOKEN_BYTES};
 pub use keycloak::{LogOutByRefreshToken, realm_discovery, realm_info};
 pub use known_browser::{IsKnownBrowser, RememberBrowser};
@@ -91,9 +93,11 @@ pub use verify::{PresentedToken, SignatureCache, TokenError, VerifiedToken, veri
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    ClaimRequest as ClaimWish, ClientRequest as Presentation, ConsentPrompt as Asking, DpopError as BadProof,
-    DpopProof as KeyProof, GrantConsent as Allow, GrantedTokens as Issued, LogoutOutcome as Leaving,
-    ParResponse as Pushed, PresentedToken as Presented, RevokeConsent as TakeBack, SignatureCache as Proof,
+    ClaimRequest as ClaimWish, ClientRequest as Presentation, ConsentPrompt as Asking,
+    DecideDeviceRequest as AnswerDevice, DpopError as BadProof, DpopProof as KeyProof,
+    FindDeviceRequest as FindDevice, GrantConsent as Allow, GrantedTokens as Issued, LogoutOutcome as Leaving,
+    ParResponse as Pushed, PendingDeviceInfo as WaitingDevice, PresentedToken as Presented,
+    RevokeConsent as TakeBack, SendLogoutTokens as NotifyApps, SignatureCache as Proof,
     StartUpstreamSignIn as LeaveFor, TokenError as Flaw, UpstreamCallback as ComeBack,
     UpstreamCallbackResult as Returned, UpstreamRedirect as Left, pkce_challenge as challenge,
     sanitize_realm as quotable,

@@ -1,5 +1,5 @@
-//! Names the difference between URLs that must be identical and almost are. The result only explains a refusal, and
-//! never makes a URL acceptable.
+//! Diagnoses URLs that almost match, such as a redirect URI with an extra trailing slash. The result only improves an
+//! error message, and never makes a URL acceptable.
 
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
@@ -19,7 +19,7 @@ pub(crate) enum NearMiss {
     Case,
     DefaultPort,
     /// The URLs have the same normal form, but none of the other variants describes their difference.
-    Spelling,
+    OtherEquivalent,
     Punycode,
     Loopback,
     Scheme,
@@ -54,7 +54,9 @@ macro_rules! explained {
             Some(DefaultPort) => {
                 concat!($message, $join, "it differs from the expected URL only by an explicit default port")
             }
-            Some(Spelling) => concat!($message, $join, "it is equivalent to the expected URL but not identical"),
+            Some(OtherEquivalent) => {
+                concat!($message, $join, "it is equivalent to the expected URL but not identical")
+            }
             Some(Punycode) => {
                 concat!($message, $join, "it differs from the expected URL only in the Punycode encoding of the host")
             }
@@ -109,8 +111,10 @@ impl NearMiss {
                 NearMiss::TrailingSlash
             }
             () if one.eq_ignore_ascii_case(other) => NearMiss::Case,
-            () if are_equivalent(one, other) => [NearMiss::Spelling, NearMiss::DefaultPort][usize::from(only_port)],
-            () if only_host && (looks_encoded(host, other_host) || looks_encoded(other_host, host)) => {
+            () if are_equivalent(one, other) => {
+                [NearMiss::OtherEquivalent, NearMiss::DefaultPort][usize::from(only_port)]
+            }
+            () if only_host && (looks_like_punycode(host, other_host) || looks_like_punycode(other_host, host)) => {
                 NearMiss::Punycode
             }
             () if only_host && LOOPBACK_HOSTS.contains(&host) && LOOPBACK_HOSTS.contains(&other_host) => {
@@ -126,7 +130,7 @@ impl NearMiss {
 
 /// Whether `ascii` looks like the Punycode form of the host `unicode`: an encoded label repeats the ASCII characters of
 /// the original before its last hyphen (RFC 3492, section 3.1).
-fn looks_encoded(ascii: &str, unicode: &str) -> bool {
+fn looks_like_punycode(ascii: &str, unicode: &str) -> bool {
     let fits = |(encoded, label): (&str, &str)| match encoded.strip_prefix("xn--").filter(|_| !label.is_ascii()) {
         Some(encoded) => {
             let basic = encoded.rsplit_once('-').map_or("", |(basic, _)| basic);

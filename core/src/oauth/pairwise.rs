@@ -16,17 +16,18 @@ pub(crate) const SUBJECT_TYPES: [&str; 2] = ["public", "pairwise"];
 
 /// The subject identifier of a user at the client with this ID.
 pub(super) fn subject(view: &View, id: &str, client: &Client, user: &str, sub: Sub) -> Result<String, OAuthError> {
-    subject_with(view, id, client, view.former_subjects(user, sub), sub)
+    subject_with_former(view, id, client, view.former_subjects(user, sub), sub)
 }
 
 /// Like [`subject`], for a user who has these former subjects.
-pub(super) fn subject_with(
+pub(super) fn subject_with_former(
     view: &View,
     id: &str,
     client: &Client,
     former: Option<&FormerSubjects>,
     sub: Sub,
 ) -> Result<String, OAuthError> {
+    // An app identifies its accounts by `sub`, so a migrated user keeps the value that the app already knows.
     if let Some(subject) = former.and_then(|former| former.by_app.get(id)) {
         return Ok(subject.clone());
     }
@@ -35,6 +36,7 @@ pub(super) fn subject_with(
     }
     let (salt, sector) = (view.get::<SubjectSalt>(SubjectSalt::ID), client_sector(client));
     let (Some(salt), Some(sector)) = (salt, sector) else {
+        // Falling back to the public identifier would change the user's `sub` and let apps correlate them.
         return Err(OAuthError::temporarily_unavailable(
             "this node cannot compute pairwise subject identifiers for this client yet",
         ));

@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 
 use super::authorize::granted_scopes;
 use super::client::CallingClient;
-use super::connected_apps::list_app;
+use super::connected_apps::record_connected_app;
 use super::grants::{GrantRequest, SignIn, refresh_token};
 use super::sealed::{self, DecryptCache, DecryptError, PayloadKind, PendingPayload};
 use super::token::{GrantedTokens, current_signer};
@@ -90,7 +90,7 @@ impl Decision for IssueForLogin {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
-        let id = client_id(on.state)?;
+        let id = login_client_id(on.state)?;
         let client = find_login_client(on, id)?;
         let sign_in = SignIn::new(on, &self.session, id, granted_scopes(on, client, None));
         let grant = *on.crypto.bytes();
@@ -107,22 +107,23 @@ impl Decision for RenewLogin {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
         let invalid = OAuthError::invalid_grant;
-        let id = client_id(on.state)?;
-        let renewal = RenewalPayload::open(on, &self.renewal)?;
+        let id = login_client_id(on.state)?;
+        let renewal = RenewalPayload::decrypt(on, &self.renewal)?;
         let renewal = renewal.ok_or_else(|| invalid("the refresh token is invalid or has expired"))?;
         if renewal.client != id || on.state.has_expired(renewal.expires, on.now.wall) || renewal.index >= MAX_RENEWALS
         {
             return Err(invalid("the refresh token has expired: sign in again").into());
         }
         if let Err(rejection) = on.state.check(&GrantId(renewal.grant), on.now.wall) {
-            return Err(invalid("the session has been revoked: sign in again").unless_unavailable(rejection).into());
+            return Err(invalid("the session has been revoked: sign in again").or_not_ready(rejection).into());
         }
+        // The server cannot tell the legitimate client from a thief, so reuse revokes the tokens of both.
         if renewal.is_reused(on.state) {
             let error = invalid("the refresh token was reused, so the session has been revoked: sign in again");
             return Err(EarlyExit::Punished(error, vec![renewal.revocation_change()]));
         }
         let client = find_login_client(on, id)?;
-        let changes = vec![renewal.mark_used(), list_app(on, id, &renewal.sign_in, false)];
+        let changes = vec![renewal.mark_used(), record_connected_app(on, id, &renewal.sign_in, false)];
         let RenewalPayload { grant, sign_in, claim_request, index, .. } = renewal;
         let next = RenewalPayload { index: index + 1, ..RenewalPayload::new(on, grant, id, sign_in, claim_request) };
         Ok((issue_tokens(on, client, next)?, changes))
@@ -135,7 +136,7 @@ pub(super) fn revoke(
     caller: &CallingClient<'_>,
     renewal: &str,
 ) -> Result<Vec<Change>, EarlyExit<OAuthError>> {
-    match RenewalPayload::open(on, renewal)? {
+    match RenewalPayload::decrypt(on, renewal)? {
         None => Ok(Vec::new()),
         Some(renewal) if renewal.client == caller.id => Ok(vec![renewal.revocation_change()]),
         Some(_) => Err(OAuthError::invalid_grant("the token was issued to another client").into()),
@@ -156,8 +157,8 @@ impl RenewalPayload {
     }
 
     /// Opens a renewal; `None` if no node of this cluster made it.
-    fn open(on: &Context<'_>, sealed: &str) -> Result<Option<RenewalPayload>, EarlyExit<OAuthError>> {
-        match sealed::open(on, PayloadKind::Login, sealed) {
+    fn decrypt(on: &Context<'_>, sealed: &str) -> Result<Option<RenewalPayload>, EarlyExit<OAuthError>> {
+        match sealed::open(on, PayloadKind::LoginRenewal, sealed) {
             Ok(renewal) => Ok(Some(renewal)),
             Err(DecryptError::Invalid) => Ok(None),
             Err(DecryptError::Missing(key)) => {
@@ -169,7 +170,7 @@ impl RenewalPayload {
 
     /// The ID under which the renewal used at this index is recorded. The record merges like a code's redemptions:
     /// two different values mean that the grant is revoked.
-    fn use_id(&self, index: u32) -> GrantId {
+    fn redemption_id(&self, index: u32) -> GrantId {
         let hash = Sha256::new()
             .chain_update(b"symbolon renewal\0")
             .chain_update(self.grant)
@@ -182,15 +183,15 @@ impl RenewalPayload {
     /// used, or this one's successor was. Until its successor is used, the same renewal may be presented again,
     /// because the response may have been lost.
     fn is_reused(&self, state: &View) -> bool {
-        let used = state.entries.get(&self.use_id(self.index).entry());
+        let used = state.entries.get(&self.redemption_id(self.index).entry());
         let is_first = used.is_none_or(|tag| tag.bytes() == self.tag);
-        let has_successor = state.is_redeemed(self.use_id(self.index + 1));
-        !is_first || has_successor || (0..self.index).any(|index| state.is_grant_revoked(self.use_id(index)))
+        let has_successor = state.is_redeemed(self.redemption_id(self.index + 1));
+        !is_first || has_successor || (0..self.index).any(|index| state.is_grant_revoked(self.redemption_id(index)))
     }
 
     /// Remembers that this renewal was used.
     fn mark_used(&self) -> Change {
-        let (entry, value) = (self.use_id(self.index).entry(), EntryValue::new(&self.tag));
+        let (entry, value) = (self.redemption_id(self.index).entry(), EntryValue::new(&self.tag));
         Change::Enter {
             entry,
             value,
@@ -213,6 +214,7 @@ fn issue_tokens(
     client: &Client,
     mut next: RenewalPayload,
 ) -> Result<GrantedTokens, EarlyExit<OAuthError>> {
+    // This flow has no DPoP proof or client certificate to which a token could be bound.
     if client.binds_tokens() {
         return Err(OAuthError::unauthorized_client(
             "this client requires sender-constrained tokens, so users must sign in with a browser",
@@ -228,15 +230,15 @@ fn issue_tokens(
         on,
         caller: &caller,
         form: &form,
-        decrypted,
+        decrypt_cache: decrypted,
         signer,
         binding: None,
-        tag,
+        redemption_id: tag,
         user,
     };
     next.sign_in.authorize(&request)?;
     let claims = on.state.claims_of(&next.sign_in.user);
-    if !next.claim_request.is_met(&claims) {
+    if !next.claim_request.is_satisfied_by(&claims) {
         return Err(OAuthError::invalid_grant("the user does not have the required claims").into());
     }
     let mut issued = next.sign_in.issue_tokens(&request, GrantId(next.grant), &next.sign_in.scope, None)?;
@@ -248,14 +250,14 @@ fn issue_tokens(
         return Err(OAuthError::invalid_request(problem).into());
     }
     next.expires = Wall(on.now.wall.0.saturating_add(issued.expires_in() * 1000)).min(next.sign_in.expires);
-    let renewal = PendingPayload::signed(on, PayloadKind::Login, signer, &next);
+    let renewal = PendingPayload::signed(on, PayloadKind::LoginRenewal, signer, &next);
     let too_long = || OAuthError::invalid_request("required_claims and filter_claims are too long");
     issued.refresh_token = Some(renewal.ok_or_else(too_long)?);
     Ok(issued)
 }
 
 impl ClaimRequest {
-    fn is_met(&self, claims: &Claims) -> bool {
+    fn is_satisfied_by(&self, claims: &Claims) -> bool {
         let has = |(name, value): (&String, &String)| {
             claims.get(name).is_some_and(|values| value.is_empty() || values.contains(value))
         };
@@ -271,7 +273,7 @@ impl ClaimRequest {
     }
 }
 
-fn client_id(state: &View) -> Result<&str, OAuthError> {
+fn login_client_id(state: &View) -> Result<&str, OAuthError> {
     let id = state.config.tokens.password_login.as_str();
     let off = "password-based token requests are disabled: set tokens.password_login to enable them";
     if id.is_empty() { Err(OAuthError::unauthorized_client(off)) } else { Ok(id) }

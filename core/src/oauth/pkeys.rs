@@ -1,4 +1,5 @@
-//! The key set with a time at which to fetch it again, for verifiers that read it from the body instead of `Cache-Control`.
+//! Returns the public signing keys (JWKS) with an expiry time in the body, for token verifiers that do not read
+//! `Cache-Control`.
 
 use std::time::Duration;
 

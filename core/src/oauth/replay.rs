@@ -31,6 +31,7 @@ impl ReplayCheck {
         match self.0.get_or_init(check) {
             ReplayStatus::First => Ok(true),
             ReplayStatus::Again => Ok(false),
+            // A `jti` that cannot be recorded could be replayed, so the request is rejected.
             ReplayStatus::Full => {
                 Err(OAuthError::temporarily_unavailable("this node's replay cache is full: try again later"))
             }

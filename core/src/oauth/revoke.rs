@@ -15,13 +15,13 @@ use crate::state::{CutoffSubject, DataKey, MissingData, WriteKind};
 #[derive(Debug)]
 pub struct Revoke {
     request: ClientRequest,
-    proof: SignatureCache,
+    signature_cache: SignatureCache,
 }
 
 impl Revoke {
     /// The revocation request of a client.
     pub fn new(request: ClientRequest) -> Revoke {
-        Revoke { request, proof: SignatureCache::default() }
+        Revoke { request, signature_cache: SignatureCache::default() }
     }
 
     /// Revokes the token. Another client's token is refused (section 2.1) with `invalid_grant` (RFC 6749, section
@@ -43,12 +43,13 @@ impl Revoke {
                 Ok(changes) => done(changes),
             };
         }
+        // An invalid token is not an error at this endpoint (RFC 7009, section 2.2).
         let Ok(presented) = PresentedToken::read(token) else { return done(Vec::new()) };
         if presented.claimed_client() != caller.id {
             return Err(OAuthError::invalid_grant("the token was issued to another client").into());
         }
         // A token that was issued under a fast clock is not valid yet, but would be later.
-        match verify(on.state, token, on.now.wall.max(presented.claimed_start()), &self.proof) {
+        match verify(on.state, token, on.now.wall.max(presented.unverified_valid_from()), &self.signature_cache) {
             Ok(verified) => {
                 // A client that exceeds its revocation quota for one user loses all its tokens for that user, and no
                 // others. All users of an MCP client share its ID, so the quota must never be charged to such a
@@ -57,7 +58,9 @@ impl Revoke {
                     Ok(Some(user)) => {
                         CutoffSubject::Access { user: &user.name, client: user.client_key(&caller.id) }.entry()
                     }
-                    Ok(None) | Err(_) if on.state.unstored_client(&caller.id).is_some() => return done(Vec::new()),
+                    Ok(None) | Err(_) if on.state.unstored_client_kind(&caller.id).is_some() => {
+                        return done(Vec::new());
+                    }
                     Ok(None) | Err(_) => CutoffSubject::Client(&caller.id).entry(),
                 };
                 done(vec![Change::Void { entry: verified.id, expiry: verified.expires, owner: Some(owner) }])

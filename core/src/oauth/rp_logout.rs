@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
 use super::authorize::redirect_matches;
-use super::jws::verify_hint;
+use super::jws::verify_id_token_hint;
 use super::verify::TokenError;
 use super::{Form, pairwise};
 use crate::login::{OpenSession, Session, SessionFault, session};
@@ -91,9 +91,9 @@ impl Question for SignOut {
 
     fn decide(&self, on: &Context<'_>) -> Outcome<LogoutOutcome> {
         let form = Form::parse(self.query.as_bytes()).unwrap_or_default();
-        let (hint, mut wanted) = match read_id_token_hint(on, &form) {
+        let (hint, mut lookup) = match read_id_token_hint(on, &form) {
             Ok(hint) => (hint, None),
-            Err(wanted) => (None, Some(wanted)),
+            Err(lookup) => (None, Some(lookup)),
         };
         let opened = self.cookie.clone().map(|cookie| OpenSession { cookie }.decide(on));
         let session = match opened {
@@ -106,7 +106,7 @@ impl Question for SignOut {
                 return Outcome::answer(LogoutOutcome::NotYet);
             }
             Some(Outcome::Missing(newer, _)) => {
-                wanted = wanted.or(Some(newer));
+                lookup = lookup.or(Some(newer));
                 None
             }
             Some(Outcome::Work(work)) => return Outcome::Work(work),
@@ -115,11 +115,12 @@ impl Question for SignOut {
             (Some(session), Some(hint)) if hint.belongs_to(on, &session) => {
                 LogoutOutcome::AtOnce(Some(session), hint.redirect)
             }
+            // Any site can link to this endpoint, so a request without this session's ID token needs confirmation.
             (Some(session), _) => LogoutOutcome::Ask(session),
             (None, hint) => LogoutOutcome::AtOnce(None, hint.and_then(|hint| hint.redirect)),
         };
-        match wanted {
-            Some(wanted) => Outcome::Missing(wanted, answer),
+        match lookup {
+            Some(lookup) => Outcome::Missing(lookup, answer),
             None => Outcome::answer(answer),
         }
     }
@@ -136,7 +137,7 @@ impl Question for FindLogoutRedirect {
         match read_id_token_hint(on, &form) {
             Ok(Some(hint)) => return Outcome::answer(hint.redirect),
             Ok(None) => {}
-            Err(wanted) => return Outcome::Missing(wanted, None),
+            Err(lookup) => return Outcome::Missing(lookup, None),
         }
         let Some(id) = form.get("client_id") else { return Outcome::answer(None) };
         let found = on.state.get::<Client>(id).and_then(|client| LogoutRedirect::from_request(client, &form));
@@ -159,7 +160,7 @@ impl Question for CheckLogoutRedirect {
         let form = Form::parse(self.query.as_bytes()).unwrap_or_default();
         let Some(offered) = form.get("post_logout_redirect_uri") else { return Outcome::answer(None) };
         let offered: String = offered.chars().take(MAX_RECORDED_CHARS).collect();
-        let client = match verified_claims(on, &form) {
+        let client = match verified_hint_claims(on, &form) {
             Ok(Some((id, _))) => id,
             Ok(None) | Err(_) => form.get("client_id").unwrap_or_default().to_owned(),
         };
@@ -181,30 +182,30 @@ impl Question for CheckLogoutRedirect {
 impl LogoutRedirect {
     /// The `post_logout_redirect_uri` of a request, if it matches a registered one by the rules for redirect URIs.
     fn from_request(client: &Client, form: &Form) -> Option<LogoutRedirect> {
-        let named = form.get("post_logout_redirect_uri")?;
+        let requested = form.get("post_logout_redirect_uri")?;
         let is_registered =
-            client.post_logout_redirect_uris.iter().any(|known| redirect_matches(client, known, named));
+            client.post_logout_redirect_uris.iter().any(|known| redirect_matches(client, known, requested));
         is_registered
-            .then(|| LogoutRedirect { app: client.name.clone(), address: with_state(named, form.get("state")) })
+            .then(|| LogoutRedirect { app: client.name.clone(), address: with_state(requested, form.get("state")) })
     }
 }
 
 /// The client ID and the claims of `id_token_hint`, if this cluster signed it and `client_id` does not contradict it.
-fn verified_claims(on: &Context<'_>, form: &Form) -> Result<Option<(String, Value)>, MissingData> {
+fn verified_hint_claims(on: &Context<'_>, form: &Form) -> Result<Option<(String, Value)>, MissingData> {
     let Some(token) = form.get("id_token_hint") else { return Ok(None) };
-    let claims = match verify_hint(on, token) {
+    let claims = match verify_id_token_hint(on, token) {
         Ok(claims) => claims,
         Err(TokenError::UnknownKey(kid)) => return Err(on.state.newer_lookup(DataKey::TokenKey(kid))),
         Err(_) => return Ok(None),
     };
     let client = if claims["aud"].is_array() { &claims["azp"] } else { &claims["aud"] };
     let Some(id) = client.as_str().map(str::to_owned) else { return Ok(None) };
-    Ok(form.get("client_id").is_none_or(|named| named == id).then_some((id, claims)))
+    Ok(form.get("client_id").is_none_or(|requested| requested == id).then_some((id, claims)))
 }
 
 /// The ID token in `id_token_hint`, if this cluster signed it and the request fits it. It counts even when it has expired.
 fn read_id_token_hint<'a>(on: &Context<'a>, form: &Form) -> Result<Option<IdTokenHint<'a>>, MissingData> {
-    let Some((id, claims)) = verified_claims(on, form)? else { return Ok(None) };
+    let Some((id, claims)) = verified_hint_claims(on, form)? else { return Ok(None) };
     let newer = || on.state.newer_lookup(DataKey::Client(id.clone()));
     let client = on.state.get::<Client>(&id).ok_or_else(newer)?;
     let redirect = match form.get("post_logout_redirect_uri") {

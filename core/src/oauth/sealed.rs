@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 use minicbor::{Decode, Encode};
 use zeroize::Zeroizing;
 
-use super::verify::is_retired;
+use super::verify::is_key_retired;
 use crate::codec;
 use crate::crypto::JwsAlgorithm;
 use crate::login::encrypted as hidden;
@@ -41,15 +41,15 @@ pub(super) enum PayloadKind {
     /// The progress of an authorization request.
     Progress,
     /// A pushed authorization request.
-    Pushed,
+    PushedRequest,
     /// The user in an access token.
     User,
     /// The cookie of a browser in which a user has signed in before.
-    Browser,
+    KnownBrowser,
     /// A refresh token of the password login.
-    Login,
+    LoginRenewal,
     /// A nonce for DPoP proofs.
-    Nonce,
+    DpopNonce,
     /// A sign-in that is in progress at an upstream provider.
     UpstreamLogin,
 }
@@ -71,7 +71,7 @@ pub(super) struct PendingPayload {
 #[derive(Default)]
 pub(super) struct DecryptCache {
     signed: OnceLock<(PayloadKind, SignedPayload)>,
-    is_signed: OnceLock<bool>,
+    is_signature_valid: OnceLock<bool>,
 }
 
 /// A value with the signature of the node that sealed it.
@@ -153,8 +153,8 @@ impl DecryptCache {
         let view = on.state;
         let key =
             view.token_keys.get(kid.as_str()).ok_or_else(|| DecryptError::Missing(DataKey::TokenKey(kid.clone())))?;
-        let is_inactive = view.key_is_withdrawn(kid) || is_retired(view, key.published.stage, on.now.wall);
-        if is_inactive || !self.is_signed(on, purpose, key) {
+        let is_inactive = view.key_is_withdrawn(kid) || is_key_retired(view, key.published.stage, on.now.wall);
+        if is_inactive || !self.is_signed_by(on, purpose, key) {
             return Err(DecryptError::Invalid);
         }
         codec::from_cbor(content).map_err(|_| DecryptError::Invalid)
@@ -173,12 +173,13 @@ impl DecryptCache {
         let view = on.state;
         let value = codec::from_cbor(content).map_err(|_| DecryptError::Invalid)?;
         let key = view.token_keys.get(kid.as_str());
-        let is_inactive = key.is_none_or(|key| is_retired(view, key.published.stage, on.now.wall));
+        let is_inactive = key.is_none_or(|key| is_key_retired(view, key.published.stage, on.now.wall));
         match key {
+            // A withdrawn key may be compromised, so `is_authentic` must not override this.
             _ if trigger(Mutant::WithdrawnKeyRefreshes, view.key_is_withdrawn(kid)) => Err(DecryptError::Invalid),
             _ if is_inactive && is_authentic(&value) => Ok(value),
             None => Err(DecryptError::Missing(DataKey::TokenKey(kid.clone()))),
-            Some(key) if !is_inactive && self.is_signed(on, purpose, key) => Ok(value),
+            Some(key) if !is_inactive && self.is_signed_by(on, purpose, key) => Ok(value),
             Some(_) => Err(DecryptError::Invalid),
         }
     }
@@ -193,16 +194,17 @@ impl DecryptCache {
             let signed = codec::from_cbor(&decrypt(on, purpose, sealed)?).map_err(|_| DecryptError::Invalid)?;
             self.signed.get_or_init(|| (purpose, signed));
         }
+        // A value that was cached for one purpose must not be accepted for another.
         self.signed.get().filter(|(kind, _)| *kind == purpose).map(|(_, signed)| signed).ok_or(DecryptError::Invalid)
     }
 
     /// Whether this key signed the value. The result can be cached across states, because a key's ID is its hash.
-    fn is_signed(&self, on: &Context<'_>, purpose: PayloadKind, key: &TokenKey) -> bool {
+    fn is_signed_by(&self, on: &Context<'_>, purpose: PayloadKind, key: &TokenKey) -> bool {
         let verify = |(_, SignedPayload { content, signature, .. }): &(PayloadKind, SignedPayload)| {
             let signed = signed_bytes(&on.state.config.cluster, purpose, content);
             key.verify(JwsAlgorithm::Es256, &signed, signature)
         };
-        *self.is_signed.get_or_init(|| self.signed.get().is_some_and(verify))
+        *self.is_signature_valid.get_or_init(|| self.signed.get().is_some_and(verify))
     }
 }
 
@@ -221,6 +223,7 @@ pub(super) fn decrypt(
 }
 
 fn signed_bytes(cluster: &str, purpose: PayloadKind, content: &[u8]) -> Vec<u8> {
+    // Signing the purpose and the cluster name prevents the signature's reuse in another context.
     [purpose.label(), b"\0", cluster.as_bytes(), b"\0", content].concat()
 }
 
@@ -235,11 +238,11 @@ impl PayloadKind {
             PayloadKind::McpUser => b"symbolon person of an MCP token v1",
             PayloadKind::Device => b"symbolon device code v1",
             PayloadKind::Progress => b"symbolon authorization progress v1",
-            PayloadKind::Pushed => b"symbolon pushed request v1",
+            PayloadKind::PushedRequest => b"symbolon pushed request v1",
             PayloadKind::User => b"symbolon person of a token v2",
-            PayloadKind::Browser => b"symbolon known browser v2",
-            PayloadKind::Login => b"symbolon renewal of a log-in v1",
-            PayloadKind::Nonce => b"symbolon nonce v1",
+            PayloadKind::KnownBrowser => b"symbolon known browser v2",
+            PayloadKind::LoginRenewal => b"symbolon renewal of a log-in v1",
+            PayloadKind::DpopNonce => b"symbolon nonce v1",
             PayloadKind::UpstreamLogin => b"symbolon journey to another provider v1",
         }
     }

@@ -1,6 +1,6 @@
-//! Upgrades the hash of an imported client secret at its first use. Checking a foreign hash is slow, so client
-//! authentication never does it. The node runs this request first, which replaces the foreign hash with the secret's
-//! SHA-256.
+//! Rehashes an imported client secret at its first use. A *foreign* hash, made by the server that the client was
+//! imported from, is slow to verify, so client authentication never checks one. The node runs this request first,
+//! which replaces that hash with the secret's SHA-256.
 
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
@@ -20,6 +20,7 @@ pub struct UpgradeSecret {
 impl UpgradeSecret {
     /// The checks that must precede a request: one for each reading of its secret, if only a foreign hash can verify it.
     pub fn needed_for(request: &ClientRequest, view: &View, now: Wall) -> Vec<UpgradeSecret> {
+        // This check precedes ordinary requests, so skip it cheaply if no secret was imported.
         let any_imported = view.ids(ImportedSecret::COLLECTION, "").next();
         let Some((id, secrets)) = any_imported.and_then(|_| request.secret_candidates()) else { return Vec::new() };
         let is_known = |secret: &Zeroizing<String>| {
@@ -59,6 +60,8 @@ impl Question for UpgradeSecret {
             return Outcome::Work(Work::VerifyPassword { password: self.secret.clone(), hash: hash.to_owned() });
         };
         let (id, digest) = (self.id.as_str(), Sha256::digest(self.secret.as_bytes()).into());
+        // Write only the import record. Rewriting the client's secret could undo a concurrent rotation on another
+        // node.
         let change = mutate!(
             UpgradeRewritesSecret,
             Change::put(id, &ImportedSecret { reference, foreign: None, upgraded: Some(digest) }),

@@ -30,7 +30,7 @@ pub struct GrantedTokens {
     /// The claims of the access token, except the claim `person`.
     pub(super) claims: AccessTokenClaims,
     /// The access token's `person` claim, before encryption.
-    pub(super) person: Option<PendingPayload>,
+    pub(super) user_payload: Option<PendingPayload>,
     /// The claims about the user in the access token (`access_token_claims`).
     pub(super) user_claims: Map<String, Value>,
     /// Further claims of the access token.
@@ -45,7 +45,7 @@ pub struct GrantedTokens {
     /// The `sid` of the ID token, if the client has a back-channel logout URI.
     pub(super) session_state: Option<String>,
     /// The client's ID, if the user's groups do not fit in its ID token or access token.
-    pub(super) lacks_groups: Option<String>,
+    pub(super) group_overage_client: Option<String>,
     pub(super) refresh_token: Option<PendingPayload>,
     /// The presented refresh token, if it stays valid. The response repeats it unless there is a new one.
     pub(super) kept_refresh_token: Option<Zeroizing<String>>,
@@ -120,10 +120,10 @@ impl Decision for IssueToken {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
-        let IssueToken(presentation) = self;
+        let IssueToken(request) = self;
         let signer = current_signer(on.state, on.now)?;
-        let caller = authenticate_for_tokens(on, presentation)?;
-        let form = &presentation.form;
+        let caller = authenticate_for_tokens(on, request)?;
+        let form = &request.form;
         let name = form.get("grant_type").ok_or_else(|| OAuthError::invalid_request("grant_type is missing"))?;
         let grant = Grant::parse(name).ok_or_else(unsupported_grant)?;
         if !caller.client.grants.contains(name) || !(grant.for_public || caller.client.is_confidential()) {
@@ -132,20 +132,20 @@ impl Decision for IssueToken {
             ))
             .into());
         }
-        let bound = token_binding(on, presentation, caller.client)?;
-        let ClientRequest { decrypted: opened, user: person, .. } = presentation;
-        let (tag, bound) = (presentation.request_tag(on), bound.as_ref());
-        let presentation = Some(presentation);
+        let binding = token_binding(on, request, caller.client)?;
+        let ClientRequest { decrypted, user: person, .. } = request;
+        let (tag, binding) = (request.request_tag(on), binding.as_ref());
+        let request = Some(request);
         (grant.issue)(&GrantRequest {
             on,
             caller: &caller,
             form,
-            decrypted: opened,
+            decrypt_cache: decrypted,
             signer,
-            binding: bound,
-            tag,
+            binding,
+            redemption_id: tag,
             user: person,
-            client_request: presentation,
+            client_request: request,
         })
     }
 }
@@ -154,15 +154,15 @@ impl Decision for IssueToken {
 /// certificate-bound tokens, its TLS client certificate.
 fn token_binding(
     on: &Context<'_>,
-    presentation: &ClientRequest,
+    request: &ClientRequest,
     client: &Client,
 ) -> Result<Option<Confirmation>, OAuthError> {
     let target = ProofTarget { method: "POST", path: PATH, token: None };
-    if let Some(proof) = &presentation.proof {
+    if let Some(proof) = &request.proof {
         return Ok(Some(Confirmation { jkt: Some(proof.verify(on, &target)?), certificate: None }));
     }
     if client.dpop_bound_access_tokens != Some(true)
-        && let Some(certificate) = presentation.certificate.as_ref().filter(|_| client.binds_to_certificate())
+        && let Some(certificate) = request.certificate.as_ref().filter(|_| client.binds_to_certificate())
     {
         return Ok(Some(Confirmation { jkt: None, certificate: Some(certificate.thumbprint().to_owned()) }));
     }
@@ -208,14 +208,14 @@ impl GrantedTokens {
     /// The client's ID, if the user has too many groups for its ID token or access token, so that only userinfo
     /// returns them.
     pub fn lacks_groups(&self) -> Option<&str> {
-        self.lacks_groups.as_deref()
+        self.group_overage_client.as_deref()
     }
 
     /// Signs and encrypts the tokens.
     pub fn sign(self) -> TokenReply {
         let expires_in = self.expires_in();
         let GrantedTokens {
-            person,
+            user_payload: person,
             user_claims,
             extra_claims: mut more,
             signer,

@@ -4,7 +4,7 @@
 use minicbor::{Decode, Encode};
 
 use super::mcp::McpGrant;
-use super::mcp::audience::{ServerAccess, ServerRecord, build_records};
+use super::mcp::audience::{McpServerAccess, McpServerRecord, build_server_records};
 use super::sealed::{self, DecryptError, PayloadKind};
 use super::verify::{SignatureCache, TokenError, VerifiedToken, verify};
 use super::{AccessTokenClaims, Audience, jwt};
@@ -33,7 +33,7 @@ pub(super) struct TokenUser {
     pub mfa: Option<bool>,
     /// The MCP servers in the audience of an ordinary app's token.
     #[n(4)]
-    pub servers: Option<Vec<ServerRecord>>,
+    pub servers: Option<Vec<McpServerRecord>>,
     /// Present in a token for an MCP server.
     #[n(90)]
     pub mcp: Option<McpGrant>,
@@ -54,7 +54,7 @@ impl TokenUser {
     pub fn for_audience(&self, view: &View, audience: &[&str]) -> TokenUser {
         let servers = match self.mcp {
             Some(_) => None,
-            None => build_records(view, &self.name, audience, self.servers.as_deref().unwrap_or_default()),
+            None => build_server_records(view, &self.name, audience, self.servers.as_deref().unwrap_or_default()),
         };
         TokenUser { servers, ..self.clone() }
     }
@@ -65,7 +65,7 @@ impl TokenUser {
     }
 
     /// Whether the user may use an app with this sign-in.
-    pub fn may_use(&self, view: &View, client: &str) -> bool {
+    pub fn may_use_app(&self, view: &View, client: &str) -> bool {
         view.may_use_after(&self.name, client, self.is_mfa()).is_ok()
     }
 }
@@ -95,7 +95,7 @@ impl TokenFault {
         match self {
             TokenFault::Unavailable => unavailable.into(),
             TokenFault::Malformed | TokenFault::Invalid => invalid.into(),
-            TokenFault::Missing(wanted) => EarlyExit::Missing(wanted, invalid),
+            TokenFault::Missing(lookup) => EarlyExit::Missing(lookup, invalid),
         }
     }
 }
@@ -123,17 +123,19 @@ pub(crate) fn validate_access_token(
     token: &str,
     proof: &SignatureCache,
 ) -> Result<AcceptedToken, TokenFault> {
+    // A node that may lack revocations could accept a revoked token.
     if !on.state.may(Activity::Validate) {
         return Err(TokenFault::Unavailable);
     }
     let VerifiedToken { claims, .. } = verify(on.state, token, on.now.wall, proof).map_err(|error| match error {
+        // Another node may have signed with a key that has not replicated here yet.
         TokenError::UnknownKey(kid) => TokenFault::Missing(on.state.newer_lookup(DataKey::TokenKey(kid))),
         TokenError::Malformed => TokenFault::Malformed,
         _ => TokenFault::Invalid,
     })?;
     let user = validate_user(on, &claims)?;
     if user.as_ref().is_none_or(|user| user.mcp.is_none()) {
-        let access = ServerAccess {
+        let access = McpServerAccess {
             user: user.as_ref().map(|user| &*user.name),
             records: user.as_ref().and_then(|user| user.servers.as_deref()).unwrap_or_default(),
             // `iat` is rounded down.
@@ -156,6 +158,7 @@ pub(super) fn decrypt_user(on: &Context<'_>, claims: &AccessTokenClaims) -> Resu
     let Some(encrypted) = &claims.person else { return Ok(None) };
     let view = on.state;
     let plaintext = match sealed::decrypt(on, PayloadKind::User, encrypted) {
+        // The claim does not reveal its kind, and each kind has its own key, so both are tried.
         Err(DecryptError::Invalid) if view.supports(Capability::MCP) => {
             sealed::decrypt(on, PayloadKind::McpUser, encrypted)
         }
@@ -182,13 +185,13 @@ fn validate_user(on: &Context<'_>, claims: &AccessTokenClaims) -> Result<Option<
         _ => TokenFault::Invalid,
     })?;
     if let Some(mcp) = &user.mcp {
-        if !user.may_use(view, client) {
+        if !user.may_use_app(view, client) {
             return Err(TokenFault::Missing(view.app_access_lookup(name, client)));
         }
-        mcp.check(view, &claims.client_id, name, user.is_mfa()).map_err(TokenFault::Missing)?;
+        mcp.check_access(view, &claims.client_id, name, user.is_mfa()).map_err(TokenFault::Missing)?;
         return Ok(Some(user));
     }
-    match denied_app(view, &user, claims) {
+    match find_denied_app(view, &user, claims) {
         Some(app) => Err(TokenFault::Missing(view.app_access_lookup(name, app))),
         None => Ok(Some(user)),
     }
@@ -196,10 +199,10 @@ fn validate_user(on: &Context<'_>, claims: &AccessTokenClaims) -> Result<Option<
 
 /// Finds an app that the user may not use and that therefore invalidates the token: its client, the first client in a
 /// chain of exchanges, a service in an exchanged token's audience, or an MCP server in any token's audience.
-fn denied_app<'a>(view: &'a View, user: &TokenUser, claims: &'a AccessTokenClaims) -> Option<&'a str> {
+fn find_denied_app<'a>(view: &'a View, user: &TokenUser, claims: &'a AccessTokenClaims) -> Option<&'a str> {
     let audience = audience_list(claims);
     let (own, first) = (&*claims.client_id, claims.origin.as_deref());
-    let denied = [Some(own), first].into_iter().flatten().find(|app| !user.may_use(view, app));
+    let denied = [Some(own), first].into_iter().flatten().find(|app| !user.may_use_app(view, app));
     let of_exchange =
         || first.and_then(|_| view.denied_audience_after(&user.name, user.sub, audience, user.is_mfa()));
     let mcp_server = || audience.iter().find_map(|url| view.denied_mcp_server(&user.name, url, user.is_mfa()));

@@ -11,17 +11,19 @@ use super::dpop::{DpopError, DpopProof, ProofTarget};
 use super::mapping::ClaimMapper;
 use super::token_user::{AcceptedToken, validate_access_token};
 use super::verify::SignatureCache;
-use super::{AccessTokenClaims, ClientCertificate, Confirmation, OAuthError, UnsignedJwt, client_alg, signer_for};
+use super::{
+    AccessTokenClaims, ClientCertificate, Confirmation, OAuthError, UnsignedJwt, client_signing_alg, signer_for,
+};
 use crate::request::{Context, Decision, DecisionResult};
 use crate::state::{ClaimTarget, Client};
 
 /// `GET /userinfo` with an access token.
 pub struct UserInfo {
     token: Zeroizing<String>,
-    proof: SignatureCache,
+    signature_cache: SignatureCache,
     method: &'static str,
     /// The DPoP proof, if the request has one.
-    key_proof: Option<DpopProof>,
+    dpop_proof: Option<DpopProof>,
     /// The connection's TLS client certificate.
     certificate: Option<Arc<ClientCertificate>>,
 }
@@ -60,9 +62,9 @@ impl UserInfo {
     pub fn new(token: String) -> UserInfo {
         UserInfo {
             token: token.into(),
-            proof: SignatureCache::default(),
+            signature_cache: SignatureCache::default(),
             method: "GET",
-            key_proof: None,
+            dpop_proof: None,
             certificate: None,
         }
     }
@@ -74,19 +76,20 @@ impl UserInfo {
 
     /// A request with this HTTP method, whose token is bound to a DPoP key.
     pub fn by_dpop(token: String, method: &'static str, proof: Option<DpopProof>) -> UserInfo {
+        // A missing proof becomes an empty one, so that it fails instead of turning this into a Bearer request.
         let key_proof = Some(proof.unwrap_or_else(|| DpopProof::new("")));
-        UserInfo { method, key_proof, ..UserInfo::new(token) }
+        UserInfo { method, dpop_proof: key_proof, ..UserInfo::new(token) }
     }
 
     /// Checks that the caller has the key or the certificate to which the token is bound: a thief has neither. A token that is not bound to a key
     /// must come as `Bearer`, not as `DPoP`.
-    fn check_binding(&self, on: &Context<'_>, claims: &AccessTokenClaims) -> Result<(), BearerError> {
+    fn check_sender_constraint(&self, on: &Context<'_>, claims: &AccessTokenClaims) -> Result<(), BearerError> {
         let Confirmation { jkt, certificate } = claims.cnf.clone().unwrap_or_default();
         let presented = self.certificate.as_ref().map(|certificate| certificate.thumbprint());
         if certificate.is_some() && certificate.as_deref() != presented {
             return Err(BearerError::Unproven);
         }
-        let Some(proof) = &self.key_proof else {
+        let Some(proof) = &self.dpop_proof else {
             return if jkt.is_none() { Ok(()) } else { Err(BearerError::Unproven) };
         };
         let presented = ProofTarget { method: self.method, path: "/userinfo", token: Some(&self.token) };
@@ -104,7 +107,7 @@ impl UserInfo {
         let Some(profile) = profile.filter(|client| client.userinfo_signed_response_alg.is_some()) else {
             return Ok(UserInfoReply::Plain(claims.into()));
         };
-        let signer = signer_for(on.state, client_alg(profile, &profile.userinfo_signed_response_alg))
+        let signer = signer_for(on.state, client_signing_alg(profile, &profile.userinfo_signed_response_alg))
             .map_err(|_| BearerError::NotYet)?;
         claims.insert("iss".into(), on.state.issuer_for(profile).into_owned().into());
         claims.insert("aud".into(), client.into());
@@ -119,22 +122,27 @@ impl Decision for UserInfo {
     const NAME: &'static str = "userinfo";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<UserInfoReply, BearerError> {
-        let AcceptedToken { claims, user: person } = validate_access_token(on, &self.token, &self.proof)
+        let AcceptedToken { claims, user } = validate_access_token(on, &self.token, &self.signature_cache)
             .map_err(|fault| fault.into_early_exit(BearerError::InvalidToken, BearerError::NotYet))?;
-        self.check_binding(on, &claims)?;
+        self.check_sender_constraint(on, &claims)?;
         let scopes: Vec<&str> = claims.scope.as_deref().unwrap_or_default().split(' ').collect();
-        match person {
-            Some(person) if scopes.contains(&"openid") => {
+        match user {
+            Some(user) if scopes.contains(&"openid") => {
                 let client = on.state.get::<Client>(&claims.client_id);
-                let source =
-                    ClaimSelector { view: on.state, client, scopes: &scopes, named: &person.userinfo_claims };
+                let source = ClaimSelector {
+                    view: on.state,
+                    client,
+                    scopes: &scopes,
+                    requested_claims: &user.userinfo_claims,
+                };
                 let mut user_claims =
-                    match client.and_then(|it| ClaimMapper::for_token(on.state, it, &claims, Some(&person.name))) {
+                    match client.and_then(|it| ClaimMapper::for_token(on.state, it, &claims, Some(&user.name))) {
                         Some(mapper) => {
-                            mapper.map_claims(ClaimTarget::Userinfo, &claims.sub, || source.for_user(&person.name))
+                            mapper.map_claims(ClaimTarget::Userinfo, &claims.sub, || source.for_user(&user.name))
                         }
-                        None => source.for_user(&person.name),
+                        None => source.for_user(&user.name),
                     };
+                // `sub` is required, and is set last so that no mapping can change it.
                 user_claims.insert("sub".into(), claims.sub.as_str().into());
                 Ok((UserInfo::build_reply(on, &claims.client_id, user_claims)?, Vec::new()))
             }

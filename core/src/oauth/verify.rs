@@ -86,14 +86,14 @@ impl<'a> PresentedToken<'a> {
     /// # Errors
     /// Why the token is refused.
     pub fn validate(&self, view: &View, now: Wall, proof: &SignatureCache) -> Result<(), TokenError> {
-        let UnverifiedToken { kid, claims, signed, algorithm, signature } = &self.token;
+        let UnverifiedToken { kid, claims, signing_input: signed, algorithm, signature } = &self.token;
         check_claims(view, claims, self.expires, now)?;
 
         if view.key_is_withdrawn(kid) {
             return Err(TokenError::WithdrawnKey);
         }
         let key = view.token_keys.get(kid.as_str()).ok_or_else(|| TokenError::UnknownKey(kid.clone()))?;
-        if is_retired(view, key.published.stage, now) {
+        if is_key_retired(view, key.published.stage, now) {
             return Err(TokenError::RetiredKey);
         }
         let is_signed = || *proof.0.get_or_init(|| key.verify(*algorithm, signed, signature));
@@ -108,7 +108,7 @@ impl<'a> PresentedToken<'a> {
     }
 
     /// The time from which the token claims to be valid; nothing of it is verified.
-    pub(super) fn claimed_start(&self) -> Wall {
+    pub(super) fn unverified_valid_from(&self) -> Wall {
         Wall::from_seconds(self.token.claims.iat.max(self.token.claims.nbf.unwrap_or(0)))
     }
 
@@ -142,7 +142,7 @@ impl Revocable for PresentedToken<'_> {
 
 /// Whether tokens of this key are no longer accepted. Tokens of an upcoming key are accepted: its owner may have
 /// activated it since.
-pub(super) fn is_retired(view: &View, stage: KeyStage, now: Wall) -> bool {
+pub(super) fn is_key_retired(view: &View, stage: KeyStage, now: Wall) -> bool {
     match stage {
         KeyStage::Upcoming | KeyStage::Active => false,
         KeyStage::Retiring(until) => view.has_expired(until, now),
@@ -158,6 +158,7 @@ fn check_claims(view: &View, claims: &AccessTokenClaims, expires: Wall, now: Wal
     if view.has_expired(expires, mutate!(ExpiryWithLeeway, now, { now.before(skew) })) {
         return Err(TokenError::Expired);
     }
+    // The issuing node's clock may be ahead. The expiry gets no such leeway.
     let horizon = mutate!(SkewForgotten, now.after(skew), { now });
     let begins = claims.iat.max(claims.nbf.unwrap_or(0));
     if Wall::from_seconds(begins) > horizon || begins > claims.exp {

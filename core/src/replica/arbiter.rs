@@ -1,5 +1,7 @@
-//! Chooses the arbiter of authorization codes without PKCE, and arbitrates the codes that this node decides alone.
-//! Other nodes verify the client and the code, and forward only the grant and redemption IDs.
+//! Ensures that an authorization code without PKCE is redeemed only once in the cluster. Each such code has an
+//! arbiter that accepts one redemption: either a majority of the nodes, or the node that issued it. This module
+//! chooses the arbiter and handles the second case, in which the redeeming node verifies the client and the code, and
+//! sends the issuing node a claim with only the grant and redemption IDs.
 
 use std::time::Duration;
 
@@ -28,10 +30,11 @@ impl Replica {
                 let status = mutate!(IssuerSkipsClaim, self.open_codes.claim(&claim, now), { ClaimStatus::Granted });
                 Some(ArbiterReply::Claimed(status))
             }
+            // The table of waiting requests is bounded, so this request fails as busy.
             ArbiterRequest::Claim { .. } if self.forwarded_claims.is_full() => None,
             ArbiterRequest::Claim { arbiter, claim } => {
                 self.forwarded_claims.insert(call, pending, NodeId(arbiter), claim, now);
-                return self.send_claim(call);
+                return self.send_code_claim(call);
             }
         };
         match reply {
@@ -42,7 +45,7 @@ impl Replica {
 
     /// Chooses the arbiter of a new code. Returns `None` if this node has no room for another open code.
     fn choose_arbiter(&mut self, user: Sub, ttl: Duration) -> Option<ArbiterReply> {
-        if self.prefers_majority() {
+        if self.can_use_majority() {
             return Some(ArbiterReply::Majority);
         }
         // The redeeming node checks the expiry by its own clock, which may be behind.
@@ -53,7 +56,7 @@ impl Replica {
 
     /// Whether the cluster is large enough for a majority, and this node currently reaches one. A wrong estimate can
     /// make one sign-in fail, but never lets a code be redeemed twice.
-    fn prefers_majority(&self) -> bool {
+    fn can_use_majority(&self) -> bool {
         let (peers, now) = (&self.gossip.peers, self.clock.tick());
         let members = peers.len() + 1;
         let reached = peers.values().filter(|peer| peer.is_responsive(CLAIM_TIMEOUT / 2, now)).count() + 1;
@@ -62,19 +65,19 @@ impl Replica {
     }
 
     fn resume_request(&mut self, call: CallId, mut pending: UndecidedRequest, reply: ArbiterReply) {
-        pending.known.record_result(WorkResult::Arbitrated(reply));
+        pending.work_results.record_result(WorkResult::Arbitrated(reply));
         self.decide_request(call, pending);
     }
 
     /// Repeats or gives up the claims that are due.
-    pub(super) fn advance_claims(&mut self) {
+    pub(super) fn retry_code_claims(&mut self) {
         for call in self.forwarded_claims.due_calls(self.clock.tick()) {
-            self.send_claim(call);
+            self.send_code_claim(call);
         }
     }
 
     /// Starts the next attempt of a claim. Gives the claim up if no attempt is left or the issuer is not a peer.
-    fn send_claim(&mut self, call: CallId) {
+    fn send_code_claim(&mut self, call: CallId) {
         let exchange = self.gossip.next_exchange_id();
         let attempt = self.forwarded_claims.start_attempt(call, exchange, self.clock.tick());
         let request = attempt.and_then(|(arbiter, claim)| {
@@ -82,15 +85,15 @@ impl Replica {
             Some((self.destination(arbiter)?, frame))
         });
         let Some((to, frame)) = request else {
-            return self.finish_claim(call, ArbiterReply::Unreachable);
+            return self.finish_code_claim(call, ArbiterReply::Unreachable);
         };
         self.count_sent_frame(to.node, frame.len());
         self.out.push(Effect::Send { exchange, to, endpoint: Endpoint::Sync, frame });
     }
 
-    fn finish_claim(&mut self, call: CallId, reply: ArbiterReply) {
+    fn finish_code_claim(&mut self, call: CallId, reply: ArbiterReply) {
         if let Some(forwarded) = self.forwarded_claims.remove(call) {
-            self.resume_request(call, forwarded.asked, reply);
+            self.resume_request(call, forwarded.request, reply);
         }
     }
 
@@ -98,8 +101,10 @@ impl Replica {
     pub(super) fn respond_to_claim(&mut self, call: CallId, from: NodeId, packet: &Packet) {
         let is_supported = self.journal.durable().supports(Capability::ISSUER_ARBITER);
         let Some(claim) = claim::decode(&packet.body).ok().filter(|_| is_supported) else {
-            return self
-                .refuse_frame(call, &RejectedFrame { from: Some(from), reason: Reject::Malformed, proven: None });
+            return self.refuse_frame(
+                call,
+                &RejectedFrame { from: Some(from), reason: Reject::Malformed, verified_nonce: None },
+            );
         };
         let status = self.open_codes.claim(&claim, self.clock.tick());
         let frame = self.seal_frame(from, Purpose::ClaimAnswer, claim::encode_response(&claim, status));
@@ -113,10 +118,10 @@ impl Replica {
     pub(super) fn end_claim_attempt(&mut self, exchange: ExchangeId, reply: Option<&[u8]>) -> bool {
         let Some((call, arbiter, claim)) = self.forwarded_claims.find_attempt(exchange) else { return false };
         match reply.map_or(Ok(None), |bytes| self.read_claim_response(arbiter, &claim, bytes)) {
-            Ok(Some(status)) => self.finish_claim(call, ArbiterReply::Claimed(status)),
+            Ok(Some(status)) => self.finish_code_claim(call, ArbiterReply::Claimed(status)),
             Ok(None) => self.forwarded_claims.record_failure(call, exchange, self.clock.tick()),
             Err(rejected) => {
-                self.count_reject(&rejected);
+                self.count_rejected_frame(&rejected);
                 self.forwarded_claims.record_failure(call, exchange, self.clock.tick());
             }
         }
@@ -132,13 +137,14 @@ impl Replica {
         bytes: &[u8],
     ) -> Result<Option<ClaimStatus>, RejectedFrame> {
         let purposes = [Purpose::ClaimAnswer, Purpose::SyncReply];
-        let OpenedFrame { from, packet } = self.open(bytes, &purposes, Freshness::Answer)?;
+        let OpenedFrame { from, packet } = self.open_frame(bytes, &purposes, Freshness::EchoedNonce)?;
         self.count_received_frame(from, bytes.len());
         if packet.purpose == Purpose::SyncReply {
             return Ok(None);
         }
-        let reject = |reason| RejectedFrame { from: Some(from), reason, proven: None };
+        let reject = |reason| RejectedFrame { from: Some(from), reason, verified_nonce: None };
         let (answered, status) = claim::decode_response(&packet.body).map_err(reject)?;
+        // A response from another node, or a replayed one for another claim, must not grant this code.
         if (from, answered) == (arbiter, *claim) { Ok(Some(status)) } else { Err(reject(Reject::Mismatched)) }
     }
 }

@@ -1,5 +1,5 @@
-//! The start of an incarnation: the state is loaded from disk, an incarnation number is chosen, and the first write is prepared.
-//! Every boot that writes takes a new incarnation number, so that a restored or copied disk never uses a dot twice.
+//! Starts a replica: loads its state from disk, chooses a new incarnation number, and prepares the first write. The
+//! incarnation number is part of every operation's ID, so a restored or copied disk never reuses an ID.
 
 use std::sync::Arc;
 
@@ -17,7 +17,8 @@ use crate::time::{Now, Wall};
 /// Why a replica cannot start.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BootError {
-    /// The data does not match its own digest. The node must come back empty, and catches up from its peers.
+    /// The database is corrupt: its data does not match its digest. The node must restart empty, and catch up from
+    /// its peers.
     #[error("the data in the database does not match its digest")]
     Unsound,
     /// The database has a format version that this build does not support.
@@ -44,11 +45,11 @@ pub enum BootError {
     Belonging(#[from] ClusterKeyError),
 }
 
-const RANDOM_BITS: u32 = 20;
+const INCARNATION_RANDOM_BITS: u32 = 20;
 
 /// The wall time from which an incarnation was derived, or a later one.
 pub(super) fn incarnation_start(incarnation: Incarnation) -> Wall {
-    Wall(incarnation.0 >> RANDOM_BITS)
+    Wall(incarnation.0 >> INCARNATION_RANDOM_BITS)
 }
 
 /// An incarnation greater than every one that this node, its disk and its peers know, with a random tail so that two clones
@@ -59,10 +60,11 @@ pub(super) fn fresh_incarnation(known: Incarnation, now: Wall, crypto: &Crypto) 
             return known;
         }
     });
-    let tail = u64::from(u32::from_be_bytes(*crypto.bytes::<4>())) & ((1 << RANDOM_BITS) - 1);
-    const HEAD_MAX: u64 = u64::MAX >> RANDOM_BITS;
-    let head = (known.0 >> RANDOM_BITS).saturating_add(1).max(now.0).min(HEAD_MAX);
-    Incarnation((head << RANDOM_BITS) | tail)
+    let tail = u64::from(u32::from_be_bytes(*crypto.bytes::<4>())) & ((1 << INCARNATION_RANDOM_BITS) - 1);
+    const MAX_TIME_PART: u64 = u64::MAX >> INCARNATION_RANDOM_BITS;
+    // Using the wall clock keeps the number increasing even if the disk was lost or restored.
+    let head = (known.0 >> INCARNATION_RANDOM_BITS).saturating_add(1).max(now.0).min(MAX_TIME_PART);
+    Incarnation((head << INCARNATION_RANDOM_BITS) | tail)
 }
 
 impl Replica {
@@ -96,7 +98,7 @@ impl Replica {
         validate_config(&config)?;
         let verifier = StoreVerifier::new(sealing.1.clone(), keys.clone());
         let loaded = recovered.load(EntryKind::known_kinds_mask(&config), &verifier)?;
-        if !has_all_marks(&loaded, keys.node()) {
+        if !has_all_signed_marks(&loaded, keys.node()) {
             return Err(BootError::Unsound);
         }
         let config = with_cluster_key(config, &loaded.statements, keys.node(), &sealing.1)?;
@@ -135,7 +137,7 @@ pub(super) fn validate_config(config: &Config) -> Result<(), BootError> {
 }
 
 /// Checks that each vector entry of another node has its signed mark. Without the mark, this node could not pass the entry on.
-fn has_all_marks(loaded: &LoadedState, own: NodeId) -> bool {
+fn has_all_signed_marks(loaded: &LoadedState, own: NodeId) -> bool {
     let mut others = loaded.cells.vector().iter().filter(|(replica, _)| replica.node != own);
     others.all(|(replica, seq)| loaded.marks.get(&replica).is_some_and(|mark| mark.seq >= seq))
 }

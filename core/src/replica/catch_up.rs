@@ -1,4 +1,4 @@
-//! Decides when a node that was off has received enough of the changes that it missed.
+//! Decides when a node that was offline has received enough of the changes that it missed to serve requests again.
 
 use std::time::Duration;
 
@@ -10,20 +10,21 @@ use crate::gossip::Peer;
 use crate::mutants::{Mutant, trigger};
 use crate::time::Wall;
 
-/// An idle node records that it is running at this interval. It is longer than that of purges, which also do.
+/// The interval at which an idle node records that it is running. Purges also record this, at a shorter interval.
 const ACTIVITY_INTERVAL: Duration = Duration::from_secs(11 * 60);
 
 impl Replica {
     /// A node has caught up when an up-to-date peer has had the same data at some time since the node started, or when
     /// no peer has more to offer. A node with users to import also waits for that import.
-    pub(super) fn catch_up(&mut self) {
+    pub(super) fn check_caught_up(&mut self) {
         if self.journal.head().is_caught_up || self.journal.view_number() == 0 || self.is_recovering() {
             return;
         }
         let (view, is_supported) = (self.journal.durable(), self.supports_recovery());
-        let is_stale = |peer: &Peer| (is_supported && view.recovery_mark_of(peer.node).is_some()) || peer.is_absent();
+        let is_stale =
+            |peer: &Peer| (is_supported && view.recovery_mark_of(peer.node).is_some()) || peer.waits_after_absence();
         let agrees = |peer: &Peer| (peer.has_agreed() || peer.has_synchronized()) && !peer.is_ahead(view);
-        let is_source = |peer: &Peer| match self.recovery.awaited_since() {
+        let is_source = |peer: &Peer| match self.recovery.awaiting_confirmation_since() {
             Some(_) if is_supported => false,
             _ => (agrees(peer) && !is_stale(peer)) || peer.has_confirmed(self.clock.started_at()),
         };
@@ -35,7 +36,7 @@ impl Replica {
             false => !peer.is_reachable() && !is_sending(peer),
         };
         let peers = || self.gossip.peers.values();
-        if peers().any(is_source) || (peers().all(is_exhausted) && !self.lacks_first_transfer()) {
+        if peers().any(is_source) || (peers().all(is_exhausted) && !self.awaits_initial_sync()) {
             self.journal.mark_caught_up(self.clock.now());
             self.advance_recovery();
             self.update_readiness();
@@ -43,7 +44,7 @@ impl Replica {
     }
 
     /// Returns true if this node was invited into a cluster, and has none of its data yet.
-    fn lacks_first_transfer(&self) -> bool {
+    fn awaits_initial_sync(&self) -> bool {
         let (view, own) = (self.journal.durable(), self.keys.node());
         view.roster.invitation_of(own).is_some()
             && view.cells.vector().iter().all(|(replica, _)| replica.node == own)
@@ -52,9 +53,10 @@ impl Replica {
     }
 
     /// Returns true while this node waits for its peers after a long absence.
-    pub(super) fn is_absent(&self) -> bool {
+    pub(super) fn is_stale_after_downtime(&self) -> bool {
         let limit = self.journal.head().config.gossip.max_absence;
         let is_long = self.absence.duration(self.clock.now()).is_some_and(|length| length > limit);
+        // A single node cannot have missed any changes.
         trigger(Mutant::AbsenceIgnored, is_long && !self.gossip.peers.is_empty())
     }
 
@@ -66,7 +68,7 @@ impl Replica {
     }
 
     fn end_downtime(&mut self) {
-        if self.is_absent() {
+        if self.is_stale_after_downtime() {
             self.journal.mark_meta_dirty();
         }
         self.absence.end(self.clock.now());
@@ -83,7 +85,7 @@ impl Replica {
 
     /// Returns true if this node has caught up after a stop so short that waiting for its unreachable peers would cost
     /// more than it protects.
-    pub(super) fn is_back_from_short_stop(&self) -> bool {
+    pub(super) fn had_only_short_downtime(&self) -> bool {
         let has_contact = |peer: &Peer| peer.is_reachable() || peer.did_respond() || peer.has_sent_message();
         self.absence.duration(self.clock.now()).is_some_and(|length| length <= MAX_SHORT_STOP)
             && self.journal.head().is_caught_up
@@ -91,9 +93,9 @@ impl Replica {
     }
 
     /// The time from which the next process measures its absence, so that a wait survives restarts.
-    pub(super) fn active_at(&self) -> Option<Wall> {
+    pub(super) fn last_active_at(&self) -> Option<Wall> {
         match self.absence.start() {
-            start if self.is_absent() => start,
+            start if self.is_stale_after_downtime() => start,
             // A start that ends before the node has served does not interrupt an absence.
             Some(start) if !self.signing.has_signed() => Some(start),
             // The operator may have ended an absence since the clock jumped.
@@ -105,7 +107,8 @@ impl Replica {
 
     /// Writes the time of activity if no other write has done so recently.
     pub(super) fn record_activity(&mut self) {
-        let [stored, current] = [self.journal.active_at(), self.active_at()].map(Option::unwrap_or_default);
+        let [stored, current] = [self.journal.active_at(), self.last_active_at()].map(Option::unwrap_or_default);
+        // A stored time in the future comes from a clock that has since been set back.
         if current.since(stored) >= ACTIVITY_INTERVAL || stored.since(current) > self.max_drift() {
             self.journal.mark_meta_dirty();
         }

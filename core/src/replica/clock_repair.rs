@@ -1,11 +1,11 @@
-//! Follows the wall clock through errors and corrections: it repairs what a wrong clock did to timestamps, purged
-//! entries and cutoffs, so that the node resumes without a restart.
+//! Recovers from a wrong system clock without a restart. Once the clock is corrected, this module repairs the
+//! timestamps, purged entries and revocation markers (cutoffs) that it affected.
 
 use std::time::Duration;
 
 use super::Replica;
 use super::boot::fresh_incarnation;
-use super::parts::{MAX_ENTRY_AHEAD, is_confirmed};
+use super::parts::{MAX_ENTRY_AHEAD, is_confirmed_by_majority};
 use crate::config::FRAME_WINDOW;
 use crate::crdt::Epoch;
 use crate::gossip::Peer;
@@ -16,6 +16,7 @@ use crate::time::{Now, Wall};
 impl Replica {
     /// Sets the time for the current event.
     pub(super) fn advance_time(&mut self, now: Now) {
+        // The wall clock has jumped, so it is compared with the peers' clocks before it is trusted again.
         if self.clock.advance(now, self.max_drift()) {
             self.gossip.doubt_clock();
             self.gossip.peers.values_mut().for_each(|peer| peer.schedule_urgent_round(false, now.tick));
@@ -30,20 +31,20 @@ impl Replica {
     }
 
     /// Returns true if only a clock that was ahead can have purged up to `mark`.
-    pub(super) fn is_premature(&self, mark: Wall) -> bool {
+    pub(super) fn is_purge_mark_in_future(&self, mark: Wall) -> bool {
         trigger(Mutant::PurgeMarkUnchecked, mark > self.clock.wall().after(self.max_drift() * 2))
     }
 
-    /// Updates the doubts about the clock, and repairs the state when they end.
-    pub(super) fn review_clock(&mut self) {
+    /// Re-evaluates whether the system clock can be trusted, and repairs the state once it can.
+    pub(super) fn update_clock_trust(&mut self) {
         let (before, config) = (self.clock.doubts(), self.journal.head().config.clone());
         self.gossip.expire_clock_votes(&config.gossip, self.clock.tick());
         self.clock.update_doubts(&self.gossip, self.max_drift());
         if before.outvoted && !self.clock.doubts().outvoted {
-            self.fall_behind();
+            self.require_resync();
         }
-        self.fetch_deleted_entries();
-        self.clock.set_deleted_early(self.is_premature(self.journal.deleted_until()));
+        self.recover_from_early_purge();
+        self.clock.set_deleted_early(self.is_purge_mark_in_future(self.journal.deleted_until()));
         if self.clock.is_doubtful() {
             return;
         }
@@ -62,7 +63,7 @@ impl Replica {
         self.clock.accept();
         self.reset_hybrid_clock();
         self.gossip.peers.values_mut().for_each(|peer| peer.refuse_clock(false));
-        if !self.journal.has_failed() && self.is_premature(self.journal.deleted_until()) {
+        if !self.journal.has_failed() && self.is_purge_mark_in_future(self.journal.deleted_until()) {
             self.journal.lower_purge_mark(self.purge_horizon());
             self.apply_revocation(Revocation::Everything, self.clock.wall());
         }
@@ -70,9 +71,9 @@ impl Replica {
     }
 
     fn repair_after_correction(&mut self) {
-        if self.is_premature(self.journal.head().entries.purge_mark()) {
+        if self.is_purge_mark_in_future(self.journal.head().entries.purge_mark()) {
             self.journal.lower_purge_mark(self.purge_horizon().max(self.journal.deleted_until()));
-            self.fall_behind(); // Entries below the mark were refused when peers sent them.
+            self.require_resync(); // Entries below the mark were refused when peers sent them.
         }
         let correction = self.clock.take_correction();
         if trigger(Mutant::SlowClockShortensCutoffs, correction.forward > self.max_drift()) {
@@ -82,30 +83,30 @@ impl Replica {
         let may_look_replayed = correction.back > FRAME_WINDOW / 2 && !self.gossip.peers.is_empty();
         if trigger(Mutant::ReplayFloorStaysAhead, may_look_replayed) {
             let next = fresh_incarnation(self.journal.replica_id().incarnation, self.clock.wall(), &self.crypto);
-            self.continue_as(next);
+            self.switch_incarnation(next);
         }
     }
 
     /// Treats the database as lost if a fast clock has deleted entries that a peer still has. The node then serves only
     /// after such a peer has confirmed its state.
-    fn fetch_deleted_entries(&mut self) {
+    fn recover_from_early_purge(&mut self) {
         // A peer that has never purged may share a slow clock, because no purge mark contradicts it.
         let is_intact = |peer: &Peer| {
             peer.confirms_clock()
-                && peer.purge_mark().is_some_and(|mark| mark > Wall(0) && !self.is_premature(mark))
+                && peer.purge_mark().is_some_and(|mark| mark > Wall(0) && !self.is_purge_mark_in_future(mark))
                 && self.journal.head().recovery_mark_of(peer.node).is_none()
         };
-        let is_needed = self.is_premature(self.journal.deleted_until()) && !self.journal.has_failed();
-        if is_needed && is_confirmed(&self.gossip) && self.gossip.peers.values().any(is_intact) {
+        let is_needed = self.is_purge_mark_in_future(self.journal.deleted_until()) && !self.journal.has_failed();
+        if is_needed && is_confirmed_by_majority(&self.gossip) && self.gossip.peers.values().any(is_intact) {
             self.journal.lower_purge_mark(self.purge_horizon());
             self.recovery.mark_as_lost(self.clock.tick());
             self.journal.rewrite_record(0);
-            self.fall_behind();
+            self.require_resync();
         }
     }
 
     /// Stops validating until this node has compared its data with a peer again.
-    fn fall_behind(&mut self) {
+    fn require_resync(&mut self) {
         if !self.gossip.peers.is_empty() {
             self.journal.mark_behind(self.clock.now());
             self.gossip.peers.values_mut().for_each(Peer::forget_agreement);
@@ -147,12 +148,12 @@ impl Replica {
     /// Purges expired entries. A clock that is far ahead would delete entries that are still needed, so a majority must
     /// have confirmed it first.
     pub(super) fn purge_expired(&mut self) {
-        if self.upkeep.may_renew_cutoffs(self.clock.wall()) {
+        if self.upkeep.try_start_cutoff_renewal(self.clock.wall()) {
             self.renew_unreplicated_cutoffs();
         }
-        if is_confirmed(&self.gossip) {
+        if is_confirmed_by_majority(&self.gossip) {
             self.journal.limit_expiries(self.journal.head().latest_stamp().after(MAX_ENTRY_AHEAD));
-            self.sweep_credentials();
+            self.sweep_revoked_credentials();
             self.journal.purge_entries(self.purge_horizon());
         }
     }

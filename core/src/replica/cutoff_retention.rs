@@ -1,5 +1,6 @@
-//! Keeps each cutoff until every credential that it revokes has expired. [`CUTOFF_TTL`] after its write is too early if
-//! the clock was slow, or if a partitioned member continued to issue credentials.
+//! Retains each cutoff (a marker that revokes earlier sessions and tokens) until every credential that it revokes has
+//! expired. The default lifetime, [`CUTOFF_TTL`], is too short if the clock was slow, or if a partitioned member
+//! continued to issue credentials.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use crate::mutants::{Mutant, mutate, trigger};
 use crate::state::{CutoffVector, EntryId, EntryKind, EntryValue, FIRST_FACTOR_AUTHOR};
 use crate::time::Wall;
 
-fn all_cutoffs() -> RangeInclusive<EntryId> {
+fn cutoff_id_range() -> RangeInclusive<EntryId> {
     EntryId::new(EntryKind::CUTOFF, [0; 16])..=EntryId::new(EntryKind::CUTOFF, [0xff; 16])
 }
 
@@ -20,8 +21,8 @@ impl Replica {
     /// Compensates for a clock that was slow by this much.
     pub(super) fn extend_own_cutoffs(&mut self, by: Duration) {
         let (authors, latest) = ([self.keys.node(), FIRST_FACTOR_AUTHOR], self.clock.wall().after(CUTOFF_TTL));
-        self.extend_cutoffs(|names, expiry| {
-            names.0.iter().any(|(replica, _)| authors.contains(&replica.node)).then(|| expiry.after(by).min(latest))
+        self.extend_cutoffs(|cutoff, expiry| {
+            cutoff.0.iter().any(|(replica, _)| authors.contains(&replica.node)).then(|| expiry.after(by).min(latest))
         });
     }
 
@@ -32,16 +33,16 @@ impl Replica {
         let oldest = view.pinned.keys().filter_map(|node| Some(view.nodes.get(node)?.signed)).min();
         let Some(oldest) = mutate!(CutoffExpiresDuringPartition, oldest, { None }) else { return };
         let since = oldest.before(self.max_drift() * 2);
-        self.extend_cutoffs(|names, expiry| {
+        self.extend_cutoffs(|cutoff, expiry| {
             // Peers may have purged an expired cutoff, and have issued credentials that do not list it.
             let is_due = now < expiry && expiry < now.after(CUTOFF_TTL / 2);
-            (is_due && names.0.iter().any(|(_, stamp)| Hlc(stamp).wall() >= since)).then(|| now.after(CUTOFF_TTL))
+            (is_due && cutoff.0.iter().any(|(_, stamp)| Hlc(stamp).wall() >= since)).then(|| now.after(CUTOFF_TTL))
         });
     }
 
     /// The expiry with which to store a received entry. A cutoff that arrives late must also outlast the credentials
     /// that this node issued in the meantime.
-    pub(super) fn needed_expiry(&self, id: EntryId, value: &EntryValue, expiry: Wall) -> Wall {
+    pub(super) fn expiry_for_received_entry(&self, id: EntryId, value: &EntryValue, expiry: Wall) -> Wall {
         let entries = &self.journal.head().entries;
         let is_new = || entries.get(&id).is_none_or(|known| id.join(known, value) != *known);
         if id.kind != EntryKind::CUTOFF || entries.is_permanently_expired(expiry) || !is_new() {
@@ -57,22 +58,24 @@ impl Replica {
 
     /// Purges the expired cutoffs that a peer has purged, before its changes are merged. The credentials that were issued
     /// since do not list them, so they would be revoked here, and through a sweep or a later cutoff everywhere.
-    pub(super) fn purge_cutoffs_with(&mut self, peer: NodeId) {
+    pub(super) fn follow_peer_cutoff_purge(&mut self, peer: NodeId) {
         let Some(mark) = self.gossip.peers.get(&peer).and_then(Peer::purge_mark) else { return };
+        // The local limit keeps a peer with a fast clock from purging cutoffs that are still needed.
         let (mark, entries) = (mark.min(self.purge_horizon()), &self.journal.head().entries);
-        let is_due = mark > entries.purge_mark() && entries.range(all_cutoffs()).any(|(_, expiry)| expiry <= mark);
+        let is_due =
+            mark > entries.purge_mark() && entries.range(cutoff_id_range()).any(|(_, expiry)| expiry <= mark);
         let may_purge = !self.clock.is_doubtful() && !self.journal.has_failed();
         if trigger(Mutant::ExpiredCutoffReturns, is_due && may_purge) {
-            self.sweep_credentials();
+            self.sweep_revoked_credentials();
             self.journal.purge_entries(mark);
         }
     }
 
     fn extend_cutoffs(&mut self, new_expiry: impl Fn(CutoffVector, Wall) -> Option<Wall>) {
         let entries = self.journal.head().entries.clone();
-        for (id, expiry) in entries.range(all_cutoffs()) {
+        for (id, expiry) in entries.range(cutoff_id_range()) {
             let Some(value) = entries.get(id) else { continue };
-            if let Some(expiry) = CutoffVector::read(value).and_then(|names| new_expiry(names, expiry)) {
+            if let Some(expiry) = CutoffVector::read(value).and_then(|cutoff| new_expiry(cutoff, expiry)) {
                 self.journal.add_entry(expiry, *id, value.clone(), true);
             }
         }

@@ -22,22 +22,31 @@ impl Replica {
             self.out.push(Effect::Reply { call, outcome: Err(Reject::Unavailable) });
             return;
         }
+        // Apply backpressure before spending time on the signature and the decryption.
         if self.journal.is_full() {
-            return self.refuse_frame(call, &RejectedFrame { from: None, reason: Reject::Busy, proven: None });
+            return self
+                .refuse_frame(call, &RejectedFrame { from: None, reason: Reject::Busy, verified_nonce: None });
         }
-        let opened = match self.open(bytes, &[Purpose::Sync, Purpose::WrappingKey, Purpose::Claim], Freshness::Clock)
-        {
+        let opened = match self.open_frame(
+            bytes,
+            &[Purpose::Sync, Purpose::WrappingKey, Purpose::Claim],
+            Freshness::Timestamp,
+        ) {
             Ok(opened) => opened,
+            // An expelled node receives the signed proof of its expulsion, so that it stops serving.
             Err(rejected) if rejected.reason == Reject::UnknownSender && self.answer_former_member(call, bytes) => {
-                return self.count_reject(&rejected);
+                return self.count_rejected_frame(&rejected);
             }
             Err(rejected) => return self.refuse_frame(call, &rejected),
         };
         self.count_received_frame(opened.from, bytes.len());
         let OpenedFrame { from, packet } = opened;
-        if packet.purpose != Purpose::Sync && self.is_outdated(from, &[]) {
-            return self
-                .refuse_frame(call, &RejectedFrame { from: Some(from), reason: Reject::NotAdmitted, proven: None });
+        // A sync message is checked later, because it may carry the record that shows the peer's upgrade.
+        if packet.purpose != Purpose::Sync && self.is_peer_outdated(from, &[]) {
+            return self.refuse_frame(
+                call,
+                &RejectedFrame { from: Some(from), reason: Reject::NotAdmitted, verified_nonce: None },
+            );
         }
         if packet.purpose != Purpose::Sync && self.recovery.is_verifying_members() {
             return self.out.push(Effect::Reply { call, outcome: Err(Reject::Unavailable) });
@@ -47,7 +56,8 @@ impl Replica {
         }
         if self.gossip.peers.get(&from).is_some_and(Peer::has_too_many_requests) {
             // One peer must not use up the capacity that the others need.
-            return self.refuse_frame(call, &RejectedFrame { from: Some(from), reason: Reject::Busy, proven: None });
+            return self
+                .refuse_frame(call, &RejectedFrame { from: Some(from), reason: Reject::Busy, verified_nonce: None });
         }
         if packet.purpose == Purpose::WrappingKey {
             return self.on_wrapping_key_request(call, from, &packet);
@@ -58,6 +68,7 @@ impl Replica {
                 return self.reply_with_membership(call, from, nonce, *message);
             }
             Ok(Body::Message(message)) => self.process_round(from, Incarnation(packet.incarnation), *message),
+            // A refusal is valid only as a reply.
             Ok(Body::Refusal(_)) => Err(Reject::Mismatched),
             Err(reason) => Err(reason),
         };
@@ -66,10 +77,13 @@ impl Replica {
                 if let Some(peer) = self.gossip.peers.get_mut(&from) {
                     peer.record_request();
                 }
+                // The reply acknowledges the peer's data, so it waits until that data is durable.
                 self.journal.defer(DeferredEffect::RoundReply { call, peer: from, nonce, comparison });
                 self.update_readiness();
             }
-            Err(reason) => self.refuse_frame(call, &RejectedFrame { from: Some(from), reason, proven: Some(nonce) }),
+            Err(reason) => {
+                self.refuse_frame(call, &RejectedFrame { from: Some(from), reason, verified_nonce: Some(nonce) })
+            }
         }
     }
 
@@ -85,8 +99,8 @@ impl Replica {
             return; // The reply arrived after its round had timed out.
         };
         if let Err(rejected) = self.process_reply(exchange, peer, nonce, sent, bytes) {
-            self.count_reject(&rejected);
-            self.round_failed(peer, None);
+            self.count_rejected_frame(&rejected);
+            self.on_round_failed(peer, None);
             if let Some(peer) = self.gossip.peers.get_mut(&peer) {
                 peer.record_useless_reply();
             }
@@ -101,27 +115,28 @@ impl Replica {
         sent: Tick,
         bytes: &[u8],
     ) -> Result<(), RejectedFrame> {
-        let OpenedFrame { from, packet } = self.open(bytes, &[Purpose::SyncReply], Freshness::Answer)?;
-        let proven = |reason| RejectedFrame { from: Some(from), reason, proven: Some(packet.nonce) };
+        let OpenedFrame { from, packet } = self.open_frame(bytes, &[Purpose::SyncReply], Freshness::EchoedNonce)?;
+        let proven = |reason| RejectedFrame { from: Some(from), reason, verified_nonce: Some(packet.nonce) };
         let body = message::decode(&packet.body).map_err(proven)?;
         let answers = match &body {
             Body::Message(message) => message.answers,
             Body::Refusal(refusal) => Some(refusal.answers),
         };
+        // The echoed nonce binds the reply to this request, so that an earlier reply cannot be replayed.
         if from != peer || answers != Some(nonce) {
-            return Err(RejectedFrame { from: Some(from), reason: Reject::Mismatched, proven: None });
+            return Err(RejectedFrame { from: Some(from), reason: Reject::Mismatched, verified_nonce: None });
         }
         self.count_received_frame(peer, bytes.len());
         self.record_clock_offset(peer, packet.sent);
-        let drifts = self.exceeds_clock_drift(packet.sent, sent);
+        let has_clock_drift = self.exceeds_clock_drift(packet.sent, sent);
         let message = match body {
             Body::Refusal(refusal) => {
-                self.on_refusal(peer, drifts, refusal);
+                self.on_refusal(peer, has_clock_drift, refusal);
                 return Ok(());
             }
             Body::Message(message) => *message,
         };
-        if drifts {
+        if has_clock_drift {
             // The peer accepted the request, so one of the clocks has jumped since.
             let now = self.clock.tick();
             self.gossip.peers.entry(peer).and_modify(|peer| peer.vote_against_clock(false, now));
@@ -147,18 +162,18 @@ impl Replica {
         replied_at < earliest || replied_at > self.clock.wall().after(budget)
     }
 
-    pub(super) fn exchange_failed(&mut self, exchange: ExchangeId, reason: Option<Reject>) {
+    pub(super) fn on_exchange_failed(&mut self, exchange: ExchangeId, reason: Option<Reject>) {
         if self.wrapping.is_key_fetch(exchange) {
             self.abort_wrapping_fetch(exchange);
         } else if let Some(peer) = self.gossip.in_flight(exchange) {
-            self.round_failed(peer, reason);
+            self.on_round_failed(peer, reason);
             self.update_readiness();
         } else {
             self.end_claim_attempt(exchange, None);
         }
     }
 
-    pub(super) fn round_failed(&mut self, peer: NodeId, reason: Option<Reject>) {
+    pub(super) fn on_round_failed(&mut self, peer: NodeId, reason: Option<Reject>) {
         let config = self.journal.durable().config.clone();
         self.gossip.fail_round(peer, &config.gossip, self.clock.tick());
         self.note(Fact::RoundFailed { with: peer, reason });
@@ -176,7 +191,7 @@ impl Replica {
     ) -> Result<PeerDigests, Reject> {
         let own = self.journal.durable().identity.incarnation;
         let records = self.verify_records(&message.records)?;
-        if self.is_outdated(from, &records) {
+        if self.is_peer_outdated(from, &records) {
             // The peer's own record is kept, so that the alarm can name it.
             self.merge_records(from, records.into_iter().filter(|record| record.node == from).collect());
             return Err(Reject::NotAdmitted);
@@ -193,11 +208,11 @@ impl Replica {
         if self.journal.head().supports(Capability::AUDIT_LOG) {
             received.audit_entries.iter().for_each(|(at, line)| self.journal.copy_audit_entry(*at, line));
         }
-        self.purge_cutoffs_with(from);
+        self.follow_peer_cutoff_purge(from);
         self.merge_entries(from, received.arrivals);
         if let Some(complete) = complete.flatten() {
             self.merge_delta(from, complete)?;
-            if self.recovery.awaited_since().is_some() {
+            if self.recovery.awaiting_confirmation_since().is_some() {
                 self.record_imports();
             }
         }
@@ -206,7 +221,7 @@ impl Replica {
 
     /// Whether a peer lacks a capability that is in use, according to the newest of its stored and `received` records.
     /// An upgraded peer is therefore admitted with its first message.
-    fn is_outdated(&self, peer: NodeId, received: &[Arc<NodeRecord>]) -> bool {
+    fn is_peer_outdated(&self, peer: NodeId, received: &[Arc<NodeRecord>]) -> bool {
         let view = self.journal.head();
         let own = received.iter().filter(|record| record.node == peer).chain(view.nodes.get(&peer));
         own.max_by_key(|record| record.version).is_some_and(|record| view.is_outdated(record))
@@ -214,18 +229,18 @@ impl Replica {
 
     /// Reports a delta that was given up before it was complete.
     pub(super) fn log_aborted_delta(&mut self, from: NodeId) {
-        let broken_off = self.gossip.peers.get_mut(&from).and_then(|peer| peer.take_aborted_transfer());
-        if let Some(AbortedTransfer { parts, begun }) = broken_off {
+        let aborted = self.gossip.peers.get_mut(&from).and_then(|peer| peer.take_aborted_transfer());
+        if let Some(AbortedTransfer { parts, begun }) = aborted {
             self.note(Fact::BrokenOff { from, parts, after_ms: self.clock.tick().since(begun).as_millis() as u64 });
         }
     }
 
     /// Handles a signed refusal from a peer.
-    fn on_refusal(&mut self, from: NodeId, drifts: bool, refusal: FrameRefusal) {
-        self.round_failed(from, Some(refusal.reason));
+    fn on_refusal(&mut self, from: NodeId, has_clock_drift: bool, refusal: FrameRefusal) {
+        self.on_round_failed(from, Some(refusal.reason));
         // Only a reply can prove that the clocks differ: a request may have been delayed on its way.
         match (self.gossip.peers.get_mut(&from), self.clock.tick()) {
-            (Some(peer), now) if drifts || refusal.reason == Reject::ClockDrift => {
+            (Some(peer), now) if has_clock_drift || refusal.reason == Reject::ClockDrift => {
                 peer.vote_against_clock(!refusal.is_clock_unproven, now);
             }
             // The peer's clock was fast, and it accepts requests again once its correction is confirmed.
@@ -245,7 +260,7 @@ impl Replica {
     }
 
     /// Replies to a peer's half of a round, which is merged and durable now.
-    pub(super) fn reply_round(&mut self, call: CallId, node: NodeId, nonce: Nonce, comparison: &PeerDigests) {
+    pub(super) fn send_round_reply(&mut self, call: CallId, node: NodeId, nonce: Nonce, comparison: &PeerDigests) {
         if let Some(peer) = self.gossip.peers.get_mut(&node) {
             peer.record_response();
         }
@@ -255,14 +270,19 @@ impl Replica {
             let (message, sent) = peer.compose(local);
             peer.assume_delivered(local, sent);
             let wants_pause = replica.gossip.should_pause_delta(node, local.view, local.now);
-            Some(Message { answers: Some(nonce), wants_pause, is_absent: replica.is_absent(), ..message })
+            Some(Message {
+                answers: Some(nonce),
+                wants_pause,
+                is_absent: replica.is_stale_after_downtime(),
+                ..message
+            })
         });
-        self.after_comparison(node);
+        self.on_digests_compared(node);
         if self.questions.awaits_acks() {
             // The peer confirms the data in this reply only in its next message, so a round with it is opened soon.
             self.gossip.push_within(self.journal.durable().config.gossip.debounce, self.clock.tick());
         }
-        let frame = reply.and_then(|message| self.seal_message(node, Purpose::SyncReply, &message));
+        let frame = reply.and_then(|message| self.encrypt_message(node, Purpose::SyncReply, &message));
         let frame = frame.map(|(frame, _)| frame);
         if let Some(frame) = &frame {
             self.count_sent_frame(node, frame.len());
@@ -280,21 +300,21 @@ impl Replica {
         self.record_round_success(node);
         // In a large cluster, authors cannot push their changes to all nodes, so every node passes on what it learned. And
         // recovered keys sign only once a peer has agreed on all records.
-        let eager = self.gossip.must_relay() || !self.signing.is_settled();
+        let eager = self.gossip.must_relay() || !self.signing.may_sign();
         let is_complete = self.with_local_state(|replica, local| {
             let peer = replica.gossip.peers.get_mut(&node)?;
             peer.compare_digests(local, comparison);
             peer.urgent |= peer.needs_another_round(&flight, local.view, local.record_digest, eager);
             Some(enforce(Mutant::PartCountsAsAnswer, peer.has_sent_all(local.view)))
         });
-        self.after_comparison(node);
+        self.on_digests_compared(node);
         if is_complete == Some(true) {
-            self.questions.note_synced(node, flight.sent);
+            self.questions.record_peer_synced(node, flight.sent);
         }
         self.update_readiness();
     }
 
-    fn after_comparison(&mut self, node: NodeId) {
+    fn on_digests_compared(&mut self, node: NodeId) {
         let diverged = self.gossip.peers.get(&node).is_some_and(Peer::has_diverged);
         if trigger(Mutant::AlarmSilent, diverged) && self.gossip.stats.alarms.insert(node) {
             self.gossip.stats.divergences += 1;
@@ -302,11 +322,11 @@ impl Replica {
         } else if !diverged {
             self.gossip.stats.alarms.remove(&node);
         }
-        let awaited = self.gossip.peers.get(&node).zip(self.recovery.awaited_since());
+        let awaited = self.gossip.peers.get(&node).zip(self.recovery.awaiting_confirmation_since());
         if self.supports_recovery() && awaited.is_some_and(|(peer, since)| peer.has_confirmed(since)) {
             self.upkeep.schedule(self.clock.tick());
         }
-        self.respond_to_satisfied();
+        self.send_replicated_responses();
     }
 
     /// Opens the rounds that are due.
@@ -315,7 +335,7 @@ impl Replica {
             return;
         }
         for node in self.gossip.timed_out_peers(self.clock.tick()) {
-            self.round_failed(node, None);
+            self.on_round_failed(node, None);
         }
         let view = self.journal.durable().clone();
         let awaited = self.questions.awaits_acks();
@@ -333,17 +353,17 @@ impl Replica {
             false => self
                 .with_local_state(|replica, local| Some(replica.gossip.peers.get_mut(&node)?.compose_request(local))),
         };
-        let Some((message, carries)) = half else {
+        let Some((message, sent_summary)) = half else {
             return;
         };
         let durable = self.journal.durable().clone();
         let wants_pause = self.gossip.should_pause_delta(node, &durable, self.clock.tick());
-        let message = Message { wants_pause, is_absent: self.is_absent(), ..message };
-        let sealed = self.seal_message(node, Purpose::Sync, &message);
+        let message = Message { wants_pause, is_absent: self.is_stale_after_downtime(), ..message };
+        let sealed = self.encrypt_message(node, Purpose::Sync, &message);
         let Some(((frame, nonce), to)) = sealed.zip(self.destination(node)) else {
-            return self.round_failed(node, None);
+            return self.on_round_failed(node, None);
         };
-        let exchange = self.gossip.start_round(node, carries, nonce, &durable, self.clock.tick());
+        let exchange = self.gossip.start_round(node, sent_summary, nonce, &durable, self.clock.tick());
         self.count_sent_frame(node, frame.len());
         self.out.push(Effect::Send { exchange, to, endpoint: Endpoint::Sync, frame });
     }
@@ -352,7 +372,12 @@ impl Replica {
         Some(Destination { node, address: self.gossip.peers.get(&node)?.address.clone() })
     }
 
-    pub(super) fn seal_message(&self, to: NodeId, purpose: Purpose, message: &Message) -> Option<(Vec<u8>, Nonce)> {
+    pub(super) fn encrypt_message(
+        &self,
+        to: NodeId,
+        purpose: Purpose,
+        message: &Message,
+    ) -> Option<(Vec<u8>, Nonce)> {
         let body = match self.journal.durable().shares_capability(to, Capability::COMPRESSION) {
             true => message::encode_compressed_message(message),
             false => message::encode_message(message),
@@ -374,7 +399,8 @@ impl Replica {
             kinds: view.entry_kinds(),
             marks: &marks,
             alarmed: !self.gossip.stats.alarms.is_empty(),
-            awaits_confirmation: self.recovery.awaited_since().is_some() || self.is_absent(),
+            awaits_confirmation: self.recovery.awaiting_confirmation_since().is_some()
+                || self.is_stale_after_downtime(),
             now: self.clock.tick(),
             view: &view,
         };

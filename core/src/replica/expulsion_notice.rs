@@ -1,5 +1,5 @@
-//! The final message to a node that is no longer a member: the statements of the cluster key that expelled it. They are
-//! signed, so a node that stops its service because of them was certainly expelled by the cluster key.
+//! Notifies a node that it was expelled from the cluster. The notice contains the membership statements that removed
+//! it. They are signed with the cluster key, so a forged notice cannot make a node stop serving.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,14 +16,14 @@ use crate::wire::message::{self, Message, Nonce, WireEntry};
 /// A node that was expelled, and is notified once the expulsion is durable here.
 pub(super) struct ExpelledPeer {
     pub peer: Arc<PinnedPeer>,
-    pub to: Destination,
+    pub destination: Destination,
 }
 
 impl Replica {
     /// Notifies a node that the cluster key expelled it, without waiting for a request. Nodes that lost their
     /// membership only because the member that invited them was expelled are notified when they ask, since another
     /// member may already have vouched for them again. A node that is no member itself notifies nobody.
-    pub(super) fn notify_expelled(&mut self, ExpelledPeer { peer, to }: ExpelledPeer) {
+    pub(super) fn notify_expelled(&mut self, ExpelledPeer { peer, destination: to }: ExpelledPeer) {
         mutate!(LastWordUnsaid, { return });
         if !self.journal.durable().roster.is_removed(to.node) || !self.speaks() {
             return;
@@ -46,7 +46,7 @@ impl Replica {
         let Some((record, packet)) = opened else { return false };
         let frame = self.expulsion_notice(record.node, &record.kem_key, Purpose::SyncReply, Some(packet.nonce));
         let Some(frame) = mutate!(LastWordUnsaid, frame, { None }) else { return false };
-        self.members.note_notified(record.node, now);
+        self.members.record_notified(record.node, now);
         self.out.push(Effect::Reply { call, outcome: Ok(frame) });
         true
     }
@@ -63,7 +63,7 @@ impl Replica {
         if arrivals.is_empty() {
             return None;
         }
-        // The message refers to a base that no receiver knows, so it says nothing about this node's data.
+        // The message refers to a base that no receiver knows, so it makes no claim about this node's data.
         let message =
             Message { base: u64::MAX, kinds: EntryKind::STATEMENT.bit(), arrivals, answers, ..Message::default() };
         self.seal_frame_for_key(to, kem_key, purpose, message::encode_message(&message)).map(|(frame, _)| frame)

@@ -1,5 +1,6 @@
-//! Connects frame encryption to the replica's state: checks peers' incarnations, records their clock offsets, counts
-//! rejected frames, and signs the refusals on which a peer must act.
+//! Encrypts and decrypts the messages between nodes (frames) using the replica's state. It also rejects frames from a
+//! peer's earlier runs (incarnations), records peers' clock offsets, counts rejected frames, and signs the refusals
+//! on which a peer must act.
 
 use super::parts::{Freshness, OpenedFrame, OutboundMessage, RejectedFrame};
 use super::{CallId, Effect, Fact, Replica};
@@ -13,7 +14,7 @@ use crate::wire::message::{self, Body, FrameRefusal, Nonce};
 
 impl Replica {
     /// Opens and checks a frame. Frames of former incarnations of a peer are refused.
-    pub(super) fn open(
+    pub(super) fn open_frame(
         &mut self,
         bytes: &[u8],
         purposes: &[Purpose],
@@ -22,11 +23,15 @@ impl Replica {
         let (view, now) = (self.journal.durable(), self.clock.wall());
         let opened = self.frames.open(bytes, purposes, freshness, view, now)?;
         let OpenedFrame { from, packet } = &opened;
-        if freshness == Freshness::Clock {
+        if freshness == Freshness::Timestamp {
             self.record_clock_offset(*from, packet.sent);
         }
         if Incarnation(packet.incarnation) < self.known_incarnation(*from) {
-            return Err(RejectedFrame { from: Some(*from), reason: Reject::Superseded, proven: Some(packet.nonce) });
+            return Err(RejectedFrame {
+                from: Some(*from),
+                reason: Reject::Superseded,
+                verified_nonce: Some(packet.nonce),
+            });
         }
         Ok(opened)
     }
@@ -47,7 +52,7 @@ impl Replica {
         self.seal_frame_for_key(to, record.map_or(&pinned.kem_key, |record| &record.kem_key), purpose, body)
     }
 
-    /// Seals a message like `seal`, but to a given KEM key, so the receiver need not be pinned.
+    /// Like [`Self::seal_frame`], but encrypts to the given KEM key, so the receiver need not be pinned.
     pub(super) fn seal_frame_for_key(
         &self,
         to: NodeId,
@@ -62,9 +67,10 @@ impl Replica {
     /// Refuses a peer's request and counts the refusal. It is signed if the sender is authenticated and must act on
     /// the reason.
     pub(super) fn refuse_frame(&mut self, call: CallId, rejected: &RejectedFrame) {
-        self.count_reject(rejected);
-        let recipient = rejected.from.zip(rejected.proven).filter(|_| needs_signed_refusal(rejected.reason));
+        self.count_rejected_frame(rejected);
+        let recipient = rejected.from.zip(rejected.verified_nonce).filter(|_| needs_signed_refusal(rejected.reason));
         let signed = recipient.and_then(|(from, answers)| {
+            // The sender's own signed record proves to it that a newer incarnation exists.
             let evidence = self.journal.durable().nodes.get(&from).filter(|_| rejected.reason == Reject::Superseded);
             let record = evidence.map(|record| (record.raw.clone(), record.signature));
             let is_clock_unproven = rejected.reason != Reject::Superseded && !self.clock.is_proven();
@@ -75,7 +81,7 @@ impl Replica {
         self.out.push(Effect::Reply { call, outcome });
     }
 
-    pub(super) fn count_reject(&mut self, rejected: &RejectedFrame) {
+    pub(super) fn count_rejected_frame(&mut self, rejected: &RejectedFrame) {
         *self.gossip.stats.rejects.entry(rejected.reason).or_default() += 1;
         self.gossip.stats.unproven += u64::from(rejected.from.is_none());
         if let Some(peer) = rejected.from.and_then(|from| self.gossip.peers.get_mut(&from)) {

@@ -28,12 +28,13 @@ pub struct IdentityKeys {
     gossip: Arc<dyn SigningKey>,
     kem: Arc<dyn DecapsulationKey>,
     kem_public: Box<KemPublicKey>,
-    storage: Secret32,
+    storage_key: Secret32,
 }
 
 impl IdentityKeys {
     /// Generates the identity of a new node.
     pub fn generate(crypto: &Crypto) -> IdentityKeys {
+        // Random bytes are not always a valid P-256 scalar, although a retry is very rare.
         loop {
             if let Some(keys) = IdentityKeys::from_bytes(crypto, crypto.bytes::<IDENTITY_BYTES>().as_slice()) {
                 return keys;
@@ -51,7 +52,7 @@ impl IdentityKeys {
         let storage = hkdf32(&bytes[96..], b"", b"symbolon storage v1");
         let kem_public = Box::new(*kem.public());
         let node = NodeId(node_id(&gossip.public()));
-        Some(IdentityKeys { bytes, node, gossip, kem, kem_public, storage })
+        Some(IdentityKeys { bytes, node, gossip, kem, kem_public, storage_key: storage })
     }
 
     /// Encodes the identity for storage.
@@ -80,7 +81,7 @@ impl IdentityKeys {
     }
 
     /// The KEM key, for other parts of the program that decrypt what is sent to this node.
-    pub fn shared_opener(&self) -> Arc<dyn DecapsulationKey> {
+    pub fn shared_decapsulation_key(&self) -> Arc<dyn DecapsulationKey> {
         self.kem.clone()
     }
 
@@ -94,34 +95,34 @@ impl IdentityKeys {
     }
 
     /// Encrypts a private key for the database. The ciphertext is bound to the key of its row.
-    pub(super) fn seal_row(&self, crypto: &Crypto, row: &[u8], secret: &[u8]) -> Vec<u8> {
+    pub(super) fn encrypt_row(&self, crypto: &Crypto, row: &[u8], secret: &[u8]) -> Vec<u8> {
         let nonce = crypto.bytes::<12>();
         let mut out = nonce.to_vec();
-        out.extend(crypto.aead.seal(&self.storage, &nonce, row, secret));
+        out.extend(crypto.aead.seal(&self.storage_key, &nonce, row, secret));
         out
     }
 
     /// Encrypts a row of cells for the database. No other kind of row decrypts to it.
-    pub(super) fn seal_cell(&self, crypto: &Crypto, row: &[u8], cell: &[u8]) -> Vec<u8> {
-        self.seal_row(crypto, &[CELL_PREFIX, row].concat(), cell)
+    pub(super) fn encrypt_cell(&self, crypto: &Crypto, row: &[u8], cell: &[u8]) -> Vec<u8> {
+        self.encrypt_row(crypto, &[CELL_PREFIX, row].concat(), cell)
     }
 
-    /// Decrypts the result of [`Self::seal_cell`].
-    pub(super) fn open_cell(&self, crypto: &Crypto, row: &[u8], sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
-        self.open_row(crypto, &[CELL_PREFIX, row].concat(), sealed)
+    /// Decrypts the result of [`Self::encrypt_cell`].
+    pub(super) fn decrypt_cell(&self, crypto: &Crypto, row: &[u8], sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+        self.decrypt_row(crypto, &[CELL_PREFIX, row].concat(), sealed)
     }
 
     /// Decrypts a row of cells. Returns the same row as if its content were not secret, or `None` if this node did not
     /// encrypt it.
     pub fn decrypt_cell_row(&self, crypto: &Crypto, sealed: &Row) -> Option<Row> {
-        let clear = self.open_cell(crypto, &sealed.key, row::read_encrypted_cell(sealed.value.as_deref()?)?)?;
+        let clear = self.decrypt_cell(crypto, &sealed.key, row::read_encrypted_cell(sealed.value.as_deref()?)?)?;
         Some(Row { table: sealed.table, key: sealed.key.clone(), value: Some(clear.to_vec()) })
     }
 
-    /// Decrypts the result of [`Self::seal_row`]. Returns `None` if it was encrypted for another node or row.
-    pub(super) fn open_row(&self, crypto: &Crypto, row: &[u8], sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+    /// Decrypts the result of [`Self::encrypt_row`]. Returns `None` if it was encrypted for another node or row.
+    pub(super) fn decrypt_row(&self, crypto: &Crypto, row: &[u8], sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         let (nonce, sealed) = sealed.split_first_chunk::<12>()?;
-        crypto.aead.open(&self.storage, nonce, row, sealed)
+        crypto.aead.open(&self.storage_key, nonce, row, sealed)
     }
 }
 

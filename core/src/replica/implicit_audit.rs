@@ -12,15 +12,15 @@ use crate::state::{CellId, CollectionValue, ImportedPassword, Membership, Profil
 use crate::wire::audit::AuditEntry;
 
 /// The maximum number of lines that one delta adds. Further changes are only counted, in one line for each author.
-const MAX_MERGED_LINES: usize = 100;
+const MAX_ENTRIES_PER_MERGE: usize = 100;
 
 /// The action for the changes that a sign-in copies from a directory or an upstream provider.
-const SYNC_USER: &str = "sync_user";
+const SYNC_USER_ACTION: &str = "sync_user";
 /// The action for a sign-in's upgrade of an imported password hash.
-const UPGRADE_PASSWORD: &str = "upgrade_password";
+const UPGRADE_PASSWORD_ACTION: &str = "upgrade_password";
 /// The requests that make such changes. Their names are reserved for the entry of the sign-in itself, which the node
 /// writes only once the user has presented every factor.
-const SIGN_INS: [&str; 4] = ["login", "login_upstream", "login_kerberos", "passkey_login"];
+const SIGN_IN_REQUESTS: [&str; 4] = ["login", "login_upstream", "login_kerberos", "passkey_login"];
 
 /// What a sign-in changes about its user.
 pub(super) struct UserSync {
@@ -37,14 +37,19 @@ pub(super) struct UserSync {
 impl UserSync {
     /// `None` if the request is not a sign-in.
     pub(super) fn from_changes(request: &str, changes: &[Change], before: &View) -> Option<UserSync> {
-        if !SIGN_INS.contains(&request) {
+        if !SIGN_IN_REQUESTS.contains(&request) {
             return None;
         }
         if let [Change::Put(cell, _)] = changes
             && cell.collection == ImportedPassword::COLLECTION
         {
             let user = Some(cell.id.to_string());
-            return Some(UserSync { action: UPGRADE_PASSWORD, user, is_new: false, details: AuditDetails::new() });
+            return Some(UserSync {
+                action: UPGRADE_PASSWORD_ACTION,
+                user,
+                is_new: false,
+                details: AuditDetails::new(),
+            });
         }
         let (mut user, mut added, mut removed) = (None, Vec::new(), Vec::new());
         for change in changes {
@@ -63,14 +68,14 @@ impl UserSync {
         let details = lists.filter(|(_, groups)| !groups.is_empty());
         let details = details.map(|(key, groups)| (key.to_owned(), json!(groups))).collect();
         let is_new = user.as_deref().is_some_and(|user| before.user(user).is_none());
-        Some(UserSync { action: SYNC_USER, user, is_new, details })
+        Some(UserSync { action: SYNC_USER_ACTION, user, is_new, details })
     }
 }
 
 impl Replica {
     /// Adds lines for changes that came from a peer, with their author and the time when they were written.
-    pub(super) fn audit_merged(&mut self, changes: &Changes<CellId>, before: &VersionVector) {
-        let mut more: BTreeMap<NodeId, usize> = BTreeMap::new();
+    pub(super) fn audit_merged_changes(&mut self, changes: &Changes<CellId>, before: &VersionVector) {
+        let mut omitted_counts: BTreeMap<NodeId, usize> = BTreeMap::new();
         for (at, key) in changes.put.iter().enumerate() {
             let ops = self.journal.head().cells.get(key).into_iter().flat_map(|cell| cell.ops());
             let Some(op) = ops.filter(|op| !before.knows(op.dot)).max_by_key(|op| op.hlc) else { continue };
@@ -83,8 +88,8 @@ impl Replica {
                 continue;
             }
             let author = op.dot.replica.node;
-            if at >= MAX_MERGED_LINES {
-                *more.entry(author).or_default() += 1;
+            if at >= MAX_ENTRIES_PER_MERGE {
+                *omitted_counts.entry(author).or_default() += 1;
                 continue;
             }
             let line = AuditEntry {
@@ -97,7 +102,7 @@ impl Replica {
             };
             self.journal.append_audit(&line, self.clock.wall());
         }
-        for (author, count) in more {
+        for (author, count) in omitted_counts {
             let subject = format!("{count} more");
             let entries = vec![subject.clone()];
             let line = AuditEntry { action: "changed".into(), subject, entries, ..self.peer_audit_entry(author) };

@@ -13,7 +13,7 @@ use crate::wire::imports;
 impl Replica {
     /// Examines the users file, at boot and after a reload. New users are imported at once on a lone node, and otherwise
     /// after the next synchronization with an unmarked peer.
-    pub(super) fn review_users_file(&mut self) {
+    pub(super) fn schedule_users_import(&mut self) {
         if self.journal.has_failed() {
             return;
         }
@@ -43,13 +43,14 @@ impl Replica {
                 }
                 _ => unreachable!("an import only changes cells"),
             };
-            // The origin dates the import. Of concurrent subject identifiers the earliest wins, so the lowest timestamp
-            // would give an import precedence.
+            // The marker's timestamp dates the import. Of concurrent subject identifiers the earliest wins, so the
+            // lowest timestamp would give an import precedence.
             let is_dated = [UsersFileMarker::COLLECTION, Sub::COLLECTION].contains(&cell.collection);
             match is_dated || !self.supports_recovery() {
                 true => self.write(cell, value),
                 false => {
-                    self.disown_if_new(&cell);
+                    self.clear_inherited_ownership(&cell);
+                    // With the lowest timestamp, the file's value loses against every concurrent edit.
                     self.journal.write(cell, value, Hlc::LOWEST);
                 }
             }
@@ -77,7 +78,7 @@ impl Replica {
         }
     }
 
-    /// Writes the origins that an accepted database lacks, so that no other node imports these users again.
+    /// Writes the import markers that an accepted database lacks, so that no other node imports these users again.
     pub(super) fn replicate_import_record(&mut self) {
         let lost = self
             .recovery
@@ -90,7 +91,7 @@ impl Replica {
         origins.into_iter().for_each(|origin| self.apply_change(origin, &mut Default::default()));
     }
 
-    /// For a user who already exists, an import writes only the origin, so the import record does not prevent it.
+    /// For a user who already exists, an import writes only the marker, so the import record does not prevent it.
     fn is_importable(&self, user: &StaticUser) -> bool {
         let is_recorded = trigger(Mutant::UsersFileReimported, self.recovery.imported_names().contains(&user.name));
         let view = self.journal.head();

@@ -1,5 +1,6 @@
-//! The life cycle of a replica: construction, first write, reconfiguration and maintenance. It also starts a new
-//! incarnation, or stops, when another incarnation of the same node appears.
+//! The life cycle of a replica: construction, first write, reconfiguration and maintenance. Each run of a node has
+//! its own number, called its incarnation. If a newer incarnation of the same node appears, the replica switches to a
+//! greater number or stops.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,9 +27,9 @@ use crate::time::{Now, Wall};
 use crate::wire::record;
 
 /// The interval between two runs of maintenance: keys, purges and other slow duties.
-const UPKEEP_INTERVAL: Duration = Duration::from_secs(2);
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(2);
 /// The maintenance interval while keys are being distributed or the node does not serve.
-const FAST_UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
+const FAST_MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 /// The most tombstones that one round of maintenance drops, because requests wait for its write.
 const TOMBSTONE_BATCH: usize = 2000;
 /// The clock readings in the published view are renewed at least this often. Otherwise a wall clock that is corrected
@@ -72,19 +73,31 @@ impl Replica {
         now: Now,
     ) -> Replica {
         let recovery = RecoveryState::at_boot(&loaded, keys.node(), &config, now.tick);
-        let LoadedState { cells, marks, records, former, pinned, entries, purged, statements, secrets, meta, .. } =
-            loaded;
+        let LoadedState {
+            cells,
+            marks,
+            records,
+            former_records: former,
+            pinned,
+            entries,
+            purged,
+            statements,
+            secrets,
+            meta,
+            ..
+        } = loaded;
         let known = records.get(&keys.node()).map_or(Incarnation(0), |own| own.incarnation);
         let incarnation = fresh_incarnation(meta.incarnation.max(known), now.wall, &crypto);
         let gossip = initial_gossip(seed, &config, &pinned, &records, now);
         let identity = Identity { node: keys.node(), name: config.name.as_str().into(), incarnation };
-        let is_caught_up = gossip.peers.is_empty() && !recovery.mark().is_some_and(RecoveryMark::blocks_serving);
+        let is_caught_up =
+            gossip.peers.is_empty() && !recovery.recovery_mark().is_some_and(RecoveryMark::blocks_serving);
         let empty = empty_view(config.clone(), identity, now);
         let (aliases, settings) = (UserNameIndex::from_cells(&cells), SettingsIndex::from_cells(&cells));
         let mut head =
             View { cells, aliases, settings, nodes: records, former, pinned, entries, is_caught_up, ..empty };
         head.index_merges();
-        let stamped = latest_own_stamp(&head);
+        let stamped = latest_own_timestamp(&head);
         let cluster = config.cluster_id();
         let mut replica = Replica {
             journal: Journal::new(head, marks, purged, crypto.clone(), keys.clone(), cluster),
@@ -104,7 +117,7 @@ impl Replica {
             keys,
             out: Vec::new(),
         };
-        replica.begin_roster();
+        replica.init_roster();
         replica.recover_secrets(&secrets);
         perform!(UndurableViewPublished, {
             replica.journal.publish_loaded_keys();
@@ -116,19 +129,19 @@ impl Replica {
     pub(super) fn begin_incarnation(&mut self, restored: Option<Wall>) -> Effects {
         let incarnation = self.journal.head().identity.incarnation;
         self.journal
-            .defer(DeferredEffect::Note(Fact::Booted { incarnation, cells: self.journal.head().cells.len() }));
+            .defer(DeferredEffect::LogEvent(Fact::Booted { incarnation, cells: self.journal.head().cells.len() }));
         self.journal.mark_meta_dirty();
         self.mint_first_wrapping_key();
         self.load_statements();
         self.begin_recovery(restored);
-        self.review_users_file();
+        self.schedule_users_import();
         self.journal.rewrite_record(0);
         self.upkeep.schedule(self.clock.tick());
         self.settle()
     }
 
     /// Signs a new version of this node's record.
-    pub(super) fn sign_record(&mut self, RecordRewrite { beyond, is_urgent }: RecordRewrite) {
+    pub(super) fn sign_record(&mut self, RecordRewrite { after_version: beyond, is_urgent }: RecordRewrite) {
         self.wrapping.mark_announced();
         let own = self.journal.own_record().map_or(0, |own| own.version);
         // Versions start above the incarnation number, so that a node that lost its former versions does not use them
@@ -152,7 +165,7 @@ impl Replica {
             capabilities: self.journal.head().capabilities(),
             local_sections: config.local_sections.clone().into_iter().take(MAX_LOCAL_SECTIONS).collect(),
             role_groups: self.journal.head().role_groups_to_announce(),
-            unconfirmed: self.recovery.mark(),
+            unconfirmed: self.recovery.recovery_mark(),
             signed: self.clock.wall(),
             raw: [].into(),
             signature: [0; 64],
@@ -168,11 +181,11 @@ impl Replica {
         let stops = trigger(Mutant::CloneGoesOn, self.members.mark_superseded());
         self.note(Fact::Superseded { by, stops });
         if stops {
-            self.write_failed("another process is running with this node's identity");
+            self.on_write_failed("another process is running with this node's identity");
             return;
         }
         let known = by.max(self.journal.head().identity.incarnation);
-        self.continue_as(fresh_incarnation(known, self.clock.wall(), &self.crypto));
+        self.switch_incarnation(fresh_incarnation(known, self.clock.wall(), &self.crypto));
     }
 
     /// Handles a peer's unproven claim that this node is superseded. The peer may know a lost incarnation only from a
@@ -180,12 +193,12 @@ impl Replica {
     pub(super) fn retry_incarnation(&mut self) {
         let (current, now) = (self.journal.head().identity.incarnation, self.clock.wall());
         if self.is_recovering() && incarnation_start(current).after(Duration::from_secs(1)) < now {
-            self.continue_as(fresh_incarnation(current, now, &self.crypto));
+            self.switch_incarnation(fresh_incarnation(current, now, &self.crypto));
         }
     }
 
     /// Starts another incarnation within this process.
-    pub(super) fn continue_as(&mut self, incarnation: Incarnation) {
+    pub(super) fn switch_incarnation(&mut self, incarnation: Incarnation) {
         self.members.record_incarnation(incarnation);
         self.journal.begin_incarnation(incarnation);
         self.journal.rewrite_record(0);
@@ -203,10 +216,10 @@ impl Replica {
         let has_other_sections = self.journal.head().config.local_sections != config.local_sections;
         self.journal.reconfigure(config);
         if has_other_key {
-            self.begin_roster();
+            self.init_roster();
             self.load_statements();
         }
-        self.review_users_file();
+        self.schedule_users_import();
         self.journal.mark_keys_dirty(); // The allowlist decides whose keys count.
         if moved || has_other_sections {
             self.journal.rewrite_record(0);
@@ -219,29 +232,30 @@ impl Replica {
         if self.clock.tick() < self.upkeep.next_run_at() && !needs_signer {
             return;
         }
-        let pause = if self.is_idle() { UPKEEP_INTERVAL } else { FAST_UPKEEP_INTERVAL };
+        let pause = if self.is_in_steady_state() { MAINTENANCE_INTERVAL } else { FAST_MAINTENANCE_INTERVAL };
         self.upkeep.schedule(self.clock.tick().after(pause));
         self.update_readiness();
+        // The tasks below write to disk and act on expiry times, so they need a working disk and a trusted clock.
         if self.journal.has_failed() || self.clock.is_doubtful() {
             return;
         }
         self.finish_verifying_members();
         self.advance_recovery();
-        self.catch_up();
+        self.check_caught_up();
         self.record_activity();
         self.close_incarnations();
         if self.clock.tick().since(self.journal.durable().read.tick) >= CLOCK_REFRESH_INTERVAL {
             self.journal.republish(self.clock.now());
         }
-        self.review_records();
-        self.advance_keys();
+        self.maintain_node_records();
+        self.advance_key_lifecycle();
         self.maintain_wrapping_keys();
         self.maintain_roster();
-        self.timestamp_file_policies();
+        self.start_policy_grace_periods();
         self.maintain_role_groups();
         self.run_due_offboardings();
         self.purge_expired();
-        self.purge_markers();
+        self.purge_deletion_markers();
         self.purge_tombstones();
         let (vector, now) = (self.journal.durable().cells.vector(), self.clock.tick());
         self.gossip.peers.values_mut().for_each(|peer| peer.abort_stuck_transfers(vector, now));
@@ -252,10 +266,10 @@ impl Replica {
 
     /// Drops records of former incarnations that are no longer needed, and signs this node's own record again before its lease
     /// ends.
-    fn review_records(&mut self) {
+    fn maintain_node_records(&mut self) {
         let now = self.clock.wall();
         if !self.journal.head().former.is_empty() {
-            self.journal.prune_former(None, now);
+            self.journal.prune_previous_records(None, now);
             self.adopt_orphaned_keys();
         }
         let signed = self.journal.own_record().map_or(now, |own| own.signed);
@@ -266,12 +280,12 @@ impl Replica {
     }
 
     /// Returns true if this node serves and none of its keys is still being made or distributed.
-    fn is_idle(&self) -> bool {
+    fn is_in_steady_state(&self) -> bool {
         let view = self.journal.head();
         let lacks = |algorithm: &JwsAlgorithm| {
             view.config.tokens.signs_with(*algorithm) && view.jws_signer(*algorithm).is_none()
         };
-        let has_all_keys = !self.signing.has_upcoming() && !JwsAlgorithm::OPTIONAL.iter().any(lacks);
+        let has_all_keys = !self.signing.has_upcoming_key() && !JwsAlgorithm::OPTIONAL.iter().any(lacks);
         view.readiness.is_ready() && self.wrapping.is_idle() && has_all_keys
     }
 
@@ -292,13 +306,13 @@ impl Replica {
             return;
         }
         let horizon = self.clock.wall().before(self.journal.head().config.gossip.remove_horizon);
-        let vector = self.stable_vector().filter(|vector| self.upkeep.may_purge_tombstones(vector));
+        let vector = self.stable_vector().filter(|vector| self.upkeep.try_start_tombstone_purge(vector));
         let cells = self.journal.drop_tombstones(Hlc::at(horizon), vector.as_ref(), TOMBSTONE_BATCH);
         if cells == TOMBSTONE_BATCH {
             self.upkeep.record_removal(); // The next round continues, even if the vector stays the same.
         }
         if cells > 0 {
-            self.journal.defer(DeferredEffect::Note(Fact::Dropped { cells }));
+            self.journal.defer(DeferredEffect::LogEvent(Fact::Dropped { cells }));
         }
     }
 
@@ -317,7 +331,7 @@ impl Replica {
     pub(super) fn on_scrub_done(&mut self, sound: bool) {
         if !sound {
             self.note(Fact::Unsound);
-            self.write_failed("the data on disk does not match its digest");
+            self.on_write_failed("the data on disk does not match its digest");
         }
     }
 }
@@ -340,7 +354,7 @@ fn initial_gossip(
 }
 
 /// The greatest timestamp of this node's ops, from all of its incarnations.
-fn latest_own_stamp(view: &View) -> Hlc {
+fn latest_own_timestamp(view: &View) -> Hlc {
     let ops = view.cells.iter().flat_map(|(_, cell)| cell.ops());
     ops.filter(|op| op.dot.replica.node == view.identity.node).map(|op| op.hlc).max().unwrap_or_default()
 }

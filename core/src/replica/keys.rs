@@ -23,7 +23,7 @@ impl Replica {
         let record = self.journal.own_record().cloned();
         let mut own = Vec::new();
         for (key, sealed) in secrets {
-            let Some(secret) = self.keys.open_row(&self.crypto, key, sealed) else {
+            let Some(secret) = self.keys.decrypt_row(&self.crypto, key, sealed) else {
                 continue; // Encrypted by another identity, and useless here.
             };
             if let Some(kid) = key.strip_prefix(TOKEN_PREFIX).or_else(|| key.strip_prefix(JWS_PREFIX)) {
@@ -38,11 +38,11 @@ impl Replica {
         }
         self.signing = SigningState::restore(own, record.as_deref(), self.last_token_expiry());
         self.refresh_keys();
-        self.refresh_wrapping();
+        self.refresh_wrapping_keys();
     }
 
     /// Retires and forgets the keys that another incarnation of this node had retired or forgotten.
-    pub(super) fn follow_other_incarnation(&mut self, record: &NodeRecord) {
+    pub(super) fn reconcile_retired_keys(&mut self, record: &NodeRecord) {
         let steps = self.signing.reconcile(record, self.last_token_expiry());
         perform!(RetiredKeyRevived, {
             self.apply_key_steps(steps);
@@ -51,13 +51,13 @@ impl Replica {
 
     /// Publishes the keys of this node's former incarnations again, as retiring, until their last token has expired.
     pub(super) fn adopt_orphaned_keys(&mut self) {
-        if self.signing.adopt_orphans(self.journal.head(), self.clock.wall()) {
+        if self.signing.publish_orphaned_keys(self.journal.head(), self.clock.wall()) {
             self.journal.rewrite_record(0);
         }
     }
 
     /// Takes the steps that are due in the life cycle of the signing keys.
-    pub(super) fn advance_keys(&mut self) {
+    pub(super) fn advance_key_lifecycle(&mut self) {
         self.confirm_recovered_keys();
         // This comes first, because the steps below drop keys.
         for (expiry, entry, key) in self.journal.head().unrecorded_retired_keys(self.clock.wall()) {
@@ -74,17 +74,17 @@ impl Replica {
                     break;
                 }
             }
-            self.spread_first_key(algorithm);
+            self.distribute_first_key(algorithm);
         }
-        if self.signing.forget_orphans(self.clock.wall()) {
+        if self.signing.prune_orphaned_keys(self.clock.wall()) {
             self.journal.rewrite_record_lazily();
         }
     }
 
     /// Contacts the peers that have not yet acknowledged this node's first key of an algorithm, because the node cannot sign
     /// with it until every reachable peer has.
-    fn spread_first_key(&mut self, algorithm: JwsAlgorithm) {
-        if let Some(since) = self.signing.awaited_version(algorithm, &self.context()) {
+    fn distribute_first_key(&mut self, algorithm: JwsAlgorithm) {
+        if let Some(since) = self.signing.version_awaiting_acks(algorithm, &self.context()) {
             let interval = self.journal.head().config.gossip.interval;
             self.gossip.contact_lagging(|peer| peer.our_record() < since, interval, self.clock.tick());
         }
@@ -106,7 +106,7 @@ impl Replica {
             let Some((kid, stage)) = stage else { continue };
             published = true;
             awaited |= is_awaited;
-            self.journal.defer(DeferredEffect::Note(Fact::KeyStage { kid, stage }));
+            self.journal.defer(DeferredEffect::LogEvent(Fact::KeyStage { kid, stage }));
         }
         match (published, awaited) {
             (true, true) => self.journal.rewrite_record(0),
@@ -120,6 +120,7 @@ impl Replica {
     pub(super) fn rotate_signing_keys(&mut self) -> bool {
         let config = self.journal.head().config.clone();
         let wanted = JwsAlgorithm::ALL.into_iter().filter(|algorithm| config.tokens.signs_with(*algorithm));
+        // Unlike `any`, `count` does not stop at the first success, so every algorithm is rotated.
         wanted.filter(|algorithm| self.rotate_key(*algorithm)).count() > 0
     }
 
@@ -136,9 +137,10 @@ impl Replica {
     /// restored from a backup, only the peers know which of its keys were retired since.
     fn confirm_recovered_keys(&mut self) {
         let agrees = |peer: &Peer| peer.agrees_on_records(self.journal.record_digest());
-        let may_settle =
-            || self.gossip.peers.values().any(agrees) || self.context().is_alone() || self.is_back_from_short_stop();
-        if !self.signing.is_settled() && self.journal.view_number() > 0 && may_settle() {
+        let may_settle = || {
+            self.gossip.peers.values().any(agrees) || self.context().is_isolated() || self.had_only_short_downtime()
+        };
+        if !self.signing.may_sign() && self.journal.view_number() > 0 && may_settle() {
             self.signing.enable_recovered_keys();
             self.journal.mark_keys_dirty();
         }

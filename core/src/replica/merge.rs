@@ -1,5 +1,5 @@
-//! Merges the data of a peer: records, expiring entries and complete deltas. A record must be signed by its node, and each new entry in the
-//! version vector of a delta by its author.
+//! Verifies and merges data received from a peer: node records, expiring entries such as revocations, and deltas of
+//! replicated values. A record must be signed by its node, and each new version vector entry by its author.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,6 +52,7 @@ impl Replica {
         let before = self.journal.head().nodes.clone();
         for record in records {
             if let Some(peer) = self.gossip.peers.get_mut(&from) {
+                // The sender evidently has this record, so it need not be sent back.
                 peer.assume_records_delivered([(record.node, record.version)]);
             }
             if record.node == self.keys.node() {
@@ -70,6 +71,7 @@ impl Replica {
             Some(known)
                 if mutate!(OlderRecordWins, known.version >= record.version, { known.version == record.version }) =>
             {
+                // An older record may still list keys of a previous incarnation whose tokens are valid.
                 return self.journal.retain_previous_record(record, self.clock.wall());
             }
             Some(_) => {}
@@ -115,13 +117,14 @@ impl Replica {
             return self.on_superseded(record.incarnation);
         }
         let version = self.journal.own_record().map_or(0, |own| own.version);
+        // Peers keep the highest version, so this node's current record must be signed again with a higher one.
         if record.version >= version && self.journal.own_record().is_none_or(|own| own.raw != record.raw) {
             self.journal.rewrite_record(record.version);
         }
         if record.incarnation < incarnation {
             self.journal.retain_previous_record(Arc::new(record.clone()), self.clock.wall());
             self.adopt_orphaned_keys();
-            self.follow_other_incarnation(record);
+            self.reconcile_retired_keys(record);
         }
     }
 
@@ -129,8 +132,8 @@ impl Replica {
         let latest = self.clock.wall().after(MAX_ENTRY_AHEAD);
         let (mut entries, mut has_updates) = (0, false);
         for WireEntry { kind, id, expiry, value } in arrivals {
-            let is_foreign = self.is_foreign_statement(kind, id, &value);
-            let expiry = self.needed_expiry(EntryId::new(kind, id), &value, expiry);
+            let is_foreign = self.is_impersonated_statement(kind, id, &value);
+            let expiry = self.expiry_for_received_entry(EntryId::new(kind, id), &value, expiry);
             let is_new = expiry <= latest && self.journal.merge_entry(kind, id, expiry, value);
             if is_new && is_foreign {
                 self.report_impersonation(from, "a membership statement");
@@ -139,7 +142,7 @@ impl Replica {
             entries += usize::from(is_new && !kind.is_best_effort());
         }
         if entries > 0 {
-            self.journal.defer(DeferredEffect::Note(Fact::Learned { from, entries }));
+            self.journal.defer(DeferredEffect::LogEvent(Fact::Learned { from, entries }));
         }
         if has_updates {
             self.record_progress(from);
@@ -176,12 +179,13 @@ impl Replica {
         let merge = || self.journal.merge(delta);
         let changes = mutants::beside(Mutant::VectorHeldBack, part, merge)?;
         if let Some(latest) = latest {
+            // Later local writes must be ordered after the merged ones, even if this node's wall clock is slower.
             self.clock.observe(latest);
         }
         verified_marks.into_iter().for_each(|mark| self.journal.put_mark(mark));
         if !changes.is_empty() {
             self.questions.invalidate_misses(&changes.born);
-            self.journal.defer(DeferredEffect::Note(Fact::Merged { from, cells: changes.put.len(), full }));
+            self.journal.defer(DeferredEffect::LogEvent(Fact::Merged { from, cells: changes.put.len(), full }));
             if let Some(peer) = self.gossip.peers.get_mut(&from) {
                 peer.stats.cells_in += changes.put.len() as u64;
             }
@@ -189,16 +193,16 @@ impl Replica {
             if changes.put.iter().any(|key| cells.get(key).is_some_and(|cell| !cell.is_live())) {
                 self.upkeep.record_removal();
             }
-            self.audit_merged(&changes, &before);
+            self.audit_merged_changes(&changes, &before);
             self.journal.mark_merged_dirty(&changes.put, &before);
-            self.complete_removals(&before, &sender, &changes.put);
+            self.complete_provider_removals(&before, &sender, &changes.put);
         }
         self.record_progress(from);
         Ok(())
     }
 
     /// Signs out the users who linked an account while another node removed its provider.
-    fn complete_removals(&mut self, before: &VersionVector, sender: &VersionVector, changed: &[CellId]) {
+    fn complete_provider_removals(&mut self, before: &VersionVector, sender: &VersionVector, changed: &[CellId]) {
         let view = self.journal.head();
         let users = view.users_missed_by_removals(before, sender, changed);
         let changes: Vec<Change> =
@@ -228,6 +232,8 @@ impl Replica {
         }
         let mut verified_marks = Vec::new();
         for (replica, seq) in vector.changes_since(self.journal.head().cells.vector()) {
+            // A relaying peer could otherwise advance another node's counter, and that node's real writes would then
+            // be skipped.
             let mark = offered.remove(&replica).filter(|mark| mark.seq >= seq).ok_or(Reject::Forged)?;
             let point = self.author_key(replica.node, received).ok_or(Reject::Forged)?;
             let key = self.frames.verifier(replica.node, &point).ok_or(Reject::Forged)?;

@@ -54,7 +54,7 @@ pub use fact::Fact;
 pub use identity::{IDENTITY_BYTES, IdentityKeys};
 pub use parts::RowStream;
 pub use recovered::{DecodedRow, RecoveredRows, StoreCheck, StoreVerifier};
-pub use roster::{ClusterKeyError, cluster_key};
+pub use roster::{ClusterKeyError, resolve_cluster_key};
 
 use crate::crypto::Crypto;
 use crate::gossip::Gossip;
@@ -116,7 +116,7 @@ impl Replica {
         match event {
             Event::Frame { call, bytes } => self.on_frame(call, &bytes),
             Event::Returned { exchange, bytes } => self.on_reply(exchange, &bytes),
-            Event::Failed { exchange, status: _, reason } => self.exchange_failed(exchange, reason),
+            Event::Failed { exchange, status: _, reason } => self.on_exchange_failed(exchange, reason),
             Event::Ask { call, actor, question, concern } => self.handle_call(call, actor, question, concern),
             Event::Report { call } => {
                 let stats = Box::new(self.stats());
@@ -124,8 +124,8 @@ impl Replica {
             }
             Event::Watched => self.gossip.poll_all_peers(self.clock.tick()),
             Event::AcceptClock => self.accept_clock(),
-            Event::Written(id) => self.on_written(id),
-            Event::WriteFailed { reason } => self.write_failed(&reason),
+            Event::Written(id) => self.on_write_durable(id),
+            Event::WriteFailed { reason } => self.on_write_failed(&reason),
             Event::Worked { call, outcome } => self.on_work_done(call, outcome),
             Event::Tick => {}
             Event::Reconfigure(config) => self.reconfigure(config),
@@ -156,14 +156,14 @@ impl Replica {
     /// Completes an event: starts what has become due, combines all changes into one write, and returns what may leave at
     /// once.
     fn settle(&mut self) -> Effects {
-        self.advance_claims();
+        self.retry_code_claims();
         self.expire_waiters();
         self.run_maintenance();
-        self.close_write();
+        self.submit_pending_write();
         self.signing.record_signers(self.journal.durable());
         self.resume_pulls();
         if self.journal.has_deferred() {
-            self.close_write(); // Questions that waited for a round which has just been merged.
+            self.submit_pending_write(); // Questions that waited for a round which has just been merged.
         }
         self.open_due_rounds();
         self.out.extend(self.journal.take_republished().map(Effect::Publish));
@@ -184,5 +184,5 @@ impl Replica {
 #[doc(hidden)]
 pub use self::{
     ClusterKeyError as Doubt, DecodedRow as Content, RecoveredRows as Recovered, StoreCheck as Audit,
-    StoreVerifier as Auditor,
+    StoreVerifier as Auditor, resolve_cluster_key as cluster_key,
 };

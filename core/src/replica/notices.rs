@@ -9,7 +9,7 @@ impl Replica {
     /// them by disconnecting.
     pub(super) fn report_notices(&mut self, notices: Vec<CredentialNotice>) {
         for notice in notices {
-            self.journal.defer(DeferredEffect::Note(Fact::CredentialsChanged { notice }));
+            self.journal.defer(DeferredEffect::LogEvent(Fact::CredentialsChanged { notice }));
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Carries out scheduled offboardings. Every node does so on its own, so none depends on the node that scheduled them.
+//! Runs scheduled offboardings, which end a departing user's access. Every node runs them independently, so they
+//! happen even if the node that scheduled them is down.
 
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use crate::state::{Activity, OffboardingSchedule, WriteKind};
 use crate::wire::audit::MAX_ENTRIES;
 
 /// How long a node leaves an offboarding to a reachable peer with a lower ID, so that usually only one writes it.
-const HEAD_START: Duration = Duration::from_secs(5);
+const LOWER_ID_HEAD_START: Duration = Duration::from_secs(5);
 /// The maximum number of offboardings in one round of maintenance. The validator already rejects the credentials of
 /// the remaining users.
 const BATCH_SIZE: usize = 100;
@@ -25,7 +26,7 @@ impl Replica {
             return;
         }
         let defers = self.gossip.peers.values().any(|peer| peer.node < view.identity.node && peer.is_reachable());
-        let until = self.clock.wall().before(if defers { HEAD_START } else { Duration::ZERO });
+        let until = self.clock.wall().before(if defers { LOWER_ID_HEAD_START } else { Duration::ZERO });
         let due = self.journal.head().due_offboardings(until).take(BATCH_SIZE);
         for (user, schedule) in Vec::from_iter(due.map(|(user, schedule)| (user.to_owned(), schedule.clone()))) {
             self.offboard_user(user, schedule);

@@ -7,8 +7,9 @@ use crate::state::{CollectionValue, FilePolicyStart};
 
 impl Replica {
     /// Starts the grace period of each audience that no node's file has named before.
-    pub(super) fn timestamp_file_policies(&mut self) {
+    pub(super) fn start_policy_grace_periods(&mut self) {
         let view = self.journal.head();
+        // A stale or unconfirmed database may lack a start time that a peer has already recorded.
         if !view.is_caught_up || view.own_recovery_mark().is_some() || !view.knows(FilePolicyStart::COLLECTION) {
             return;
         }

@@ -13,7 +13,7 @@ use crate::state::{DataKey, LookupQuorum, MissingData};
 
 impl Replica {
     /// Queries some or all peers for the data that a request lacks.
-    pub(super) fn look_up(&mut self, call: CallId, wanted: MissingData, pending: UndecidedRequest) {
+    pub(super) fn look_up_at_peers(&mut self, call: CallId, wanted: MissingData, pending: UndecidedRequest) {
         let now = self.clock.tick();
         // A client retries after a 503, but gives up if it is rejected. So a brief isolation must not make it unknown.
         let is_unknown_client = matches!(wanted.thing, DataKey::Client(_)) && wanted.seen == Hlc::default();
@@ -21,6 +21,7 @@ impl Replica {
             self.gossip.peers.values().any(|peer| peer.has_recent_contact(self.journal.durable(), now));
         let wanted =
             if is_unknown_client && was_connected { wanted.with_quorum(LookupQuorum::AtLeastOne) } else { wanted };
+        // Wrapping keys are fetched by a separate request, because gossip does not carry them.
         let is_gossiped = !matches!(wanted.thing, DataKey::WrappingKey(_));
         // `wanted` refers to the newest state. The durable one may still contain a cell that is being dropped.
         if self.newest_view().has_newer(&wanted) {
@@ -29,7 +30,7 @@ impl Replica {
         if self.gossip.peers.is_empty() || (is_gossiped && self.questions.is_cached_miss(&wanted, now)) {
             return self.on_lookup_done(call, pending, wanted, PullResult::NotFound);
         }
-        if self.journal.has_failed() || !self.questions.may_look_up(&pending.actor, is_gossiped, now) {
+        if self.journal.has_failed() || !self.questions.may_query_peers(&pending.actor, is_gossiped, now) {
             return self.on_lookup_done(call, pending, wanted, PullResult::Inconclusive);
         }
         let awaited = self.choose_lookup_peers(&wanted);
@@ -44,7 +45,7 @@ impl Replica {
         let dead: Vec<NodeId> = awaited.iter().copied().filter(is_dead).collect();
         let mut pull = PendingPull::new(call, pending, wanted, awaited, now);
         pull.skip_peers(&dead);
-        self.questions.look_up(pull);
+        self.questions.add_pull(pull);
     }
 
     /// Returns true if a peer has announced changes that are missing here, and may still send them.
@@ -88,8 +89,9 @@ impl Replica {
                             continue;
                         }
                     });
+                    // An inconclusive result is not cached, because an unreachable peer may have the data.
                     if result == PullResult::NotFound {
-                        self.questions.cache_miss(pull.wanted.clone(), now);
+                        self.questions.record_cache_miss(pull.wanted.clone(), now);
                     }
                     self.on_lookup_done(pull.call, pull.pending, pull.wanted, result);
                 }
@@ -99,8 +101,8 @@ impl Replica {
 
     /// Resumes the requests and responses whose deadlines have passed.
     pub(super) fn expire_waiters(&mut self) {
-        if self.questions.has_overdue(self.clock.tick()) {
-            self.respond_to_satisfied();
+        if self.questions.has_overdue_response(self.clock.tick()) {
+            self.send_replicated_responses();
         }
         self.resume_pulls();
     }

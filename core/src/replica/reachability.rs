@@ -42,7 +42,7 @@ impl Replica {
 
     /// Returns true if some peer answers, but no message was ever accepted from any peer in this incarnation, which
     /// began at least a heartbeat ago.
-    pub(super) fn is_unjoined(&self) -> bool {
+    pub(super) fn has_never_synced(&self) -> bool {
         let had_time =
             self.clock.tick().since(self.clock.started_at()) >= self.journal.head().config.gossip.heartbeat;
         let answers = |peer: &Peer| peer.did_respond() && !peer.refuses_clock();

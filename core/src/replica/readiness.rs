@@ -12,69 +12,69 @@ use crate::state::{Readiness, RoleGroupConflict};
 const UNCONFIRMED_MESSAGE: &str = "this node's database was lost, damaged or restored and may lack revocations: start a peer with an intact database, \
                            restore a backup with `symbolon restore`, or accept the current data with `symbolon node accept-database`";
 
-const LONG_ABSENCE: &str = "this node was off for longer than gossip.max_absence_s and may lack revocations: start another \
+const LONG_ABSENCE_MESSAGE: &str = "this node was off for longer than gossip.max_absence_s and may lack revocations: start another \
                             member, or serve the current data with `symbolon node resume`";
-const CLOCK_FAR_BEHIND: &str = "the system clock is more than a day behind this node's last write: correct the clock \
+const CLOCK_FAR_BEHIND_MESSAGE: &str = "the system clock is more than a day behind this node's last write: correct the clock \
                                 or, if it is right, restart with `symbolon serve --accept-clock`";
-const REVOCATIONS_DELETED: &str = "this node has deleted revocations that have not expired by the system clock: \
+const REVOCATIONS_DELETED_MESSAGE: &str = "this node has deleted revocations that have not expired by the system clock: \
                                    correct the clock or, if it is right, restart with `symbolon serve \
                                    --accept-clock`, which revokes all sessions, grants, consents, links, API tokens \
                                    and app passwords";
-const KEY_PENDING: &str =
+const KEY_PENDING_MESSAGE: &str =
     "one of this node's signing keys is not active yet: it is being generated or replicated to peers";
-const KEY_UNSETTLED: &str = "this node waits up to two heartbeats for a peer to confirm that its signing keys were \
+const KEY_UNCONFIRMED_MESSAGE: &str = "this node waits up to two heartbeats for a peer to confirm that its signing keys were \
                              not withdrawn while it was off";
-const ROLES_DISAGREE: &str = "the nodes disagree about the administrator or help desk group: set both with \
+const ROLE_CONFLICT_ALARM: &str = "the nodes disagree about the administrator or help desk group: set both with \
     `symbolon group roles` on a node's host";
-const ROLES_UNSUPPORTED: &str = "a node runs a version that applies its own users.admin_group and \
+const ROLES_UNSUPPORTED_ALARM: &str = "a node runs a version that applies its own users.admin_group and \
     users.helper_group instead of the cluster's role groups: upgrade it";
-const ROLE_OPTION_EMPTIED: &str = "this node's users.helper_group is now empty, but the cluster keeps its help \
+const EMPTY_ROLE_OPTION_ALARM: &str = "this node's users.helper_group is now empty, but the cluster keeps its help \
     desk group: disable or confirm it with `symbolon group roles --helper-group`";
-const ROLE_GROUP_DELETED: &str = "the administrator group was deleted, so no user is an administrator: choose \
+const DELETED_ROLE_GROUP_ALARM: &str = "the administrator group was deleted, so no user is an administrator: choose \
     another one with `symbolon group roles --admin-group` on a node's host";
-const ROLE_OPTION_IGNORED: &str = "this node's users.admin_group or users.helper_group differs from the cluster's \
+const IGNORED_ROLE_OPTION_ALARM: &str = "this node's users.admin_group or users.helper_group differs from the cluster's \
     role groups and is ignored: remove the option, or change the groups with \
     `symbolon group roles`";
 
 /// All possible obstacles to serving. Each field is true if that obstacle exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct HealthFlags {
-    store: bool,
+    store_failed: bool,
     starting: bool,
     clock: ClockDoubts,
     /// The entries that a fast clock purged are not durably restored yet.
     purged_early: bool,
-    clock_tie: bool,
-    signing_key: bool,
-    unsettled: bool,
-    wrapping_key: bool,
+    clock_vote_tied: bool,
+    no_signing_key: bool,
+    keys_unconfirmed: bool,
+    no_wrapping_key: bool,
     behind_peers: bool,
     unconfirmed: bool,
-    absent: bool,
+    offline_too_long: bool,
     not_a_member: bool,
     rejected_by_peers: bool,
     secret_mismatch: bool,
-    unjoined: bool,
+    never_synced: bool,
     impersonated: bool,
     invitation_reused: bool,
     role_groups: Option<RoleGroupConflict>,
     /// The names of the peers that lack a capability that is in use.
-    outdated: String,
+    outdated_peers: String,
     /// The names of the members that would ignore a pending offboarding.
     without_offboarding: String,
     /// The names of the peers whose membership statements a restored node waits for.
-    unanswered: String,
+    awaited_peers: String,
     /// The names of the peers that became unreachable before they sent the changes that they had announced.
-    undelivered: String,
+    peers_with_lost_changes: String,
 }
 
 impl HealthFlags {
     /// The name and a description of each existing obstacle. `failure` is the reason why the store failed.
     fn not_ready_reasons(&self, failure: &str) -> Vec<(&'static str, String)> {
-        let beyond = |what: &str| format!("{what}, by more than max_clock_drift");
+        let beyond = |problem: &str| format!("{problem}, by more than max_clock_drift");
         let behind = match self.clock {
-            ClockDoubts { deleted_early: true, .. } => REVOCATIONS_DELETED.into(),
-            ClockDoubts { far_behind: true, .. } => CLOCK_FAR_BEHIND.into(),
+            ClockDoubts { deleted_early: true, .. } => REVOCATIONS_DELETED_MESSAGE.into(),
+            ClockDoubts { far_behind: true, .. } => CLOCK_FAR_BEHIND_MESSAGE.into(),
             _ => beyond("the system clock is behind the timestamps of this node's own changes"),
         };
         // A jump already explains why the clock is behind, unless the operator may have to act.
@@ -82,10 +82,10 @@ impl HealthFlags {
             || self.clock.far_behind
             || self.clock.deleted_early;
         let all = [
-            (self.store, "store", format!("the database no longer accepts writes: {failure}")),
+            (self.store_failed, "store", format!("the database no longer accepts writes: {failure}")),
             (self.starting, "starting", "this node is starting, and its first database write is in progress".into()),
             (self.unconfirmed, "unconfirmed", self.describe_unconfirmed()),
-            (self.absent, "long_absence", LONG_ABSENCE.into()),
+            (self.offline_too_long, "long_absence", LONG_ABSENCE_MESSAGE.into()),
             (self.clock.jumped, "clock_jumped", beyond("the system clock jumped relative to the monotonic clock")),
             (
                 self.clock.outvoted,
@@ -93,8 +93,12 @@ impl HealthFlags {
                 beyond("this node's clock differs from the clocks of a majority of its peers"),
             ),
             (is_behind, "clock_behind", behind),
-            (self.signing_key, "no_signing_key", if self.unsettled { KEY_UNSETTLED } else { KEY_PENDING }.into()),
-            (self.wrapping_key, "no_wrapping_key", "this node has no wrapping key yet".into()),
+            (
+                self.no_signing_key,
+                "no_signing_key",
+                if self.keys_unconfirmed { KEY_UNCONFIRMED_MESSAGE } else { KEY_PENDING_MESSAGE }.into(),
+            ),
+            (self.no_wrapping_key, "no_wrapping_key", "this node has no wrapping key yet".into()),
             (
                 self.behind_peers,
                 "catching_up",
@@ -110,7 +114,7 @@ impl HealthFlags {
     }
 
     fn describe_unconfirmed(&self) -> String {
-        let nodes = &self.unanswered;
+        let nodes = &self.awaited_peers;
         match nodes.is_empty() {
             true => UNCONFIRMED_MESSAGE.into(),
             false => format!(
@@ -129,12 +133,12 @@ impl HealthFlags {
             "two members joined with the same invitation: if you recognize only one of them, expel the other";
         let clock_tie = "this node and its peers disagree about the time, so changes do not replicate between them: \
                          correct the wrong clock";
-        let nodes = &self.undelivered;
+        let nodes = &self.peers_with_lost_changes;
         let undelivered = format!(
             "these nodes became unreachable before they sent their latest changes: {nodes}. Start them, or repeat \
              the changes"
         );
-        let (nodes, unconfirmed) = (&self.outdated, self.describe_unconfirmed());
+        let (nodes, unconfirmed) = (&self.outdated_peers, self.describe_unconfirmed());
         let outdated = format!(
             "these nodes are refused because their version lacks a feature that the cluster uses: {nodes}. Upgrade or \
              expel them"
@@ -145,17 +149,17 @@ impl HealthFlags {
         let all = [
             (self.impersonated, "impersonated", copied),
             (self.invitation_reused, "invitation_used_twice", reused),
-            (!self.outdated.is_empty(), "outdated_node", outdated.as_str()),
+            (!self.outdated_peers.is_empty(), "outdated_node", outdated.as_str()),
             (!self.without_offboarding.is_empty(), "offboarding_unsupported", without_offboarding.as_str()),
             (self.unconfirmed, "unconfirmed", unconfirmed.as_str()),
-            (self.absent, "long_absence", LONG_ABSENCE),
-            (self.clock_tie, "clock_disagreement", clock_tie),
-            (!self.undelivered.is_empty(), "changes_missing", undelivered.as_str()),
-            (self.role_groups == Some(RoleGroupConflict::Disagreement), "role_groups", ROLES_DISAGREE),
-            (self.role_groups == Some(RoleGroupConflict::OlderMember), "role_groups", ROLES_UNSUPPORTED),
-            (self.role_groups == Some(RoleGroupConflict::IgnoredOption), "role_groups", ROLE_OPTION_IGNORED),
-            (self.role_groups == Some(RoleGroupConflict::EmptiedOption), "role_groups", ROLE_OPTION_EMPTIED),
-            (self.role_groups == Some(RoleGroupConflict::DeletedGroup), "role_groups", ROLE_GROUP_DELETED),
+            (self.offline_too_long, "long_absence", LONG_ABSENCE_MESSAGE),
+            (self.clock_vote_tied, "clock_disagreement", clock_tie),
+            (!self.peers_with_lost_changes.is_empty(), "changes_missing", undelivered.as_str()),
+            (self.role_groups == Some(RoleGroupConflict::Disagreement), "role_groups", ROLE_CONFLICT_ALARM),
+            (self.role_groups == Some(RoleGroupConflict::OlderMember), "role_groups", ROLES_UNSUPPORTED_ALARM),
+            (self.role_groups == Some(RoleGroupConflict::IgnoredOption), "role_groups", IGNORED_ROLE_OPTION_ALARM),
+            (self.role_groups == Some(RoleGroupConflict::EmptiedOption), "role_groups", EMPTY_ROLE_OPTION_ALARM),
+            (self.role_groups == Some(RoleGroupConflict::DeletedGroup), "role_groups", DELETED_ROLE_GROUP_ALARM),
         ];
         all.into_iter().filter(|(applies, _, _)| *applies).map(|(_, name, text)| (name, text.to_owned())).collect()
     }
@@ -167,7 +171,7 @@ impl HealthFlags {
         let unjoined = "peers are reachable, but this node has not synchronized with any of them";
         let secret = "this node's link secret does not match that of any reachable peer (mac_mismatch), or one side \
              has no secret: link.secret_file must have the same contents on all nodes";
-        match (self.rejected_by_peers, self.unjoined) {
+        match (self.rejected_by_peers, self.never_synced) {
             (true, _) if self.secret_mismatch => Some(("link_secret", secret.into())),
             (true, _) => Some(("not_admitted", refused.into())),
             (false, true) => Some(("not_joined", unjoined.into())),
@@ -180,7 +184,7 @@ impl Replica {
     /// Decides whether this node may serve. The result is published at once, because it is not part of the stored
     /// state.
     pub(super) fn update_readiness(&mut self) {
-        self.review_clock();
+        self.update_clock_trust();
         self.check_downtime();
         let flags = self.health_flags();
         if !self.upkeep.update_health_flags(&flags) {
@@ -200,31 +204,33 @@ impl Replica {
 
     fn health_flags(&self) -> HealthFlags {
         let (view, now) = (self.journal.durable(), self.clock.tick());
-        let undelivered = self.gossip.peers.values().filter(|peer| peer.has_lost_changes(view, now));
+        let undelivered = self.gossip.peers.values().filter(|peer| peer.has_unreachable_changes(view, now));
         HealthFlags {
-            store: self.journal.has_failed(),
+            store_failed: self.journal.has_failed(),
             starting: self.journal.view_number() == 0,
             clock: self.clock.doubts(),
-            purged_early: self.is_premature(view.entries.purge_mark()),
-            clock_tie: self.clock.is_vote_tied(),
-            unsettled: !self.signing.is_settled(),
-            absent: self.is_absent() && !self.is_recovering(),
-            signing_key: self.lacks_signing_key(),
-            wrapping_key: self.journal.durable().wrapping.sealing().is_none(),
+            purged_early: self.is_purge_mark_in_future(view.entries.purge_mark()),
+            clock_vote_tied: self.clock.is_vote_tied(),
+            keys_unconfirmed: !self.signing.may_sign(),
+            offline_too_long: self.is_stale_after_downtime() && !self.is_recovering(),
+            no_signing_key: self.lacks_signing_key(),
+            no_wrapping_key: self.journal.durable().wrapping.sealing().is_none(),
             behind_peers: !self.journal.head().is_caught_up && !self.is_recovering(),
             unconfirmed: self.is_recovering(),
             not_a_member: trigger(Mutant::OutStaysReady, self.is_removed()),
             rejected_by_peers: self.is_rejected_by_peers(),
             secret_mismatch: self.has_secret_mismatch(),
             // Clocks and a restore have their own reasons and alarms.
-            unjoined: self.is_unjoined() && !self.clock.is_doubtful() && !self.recovery.is_verifying_members(),
+            never_synced: self.has_never_synced()
+                && !self.clock.is_doubtful()
+                && !self.recovery.is_verifying_members(),
             impersonated: self.gossip.stats.impersonations > 0,
             invitation_reused: self.journal.head().roster.duplicate_invitees().is_some(),
             role_groups: view.role_group_conflict(),
-            outdated: self.peer_names(self.journal.head().outdated_peers().map(|record| record.node)),
+            outdated_peers: self.peer_names(self.journal.head().outdated_peers().map(|record| record.node)),
             without_offboarding: view.members_ignoring_offboardings().join(", "),
-            unanswered: self.peer_names(self.unanswered_peers()),
-            undelivered: self.peer_names(undelivered.map(|peer| peer.node)),
+            awaited_peers: self.peer_names(self.peers_pending_verification()),
+            peers_with_lost_changes: self.peer_names(undelivered.map(|peer| peer.node)),
         }
     }
 

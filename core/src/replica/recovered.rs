@@ -30,7 +30,7 @@ pub struct RecoveredRows {
     vector: VersionVector,
     marks: OrdMap<ReplicaId, Mark>,
     records: OrdMap<NodeId, Arc<NodeRecord>>,
-    former: OrdMap<(NodeId, Incarnation), Arc<NodeRecord>>,
+    former_records: OrdMap<(NodeId, Incarnation), Arc<NodeRecord>>,
     pinned: OrdMap<NodeId, Arc<PinnedPeer>>,
     entries: Vec<(EntryKind, [u8; 16], Wall, EntryValue)>,
     /// Statements about members, which may be newer than the rest.
@@ -40,7 +40,7 @@ pub struct RecoveredRows {
     imports: Option<ImportRecord>,
     has_damaged_copy: bool,
     /// Why the first bad row cannot be read.
-    problem: Option<BootError>,
+    first_error: Option<BootError>,
 }
 
 /// The state that was read from disk, in the types that a replica works with.
@@ -48,7 +48,7 @@ pub(super) struct LoadedState {
     pub cells: DottedStore<CellId, Value>,
     pub marks: OrdMap<ReplicaId, Mark>,
     pub records: OrdMap<NodeId, Arc<NodeRecord>>,
-    pub former: OrdMap<(NodeId, Incarnation), Arc<NodeRecord>>,
+    pub former_records: OrdMap<(NodeId, Incarnation), Arc<NodeRecord>>,
     pub pinned: OrdMap<NodeId, Arc<PinnedPeer>>,
     pub entries: ExpiringMap<EntryId>,
     pub purged: PurgedEntries,
@@ -85,7 +85,7 @@ enum RowContent {
 impl Row {
     /// Returns true if this row belongs to a store of the earlier version.
     pub fn is_previous_version(&self) -> bool {
-        has_version(self.table) && self.value.as_deref().is_some_and(upgrade::has_previous_version)
+        has_version_prefix(self.table) && self.value.as_deref().is_some_and(upgrade::has_previous_version)
     }
 
     /// Upgrades a row of the earlier version. Other rows stay as they are.
@@ -102,7 +102,7 @@ impl Row {
             Table::Expiring => upgrade::upgrade_revocation(&key, &value),
             _ => upgrade::upgrade_value(&value).map(|value| (key, value)),
         };
-        let (key, value) = upgraded.map_err(|fault| bad_row(table, fault))?;
+        let (key, value) = upgraded.map_err(|fault| bad_row_error(table, fault))?;
         Ok(Row { table, key, value: Some(value) })
     }
 }
@@ -127,13 +127,15 @@ impl Row {
 
     fn edit_meta(self, edit: impl FnOnce(MetaRow) -> MetaRow) -> Result<Row, BootError> {
         let Row { table, key, value } = self;
-        let meta = row::read_meta(value.as_deref().unwrap_or_default()).map_err(|fault| bad_row(table, fault))?;
+        let meta =
+            row::read_meta(value.as_deref().unwrap_or_default()).map_err(|fault| bad_row_error(table, fault))?;
         Ok(Row { table, key, value: Some(row::encode_meta(&edit(meta))) })
     }
 }
 
-/// Returns true if the rows of this table begin with a version. Private keys, lines of the audit trail and the import record do not.
-fn has_version(table: Table) -> bool {
+/// Returns true if the rows of this table begin with a version. Private keys, audit log entries and the import record
+/// do not.
+fn has_version_prefix(table: Table) -> bool {
     !matches!(table, Table::Secrets | Table::Audit | Table::Imports)
 }
 
@@ -141,10 +143,12 @@ impl DecodedRow {
     /// Reads a row.
     pub fn decode(Row { table, key, value }: Row) -> DecodedRow {
         let value = value.unwrap_or_default();
-        DecodedRow(match row::row_version(&value).filter(|found| has_version(table) && *found != row::VERSION) {
-            Some(found) => Err(BootError::OtherStore { found, known: row::VERSION }),
-            None => RowContent::read(table, key, value).map_err(|fault| bad_row(table, fault)),
-        })
+        DecodedRow(
+            match row::row_version(&value).filter(|found| has_version_prefix(table) && *found != row::VERSION) {
+                Some(found) => Err(BootError::OtherStore { found, known: row::VERSION }),
+                None => RowContent::read(table, key, value).map_err(|fault| bad_row_error(table, fault)),
+            },
+        )
     }
 }
 
@@ -189,7 +193,7 @@ impl RecoveredRows {
                 self.records.insert(record.node, record);
             }
             Ok(RowContent::Record(record, false)) => {
-                self.former.insert((record.node, record.incarnation), record);
+                self.former_records.insert((record.node, record.incarnation), record);
             }
             Ok(RowContent::Statement(statement)) => self.statements.push(statement),
             Ok(RowContent::Pinned(peer)) => {
@@ -203,7 +207,7 @@ impl RecoveredRows {
             Ok(RowContent::Imports(record)) => self.imports = Some(record),
             Ok(RowContent::Ignored) => {}
             Err(problem) => {
-                self.problem.get_or_insert(problem);
+                self.first_error.get_or_insert(problem);
             }
         }
     }
@@ -224,14 +228,16 @@ impl RecoveredRows {
         self.encrypted.try_for_each(|key, value| {
             verifier.read_cell(key, value).map(|(id, cell)| self.cells.add_cell(id, cell))
         })?;
-        if let Some(problem) = self.problem {
+        if let Some(problem) = self.first_error {
             return Err(problem);
         }
         let lacks_meta = self.meta.is_none();
         let meta = self.meta.unwrap_or_default();
         let floor = meta.floor.iter().copied().collect();
         let cells = self.cells.finish(self.vector, floor).map_err(|_| BootError::Unsound)?;
+        // A database that has data but no meta row is damaged, and must not pass as a new one.
         let is_new = lacks_meta && cells.is_empty() && cells.vector().is_empty();
+        // The digest detects missing or altered rows, which decoding each row alone would not.
         if !is_new && store_digest(cells.root(), cells.vector()) != meta.digest {
             return Err(BootError::Unsound);
         }
@@ -241,18 +247,28 @@ impl RecoveredRows {
         for (kind, id, expiry, value) in self.entries {
             let id = EntryId::for_received(kind, id, &value, kinds & kind.bit() != 0);
             if entries.is_permanently_expired(expiry) {
+                // Purged entries are kept aside, so that they can be restored if a fast clock purged them too early.
                 purged.entries.insert(id, (expiry, value));
             } else {
                 entries.insert(expiry, id, value);
             }
         }
-        let RecoveredRows { marks, records, former, pinned, statements, secrets, imports, has_damaged_copy, .. } =
-            self;
+        let RecoveredRows {
+            marks,
+            records,
+            former_records: former,
+            pinned,
+            statements,
+            secrets,
+            imports,
+            has_damaged_copy,
+            ..
+        } = self;
         Ok(LoadedState {
             cells,
             marks,
             records,
-            former,
+            former_records: former,
             pinned,
             entries,
             purged,
@@ -270,7 +286,7 @@ fn read_cell(key: &[u8], value: &[u8]) -> Result<(CellId, Cell<Value>), WireFaul
     Ok((row::read_cell_key(key)?, row::read_cell_row(value)?))
 }
 
-fn bad_row(table: Table, fault: WireFault) -> BootError {
+fn bad_row_error(table: Table, fault: WireFault) -> BootError {
     BootError::BadRow { table: table.name(), problem: fault.0.into() }
 }
 
@@ -341,9 +357,9 @@ impl StoreVerifier {
 
     fn read_cell(&self, key: &[u8], value: &[u8]) -> Result<(CellId, Cell<Value>), BootError> {
         let sealed = row::read_encrypted_cell(value);
-        let opened = sealed.and_then(|sealed| self.keys.open_cell(&self.crypto, key, sealed));
+        let opened = sealed.and_then(|sealed| self.keys.decrypt_cell(&self.crypto, key, sealed));
         let opened = opened.ok_or(WireFault("a cell cannot be decrypted with this node's identity"));
-        opened.and_then(|opened| read_cell(key, &opened)).map_err(|fault| bad_row(Table::Cells, fault))
+        opened.and_then(|opened| read_cell(key, &opened)).map_err(|fault| bad_row_error(Table::Cells, fault))
     }
 }
 
@@ -356,7 +372,7 @@ impl StoreCheck {
         match DecodedRow::decode(row).0? {
             RowContent::Cell(id, cell) => self.cells.add(&id, &cell),
             RowContent::Encrypted(key, value) => {
-                let unread = || bad_row(Table::Cells, WireFault("a cell is unexpectedly encrypted"));
+                let unread = || bad_row_error(Table::Cells, WireFault("a cell is unexpectedly encrypted"));
                 let (id, cell) = self.verifier.as_ref().ok_or_else(unread)?.read_cell(&key, &value)?;
                 self.cells.add(&id, &cell);
             }

@@ -1,5 +1,6 @@
-//! Recovery from a lost, damaged or restored database. Such a database may lack revocations, so the node does not
-//! serve until an unmarked peer has confirmed its state, or the operator has accepted it.
+//! Recovery from a lost, damaged or restored database. Such a database may lack revocations, so it is marked as
+//! unconfirmed. The node does not serve until a peer with an intact database has confirmed its state, or the operator
+//! has accepted it.
 
 use super::parts::{DeferredEffect, RestoredKeys};
 use super::{Fact, Replica};
@@ -17,13 +18,13 @@ impl Replica {
         if let Some(backup_time) = restored {
             self.begin_from_backup(backup_time, is_alone);
         }
-        if let Some(cause) = self.recovery.mark() {
+        if let Some(cause) = self.recovery.recovery_mark() {
             // Only the first boot after the loss finds no record of this node.
             if cause == RecoveryMark::Lost && !self.journal.durable().nodes.contains_key(&self.keys.node()) {
                 self.record_audit_gap("lose_database");
             }
             self.recovery.record_restored_keys(RestoredKeys::from_view(self.journal.head()));
-            self.journal.defer(DeferredEffect::Note(Fact::Unconfirmed { cause, is_alone }));
+            self.journal.defer(DeferredEffect::LogEvent(Fact::Unconfirmed { cause, is_alone }));
         }
     }
 
@@ -38,7 +39,7 @@ impl Replica {
     fn begin_from_backup(&mut self, backup_time: Wall, is_alone: bool) {
         // The clock of a new machine may still be wrong. The cutoffs must be kept long enough in any case.
         let latest = self.clock.last_timestamp().wall().max(backup_time).max(self.clock.wall());
-        if is_alone && self.recovery.mark() == Some(RecoveryMark::Restored) {
+        if is_alone && self.recovery.recovery_mark() == Some(RecoveryMark::Restored) {
             self.accept_database(latest);
         } else if is_alone {
             self.apply_revocation(Revocation::Everything, latest);
@@ -46,12 +47,12 @@ impl Replica {
         let mut draft = self.draft_operator_audit("restore_backup", &[Change::Audit]);
         draft.entry.written_ms = Some(backup_time.0);
         self.commit_audit(draft, false);
-        self.journal.defer(DeferredEffect::Note(Fact::PutBack { made: backup_time, is_alone }));
+        self.journal.defer(DeferredEffect::LogEvent(Fact::PutBack { made: backup_time, is_alone }));
     }
 
     /// Returns true while the mark keeps this node from serving, which is until its removal is durable.
     pub(super) fn is_recovering(&self) -> bool {
-        let is_marked = self.recovery.mark().is_some_and(RecoveryMark::blocks_serving);
+        let is_marked = self.recovery.recovery_mark().is_some_and(RecoveryMark::blocks_serving);
         is_marked || self.journal.durable().is_recovering()
     }
 
@@ -62,9 +63,9 @@ impl Replica {
 
     /// Clears the mark and imports the users file, once an unmarked peer has confirmed this node's state.
     pub(super) fn advance_recovery(&mut self) {
-        let Some(since) = self.recovery.awaited_since() else { return };
+        let Some(since) = self.recovery.awaiting_confirmation_since() else { return };
         let peer = self.gossip.peers.values().find(|peer| peer.has_confirmed(since)).map(|peer| peer.node);
-        if let Some(by) = peer.filter(|_| self.recovery.mark().is_some()) {
+        if let Some(by) = peer.filter(|_| self.recovery.recovery_mark().is_some()) {
             // An acceptance on another node could not revoke the keys that only this database contained.
             let restored = self.recovery.clear_mark();
             let is_superseded = |keys: &RestoredKeys| {
@@ -74,7 +75,7 @@ impl Replica {
                 self.revoke_keys(&keys);
             }
             self.journal.rewrite_record(0);
-            self.journal.defer(DeferredEffect::Note(Fact::Confirmed { by }));
+            self.journal.defer(DeferredEffect::LogEvent(Fact::Confirmed { by }));
         }
         mutate!(UsersFileReimported, {
             if self.supports_recovery() && !self.gossip.peers.values().any(Peer::is_reachable) {
@@ -83,9 +84,10 @@ impl Replica {
         });
         let view = self.journal.head();
         let is_trusted = match self.supports_recovery() {
-            true => self.recovery.mark().is_none() && (peer.is_some() || view.pinned.is_empty()),
+            true => self.recovery.recovery_mark().is_none() && (peer.is_some() || view.pinned.is_empty()),
             false => view.is_caught_up,
         };
+        // The import waits for a confirmed state, or it could recreate users who were deleted on a peer.
         if is_trusted {
             self.recovery.stop_waiting();
             self.import_users_file();

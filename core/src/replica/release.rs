@@ -1,4 +1,5 @@
-//! Completes durable writes: publishes their views and releases their deferred effects, in order.
+//! Handles completed disk writes. Once a write is durable, this module publishes the new state to readers, and sends
+//! the responses and messages that were waiting for it, in order.
 
 use super::parts::{AckRequirement, ChangeScope, Continuation, DeferredEffect, PendingWrite, WaitingCaller};
 use super::{CallId, Effect, Fact, Replica, WriteId};
@@ -8,9 +9,10 @@ use crate::gossip::BATCHED_PUSH_DELAY;
 use crate::request::{AnyResponse, Receipt, RequiredAcks, Unavailable, WriteConcern};
 
 impl Replica {
-    pub(super) fn on_written(&mut self, id: WriteId) {
+    pub(super) fn on_write_durable(&mut self, id: WriteId) {
         for PendingWrite { id, view, triggers, deferred } in self.journal.take_durable(id) {
             self.journal.publish(id, view, self.clock.now());
+            // The state is published before any response is sent, so that a caller can read its own write.
             self.out.push(Effect::Publish(self.journal.durable().clone()));
             if triggers.local || (triggers.merged && self.gossip.must_relay()) {
                 self.gossip.push_within(self.journal.durable().config.gossip.debounce, self.clock.tick());
@@ -26,27 +28,27 @@ impl Replica {
     }
 
     /// Handles a disk failure. This incarnation ends, and everything that waited is refused. No caller had been promised anything.
-    pub(super) fn write_failed(&mut self, reason: &str) {
+    pub(super) fn on_write_failed(&mut self, reason: &str) {
         let Some(deferred) = self.journal.record_disk_failure(reason) else { return };
         self.gossip.stats.persist_errors += 1;
         self.note(Fact::StoreFailed { reason: reason.into() });
         deferred.into_iter().for_each(|deferred| self.fail_effect(deferred));
-        self.questions.take_waiting().into_iter().for_each(|waiting| self.respond_to_waiting(waiting));
+        self.questions.take_deferred_responses().into_iter().for_each(|waiting| self.respond_to_waiting(waiting));
         self.update_readiness();
     }
 
     /// Performs a deferred effect whose write is now durable.
     pub(super) fn release_effect(&mut self, deferred: DeferredEffect) {
         match deferred {
-            DeferredEffect::Answer { call, answer, concern, basis } => {
-                self.respond_or_wait(call, answer, concern, basis)
+            DeferredEffect::Answer { call, answer, concern, basis: scope } => {
+                self.respond_or_wait(call, answer, concern, scope)
             }
             DeferredEffect::RoundReply { call, peer, nonce, comparison } => {
-                self.reply_round(call, peer, nonce, &comparison)
+                self.send_round_reply(call, peer, nonce, &comparison)
             }
             DeferredEffect::RoundEnd { peer, exchange, comparison } => self.end_round(peer, exchange, &comparison),
-            DeferredEffect::Note(fact) => self.note(fact),
-            DeferredEffect::ExpulsionNotice(parting) => self.notify_expelled(parting),
+            DeferredEffect::LogEvent(fact) => self.note(fact),
+            DeferredEffect::ExpulsionNotice(expelled) => self.notify_expelled(expelled),
         }
     }
 
@@ -64,7 +66,7 @@ impl Replica {
                 let config = self.journal.durable().config.clone();
                 self.gossip.fail_round(peer, &config.gossip, self.clock.tick());
             }
-            DeferredEffect::Note(_) | DeferredEffect::ExpulsionNotice(_) => {}
+            DeferredEffect::LogEvent(_) | DeferredEffect::ExpulsionNotice(_) => {}
         }
     }
 
@@ -79,12 +81,13 @@ impl Replica {
         call: CallId,
         answer: Continuation,
         concern: Option<WriteConcern>,
-        basis: ChangeScope,
+        scope: ChangeScope,
     ) {
-        let (changed, last_cutoff) = (basis.has_changes(), basis.last_cutoff);
+        let (changed, last_cutoff) = (scope.has_changes(), scope.last_cutoff);
         let peers = self.gossip.peers.len();
         let wanted = concern.map_or(0, |concern| self.required_acks(concern.holders));
         let Some(concern) = concern.filter(|_| peers > 0) else {
+            // Without peers, no acknowledgment can arrive, so waiting would be pointless.
             let concern_met = wanted == 0;
             return self.run_continuation(
                 call,
@@ -97,28 +100,37 @@ impl Replica {
         let mut vector = VersionVector::new();
         match all {
             true => vector = view.cells.vector().clone(),
-            false if basis.cells => vector.raise(own, view.cells.vector().get(own)),
+            false if scope.cells => vector.raise(own, view.cells.vector().get(own)),
             false => {}
         }
-        let arrivals = if all || basis.entries { view.entries.arrivals_end() } else { ArrivalCursor(0) };
-        let record = view.nodes.get(&own.node).filter(|_| all || basis.record).map_or(0, |record| record.version);
+        let arrivals = if all || scope.entries { view.entries.arrivals_end() } else { ArrivalCursor(0) };
+        let record = view.nodes.get(&own.node).filter(|_| all || scope.record).map_or(0, |record| record.version);
         let until = self.clock.tick().after(concern.within);
         let needs_peer_entries = matches!(answer, Continuation::Decide(_));
         // A quorum for a sign-in does not wait for the entries of earlier changes.
         let audit = if needs_peer_entries { 0 } else { view.recent_audit.last_number() };
         let needed = AckRequirement { vector, arrivals, record, audit, needs_peer_entries };
-        self.questions.defer_response(WaitingCaller { call, answer, last_cutoff, wanted, changed, until, needed });
-        self.respond_to_satisfied();
+        self.questions.defer_response(WaitingCaller {
+            call,
+            answer,
+            last_cutoff,
+            required_acks: wanted,
+            changed,
+            deadline: until,
+            requirement: needed,
+        });
+        self.send_replicated_responses();
     }
 
     /// Sends the responses whose write concern is met or has timed out.
-    pub(super) fn respond_to_satisfied(&mut self) {
-        let done = self.questions.take_satisfied(&self.gossip, self.clock.tick());
+    pub(super) fn send_replicated_responses(&mut self) {
+        let done = self.questions.take_ready_responses(&self.gossip, self.clock.tick());
         done.into_iter().for_each(|waiting| self.respond_to_waiting(waiting));
     }
 
     fn respond_to_waiting(&mut self, waiting: WaitingCaller) {
-        let WaitingCaller { call, answer, last_cutoff, wanted, changed, needed, .. } = waiting;
+        let WaitingCaller { call, answer, last_cutoff, required_acks: wanted, changed, requirement: needed, .. } =
+            waiting;
         let held_by = needed.acked_peers(&self.gossip);
         let concern_met = held_by.len() >= wanted;
         let receipt = Receipt {
@@ -135,7 +147,7 @@ impl Replica {
     fn run_continuation(&mut self, call: CallId, next: Continuation, receipt: Receipt) {
         match next {
             Continuation::Answer(answer) => self.send_response(call, Ok(answer), receipt),
-            Continuation::Decide(pending) => self.decide_settled(call, *pending, receipt.concern_met),
+            Continuation::Decide(pending) => self.resume_after_quorum_write(call, *pending, receipt.concern_met),
         }
     }
 

@@ -9,7 +9,7 @@ use super::parts::{ChangeScope, Continuation, DeferredEffect, PullResult};
 use super::{CallId, Effect, Fact, Replica};
 use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
 use crate::login::CredentialNotice;
-use crate::login::exposure::{CredentialChannel, end_acceptances};
+use crate::login::exposure::{CredentialChannel, prune_accepted_groups};
 use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::request::{
     Actor, AnyQuestion, AnyResponse, Change, Context, Outcome, RequiredAcks, Unavailable, Work, WorkResult,
@@ -18,9 +18,9 @@ use crate::request::{
 use crate::state::{Activity, FIRST_FACTOR_AUTHOR, LookupQuorum, MissingData, View, WriteKind};
 
 /// How often one request may be deferred, counting both peer lookups and slow work.
-const MAX_DELAYS: usize = 8;
+const MAX_DEFERRALS: usize = 8;
 /// The same for calls to an upstream provider, which may return three lists page by page.
-const MAX_CALLS: usize = MAX_DELAYS + 3 * crate::config::MAX_GITHUB_PAGES;
+const MAX_UPSTREAM_CALLS: usize = MAX_DEFERRALS + 3 * crate::config::MAX_GITHUB_PAGES;
 
 /// The default write concern for changes that end a grant: wait briefly for reachable peers to store them.
 const REACHABLE_CONCERN: WriteConcern =
@@ -30,7 +30,7 @@ const REACHABLE_CONCERN: WriteConcern =
 /// without retrying.
 const MAJORITY_CONCERN: WriteConcern = WriteConcern { holders: RequiredAcks::Majority, within: CLAIM_TIMEOUT };
 
-const ONLY_RESTRICTIONS: &str = "this node's data may be outdated, so it accepts only restrictions such as `symbolon \
+const STALE_NODE_MESSAGE: &str = "this node's data may be outdated, so it accepts only restrictions such as `symbolon \
                                  user disable`: see `symbolon status`, or use another node";
 
 /// A request that has not been decided yet.
@@ -39,8 +39,8 @@ pub(super) struct UndecidedRequest {
     pub actor: Actor,
     pub question: Box<dyn AnyQuestion>,
     pub concern: Option<WriteConcern>,
-    pub known: WorkResults,
-    delays: usize,
+    pub work_results: WorkResults,
+    deferrals: usize,
 }
 
 impl Replica {
@@ -55,7 +55,7 @@ impl Replica {
             true => self.send_response(call, Err(Unavailable::Busy), Default::default()),
             false => self.decide_request(
                 call,
-                UndecidedRequest { actor, question, concern, known: WorkResults::default(), delays: 0 },
+                UndecidedRequest { actor, question, concern, work_results: WorkResults::default(), deferrals: 0 },
             ),
         }
     }
@@ -85,7 +85,7 @@ impl Replica {
             None if self.clock.is_doubtful() => {
                 "this node's clock may be wrong: check its time synchronization".into()
             }
-            None if self.is_recovering() || self.is_absent() => ONLY_RESTRICTIONS.into(),
+            None if self.is_recovering() || self.is_stale_after_downtime() => STALE_NODE_MESSAGE.into(),
             None => "this node is not ready".into(),
         })
     }
@@ -101,30 +101,33 @@ impl Replica {
             );
         }
         let state = self.newest_view();
-        let context = Context { state: &state, known: &pending.known, now: self.clock.now(), crypto: &self.crypto };
+        let context =
+            Context { state: &state, known: &pending.work_results, now: self.clock.now(), crypto: &self.crypto };
         let outcome = pending.question.decide_any(&context);
-        pending.delays += 1;
-        pending.known.wait_since(self.clock.wall());
-        let max_delays = if matches!(outcome, Outcome::Work(Work::Call(_))) { MAX_CALLS } else { MAX_DELAYS };
+        pending.deferrals += 1;
+        pending.work_results.record_arrival_time(self.clock.wall());
+        let max_delays =
+            if matches!(outcome, Outcome::Work(Work::Call(_))) { MAX_UPSTREAM_CALLS } else { MAX_DEFERRALS };
         match outcome {
             Outcome::Done { answer, mut changes } => {
                 CredentialChannel::Session.record_exposure(&state, &mut changes);
-                end_acceptances(&state, &mut changes);
+                prune_accepted_groups(&state, &mut changes);
                 self.apply_and_respond(call, &pending, answer, changes);
             }
-            Outcome::Missing(wanted, answer) if pending.known.is_not_found(&wanted) => {
+            // The peers lack the data too, so the request's fallback response is final.
+            Outcome::Missing(wanted, answer) if pending.work_results.is_not_found(&wanted) => {
                 self.apply_and_respond(call, &pending, answer, Vec::new());
             }
             // The refusal of a guess stands, even if the user's data keeps changing.
             Outcome::Missing(wanted, answer)
-                if wanted.quorum == LookupQuorum::None && pending.delays + 2 > max_delays =>
+                if wanted.quorum == LookupQuorum::None && pending.deferrals + 2 > max_delays =>
             {
                 self.apply_and_respond(call, &pending, answer, Vec::new());
             }
-            Outcome::Missing(..) | Outcome::Work(_) if pending.delays > max_delays => {
+            Outcome::Missing(..) | Outcome::Work(_) if pending.deferrals > max_delays => {
                 self.send_response(call, Err(Unavailable::Busy), Default::default());
             }
-            Outcome::Missing(wanted, _) => self.look_up(call, wanted, pending),
+            Outcome::Missing(wanted, _) => self.look_up_at_peers(call, wanted, pending),
             Outcome::Work(Work::Settle(changes)) => self.commit_to_majority(call, pending, changes),
             Outcome::Work(Work::Arbitrate(request)) => self.arbitrate(call, pending, request),
             Outcome::Work(work) => {
@@ -153,7 +156,7 @@ impl Replica {
         };
         match outcome {
             Some(result) => {
-                pending.known.record_result(result);
+                pending.work_results.record_result(result);
                 self.decide_request(call, pending);
             }
             None => self.send_response(call, Err(Unavailable::Busy), Default::default()),
@@ -174,7 +177,7 @@ impl Replica {
                 self.send_response(call, Err(Unavailable::Unheard), Default::default());
             }
             PullResult::NotFound | PullResult::Inconclusive => {
-                pending.known.record_not_found(wanted);
+                pending.work_results.record_not_found(wanted);
                 self.decide_request(call, pending);
             }
         }
@@ -195,8 +198,13 @@ impl Replica {
     }
 
     /// Decides a request again after its preliminary changes. `is_settled` is true if a majority has stored them.
-    pub(super) fn decide_settled(&mut self, call: CallId, mut pending: UndecidedRequest, is_settled: bool) {
-        pending.known.record_result(WorkResult::Settled(is_settled));
+    pub(super) fn resume_after_quorum_write(
+        &mut self,
+        call: CallId,
+        mut pending: UndecidedRequest,
+        is_settled: bool,
+    ) {
+        pending.work_results.record_result(WorkResult::Settled(is_settled));
         self.decide_request(call, pending);
     }
 
@@ -217,15 +225,16 @@ impl Replica {
         let ends_grant = changes.iter().any(Change::ends_grant);
         let concern = pending.concern.or(ends_grant.then_some(REACHABLE_CONCERN));
         let mut basis = ChangeScope::default();
+        // The audit entry and the notices describe the previous state, so they are prepared before it changes.
         let draft = self.draft_audit(pending, &changes);
         // Spending a single-use factor is part of a sign-in, which has its own audit entry.
-        let is_audited = !changes.iter().all(Change::spends_factor);
+        let is_audited = !changes.iter().all(Change::marks_factor_used);
         let notices = CredentialNotice::from_changes(&changes, self.journal.head());
         for change in changes {
             self.apply_change(change, &mut basis);
         }
         self.report_notices(notices);
-        if basis.has_changes() && self.recovery.awaited_since().is_some() {
+        if basis.has_changes() && self.recovery.awaiting_confirmation_since().is_some() {
             self.record_imports(); // The request may have created a user whom the users file also names.
         }
         if is_audited {
@@ -248,7 +257,7 @@ impl Replica {
         perform!(TrailForgotten, {
             self.commit_audit(draft, basis.cells);
         });
-        self.journal.defer(DeferredEffect::Note(Fact::Changed { actor, request, subject, request_id }));
+        self.journal.defer(DeferredEffect::LogEvent(Fact::Changed { actor, request, subject, request_id }));
     }
 
     /// Applies one change, and records in `basis` which kinds of data it modified.
@@ -263,18 +272,18 @@ impl Replica {
                 // Beyond the owner's quota, a single cutoff replaces further entries, which bounds the replicated
                 // state.
                 let over_quota =
-                    owner.filter(|owner| !self.questions.try_charge(*owner, MAX_VOIDED, self.clock.tick()));
+                    owner.filter(|owner| !self.questions.try_consume_quota(*owner, MAX_VOIDED, self.clock.tick()));
                 basis.entries |= match over_quota {
-                    Some(owner) => self.cut_off(owner, self.clock.wall().after(CUTOFF_TTL)),
+                    Some(owner) => self.write_own_cutoff(owner, self.clock.wall().after(CUTOFF_TTL)),
                     None => self.journal.revoke(entry, expiry, self.clock.wall()),
                 };
             }
             Change::Enter { entry, value, expiry, owner } => {
                 basis.entries |= self.journal.add_entry(expiry, entry, value, true) && !entry.kind.is_best_effort();
                 let over_quota =
-                    owner.filter(|owner| !self.questions.try_charge(*owner, MAX_REDEEMED, self.clock.tick()));
+                    owner.filter(|owner| !self.questions.try_consume_quota(*owner, MAX_REDEEMED, self.clock.tick()));
                 if let Some(owner) = over_quota {
-                    basis.entries |= self.cut_off(owner, self.clock.wall().after(CUTOFF_TTL));
+                    basis.entries |= self.write_own_cutoff(owner, self.clock.wall().after(CUTOFF_TTL));
                 }
             }
             Change::CutOff(entry) => self.cut_off_for_request(self.journal.replica_id().node, entry, basis),
@@ -304,7 +313,7 @@ impl Replica {
                 self.journal.mark_roster_dirty(); // The peer's admission is stored with its pin.
                 basis.local = true;
             }
-            Change::Say(word, node, invitation) => basis.entries |= self.sign_statement(word, node, invitation),
+            Change::Say(kind, node, invitation) => basis.entries |= self.sign_statement(kind, node, invitation),
             Change::Tell(statement) => basis.entries |= self.add_statement(&statement),
             Change::Invite(id) => basis.entries |= self.sign_invitation(id),
             Change::RotateSigningKey => basis.record |= self.rotate_signing_keys(),

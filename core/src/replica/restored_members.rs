@@ -1,7 +1,7 @@
 //! Verifies a list of members that came from a backup. It may name nodes that were expelled since, so the restored
 //! node exchanges only membership statements until every remaining peer has sent its own.
 
-use super::roster::all_statements;
+use super::roster::statement_id_range;
 use super::{CallId, Effect, Replica};
 use crate::config::MAX_ARRIVALS_PER_FRAME;
 use crate::crdt::NodeId;
@@ -19,7 +19,7 @@ impl Replica {
     /// and replies with the statements whose digests differ.
     pub(super) fn membership_message(&self, answers: Option<Nonce>) -> Message {
         let entries = &self.journal.durable().entries;
-        let arrivals = entries.range(all_statements()).filter_map(|(id, expiry)| {
+        let arrivals = entries.range(statement_id_range()).filter_map(|(id, expiry)| {
             Some(WireEntry { kind: id.kind, id: id.id, expiry, value: entries.get(id)?.clone() })
         });
         Message {
@@ -39,12 +39,12 @@ impl Replica {
     /// not count its changes as replicated.
     pub(super) fn reply_with_membership(&mut self, call: CallId, from: NodeId, nonce: Nonce, message: Message) {
         let reply = message.is_membership_only.then(|| self.membership_message(Some(nonce)));
-        let frame = reply.and_then(|reply| self.seal_message(from, Purpose::SyncReply, &reply));
+        let frame = reply.and_then(|reply| self.encrypt_message(from, Purpose::SyncReply, &reply));
         self.out.push(Effect::Reply { call, outcome: frame.map(|(frame, _)| frame).ok_or(Reject::Unavailable) });
         let is_refused = !message.is_membership_only;
         self.merge_membership(from, message);
         // The peer is running, and random selection may take many rounds to reach it.
-        if is_refused && self.unanswered_peers().any(|peer| peer == from) {
+        if is_refused && self.peers_pending_verification().any(|peer| peer == from) {
             let now = self.clock.tick();
             self.gossip.peers.entry(from).and_modify(|peer| peer.schedule_urgent_round(false, now));
         }
@@ -52,6 +52,7 @@ impl Replica {
 
     /// Merges the membership statements of a message, and ignores the rest.
     pub(super) fn merge_membership(&mut self, from: NodeId, mut message: Message) {
+        // A message with the maximum number of statements may have been truncated.
         let is_whole_list = message.is_membership_only && message.arrivals.len() < MAX_ARRIVALS_PER_FRAME;
         message.arrivals.retain(|arrival| is_statement(arrival.kind.0));
         self.merge_entries(from, message.arrivals);
@@ -71,7 +72,7 @@ impl Replica {
     }
 
     /// The peers whose membership statements this node waits for.
-    pub(super) fn unanswered_peers(&self) -> impl Iterator<Item = NodeId> {
+    pub(super) fn peers_pending_verification(&self) -> impl Iterator<Item = NodeId> {
         let peers = &self.gossip.peers;
         peers
             .keys()
@@ -82,8 +83,9 @@ impl Replica {
     /// Starts ordinary rounds once all statements have arrived, and the expulsions among them are durable.
     pub(super) fn finish_verifying_members(&mut self) {
         let is_durable = || self.journal.durable().pinned.keys().eq(self.journal.head().pinned.keys());
-        if self.recovery.is_verifying_members() && self.unanswered_peers().next().is_none() && is_durable() {
-            self.recovery.trust_members();
+        if self.recovery.is_verifying_members() && self.peers_pending_verification().next().is_none() && is_durable()
+        {
+            self.recovery.end_member_check();
             self.journal.mark_meta_dirty();
             self.gossip.peers.values_mut().for_each(|peer| peer.urgent = true);
         }

@@ -14,7 +14,7 @@ impl Replica {
     pub(super) fn apply_revocation(&mut self, revocation: Revocation<'_>, from: Wall) {
         for change in Change::revoke(revocation, self.journal.head()) {
             match change {
-                Change::CutOff(entry) => _ = self.cut_off(entry, from.after(CUTOFF_TTL)),
+                Change::CutOff(entry) => _ = self.write_own_cutoff(entry, from.after(CUTOFF_TTL)),
                 change => self.apply_change(change, &mut Default::default()),
             }
         }
@@ -22,14 +22,17 @@ impl Replica {
 
     /// Permanently revokes the stored credentials that would become valid again when a cutoff expires. This runs once
     /// an hour, before cutoffs are purged.
-    pub(super) fn sweep_credentials(&mut self) {
-        if !self.journal.has_failed() && !self.clock.is_doubtful() && self.upkeep.may_sweep(self.clock.wall()) {
-            self.apply_revocation(Revocation::Unmarked, self.clock.wall());
+    pub(super) fn sweep_revoked_credentials(&mut self) {
+        if !self.journal.has_failed()
+            && !self.clock.is_doubtful()
+            && self.upkeep.try_start_credential_sweep(self.clock.wall())
+        {
+            self.apply_revocation(Revocation::CutOffCredentials, self.clock.wall());
         }
     }
 
     /// Writes a cutoff in this replica's name.
-    pub(super) fn cut_off(&mut self, entry: EntryId, expiry: Wall) -> bool {
+    pub(super) fn write_own_cutoff(&mut self, entry: EntryId, expiry: Wall) -> bool {
         self.write_cutoff(self.journal.replica_id(), entry, expiry).is_some()
     }
 

@@ -1,4 +1,5 @@
-//! Announces and stores the role groups that this node applies.
+//! Publishes in this node's record which groups confer the administrator and help desk roles, and stores that choice
+//! in the replicated state.
 
 use super::Replica;
 use crate::request::Change;

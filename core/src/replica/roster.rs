@@ -1,5 +1,5 @@
-//! Applies membership changes: pins every member, unpins expelled nodes, and signs new admissions for the members
-//! that a leaving node had invited.
+//! Applies changes to the cluster's member list (the roster): trusts (pins) the keys of every member, unpins expelled
+//! nodes, and signs new admissions for the members that a leaving node had invited.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ pub enum ClusterKeyError {
 ///
 /// # Errors
 /// See [`ClusterKeyError`].
-pub fn cluster_key(
+pub fn resolve_cluster_key(
     configured: Option<&(PublicPoint, Vec<Vec<u8>>)>,
     statements: &[Vec<u8>],
     own: NodeId,
@@ -89,7 +89,7 @@ pub(super) fn with_cluster_key(
     own: NodeId,
     crypto: &Crypto,
 ) -> Result<Arc<Config>, ClusterKeyError> {
-    let key = cluster_key(config.cluster_key.as_ref(), statements, own, crypto)?;
+    let key = resolve_cluster_key(config.cluster_key.as_ref(), statements, own, crypto)?;
     if let Some(key) = key.filter(|_| trigger(Mutant::LostKeyMissed, config.cluster_key.is_none())) {
         Arc::make_mut(&mut config).cluster_key = Some((key, Vec::new()));
     }
@@ -98,15 +98,15 @@ pub(super) fn with_cluster_key(
 
 impl Replica {
     /// Builds the roster from the state on disk. A known cluster key is kept even if a new configuration has none.
-    pub(super) fn begin_roster(&mut self) {
+    pub(super) fn init_roster(&mut self) {
         let configured = self.journal.head().config.cluster_key.as_ref().map(|(key, _)| *key);
         let key = configured.or(self.journal.head().roster.key().copied());
         let roster = Arc::new(self.read_roster(&Roster::new(key)));
-        self.journal.begin_roster(roster);
+        self.journal.init_roster(roster);
     }
 
     fn read_roster(&self, before: &Roster) -> Roster {
-        let entries = self.journal.head().entries.range(all_statements());
+        let entries = self.journal.head().entries.range(statement_id_range());
         let stored = entries.filter_map(|(id, _)| Some((id, self.journal.head().entries.get(id)?)));
         before.read(stored, &self.crypto)
     }
@@ -139,8 +139,8 @@ impl Replica {
         invitation: Option<[u8; 16]>,
     ) -> bool {
         let Some(key) = self.journal.head().roster.key() else { return false };
-        let made = self.clock.wall().max(self.journal.head().roster.last_reset());
-        let statement = Statement::sign(self.keys.signer(), key, (kind, subject), invitation, made);
+        let signed_at = self.clock.wall().max(self.journal.head().roster.last_reset());
+        let statement = Statement::sign(self.keys.signer(), key, (kind, subject), invitation, signed_at);
         self.add_statement(&statement)
     }
 
@@ -153,8 +153,8 @@ impl Replica {
     /// Signs an invitation for the owner of the key with this id.
     pub(super) fn sign_invitation(&mut self, id: [u8; 16]) -> bool {
         let Some(key) = self.journal.head().roster.key() else { return false };
-        let said = (StatementKind::Invites, NodeId(id));
-        let statement = Statement::sign(self.keys.signer(), key, said, None, self.clock.wall());
+        let content = (StatementKind::Invites, NodeId(id));
+        let statement = Statement::sign(self.keys.signer(), key, content, None, self.clock.wall());
         let (_, value) = statement.entry();
         self.journal.add_entry(
             self.clock.wall().after(INVITATION_TTL),
@@ -216,8 +216,8 @@ impl Replica {
         let unvouched: BTreeSet<NodeId> = after.orphaned().collect();
         let is_excluded = |node: &NodeId| after.is_removed(*node) || unvouched.contains(node);
         let out = self.journal.head().pinned.keys().copied().filter(is_excluded);
-        let gone: BTreeSet<NodeId> = removed.chain(out).filter(|node| *node != own).collect();
-        if after == *before && gone.is_empty() {
+        let departed: BTreeSet<NodeId> = removed.chain(out).filter(|node| *node != own).collect();
+        if after == *before && departed.is_empty() {
             self.pin_members();
             return self.store_admissions();
         }
@@ -231,7 +231,7 @@ impl Replica {
             self.note(Fact::InvitedTwice { one, other });
         }
         self.journal.set_roster(Arc::new(after));
-        gone.into_iter().for_each(|node| self.remove_peer(node));
+        departed.into_iter().for_each(|node| self.remove_peer(node));
         self.journal.mark_keys_dirty(); // Whose keys count has changed.
         self.pin_members();
         self.store_admissions();
@@ -253,7 +253,7 @@ impl Replica {
 
     /// Removes a node from the peers.
     fn remove_peer(&mut self, node: NodeId) {
-        if self.drop_pinned(node) {
+        if self.unpin_peer(node) {
             self.gossip.peers.remove(&node);
             self.gossip.stats.alarms.remove(&node);
             self.questions.note_round_failed(node, false);
@@ -274,7 +274,7 @@ impl Replica {
         }
         let latest = self.clock.wall().after(RENEWAL_MARGIN);
         let counts = |id: &EntryId| roster.has_statement(id.id);
-        let expiring = self.journal.head().entries.range(all_statements());
+        let expiring = self.journal.head().entries.range(statement_id_range());
         let expiring = expiring.filter(|(id, expiry)| *expiry < latest && counts(id));
         let expiring: Vec<EntryId> = expiring.map(|(id, _)| *id).collect();
         for id in expiring {
@@ -290,6 +290,6 @@ fn statement_expiry(now: Wall) -> Wall {
     Wall(now.0 / month_ms * month_ms).after(STATEMENT_TTL)
 }
 
-pub(super) fn all_statements() -> std::ops::RangeInclusive<EntryId> {
+pub(super) fn statement_id_range() -> std::ops::RangeInclusive<EntryId> {
     EntryId::new(EntryKind::STATEMENT, [0; 16])..=EntryId::new(EntryKind::STATEMENT, [0xff; 16])
 }

@@ -11,16 +11,16 @@ impl Replica {
         stats.digest = view.cells.root().to_string();
         stats.state = joint(view.cells.root(), self.journal.record_digest(), self.journal.expiring_digest());
         for peer in self.gossip.peers.values() {
-            let mut counted = peer.stats.clone();
-            counted.lag_ops = peer.lag(view);
-            counted.failures_unheard = peer.failures_since_contact();
+            let mut peer_stats = peer.stats.clone();
+            peer_stats.lag_ops = peer.lag(view);
+            peer_stats.failures_unheard = peer.failures_since_contact();
             if peer.is_equal(view, self.journal.record_digest()) {
-                counted.state = Some(stats.state);
+                peer_stats.state = Some(stats.state);
             }
             if let Some(record) = view.nodes.get(&peer.node) {
-                counted.name = Some(record.name.clone());
+                peer_stats.name = Some(record.name.clone());
             }
-            stats.peers.insert(peer.node, counted);
+            stats.peers.insert(peer.node, peer_stats);
         }
         stats
     }

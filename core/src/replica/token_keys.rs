@@ -1,4 +1,4 @@
-//! The keys that verify tokens, as the records of all admitted nodes publish them. Nothing here signs.
+//! Collects the public keys for verifying tokens from the signed records that all cluster members publish.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -15,6 +15,7 @@ use crate::state::{KeyStage, NodeRecord, PublishedKey, TokenKey, View};
 pub(super) fn rebuild_token_keys(view: &View, crypto: &Crypto) -> Option<OrdMap<Arc<str>, Arc<TokenKey>>> {
     let mut union: Vec<Arc<TokenKey>> = Vec::with_capacity(view.token_keys.len() + 1);
     let may_sign = |record: &&Arc<NodeRecord>| admission::may_sign_tokens(view, record);
+    // Tokens that a node signed in an earlier incarnation must verify until they expire.
     let former = view.former.values().filter(may_sign).flat_map(|record| {
         record.token_keys.iter().map(|key| {
             let stage = KeyStage::Retiring(last_token_expiry_of(view, record, key));
@@ -30,6 +31,7 @@ pub(super) fn rebuild_token_keys(view: &View, crypto: &Crypto) -> Option<OrdMap<
             continue;
         }
         let verifier = match known.filter(|known| known.published.public == published.public) {
+            // The public key is unchanged, so it need not be parsed again.
             Some(known) => Some(known.verifier.clone()),
             // A key ID must be the key's thumbprint, so that no node can publish its own key under another key's ID.
             None if thumbprint(&published.public) != *published.kid => None,

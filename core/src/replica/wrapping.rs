@@ -34,7 +34,7 @@ impl Replica {
 
     /// Adds a wrapping key to the cluster. Its id is replicated, but the key stays here until a peer asks for it. Returns
     /// whether the id was new to the cluster, and whether the key was new to this node.
-    pub(super) fn add_wrapping_key(&mut self, secret: Secret32, how: &'static str) -> (bool, bool) {
+    pub(super) fn add_wrapping_key(&mut self, secret: Secret32, origin: &'static str) -> (bool, bool) {
         let id = wrapping_key_id(&secret);
         let known = self.journal.head().wrapping_keys().any(|(known, _)| known == id);
         if !known {
@@ -44,7 +44,7 @@ impl Replica {
         }
         let fresh = !self.wrapping.contains(id);
         if fresh {
-            self.store_wrapping_key(id, secret, how);
+            self.store_wrapping_key(id, secret, origin);
             self.journal.rewrite_record(0);
         }
         (!known, fresh)
@@ -57,7 +57,7 @@ impl Replica {
         perform!(FormerWrappingKept, {
             former.into_iter().for_each(|id| self.retire_wrapping_key(id));
         });
-        self.refresh_wrapping();
+        self.refresh_wrapping_keys();
     }
 
     /// Removes the id of a wrapping key from the replicated state.
@@ -66,22 +66,22 @@ impl Replica {
         self.note(Fact::WrappingKey { id: id.to_string(), how: "retired" });
     }
 
-    fn store_wrapping_key(&mut self, id: WrappingKeyId, secret: Secret32, how: &'static str) {
+    fn store_wrapping_key(&mut self, id: WrappingKeyId, secret: Secret32, origin: &'static str) {
         self.journal.put_secret(row::wrapping_secret_key(&id.0), Some(&secret[..]));
         self.wrapping.insert(id, secret);
-        self.note(Fact::WrappingKey { id: id.to_string(), how });
-        self.refresh_wrapping();
+        self.note(Fact::WrappingKey { id: id.to_string(), how: origin });
+        self.refresh_wrapping_keys();
     }
 
     /// Updates the list of usable wrapping keys: those that the state names and this node has, newest first.
-    pub(super) fn refresh_wrapping(&mut self) {
+    pub(super) fn refresh_wrapping_keys(&mut self) {
         let usable = self.wrapping.refresh_keys(self.journal.head());
         self.journal.set_wrapping_keys(usable);
-        self.choose_sealing();
+        self.choose_encryption_key();
     }
 
     /// Chooses the key that encrypts new cookies.
-    pub(super) fn choose_sealing(&mut self) {
+    pub(super) fn choose_encryption_key(&mut self) {
         let sealing = encryption_key_index(&self.context());
         self.journal.choose_sealing_key(sealing);
     }
@@ -90,13 +90,13 @@ impl Replica {
     pub(super) fn maintain_wrapping_keys(&mut self) {
         let now = self.clock.tick();
         if self.journal.wrapping_keys_changed() {
-            self.refresh_wrapping(); // The current event has changed which keys are named.
+            self.refresh_wrapping_keys(); // The current event has changed which keys are named.
         }
         self.wrapping.expire_fetches(now);
-        if trigger(Mutant::WrappingKeyUnannounced, self.wrapping.take_announcement(now)) {
+        if trigger(Mutant::WrappingKeyUnannounced, self.wrapping.take_due_announcement(now)) {
             self.journal.rewrite_record_lazily();
         }
-        self.choose_sealing();
+        self.choose_encryption_key();
         self.retire_wrapping_keys();
         self.fetch_wrapping_keys(self.wrapping.keys_to_fetch(now));
         self.mint_first_wrapping_key();
@@ -130,8 +130,8 @@ impl Replica {
 
     fn request_wrapping_keys(&mut self, node: NodeId, ids: Vec<WrappingKeyId>) {
         let now = self.clock.tick();
-        let question = self.seal_frame(node, Purpose::WrappingKey, message::encode_wrapping_key_request(&ids));
-        let (Some((frame, _)), Some(to)) = (question, self.destination(node)) else {
+        let request = self.seal_frame(node, Purpose::WrappingKey, message::encode_wrapping_key_request(&ids));
+        let (Some((frame, _)), Some(to)) = (request, self.destination(node)) else {
             return;
         };
         let exchange = self.gossip.next_exchange_id();
@@ -142,7 +142,7 @@ impl Replica {
 
     /// Answers a peer's request with the keys that this node has, encrypted to the peer's KEM key.
     pub(super) fn on_wrapping_key_request(&mut self, call: CallId, from: NodeId, packet: &Packet) {
-        let refuse = |reason| RejectedFrame { from: Some(from), reason, proven: Some(packet.nonce) };
+        let refuse = |reason| RejectedFrame { from: Some(from), reason, verified_nonce: Some(packet.nonce) };
         let mut ids = match message::decode_wrapping_key_request(&packet.body) {
             Ok(ids) => ids,
             Err(reason) => return self.refuse_frame(call, &refuse(reason)),
@@ -165,25 +165,27 @@ impl Replica {
         let Some(KeyFetch { mut ids, node, .. }) = self.wrapping.end_fetch(exchange) else {
             return;
         };
-        let opened = match self.open(bytes, &[Purpose::WrappingKey], Freshness::Clock) {
+        let opened = match self.open_frame(bytes, &[Purpose::WrappingKey], Freshness::Timestamp) {
             Ok(opened) if opened.from == node => opened,
             Ok(opened) => {
-                let rejected = RejectedFrame { from: Some(opened.from), reason: Reject::Mismatched, proven: None };
+                let rejected =
+                    RejectedFrame { from: Some(opened.from), reason: Reject::Mismatched, verified_nonce: None };
                 self.wrapping_fetch_failed(&ids);
-                return self.count_reject(&rejected);
+                return self.count_rejected_frame(&rejected);
             }
             Err(rejected) => {
                 self.wrapping_fetch_failed(&ids);
-                return self.count_reject(&rejected);
+                return self.count_rejected_frame(&rejected);
             }
         };
         for secret in message::decode_wrapping_key_response(&opened.packet.body).unwrap_or_default() {
+            // The ID is a hash of the key, so a peer cannot substitute another key for the requested one.
             let id = wrapping_key_id(&secret);
             if let Some(requested) = ids.iter().position(|requested| *requested == id) {
                 ids.swap_remove(requested);
                 self.store_wrapping_key(id, secret, "fetched");
                 self.wrapping.record_fetch(self.clock.tick());
-                self.questions.record_wrapping_key(id);
+                self.questions.end_wrapping_key_lookup(id);
             }
         }
         self.wrapping_fetch_failed(&ids);
@@ -198,14 +200,14 @@ impl Replica {
     /// Records that no peer delivered these keys.
     fn wrapping_fetch_failed(&mut self, ids: &[WrappingKeyId]) {
         self.gossip.stats.wrapping_key_pull_errors += ids.len() as u64;
-        ids.iter().for_each(|id| self.questions.record_wrapping_key(*id));
+        ids.iter().for_each(|id| self.questions.end_wrapping_key_lookup(*id));
     }
 
     /// Removes the keys that nothing needs any more, and their names.
     fn retire_wrapping_keys(&mut self) {
-        let expired = self.wrapping.take_expired(self.journal.head(), self.clock.wall());
+        let expired = self.wrapping.take_expired_keys(self.journal.head(), self.clock.wall());
         expired.into_iter().for_each(|id| self.retire_wrapping_key(id));
-        for id in self.wrapping.take_unreferenced(self.journal.durable()) {
+        for id in self.wrapping.take_unreferenced_keys(self.journal.durable()) {
             self.journal.put_secret(row::wrapping_secret_key(&id.0), None);
         }
     }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::expulsion_notice::ExpelledPeer;
-use super::parts::{CloseOutcome, DeferredEffect};
+use super::parts::{BatchOutcome, DeferredEffect};
 use super::{Replica, RowStream, WriteId};
 use crate::crdt::NodeId;
 use crate::gossip::Peer;
@@ -12,8 +12,8 @@ use crate::state::{CellId, Value};
 use crate::wire::row::MetaRow;
 
 /// A deletion marker stays at least this long, for a member that has just joined through another node.
-const MARKER_TTL: Duration = Duration::from_secs(3600);
-/// The most markers that one round of maintenance examines.
+const DELETION_MARKER_TTL: Duration = Duration::from_secs(3600);
+/// The maximum number of deletion markers that one round of maintenance examines.
 const PURGE_BATCH: usize = 1000;
 
 impl Replica {
@@ -30,13 +30,13 @@ impl Replica {
 
     /// Writes a cell in this replica's name.
     pub(super) fn write(&mut self, key: CellId, value: Value) {
-        self.disown_if_new(&key);
-        let value = self.journal.head().with_history(&key, value, self.journal.replica_id());
+        self.clear_inherited_ownership(&key);
+        let value = self.journal.head().with_edit_history(&key, value, self.journal.replica_id());
         self.journal.write(key, value, self.clock.stamp());
     }
 
     /// Keeps a configuration from owning an object that is about to be created under the name of one that it owned.
-    pub(super) fn disown_if_new(&mut self, key: &CellId) {
+    pub(super) fn clear_inherited_ownership(&mut self, key: &CellId) {
         for record in self.journal.head().inherited_ownership(key) {
             self.remove(record);
         }
@@ -44,7 +44,7 @@ impl Replica {
 
     /// Removes a cell in this replica's name; false if nothing was live.
     pub(super) fn remove(&mut self, key: CellId) -> bool {
-        if let Some((counter, value)) = self.journal.head().count_deletion(&key) {
+        if let Some((counter, value)) = self.journal.head().deletion_counter_update(&key) {
             self.write(counter, value);
         }
         let (view, stamp) = (self.journal.head(), self.clock.stamp());
@@ -60,7 +60,7 @@ impl Replica {
 
     /// Empties the cells whose deletion markers no concurrent write can still meet: every peer has the marker, and this
     /// node has all that they had written by then. Only the member with the lowest ID does so.
-    pub(super) fn purge_markers(&mut self) {
+    pub(super) fn purge_deletion_markers(&mut self) {
         let view = self.journal.head();
         let is_received = |peer: &Peer| {
             peer.node > view.identity.node && peer.vector().is_some_and(|it| view.cells.vector().covers(it))
@@ -71,7 +71,8 @@ impl Replica {
         {
             return;
         }
-        let (acknowledged, before) = (self.stable_vector().unwrap_or_default(), self.clock.wall().before(MARKER_TTL));
+        let (acknowledged, before) =
+            (self.stable_vector().unwrap_or_default(), self.clock.wall().before(DELETION_MARKER_TTL));
         let due = view
             .deletion_marker_cells()
             .take(PURGE_BATCH)
@@ -82,45 +83,45 @@ impl Replica {
     }
 
     /// Removes a pinned peer, and sends it the reason. Returns false if it was not pinned.
-    pub(super) fn drop_pinned(&mut self, node: NodeId) -> bool {
+    pub(super) fn unpin_peer(&mut self, node: NodeId) -> bool {
         let Some(peer) = self.journal.drop_pinned(node) else { return false };
         if let Some(to) = self.destination(node) {
-            self.journal.defer(DeferredEffect::ExpulsionNotice(ExpelledPeer { peer, to }));
+            self.journal.defer(DeferredEffect::ExpulsionNotice(ExpelledPeer { peer, destination: to }));
         }
         true
     }
 
     /// Combines all changes of this event into one write, for which everything that depends on them waits.
-    pub(super) fn close_write(&mut self) {
+    pub(super) fn submit_pending_write(&mut self) {
         if self.journal.take_roster_changed() {
             self.refresh_roster();
         }
-        while let Some(rewrite) = self.journal.take_rewrite() {
+        while let Some(rewrite) = self.journal.take_record_rewrite() {
             self.sign_record(rewrite);
         }
         let local = MetaRow {
             clock: self.clock.last_timestamp(),
-            active_at: self.active_at(),
+            active_at: self.last_active_at(),
             is_clock_unverified: self.clock.is_unverified(&self.gossip),
             has_restored_members: self.recovery.is_verifying_members(),
             ..MetaRow::default()
         };
-        let draft = match self.journal.close(local) {
-            CloseOutcome::Unchanged(deferred) => {
+        let draft = match self.journal.finish_batch(local) {
+            BatchOutcome::Unchanged(deferred) => {
                 return deferred.into_iter().for_each(|deferred| self.release_effect(deferred));
             }
-            CloseOutcome::Refused(deferred) => {
+            BatchOutcome::Refused(deferred) => {
                 return deferred.into_iter().for_each(|deferred| self.fail_effect(deferred));
             }
-            CloseOutcome::Draft(draft) => draft,
+            BatchOutcome::Draft(draft) => draft,
         };
         if draft.keys {
             self.refresh_keys();
         }
         if draft.wrapping {
-            self.refresh_wrapping();
+            self.refresh_wrapping_keys();
         } else if draft.sealing {
-            self.choose_sealing();
+            self.choose_encryption_key();
         }
         let write = self.journal.submit(draft);
         self.out.push(write);

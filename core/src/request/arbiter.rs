@@ -1,4 +1,5 @@
-//! Requests to the replica that choose or consult the arbiter of an authorization code.
+//! Requests to the replica that choose or consult an authorization code's arbiter: the party that enforces its single
+//! use.
 //!
 //! A code without PKCE must be redeemed at most once, so its encrypted content names exactly one arbiter: a quorum,
 //! or the issuing node alone. Only the replica knows which peers are reachable and which codes are unredeemed.

@@ -163,7 +163,7 @@ impl Change {
     }
 
     /// Whether this change only records that a TOTP code or a passkey challenge was used.
-    pub(crate) fn spends_factor(&self) -> bool {
+    pub(crate) fn marks_factor_used(&self) -> bool {
         matches!(self, Change::Void { entry, .. } if entry.kind == EntryKind::USED_FACTOR)
     }
 }

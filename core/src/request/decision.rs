@@ -1,4 +1,5 @@
-//! Requests that can fail. Every early return is an [`EarlyExit`], so their handlers can use `?`.
+//! Defines [`Decision`], the trait for requests that can fail. Every early return is an [`EarlyExit`], so request
+//! handlers can use `?`.
 
 use super::{AuditDetails, Change, Context, Outcome, Question, Refusal, Work};
 use crate::fault::Invalid;
@@ -32,7 +33,7 @@ pub trait Decision: Send + Sync + 'static {
     /// [`Question::NAME`].
     const NAME: &'static str;
 
-    /// [`Question::subject`].
+    /// The object of the request, as the audit log names it. See [`Question::subject`].
     fn subject(&self) -> String {
         String::new()
     }
@@ -52,11 +53,12 @@ pub trait Decision: Send + Sync + 'static {
         None
     }
 
-    /// [`Question::is_worth_a_line`].
+    /// Whether a refusal is recorded in the audit log. See [`Question::is_worth_a_line`].
     fn is_worth_a_line(_: &Result<Self::Value, Self::Fault>) -> bool {
         true
     }
 
+    /// Evaluates the request without side effects, and returns its result with the changes to commit. See
     /// [`Question::decide`].
     ///
     /// # Errors

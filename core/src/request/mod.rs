@@ -327,7 +327,7 @@ impl fmt::Debug for dyn AnyQuestion {
 /// Downcasts a type-erased response to the response type of its request.
 ///
 /// # Panics
-/// If `answer` is the answer to another question.
+/// If `answer` does not have the response type of `Q`.
 pub fn downcast_answer<Q: Question>(answer: AnyResponse) -> Q::Answer {
     *answer.downcast().expect("an answer has the type that its question names")
 }

@@ -265,12 +265,12 @@ impl WorkResults {
     }
 
     /// Records the arrival time of a request that has to wait. Later calls have no effect.
-    pub fn wait_since(&mut self, requested_at: Wall) {
+    pub fn record_arrival_time(&mut self, requested_at: Wall) {
         self.waits_since.get_or_insert(requested_at);
     }
 
     /// When the request arrived, if it had to wait.
-    pub fn waits_since(&self) -> Option<Wall> {
+    pub fn arrival_time(&self) -> Option<Wall> {
         self.waits_since
     }
 
@@ -306,7 +306,7 @@ impl WorkResults {
         })
     }
 
-    /// The hash of the new password, if it was made.
+    /// The hash of the new password, if it has been computed.
     pub fn new_password_hash(&self) -> Option<&str> {
         self.results.iter().find_map(|result| match result {
             WorkResult::Hashed(hash) => Some(hash.as_str()),
@@ -338,8 +338,9 @@ impl WorkResults {
         })
     }
 
-    /// The document at an address, and whether it is fresh; `None` if it was not fetched yet.
+    /// The document at a URL, and whether it is fresh; `None` if it was not fetched yet.
     pub fn fetched_document(&self, wanted: &str) -> Option<(Option<&str>, bool)> {
+        // A document can be fetched again to replace a cached copy, so the latest result is used.
         self.results.iter().rev().find_map(|result| match result {
             WorkResult::Fetched { address, text, is_fresh } if address == wanted => {
                 Some((text.as_deref(), *is_fresh))

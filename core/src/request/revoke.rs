@@ -1,4 +1,5 @@
-//! Revocation: the only code that decides which cutoffs and permanent marks an event writes.
+//! Builds the changes that revoke sessions, tokens and other credentials. No other code decides which cutoffs
+//! (expiring markers that invalidate everything issued earlier) and permanent marks an event writes.
 //!
 //! A cutoff expires, so it is written together with a mark for the credentials that outlive it. The stored credentials
 //! that this node has are also removed or revoked individually, because older builds do not read every mark.
@@ -27,18 +28,18 @@ pub(crate) enum Revocation<'a> {
     /// The API tokens and node invitations that depend on an account, which is disabled or deleted at this time.
     Delegations(&'a str, Wall),
     /// The names of a deleted user, which visitors and other accounts at providers can no longer claim.
-    Names(&'a str),
+    UserNames(&'a str),
     /// All app passwords of a user.
     AppPasswords(&'a str),
     /// A user's credentials and consent for one app.
-    Access { user: &'a str, client: &'a str },
+    UserAppAccess { user: &'a str, client: &'a str },
     /// Everything that was issued under an app's ID. The ID is usable afterwards, even if its app was deleted.
     App(&'a str),
     /// The grants and tokens that name the former URL of an MCP server, but have no record of that server.
     McpResource(&'a str),
     /// The links that were emailed to a user.
     Mailbox(&'a str),
-    /// A group's place in reusable invitations.
+    /// The membership of this group that reusable invitations grant.
     Group(&'a str),
     /// One API token, with the links and invitations that it created.
     ApiToken(&'a str),
@@ -47,7 +48,7 @@ pub(crate) enum Revocation<'a> {
     /// One node invitation.
     NodeInvitation([u8; 16]),
     /// The stored credentials that only a cutoff revokes so far. Older builds and exceeded quotas write no marks.
-    Unmarked,
+    CutOffCredentials,
 }
 
 impl Change {
@@ -62,9 +63,9 @@ impl Change {
             }
             Revocation::User(user) => revoke_user(Change::cut_off(CutoffSubject::User(user)), user, state),
             Revocation::Delegations(user, now) => revoke_delegations(user, state, now),
-            Revocation::Names(user) => revoke_names(user, state),
+            Revocation::UserNames(user) => revoke_names(user, state),
             Revocation::AppPasswords(user) => Vec::from_iter(Change::end_app_passwords(user, None, state)),
-            Revocation::Access { user, client } => revoke_access(user, client, state),
+            Revocation::UserAppAccess { user, client } => revoke_access(user, client, state),
             Revocation::App(id) => {
                 vec![Change::cut_off(CutoffSubject::Client(id)), Change::reinstate(status::CLIENTS, id)]
             }
@@ -75,7 +76,7 @@ impl Change {
             Revocation::UserInvitation(id) if state.is_denied(status::INVITATIONS, id) => Vec::new(),
             Revocation::UserInvitation(id) => vec![Change::deny(status::INVITATIONS, id)],
             Revocation::NodeInvitation(id) => Vec::from_iter(state.node_invitation(id).and_then(revoke_invitation)),
-            Revocation::Unmarked => sweep_cut_off_credentials(state),
+            Revocation::CutOffCredentials => sweep_cut_off_credentials(state),
         }
     }
 
@@ -164,7 +165,7 @@ fn revoke_delegations(user: &str, state: &View, now: Wall) -> Vec<Change> {
     let mut changes = Vec::new();
     for (id, _) in state.active_tokens(now) {
         if !state.token_versions(id).any(|token| token.is_revoked_with(user)) {
-            changes.extend(release_token(id, user, state));
+            changes.extend(detach_token_from_owner(id, user, state));
         } else {
             perform!(ApiTokenOutlivesOwner, {
                 changes.extend(revoke_api_token(id, state));
@@ -176,7 +177,7 @@ fn revoke_delegations(user: &str, state: &View, now: Wall) -> Vec<Change> {
 }
 
 /// Ends a token's dependency on a former owner.
-fn release_token(id: &str, user: &str, state: &View) -> Option<Change> {
+fn detach_token_from_owner(id: &str, user: &str, state: &View) -> Option<Change> {
     let mut token = state.merged_token(id)?;
     let position = token.former_owners.iter().position(|owner| owner.user == user)?;
     token.former_owners.remove(position);
@@ -206,8 +207,8 @@ fn revoke_invitation(invitation: NodeInvitation<'_>) -> Option<Change> {
 fn sweep_cut_off_credentials(state: &View) -> Vec<Change> {
     let mut changes: Vec<Change> = state.cut_off_app_passwords().map(Change::Remove).collect();
     perform!(OnlyAppPasswordsSwept, {
-        changes.extend(state.cut_off_consents().map(Change::remove::<Consent>));
-        changes.extend(state.cut_off_tokens().flat_map(|id| revoke_api_token(id, state)));
+        changes.extend(state.consents_revoked_by_cutoff().map(Change::remove::<Consent>));
+        changes.extend(state.tokens_revoked_by_cutoff().flat_map(|id| revoke_api_token(id, state)));
     });
     changes
 }

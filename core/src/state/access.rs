@@ -1,5 +1,5 @@
-//! Decides which users may use an app. An app's access rule and each denial have their own cells, so editing the
-//! app's name never restores an older rule.
+//! Decides which users may use an app. An app's access rule and each denial are replicated separately from the app,
+//! so editing the app's name never restores an older rule.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ const SEPARATOR: char = '\u{1f}';
 
 /// The collections that restrict access. A build that does not know one of them admits every user, so each node's
 /// record lists those that it enforces.
-pub const RESTRICTIONS: [Collection; 2] = [AppRule::COLLECTION, AppDenial::COLLECTION];
+pub const RESTRICTING_COLLECTIONS: [Collection; 2] = [AppRule::COLLECTION, AppDenial::COLLECTION];
 
 /// An app's access rule, stored under its client ID. Without a rule, all users may use the app.
 ///
@@ -103,7 +103,7 @@ impl AppRule {
     /// Returns the rule that replaces this one. If `next` denies all users, it records the groups that had access
     /// before.
     #[must_use]
-    pub fn followed_by(&self, next: AppRule) -> AppRule {
+    pub fn replace_with(&self, next: AppRule) -> AppRule {
         let denies_all = |rule: &AppRule| rule.groups.as_ref().is_some_and(BTreeSet::is_empty);
         let former_groups = match (denies_all(&next), denies_all(self)) {
             (true, true) => self.former_groups.clone(),
@@ -200,19 +200,19 @@ impl View {
     /// # Errors
     /// The first reason why the user may not use the app.
     pub fn may_use_after(&self, user: &str, client: &str, is_mfa: bool) -> Result<(), DenialReason> {
-        self.may_use_as_member(user, client, is_mfa, |group| self.is_member(user, group))
+        self.may_use_with_groups(user, client, is_mfa, |group| self.is_member(user, group))
     }
 
     /// Like [`View::may_use_after`], with the groups that a sign-in would give the user.
-    pub(crate) fn may_use_as_member(
+    pub(crate) fn may_use_with_groups(
         &self,
         user: &str,
         client: &str,
         is_mfa: bool,
         is_member: impl Fn(&str) -> bool,
     ) -> Result<(), DenialReason> {
-        self.app_denial(self.may_use_apps(user)?, client).map_or(Ok(()), Err)?;
-        self.rules_admit_member(user, client, is_mfa, is_member)
+        self.app_denial(self.require_enabled_user(user)?, client).map_or(Ok(()), Err)?;
+        self.check_rules_with_groups(user, client, is_mfa, is_member)
     }
 
     /// Like [`View::may_use_after`], without checking that the user is enabled.
@@ -224,19 +224,19 @@ impl View {
         is_mfa: bool,
     ) -> Result<(), DenialReason> {
         self.app_denial(sub, client).map_or(Ok(()), Err)?;
-        self.rules_admit(user, client, is_mfa)
+        self.check_access_rules(user, client, is_mfa)
     }
 
     /// Checks for many apps whether a user may use them. What depends on the user alone is checked once.
     pub fn may_use_each<'a>(&'a self, user: &'a str) -> impl Fn(&str) -> Result<(), DenialReason> + use<'a> {
-        let sub = self.may_use_apps(user);
+        let sub = self.require_enabled_user(user);
         let is_denied = sub.as_ref().is_ok_and(|sub| self.denied_clients(*sub).next().is_some());
         let is_mfa = self.requires_two_factors(user);
         move |client| {
             let sub = sub.clone()?;
             let denial = if is_denied { self.app_denial(sub, client) } else { None };
             denial.map_or(Ok(()), Err)?;
-            self.rules_admit(user, client, is_mfa)
+            self.check_access_rules(user, client, is_mfa)
         }
     }
 
@@ -248,16 +248,16 @@ impl View {
     }
 
     /// Checks that a user exists and is not disabled.
-    fn may_use_apps(&self, user: &str) -> Result<Sub, DenialReason> {
+    fn require_enabled_user(&self, user: &str) -> Result<Sub, DenialReason> {
         let known = self.user(user).ok_or(DenialReason::Unknown)?;
         if known.is_disabled { Err(DenialReason::Disabled) } else { Ok(known.sub) }
     }
 
-    fn rules_admit(&self, user: &str, client: &str, is_mfa: bool) -> Result<(), DenialReason> {
-        self.rules_admit_member(user, client, is_mfa, |group| self.is_member(user, group))
+    fn check_access_rules(&self, user: &str, client: &str, is_mfa: bool) -> Result<(), DenialReason> {
+        self.check_rules_with_groups(user, client, is_mfa, |group| self.is_member(user, group))
     }
 
-    fn rules_admit_member(
+    fn check_rules_with_groups(
         &self,
         user: &str,
         client: &str,
@@ -286,7 +286,9 @@ impl View {
         if self.is_suspended(Client::COLLECTION, client) {
             return Err(DenialReason::InNoGroup(BTreeSet::new()));
         }
+        // Rules that were written concurrently must all be met, so that the stricter one wins.
         for rule in self.app_rules(client) {
+            // A rule that this build cannot read may contain any restriction, so it denies access.
             let rule = rule.ok_or(DenialReason::Unreadable)?;
             if let Some(groups) = rule.unmet_groups(&is_member) {
                 return Err(DenialReason::InNoGroup(groups.clone()));
@@ -345,18 +347,19 @@ impl View {
         let ids = self.ids(AppDenial::COLLECTION, "").filter(|id| AppDenial::parse_client_id(id) == Some(client));
         let denied = ids.filter_map(|id| Some((id, self.get::<AppDenial>(id)?.user.as_str())));
         // The login name may since have been assigned to another user.
-        let is_theirs = |id: &str, user| self.user(user).is_some_and(|user| AppDenial::id(user.sub, client) == id);
-        denied.filter(|(id, user)| is_theirs(id, user)).map(|(_, user)| user).collect()
+        let is_same_user = |id: &str, user| self.user(user).is_some_and(|user| AppDenial::id(user.sub, client) == id);
+        denied.filter(|(id, user)| is_same_user(id, user)).map(|(_, user)| user).collect()
     }
 
     /// The collections of restrictions that this build enforces.
     pub fn enforced_restrictions(&self) -> BTreeSet<Collection> {
-        RESTRICTIONS.into_iter().filter(|collection| self.knows(*collection)).collect()
+        RESTRICTING_COLLECTIONS.into_iter().filter(|collection| self.knows(*collection)).collect()
     }
 
     /// The names of the members whose builds do not enforce all restrictions.
-    pub fn older_members(&self) -> BTreeSet<&str> {
-        let obeys = |record: &NodeRecord| RESTRICTIONS.iter().all(|collection| record.obeys.contains(collection));
+    pub fn members_ignoring_restrictions(&self) -> BTreeSet<&str> {
+        let obeys =
+            |record: &NodeRecord| RESTRICTING_COLLECTIONS.iter().all(|collection| record.obeys.contains(collection));
         // Only nodes with a published signing key can grant access. A peer whose record is unknown has none.
         let serving = self.token_keys.values().filter_map(|key| self.nodes.get(&key.owner));
         serving.filter(|record| !obeys(record)).map(|record| &*record.name).collect()
@@ -367,6 +370,7 @@ impl View {
         let is_read = trigger(Mutant::AppDenialUnread, self.knows(AppDenial::COLLECTION));
         let cell = self.cell(AppDenial::COLLECTION, &id).filter(|_| is_read)?;
         let by = self.get::<AppDenial>(&id).map(|denial| denial.by.clone()).unwrap_or_default();
+        // A denial applies even if this build cannot decode its value.
         cell.is_live()
             .then(|| DenialReason::Denied { by, since: self.written(AppDenial::COLLECTION, &id).unwrap_or_default() })
     }

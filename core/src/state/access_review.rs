@@ -1,4 +1,5 @@
-//! Reports who can use an app and who has a role. It only explains the decisions that sign-ins and requests use.
+//! Reports who can use an app and who has a role, for access reviews. It explains the results of the access checks,
+//! and enforces nothing itself.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;

@@ -87,15 +87,15 @@ impl Namespace {
     /// The cells of the [`Alias`] and the [`AliasOwner`] for a name of this owner.
     pub(crate) fn alias_cell_ids(self, key: &str, name: &str) -> [CellId; 2] {
         let name = normalize_name(name);
-        [CellId::of::<Alias>(self.id(key, &name)), CellId::of::<AliasOwner>(self.id(&name, key))]
+        [CellId::of::<Alias>(self.compound_id(key, &name)), CellId::of::<AliasOwner>(self.compound_id(&name, key))]
     }
 
-    fn id(self, first: &str, second: &str) -> String {
+    fn compound_id(self, first: &str, second: &str) -> String {
         format!("{}{SEPARATOR}{first}{SEPARATOR}{second}", self.noun())
     }
 
     /// The two parts of an ID in this namespace.
-    pub(crate) fn parse(self, id: &str) -> Option<(&str, &str)> {
+    pub(crate) fn split_id(self, id: &str) -> Option<(&str, &str)> {
         id.strip_prefix(self.noun())?.strip_prefix(SEPARATOR)?.split_once(SEPARATOR)
     }
 }
@@ -122,6 +122,7 @@ impl View {
     /// current names.
     pub fn name_for_app<'a>(&'a self, client: Option<&Client>, namespace: Namespace, key: &'a str) -> &'a str {
         let is_switched = client.is_some_and(|client| client.current_names == Some(true));
+        // An app may identify accounts by name, so by default a rename must not change what it receives.
         if enforce(Mutant::RenameReachesAllApps, is_switched) { self.current_name(namespace, key) } else { key }
     }
 
@@ -137,6 +138,7 @@ impl View {
     pub fn find_by_alias(&self, namespace: Namespace, typed: &str) -> Option<&str> {
         let owners = self.alias_owners(namespace, typed);
         let &(key, alias) = owners.first()?;
+        // Nodes in a partition can assign one alias twice. Choosing either owner could select the wrong account.
         let is_contested = trigger(Mutant::ContestedAliasResolves, owners.len() > 1);
         (!is_contested && !self.is_key_of_another(namespace, &alias.name, key)).then_some(key)
     }
@@ -144,13 +146,13 @@ impl View {
     /// The existing users or groups that have reserved this name as an alias, by their keys.
     pub fn alias_owners(&self, namespace: Namespace, typed: &str) -> Vec<(&str, &Alias)> {
         let name = normalize_name(typed);
-        let keys = self.ids_under(AliasOwner::COLLECTION, namespace, &name);
+        let keys = self.id_suffixes(AliasOwner::COLLECTION, namespace, &name);
         keys.into_iter().filter_map(|key| Some((key, self.current_alias(namespace, key, &name)?))).collect()
     }
 
     /// All aliases of a user or a group, in alphabetical order.
     pub fn aliases_of(&self, namespace: Namespace, key: &str) -> Vec<&Alias> {
-        let names = self.ids_under(Alias::COLLECTION, namespace, key);
+        let names = self.id_suffixes(Alias::COLLECTION, namespace, key);
         names.into_iter().filter_map(|name| self.current_alias(namespace, key, name)).collect()
     }
 
@@ -162,7 +164,7 @@ impl View {
     /// The aliases that are in conflict with another name, each with its namespace and the key of its owner.
     pub fn name_conflicts(&self) -> impl Iterator<Item = (Namespace, &str, &str)> {
         self.ids(Alias::COLLECTION, "").filter_map(|id| {
-            let parse = |namespace: Namespace| Some((namespace, namespace.parse(id)?));
+            let parse = |namespace: Namespace| Some((namespace, namespace.split_id(id)?));
             let (namespace, (key, name)) = parse(Namespace::Users).or_else(|| parse(Namespace::Groups))?;
             let alias = self.current_alias(namespace, key, name)?;
             (!self.alias_resolves(namespace, alias, key)).then_some((namespace, key, alias.name.as_str()))
@@ -176,20 +178,21 @@ impl View {
 
     /// The cells of all aliases under a key, including those of its former owners.
     pub(crate) fn alias_cells(&self, namespace: Namespace, key: &str) -> Vec<CellId> {
-        let names = self.ids_under(Alias::COLLECTION, namespace, key);
+        let names = self.id_suffixes(Alias::COLLECTION, namespace, key);
         names.into_iter().flat_map(|name| namespace.alias_cell_ids(key, name)).collect()
     }
 
     /// The normalized aliases that are stored under a key, including those of its former owners.
     pub(crate) fn stored_aliases(&self, namespace: Namespace, key: &str) -> Vec<&str> {
-        self.ids_under(Alias::COLLECTION, namespace, key)
+        self.id_suffixes(Alias::COLLECTION, namespace, key)
     }
 
     /// The keys and aliases of the renamed users in a part of the list.
     pub(super) fn user_aliases<'a>(&'a self, part: &UserRange) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
         let (part, first) = (part.clone(), part.after.clone());
-        let all = self.ids(Alias::COLLECTION, &Namespace::Users.id(&first, ""));
-        let all = all.map_while(|id| Namespace::Users.parse(id)).take_while(move |(key, _)| !part.ends_before(key));
+        let all = self.ids(Alias::COLLECTION, &Namespace::Users.compound_id(&first, ""));
+        let all =
+            all.map_while(|id| Namespace::Users.split_id(id)).take_while(move |(key, _)| !part.ends_before(key));
         all.filter(move |(key, name)| **key != *first && self.current_alias(Namespace::Users, key, name).is_some())
     }
 
@@ -199,15 +202,17 @@ impl View {
             Namespace::Users => Some(self.user(key)?.sub),
             Namespace::Groups => self.get::<Group>(key).map(|_| None)?,
         };
-        let cell = self.cell(Alias::COLLECTION, &namespace.id(key, name)).filter(|_| self.knows(Alias::COLLECTION));
+        let cell =
+            self.cell(Alias::COLLECTION, &namespace.compound_id(key, name)).filter(|_| self.knows(Alias::COLLECTION));
         let all = cell.into_iter().flat_map(Cell::siblings).filter_map(|sibling| sibling.value.read::<Alias>());
+        // A later user with the same key must not inherit a deleted user's aliases.
         let own = all.filter(|alias| enforce(Mutant::AliasInherited, alias.sub == sub));
         own.max_by_key(|&alias| (alias.number, alias.renamed, &alias.name))
     }
 
     /// The last parts of all IDs that begin with this namespace and this first part.
-    fn ids_under(&self, collection: Collection, namespace: Namespace, first: &str) -> Vec<&str> {
-        let prefix = namespace.id(first, "");
+    fn id_suffixes(&self, collection: Collection, namespace: Namespace, first: &str) -> Vec<&str> {
+        let prefix = namespace.compound_id(first, "");
         self.ids(collection, &prefix).map_while(|id| id.strip_prefix(&prefix)).collect()
     }
 
@@ -216,14 +221,14 @@ impl View {
         match namespace {
             Namespace::Users => self.user_with_same_key(name).is_some_and(|key| *key != *owner),
             Namespace::Groups => {
-                self.is_name_of_role(name, owner) || (name != owner && self.get::<Group>(name).is_some())
+                self.is_reserved_role_name(name, owner) || (name != owner && self.get::<Group>(name).is_some())
             }
         }
     }
 
     /// Whether a name belongs to the administrator or help desk group, and `group` is not that group. These names are
     /// reserved even while their groups do not exist.
-    pub(crate) fn is_name_of_role(&self, name: &str, group: &str) -> bool {
+    pub(crate) fn is_reserved_role_name(&self, name: &str, group: &str) -> bool {
         let roles = [self.admin_group(), self.helper_group()];
         roles.into_iter().any(|role| role != group && normalize_name(role) == normalize_name(name))
     }

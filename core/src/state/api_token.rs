@@ -1,8 +1,9 @@
 //! API tokens as they are stored, and the conditions under which one is valid.
 //!
-//! A token outlives cutoffs, so it records two kinds of permanent marks instead: the writes to its owners' status, and
-//! the writes that revoked all tokens. It is invalid wherever a write is known that it does not record. A revocation
-//! has its own cell, so no concurrent write to the token can undo it.
+//! Bulk revocations (cutoffs) expire sooner than a token may, so a token instead records the permanent writes that
+//! were known at its creation: those to its owners' status, and those that revoked all tokens. A node rejects the
+//! token if it knows any further such write. A revocation is stored separately from the token, so a concurrent edit
+//! cannot undo it.
 
 use std::collections::BTreeSet;
 
@@ -117,9 +118,9 @@ impl Default for KnownWrites {
 
 impl KnownWrites {
     pub(super) fn from_dots(writes: impl Iterator<Item = Dot>) -> KnownWrites {
-        let mut names = CutoffVector::default();
-        writes.for_each(|dot| names.0.raise(dot.replica, dot.seq));
-        KnownWrites(names.to_bytes().into())
+        let mut vector = CutoffVector::default();
+        writes.for_each(|dot| vector.0.raise(dot.replica, dot.seq));
+        KnownWrites(vector.to_bytes().into())
     }
 
     pub(super) fn dots(&self) -> Vec<Dot> {
@@ -138,8 +139,8 @@ impl KnownWrites {
 
     /// Compares for equality, so that a forged record cannot include writes that are yet to be made.
     pub(super) fn includes_all(&self, mut writes: impl Iterator<Item = Dot>) -> bool {
-        let names = CutoffVector::from_bytes(&self.0).unwrap_or_default();
-        writes.all(|dot| names.0.get(dot.replica) == dot.seq)
+        let vector = CutoffVector::from_bytes(&self.0).unwrap_or_default();
+        writes.all(|dot| vector.0.get(dot.replica) == dot.seq)
     }
 }
 
@@ -206,8 +207,9 @@ impl Revocable for StoredToken<'_> {
         }
         require.unchanged_mark(RevocationMark::Cluster, &self.latest.resets)?;
         require.no_new_cutoffs_from_text(&[CutoffSubject::Everybody], &self.latest.cutoffs)?;
+        // Concurrent transfers leave several versions, and disabling an owner of any of them must revoke the token.
         for token in &self.versions {
-            token.owners().chain(&token.creator).try_for_each(|owner| require.always_enabled_owner(owner))?;
+            token.owners().chain(&token.creator).try_for_each(|owner| require.owner_never_disabled(owner))?;
         }
         // Expiry comes last, because only a revocation ends the links that the token created.
         enforce(Mutant::ApiTokenNeverExpires, require.unexpired(self.latest.expires))
@@ -217,13 +219,13 @@ impl Revocable for StoredToken<'_> {
 impl View {
     /// The record of a user who becomes a token's owner now. `None` if the user does not exist.
     pub fn token_owner(&self, user: &str) -> Option<TokenOwner> {
-        let status = self.known_writes(RevocationMark::UserStatus(user));
+        let status = self.current_mark_writes(RevocationMark::UserStatus(user));
         Some(TokenOwner { user: user.to_owned(), sub: self.user(user)?.sub, status })
     }
 
     /// The revocations of all tokens that a new token records.
     pub fn token_resets(&self) -> KnownWrites {
-        self.known_writes(RevocationMark::Cluster)
+        self.current_mark_writes(RevocationMark::Cluster)
     }
 
     /// The status of a token. `None` if it does not exist.
@@ -272,11 +274,13 @@ impl View {
     }
 
     /// The IDs of the tokens that a cutoff revokes, but the cluster's mark does not.
-    pub(crate) fn cut_off_tokens(&self) -> impl Iterator<Item = &str> {
-        let unmarked =
-            self.all::<ApiToken>("").filter(|(_, token)| self.is_mark_known(RevocationMark::Cluster, &token.resets));
-        let revoked =
-            unmarked.filter(|(_, token)| self.is_cut_off(&[CutoffSubject::Everybody], &token.cutoffs, token.created));
+    pub(crate) fn tokens_revoked_by_cutoff(&self) -> impl Iterator<Item = &str> {
+        let unmarked = self
+            .all::<ApiToken>("")
+            .filter(|(_, token)| self.is_mark_unchanged(RevocationMark::Cluster, &token.resets));
+        let revoked = unmarked.filter(|(_, token)| {
+            self.is_revoked_by_recent_cutoff(&[CutoffSubject::Everybody], &token.cutoffs, token.created)
+        });
         revoked.map(|(id, _)| &**id)
     }
 }

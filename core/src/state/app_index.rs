@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::session_list::{ShortId, app_lines, short_id};
+use super::session_list::{ClientIdHash, app_lines, hash_client_id};
 use super::{Client, CollectionValue, Consent, EntryKind, EntryValue, Sub, View, list_entry_id};
 use crate::codec;
 use crate::crdt::{ArrivalCursor, Cell, MAX_ARRIVALS, VersionVector};
@@ -21,8 +21,8 @@ pub struct AppIndex {
     /// Login names. The other fields refer to users by their position in this list.
     users: Vec<Arc<str>>,
     positions: BTreeMap<Sub, u32>,
-    clients: BTreeMap<ShortId, Arc<str>>,
-    apps: BTreeMap<ShortId, AppUsage>,
+    clients: BTreeMap<ClientIdHash, Arc<str>>,
+    apps: BTreeMap<ClientIdHash, AppUsage>,
     /// The users who have a browser session.
     signed_in: BTreeSet<u32>,
 }
@@ -32,7 +32,7 @@ pub struct AppIndex {
 struct AppUsage {
     users: BTreeSet<u32>,
     /// The time of the latest sign-in to the app.
-    latest: Wall,
+    latest_sign_in: Wall,
 }
 
 impl AppIndex {
@@ -43,7 +43,7 @@ impl AppIndex {
             cursor: view.entries.arrivals_end(),
             users: Vec::new(),
             positions: BTreeMap::new(),
-            clients: view.all::<Client>("").map(|(id, _)| (short_id(id), id.clone())).collect(),
+            clients: view.all::<Client>("").map(|(id, _)| (hash_client_id(id), id.clone())).collect(),
             apps: BTreeMap::new(),
             signed_in: BTreeSet::new(),
         };
@@ -66,7 +66,7 @@ impl AppIndex {
         }
         for changed in view.cells.uncovered_keys(&self.vector) {
             match changed.collection {
-                Client::COLLECTION => drop(self.clients.insert(short_id(&changed.id), changed.id)),
+                Client::COLLECTION => drop(self.clients.insert(hash_client_id(&changed.id), changed.id)),
                 Sub::COLLECTION => self.index_user(view, now, &changed.id),
                 Consent::COLLECTION => self.index_consent(view, &changed.id),
                 _ => {}
@@ -76,7 +76,7 @@ impl AppIndex {
         while self.cursor < cursor {
             let (arrived, next) = view.entries.arrivals_since(self.cursor);
             let lists = arrived.iter().filter(|(_, entry, _)| entry.kind == EntryKind::LISTED);
-            lists.for_each(|(_, entry, list)| self.index_list(view, now, Sub(entry.id), list));
+            lists.for_each(|(_, entry, list)| self.index_session_list(view, now, Sub(entry.id), list));
             self.cursor = next;
         }
     }
@@ -90,7 +90,7 @@ impl AppIndex {
         after: &str,
         limit: usize,
     ) -> Vec<Arc<str>> {
-        let apps: Vec<ShortId> = clients.iter().map(|client| short_id(client)).collect();
+        let apps: Vec<ClientIdHash> = clients.iter().map(|client| hash_client_id(client)).collect();
         let (mut next, mut found) = (self.position_after(view, after), Vec::new());
         let is_current = self.is_current(view);
         while found.len() < limit {
@@ -101,6 +101,7 @@ impl AppIndex {
             if clients.iter().any(|client| view.app_has_access(client, user, now)) {
                 found.push(user.clone());
             } else if is_current {
+                // Updates only add users, so queries remove the ones that no longer match.
                 for app in &apps {
                     self.apps.get_mut(app).map(|usage| usage.users.remove(&position));
                 }
@@ -149,7 +150,7 @@ impl AppIndex {
 
     /// Counts the users of these clients. A user is counted until a query finds that they no longer use the app.
     pub fn count_users(&self, clients: &[&str]) -> usize {
-        let mut users = clients.iter().filter_map(|client| Some(&self.apps.get(&short_id(client))?.users));
+        let mut users = clients.iter().filter_map(|client| Some(&self.apps.get(&hash_client_id(client))?.users));
         match (users.next(), users.next()) {
             (None, _) => 0,
             (Some(one), None) => one.len(),
@@ -162,7 +163,7 @@ impl AppIndex {
 
     /// The latest sign-in to one of these clients, according to the users' lists of connected apps.
     pub fn latest_sign_in(&self, clients: &[&str]) -> Option<Wall> {
-        let known = clients.iter().filter_map(|client| Some(self.apps.get(&short_id(client))?.latest));
+        let known = clients.iter().filter_map(|client| Some(self.apps.get(&hash_client_id(client))?.latest_sign_in));
         known.max().filter(|latest| *latest > Wall(0))
     }
 
@@ -174,7 +175,7 @@ impl AppIndex {
             }
             // A user's session list and consents may have been replicated before the user.
             if let Some(list) = view.entries.get(&list_entry_id(sub)) {
-                self.index_list(view, now, sub, list);
+                self.index_session_list(view, now, sub, list);
             }
         }
         let prefix = Consent::id_prefix(user);
@@ -183,17 +184,17 @@ impl AppIndex {
     }
 
     /// Indexes one user's sessions and apps. It decodes no profile, because decoded profiles stay in memory.
-    fn index_list(&mut self, view: &View, now: Wall, sub: Sub, list: &EntryValue) {
+    fn index_session_list(&mut self, view: &View, now: Wall, sub: Sub, list: &EntryValue) {
         let Some(position) = self.positions.get(&sub) else { return };
         let user = &self.users[*position as usize];
-        if view.has_session(list, user, now) {
+        if view.has_active_session(list, user, now) {
             self.signed_in.insert(*position);
         }
         for (app, line) in app_lines(list) {
             let usage = self.apps.entry(app).or_default();
-            usage.latest = usage.latest.max(line.since);
+            usage.latest_sign_in = usage.latest_sign_in.max(line.since);
             // A client may be replicated to this node after its users.
-            if self.clients.get(&app).is_none_or(|client| view.is_line_valid(&line, user, client, now)) {
+            if self.clients.get(&app).is_none_or(|client| view.is_listed_token_valid(&line, user, client, now)) {
                 usage.users.insert(*position);
             }
         }
@@ -202,7 +203,7 @@ impl AppIndex {
     fn index_consent(&mut self, view: &View, id: &str) {
         let Some((user, client)) = Consent::parse(id) else { return };
         for position in subject_ids(view, user).filter_map(|sub| self.positions.get(&sub)) {
-            self.apps.entry(short_id(client)).or_default().users.insert(*position);
+            self.apps.entry(hash_client_id(client)).or_default().users.insert(*position);
         }
     }
 }

@@ -1,8 +1,8 @@
 //! App passwords as they are stored, and the conditions under which one is revoked.
 //!
-//! A record is written once and never edited, so removing it is final. Revocations of several passwords must also reach
-//! those that another node creates concurrently, and must outlast cutoffs. So each writes a permanent mark, and a
-//! password is revoked wherever a mark is known that it does not record.
+//! A record is never edited, so removing it is final. Revoking several passwords at once must also affect those that
+//! another node creates concurrently, and must never expire. Such a revocation therefore writes a permanent mark.
+//! Each password records the marks that were known at its creation, and any other mark revokes it.
 
 use minicbor::{Decode, Encode};
 
@@ -21,7 +21,8 @@ pub const MAX_APP_PASSWORD_NAME_BYTES: usize = 160;
 /// Separates the login name from the rest of a cell's ID.
 const SEPARATOR: char = '\u{1f}';
 
-/// A password that opens one LDAP or forward-auth app for one user. Its cell is [`AppPassword::cell_id`].
+/// A password with which one user signs in to one LDAP or forward-auth app. It is stored under
+/// [`AppPassword::cell_id`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct AppPassword {
@@ -127,7 +128,7 @@ impl Revocable for (&str, &AppPassword) {
             (RevocationMark::App(client), &marks.app_status),
         ];
         let by_marks = recorded.into_iter().try_for_each(|(mark, known)| require.unchanged_mark(mark, known));
-        let by_cutoffs = require.recent_cutoffs(&CutoffSubject::of_access(user, client), &marks.cutoffs, *created);
+        let by_cutoffs = require.no_recent_cutoffs(&CutoffSubject::of_access(user, client), &marks.cutoffs, *created);
         let by_both = enforce(Mutant::AppPasswordIgnoresMarks, by_marks).and(by_cutoffs);
         enforce(Mutant::AppPasswordOutlivesRevocation, by_both)?;
         require.enabled_user(user, *sub)?;
@@ -139,11 +140,11 @@ impl View {
     /// The revocations that a new password of this user for this app records.
     pub fn revocation_marks(&self, user: &str, client: &str) -> RevocationMarks {
         RevocationMarks {
-            cluster: self.known_writes(RevocationMark::Cluster),
-            user: self.known_writes(RevocationMark::AppPasswords(user)),
-            access: self.known_writes(RevocationMark::Access { user, client }),
-            user_status: self.known_writes(RevocationMark::UserStatus(user)),
-            app_status: self.known_writes(RevocationMark::App(client)),
+            cluster: self.current_mark_writes(RevocationMark::Cluster),
+            user: self.current_mark_writes(RevocationMark::AppPasswords(user)),
+            access: self.current_mark_writes(RevocationMark::Access { user, client }),
+            user_status: self.current_mark_writes(RevocationMark::UserStatus(user)),
+            app_status: self.current_mark_writes(RevocationMark::App(client)),
             cutoffs: self.cutoffs(&CutoffSubject::of_access(user, client)).to_text(),
         }
     }
@@ -182,7 +183,7 @@ impl View {
         let all = self.all::<AppPassword>("");
         let revoked = all.filter(|(id, password)| {
             let subjects = CutoffSubject::of_access(AppPassword::user_of(id), &password.client);
-            self.is_cut_off(&subjects, &password.marks.cutoffs, password.created)
+            self.is_revoked_by_recent_cutoff(&subjects, &password.marks.cutoffs, password.created)
         });
         revoked.map(|(id, _)| CellId::of::<AppPassword>(id.clone()))
     }

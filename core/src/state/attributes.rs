@@ -1,7 +1,7 @@
 //! Attributes of users, groups and service accounts. Unlike a custom claim, an attribute reaches only the apps that
 //! map it.
 
-use super::text::{MAX_URI_BYTES, check_texts};
+use super::text::{MAX_URI_BYTES, check_text_list};
 use super::{Claims, Client, Group, Profile, View};
 use crate::fault::Invalid;
 
@@ -70,6 +70,8 @@ pub(super) fn validate_attributes(field: &'static str, attributes: Option<&Claim
     if attributes.contains_key("") {
         return Err(Invalid::new(field, "a claim name must not be empty"));
     }
-    check_texts(field, attributes.keys(), MAX_ATTRIBUTES, MAX_NAME_BYTES)?;
-    attributes.values().try_for_each(|values| check_texts(field, values.iter(), MAX_ATTRIBUTE_VALUES, MAX_URI_BYTES))
+    check_text_list(field, attributes.keys(), MAX_ATTRIBUTES, MAX_NAME_BYTES)?;
+    attributes
+        .values()
+        .try_for_each(|values| check_text_list(field, values.iter(), MAX_ATTRIBUTE_VALUES, MAX_URI_BYTES))
 }

@@ -31,7 +31,7 @@ impl View {
     /// Returns true if this node may perform `activity`. Otherwise the caller receives 503, or its protocol's
     /// equivalent, and can try another node.
     pub fn may(&self, activity: Activity) -> bool {
-        let mut limits = self.readiness.reasons.iter().map(|(reason, _)| self.limits_for_reason(reason));
+        let mut limits = self.readiness.reasons.iter().map(|(reason, _)| self.permitted_when_unready(reason));
         let is_current = || self.is_caught_up && !self.is_recovering();
         match activity {
             Activity::Validate => {
@@ -48,12 +48,12 @@ impl View {
         self.readiness
             .reasons
             .iter()
-            .any(|(reason, _)| self.limits_for_reason(reason).1 == Some(WriteKind::Restriction))
+            .any(|(reason, _)| self.permitted_when_unready(reason).1 == Some(WriteKind::Restriction))
     }
 
     /// Whether a node that is not ready for this reason validates credentials, and the first kind of change that it
     /// accepts. It never issues credentials.
-    fn limits_for_reason(&self, reason: &str) -> (bool, Option<WriteKind>) {
+    fn permitted_when_unready(&self, reason: &str) -> (bool, Option<WriteKind>) {
         match reason {
             "starting" | "no_signing_key" | "no_wrapping_key" => (true, Some(WriteKind::Ordinary)),
             "catching_up" | "not_a_member" => (false, Some(WriteKind::Ordinary)),
@@ -66,6 +66,7 @@ impl View {
             "clock_outvoted" => (false, Some(WriteKind::Recovery)),
             // A node without peers has no changes to miss.
             "store" => (self.pinned.is_empty(), None),
+            // Fail closed: any reason that is not listed above permits nothing.
             _ => (false, None),
         }
     }

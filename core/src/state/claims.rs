@@ -67,7 +67,8 @@ impl CustomClaims<'_> {
         let (Some(kind @ ("text" | "number" | "boolean")), [text]) = (kind, values.as_slice()) else {
             return Some(values.clone().into());
         };
-        let parsed = serde_json::from_str(text).ok().filter(|value| type_of(value) == Some(kind) && kind != "text");
+        let parsed =
+            serde_json::from_str(text).ok().filter(|value| scalar_type_of(value) == Some(kind) && kind != "text");
         Some(parsed.unwrap_or_else(|| text.as_str().into()))
     }
 }
@@ -103,7 +104,8 @@ pub(super) fn validate_claims(claims: Option<&Claims>, types: Option<&ClaimTypes
 pub(crate) fn normalize_patch(patch: &Value, known: &Value) -> Result<Value, Invalid> {
     let mut stored = patch.clone();
     let named = patch.get("claim_types").and_then(Value::as_object);
-    if let Some((name, kind)) = named.into_iter().flatten().find(|(_, kind)| !kind.is_null() && !is_type(kind)) {
+    if let Some((name, kind)) = named.into_iter().flatten().find(|(_, kind)| !kind.is_null() && !is_scalar_type(kind))
+    {
         return Err(Invalid::new(
             format!("claim_types.{name}"),
             format!("{kind} is not a supported value; use one of: {}", SCALAR_TYPES.join(", ")),
@@ -121,11 +123,12 @@ pub(crate) fn normalize_patch(patch: &Value, known: &Value) -> Result<Value, Inv
                         "this claim name is reserved: choose a different name",
                     ));
                 }
-                if let Some(kind) = type_of(value) {
+                if let Some(kind) = scalar_type_of(value) {
                     let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
                     *value = vec![text].into();
                     types.insert(name.clone(), kind.into());
                 } else if known["claim_types"].get(name).is_some() {
+                    // The claim is no longer a scalar, so the patch must also remove its stored type.
                     types.insert(name.clone(), Value::Null);
                 }
             }
@@ -139,12 +142,12 @@ pub(crate) fn normalize_patch(patch: &Value, known: &Value) -> Result<Value, Inv
     Ok(stored)
 }
 
-fn is_type(kind: &Value) -> bool {
+fn is_scalar_type(kind: &Value) -> bool {
     kind.as_str().is_some_and(|kind| SCALAR_TYPES.contains(&kind))
 }
 
 /// The type of a single value.
-fn type_of(value: &Value) -> Option<&'static str> {
+fn scalar_type_of(value: &Value) -> Option<&'static str> {
     match value {
         Value::String(_) => Some("text"),
         Value::Number(_) => Some("number"),

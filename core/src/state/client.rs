@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::client_auth::ClientAuthMethod;
 use super::text::{
-    MAX_NAME_BYTES, MAX_URI_BYTES, check_text, check_texts, check_token, is_loopback_or_private_scheme,
+    MAX_NAME_BYTES, MAX_URI_BYTES, check_scope_token, check_text, check_text_list, is_loopback_or_private_scheme,
 };
 use super::{ClaimMapping, Claims, Collection, CollectionValue, status};
 use crate::fault::Invalid;
@@ -396,6 +396,7 @@ impl Client {
     pub fn needs_pkce(&self) -> bool {
         let is_exempt = self.pkce_exempt.is_some_and(|is_on| enforce(Mutant::PkceExemptionStays, is_on));
         let is_optional = self.has_private_credentials() && self.pkce_optional == Some(true);
+        // FAPI 2.0 requires PKCE, so it overrides both exceptions.
         !(is_exempt || is_optional) || self.fapi2 == Some(true)
     }
 
@@ -451,7 +452,7 @@ impl Client {
         ]
     }
 
-    fn check_choices(&self) -> Result<(), Invalid> {
+    fn check_optional_fields(&self) -> Result<(), Invalid> {
         let algorithms = [
             ("id_token_signed_response_alg", &self.id_token_signed_response_alg),
             ("userinfo_signed_response_alg", &self.userinfo_signed_response_alg),
@@ -465,20 +466,20 @@ impl Client {
             .into_iter()
             .try_for_each(|(field, text)| check_text(field, text.as_deref().unwrap_or_default(), 32))?;
         self.certificate_names().try_for_each(|(field, name)| check_certificate_name(field, name))?;
-        check_texts("default_acr_values", self.default_acr_values.iter(), MAX_ENTRIES, 256)?;
-        check_texts("authorization_details_types", self.authorization_details_types.iter(), MAX_ENTRIES, 256)?;
+        check_text_list("default_acr_values", self.default_acr_values.iter(), MAX_ENTRIES, 256)?;
+        check_text_list("authorization_details_types", self.authorization_details_types.iter(), MAX_ENTRIES, 256)?;
         let visible = self.token_groups.as_deref().unwrap_or_default();
-        check_texts("token_groups", visible.iter(), MAX_ENTRIES, MAX_NAME_BYTES)?;
-        check_texts(
+        check_text_list("token_groups", visible.iter(), MAX_ENTRIES, MAX_NAME_BYTES)?;
+        check_text_list(
             "mcp_clients",
             self.mcp_clients.as_deref().unwrap_or_default().iter(),
             MAX_ENTRIES,
             MAX_URI_BYTES,
         )?;
-        check_texts("mcp_blocked_clients", self.mcp_blocked_clients.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
+        check_text_list("mcp_blocked_clients", self.mcp_blocked_clients.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         let chosen = self.recipe.iter().flatten().flat_map(|(name, value)| [name, value]);
-        check_texts("recipe", chosen.collect::<Vec<_>>().into_iter(), MAX_ENTRIES, 4 * MAX_URI_BYTES)?;
-        check_texts("contacts", self.contacts.iter(), MAX_ENTRIES, 256)
+        check_text_list("recipe", chosen.collect::<Vec<_>>().into_iter(), MAX_ENTRIES, 4 * MAX_URI_BYTES)?;
+        check_text_list("contacts", self.contacts.iter(), MAX_ENTRIES, 256)
     }
 }
 
@@ -503,13 +504,13 @@ impl CollectionValue for Client {
         if self.name.trim().is_empty() {
             return Err(Invalid::new("client_name", "the app's name must not be empty"));
         }
-        check_texts("grant_types", self.grants.iter(), MAX_ENTRIES, 128)?;
-        check_texts("scope", self.scopes.iter(), MAX_ENTRIES, 256)?;
-        self.scopes.iter().try_for_each(|scope| check_token("scope", scope))?;
-        check_texts("redirect_uris", self.redirect_uris.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
+        check_text_list("grant_types", self.grants.iter(), MAX_ENTRIES, 128)?;
+        check_text_list("scope", self.scopes.iter(), MAX_ENTRIES, 256)?;
+        self.scopes.iter().try_for_each(|scope| check_scope_token("scope", scope))?;
+        check_text_list("redirect_uris", self.redirect_uris.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         let logout_uris = self.post_logout_redirect_uris.iter();
-        check_texts("post_logout_redirect_uris", logout_uris, MAX_ENTRIES, MAX_URI_BYTES)?;
-        check_texts("audience", self.audience.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
+        check_text_list("post_logout_redirect_uris", logout_uris, MAX_ENTRIES, MAX_URI_BYTES)?;
+        check_text_list("audience", self.audience.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         if self.audience.iter().any(|audience| audience.trim().is_empty()) {
             return Err(Invalid::new("audience", "an audience must not be empty"));
         }
@@ -527,7 +528,7 @@ impl CollectionValue for Client {
         super::proxy_target::check_proxy_target(self.upstream_url.as_deref(), &self.public_paths)?;
         self.check_keycloak_bounds()?;
         self.check_claim_mappings()?;
-        self.check_choices()
+        self.check_optional_fields()
     }
 }
 

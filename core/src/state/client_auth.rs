@@ -6,7 +6,7 @@ use minicbor::{Decode, Encode};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
-use super::text::check_texts;
+use super::text::check_text_list;
 use super::{Client, Collection, CollectionValue, View, status};
 use crate::config::Config;
 use crate::crdt::latest;
@@ -107,7 +107,7 @@ impl CollectionValue for SharedSecrets {
     const IS_SECRET: bool = true;
 
     fn check(&self) -> Result<(), Invalid> {
-        check_texts("shared_secrets", self.texts.iter(), 2, 128)
+        check_text_list("shared_secrets", self.texts.iter(), 2, 128)
     }
 }
 

@@ -1,5 +1,5 @@
-//! Declares the collections of the replicated state. Each is defined by one value type and one row in [`TABLE`], from
-//! which everything else is derived.
+//! Declares the collections of the replicated state, which correspond to a database's tables. Each is defined by one
+//! value type and one row in [`COLLECTIONS`], from which everything else is derived.
 
 use std::any::Any;
 use std::fmt;
@@ -45,67 +45,72 @@ use crate::fault::Invalid;
 ///
 /// An index or a mark that is only written together with a guarded member is `Ordinary`.
 pub const COLLECTIONS: &[CollectionInfo] = &[
-    typed_info::<Client>(Commit12eaf8d, By(guard::guard_client)),
-    typed_info::<ClientSecret>(Commit12eaf8d, Ordinary),
-    typed_info::<ImportedSecret>(CommitE7f74b7, Ordinary),
-    typed_info::<AppLogo>(CommitE7f74b7, Ordinary),
-    denial_info(status::CLIENTS, "client_statuses", Commit12eaf8d, Ordinary),
-    crud_info::<Scope>(Commit12eaf8d, Ordinary),
-    typed_info::<WrappingKeyMeta>(Commit12eaf8d, Administrators),
-    denial_info(status::KEYS, "key_statuses", Commit12eaf8d, Ordinary),
-    typed_info::<Profile>(Commit12eaf8d, By(guard::guard_profile)),
-    typed_info::<Sub>(Commit12eaf8d, Account),
-    typed_info::<Credential>(Commit12eaf8d, Account),
-    typed_info::<ImportedPassword>(CommitE7f74b7, Account),
-    denial_info(status::USERS, "user_statuses", Commit12eaf8d, By(guard::guard_user_status)),
-    typed_info::<super::OffboardingSchedule>(Release::Current, By(guard::guard_offboarding)),
-    typed_info::<super::OffboardingRecord>(Release::Current, Ordinary),
-    typed_info::<Authenticator>(Commit12eaf8d, Account),
-    typed_info::<Passkey>(Commit12eaf8d, By(guard::guard_passkey)),
-    typed_info::<RecoveryCodes>(Commit12eaf8d, Account),
-    typed_info::<super::TotpKey>(CommitE7f74b7, Account),
-    typed_info::<super::PasskeyHandle>(CommitE7f74b7, Ordinary),
-    typed_info::<super::FormerSubjects>(CommitE7f74b7, Account),
-    typed_info::<super::SubjectOwner>(CommitE7f74b7, Ordinary),
-    typed_info::<FactorResets>(CommitE7f74b7, Account),
-    typed_info::<Enrolments>(CommitE7f74b7, Account),
-    typed_info::<ClusterPolicies>(CommitE7f74b7, Settings),
-    typed_info::<FilePolicyStart>(CommitE7f74b7, NoToken),
-    typed_info::<Membership>(Commit12eaf8d, By(guard::guard_membership)),
-    typed_info::<Group>(Commit12eaf8d, By(guard::guard_group)),
-    typed_info::<UsersFileMarker>(Commit12eaf8d, NoToken),
-    typed_info::<super::ImportMarker>(CommitE7f74b7, Ordinary),
-    typed_info::<ApiToken>(CommitE7f74b7, By(guard::guard_api_token)),
-    denial_info(status::API_TOKENS, "api_token_statuses", CommitE7f74b7, Ordinary),
-    typed_info::<AppPassword>(CommitE7f74b7, By(guard::guard_app_password)),
-    denial_info(status::APP_PASSWORDS, "app_password_statuses", CommitE7f74b7, By(guard::guard_app_password_status)),
-    typed_info::<Alias>(CommitE7f74b7, By(guard::guard_alias)),
-    typed_info::<AliasOwner>(CommitE7f74b7, Ordinary),
-    typed_info::<EmailChange>(CommitE7f74b7, Account),
-    typed_info::<UserInvitation>(CommitE7f74b7, Ordinary),
-    typed_info::<InvitationUse>(CommitE7f74b7, Ordinary),
-    typed_info::<super::SentInvitation>(Release::Current, By(guard::guard_sent_invitation)),
-    denial_info(status::INVITATIONS, "invitation_statuses", CommitE7f74b7, Ordinary),
-    typed_info::<Consent>(Commit12eaf8d, Ordinary),
-    typed_info::<McpServerMark>(CommitE7f74b7, Ordinary),
-    crud_info::<ExchangeRule>(Commit12eaf8d, Ordinary),
-    typed_info::<SubjectSalt>(Commit12eaf8d, Ordinary),
-    typed_info::<SamlCertificate>(CommitE7f74b7, Ordinary),
-    typed_info::<AppCertificates>(CommitE7f74b7, Ordinary),
-    denial_info(status::SAML_CERTIFICATES, "saml_certificate_statuses", CommitE7f74b7, Ordinary),
-    typed_info::<StoredSection>(CommitE7f74b7, By(guard::guard_section)),
-    typed_info::<SiteLogo>(CommitE7f74b7, Settings),
-    typed_info::<super::Ownership>(CommitE7f74b7, By(guard::guard_ownership)),
-    typed_info::<super::AppliedMark>(CommitE7f74b7, Ordinary),
-    typed_info::<super::AppOrigin>(CommitE7f74b7, Ordinary),
-    typed_info::<UpstreamIdentity>(Commit12eaf8d, By(guard::guard_upstream_identity)),
+    typed_collection::<Client>(Commit12eaf8d, By(guard::guard_client)),
+    typed_collection::<ClientSecret>(Commit12eaf8d, Ordinary),
+    typed_collection::<ImportedSecret>(CommitE7f74b7, Ordinary),
+    typed_collection::<AppLogo>(CommitE7f74b7, Ordinary),
+    denial_collection(status::CLIENTS, "client_statuses", Commit12eaf8d, Ordinary),
+    crud_collection::<Scope>(Commit12eaf8d, Ordinary),
+    typed_collection::<WrappingKeyMeta>(Commit12eaf8d, Administrators),
+    denial_collection(status::KEYS, "key_statuses", Commit12eaf8d, Ordinary),
+    typed_collection::<Profile>(Commit12eaf8d, By(guard::guard_profile)),
+    typed_collection::<Sub>(Commit12eaf8d, Account),
+    typed_collection::<Credential>(Commit12eaf8d, Account),
+    typed_collection::<ImportedPassword>(CommitE7f74b7, Account),
+    denial_collection(status::USERS, "user_statuses", Commit12eaf8d, By(guard::guard_user_status)),
+    typed_collection::<super::OffboardingSchedule>(Release::Current, By(guard::guard_offboarding)),
+    typed_collection::<super::OffboardingRecord>(Release::Current, Ordinary),
+    typed_collection::<Authenticator>(Commit12eaf8d, Account),
+    typed_collection::<Passkey>(Commit12eaf8d, By(guard::guard_passkey)),
+    typed_collection::<RecoveryCodes>(Commit12eaf8d, Account),
+    typed_collection::<super::TotpKey>(CommitE7f74b7, Account),
+    typed_collection::<super::PasskeyHandle>(CommitE7f74b7, Ordinary),
+    typed_collection::<super::FormerSubjects>(CommitE7f74b7, Account),
+    typed_collection::<super::SubjectOwner>(CommitE7f74b7, Ordinary),
+    typed_collection::<FactorResets>(CommitE7f74b7, Account),
+    typed_collection::<Enrolments>(CommitE7f74b7, Account),
+    typed_collection::<ClusterPolicies>(CommitE7f74b7, Settings),
+    typed_collection::<FilePolicyStart>(CommitE7f74b7, NoToken),
+    typed_collection::<Membership>(Commit12eaf8d, By(guard::guard_membership)),
+    typed_collection::<Group>(Commit12eaf8d, By(guard::guard_group)),
+    typed_collection::<UsersFileMarker>(Commit12eaf8d, NoToken),
+    typed_collection::<super::ImportMarker>(CommitE7f74b7, Ordinary),
+    typed_collection::<ApiToken>(CommitE7f74b7, By(guard::guard_api_token)),
+    denial_collection(status::API_TOKENS, "api_token_statuses", CommitE7f74b7, Ordinary),
+    typed_collection::<AppPassword>(CommitE7f74b7, By(guard::guard_app_password)),
+    denial_collection(
+        status::APP_PASSWORDS,
+        "app_password_statuses",
+        CommitE7f74b7,
+        By(guard::guard_app_password_status),
+    ),
+    typed_collection::<Alias>(CommitE7f74b7, By(guard::guard_alias)),
+    typed_collection::<AliasOwner>(CommitE7f74b7, Ordinary),
+    typed_collection::<EmailChange>(CommitE7f74b7, Account),
+    typed_collection::<UserInvitation>(CommitE7f74b7, Ordinary),
+    typed_collection::<InvitationUse>(CommitE7f74b7, Ordinary),
+    typed_collection::<super::SentInvitation>(Release::Current, By(guard::guard_sent_invitation)),
+    denial_collection(status::INVITATIONS, "invitation_statuses", CommitE7f74b7, Ordinary),
+    typed_collection::<Consent>(Commit12eaf8d, Ordinary),
+    typed_collection::<McpServerMark>(CommitE7f74b7, Ordinary),
+    crud_collection::<ExchangeRule>(Commit12eaf8d, Ordinary),
+    typed_collection::<SubjectSalt>(Commit12eaf8d, Ordinary),
+    typed_collection::<SamlCertificate>(CommitE7f74b7, Ordinary),
+    typed_collection::<AppCertificates>(CommitE7f74b7, Ordinary),
+    denial_collection(status::SAML_CERTIFICATES, "saml_certificate_statuses", CommitE7f74b7, Ordinary),
+    typed_collection::<StoredSection>(CommitE7f74b7, By(guard::guard_section)),
+    typed_collection::<SiteLogo>(CommitE7f74b7, Settings),
+    typed_collection::<super::Ownership>(CommitE7f74b7, By(guard::guard_ownership)),
+    typed_collection::<super::AppliedMark>(CommitE7f74b7, Ordinary),
+    typed_collection::<super::AppOrigin>(CommitE7f74b7, Ordinary),
+    typed_collection::<UpstreamIdentity>(Commit12eaf8d, By(guard::guard_upstream_identity)),
     // A trusted issuer asserts identities, as an upstream provider does.
-    crud_info::<TrustedIssuer>(Commit12eaf8d, Administrators),
-    typed_info::<SharedSecrets>(Commit12eaf8d, Ordinary),
-    typed_info::<AppRule>(Commit12eaf8d, Ordinary),
-    typed_info::<AppDenial>(Commit12eaf8d, Ordinary),
-    typed_info::<super::Exposure>(Release::Current, By(guard::guard_exposure)),
-    typed_info::<super::RoleGroups>(Release::Current, Administrators),
+    crud_collection::<TrustedIssuer>(Commit12eaf8d, Administrators),
+    typed_collection::<SharedSecrets>(Commit12eaf8d, Ordinary),
+    typed_collection::<AppRule>(Commit12eaf8d, Ordinary),
+    typed_collection::<AppDenial>(Commit12eaf8d, Ordinary),
+    typed_collection::<super::Exposure>(Release::Current, By(guard::guard_exposure)),
+    typed_collection::<super::RoleGroups>(Release::Current, Administrators),
 ];
 
 /// A collection by its number on the wire and on disk. A number is never given to a second collection.
@@ -168,7 +173,7 @@ pub trait CrudCollection: CollectionValue + Serialize + DeserializeOwned + JsonS
     fn sample(number: u64) -> Self;
 }
 
-/// Describes one collection: a row of [`TABLE`].
+/// Describes one collection: a row of [`COLLECTIONS`].
 #[derive(Clone, Copy)]
 pub struct CollectionInfo {
     /// The collection's number.
@@ -177,7 +182,7 @@ pub struct CollectionInfo {
     pub name: &'static str,
     /// Whether values are encrypted in the database.
     pub is_secret: bool,
-    /// The operations of a plain collection, for code that does not know its type.
+    /// The operations of a [`CrudCollection`], for code that does not know its type. `None` for other collections.
     pub plain: Option<CrudOperations>,
     /// The first release that knows the collection.
     pub since: Release,
@@ -234,7 +239,7 @@ impl CollectionInfo {
         COLLECTIONS.iter().find(|kind| kind.collection == collection)
     }
 
-    /// The plain collections, each with its line in the table of collections.
+    /// The collections that implement [`CrudCollection`], each with its description and operations.
     pub fn crud_collections() -> impl Iterator<Item = (&'static CollectionInfo, &'static CrudOperations)> {
         COLLECTIONS.iter().filter_map(|kind| Some((kind, kind.plain.as_ref()?)))
     }
@@ -246,15 +251,20 @@ impl fmt::Debug for CollectionInfo {
     }
 }
 
-const fn typed_info<T: CollectionValue>(since: Release, guard: Guard) -> CollectionInfo {
+const fn typed_collection<T: CollectionValue>(since: Release, guard: Guard) -> CollectionInfo {
     CollectionInfo { collection: T::COLLECTION, name: T::NAME, is_secret: T::IS_SECRET, plain: None, since, guard }
 }
 
-const fn denial_info(collection: Collection, name: &'static str, since: Release, guard: Guard) -> CollectionInfo {
+const fn denial_collection(
+    collection: Collection,
+    name: &'static str,
+    since: Release,
+    guard: Guard,
+) -> CollectionInfo {
     CollectionInfo { collection, name, is_secret: false, plain: None, since, guard }
 }
 
-const fn crud_info<T: CrudCollection>(since: Release, guard: Guard) -> CollectionInfo {
+const fn crud_collection<T: CrudCollection>(since: Release, guard: Guard) -> CollectionInfo {
     let plain = CrudOperations {
         noun: T::NOUN,
         check_id: T::check_id,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use minicbor::{Decode, Encode};
 
-use super::text::{MAX_URI_BYTES, check_text, check_texts};
+use super::text::{MAX_URI_BYTES, check_text, check_text_list};
 use super::user::Sub;
 use super::{
     Collection, CollectionValue, CredentialKind, CutoffSubject, KnownWrites, Requirements, Revocable, RevocationMark,
@@ -103,9 +103,10 @@ impl Revocable for (&str, &str, &Consent) {
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (user, client, consent) = *self;
-        let marks = RevocationMark::of_access(user, client);
+        let marks = RevocationMark::for_user_and_app(user, client);
         let by_marks = match &consent.marks {
             Some(known) => require.unchanged_marks(&marks, known),
+            // An older build recorded no marks, so only timestamps can order its consent and a revocation.
             None => require.no_mark_since(&marks, consent.given),
         };
         enforce(Mutant::ConsentRevocationExpires, by_marks)?;
@@ -127,11 +128,12 @@ impl View {
     }
 
     /// The IDs of the consents that a cutoff revokes.
-    pub(crate) fn cut_off_consents(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn consents_revoked_by_cutoff(&self) -> impl Iterator<Item = &str> {
         self.ids(Consent::COLLECTION, "").map(|id| &**id).filter(|id| {
             let Some((user, client)) = Consent::parse(id) else { return false };
             let subjects = CutoffSubject::of_access(user, client);
-            let is_revoked = |consent: &Consent| self.is_cut_off(&subjects, &consent.known, consent.given);
+            let is_revoked =
+                |consent: &Consent| self.is_revoked_by_recent_cutoff(&subjects, &consent.known, consent.given);
             // A decoded value stays in memory, so only consents with a cutoff are read.
             !self.cutoffs(&subjects).is_empty() && self.of_user(user, id).is_some_and(is_revoked)
         })
@@ -158,7 +160,7 @@ impl CollectionValue for Consent {
         for (field, texts) in
             [("scopes", scopes), ("claims", claims), ("resources", resources), ("addresses", addresses)]
         {
-            check_texts(field, texts.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
+            check_text_list(field, texts.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         }
         check_text("client_name", self.client_name.as_deref().unwrap_or_default(), 2 * MAX_URI_BYTES)?;
         check_text("known", known, 16 << 10)

@@ -1,12 +1,13 @@
-//! Cutoffs revoke all of a subject's sessions, grants and access tokens at once. A cutoff has a name (its replica and
-//! a number) rather than a time, so clock skew has no effect. Every credential records the cutoffs that its issuing
-//! node knew, and is invalid on any node that knows a further cutoff for one of its subjects.
+//! Bulk revocation. A *cutoff* revokes all sessions, grants and access tokens of a subject, such as a user or an app.
+//! Its *name* is its replica's ID and a number rather than a time, so clock skew has no effect. Every credential
+//! records the cutoffs that its issuing node knew, and a node that knows any further cutoff for one of its subjects
+//! rejects it.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::View;
-use super::early_cutoff::awaited_author;
+use super::early_cutoff::awaited_mark_key;
 use super::entry::{CutoffVector, EntryId, EntryKind};
 use crate::crdt::{Hlc, NodeId, ReplicaId};
 use crate::time::Wall;
@@ -72,6 +73,7 @@ impl<'a> CutoffSubject<'a> {
             CutoffSubject::Group(name) => (44, name, ""),
         };
         let mut hash = blake3::Hasher::new();
+        // The tag keeps a user and a client with the same name apart.
         hash.update(&[tag]).update(name.as_bytes());
         if !suffix.is_empty() {
             hash.update(&[0x1f]).update(suffix.as_bytes());
@@ -95,6 +97,7 @@ impl KnownCutoffs {
 
     /// For an exchanged token: the cutoffs of the original client, and of that client's access to the user's data.
     pub fn for_original_client(&self) -> KnownCutoffs {
+        // The first four positions belong to the token's own client and user, as in `CutoffSubject::of_access`.
         KnownCutoffs(self.0.iter().skip(4).cloned().collect())
     }
 
@@ -127,10 +130,11 @@ impl View {
     pub fn is_revoked_by_cutoff(&self, subjects: &[CutoffSubject<'_>], known: &KnownCutoffs) -> bool {
         subjects.iter().enumerate().any(|(index, subject)| {
             let names = self.stored_cutoffs(*subject);
+            // A credential that records nothing for this subject knew none of its cutoffs.
             let Some(known) = known.0.get(index) else { return names.is_some() };
             // An awaited mark also counts after its cutoff has expired.
             names.is_some_and(|names| !known.0.covers(&names.0))
-                || known.0.iter().any(|(author, _)| self.has_awaited_mark(*subject, known, author))
+                || known.0.iter().any(|(author, _)| self.awaited_mark_arrived(*subject, known, author))
         })
     }
 
@@ -155,7 +159,7 @@ impl View {
         let names = self.stored_cutoffs(CutoffSubject::User(user)).unwrap_or_default();
         let authors = [own, ReplicaId { node: FIRST_FACTOR_AUTHOR, ..own }];
         // The mark of this cutoff must not count as an awaited one.
-        of_user.0 = of_user.0.iter().filter(|(name, _)| !authors.map(awaited_author).contains(name)).collect();
+        of_user.0 = of_user.0.iter().filter(|(name, _)| !authors.map(awaited_mark_key).contains(name)).collect();
         for (author, number) in names.0.iter().filter(|(author, _)| last > 0 && authors.contains(author)) {
             of_user.0.raise(author, number.min(last));
         }

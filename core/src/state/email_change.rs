@@ -109,7 +109,7 @@ impl View {
         let sub = self.user(name)?.sub;
         // Older builds wrote no source record, but the subject derives from the account that created the user.
         let is_source = |account: &str| {
-            !self.source_records(account, name, sub).is_empty()
+            !self.profile_source_records(account, name, sub).is_empty()
                 || sub == Sub::for_upstream_user(&self.config.cluster, account, None)
         };
         let (_, identity) = self.upstream_identities(name).into_iter().find(|(account, _)| is_source(account))?;

@@ -122,6 +122,7 @@ impl EntryId {
 
     /// The id under which a received value is stored. If the kind is not `known`, each value gets its own id.
     pub fn for_received(kind: EntryKind, id: [u8; 16], value: &EntryValue, known: bool) -> EntryId {
+        // Slot 0 is reserved for known kinds.
         let slot = || u64::from_be_bytes(std::array::from_fn(|at| blake3::hash(value.bytes()).as_bytes()[at])).max(1);
         EntryId { kind, id, slot: if known { 0 } else { slot() } }
     }
@@ -222,7 +223,7 @@ impl Fingerprint for EntryValue {
 pub struct CutoffVector(pub VersionVector);
 
 /// The length of a cutoff's name, which consists of the node id, the incarnation and a number.
-const NAME_BYTES: usize = 32;
+const CUTOFF_ID_BYTES: usize = 32;
 
 impl CutoffVector {
     /// The name of a new cutoff of this replica.
@@ -239,7 +240,7 @@ impl CutoffVector {
 
     /// The names in these bytes.
     pub fn from_bytes(bytes: &[u8]) -> Option<CutoffVector> {
-        let (names, rest) = bytes.as_chunks::<NAME_BYTES>();
+        let (names, rest) = bytes.as_chunks::<CUTOFF_ID_BYTES>();
         let mut vector = VersionVector::new();
         for name in names {
             let number = |at: usize| u64::from_be_bytes(std::array::from_fn(|index| name[at + index]));

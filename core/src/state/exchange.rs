@@ -6,7 +6,7 @@ use minicbor::{Decode, Encode};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::text::{MAX_URI_BYTES, check_text, check_texts, check_token};
+use super::text::{MAX_URI_BYTES, check_scope_token, check_text, check_text_list};
 use super::{Collection, CollectionValue, CrudCollection};
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
@@ -32,12 +32,12 @@ impl CollectionValue for ExchangeRule {
     const NAME: &'static str = "exchange_rules";
 
     fn check(&self) -> Result<(), Invalid> {
-        check_texts("audience", self.audience.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
+        check_text_list("audience", self.audience.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         if self.audience.is_empty() || self.audience.iter().any(|audience| audience.trim().is_empty()) {
             return Err(Invalid::new("audience", "must list at least one service for which tokens may be issued"));
         }
-        check_texts("scopes", self.scopes.iter(), MAX_ENTRIES, MAX_ID_BYTES)?;
-        self.scopes.iter().try_for_each(|scope| check_token("scopes", scope))
+        check_text_list("scopes", self.scopes.iter(), MAX_ENTRIES, MAX_ID_BYTES)?;
+        self.scopes.iter().try_for_each(|scope| check_scope_token("scopes", scope))
     }
 }
 

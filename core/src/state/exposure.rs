@@ -16,7 +16,7 @@ use crate::mutants::{Mutant, enforce};
 /// Separates the login name and the subject identifier in the ID of a record.
 const SEPARATOR: char = '\u{1f}';
 
-/// What a lesser role could have chosen for a user, stored under [`Exposure::id`].
+/// The credentials of a user that a less privileged caller could have chosen, stored under [`Exposure::id`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct Exposure {
@@ -129,7 +129,7 @@ impl View {
 
     /// Whether a sign-in was exposed, but the user's record has not reached this node or was cleared since. The node
     /// would then neither withhold a role nor record a new credential.
-    pub(crate) fn lacks_exposure(&self, user: &str, was_exposed: bool) -> bool {
+    pub(crate) fn lacks_exposure_record(&self, user: &str, was_exposed: bool) -> bool {
         was_exposed && self.knows(Exposure::COLLECTION) && !self.has_exposed_credential(user)
     }
 

@@ -1,5 +1,5 @@
-//! Stores authenticator apps, passkeys and recovery codes, each in its own cell. Each records the user's subject
-//! identifier, so that a later user with the same login name does not inherit it.
+//! Stores users' authenticator apps, passkeys and recovery codes in the replicated state. Each records the user's
+//! subject identifier, so that a later user with the same login name does not inherit it.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -25,7 +25,7 @@ pub const MAX_PASSKEYS: usize = 20;
 /// The maximum number of recovery codes per user.
 pub const MAX_RECOVERY_CODES: usize = 16;
 /// The maximum length of a credential ID (Web Authentication, section 4).
-const MAX_CREDENTIAL_BYTES: usize = 1023;
+const MAX_CREDENTIAL_ID_BYTES: usize = 1023;
 /// Separates user and credential in the id of a passkey. No login name can contain it, since login names are free of
 /// control characters.
 const SEPARATOR: char = '\u{1f}';
@@ -169,9 +169,9 @@ impl CollectionValue for Passkey {
     fn check(&self) -> Result<(), Invalid> {
         check_text("name", &self.name, 64)?;
         check_text("rp_id", self.rp_id.as_deref().unwrap_or_default(), 256)?;
-        match (1..=MAX_CREDENTIAL_BYTES).contains(&self.credential.len()) {
+        match (1..=MAX_CREDENTIAL_ID_BYTES).contains(&self.credential.len()) {
             true => Ok(()),
-            false => Err(Invalid::new("credential", format!("must be 1 to {MAX_CREDENTIAL_BYTES} bytes long"))),
+            false => Err(Invalid::new("credential", format!("must be 1 to {MAX_CREDENTIAL_ID_BYTES} bytes long"))),
         }
     }
 }
@@ -191,7 +191,7 @@ impl CollectionValue for RecoveryCodes {
 impl View {
     /// The authenticator app of a user.
     pub fn authenticator(&self, user: &str) -> Option<&Authenticator> {
-        latest(self.authenticators(user), self.latest_stamp())?.value.read()
+        latest(self.valid_authenticators(user), self.latest_stamp())?.value.read()
     }
 
     /// The secret against which a user's TOTP codes are checked. `None` if different authenticator apps were set up concurrently: one of
@@ -199,17 +199,17 @@ impl View {
     /// see [`View::totp_key`].
     pub fn totp_secret(&self, user: &str) -> Option<&[u8; AUTHENTICATOR_SECRET_BYTES]> {
         let last = self.authenticator(user)?;
-        let mut all = self.authenticators(user).filter_map(|sibling| sibling.value.read::<Authenticator>());
+        let mut all = self.valid_authenticators(user).filter_map(|sibling| sibling.value.read::<Authenticator>());
         // Between two values from older builds the latest wins, as it does on those builds.
         let conflicts =
             |app: &Authenticator| app.secret != last.secret && (app.resets.is_some() || last.resets.is_some());
         (!all.any(conflicts)).then_some(&last.secret)
     }
 
-    fn authenticators<'a>(&'a self, user: &str) -> impl Iterator<Item = Sibling<&'a Value>> {
+    fn valid_authenticators<'a>(&'a self, user: &str) -> impl Iterator<Item = Sibling<&'a Value>> {
         let sub = self.user(user).map(|user| user.sub).filter(|_| self.knows(Authenticator::COLLECTION));
         let is_valid = move |app: &Authenticator| {
-            Some(app.sub) == sub && self.follows_resets(user, app.sub, app.resets.as_ref())
+            Some(app.sub) == sub && self.postdates_all_resets(user, app.sub, app.resets.as_ref())
         };
         let all = self.cell(Authenticator::COLLECTION, user).into_iter().flat_map(|cell| cell.siblings());
         all.filter(move |sibling| sibling.value.read().is_some_and(is_valid))
@@ -220,7 +220,7 @@ impl View {
         let Some(sub) = self.user(user).map(|user| user.sub) else { return Vec::new() };
         let own = self.passkey_ids(user).filter_map(|id| self.get::<Passkey>(id));
         let is_valid =
-            |passkey: &&Passkey| passkey.sub == sub && self.follows_resets(user, sub, passkey.resets.as_ref());
+            |passkey: &&Passkey| passkey.sub == sub && self.postdates_all_resets(user, sub, passkey.resets.as_ref());
         let mut own: Vec<&Passkey> = own.filter(is_valid).collect();
         own.sort_by_key(|passkey| passkey.added);
         own
@@ -229,9 +229,11 @@ impl View {
     /// The passkey with this credential, if its owner still exists and still has it.
     pub fn passkey(&self, credential: &[u8]) -> Option<&Passkey> {
         let owner = &self.get::<Passkey>(&Passkey::lookup_id(credential))?.owner;
+        // The lookup cell only identifies the owner. The owner's own list decides whether the passkey still exists.
         let listed = self.get::<Passkey>(&Passkey::id(owner, credential))?;
         let sub = self.user(owner)?.sub;
-        let is_valid = listed.sub == sub && self.follows_resets(owner, sub, listed.resets.as_ref());
+        let is_valid = listed.sub == sub && self.postdates_all_resets(owner, sub, listed.resets.as_ref());
+        // Cell IDs contain only a truncated hash, so the full credential ID is compared here.
         (is_valid && listed.owner == *owner && listed.credential == credential).then_some(listed)
     }
 
@@ -244,7 +246,7 @@ impl View {
         let known =
             known.filter_map(|sibling| sibling.value.read::<RecoveryCodes>()).filter(|codes| codes.sub == sub);
         let mut known: Vec<&RecoveryCodes> = known.collect();
-        let is_valid = |codes: &&RecoveryCodes| self.follows_resets(user, sub, codes.resets.as_ref());
+        let is_valid = |codes: &&RecoveryCodes| self.postdates_all_resets(user, sub, codes.resets.as_ref());
         // An older build's value survives a concurrent reset, and must not restore the codes used on other nodes.
         if known.iter().all(|codes| codes.resets.is_some()) {
             known.retain(is_valid);

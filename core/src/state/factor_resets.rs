@@ -1,6 +1,5 @@
-//! Resets of a user's factors. A reset removes the factors that its node has, but another node may write one
-//! concurrently. So each factor records the resets that were known when it was written, and is ignored wherever a
-//! further reset is known.
+//! Tracks resets of a user's second factors, so that a reset wins over a factor that another node adds concurrently.
+//! Each factor records the resets that were known when it was written, and is ignored once a further reset is known.
 
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
@@ -34,8 +33,8 @@ pub struct Enrolments(#[n(0)] pub FactorResets);
 pub struct ResetCounts(#[n(0)] ByteVec);
 
 impl ResetCounts {
-    fn from_vector(names: &CutoffVector) -> ResetCounts {
-        ResetCounts(names.to_bytes().into())
+    fn from_vector(vector: &CutoffVector) -> ResetCounts {
+        ResetCounts(vector.to_bytes().into())
     }
 
     fn to_vector(&self) -> CutoffVector {
@@ -76,21 +75,21 @@ impl View {
     }
 
     /// The user's resets after one more on this node. `None` if this build does not track resets.
-    pub fn after_reset(&self, user: &str, sub: Sub) -> Option<FactorResets> {
+    pub fn incremented_resets(&self, user: &str, sub: Sub) -> Option<FactorResets> {
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
-        let mut names = self.known_resets(user, sub)?.to_vector();
-        names.0.raise(own, names.0.get(own).saturating_add(1));
-        Some(FactorResets { sub, resets: ResetCounts::from_vector(&names) })
+        let mut vector = self.known_resets(user, sub)?.to_vector();
+        vector.0.raise(own, vector.0.get(own).saturating_add(1));
+        Some(FactorResets { sub, resets: ResetCounts::from_vector(&vector) })
     }
 
     /// The user's enrolments after one more on this node. `None` if this build does not track resets.
-    pub fn after_enrolment(&self, user: &str, sub: Sub) -> Option<Enrolments> {
-        self.after_reset(user, sub).map(Enrolments)
+    pub fn incremented_enrolments(&self, user: &str, sub: Sub) -> Option<Enrolments> {
+        self.incremented_resets(user, sub).map(Enrolments)
     }
 
     /// Whether a factor was written with knowledge of all resets. A factor from an older build records none, and stays
     /// valid until it is removed: ignoring it would let the password alone sign the user in.
-    pub(super) fn follows_resets(&self, user: &str, sub: Sub, known: Option<&ResetCounts>) -> bool {
+    pub(super) fn postdates_all_resets(&self, user: &str, sub: Sub, known: Option<&ResetCounts>) -> bool {
         let is_checked = trigger(Mutant::FactorOutlivesReset, self.knows(FactorResets::COLLECTION));
         known.filter(|_| is_checked).is_none_or(|known| known.to_vector().0.covers(&self.reset_vector(user, sub).0))
     }
@@ -101,12 +100,12 @@ impl View {
     }
 
     fn reset_vector(&self, user: &str, sub: Sub) -> CutoffVector {
-        let mut names = CutoffVector::default();
+        let mut vector = CutoffVector::default();
         let resets = self.all_of_person::<FactorResets>(sub, user).filter_map(|one| one.value.read::<FactorResets>());
         let enrolments = self.all_of_person::<Enrolments>(sub, user).filter_map(|one| one.value.read::<Enrolments>());
         for one in resets.chain(enrolments.map(|one| &one.0)) {
-            names.0.join(&one.resets.to_vector().0);
+            vector.0.join(&one.resets.to_vector().0);
         }
-        names
+        vector
     }
 }

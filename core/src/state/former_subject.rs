@@ -50,7 +50,7 @@ pub struct SubjectOwner {
 
 /// Who has or had a `sub`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SubjectUse {
+pub enum SubjectOwnership {
     /// The user with this login name.
     User(String),
     /// A user who no longer exists.
@@ -61,7 +61,7 @@ pub enum SubjectUse {
 #[derive(Clone, Default)]
 pub(super) struct SubjectIndex {
     /// The login names by [`Sub`]. Only an import needs it, so the first lookup builds it.
-    users: Arc<OnceLock<OrdSet<(Sub, Arc<str>)>>>,
+    users_by_sub: Arc<OnceLock<OrdSet<(Sub, Arc<str>)>>>,
     /// The login names and cell IDs of [`SubjectOwner`] cells that have had several owners.
     contested: OrdSet<(Arc<str>, Arc<str>)>,
 }
@@ -138,7 +138,7 @@ impl SubjectIndex {
             }
             // Older views share the index, and must not build it for this one: `make_mut` separates them.
             Sub::COLLECTION => {
-                if let Some(users) = Arc::make_mut(&mut self.users).get_mut() {
+                if let Some(users) = Arc::make_mut(&mut self.users_by_sub).get_mut() {
                     users.extend(
                         cells.get(changed).into_iter().flat_map(decode_subs).map(|sub| (sub, changed.id.clone())),
                     );
@@ -169,7 +169,7 @@ impl View {
 
     /// The former subjects that a deleted user had.
     pub fn former_subjects_of_deleted(&self, sub: Sub) -> Option<&FormerSubjects> {
-        self.owners_of(&sub.to_string()).find_map(|owner| owner.former.as_ref())
+        self.subject_owners(&sub.to_string()).find_map(|owner| owner.former.as_ref())
     }
 
     /// The `sub` that apps receive for a user, unless they have pairwise or individual subject identifiers.
@@ -178,23 +178,24 @@ impl View {
     }
 
     /// Who has or had this `sub`, for all apps or for one. Takes O(log n), after the first call has built an index.
-    pub fn subject_use(&self, subject: &str) -> Option<SubjectUse> {
-        let mut owners = self.owners_of(&SubjectOwner::id(subject)).peekable();
+    pub fn subject_ownership(&self, subject: &str) -> Option<SubjectOwnership> {
+        let mut owners = self.subject_owners(&SubjectOwner::id(subject)).peekable();
         if owners.peek().is_some() {
-            let user = owners.find(|owner| self.is_present(owner)).and_then(|owner| owner.user.clone());
-            return Some(user.map_or(SubjectUse::Deleted, SubjectUse::User));
+            let user = owners.find(|owner| self.owner_exists(owner)).and_then(|owner| owner.user.clone());
+            return Some(user.map_or(SubjectOwnership::Deleted, SubjectOwnership::User));
         }
         let sub = Sub::parse(subject)?;
-        let users = self.aliases.subject_index().users.get_or_init(|| {
+        let users = self.aliases.subject_index().users_by_sub.get_or_init(|| {
             let all = collection_cells(&self.cells, Sub::COLLECTION);
             all.flat_map(|(user, cell)| decode_subs(cell).map(move |sub| (sub, user.clone()))).collect()
         });
         let first: (Sub, Arc<str>) = (sub, "".into());
         let listed = users.range(first..).take_while(|(other, _)| *other == sub);
+        // The index never drops entries, so each candidate is checked against the stored values.
         let mut listed = listed.filter(|(_, user)| self.stored_subs(user).contains(&sub));
         listed.next().map(|(_, user)| match self.get::<Sub>(user) == Some(&sub) {
-            true => SubjectUse::User(user.to_string()),
-            false => SubjectUse::Deleted,
+            true => SubjectOwnership::User(user.to_string()),
+            false => SubjectOwnership::Deleted,
         })
     }
 
@@ -223,7 +224,7 @@ impl View {
     }
 
     /// The login names of the users who may have a contested subject, in order. A name may occur several times.
-    pub(super) fn possibly_contested(&self, after: &str) -> impl Iterator<Item = &str> + use<'_> {
+    pub(super) fn possibly_contested_users(&self, after: &str) -> impl Iterator<Item = &str> + use<'_> {
         let first: (Arc<str>, Arc<str>) = (after.into(), "".into());
         let (after, listed) = (first.0.clone(), self.aliases.subject_index().contested.range(first..));
         listed.filter(move |(user, _)| *user != after).map(|(user, _)| &**user)
@@ -238,11 +239,13 @@ impl View {
             // The copy needs room for the other fields. A deletion must succeed even without it.
             let copy = former.filter(|former| codec::to_cbor(*former).len() + 64 <= MAX_VALUE_BYTES);
             for id in former.into_iter().flat_map(FormerSubjects::all).map(SubjectOwner::id).chain([own.clone()]) {
-                let is_rival = |owner: &&SubjectOwner| owner.user.as_deref() != Some(user) && self.is_present(owner);
-                let rivals: Vec<&SubjectOwner> = self.owners_of(&id).filter(is_rival).collect();
+                let is_rival =
+                    |owner: &&SubjectOwner| owner.user.as_deref() != Some(user) && self.owner_exists(owner);
+                let rivals: Vec<&SubjectOwner> = self.subject_owners(&id).filter(is_rival).collect();
                 let owner = match rivals.first() {
                     None => SubjectOwner { sub, user: None, former: copy.filter(|_| id == own).cloned() },
                     Some(first) if rivals.iter().all(|rival| rival == first) => (*first).clone(),
+                    // Several other users still claim this subject, and a write would decide between them.
                     Some(_) => continue,
                 };
                 cells.insert(id, owner);
@@ -256,11 +259,11 @@ impl View {
         self.cell(Sub::COLLECTION, user).into_iter().flat_map(decode_subs).collect()
     }
 
-    fn owners_of<'a>(&'a self, id: &str) -> impl Iterator<Item = &'a SubjectOwner> + use<'a> {
+    fn subject_owners<'a>(&'a self, id: &str) -> impl Iterator<Item = &'a SubjectOwner> + use<'a> {
         self.cell(SubjectOwner::COLLECTION, id).into_iter().flat_map(cell_owners)
     }
 
-    fn is_present(&self, owner: &SubjectOwner) -> bool {
+    fn owner_exists(&self, owner: &SubjectOwner) -> bool {
         owner.user.as_deref().is_some_and(|user| self.get::<Sub>(user) == Some(&owner.sub))
     }
 }

@@ -1,5 +1,6 @@
-//! The sections of the settings that consist of independent flags and numbers, and that no configuration file sets.
-//! One table gives each key its range, its default and its merge rule.
+//! Defines the cluster-wide settings for accounts, lifetimes, backups and the audit log. Each is an independent flag
+//! or number that no configuration file sets. One table gives each key its range, its default, and the rule for
+//! merging concurrent edits.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -16,7 +17,7 @@ const DAY_S: u64 = 24 * HOUR_S;
 /// setting, because a former or concurrent one may be longer.
 const MAX_LIFETIME_S: u64 = MAX_STAY_TTL.as_secs();
 
-/// A section whose keys are in [`GeneralKey::ALL`].
+/// A section whose keys are in [`GeneralSettingKey::ALL`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum GeneralSection {
     /// `accounts`: what users may change, and whether they are notified.
@@ -31,7 +32,7 @@ pub enum GeneralSection {
 
 /// One key of a [`GeneralSection`].
 #[derive(Debug)]
-pub struct GeneralKey {
+pub struct GeneralSettingKey {
     /// The section.
     pub section: GeneralSection,
     /// The name, which no other section uses.
@@ -57,7 +58,7 @@ enum StricterValue {
     MoreFrequent,
 }
 
-const NAME_CHANGE: GeneralKey = GeneralKey {
+const ALLOW_NAME_CHANGE: GeneralSettingKey = GeneralSettingKey {
     section: GeneralSection::Accounts,
     name: "allow_name_change",
     number: None,
@@ -66,19 +67,19 @@ const NAME_CHANGE: GeneralKey = GeneralKey {
     about: "Whether users can change their own display name.",
     stricter: StricterValue::Less,
 };
-const EMAIL_CHANGE: GeneralKey = GeneralKey {
+const ALLOW_EMAIL_CHANGE: GeneralSettingKey = GeneralSettingKey {
     name: "allow_email_change",
     about: "Whether users can change their own email address.",
-    ..NAME_CHANGE
+    ..ALLOW_NAME_CHANGE
 };
-const NOTIFICATIONS: GeneralKey = GeneralKey {
+const NOTIFY_CREDENTIAL_CHANGES: GeneralSettingKey = GeneralSettingKey {
     name: "notify_credential_changes",
     default: "false",
     about: "Whether users receive an email when their password or second factors change.",
     stricter: StricterValue::Greater,
-    ..NAME_CHANGE
+    ..ALLOW_NAME_CHANGE
 };
-const SESSION: GeneralKey = GeneralKey {
+const SESSION_LIFETIME: GeneralSettingKey = GeneralSettingKey {
     section: GeneralSection::Lifetimes,
     name: "session_minutes",
     number: Some(("minutes", 5..=MAX_LIFETIME_S / MINUTE_S)),
@@ -87,29 +88,29 @@ const SESSION: GeneralKey = GeneralKey {
     about: "Lifetime of new sessions. Replaces each node's `tokens.session_ttl_s`.",
     stricter: StricterValue::Less,
 };
-const STAY_SIGNED_IN: GeneralKey = GeneralKey {
+const STAY_SIGNED_IN_LIFETIME: GeneralSettingKey = GeneralSettingKey {
     name: "stay_signed_in_days",
     number: Some(("days", 0..=MAX_LIFETIME_S / DAY_S)),
     default: "29",
     about: "Lifetime of sessions with \"Stay signed in\", or 0 to hide that option. Replaces `tokens.stay_ttl_s`.",
-    ..SESSION
+    ..SESSION_LIFETIME
 };
-const ACCESS_TOKEN: GeneralKey = GeneralKey {
+const ACCESS_TOKEN_LIFETIME: GeneralSettingKey = GeneralSettingKey {
     name: "access_token_minutes",
     number: Some(("minutes", 1..=MAX_ACCESS_TTL_S as u64 / MINUTE_S)),
     default: "10",
     about: "Lifetime of access tokens, unless the app sets its own. Replaces each node's `tokens.access_ttl_s`.",
-    ..SESSION
+    ..SESSION_LIFETIME
 };
-const OFFLINE_ACCESS: GeneralKey = GeneralKey {
+const OFFLINE_ACCESS_LIFETIME: GeneralSettingKey = GeneralSettingKey {
     name: "offline_access_days",
     number: Some(("days", 1..=MAX_LIFETIME_S / DAY_S)),
     default: "29",
     replaces_option: false,
     about: "How long an app with the scope `offline_access` can refresh its tokens.",
-    ..SESSION
+    ..SESSION_LIFETIME
 };
-const BACKUP_INTERVAL: GeneralKey = GeneralKey {
+const BACKUP_INTERVAL: GeneralSettingKey = GeneralSettingKey {
     section: GeneralSection::Backups,
     name: "interval_hours",
     number: Some(("hours", 0..=720)),
@@ -118,7 +119,7 @@ const BACKUP_INTERVAL: GeneralKey = GeneralKey {
     about: "Time between two scheduled backups of each node, or 0 for none.",
     stricter: StricterValue::MoreFrequent,
 };
-const BACKUPS_KEPT: GeneralKey = GeneralKey {
+const BACKUPS_KEPT: GeneralSettingKey = GeneralSettingKey {
     name: "keep",
     number: Some(("backups", 1..=365)),
     default: "7",
@@ -126,7 +127,7 @@ const BACKUPS_KEPT: GeneralKey = GeneralKey {
     stricter: StricterValue::Greater,
     ..BACKUP_INTERVAL
 };
-pub(super) const AUDIT_RETENTION: GeneralKey = GeneralKey {
+pub(super) const AUDIT_RETENTION: GeneralSettingKey = GeneralSettingKey {
     section: GeneralSection::Audit,
     name: "retention_days",
     number: Some(("days", 30..=3650)),
@@ -160,21 +161,21 @@ impl GeneralSection {
     }
 
     /// The section's keys.
-    pub fn keys(self) -> impl Iterator<Item = &'static GeneralKey> {
-        GeneralKey::ALL.iter().filter(move |key| key.section == self)
+    pub fn keys(self) -> impl Iterator<Item = &'static GeneralSettingKey> {
+        GeneralSettingKey::ALL.iter().filter(move |key| key.section == self)
     }
 }
 
-impl GeneralKey {
+impl GeneralSettingKey {
     /// The keys of all general sections.
-    pub const ALL: &[GeneralKey] = &[
-        NAME_CHANGE,
-        EMAIL_CHANGE,
-        NOTIFICATIONS,
-        SESSION,
-        STAY_SIGNED_IN,
-        ACCESS_TOKEN,
-        OFFLINE_ACCESS,
+    pub const ALL: &[GeneralSettingKey] = &[
+        ALLOW_NAME_CHANGE,
+        ALLOW_EMAIL_CHANGE,
+        NOTIFY_CREDENTIAL_CHANGES,
+        SESSION_LIFETIME,
+        STAY_SIGNED_IN_LIFETIME,
+        ACCESS_TOKEN_LIFETIME,
+        OFFLINE_ACCESS_LIFETIME,
         BACKUP_INTERVAL,
         BACKUPS_KEPT,
         AUDIT_RETENTION,
@@ -198,6 +199,7 @@ impl GeneralKey {
     /// Orders the values of this key; the greatest is the strictest.
     pub(super) fn strictness(&self, settings: &SectionSettings) -> (u64, bool) {
         let rank = match (self.stricter, self.effective_value(Some(settings))) {
+            // An interval of 0 turns backups off, so it is the least strict value although it is the smallest.
             (StricterValue::MoreFrequent, 0) => 0,
             (StricterValue::Less | StricterValue::MoreFrequent, value) => u64::MAX - value,
             (StricterValue::Greater, value) => value,
@@ -213,7 +215,7 @@ impl GeneralKey {
 
 impl BackupSchedule {
     /// Whether a backup is due, given the times of the existing ones. Those from a fast clock do not postpone it.
-    pub fn is_due(self, existing: &[Wall], now: Wall) -> bool {
+    pub fn is_backup_due(self, existing: &[Wall], now: Wall) -> bool {
         !existing.iter().any(|created| *created <= now && now < created.after(self.interval))
     }
 
@@ -228,16 +230,16 @@ impl BackupSchedule {
 }
 
 impl View {
-    fn general_settings(&self, key: &GeneralKey) -> Option<&SectionSettings> {
+    fn general_settings(&self, key: &GeneralSettingKey) -> Option<&SectionSettings> {
         let section = self.section(&SectionName::General(key.section))?;
         self.supports(Capability::GENERAL_SETTINGS).then_some(&section.settings)
     }
 
-    pub(super) fn setting_value(&self, key: &GeneralKey) -> u64 {
+    pub(super) fn setting_value(&self, key: &GeneralSettingKey) -> u64 {
         key.effective_value(self.general_settings(key))
     }
 
-    fn lifetime_setting(&self, key: &GeneralKey, unit_s: u64, own: Duration) -> Duration {
+    fn lifetime_setting(&self, key: &GeneralSettingKey, unit_s: u64, own: Duration) -> Duration {
         let settings = mutate!(ClusterLifetimeIgnored, self.general_settings(key), { None });
         settings
             .and_then(|settings| key.stored_value(settings))
@@ -246,42 +248,42 @@ impl View {
 
     /// Whether a key is set that every member must enforce.
     pub(super) fn has_general_restrictions(&self) -> bool {
-        GeneralKey::ALL.iter().any(|key| key.restrictive_value(self.general_settings(key)).is_some())
+        GeneralSettingKey::ALL.iter().any(|key| key.restrictive_value(self.general_settings(key)).is_some())
     }
 
     /// Whether users may change their own display name.
     pub fn allows_name_change(&self) -> bool {
-        self.setting_value(&NAME_CHANGE) != 0
+        self.setting_value(&ALLOW_NAME_CHANGE) != 0
     }
 
     /// Whether users may replace their own email address.
     pub fn allows_email_change(&self) -> bool {
-        self.setting_value(&EMAIL_CHANGE) != 0
+        self.setting_value(&ALLOW_EMAIL_CHANGE) != 0
     }
 
     /// Whether users are notified when their password or factors change.
     pub(crate) fn notifies_credential_changes(&self) -> bool {
-        self.setting_value(&NOTIFICATIONS) != 0
+        self.setting_value(&NOTIFY_CREDENTIAL_CHANGES) != 0
     }
 
     /// The lifetime of a new session.
     pub fn session_ttl(&self) -> Duration {
-        self.lifetime_setting(&SESSION, MINUTE_S, self.config.tokens.session_ttl)
+        self.lifetime_setting(&SESSION_LIFETIME, MINUTE_S, self.config.tokens.session_ttl)
     }
 
     /// The lifetime of a new session whose user asked to stay signed in.
-    pub fn stay_ttl(&self) -> Duration {
-        self.lifetime_setting(&STAY_SIGNED_IN, DAY_S, self.config.tokens.stay_ttl)
+    pub fn stay_signed_in_ttl(&self) -> Duration {
+        self.lifetime_setting(&STAY_SIGNED_IN_LIFETIME, DAY_S, self.config.tokens.stay_ttl)
     }
 
     /// The lifetime of a new access token, unless its app sets one.
     pub fn access_ttl(&self) -> Duration {
-        self.lifetime_setting(&ACCESS_TOKEN, MINUTE_S, self.config.tokens.access_ttl)
+        self.lifetime_setting(&ACCESS_TOKEN_LIFETIME, MINUTE_S, self.config.tokens.access_ttl)
     }
 
     /// The lifetime of a new grant with the scope `offline_access`. Its last access token expires up to a day later.
     pub fn offline_ttl(&self) -> Duration {
-        Duration::from_secs(self.setting_value(&OFFLINE_ACCESS) * DAY_S)
+        Duration::from_secs(self.setting_value(&OFFLINE_ACCESS_LIFETIME) * DAY_S)
     }
 
     /// The backup schedule; `None` if it is off.

@@ -1,5 +1,6 @@
-//! Grants: what a user allowed a client, from the authorization code on. Nodes store only which redemption used the code of a grant. If
-//! a code is redeemed twice, it was stolen, so the grant and all of its tokens are revoked.
+//! Tracks OAuth grants. A grant is a user's authorization of a client, and covers the authorization code and all
+//! tokens derived from it. Nodes store only which request redeemed the code. A code that is redeemed twice is
+//! presumed stolen, so the grant and all of its tokens are revoked.
 
 use super::entry::{EntryId, EntryKind, EntryValue};
 use super::{CredentialKind, Requirements, Revocable, Validity, View};
@@ -13,7 +14,7 @@ pub struct GrantId(pub [u8; 16]);
 pub const REDEMPTION_BYTES: usize = 8;
 
 /// The redemption value that stands for two redemptions or more, and for a grant that was revoked.
-const REVOKED: [u8; REDEMPTION_BYTES] = [0xff; REDEMPTION_BYTES];
+const REVOKED_MARKER: [u8; REDEMPTION_BYTES] = [0xff; REDEMPTION_BYTES];
 
 /// A request to assign a code to one redemption, addressed to the node that issued the code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +44,7 @@ impl GrantId {
 
     /// The value of a revoked grant's redemption entry.
     pub fn revoked_value() -> EntryValue {
-        EntryValue::new(&REVOKED)
+        EntryValue::new(&REVOKED_MARKER)
     }
 }
 
@@ -69,7 +70,8 @@ impl View {
     /// Returns true if a grant has ended: it was revoked, its code was redeemed more than once, or two holders used its refresh tokens.
     pub fn is_grant_revoked(&self, grant: GrantId) -> bool {
         let value = self.entries.get(&grant.entry());
-        let is_revoked = value.is_some_and(|value| value.bytes() == REVOKED) || self.is_forked(grant);
+        let is_revoked =
+            value.is_some_and(|value| value.bytes() == REVOKED_MARKER) || self.has_refresh_token_fork(grant);
         trigger(Mutant::StolenCodeServed, is_revoked)
     }
 }

@@ -1,5 +1,5 @@
-//! Groups and memberships. Each membership has its own cell, so that two administrators can add users to one group
-//! concurrently.
+//! Groups and memberships. Each membership is replicated as a separate value, so that two administrators can add
+//! users to one group concurrently.
 
 use minicbor::{Decode, Encode};
 use schemars::JsonSchema;

@@ -35,27 +35,28 @@ impl ImportMarker {
 }
 
 /// The ID of the marker that counts the deletions of a key. No source has an empty name.
-fn counter_id(collection: Collection, key: &str) -> String {
+fn deletion_counter_id(collection: Collection, key: &str) -> String {
     ImportMarker::id("", &collection.0.to_string(), key)
 }
 
 impl View {
     /// How many groups or apps with this key were deleted since the cluster's first import, if any.
     pub(crate) fn deletion_count(&self, collection: Collection, key: &str) -> Option<u32> {
-        let versions = self.cell(ImportMarker::COLLECTION, &counter_id(collection, key))?.siblings();
+        let versions = self.cell(ImportMarker::COLLECTION, &deletion_counter_id(collection, key))?.siblings();
         versions.filter_map(|version| version.value.read::<ImportMarker>()?.deletions).max()
     }
 
     /// The write that counts the removal of a cell, if a marker may refer to its object. The markers themselves cannot
     /// be updated, because they are not indexed by key.
-    pub(crate) fn count_deletion(&self, CellId { collection, id }: &CellId) -> Option<(CellId, Value)> {
+    pub(crate) fn deletion_counter_update(&self, CellId { collection, id }: &CellId) -> Option<(CellId, Value)> {
         if ![Group::COLLECTION, Client::COLLECTION].contains(collection) || !self.knows(ImportMarker::COLLECTION) {
             return None;
         }
+        // Nothing is counted before the first import, because no marker can refer to the object.
         self.value(*collection, id).and(self.ids(ImportMarker::COLLECTION, "").next())?;
         let deletions = Some(self.deletion_count(*collection, id).unwrap_or_default().saturating_add(1));
         let counter = Value::of(&ImportMarker { deletions, ..ImportMarker::default() }).ok()?;
-        Some((CellId::of::<ImportMarker>(counter_id(*collection, id)), counter))
+        Some((CellId::of::<ImportMarker>(deletion_counter_id(*collection, id)), counter))
     }
 }
 

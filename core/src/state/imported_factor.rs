@@ -16,7 +16,7 @@ use crate::fault::Invalid;
 use crate::uri;
 
 /// The maximum length of a user handle (Web Authentication, section 5.4.3).
-const MAX_HANDLE_BYTES: usize = 64;
+const MAX_USER_HANDLE_BYTES: usize = 64;
 
 /// The hash function of a TOTP key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -117,9 +117,9 @@ impl CollectionValue for PasskeyHandle {
     const NAME: &'static str = "passkey_handles";
 
     fn check(&self) -> Result<(), Invalid> {
-        match self.handle.len() <= MAX_HANDLE_BYTES {
+        match self.handle.len() <= MAX_USER_HANDLE_BYTES {
             true => Ok(()),
-            false => Err(Invalid::new("user_handle", format!("must be 1 to {MAX_HANDLE_BYTES} bytes long"))),
+            false => Err(Invalid::new("user_handle", format!("must be 1 to {MAX_USER_HANDLE_BYTES} bytes long"))),
         }
     }
 

@@ -52,7 +52,7 @@ pub struct ImportedSecret {
 
 impl ImportedPassword {
     /// The start of every reference. No password hash starts like this.
-    pub(crate) const PREFIX: &str = "imported ";
+    pub(crate) const REFERENCE_PREFIX: &str = "imported ";
 }
 
 impl ImportedSecret {
@@ -65,17 +65,17 @@ impl ImportedSecret {
 
 /// A position in a node's changes, from which to find the password hashes that were imported later.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct HashCursor(VersionVector);
+pub(crate) struct ImportedHashCursor(VersionVector);
 
-impl HashCursor {
+impl ImportedHashCursor {
     /// The position after all changes in the view.
-    pub(crate) fn at_end(view: &View) -> HashCursor {
-        HashCursor(view.cells.vector().clone())
+    pub(crate) fn at_end(view: &View) -> ImportedHashCursor {
+        ImportedHashCursor(view.cells.vector().clone())
     }
 
     /// The foreign hashes that were written after this position, even if their credentials have not arrived. `None`
     /// if the view does not include the position, as after a restore.
-    pub(crate) fn later_hashes<'a>(&'a self, view: &'a View) -> Option<impl Iterator<Item = &'a str>> {
+    pub(crate) fn hashes_imported_since<'a>(&'a self, view: &'a View) -> Option<impl Iterator<Item = &'a str>> {
         let cells = view.cells.vector().covers(&self.0).then(|| view.cells.uncovered_keys(&self.0))?;
         let cells = cells.into_iter().filter(|cell| cell.collection == ImportedPassword::COLLECTION);
         let imported = cells.filter_map(|cell| view.get::<ImportedPassword>(&cell.id));
@@ -89,7 +89,8 @@ impl View {
     pub fn password_hash<'a>(&'a self, user: &str, credential: &'a Credential) -> Option<&'a str> {
         match self.imported_password(user, credential) {
             Some(imported) => Some(&imported.hash),
-            None => Some(credential.password.as_str()).filter(|hash| !hash.starts_with(ImportedPassword::PREFIX)),
+            None => Some(credential.password.as_str())
+                .filter(|hash| !hash.starts_with(ImportedPassword::REFERENCE_PREFIX)),
         }
     }
 

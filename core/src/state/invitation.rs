@@ -1,7 +1,8 @@
 //! Reusable invitations, with which visitors create their own accounts.
 //!
-//! An invitation is written once. Each use and the revocation are cells of their own, so a merge loses none of them.
-//! An invitation expires before any cutoff that was written during its lifetime, so it can depend on cutoffs.
+//! An invitation is written once. Each use and the revocation are separate replicated values, so a merge loses none
+//! of them. Bulk revocations (cutoffs) also apply to it, because it expires before any cutoff that was written during
+//! its lifetime is forgotten.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +25,7 @@ use crate::time::Wall;
 const ID_BYTES: usize = 8;
 const MAX_DESCRIPTION_BYTES: usize = 200;
 
-/// A reusable invitation. Its cell is named by [`UserInvitation::id_of`].
+/// A reusable invitation. Its cell is named by [`UserInvitation::id_from_secret`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct UserInvitation {
@@ -121,13 +122,13 @@ impl InvitationStatus {
 
 impl UserInvitation {
     /// The value of [`UserInvitation::hash`] for a secret.
-    pub fn hash_of(secret: &str) -> [u8; 32] {
+    pub fn hash_secret(secret: &str) -> [u8; 32] {
         Sha256::digest(secret).into()
     }
 
     /// The ID of the invitation with this secret. It does not reveal the secret.
-    pub fn id_of(secret: &str) -> String {
-        HEXLOWER.encode(&UserInvitation::hash_of(secret)[..ID_BYTES])
+    pub fn id_from_secret(secret: &str) -> String {
+        HEXLOWER.encode(&UserInvitation::hash_secret(secret)[..ID_BYTES])
     }
 
     /// By how many accounts this number of uses exceeds the limit. Only concurrent uses can cause an excess.
@@ -189,28 +190,28 @@ impl Revocable for (&str, &UserInvitation) {
             return Ok(());
         };
         require.enabled_administrator(user, *sub)?;
-        enforce(Mutant::InvitationOutlivesRole, require.creator_role(user, role))?;
+        enforce(Mutant::InvitationOutlivesRole, require.creator_keeps_role(user, role))?;
         enforce(
             Mutant::InvitationOutlivesDisabling,
-            require.creator_sessions(user, Some(cutoffs), invitation.created),
+            require.creator_sessions_not_revoked(user, Some(cutoffs), invitation.created),
         )?;
-        api_token.as_ref().map_or(Ok(()), |id| require.creating_token(id))
+        api_token.as_ref().map_or(Ok(()), |id| require.creator_token_not_revoked(id))
     }
 }
 
 /// The part of an invitation that grants one group.
-struct PresetGroup<'a> {
+struct InvitationGroup<'a> {
     group: &'a str,
-    known: &'a [u8],
+    known_cutoffs: &'a [u8],
 }
 
-impl Revocable for PresetGroup<'_> {
+impl Revocable for InvitationGroup<'_> {
     const KIND: CredentialKind = CredentialKind::UserInvitation;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         enforce(
             Mutant::InvitationGrantsRecreatedGroup,
-            require.no_new_cutoff(CutoffSubject::Group(self.group), self.known),
+            require.no_new_cutoff(CutoffSubject::Group(self.group), self.known_cutoffs),
         )
     }
 }
@@ -218,9 +219,10 @@ impl Revocable for PresetGroup<'_> {
 impl View {
     /// The invitation with this secret and its ID, whatever its status.
     pub fn find_invitation(&self, secret: &str) -> Option<(String, &UserInvitation)> {
-        let id = UserInvitation::id_of(secret);
+        let id = UserInvitation::id_from_secret(secret);
         let invitation = self.get::<UserInvitation>(&id)?;
-        (invitation.hash == UserInvitation::hash_of(secret)).then_some((id, invitation))
+        // The ID is only a short prefix of the hash, so it does not prove knowledge of the secret.
+        (invitation.hash == UserInvitation::hash_secret(secret)).then_some((id, invitation))
     }
 
     /// The status of an invitation, according to the changes that this node has received.
@@ -246,14 +248,15 @@ impl View {
     /// created, even if its name is in use again, or if it now grants a role.
     pub fn invitation_groups(&self, invitation: &UserInvitation) -> BTreeSet<String> {
         let is_granted = |(group, known): &(&String, &ByteVec)| {
-            let was_deleted = self.recorded_validity(&PresetGroup { group, known }, self.read.wall).is_err();
-            self.get::<Group>(group).is_some() && !was_deleted && self.may_preset_group(group)
+            let was_deleted =
+                self.recorded_validity(&InvitationGroup { group, known_cutoffs: known }, self.read.wall).is_err();
+            self.get::<Group>(group).is_some() && !was_deleted && self.may_invite_to_group(group)
         };
         invitation.groups.iter().filter(is_granted).map(|(group, _)| group.clone()).collect()
     }
 
     /// Whether an invitation may add users to this group. The administrator and help desk groups are excluded.
-    pub fn may_preset_group(&self, group: &str) -> bool {
+    pub fn may_invite_to_group(&self, group: &str) -> bool {
         let grants_role = group == self.admin_group() || group == self.helper_group();
         enforce(Mutant::InvitationGrantsRole, !grants_role)
     }

@@ -1,22 +1,23 @@
-//! Keycloak realms whose URLs the cluster serves, and the issuer that each app receives.
+//! Compatibility with apps that were migrated from Keycloak: defines the realm URLs that the cluster serves, and
+//! selects the issuer that each app receives.
 //!
 //! The issuer depends only on the app and the settings, never on the path of a request. An app therefore receives one
 //! issuer in all responses and tokens, including those that no request causes, such as logout tokens.
 
 use std::borrow::Cow;
 
-use super::text::{check_https_url, check_redirect_uri, check_texts};
+use super::text::{check_https_url, check_redirect_uri, check_text_list};
 use super::{Capability, Client, MAX_ATTRIBUTE_VALUES, SectionName, SectionSettings, View};
 use crate::fault::Invalid;
 use crate::mutants::mutate;
 use crate::uri::{self, UriComponents};
 
-/// The most realms in the settings.
+/// The maximum number of realms in the settings.
 const MAX_REALMS: usize = 16;
 /// The longest name of a realm, in bytes.
 const MAX_REALM_BYTES: usize = 64;
-/// The most entries in each of an app's Keycloak lists that a build without claim mappings can read.
-const MAX_ENTRIES: usize = 128;
+/// The maximum number of entries in each of an app's Keycloak lists that a build without claim mappings can read.
+const MAX_LIST_ENTRIES: usize = 128;
 /// The longest entry of such a list, in bytes.
 const MAX_ENTRY_BYTES: usize = 512;
 
@@ -122,8 +123,8 @@ impl SectionSettings {
     /// The first key whose value is invalid.
     pub fn check_keycloak(&self) -> Result<(), Invalid> {
         let (realms, base) = (self.list("realms"), self.text("base_url"));
-        check_texts("realms", realms.iter(), MAX_REALMS, MAX_REALM_BYTES)?;
-        realms.iter().try_for_each(|realm| check_realm("realms", realm))?;
+        check_text_list("realms", realms.iter(), MAX_REALMS, MAX_REALM_BYTES)?;
+        realms.iter().try_for_each(|realm| check_realm_name("realms", realm))?;
         if base.is_empty() {
             return Ok(());
         }
@@ -137,7 +138,7 @@ impl SectionSettings {
 }
 
 /// A realm's name is a path segment that needs no encoding.
-fn check_realm(field: &'static str, realm: &str) -> Result<(), Invalid> {
+fn check_realm_name(field: &'static str, realm: &str) -> Result<(), Invalid> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
     if (1..=MAX_REALM_BYTES).contains(&realm.len()) && realm.bytes().all(is_plain) && !matches!(realm, "." | "..") {
         return Ok(());
@@ -169,14 +170,14 @@ impl Client {
 
     /// Checks the bounds of the Keycloak fields.
     pub(super) fn check_keycloak_bounds(&self) -> Result<(), Invalid> {
-        self.keycloak_realm.iter().try_for_each(|realm| check_realm("keycloak_realm", realm))?;
+        self.keycloak_realm.iter().try_for_each(|realm| check_realm_name("keycloak_realm", realm))?;
         self.check_keycloak_lists(MAX_ATTRIBUTE_VALUES)
     }
 
     fn check_keycloak_lists(&self, max_entries: usize) -> Result<(), Invalid> {
         let mut lists = self.keycloak_lists().into_iter();
         lists.try_for_each(|(field, list)| {
-            check_texts(field, list.unwrap_or_default().iter(), max_entries, MAX_ENTRY_BYTES)
+            check_text_list(field, list.unwrap_or_default().iter(), max_entries, MAX_ENTRY_BYTES)
         })
     }
 
@@ -188,8 +189,9 @@ impl Client {
         if self.pkce_exempt == Some(true) && !self.is_from_keycloak() {
             return Err(Invalid::new("pkce_exempt", "this setting requires keycloak_realm: set both or neither"));
         }
+        // Builds without claim mappings accept only shorter lists, and must still be able to read this app.
         if !self.maps_claims() {
-            self.check_keycloak_lists(MAX_ENTRIES)?;
+            self.check_keycloak_lists(MAX_LIST_ENTRIES)?;
         }
         let lists = self.keycloak_lists().into_iter().map(|(field, list)| (field, list.is_some()));
         let mut fields = lists.chain([("keycloak_scope_roles", self.keycloak_scope_roles.is_some())]);
@@ -203,6 +205,7 @@ impl Client {
 /// Checks a redirect URI that contains `*`. Only the end of a web address's path may be left open.
 pub(crate) fn check_wildcard_uri(field: &'static str, pattern: &str) -> Result<(), Invalid> {
     let is_prefix = |prefix: &&str| {
+        // The `/` before the wildcard keeps it from extending the host name or a path segment.
         let is_web = |url: UriComponents<'_>| url.default_port().is_some() && url.path.ends_with('/');
         !prefix.contains(['*', '?']) && UriComponents::parse(prefix).is_some_and(is_web)
     };

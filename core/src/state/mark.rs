@@ -1,7 +1,8 @@
-//! Permanent revocation marks, for credentials that outlive cutoffs.
+//! Permanent records of revocations (marks). Long-lived credentials need them, because the ordinary revocation
+//! markers (cutoffs) expire.
 //!
-//! A mark is a cell that is never removed. A credential records the mark's writes at issuance, and is revoked on every
-//! node that has another write, however late that write or the credential arrives.
+//! A mark is a replicated value that is never removed. A credential records the mark's writes at issuance, and is
+//! revoked on every node that has another write, however late that write or the credential arrives.
 
 use std::borrow::Cow;
 
@@ -11,8 +12,8 @@ use crate::codec;
 use crate::crdt::{Cell, Dot, Op, Sibling};
 use crate::time::Wall;
 
-/// The most replaced writes that a credential records, which limits the size of cookies.
-const MAX_REPLACED: usize = 8;
+/// The maximum number of replaced writes that a credential records, which limits the size of cookies.
+const MAX_REPLACED_WRITES: usize = 8;
 
 /// What the writes of a mark record.
 #[derive(Clone, Copy, Debug)]
@@ -39,12 +40,12 @@ pub(crate) enum RevocationMark<'a> {
 
 impl<'a> RevocationMark<'a> {
     /// The marks that revoke a user's credentials.
-    pub fn of_user(user: &'a str) -> [RevocationMark<'a>; 2] {
+    pub fn for_user(user: &'a str) -> [RevocationMark<'a>; 2] {
         [RevocationMark::Cluster, RevocationMark::User(user)]
     }
 
     /// The marks that revoke a user's credentials for one app.
-    pub fn of_access(user: &'a str, client: &'a str) -> [RevocationMark<'a>; 4] {
+    pub fn for_user_and_app(user: &'a str, client: &'a str) -> [RevocationMark<'a>; 4] {
         [
             RevocationMark::Cluster,
             RevocationMark::App(client),
@@ -80,14 +81,14 @@ impl<'a> RevocationMark<'a> {
 
 impl View {
     /// The writes of a mark that a new credential records.
-    pub(crate) fn known_writes(&self, mark: RevocationMark<'_>) -> KnownWrites {
+    pub(crate) fn current_mark_writes(&self, mark: RevocationMark<'_>) -> KnownWrites {
         KnownWrites::from_dots(self.mark_values(mark).flat_map(|sibling| mark.recorded_writes(sibling)))
     }
 
-    /// Like [`View::known_writes`], for several marks.
-    pub(crate) fn known_marks(&self, marks: &[RevocationMark<'_>]) -> Vec<KnownWrites> {
+    /// Like [`View::current_mark_writes`], for several marks.
+    pub(crate) fn snapshot_marks(&self, marks: &[RevocationMark<'_>]) -> Vec<KnownWrites> {
         let known = |mark: &RevocationMark<'_>| {
-            self.known_writes(*mark).dots().into_iter().chain(self.replaced_writes(*mark))
+            self.current_mark_writes(*mark).dots().into_iter().chain(self.replaced_writes(*mark))
         };
         marks.iter().map(|mark| KnownWrites::from_dots(known(mark))).collect()
     }
@@ -97,17 +98,17 @@ impl View {
         let RevocationMark::User(_) = mark else { return Vec::new() };
         let mut replaced: Vec<_> = self.mark_history(mark).iter().filter(|op| op.value.is_none()).collect();
         replaced.sort_unstable_by_key(|op| op.hlc);
-        replaced.iter().rev().take(MAX_REPLACED).map(|op| op.dot).collect()
+        replaced.iter().rev().take(MAX_REPLACED_WRITES).map(|op| op.dot).collect()
     }
 
     /// The value that revokes only a user's app passwords. Older builds read one cell for [`RevocationMark::AppPasswords`] and
     /// [`RevocationMark::User`], so the value preserves the writes of the latter, which it replaces.
     pub(crate) fn app_passwords_mark(&self, user: &str) -> Value {
-        Value::from_bytes(&codec::to_cbor(&self.known_writes(RevocationMark::User(user)))[..])
+        Value::from_bytes(&codec::to_cbor(&self.current_mark_writes(RevocationMark::User(user)))[..])
     }
 
-    pub(super) fn is_mark_known(&self, mark: RevocationMark<'_>, known: &KnownWrites) -> bool {
-        let mut writes = self.known_writes(mark).dots().into_iter();
+    pub(super) fn is_mark_unchanged(&self, mark: RevocationMark<'_>, known: &KnownWrites) -> bool {
+        let mut writes = self.current_mark_writes(mark).dots().into_iter();
         match mark {
             // A preserved write can be older than the one that the credential records for its author. A forged
             // record can therefore escape this mark, but not the cluster's.
@@ -117,7 +118,7 @@ impl View {
         }
     }
 
-    pub(super) fn is_marked_after(&self, mark: RevocationMark<'_>, issued: Wall) -> bool {
+    pub(super) fn is_revoked_since(&self, mark: RevocationMark<'_>, issued: Wall) -> bool {
         self.mark_values(mark).any(|sibling| sibling.hlc.wall() > issued && !mark.recorded_writes(sibling).is_empty())
     }
 

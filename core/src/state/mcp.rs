@@ -1,4 +1,5 @@
-//! MCP servers as protected resources, and the IDs of MCP clients that have no stored profile.
+//! Looks up the registered Model Context Protocol (MCP) servers and checks which clients they allow. It also
+//! classifies the IDs of MCP clients that are not stored on this server.
 
 use minicbor::{Decode, Encode};
 
@@ -13,8 +14,8 @@ use crate::uri::{self, UriComponents};
 pub(crate) const MCP_REGISTRATION_PREFIX: &str = "mcp.";
 /// The entry of a client list that matches every dynamically registered client.
 const DYNAMIC_CLIENTS: &str = "dynamic";
-const KEY_PREFIX: &str = "mcp-";
-const KEY_DIGITS: usize = 32;
+const CLIENT_KEY_PREFIX: &str = "mcp-";
+const CLIENT_KEY_HEX_DIGITS: usize = 32;
 
 /// Marks the app with the same ID as an MCP server, so that requests find the servers without reading every app.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -50,13 +51,14 @@ impl McpClientKind {
 
 /// The short name of a client without a stored profile in consents, cutoffs and lists: a hash of its ID.
 pub fn mcp_client_key(id: &str) -> String {
-    format!("{KEY_PREFIX}{}", &blake3::hash(id.as_bytes()).to_hex()[..KEY_DIGITS])
+    format!("{CLIENT_KEY_PREFIX}{}", &blake3::hash(id.as_bytes()).to_hex()[..CLIENT_KEY_HEX_DIGITS])
 }
 
 /// Whether a text has the form of an [`mcp_client_key`].
 pub(crate) fn is_mcp_client_key(text: &str) -> bool {
-    let is_hash = |digits: &str| digits.len() == KEY_DIGITS && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
-    text.strip_prefix(KEY_PREFIX).is_some_and(is_hash)
+    let is_hash =
+        |digits: &str| digits.len() == CLIENT_KEY_HEX_DIGITS && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+    text.strip_prefix(CLIENT_KEY_PREFIX).is_some_and(is_hash)
 }
 
 /// The form in which the URL of an MCP server is stored and compared. Clients vary the case of the scheme and host, the
@@ -97,6 +99,7 @@ fn matches_url(entry: &str, url: &str) -> bool {
     }
     let url = uri::normalize_url(url).unwrap_or_default();
     let Some(host) = UriComponents::parse(&url).and_then(|url| url.host) else { return false };
+    // A trailing dot names the same host, and must not bypass a blocklist.
     let host = host.trim_end_matches('.');
     match entry.strip_prefix('*') {
         Some(domain) => host.ends_with(domain),
@@ -159,7 +162,7 @@ impl View {
     }
 
     /// The kind of an MCP client without a stored profile. An app with the same ID takes precedence, even a deleted one.
-    pub fn unstored_client(&self, id: &str) -> Option<McpClientKind> {
+    pub fn unstored_client_kind(&self, id: &str) -> Option<McpClientKind> {
         let is_stored = || self.value(Client::COLLECTION, id).is_some() || self.is_denied(status::CLIENTS, id);
         McpClientKind::from_client_id(id).filter(|_| self.has_mcp_servers() && !is_stored())
     }

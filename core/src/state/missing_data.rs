@@ -123,8 +123,8 @@ impl View {
     /// Asks for something that an authentic credential refers to. If this node has never received it, a peer must
     /// answer.
     pub(crate) fn reference_lookup(&self, key: DataKey) -> MissingData {
-        let wanted = self.newer_lookup(key);
-        if wanted.seen == Hlc::default() { wanted.with_quorum(LookupQuorum::AtLeastOne) } else { wanted }
+        let lookup = self.newer_lookup(key);
+        if lookup.seen == Hlc::default() { lookup.with_quorum(LookupQuorum::AtLeastOne) } else { lookup }
     }
 
     /// Describes a lookup for newer data on a user's access to an app, so that a user who has just joined a group is
@@ -134,8 +134,8 @@ impl View {
     }
 
     /// Returns true if this view has a newer value than the one that was known when peers were asked.
-    pub fn has_newer(&self, wanted: &MissingData) -> bool {
-        match &wanted.thing {
+    pub fn has_newer(&self, lookup: &MissingData) -> bool {
+        match &lookup.thing {
             DataKey::Client(_)
             | DataKey::User(_)
             | DataKey::Passkey(_)
@@ -144,7 +144,7 @@ impl View {
             | DataKey::Use { .. }
             | DataKey::Consent(_)
             | DataKey::Invitation(_)
-            | DataKey::Identity(_) => self.last_modified(&wanted.thing) > wanted.seen,
+            | DataKey::Identity(_) => self.last_modified(&lookup.thing) > lookup.seen,
             DataKey::TokenKey(kid) => self.token_keys.contains_key(kid.as_str()),
             DataKey::WrappingKey(id) => self.wrapping.get(*id).is_some(),
             DataKey::Entry(id) => self.entries.contains(id),
@@ -152,7 +152,7 @@ impl View {
     }
 
     fn last_modified(&self, key: &DataKey) -> Hlc {
-        let touched = |collection, id: &str| Some(self.cell(collection, id)?.last_modified());
+        let modified_at = |collection, id: &str| Some(self.cell(collection, id)?.last_modified());
         let latest = match key {
             DataKey::Client(id)
             | DataKey::User(id)
@@ -161,21 +161,21 @@ impl View {
             | DataKey::AppPassword(id)
             | DataKey::Consent(id)
             | DataKey::Invitation(id)
-            | DataKey::Identity(id) => key.collections().iter().filter_map(|one| touched(*one, id)).max(),
+            | DataKey::Identity(id) => key.collections().iter().filter_map(|one| modified_at(*one, id)).max(),
             DataKey::Use { user, client } => {
                 let groups = Membership::id_prefix(user);
                 let groups = self.ids(Membership::COLLECTION, &groups).take_while(|id| id.starts_with(&groups));
                 let denial = self.user(user).map(|user| AppDenial::id(user.sub, client));
                 let rules = [
                     Some(self.last_modified(&DataKey::User(user.clone()))),
-                    denial.and_then(|id| touched(AppDenial::COLLECTION, &id)),
-                    touched(AppRule::COLLECTION, client),
+                    denial.and_then(|id| modified_at(AppDenial::COLLECTION, &id)),
+                    modified_at(AppRule::COLLECTION, client),
                 ];
                 let passwords = super::AppPassword::cell_id(user, "");
                 let passwords =
                     self.ids(super::AppPassword::COLLECTION, &passwords).take_while(|id| id.starts_with(&passwords));
-                let passwords = passwords.map(|id| touched(super::AppPassword::COLLECTION, id));
-                groups.map(|id| touched(Membership::COLLECTION, id)).chain(passwords).chain(rules).flatten().max()
+                let passwords = passwords.map(|id| modified_at(super::AppPassword::COLLECTION, id));
+                groups.map(|id| modified_at(Membership::COLLECTION, id)).chain(passwords).chain(rules).flatten().max()
             }
             DataKey::TokenKey(_) | DataKey::WrappingKey(_) | DataKey::Entry(_) => None,
         };

@@ -93,7 +93,7 @@ mod value_storage;
 mod view;
 mod wrapping;
 
-pub use access::{AppDenial, AppRule, DenialReason, RESTRICTIONS, SecondFactor};
+pub use access::{AppDenial, AppRule, DenialReason, RESTRICTING_COLLECTIONS, SecondFactor};
 pub use access_review::{AppAccess, RoleStatus};
 pub use alias::{Alias, AliasOwner, MAX_ALIASES, Namespace};
 pub(crate) use api_token::StoredToken;
@@ -126,15 +126,15 @@ pub use factor::{
 };
 pub use factor_resets::{Enrolments, FactorResets, ResetCounts};
 pub use factor_usability::PasskeyLockout;
-pub use former_subject::{FormerSubjects, MAX_SUBJECT_BYTES, SubjectOwner, SubjectUse};
-pub use general_settings::{BackupSchedule, GeneralKey, GeneralSection};
+pub use former_subject::{FormerSubjects, MAX_SUBJECT_BYTES, SubjectOwner, SubjectOwnership};
+pub use general_settings::{BackupSchedule, GeneralSection, GeneralSettingKey};
 pub use grant::{ClaimStatus, CodeClaim, GrantId, REDEMPTION_BYTES};
 pub use group::{Group, Membership};
 pub use guard::Guard;
 pub use import_marker::ImportMarker;
 pub(crate) use imported_factor::parent_domains;
 pub use imported_factor::{PasskeyHandle, TotpAlgorithm, TotpKey};
-pub(crate) use imported_hash::HashCursor;
+pub(crate) use imported_hash::ImportedHashCursor;
 pub use imported_hash::{ImportedPassword, ImportedSecret, MAX_IMPORTED_HASH_BYTES};
 pub use invitation::{InvitationCreator, InvitationStatus, InvitationUse, UserInvitation};
 pub use issuer::TrustedIssuer;
@@ -144,7 +144,7 @@ pub(crate) use mark::RevocationMark;
 pub(crate) use mcp::{MCP_REGISTRATION_PREFIX, McpClientOrigin, is_mcp_client_key};
 pub use mcp::{McpClientKind, McpServerMark, canonical_mcp_resource, mcp_client_key};
 pub use merge::{ConflictVersion, EditConflict, MergeIndex};
-pub(crate) use merge::{Editable, keep_protective_changes};
+pub(crate) use merge::{Editable, keep_stricter_changes};
 pub use missing_data::{DataKey, LookupQuorum, MissingData};
 pub use naming::{NameClaimError, NameClaimant, NameCollision};
 pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};
@@ -166,7 +166,9 @@ pub use scope::Scope;
 pub use search::UserRange;
 pub use sent_invitation::{InvitationDelivery, SentInvitation};
 pub use session_clients::{MAX_SESSION_CLIENTS, SessionClients};
-pub use session_list::{ListedApp, ListedSession, MAX_LISTED, RefreshTokenListing, list_entry_id, listed_until};
+pub use session_list::{
+    ListedApp, ListedSession, MAX_LISTED_PER_USER, RefreshTokenListing, list_entry_expiry, list_entry_id,
+};
 pub use settings::{
     MAX_PROVIDERS, MAX_SITE_LOGO_BYTES, SectionName, SectionSettings, SettingValue, SiteLogo, StoredSection,
 };
@@ -189,8 +191,10 @@ pub use wrapping::{WrappingKey, WrappingKeyId, WrappingKeyMeta, WrappingKeys};
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    DataKey as Thing, DenialReason as Barred, MissingData as Wanted, PreviousSecret as FormerSecret,
-    RefreshRotation as Rotation, RefreshTokenListing as AppLine, SiteLookupError as SiteFault, StatementKind as Word,
+    DataKey as Thing, DenialReason as Barred, MAX_LISTED_PER_USER as MAX_LISTED, MissingData as Wanted,
+    PreviousSecret as FormerSecret, RESTRICTING_COLLECTIONS as RESTRICTIONS, RefreshRotation as Rotation,
+    RefreshTokenListing as AppLine, SiteLookupError as SiteFault, StatementKind as Word,
+    SubjectOwnership as SubjectUse, list_entry_expiry as listed_until,
 };
 
 // Released names.

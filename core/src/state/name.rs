@@ -13,17 +13,17 @@ use crate::fault::Invalid;
 const MAX_EMAIL_BYTES: usize = 254;
 /// The maximum number of normalization passes. One rule can make another one apply, but not many times; a test checks
 /// this for all characters.
-const MAX_STEPS: usize = 8;
+const MAX_NORMALIZATION_PASSES: usize = 8;
 
 /// The normalized form by which names are compared (RFC 8265, section 3.3, for names that may have spaces): half-width and full-width
 /// letters become ordinary ones, then lower case and NFC. Spaces at the ends and invisible characters are removed.
-pub fn normalize_name(typed: &str) -> String {
+pub fn normalize_name(input: &str) -> String {
     // An LDAP search may compare the full name of every user, and most are words of ASCII.
-    if typed.split(' ').all(|word| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_graphic())) {
-        return typed.to_ascii_lowercase();
+    if input.split(' ').all(|word| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_graphic())) {
+        return input.to_ascii_lowercase();
     }
-    let mut form = typed.to_owned();
-    for _ in 0..MAX_STEPS {
+    let mut form = input.to_owned();
+    for _ in 0..MAX_NORMALIZATION_PASSES {
         let next = match is_normalized_ascii(&form) {
             true => return form,
             false => lowercase_words(&display_form(&form)),
@@ -37,9 +37,9 @@ pub fn normalize_name(typed: &str) -> String {
 }
 
 /// Normalizes a name for display, preserving its case.
-pub fn display_form(typed: &str) -> String {
-    let mut visible = String::with_capacity(typed.len());
-    for char in typed.chars().filter(|char| !is_invisible(*char)) {
+pub fn display_form(input: &str) -> String {
+    let mut visible = String::with_capacity(input.len());
+    for char in input.chars().filter(|char| !is_invisible(*char)) {
         match char {
             '\u{ff01}'..='\u{ffef}' => decompose_compatible(char, |char| visible.push(char)),
             _ => visible.push(char),
@@ -53,10 +53,10 @@ pub fn display_form(typed: &str) -> String {
 ///
 /// # Errors
 /// If the name has invisible characters between others, or is beyond the bounds of names.
-pub fn new_login_name(typed: &str) -> Result<String, Invalid> {
-    let inner = typed.trim_matches(|char: char| char.is_whitespace() || is_invisible(char));
+pub fn new_login_name(input: &str) -> Result<String, Invalid> {
+    let inner = input.trim_matches(|char: char| char.is_whitespace() || is_invisible(char));
     check_visible("user", inner)?;
-    let name = normalize_name(typed);
+    let name = normalize_name(input);
     check_name("user", &name)?;
     Ok(name)
 }
@@ -79,10 +79,10 @@ pub(crate) fn is_same_name(one: &str, other: &str) -> bool {
 
 /// Removes invisible characters, which could reorder or disguise a name. Joiners stay, because several scripts need
 /// them.
-pub(crate) fn display_name(typed: &str) -> String {
+pub(crate) fn display_name(input: &str) -> String {
     const JOINERS: [char; 2] = ['\u{200c}', '\u{200d}'];
     let is_kept = |char: &char| JOINERS.contains(char) || !is_invisible(*char);
-    let name: String = typed.chars().filter(is_kept).collect();
+    let name: String = input.chars().filter(is_kept).collect();
     if display_form(&name).is_empty() { String::new() } else { name.split_whitespace().collect::<Vec<_>>().join(" ") }
 }
 
@@ -90,8 +90,8 @@ pub(crate) fn display_name(typed: &str) -> String {
 ///
 /// # Errors
 /// If the text does not look like one e-mail address.
-pub fn email_address(typed: &str) -> Result<String, Invalid> {
-    let address = typed.trim_matches(|char: char| char.is_whitespace() || is_invisible(char));
+pub fn email_address(input: &str) -> Result<String, Invalid> {
+    let address = input.trim_matches(|char: char| char.is_whitespace() || is_invisible(char));
     let is_forbidden = |char: char| char.is_whitespace() || is_invisible(char) || r#"()<>[]:;,\""#.contains(char);
     let has_shape = address.split_once('@').is_some_and(|(local_part, host)| {
         !local_part.is_empty() && !host.contains('@') && host.split('.').all(|label| !label.is_empty())
@@ -103,17 +103,17 @@ pub fn email_address(typed: &str) -> Result<String, Invalid> {
 }
 
 /// The normalized form of a password, which is hashed (RFC 8265, section 4.2): NFC, with all kinds of spaces replaced by the ordinary one.
-pub fn normalize_password(typed: &str) -> Zeroizing<String> {
+pub fn normalize_password(input: &str) -> Zeroizing<String> {
     // NFC makes no text longer than three times its length (Unicode Annex 15, section 10). So the buffer never grows, which would leave a
     // copy of the password in memory.
-    let mut form = Zeroizing::new(String::with_capacity(3 * typed.len()));
-    form.extend(typed.chars().map(|char| if char.is_whitespace() && !char.is_control() { ' ' } else { char }).nfc());
+    let mut form = Zeroizing::new(String::with_capacity(3 * input.len()));
+    form.extend(input.chars().map(|char| if char.is_whitespace() && !char.is_control() { ' ' } else { char }).nfc());
     form
 }
 
 /// Returns true if the text may be an e-mail address.
-pub(super) fn looks_like_email(typed: &str) -> bool {
-    typed.contains(['@', '＠'])
+pub(super) fn looks_like_email(input: &str) -> bool {
+    input.contains(['@', '＠'])
 }
 
 /// Returns true if a text is certainly normalized. Most are, and this check is fast.

@@ -12,7 +12,7 @@ use super::{Client, CollectionValue, Profile, UserRange, Value, View};
 use crate::crdt::Cell;
 
 /// The CBOR key of [`Profile::claims`].
-const CLAIMS_KEY: u32 = 17;
+const CLAIMS_CBOR_KEY: u32 = 17;
 /// The most claims that are indexed. For further ones, a lookup reads every profile.
 const MAX_INDEXED_CLAIMS: usize = 32;
 
@@ -84,7 +84,7 @@ impl View {
 
     /// Whether any other user, even a disabled one, has this value of a claim. Values are compared like usernames,
     /// because many service providers ignore case.
-    pub(crate) fn is_claim_of_another(&self, claim: &str, value: &str, user: &str) -> bool {
+    pub(crate) fn other_user_has_claim(&self, claim: &str, value: &str, user: &str) -> bool {
         let wanted = normalize_name(value);
         let is_same = |other: &str| normalize_name(other) == wanted;
         let is_rival = |other: &str| {
@@ -97,7 +97,8 @@ impl View {
         }
         // Decoded profiles stay in memory, so only candidates are decoded.
         self.profile_cells(&UserRange::after("")).any(|(other, cell)| {
-            cell.siblings().any(|it| has_value(it.value.raw(), claim, is_same).unwrap_or(true)) && is_rival(other)
+            cell.siblings().any(|it| has_claim_value(it.value.raw(), claim, is_same).unwrap_or(true))
+                && is_rival(other)
         })
     }
 }
@@ -111,7 +112,7 @@ fn hash_value(value: &str) -> u64 {
 /// Passes each value of a claim in a profile's concurrent versions to `visit`.
 fn for_each_value(cell: &Cell<Value>, claim: &str, mut visit: impl FnMut(&str)) {
     for version in cell.siblings() {
-        let outcome = has_value(version.value.raw(), claim, |value| {
+        let outcome = has_claim_value(version.value.raw(), claim, |value| {
             visit(value);
             false
         });
@@ -125,10 +126,10 @@ fn for_each_value(cell: &Cell<Value>, claim: &str, mut visit: impl FnMut(&str)) 
 }
 
 /// Whether an encoded profile has a matching value of the claim; `None` if its encoding is unexpected.
-fn has_value(profile: &[u8], claim: &str, mut matches: impl FnMut(&str) -> bool) -> Option<bool> {
+fn has_claim_value(profile: &[u8], claim: &str, mut matches: impl FnMut(&str) -> bool) -> Option<bool> {
     let mut decoder = Decoder::new(profile);
     for _ in 0..decoder.map().ok()?? {
-        if decoder.u32().ok()? != CLAIMS_KEY {
+        if decoder.u32().ok()? != CLAIMS_CBOR_KEY {
             decoder.skip().ok()?;
             continue;
         }

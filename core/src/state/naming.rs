@@ -145,7 +145,7 @@ impl View {
         if self.get::<Group>(key).is_some() || self.confers_role(key) {
             return key;
         }
-        let mut namesakes = self.group_namesakes(typed);
+        let mut namesakes = self.groups_with_same_name(typed);
         namesakes.next().filter(|_| namesakes.next().is_none()).unwrap_or(key)
     }
 
@@ -160,9 +160,11 @@ impl View {
         let spelling = validate_username(typed, by)?;
         let owner = if let NameClaimant::Rename(key) = by { key } else { "" };
         // Only the operator writes the users file, and an entry that is skipped is never imported.
-        if by != NameClaimant::UsersFile && self.is_address_of_another(&name, owner) {
+        if by != NameClaimant::UsersFile && self.is_other_users_email(&name, owner) {
             return Err(NameClaimError::Collision(NameCollision::Address(name)));
         }
+        // Apps may identify accounts by username, so a name that no administrator chose must not take over a former
+        // user's.
         let is_withheld = match by {
             NameClaimant::Administrator
             | NameClaimant::Automation
@@ -218,14 +220,14 @@ impl View {
         let words = |text: &str| normalize_name(&text.replace(PUNCTUATION, " "));
         let wanted = words(name);
         let Some(first) = wanted.split(' ').next().filter(|word| !word.is_empty()) else { return false };
-        self.display_names_with(first, &UserRange::after("")).any(|shown| words(shown) == wanted)
+        self.display_names_matching(first, &UserRange::after("")).any(|shown| words(shown) == wanted)
     }
 
     fn check_group_name(&self, name: &str, by: NameClaimant<'_>) -> Result<(), NameClaimError> {
         if let NameClaimant::Rename(key) = by {
             check_name("name", name)?;
             check_visible("name", name)?;
-            if self.is_name_of_role(name, key) {
+            if self.is_reserved_role_name(name, key) {
                 let problem =
                     "this name is reserved for the administrator or help desk group: choose a different name";
                 return Err(Invalid::new("name", problem).into());
@@ -244,11 +246,12 @@ impl View {
             return Err(NameClaimError::Taken(Namespace::Groups, name.to_owned()));
         }
         if matches!(by, NameClaimant::Administrator | NameClaimant::Rename(_))
-            && let Some(key) = self.group_namesakes(name).find(|key| !by.owns_key(key))
+            && let Some(key) = self.groups_with_same_name(name).find(|key| !by.owns_key(key))
         {
             return Err(NameClaimError::Collision(NameCollision::Group(key.to_owned())));
         }
-        if matches!(by, NameClaimant::Rename(key) if self.is_referenced(name, key)) {
+        // The renamed group's members would otherwise gain the access that was meant for another group.
+        if matches!(by, NameClaimant::Rename(key) if self.is_group_name_referenced(name, key)) {
             let problem = "an access rule or a group mapping already uses this name: remove it there, or choose a different name";
             return Err(Invalid::new("name", problem).into());
         }
@@ -256,7 +259,7 @@ impl View {
     }
 
     /// Whether a rule or a mapping uses a name for a group that does not exist yet, and so not for the group `key`.
-    fn is_referenced(&self, name: &str, key: &str) -> bool {
+    fn is_group_name_referenced(&self, name: &str, key: &str) -> bool {
         let rules = self.ids(AppRule::COLLECTION, "").flat_map(|client| self.app_rules(client)).flatten();
         let in_rules = rules.flat_map(|rule| rule.groups.iter().flatten());
         let sources = self.upstreams().chain(self.directory());
@@ -265,7 +268,7 @@ impl View {
             && in_rules.chain(in_mappings).any(|other| other != key && is_same_name(other, name))
     }
 
-    fn group_namesakes<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+    fn groups_with_same_name<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         self.ids(Group::COLLECTION, "").map(|key| &**key).filter(move |key| is_same_name(key, name))
     }
 }
@@ -294,6 +297,7 @@ fn check_visitor_characters(name: &str) -> Result<(), Invalid> {
     let is_allowed = |char: char| char.is_alphanumeric() || is_combining_mark(char) || PUNCTUATION.contains(&char);
     let is_styled = |char: char| !char.is_ascii() && std::iter::once(char).nfkc().all(|plain| plain.is_ascii());
     let is_greek_or_cyrillic = |char: char| matches!(char, '\u{370}'..='\u{52f}');
+    // Several Greek and Cyrillic letters look like Latin ones, so a mixed name could imitate another user's.
     let is_mixed = name.contains(is_greek_or_cyrillic) && name.contains(|char: char| char.is_ascii_alphabetic());
     if !name.starts_with(char::is_alphanumeric)
         || !name.chars().all(is_allowed)

@@ -1,4 +1,5 @@
-//! Node invitations as they are stored, and their dependencies on their creators.
+//! Stores the invitations with which new nodes join the cluster. An unused invitation becomes invalid when the
+//! administrator who created it is disabled or deleted.
 //!
 //! A revocation replaces the invitation's entry with the same bytes behind a marker. Every build keeps the greater of two
 //! values and ignores one that is not a statement, so older members enforce and relay the revocation too. For the same
@@ -75,10 +76,12 @@ impl Revocable for NodeInvitation<'_> {
         if self.inviter.is_none() {
             return Ok(());
         }
+        // A creator record that cannot be decoded invalidates the invitation, because its conditions cannot be
+        // checked.
         let NodeInviter { account, api_token, resets } = self.inviter().ok_or(CredentialRejection::CreatorChanged)?;
         require.unchanged_mark(RevocationMark::Cluster, &resets)?;
-        require.always_enabled_owner(&account)?;
-        api_token.map_or(Ok(()), |id| require.creating_token(&id))
+        require.owner_never_disabled(&account)?;
+        api_token.map_or(Ok(()), |id| require.creator_token_not_revoked(&id))
     }
 }
 

@@ -1,10 +1,11 @@
-//! Scheduled offboardings, and the record of what an offboarding ended. Both are stored under the user's login name.
+//! Stores scheduled offboardings, which end a departing user's access, and a summary of each completed one. Both are
+//! keyed by the user's login name.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use minicbor::{Decode, Encode};
 
-use super::session_list::{app_lines, list_entry_id, short_id};
+use super::session_list::{app_lines, hash_client_id, list_entry_id};
 use super::text::check_text;
 use super::{AppProtocol, Capability, CellId, Client, Collection, CollectionValue, Sub, View, status};
 use crate::fault::Invalid;
@@ -178,11 +179,11 @@ impl View {
         let disabled_at = self.written(status::USERS, user).filter(|_| self.is_denied(status::USERS, user));
         let listed = self.entries.get(&list_entry_id(known.sub)).into_iter().flat_map(app_lines);
         let mut used: BTreeSet<_> = listed.map(|(id, _)| id).collect();
-        used.extend(self.consents(user).map(|(client, _)| short_id(client)));
-        used.extend(self.stored_app_passwords(user).map(|(_, password)| short_id(&password.client)));
+        used.extend(self.consents(user).map(|(client, _)| hash_client_id(client)));
+        used.extend(self.stored_app_passwords(user).map(|(_, password)| hash_client_id(&password.client)));
         let mut apps = Vec::from_iter(self.all::<Client>("").filter_map(|(id, client)| {
             let recorded = record.and_then(|record| record.apps.get(&**id)).copied();
-            let was_used = recorded == Some(true) || used.contains(&short_id(id));
+            let was_used = recorded == Some(true) || used.contains(&hash_client_id(id));
             let is_assigned = || {
                 !client.is_service()
                     && disabled_at.is_none_or(|at| client.created <= at)

@@ -113,6 +113,7 @@ impl Ownership {
 
     /// Combines the records of concurrent runs.
     fn join(mut self, other: Ownership) -> Ownership {
+        // Concurrent runs applied different values, so the last applied one is unknown.
         if self.applied != other.applied {
             self.applied = Some(Vec::new());
         }
@@ -171,6 +172,7 @@ impl View {
         let marks: Vec<_> = self.live_writes(AppliedMark::COLLECTION, &mark).collect();
         let siblings = self.cell(collection, id).into_iter().flat_map(Cell::siblings);
         let is_marked = |dot: Dot| {
+            // A configuration writes its mark directly after the value, so the mark has the next sequence number.
             marks
                 .iter()
                 .any(|mark| enforce(Mutant::ApplyLiftsConcurrentDisabling, *mark == dot.replica.dot(dot.seq + 1)))

@@ -1,5 +1,6 @@
-//! The cluster's policies. Concurrent values and a node's own `[policies]` section combine to the stricter result, so
-//! neither a partition nor a file weakens a policy.
+//! The cluster's security policies, such as required two-factor authentication and password rules. Concurrent values
+//! and a node's own `[policies]` section combine to the stricter result, so neither a partition nor a file weakens a
+//! policy.
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -191,7 +192,7 @@ impl View {
     }
 
     /// The value of [`UsersFileMarker::policy_defaults`] for users who are imported now.
-    pub(crate) fn defaults_for_first_users(&self) -> Option<u32> {
+    pub(crate) fn initial_defaults_version(&self) -> Option<u32> {
         let is_empty = |collection| self.ids(collection, "").next().is_none();
         (is_empty(UsersFileMarker::COLLECTION) && is_empty(Sub::COLLECTION)).then_some(DEFAULTS_VERSION)
     }
@@ -214,6 +215,7 @@ impl View {
             self.cell(collection, id).and_then(|cell| latest(cell.siblings(), self.latest_stamp())).map(|it| it.value)
         });
         let values = siblings.filter(move |_| only.is_none()).map(|sibling| sibling.value).chain(only);
+        // An unreadable policy may be stricter than the known ones, so it is not ignored.
         values.map(|value| value.read().unwrap_or(&*UNREADABLE_FALLBACK))
     }
 
@@ -255,9 +257,11 @@ impl View {
         let sub = self.user(user).filter(|_| self.must_enrol(user))?.sub;
         let authors = self.stored_policies().filter_map(|stored| stored.author.as_ref());
         let mut own = authors.filter(|author| author.sub == sub && now < author.until);
-        if let Some(author) = own.find(|author| self.follows_resets(user, sub, author.resets.as_ref())) {
+        if let Some(author) = own.find(|author| self.postdates_all_resets(user, sub, author.resets.as_ref())) {
             return Some(Enrolment::OpenUntil(author.until.max(self.grace_end(user, now))));
         }
+        // After a reset the password is the only credential left, and a stolen one must not be enough to enrol a
+        // factor.
         if trigger(Mutant::EnrolmentAfterResetNeedsNoLink, self.has_factor_resets(user, sub)) {
             return Some(Enrolment::AfterReset);
         }

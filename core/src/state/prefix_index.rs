@@ -166,7 +166,7 @@ pub(crate) fn named_object(cell: &CellId) -> Option<(Namespace, Arc<str>)> {
         Group::COLLECTION => Some((Namespace::Groups, cell.id.clone())),
         Alias::COLLECTION => [Namespace::Users, Namespace::Groups]
             .into_iter()
-            .find_map(|namespace| Some((namespace, namespace.parse(&cell.id)?.0.into()))),
+            .find_map(|namespace| Some((namespace, namespace.split_id(&cell.id)?.0.into()))),
         _ => None,
     }
 }

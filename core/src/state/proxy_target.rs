@@ -29,6 +29,7 @@ impl ProxyOrigin {
             "http" => (false, 80),
             _ => return None,
         };
+        // The colons inside a bracketed IPv6 address do not start a port.
         let (host, port) = match authority.rsplit_once(':').filter(|_| !authority.ends_with(']')) {
             Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => (host, port.parse().ok()?),
             Some(_) => return None,

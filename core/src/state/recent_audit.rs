@@ -17,15 +17,15 @@ pub type TimedAuditEntry = (Wall, Arc<[u8]>);
 pub struct RecentAuditEntries {
     entries: OrdMap<u64, TimedAuditEntry>,
     bytes: usize,
-    last: u64,
+    last_number: u64,
 }
 
 impl RecentAuditEntries {
     pub(crate) fn push(&mut self, at: Wall, line: &[u8]) {
-        (self.last, self.bytes) = (self.last + 1, self.bytes + line.len());
-        self.entries.insert(self.last, (at, line.into()));
+        (self.last_number, self.bytes) = (self.last_number + 1, self.bytes + line.len());
+        self.entries.insert(self.last_number, (at, line.into()));
         while self.bytes > MAX_BYTES
-            && let Some((_, oldest)) = self.entries.remove(&(self.last + 1 - self.entries.len() as u64))
+            && let Some((_, oldest)) = self.entries.remove(&(self.last_number + 1 - self.entries.len() as u64))
         {
             self.bytes -= oldest.len();
         }
@@ -33,7 +33,7 @@ impl RecentAuditEntries {
 
     /// The number of the latest entry, or 0.
     pub(crate) fn last_number(&self) -> u64 {
-        self.last
+        self.last_number
     }
 
     pub(crate) fn entries_after(&self, number: u64) -> impl Iterator<Item = (&u64, &TimedAuditEntry)> {

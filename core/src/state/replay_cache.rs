@@ -32,28 +32,28 @@ pub enum ReplayStatus {
 
 impl ReplayCache {
     /// Checks whether a value is new, and remembers it until `until`.
-    pub fn check_and_insert(&self, name: [u8; 16], until: Wall, now: Wall) -> ReplayStatus {
+    pub fn check_and_insert(&self, id: [u8; 16], until: Wall, now: Wall) -> ReplayStatus {
         let mut used = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         while let Some((end, expired)) = used.by_expiry.first().copied().filter(|(end, _)| *end < now) {
             used.by_expiry.remove(&(end, expired));
             used.ids.remove(&expired);
         }
-        if used.ids.contains_key(&name) {
+        if used.ids.contains_key(&id) {
             return ReplayStatus::Again;
         }
         // Evicting an unexpired ID would allow its replay, so a full cache rejects new ones.
         if used.ids.len() >= MAX_IDS {
             return ReplayStatus::Full;
         }
-        used.ids.insert(name, until);
-        used.by_expiry.insert((until, name));
+        used.ids.insert(id, until);
+        used.by_expiry.insert((until, id));
         ReplayStatus::First
     }
 
     /// The released name of [`ReplayCache::check_and_insert`].
     #[doc(hidden)]
-    pub fn show(&self, name: [u8; 16], until: Wall, now: Wall) -> ReplayStatus {
-        self.check_and_insert(name, until, now)
+    pub fn show(&self, id: [u8; 16], until: Wall, now: Wall) -> ReplayStatus {
+        self.check_and_insert(id, until, now)
     }
 }
 
@@ -73,11 +73,11 @@ mod tests {
     #[test]
     fn full_replay_cache_rejects_new_ids_and_still_detects_replays() {
         let used = ReplayCache::default();
-        let name = |number: u32| std::array::from_fn(|at| number.to_be_bytes().get(at).copied().unwrap_or_default());
+        let id = |number: u32| std::array::from_fn(|at| number.to_be_bytes().get(at).copied().unwrap_or_default());
         for number in 0..=u32::try_from(MAX_IDS).expect("it is small") {
             let expected = if (number as usize) < MAX_IDS { ReplayStatus::First } else { ReplayStatus::Full };
-            assert_eq!(used.check_and_insert(name(number), Wall(100), Wall(0)), expected);
+            assert_eq!(used.check_and_insert(id(number), Wall(100), Wall(0)), expected);
         }
-        assert_eq!(used.check_and_insert(name(0), Wall(100), Wall(0)), ReplayStatus::Again);
+        assert_eq!(used.check_and_insert(id(0), Wall(100), Wall(0)), ReplayStatus::Again);
     }
 }

@@ -6,7 +6,7 @@ use super::{
     SectionName, StoredSection, View,
 };
 
-/// Each capability is required while its collection has a member.
+/// Each capability is required while its collection is not empty.
 const REQUIRED_CAPABILITIES: &[(Capability, Collection)] = &[
     (Capability::POLICIES, ClusterPolicies::COLLECTION),
     (Capability::MCP, McpServerMark::COLLECTION),

@@ -55,6 +55,7 @@ impl View {
         }
         let id = retired_key_entry_id(kid);
         let key = self.read_retired_key(&id)?;
+        // A node without any accepted signing key is no longer trusted, and neither are its retired keys.
         let is_trusted = self.token_keys.values().any(|current| current.owner.0 == key.owner);
         if !is_trusted || self.has_expired(self.entries.expiry(&id)?, now) {
             return None;

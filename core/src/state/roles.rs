@@ -1,4 +1,4 @@
-//! The groups that confer roles, which are the same on all members.
+//! Determines which groups confer the administrator and help desk roles. All cluster members must agree on them.
 //!
 //! Each node announces the groups that it applies. Once all members announce the same ones, they ignore their own
 //! options, and a joining node copies the groups. A cell is written only when a node's options differ from them, or an
@@ -81,15 +81,15 @@ fn is_established(record: &NodeRecord) -> bool {
 impl View {
     /// The key of the group whose members are administrators.
     pub fn admin_group(&self) -> &str {
-        self.role_keys()[0]
+        self.role_group_keys()[0]
     }
 
     /// The key of the group whose members form the help desk. Empty if there is none.
     pub fn helper_group(&self) -> &str {
-        self.role_keys()[1]
+        self.role_group_keys()[1]
     }
 
-    fn role_keys(&self) -> [&str; 2] {
+    fn role_group_keys(&self) -> [&str; 2] {
         // After concurrent changes, one administrator group must remain so that the conflict can be resolved.
         let (Some(admin), Some(helper)) = (self.latest_role_keys(0).min(), self.latest_role_keys(1).next()) else {
             return self.agreed_role_keys().unwrap_or(self.configured_role_keys());
@@ -146,7 +146,7 @@ impl View {
         let is_new = self.config.users.is_empty()
             && !self.nodes.get(&self.identity.node).is_some_and(|own| is_established(own))
             && (awaits_record || self.ids(Sub::COLLECTION, "").next().is_none());
-        let [admin_group, helper_group] = self.role_keys().map(str::to_owned);
+        let [admin_group, helper_group] = self.role_group_keys().map(str::to_owned);
         let is_helper_from_option = self.has_configured_helper_group(&helper_group);
         let groups = RoleGroups { admin_group, helper_group, revisions: None, is_helper_from_option };
         (self.supports(Capability::ROLE_GROUPS) && !is_new && groups.check().is_ok()).then_some(groups)
@@ -160,7 +160,7 @@ impl View {
     }
 
     /// Whether a member of this group could act in its role.
-    pub(crate) fn has_acting_member(&self, group: &str) -> bool {
+    pub(crate) fn has_effective_member(&self, group: &str) -> bool {
         self.memberships_in(&[group]).filter_map(Membership::parse).any(|(user, _)| {
             self.is_member(user, group)
                 && !self.withholds_role(user, group)
@@ -171,18 +171,19 @@ impl View {
     /// Whether the chosen administrator group exists, but has no member who can act.
     pub fn is_chosen_admin_group_vacant(&self) -> bool {
         let group = self.admin_group();
-        self.role_revision(0).is_some() && self.get::<Group>(group).is_some() && !self.has_acting_member(group)
+        self.role_revision(0).is_some() && self.get::<Group>(group).is_some() && !self.has_effective_member(group)
     }
 
     /// The agreed groups, if this node would return to other ones should the agreement end.
     pub(crate) fn role_groups_to_store(&self) -> Option<RoleGroups> {
-        let is_due = self.stored_role_groups().next().is_none() && self.role_keys() != self.configured_role_keys();
+        let is_due =
+            self.stored_role_groups().next().is_none() && self.role_group_keys() != self.configured_role_keys();
         let groups = is_due.then(|| self.role_groups_to_announce())??;
         Some(RoleGroups { is_helper_from_option: false, ..groups })
     }
 
     pub(crate) fn role_group_conflict(&self) -> Option<RoleGroupConflict> {
-        let (keys, [admin, helper]) = (self.role_keys(), self.configured_role_keys());
+        let (keys, [admin, helper]) = (self.role_group_keys(), self.configured_role_keys());
         let is_stored = self.stored_role_groups().next().is_some();
         let is_chosen = is_stored && self.role_revision(0).is_some();
         if is_chosen && self.get::<Group>(keys[0]).is_none() {

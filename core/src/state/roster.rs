@@ -1,8 +1,9 @@
-//! The roster: the members of the cluster. It is derived from a set of signed statements that only grows, and all nodes derive the same
-//! result.
+//! Computes the cluster's member list (the roster) from a grow-only set of signed membership statements. Nodes with
+//! the same statements compute the same list.
 //!
-//! A node is a member if a chain of statements leads from the cluster key through members to it, and no statement says that it left or was
-//! expelled. No node has the private cluster key: an operator keeps it, like the key of a CA.
+//! A node is a member if a chain of admissions leads to it from the cluster key, as in a certificate chain, and no
+//! statement records that it left or was expelled. No node has the private cluster key: an operator keeps it, like
+//! the key of a CA.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -23,8 +24,8 @@ use crate::time::Wall;
 const MAX_STATEMENTS_PER_MEMBER: usize = MAX_MEMBERS + MAX_OUT;
 /// The number of members that vouch for the nodes which a leaving member had vouched for.
 const SUCCESSOR_COUNT: usize = 3;
-/// The most leaving members that are handled at one time.
-const MAX_LEAVERS: usize = 8;
+/// The maximum number of leaving members that are handled at one time.
+const MAX_LEAVING_MEMBERS: usize = 8;
 const SIGNATURE_CONTEXT: &[u8] = b"symbolon/roster/v1\0";
 
 /// What a statement asserts about its subject.
@@ -92,15 +93,16 @@ pub struct Roster {
     /// The cluster key, if this node was given one.
     key: Option<PublicPoint>,
     /// The time of the last [`StatementKind::Reset`]. Earlier statements no longer count.
-    since: Wall,
+    last_reset_at: Wall,
     statements: BTreeMap<[u8; 16], Arc<Statement>>,
     admitted_by: AdmissionGraph,
     members: BTreeSet<NodeId>,
     removed: BTreeSet<NodeId>,
     /// Two members that joined with the same invitation on different sides of a partition. One may be an intruder.
     duplicate_invitees: Option<[NodeId; 2]>,
-    /// Entries without a valid statement or signature. They are kept, because all nodes must hold the same entries, but checked only once.
-    unsigned: BTreeSet<[u8; 16]>,
+    /// Entries without a valid statement or signature. They are kept, because all nodes must store the same entries,
+    /// but are checked only once.
+    invalid_entries: BTreeSet<[u8; 16]>,
 }
 
 /// The nodes that each member vouched for. `None` stands for the cluster key.
@@ -111,13 +113,19 @@ impl Statement {
     pub fn sign(
         author: &dyn SigningKey,
         cluster_key: &PublicPoint,
-        (word, subject): (StatementKind, NodeId),
+        (kind, subject): (StatementKind, NodeId),
         invitation: Option<[u8; 16]>,
-        made: Wall,
+        signed_at: Wall,
     ) -> Statement {
         let author_key = author.public();
-        let mut statement =
-            Statement { word, subject: subject.0, author: author_key, invitation, made, signature: [0; 64] };
+        let mut statement = Statement {
+            word: kind,
+            subject: subject.0,
+            author: author_key,
+            invitation,
+            made: signed_at,
+            signature: [0; 64],
+        };
         statement.signature = author.sign(&statement.signed_bytes(cluster_key));
         statement
     }
@@ -148,7 +156,8 @@ impl Statement {
         codec::from_cbor(bytes).ok()
     }
 
-    /// The expiring entry that holds the statement. Its id is a hash of the statement, so nobody can replace it by another one.
+    /// The expiring entry that stores the statement. Its ID is a hash of the statement, so a peer cannot replace it
+    /// with another one.
     pub fn entry(&self) -> (EntryId, EntryValue) {
         let bytes = self.to_bytes();
         (EntryId::new(EntryKind::STATEMENT, hash_statement(&bytes)), EntryValue::new(&bytes))
@@ -163,18 +172,19 @@ impl Statement {
 
     /// The signed bytes. They contain the cluster key, so a statement is valid in one cluster only.
     fn signed_bytes(&self, cluster_key: &PublicPoint) -> Vec<u8> {
-        let Statement { word, subject, author, invitation, made, .. } = self;
-        let statement = codec::to_cbor(&(*word as u8, invitation.as_ref().map(|id| id.to_vec()), *made));
+        let Statement { word: kind, subject, author, invitation, made: signed_at, .. } = self;
+        let statement = codec::to_cbor(&(*kind as u8, invitation.as_ref().map(|id| id.to_vec()), *signed_at));
         [SIGNATURE_CONTEXT, cluster_key, subject, author, &statement].concat()
     }
 }
 
 /// Joins two values of one entry. The value whose hash is the id wins.
 pub(super) fn merge_entries(id: [u8; 16], one: &EntryValue, other: &EntryValue) -> EntryValue {
-    let fits = |value: &EntryValue| hash_statement(value.bytes()) == id;
-    match (fits(one), fits(other)) {
+    let matches_id = |value: &EntryValue| hash_statement(value.bytes()) == id;
+    match (matches_id(one), matches_id(other)) {
         (true, _) => one.clone(),
         (false, true) => other.clone(),
+        // Neither value is valid, but all nodes must choose the same one to converge.
         (false, false) => if one.bytes() >= other.bytes() { one } else { other }.clone(),
     }
 }
@@ -222,7 +232,7 @@ impl Roster {
 
     /// The time before which statements no longer count.
     pub fn last_reset(&self) -> Wall {
-        self.since
+        self.last_reset_at
     }
 
     /// All statements.
@@ -244,7 +254,7 @@ impl Roster {
         let mut by_author: BTreeMap<Option<NodeId>, Vec<([u8; 16], Arc<Statement>)>> = BTreeMap::new();
         let mut unsigned = BTreeSet::new();
         for (id, value) in entries {
-            if self.unsigned.contains(&id.id) {
+            if self.invalid_entries.contains(&id.id) {
                 unsigned.insert(id.id);
                 continue;
             }
@@ -256,6 +266,7 @@ impl Roster {
         }
         let mut authors = mutate!(StrangersInvite, vec![None], { by_author.keys().copied().collect() });
         let mut statements = BTreeMap::new();
+        // The walk starts at the cluster key, so no signature of an author who was never admitted is verified.
         while let Some(author) = authors.pop() {
             let statement = by_author.remove(&author).unwrap_or_default().into_iter();
             let signed = statement.filter(|(id, statement)| {
@@ -270,7 +281,7 @@ impl Roster {
                 statements.insert(id, statement);
             }
         }
-        Roster { unsigned, ..Roster::from_verified(key, statements) }
+        Roster { invalid_entries: unsigned, ..Roster::from_verified(key, statements) }
     }
 
     /// Derives the members from statements whose signatures are valid.
@@ -291,6 +302,7 @@ impl Roster {
                 removed.insert(statement.subject());
             }
         }
+        // Chains do not pass through a removed node, so the nodes that only it admitted lose their membership too.
         let mut members = reachable_nodes(&admitted_by, |node| removed.contains(&node));
         mutate!(ExpelledInviterTrusted, {
             members = &reachable_nodes(&admitted_by, |_| false) - &removed;
@@ -298,13 +310,13 @@ impl Roster {
         let duplicate_invitees = find_duplicate_invitees(&statements, &members);
         Roster {
             key: Some(key),
-            since,
+            last_reset_at: since,
             statements,
             admitted_by,
             members,
             removed,
             duplicate_invitees,
-            unsigned: BTreeSet::new(),
+            invalid_entries: BTreeSet::new(),
         }
     }
 
@@ -435,7 +447,7 @@ impl Roster {
             let needs_admission = |node: &NodeId| is_successor && self.is_member(*node) && !remaining.contains(node);
             dependents.into_iter().filter(needs_admission).collect::<Vec<_>>()
         };
-        requested.into_iter().take(MAX_LEAVERS).flat_map(of_leaver).collect()
+        requested.into_iter().take(MAX_LEAVING_MEMBERS).flat_map(of_leaver).collect()
     }
 }
 

@@ -35,7 +35,7 @@ impl RefreshRotation {
         EntryValue::new(&[&self.index.to_be_bytes()[..], &self.tag, &self.when.0.to_be_bytes()].concat())
     }
 
-    fn read(value: &EntryValue) -> Option<RefreshRotation> {
+    fn decode(value: &EntryValue) -> Option<RefreshRotation> {
         let (index, rest) = value.bytes().split_first_chunk()?;
         let (tag, when) = rest.split_first_chunk()?;
         let when = Wall(u64::from_be_bytes(when.try_into().ok()?));
@@ -45,7 +45,8 @@ impl RefreshRotation {
 
 /// Joins two values. The greater index wins. With equal indexes, the first use counts, and two different tokens are a fork.
 pub(super) fn merge_entries(one: &EntryValue, other: &EntryValue) -> EntryValue {
-    let (Some(ours), Some(theirs)) = (RefreshRotation::read(one), RefreshRotation::read(other)) else {
+    let (Some(ours), Some(theirs)) = (RefreshRotation::decode(one), RefreshRotation::decode(other)) else {
+        // Values that cannot be decoded still need a deterministic winner, so that nodes converge.
         return if one.bytes() >= other.bytes() { one } else { other }.clone();
     };
     if ours.index != theirs.index {
@@ -58,11 +59,11 @@ pub(super) fn merge_entries(one: &EntryValue, other: &EntryValue) -> EntryValue 
 impl View {
     /// The last refresh token of a grant that was used, as far as this node knows.
     pub fn rotation(&self, grant: GrantId) -> Option<RefreshRotation> {
-        RefreshRotation::read(self.entries.get(&RefreshRotation::entry_id(grant))?)
+        RefreshRotation::decode(self.entries.get(&RefreshRotation::entry_id(grant))?)
     }
 
     /// Whether two holders used the refresh tokens of a grant.
-    pub(super) fn is_forked(&self, grant: GrantId) -> bool {
+    pub(super) fn has_refresh_token_fork(&self, grant: GrantId) -> bool {
         self.rotation(grant).is_some_and(|last| last.tag == FORK_TAG)
     }
 }
@@ -91,7 +92,7 @@ mod tests {
                 }
             }
         }
-        assert_eq!(RefreshRotation::read(&merge_entries(&all[0], &all[1])).map(|last| last.when), Some(Wall(3)));
-        assert_eq!(RefreshRotation::read(&merge_entries(&all[0], &all[2])).map(|last| last.tag), Some(FORK_TAG));
+        assert_eq!(RefreshRotation::decode(&merge_entries(&all[0], &all[1])).map(|last| last.when), Some(Wall(3)));
+        assert_eq!(RefreshRotation::decode(&merge_entries(&all[0], &all[2])).map(|last| last.tag), Some(FORK_TAG));
     }
 }

@@ -84,6 +84,7 @@ impl SamlCertificate {
 
     /// The certificate in PEM format.
     pub fn pem(&self) -> String {
+        // 48 bytes encode to the 64 characters per line that RFC 7468 requires.
         let lines: String = self.der.chunks(48).map(|line| data_encoding::BASE64.encode(line) + "\n").collect();
         let (begin, label) = ("-----BEGIN ", "CERTIFICATE-----\n");
         [begin, label, &lines, "-----END ", label].concat()

@@ -4,7 +4,7 @@ use minicbor::{Decode, Encode};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::text::{check_text, check_token};
+use super::text::{check_scope_token, check_text};
 use super::{Collection, CollectionValue, CrudCollection};
 use crate::fault::Invalid;
 
@@ -33,7 +33,7 @@ impl CrudCollection for Scope {
     const NOUN: &'static str = "scope";
 
     fn check_id(id: &str) -> Result<(), Invalid> {
-        check_token("scope", id)
+        check_scope_token("scope", id)
     }
 
     fn sample(number: u64) -> Scope {

@@ -36,24 +36,24 @@ impl UserRange {
 
 impl View {
     /// The login names of users in a part of the list whose login name, alias, e-mail address, or a word of whose name begins with the typed text.
-    pub fn users_matching<'a>(&'a self, typed: &str, part: &UserRange) -> impl Iterator<Item = &'a str> + use<'a> {
-        let wanted = normalize_name(typed);
-        let aliases = self.user_aliases(part).take_while(|_| !wanted.is_empty());
+    pub fn users_matching<'a>(&'a self, query: &str, range: &UserRange) -> impl Iterator<Item = &'a str> + use<'a> {
+        let wanted = normalize_name(query);
+        let aliases = self.user_aliases(range).take_while(|_| !wanted.is_empty());
         let renamed: BTreeSet<&str> =
             aliases.filter(|(_, alias)| has_word_prefix(alias, &wanted)).map(|(user, _)| user).collect();
         let matching = self
-            .profile_cells(part)
+            .profile_cells(range)
             .filter(move |(user, cell)| renamed.contains(&***user) || matches_name(user, cell, &wanted));
         matching.map(|(user, _)| &**user).filter(|user| self.user(user).is_some())
     }
 
     /// The display names in which a word begins with this normalized text.
-    pub(super) fn display_names_with<'a>(
+    pub(super) fn display_names_matching<'a>(
         &'a self,
         text: &'a str,
-        part: &UserRange,
+        range: &UserRange,
     ) -> impl Iterator<Item = &'a str> + use<'a> {
-        let profiles = self.profile_cells(part).flat_map(|(_, cell)| cell.siblings());
+        let profiles = self.profile_cells(range).flat_map(|(_, cell)| cell.siblings());
         profiles
             .filter_map(|sibling| name_and_email(sibling.value.raw())[0])
             .filter(move |name| has_word_prefix(name, text))
@@ -62,39 +62,39 @@ impl View {
     /// The cells of all profiles in a part of the list. Some may belong to login names without a user.
     pub(super) fn profile_cells<'a>(
         &'a self,
-        part: &UserRange,
+        range: &UserRange,
     ) -> impl Iterator<Item = (&'a Arc<str>, &'a Cell<Value>)> + use<'a> {
-        let part = part.clone();
-        let cells = self.cells.range(CellId::new(Profile::COLLECTION, part.after.clone())..);
-        let is_past_end = move |cell: &CellId, part: &UserRange| {
-            cell.collection != Profile::COLLECTION || part.ends_before(&cell.id)
+        let range = range.clone();
+        let cells = self.cells.range(CellId::new(Profile::COLLECTION, range.after.clone())..);
+        let is_past_end = move |cell: &CellId, range: &UserRange| {
+            cell.collection != Profile::COLLECTION || range.ends_before(&cell.id)
         };
-        let first = part.after.clone();
+        let first = range.after.clone();
         cells
-            .take_while(move |(cell, _)| !is_past_end(cell, &part))
+            .take_while(move |(cell, _)| !is_past_end(cell, &range))
             .filter(move |(user, cell)| user.id > first && cell.is_live())
             .map(|(user, cell)| (&user.id, cell))
     }
 
     /// Whether a user is among [`View::users_matching`].
-    pub fn user_matches(&self, user: &str, typed: &str) -> bool {
-        let wanted = normalize_name(typed);
+    pub fn user_matches(&self, user: &str, query: &str) -> bool {
+        let wanted = normalize_name(query);
         self.cell(Profile::COLLECTION, user).is_some_and(|cell| matches_name(user, cell, &wanted))
             || self.aliases_of(Namespace::Users, user).iter().any(|alias| has_word_prefix(&alias.name, &wanted))
     }
 
     /// Login names of the users of a group in a part of the list, in order.
-    pub fn members_of<'a>(&'a self, group: &str, part: &UserRange) -> impl Iterator<Item = &'a str> + use<'a> {
+    pub fn members_of<'a>(&'a self, group: &str, range: &UserRange) -> impl Iterator<Item = &'a str> + use<'a> {
         let group = group.to_owned();
-        self.aliases.member_index().users_in(&group, part).filter(move |user| self.is_member(user, &group))
+        self.aliases.member_index().users_in(&group, range).filter(move |user| self.is_member(user, &group))
     }
 
     /// All memberships in a part of the list, as pairs of login name and group. Some may belong to login names without a user.
-    pub(super) fn memberships<'a>(&'a self, part: &UserRange) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
-        let (part, last) = (part.clone(), part.after.clone());
+    pub(super) fn memberships<'a>(&'a self, range: &UserRange) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
+        let (range, last) = (range.clone(), range.after.clone());
         let all =
             self.ids(Membership::COLLECTION, &Membership::id_prefix(&last)).filter_map(|id| Membership::parse(id));
-        all.take_while(move |(user, _)| !part.ends_before(user)).filter(move |(user, _)| **user != *last)
+        all.take_while(move |(user, _)| !range.ends_before(user)).filter(move |(user, _)| **user != *last)
     }
 
     /// The number of members of each group. It includes memberships of a login name's former users, because excluding
@@ -104,25 +104,26 @@ impl View {
     }
 
     /// The number of members of each group within a range of users.
-    pub(super) fn group_sizes_in_range(&self, part: &UserRange) -> BTreeMap<Arc<str>, usize> {
+    pub(super) fn group_sizes_in_range(&self, range: &UserRange) -> BTreeMap<Arc<str>, usize> {
         let mut sizes: BTreeMap<&str, usize> = BTreeMap::new();
-        for (_, group) in self.memberships(part) {
+        for (_, group) in self.memberships(range) {
             *sizes.entry(group).or_default() += 1;
         }
         sizes.into_iter().map(|(group, size)| (group.into(), size)).collect()
     }
 
     /// Login names of the users in a part of the list who are disabled, in order.
-    pub fn disabled_users<'a>(&'a self, part: &UserRange) -> impl Iterator<Item = &'a str> + use<'a> {
-        let part = part.clone();
-        let denied = self.ids(status::USERS, &part.after).map(|user| &**user);
-        let (mut denied, mut contested) = (denied.peekable(), self.possibly_contested(&part.after).peekable());
+    pub fn disabled_users<'a>(&'a self, range: &UserRange) -> impl Iterator<Item = &'a str> + use<'a> {
+        let range = range.clone();
+        let denied = self.ids(status::USERS, &range.after).map(|user| &**user);
+        let (mut denied, mut contested) = (denied.peekable(), self.possibly_contested_users(&range.after).peekable());
+        // Both lists are sorted, so merging them keeps the order and removes duplicates.
         let denied = std::iter::from_fn(move || {
             let next = denied.peek().into_iter().chain(contested.peek()).min().copied()?;
             while denied.next_if_eq(&next).or_else(|| contested.next_if_eq(&next)).is_some() {}
             Some(next)
         });
-        let denied = denied.take_while(move |user| !part.ends_before(user));
+        let denied = denied.take_while(move |user| !range.ends_before(user));
         denied.filter(|user| self.user(user).is_some_and(|user| user.is_disabled))
     }
 }

@@ -17,7 +17,7 @@ pub struct SentInvitation {
     /// The link's unencrypted content, which shows whether it is still valid. It cannot be used as a link.
     #[n(1)]
     pub content: ByteVec,
-    /// How far the link has come.
+    /// The delivery status of the link.
     #[n(2)]
     pub delivery: InvitationDelivery,
     /// Why the email was not sent. It can be empty.

@@ -48,8 +48,8 @@ impl SessionClients {
     }
 }
 
-/// Joins two values. A client counts as notified if either value says so. Beyond the limit, the first ids stay, so the
-/// order of joins does not matter.
+/// Joins two values. A client counts as notified if it is marked so in either value. Beyond the limit, the lowest IDs
+/// are kept, so the order of joins does not matter.
 pub(super) fn merge_entries(one: &EntryValue, other: &EntryValue) -> EntryValue {
     let (Some(mut joined), Some(more)) = (SessionClients::read(one), SessionClients::read(other)) else {
         return if one.bytes() >= other.bytes() { one } else { other }.clone();

@@ -1,5 +1,6 @@
-//! Lists a user's sessions and connected apps, in one expiring entry under the subject identifier. The list is for
-//! display only: losing a line neither ends a session nor grants access.
+//! Lists a user's sessions and connected apps. Each user has one replicated, expiring list, with a short binary
+//! record (a line) for each session or app. The list is for display only: losing a line neither ends a session nor
+//! grants access.
 
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +11,7 @@ use super::{Client, CollectionValue, Consent, CutoffSubject, KnownCutoffs, Sub, 
 use crate::time::Wall;
 
 /// The maximum number of sessions, and of apps, listed per user. Those that expire last are kept.
-pub const MAX_LISTED: usize = 32;
+pub const MAX_LISTED_PER_USER: usize = 32;
 /// The longest line, in bytes. Its length is stored before it.
 const MAX_LINE_BYTES: usize = 62;
 
@@ -21,12 +22,12 @@ const APP_LINE: u8 = 2;
 const EXPIRY_BYTES: usize = 4;
 const NAME_END: usize = EXPIRY_BYTES + 17;
 /// Length of the part of an app's name that identifies the client. The rest is the beginning of the session id.
-const CLIENT_BYTES: usize = 12;
+const CLIENT_HASH_BYTES: usize = 12;
 /// The part of an app's name in a line that identifies the client.
-pub(super) type ShortId = [u8; CLIENT_BYTES];
+pub(super) type ClientIdHash = [u8; CLIENT_HASH_BYTES];
 /// Flags of an app.
-const IS_DEVICE: u8 = 1;
-const STAYS_CONNECTED: u8 = 2;
+const DEVICE_FLAG: u8 = 1;
+const OFFLINE_ACCESS_FLAG: u8 = 2;
 
 /// A browser session in a user's list.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -115,10 +116,10 @@ impl ListedSession {
             cutoff: latest_cutoff(known),
             extra: &extra,
         }
-        .write()
+        .encode_as_list()
     }
 
-    fn read(line: &SessionListItem<'_>) -> Option<ListedSession> {
+    fn from_list_item(line: &SessionListItem<'_>) -> Option<ListedSession> {
         let (browser, address) = line.extra.split_first()?;
         let address = match address.len() {
             4 => address.first_chunk::<4>().map(|octets| Ipv4Addr::from(*octets).into()),
@@ -135,16 +136,18 @@ impl RefreshTokenListing<'_> {
     pub fn write(&self, since: Wall, expires: Wall, known: &KnownCutoffs) -> EntryValue {
         // Access that outlives sessions is listed once, whatever session it came from.
         let sid = if self.stays_connected { [0; 16] } else { self.sid };
-        let client = short_id(self.client);
-        let name = std::array::from_fn(|at| if at < CLIENT_BYTES { client[at] } else { sid[at - CLIENT_BYTES] });
-        let device = if self.is_device { IS_DEVICE } else { 0 };
-        let extra = [device | if self.stays_connected { STAYS_CONNECTED } else { 0 }];
-        SessionListItem { expires, kind: APP_LINE, name, since, cutoff: latest_cutoff(known), extra: &extra }.write()
+        let client = hash_client_id(self.client);
+        let name =
+            std::array::from_fn(|at| if at < CLIENT_HASH_BYTES { client[at] } else { sid[at - CLIENT_HASH_BYTES] });
+        let device = if self.is_device { DEVICE_FLAG } else { 0 };
+        let extra = [device | if self.stays_connected { OFFLINE_ACCESS_FLAG } else { 0 }];
+        SessionListItem { expires, kind: APP_LINE, name, since, cutoff: latest_cutoff(known), extra: &extra }
+            .encode_as_list()
     }
 }
 
 impl<'a> SessionListItem<'a> {
-    fn read(line: &'a [u8]) -> Option<SessionListItem<'a>> {
+    fn decode(line: &'a [u8]) -> Option<SessionListItem<'a>> {
         let (expires, rest) = line.split_first_chunk()?;
         let (kind, rest) = rest.split_first()?;
         let (name, rest) = rest.split_first_chunk()?;
@@ -155,7 +158,7 @@ impl<'a> SessionListItem<'a> {
     }
 
     /// Encodes a list that contains only this line.
-    fn write(&self) -> EntryValue {
+    fn encode_as_list(&self) -> EntryValue {
         // The end is rounded up. If the session or token is revoked, the revocation is kept until then, and must not expire first.
         let (since, expires) = (saturating_seconds(self.since), saturating_seconds(self.expires).saturating_add(1));
         let head = [&expires.to_be_bytes()[..], &[self.kind], &self.name, &since.to_be_bytes()].concat();
@@ -174,10 +177,12 @@ pub(super) fn merge_entries(one: &EntryValue, other: &EntryValue) -> EntryValue 
         *known = line.max(known);
     }
     let modified = modified_s(one).max(modified_s(other));
+    // A line begins with its big-endian expiry, so comparing bytes compares times.
     let is_open = |line: &&[u8]| **line > modified.to_be_bytes()[..];
     let mut lines: Vec<&[u8]> = lines.into_values().filter(is_open).collect();
     lines.sort_unstable_by(|one, other| other.cmp(one));
-    let kind = |kind: u8| lines.iter().copied().filter(move |line| line[EXPIRY_BYTES] == kind).take(MAX_LISTED);
+    let kind =
+        |kind: u8| lines.iter().copied().filter(move |line| line[EXPIRY_BYTES] == kind).take(MAX_LISTED_PER_USER);
     encode_list(modified, kind(BROWSER_LINE).chain(kind(APP_LINE)))
 }
 
@@ -221,14 +226,14 @@ fn latest_cutoff(known: &KnownCutoffs) -> u64 {
 }
 
 /// A short hash of a client's id.
-pub(super) fn short_id(client: &str) -> ShortId {
+pub(super) fn hash_client_id(client: &str) -> ClientIdHash {
     let hash = blake3::hash(client.as_bytes());
     std::array::from_fn(|at| hash.as_bytes()[at])
 }
 
 /// The apps in a user's list, including those whose access has ended.
-pub(super) fn app_lines(list: &EntryValue) -> impl Iterator<Item = (ShortId, SessionListItem<'_>)> {
-    let apps = encoded_lines(list).filter_map(SessionListItem::read).filter(|line| line.kind == APP_LINE);
+pub(super) fn app_lines(list: &EntryValue) -> impl Iterator<Item = (ClientIdHash, SessionListItem<'_>)> {
+    let apps = encoded_lines(list).filter_map(SessionListItem::decode).filter(|line| line.kind == APP_LINE);
     apps.filter_map(|line| Some((*line.name.first_chunk()?, line)))
 }
 
@@ -238,8 +243,8 @@ impl ListedApp {
         let extra = line.extra.first().copied().unwrap_or_default();
         self.since = if self.since == Wall(0) { line.since } else { self.since.min(line.since) };
         self.latest = self.latest.max(line.since);
-        self.is_device |= extra & IS_DEVICE != 0;
-        self.stays_connected |= extra & STAYS_CONNECTED != 0;
+        self.is_device |= extra & DEVICE_FLAG != 0;
+        self.stays_connected |= extra & OFFLINE_ACCESS_FLAG != 0;
     }
 }
 
@@ -248,14 +253,15 @@ impl View {
     pub fn sessions_of(&self, user: &str, now: Wall) -> Vec<ListedSession> {
         let lines =
             self.session_list_lines(user, BROWSER_LINE, now).filter(|line| self.is_session_active(line, user));
-        let mut sessions: Vec<ListedSession> = lines.filter_map(|line| ListedSession::read(&line)).collect();
+        let mut sessions: Vec<ListedSession> =
+            lines.filter_map(|line| ListedSession::from_list_item(&line)).collect();
         sessions.sort_by_key(|session| std::cmp::Reverse((session.since, session.sid)));
         sessions
     }
 
     /// One of the sessions in [`View::sessions_of`], by its id.
     pub fn listed_session(&self, user: &str, sid: [u8; 16], now: Wall) -> Option<ListedSession> {
-        ListedSession::read(
+        ListedSession::from_list_item(
             &self
                 .session_list_lines(user, BROWSER_LINE, now)
                 .find(|line| line.name == sid && self.is_session_active(line, user))?,
@@ -265,7 +271,7 @@ impl View {
     /// The user for whom a session is listed. This reads the lists of all users.
     pub(crate) fn session_owner(&self, sid: [u8; 16]) -> Option<&str> {
         let has_session =
-            |list: &EntryValue| encoded_lines(list).filter_map(SessionListItem::read).any(|line| line.name == sid);
+            |list: &EntryValue| encoded_lines(list).filter_map(SessionListItem::decode).any(|line| line.name == sid);
         let mut lists = self.entries.range(list_entry_id(Sub([0; 16]))..=list_entry_id(Sub([u8::MAX; 16])));
         let (list, _) = lists.find(|&(id, _)| self.entries.get(id).is_some_and(has_session))?;
         self.find_user_by_sub(Sub(list.id))
@@ -276,13 +282,13 @@ impl View {
         let list = self.get::<Sub>(user).and_then(|sub| self.entries.get(&list_entry_id(*sub)));
         // The list is checked first, and usually settles the answer. `sessions_of` also decodes the user's profile,
         // which then stays in memory.
-        list.is_some_and(|list| self.has_session(list, user, now)) && !self.sessions_of(user, now).is_empty()
+        list.is_some_and(|list| self.has_active_session(list, user, now)) && !self.sessions_of(user, now).is_empty()
     }
 
     /// Whether a list of this user has a session that is open.
-    pub(super) fn has_session(&self, list: &EntryValue, user: &str, now: Wall) -> bool {
+    pub(super) fn has_active_session(&self, list: &EntryValue, user: &str, now: Wall) -> bool {
         let mut sessions =
-            encoded_lines(list).filter_map(SessionListItem::read).filter(|line| line.kind == BROWSER_LINE);
+            encoded_lines(list).filter_map(SessionListItem::decode).filter(|line| line.kind == BROWSER_LINE);
         sessions.any(|line| !self.has_expired(line.expires, now) && self.is_session_active(&line, user))
     }
 
@@ -292,7 +298,7 @@ impl View {
         !has_ended && !self.has_later_cutoff(&[CutoffSubject::Everybody, CutoffSubject::User(user)], line.cutoff)
     }
 
-    /// The apps that hold a refresh token of a user, and those that the user allowed something, by the clients' ids.
+    /// The apps that have a refresh token of a user, or the user's consent, sorted by client ID.
     pub fn apps_of(&self, user: &str, now: Wall) -> Vec<ListedApp> {
         let allowed = self.consents(user).filter_map(|(client, _)| Some((client, self.consented_app(user, client)?)));
         let mut apps: BTreeMap<&str, ListedApp> = allowed.collect();
@@ -301,10 +307,12 @@ impl View {
         let unstored = self.consents(user).filter(|(_, consent)| consent.client_name.is_some());
         let clients = self.ids(Client::COLLECTION, "").map(|id| &**id).chain(unstored.map(|(client, _)| client));
         let clients = clients.take_while(|_| !lines.is_empty());
+        // Lines store only a hash of the client ID, so each known client is tried.
         for client in clients {
-            let id = short_id(client);
-            for line in
-                lines.iter().filter(|line| line.name.starts_with(&id) && self.is_unrevoked(line, user, client))
+            let id = hash_client_id(client);
+            for line in lines
+                .iter()
+                .filter(|line| line.name.starts_with(&id) && self.is_listed_token_unrevoked(line, user, client))
             {
                 apps.entry(client).or_default().add_refresh_token(line);
             }
@@ -314,9 +322,9 @@ impl View {
 
     /// The access that one app has to a user's data; `None` if it has none.
     pub fn access_of(&self, user: &str, client: &str, now: Wall) -> Option<ListedApp> {
-        let (mut app, id) = (self.consented_app(user, client), short_id(client));
+        let (mut app, id) = (self.consented_app(user, client), hash_client_id(client));
         for line in self.session_list_lines(user, APP_LINE, now).filter(|line| line.name.starts_with(&id)) {
-            if self.is_unrevoked(&line, user, client) {
+            if self.is_listed_token_unrevoked(&line, user, client) {
                 app.get_or_insert_default().add_refresh_token(&line);
             }
         }
@@ -325,16 +333,16 @@ impl View {
 
     /// Whether an existing app has any access to a user's data, according to [`View::access_of`].
     pub(super) fn app_has_access(&self, client: &str, user: &str, now: Wall) -> bool {
-        let id = short_id(client);
+        let id = hash_client_id(client);
         let mut lines = self.session_list_lines(user, APP_LINE, now).filter(|line| line.name.starts_with(&id));
-        lines.any(|line| self.is_unrevoked(&line, user, client)) || self.consent(user, client).is_some()
+        lines.any(|line| self.is_listed_token_unrevoked(&line, user, client)) || self.consent(user, client).is_some()
     }
 
     /// When a user signed in last, here or at an app. The time is known only while one of their sessions or apps is
     /// still listed.
     pub fn last_sign_in(&self, user: &str) -> Option<Wall> {
         let list = self.entries.get(&list_entry_id(*self.get::<Sub>(user)?))?;
-        encoded_lines(list).filter_map(SessionListItem::read).map(|line| line.since).max()
+        encoded_lines(list).filter_map(SessionListItem::decode).map(|line| line.since).max()
     }
 
     /// Whether one of the user's listed sessions or refresh tokens has not expired, even if it was revoked.
@@ -359,13 +367,19 @@ impl View {
     }
 
     /// Whether the refresh token in this line has neither expired nor been revoked.
-    pub(super) fn is_line_valid(&self, line: &SessionListItem<'_>, user: &str, client: &str, now: Wall) -> bool {
-        !self.has_expired(line.expires, now) && self.is_unrevoked(line, user, client)
+    pub(super) fn is_listed_token_valid(
+        &self,
+        line: &SessionListItem<'_>,
+        user: &str,
+        client: &str,
+        now: Wall,
+    ) -> bool {
+        !self.has_expired(line.expires, now) && self.is_listed_token_unrevoked(line, user, client)
     }
 
     /// Whether the refresh token in this line has not been revoked.
-    fn is_unrevoked(&self, line: &SessionListItem<'_>, user: &str, client: &str) -> bool {
-        let stays_connected = line.extra.first().is_some_and(|extra| extra & STAYS_CONNECTED != 0);
+    fn is_listed_token_unrevoked(&self, line: &SessionListItem<'_>, user: &str, client: &str) -> bool {
+        let stays_connected = line.extra.first().is_some_and(|extra| extra & OFFLINE_ACCESS_FLAG != 0);
         !self.has_later_cutoff(&Consent::cutoff_subjects(user, client), line.cutoff)
             && (stays_connected || !self.has_session_ended(line))
     }
@@ -373,7 +387,7 @@ impl View {
     fn session_list_lines(&self, user: &str, kind: u8, now: Wall) -> impl Iterator<Item = SessionListItem<'_>> {
         let user = self.user(user).filter(|user| !user.is_disabled);
         let list = user.and_then(|user| self.entries.get(&list_entry_id(user.sub)));
-        let lines = list.into_iter().flat_map(encoded_lines).filter_map(SessionListItem::read);
+        let lines = list.into_iter().flat_map(encoded_lines).filter_map(SessionListItem::decode);
         lines.filter(move |line| line.kind == kind && !self.has_expired(line.expires, now))
     }
 
@@ -384,12 +398,13 @@ impl View {
 
     /// Returns true if the session in which the app obtained access has ended.
     fn has_session_ended(&self, line: &SessionListItem<'_>) -> bool {
-        let sid = |rest: u8| std::array::from_fn(|at| line.name.get(CLIENT_BYTES + at).copied().unwrap_or(rest));
+        // The line stores only a prefix of the session ID, so all IDs with that prefix are checked.
+        let sid = |rest: u8| std::array::from_fn(|at| line.name.get(CLIENT_HASH_BYTES + at).copied().unwrap_or(rest));
         self.entries.range(EntryId::session(sid(0))..=EntryId::session(sid(0xff))).next().is_some()
     }
 }
 
 /// The expiry for an entry whose last line expires at the given time.
-pub fn listed_until(expires: Wall) -> Wall {
+pub fn list_entry_expiry(expires: Wall) -> Wall {
     expires.after(Duration::from_secs(1))
 }

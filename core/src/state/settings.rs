@@ -1,4 +1,5 @@
-//! Replicated settings: the stored form of a section, and the rule that binds its secrets to a server.
+//! Stores the cluster's replicated settings in sections such as `mail` and `directory`. A stored secret is only used
+//! with the server and account for which it was entered.
 //!
 //! A section is one value, so concurrent edits never combine one server's address with another's password.
 
@@ -11,7 +12,7 @@ use super::{Capability, Collection, CollectionValue, GeneralSection};
 use crate::fault::Invalid;
 use crate::mutants::mutate;
 
-/// The most upstream providers in the replicated settings.
+/// The maximum number of upstream providers in the replicated settings.
 pub const MAX_PROVIDERS: usize = 32;
 /// The largest replicated logo, in bytes. It leaves room for the encoding within the limit on values.
 pub const MAX_SITE_LOGO_BYTES: usize = 63 << 10;
@@ -19,7 +20,8 @@ pub const MAX_SITE_LOGO_BYTES: usize = 63 << 10;
 const MAX_PROVIDER_NAME_BYTES: usize = 32;
 
 /// The keys to which the secrets of mail OAuth are bound. The access token is sent to the mail server.
-const MAIL_OAUTH: &[&str] = &["server", "plain", "ca", "user", "oauth_token_url", "oauth_client_id", "oauth_scope"];
+const MAIL_OAUTH_BINDING_KEYS: &[&str] =
+    &["server", "plain", "ca", "user", "oauth_token_url", "oauth_client_id", "oauth_scope"];
 
 /// The name of a section, which is also the ID of its cell.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -126,7 +128,7 @@ impl SectionName {
     pub fn secret_binding(&self, secret: &str) -> &'static [&'static str] {
         match (self, secret) {
             (SectionName::Mail, "password") => &["server", "plain", "ca", "user"],
-            (SectionName::Mail, _) => MAIL_OAUTH,
+            (SectionName::Mail, _) => MAIL_OAUTH_BINDING_KEYS,
             (SectionName::Directory, _) => &["urls", "plain", "ca", "bind_dn"],
             (SectionName::Upstream(_), _) => &["type", "issuer", "base_url", "token_endpoint", "client_id"],
             (SectionName::Pages | SectionName::Keycloak | SectionName::General(_), _) => &[],
@@ -193,7 +195,7 @@ impl SectionSettings {
     }
 
     /// The values that determine which user ID a provider reports under its issuer.
-    pub(crate) fn subject_source(&self) -> BTreeMap<String, SettingValue> {
+    pub(crate) fn subject_determining_values(&self) -> BTreeMap<String, SettingValue> {
         let mut values = self.values.clone();
         values.retain(|key, _| ["token_endpoint", "userinfo_endpoint"].contains(&key.as_str()));
         let mut mappings = self.list("claims").to_vec();
@@ -228,6 +230,7 @@ impl SectionSettings {
             match mutate!(SecretFollowsServer, self.first_difference(stored, binding), { None }) {
                 _ if !is_used => {}
                 None => kept.push((key.clone(), secret.clone())),
+                // Otherwise, pointing the settings at another server would disclose the write-only secret to it.
                 Some(changed) => {
                     let problem = format!(
                         "enter this secret again, because {changed} has changed and a stored secret is only used \

@@ -173,10 +173,12 @@ impl View {
             return users;
         }
         for removal in self.settings.removals.values() {
+            // The removal is new here: its sender could not have acted on the links that it lacks.
             if removal.dots.iter().any(|dot| !before.knows(*dot)) {
                 let accounts = self.ids(UpstreamIdentity::COLLECTION, "");
                 users.extend(self.account_owners(accounts, &removal.issuers, |dot| !sender.knows(dot)));
             }
+            // The sender lacks the removal, so the links that it brings were made concurrently.
             if removal.dots.iter().any(|dot| !sender.knows(*dot)) {
                 let accounts = changed.iter().filter(|cell| cell.collection == UpstreamIdentity::COLLECTION);
                 let accounts = accounts.map(|cell| &cell.id);

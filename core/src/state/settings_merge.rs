@@ -18,7 +18,7 @@ pub(super) const TRUST_FLAGS: [(&str, bool, bool); 4] =
 pub(super) const KEYS_REQUIRING_AGREEMENT: [(&str, &[&str]); 2] =
     [("kerberos_realm", &["kerberos_realm", "kerberos_attribute"]), ("hbac_group", &["hbac_group"])];
 /// The name and the issuer of the directory.
-const DIRECTORY: &str = "directory";
+const DIRECTORY_SOURCE_NAME: &str = "directory";
 const GITHUB_URL: &str = "https://github.com";
 
 /// A section that is in force.
@@ -43,6 +43,7 @@ impl MergedSection {
         mutate!(ProviderOutlivesRemoval, {
             all.retain(|sibling| !sibling.value.is_removed);
         });
+        // A removal wins over concurrent edits, so that an edit cannot revive a removed provider.
         if all.iter().any(|sibling| sibling.value.is_removed) {
             return None;
         }
@@ -54,7 +55,8 @@ impl MergedSection {
         let merged = merge.as_ref().and_then(|merge| Some((merge, merge.value.as_ref()?.read::<StoredSection>()?)));
         let winner = merged.map_or(latest(all.iter().copied(), Wall(u64::MAX))?.value, |(_, value)| value);
         let (mut settings, mut is_suspended) =
-            (winner.settings.clone(), merged.is_some_and(|(merge, _)| merge.is_withheld));
+            (winner.settings.clone(), merged.is_some_and(|(merge, _)| merge.is_suspended));
+        // Without edit histories the fields cannot be merged, so only what every version permits remains.
         if trigger(Mutant::LaxerSettingWins, merged.is_none() && name.is_user_source()) {
             for other in &versions {
                 is_suspended |= !settings.intersect_permissions(&other.settings);
@@ -98,6 +100,7 @@ impl SectionSettings {
                 continue;
             }
             match stricter == default {
+                // A key with its default value is not stored.
                 true => self.values.remove(key),
                 false => self.values.insert(key.to_owned(), SettingValue::Flag(stricter)),
             };
@@ -140,8 +143,8 @@ impl SectionSettings {
         match section {
             SectionName::Mail | SectionName::Pages | SectionName::Keycloak | SectionName::General(_) => None,
             SectionName::Directory => Some(Upstream {
-                name: DIRECTORY.into(),
-                issuer: DIRECTORY.into(),
+                name: DIRECTORY_SOURCE_NAME.into(),
+                issuer: DIRECTORY_SOURCE_NAME.into(),
                 kerberos_realm: self.text("kerberos_realm").to_owned(),
                 is_kerberos_manual: self.flag("kerberos_manual") == Some(true),
                 ..common.with_hbac_group(self.text("hbac_group"))

@@ -1,7 +1,7 @@
 //! Records when each user last signed in, beyond the end of their sessions.
 //!
-//! A record is a session list without lines, under an ID of its own. Such lists merge to the greater timestamp, also on
-//! older builds, and they delay no sign-in and leave no audit entry.
+//! A record is encoded as an empty session list with an ID of its own. Such lists merge to the greater timestamp,
+//! even on older builds, and writing one neither delays the sign-in nor adds an audit entry.
 
 use super::{Capability, EntryId, EntryKind, EntryValue, Sub, View};
 use crate::time::Wall;
@@ -12,7 +12,7 @@ const RETENTION_S: u64 = 180 * DAY_S;
 /// Expiries are multiples of this, because peers compare entries by their expiry.
 const EXPIRY_STEP_S: u64 = 10 * DAY_S;
 /// A record is not written again within this time.
-const PRECISION_S: u32 = 3600;
+const MIN_UPDATE_INTERVAL_S: u32 = 3600;
 
 /// The record of when recording began. Its timestamp is inverted, so that the earliest one wins.
 const RECORDING_START_ID: EntryId = EntryId::new(EntryKind::LISTED, *b"sign-in-times-v1");
@@ -34,7 +34,8 @@ impl View {
             return Vec::new();
         }
         let expiry = Wall::from_seconds((now.seconds() + RETENTION_S).next_multiple_of(EXPIRY_STEP_S));
-        let is_due = self.recorded_seconds(id).is_none_or(|last| seconds.saturating_sub(last) >= PRECISION_S);
+        let is_due =
+            self.recorded_seconds(id).is_none_or(|last| seconds.saturating_sub(last) >= MIN_UPDATE_INTERVAL_S);
         let extends_start = self.entries.expiry(&RECORDING_START_ID).is_none_or(|known| known < expiry)
             && self.members_without(Capability::SIGN_IN_TIMES).is_empty();
         let records = is_due

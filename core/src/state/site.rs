@@ -19,11 +19,11 @@ use crate::uri::UriComponents;
 const MAX_HOST_BYTES: usize = 253;
 const MAX_LABEL_BYTES: usize = 63;
 /// Longer input is refused without being read.
-const MAX_TYPED_BYTES: usize = 1024;
+const MAX_INPUT_BYTES: usize = 1024;
 /// Top-level domains in which the public cannot register names, so that a wildcard may cover them.
-const PRIVATE_DOMAINS: [&str; 7] = ["home", "internal", "lan", "local", "localdomain", "localhost", "test"];
+const PRIVATE_TLDS: [&str; 7] = ["home", "internal", "lan", "local", "localdomain", "localhost", "test"];
 /// The length of the hash with which the ID of an [`AppOrigin`] begins.
-const HASH_CHARS: usize = 16;
+const ORIGIN_HASH_CHARS: usize = 16;
 
 /// An origin as browsers serialize it (RFC 6454, section 6.2), such as `https://wiki.example.org`. It is never a
 /// wildcard.
@@ -56,7 +56,7 @@ impl CollectionValue for AppOrigin {
 impl AppOrigin {
     /// The ID of the entry for an app's origin or wildcard.
     pub fn id(origin: &str, app: &str) -> String {
-        format!("{}{app}", &blake3::hash(origin.as_bytes()).to_hex()[..HASH_CHARS])
+        format!("{}{app}", &blake3::hash(origin.as_bytes()).to_hex()[..ORIGIN_HASH_CHARS])
     }
 }
 
@@ -65,6 +65,7 @@ impl SiteOrigin {
     pub fn new(scheme: &str, authority: &str) -> Option<SiteOrigin> {
         let schemes = [("https", "https", 443), ("http", "http", 80), ("wss", "https", 443), ("ws", "http", 80)];
         let (_, scheme, default_port) = schemes.into_iter().find(|(name, ..)| scheme.eq_ignore_ascii_case(name))?;
+        // The colons inside a bracketed IPv6 address do not start a port.
         let (host, port) = match authority.rsplit_once(':').filter(|(_, port)| !port.ends_with(']')) {
             Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => (host, port.parse::<u16>().ok()?),
             Some(_) => return None,
@@ -74,8 +75,9 @@ impl SiteOrigin {
         text.extend([scheme, "://"]);
         match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
             Some(address) => write!(text, "[{}]", address.parse::<Ipv6Addr>().ok()?).ok()?,
-            None => text.push_str(is_host(host).then_some(host)?),
+            None => text.push_str(is_valid_host(host).then_some(host)?),
         }
+        // Browsers omit the default port, and origins are compared as text.
         if port != default_port {
             write!(text, ":{port}").ok()?;
         }
@@ -124,19 +126,19 @@ impl fmt::Display for SiteOrigin {
 
 /// Whether a host is a DNS name without a trailing dot, or an IPv4 address. Each host has one spelling apart from case,
 /// so that no other spelling of a registered host falls to a wildcard.
-fn is_host(host: &str) -> bool {
+fn is_valid_host(host: &str) -> bool {
     let is_label = |label: &[u8]| {
         (1..=MAX_LABEL_BYTES).contains(&label.len())
             && label.iter().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'))
     };
-    match is_numeric(host) {
+    match has_numeric_last_label(host) {
         true => host.parse::<Ipv4Addr>().is_ok(),
         false => host.len() <= MAX_HOST_BYTES && host.as_bytes().split(|byte| *byte == b'.').all(is_label),
     }
 }
 
 /// Browsers read a host as an IPv4 address if its last label is a number.
-fn is_numeric(host: &str) -> bool {
+fn has_numeric_last_label(host: &str) -> bool {
     host.bytes().rev().take_while(|byte| *byte != b'.').all(|byte| byte.is_ascii_digit())
 }
 
@@ -150,6 +152,7 @@ fn ascii_host(host: &str) -> Option<String> {
         let is_visible = !label.contains(|letter: char| letter.is_control() || letter.is_whitespace());
         Some(format!("xn--{}", idna::punycode::encode_str(label).filter(|_| is_visible)?))
     };
+    // IDNA also treats the ideographic full stop as a label separator (RFC 3490, section 3.1).
     let labels = host.strip_suffix('.').unwrap_or(&host).split(['.', '\u{3002}']);
     Some(labels.map(encoded).collect::<Option<Vec<_>>>()?.join("."))
 }
@@ -163,7 +166,7 @@ pub fn normalized_origin(typed: &str) -> Result<String, Invalid> {
     let refuse = |problem: String| Invalid::new("origins", problem);
     let malformed =
         || refuse(format!("{shown:?} is not an origin such as https://wiki.example.org or https://*.home.example"));
-    let typed = Some(typed.trim()).filter(|typed| typed.len() <= MAX_TYPED_BYTES).ok_or_else(malformed)?;
+    let typed = Some(typed.trim()).filter(|typed| typed.len() <= MAX_INPUT_BYTES).ok_or_else(malformed)?;
     let url = if typed.contains("://") { typed.to_owned() } else { format!("https://{typed}") };
     let url = UriComponents::parse(&url).filter(|url| url.default_port().is_some() && url.user.is_empty());
     let (url, host) = url.and_then(|url| Some((url, url.host?))).ok_or_else(malformed)?;
@@ -180,10 +183,11 @@ pub fn normalized_origin(typed: &str) -> Result<String, Invalid> {
         return Ok(origin);
     }
     let host = crate::uri::host(&origin);
-    if host.starts_with('[') || is_numeric(host) {
+    // An IP address has no subdomains for a wildcard to match.
+    if host.starts_with('[') || has_numeric_last_label(host) {
         return Err(malformed());
     }
-    if !host.contains('.') && !PRIVATE_DOMAINS.contains(&host) {
+    if !host.contains('.') && !PRIVATE_TLDS.contains(&host) {
         return Err(refuse(format!("{shown:?} covers a whole top-level domain: use a domain that you control")));
     }
     Ok(origin.replacen("://", "://*.", 1))
@@ -211,19 +215,19 @@ impl View {
     /// The IDs of the apps that list exactly this normalized origin or wildcard.
     pub fn apps_with_origin<'a>(&'a self, origin: &str) -> impl Iterator<Item = &'a str> {
         let hash = blake3::hash(origin.as_bytes()).to_hex();
-        let entries = self.ids(AppOrigin::COLLECTION, &hash[..HASH_CHARS]);
-        let candidates = entries.map_while(move |id| id.strip_prefix(&hash[..HASH_CHARS]));
+        let entries = self.ids(AppOrigin::COLLECTION, &hash[..ORIGIN_HASH_CHARS]);
+        let candidates = entries.map_while(move |id| id.strip_prefix(&hash[..ORIGIN_HASH_CHARS]));
         let has_origin = move |app: &Client| app.origins.iter().any(|own| own == origin);
         candidates.filter(move |id| self.app_using(AppProtocol::ForwardAuth, id).is_some_and(has_origin))
     }
 
     /// The IDs of all index entries of an app. This reads the whole index.
     pub(crate) fn origin_entries<'a>(&'a self, app: &'a str) -> impl Iterator<Item = &'a str> {
-        self.ids(AppOrigin::COLLECTION, "").map(|id| &**id).filter(move |id| id.get(HASH_CHARS..) == Some(app))
+        self.ids(AppOrigin::COLLECTION, "").map(|id| &**id).filter(move |id| id.get(ORIGIN_HASH_CHARS..) == Some(app))
     }
 
     /// Whether the cluster has a forward auth app.
-    pub fn protects_sites(&self) -> bool {
+    pub fn has_forward_auth_apps(&self) -> bool {
         self.ids(AppOrigin::COLLECTION, "").next().is_some()
     }
 
@@ -233,7 +237,7 @@ impl View {
 
     /// Normalizes the origins that an administrator gives an app, and removes duplicates. The app's `known` origins are
     /// not checked again, so that a conflict does not block other edits.
-    pub(crate) fn checked_origins(
+    pub(crate) fn validate_origins(
         &self,
         id: &str,
         typed: &[String],

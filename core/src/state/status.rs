@@ -1,5 +1,6 @@
-//! The status cells that mark clients as deleted, signing keys as withdrawn and users as disabled. Such a *denial*
-//! wins over concurrent values. Only a reinstatement whose author had seen the denial lifts it.
+//! Replicated status flags that mark a client as deleted, a signing key as withdrawn or a user as disabled. Such a
+//! flag is called a *denial*. It wins over concurrent writes, so only a node that has received the denial can lift
+//! it.
 
 use super::{Collection, Value};
 

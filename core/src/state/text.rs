@@ -21,7 +21,7 @@ pub(crate) fn check_text(field: &'static str, text: &str, max: usize) -> Result<
 }
 
 /// Checks a list: its length, and each of its texts.
-pub(crate) fn check_texts<'a>(
+pub(crate) fn check_text_list<'a>(
     field: &'static str,
     texts: impl ExactSizeIterator<Item = &'a String>,
     max_entries: usize,
@@ -47,7 +47,7 @@ pub fn check_name(field: &'static str, name: &str) -> Result<(), Invalid> {
 }
 
 /// Checks a scope token (RFC 6749, section 3.3).
-pub(crate) fn check_token(field: &'static str, name: &str) -> Result<(), Invalid> {
+pub(crate) fn check_scope_token(field: &'static str, name: &str) -> Result<(), Invalid> {
     let is_allowed = |byte: u8| matches!(byte, 0x21 | 0x23..=0x5b | 0x5d..=0x7e);
     if !name.is_empty() && name.len() <= MAX_ID_BYTES && name.bytes().all(is_allowed) {
         return Ok(());
@@ -69,7 +69,8 @@ const SYSTEM_SCHEMES: &[&str] = &[
     "tftp", "vnc", "webdav", "ws", "wss",
 ];
 /// Prefixes of further system schemes, and of schemes that open a URL in a particular browser.
-const SYSTEM_PREFIXES: [&str; 6] = ["firefox", "googlechrome", "microsoft-edge", "ms-", "x-apple", "x-safari-"];
+const SYSTEM_SCHEME_PREFIXES: [&str; 6] =
+    ["firefox", "googlechrome", "microsoft-edge", "ms-", "x-apple", "x-safari-"];
 /// Schemes with such a prefix that Windows assigns to apps for their redirect URIs.
 const WINDOWS_APP_SCHEMES: [&str; 2] = ["ms-app", "ms-appx-web"];
 /// An example of a public address, for error messages.
@@ -79,7 +80,7 @@ const EXAMPLE_URI: &str = "https://app.example/callback";
 /// scheme, but many apps have none. Only an administrator may register a system scheme. A fragment is never allowed (RFC 6749, section 3.1.2).
 pub(crate) fn check_redirect_uri(field: &'static str, uri: &str, by_admin: bool) -> Result<(), Invalid> {
     let refuse = |problem: &str| Err(Invalid::new(field, format!("{uri:?}: {problem}")));
-    check_characters(field, uri)?;
+    check_uri_characters(field, uri)?;
     if uri.contains('#') {
         return refuse("a redirect URI must not contain a fragment (RFC 6749, section 3.1.2)");
     }
@@ -105,6 +106,7 @@ pub(crate) fn check_redirect_uri(field: &'static str, uri: &str, by_admin: bool)
     }
     match rest.split(['/', '?']).next().unwrap_or_default() {
         "" if rest.is_empty() => refuse("the URI has no host or path after the scheme"),
+        // In `localhost:8080/callback`, the host would otherwise pass as a custom scheme.
         port if !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit()) => {
             refuse("the URI has no scheme: add https:// or http:// before the host")
         }
@@ -114,7 +116,7 @@ pub(crate) fn check_redirect_uri(field: &'static str, uri: &str, by_admin: bool)
 
 /// A scheme with a dot is a reversed domain name, and so belongs to an app. A single letter is a Windows drive.
 fn is_system_scheme(scheme: &str) -> bool {
-    let has_prefix = SYSTEM_PREFIXES.iter().any(|prefix| scheme.starts_with(prefix));
+    let has_prefix = SYSTEM_SCHEME_PREFIXES.iter().any(|prefix| scheme.starts_with(prefix));
     let is_listed = SYSTEM_SCHEMES.contains(&scheme) || has_prefix && !WINDOWS_APP_SCHEMES.contains(&scheme);
     scheme.len() == 1 || is_listed && !scheme.contains('.')
 }
@@ -123,7 +125,7 @@ fn is_system_scheme(scheme: &str) -> bool {
 /// be altered in transit.
 pub(crate) fn check_https_url(field: &'static str, address: &str) -> Result<(), Invalid> {
     let refuse = |problem: &str| Err(Invalid::new(field, format!("{address:?}: {problem}")));
-    check_characters(field, address)?;
+    check_uri_characters(field, address)?;
     match split_scheme(address) {
         Some((scheme, rest)) if scheme == "https" || scheme == "http" && is_loopback_or_private_scheme(address) => {
             check_host(rest).or_else(&refuse)
@@ -138,14 +140,14 @@ pub(crate) fn check_https_url(field: &'static str, address: &str) -> Result<(), 
 pub(crate) fn check_logout_uri(field: &'static str, uri: &str) -> Result<(), Invalid> {
     match split_scheme(uri) {
         Some((scheme, rest)) if scheme == "http" => {
-            check_characters(field, uri)?;
+            check_uri_characters(field, uri)?;
             check_host(rest).map_err(|problem| Invalid::new(field, format!("{uri:?}: {problem}")))
         }
         _ => check_https_url(field, uri),
     }
 }
 
-fn check_characters(field: &'static str, uri: &str) -> Result<(), Invalid> {
+fn check_uri_characters(field: &'static str, uri: &str) -> Result<(), Invalid> {
     let is_allowed = |byte: u8| byte.is_ascii_graphic() && !br#""<>\^`{|}"#.contains(&byte);
     if uri.len() > MAX_URI_BYTES {
         return Err(Invalid::new(field, format!("each URI must be at most {MAX_URI_BYTES} bytes long")));
@@ -164,6 +166,7 @@ fn check_characters(field: &'static str, uri: &str) -> Result<(), Invalid> {
 fn check_host(rest: &str) -> Result<(), &'static str> {
     let (host, port) = host_and_port(rest);
     match host {
+        // In `https://app.example@evil.example`, a reader could mistake the username for the host.
         named if named.contains('@') => Err("the URI must not contain a username before the host"),
         "" => Err("the URI must include a host, as in https://app.example/callback"),
         _ if port.is_some_and(|port| port.parse::<u16>().is_err()) => {

@@ -191,7 +191,7 @@ impl TokenAccess {
     ///
     /// # Errors
     /// As [`TokenAccess::check`].
-    pub fn check_link_for(&self, state: &View, user: &str) -> Result<(), TokenDenial> {
+    pub fn check_may_create_link(&self, state: &View, user: &str) -> Result<(), TokenDenial> {
         self.check(state.link_permission(user))
     }
 }
@@ -207,6 +207,7 @@ impl View {
     /// The rights that a token has while it is active. `None` if it does not exist.
     pub fn token_access(&self, id: &str) -> Option<TokenAccess> {
         let token = self.get::<ApiToken>(id)?;
+        // Concurrent transfers can leave several owners. The token gets only a role that all of them have.
         let all_owners =
             |test: fn(&View, &str) -> bool| self.token_versions(id).all(|one| test(self, &one.owner.user));
         let owner_role = match all_owners(View::is_admin) {

@@ -79,6 +79,7 @@ impl UpstreamIdentity {
     /// The id of an account: a hash of the provider's issuer identifier and of the subject at that provider.
     pub fn id(issuer: &str, subject: &str) -> String {
         let mut hash = blake3::Hasher::new_derive_key("symbolon 2026 account at another provider");
+        // The length prefix keeps different pairs of issuer and subject from hashing the same bytes.
         hash.update(&(issuer.len() as u64).to_be_bytes()).update(issuer.as_bytes()).update(subject.as_bytes());
         hash.finalize().to_hex().to_string()
     }
@@ -93,23 +94,23 @@ impl UpstreamIdentity {
         CellId::of::<UpstreamIdentity>(format!("{user}{SEPARATOR}{account}"))
     }
 
-    /// The id of the cell that says which groups an account gave its owner.
-    pub fn groups_id(account: &str) -> String {
+    /// The ID of the cell that records which groups an account gave its owner.
+    pub fn groups_cell_id(account: &str) -> String {
         format!("{SEPARATOR}groups{SEPARATOR}{account}")
     }
 
     /// The ID of the cell that records an account as the source of its owner's profile.
-    pub fn source_id(account: &str) -> String {
+    pub fn profile_source_cell_id(account: &str) -> String {
         format!("{SEPARATOR}source{SEPARATOR}{account}")
     }
 
     /// The ID of the cell whose `added` is the time of a recent sign-in with an account.
-    pub(crate) fn sign_in_id(account: &str) -> String {
+    pub(crate) fn sign_in_cell_id(account: &str) -> String {
         format!("{SEPARATOR}sign-in{SEPARATOR}{account}")
     }
 
     /// The id of the cell that records that a recheck revoked the access of a directory account's owner.
-    pub fn revocation_id(account: &str) -> String {
+    pub fn revocation_cell_id(account: &str) -> String {
         format!("{SEPARATOR}revoked{SEPARATOR}{account}")
     }
 }
@@ -132,7 +133,7 @@ impl View {
     /// or reassigned.
     pub fn upstream_identity(&self, account: &str) -> Option<&UpstreamIdentity> {
         let last = self.last_upstream_identity(account)?;
-        (!last.is_removed && self.is_same_user(last)).then_some(last)
+        (!last.is_removed && self.linked_user_exists(last)).then_some(last)
     }
 
     /// Returns the current or last owner of an upstream account. If several users linked it concurrently, the owner
@@ -157,18 +158,18 @@ impl View {
 
     /// The groups that this user has because of an account. Concurrent values are combined.
     pub fn groups_from_account(&self, account: &str, user: &str, sub: Sub) -> BTreeSet<String> {
-        let records = self.user_identity_records(&UpstreamIdentity::groups_id(account), user, sub);
+        let records = self.user_identity_records(&UpstreamIdentity::groups_cell_id(account), user, sub);
         records.into_iter().flat_map(|one| one.groups.iter().flatten().cloned()).collect()
     }
 
     /// The concurrent values that record an account as the source of this user's profile.
-    pub(crate) fn source_records(&self, account: &str, user: &str, sub: Sub) -> Vec<&UpstreamIdentity> {
-        self.user_identity_records(&UpstreamIdentity::source_id(account), user, sub)
+    pub(crate) fn profile_source_records(&self, account: &str, user: &str, sub: Sub) -> Vec<&UpstreamIdentity> {
+        self.user_identity_records(&UpstreamIdentity::profile_source_cell_id(account), user, sub)
     }
 
     /// The latest recorded sign-in of an account's owner with that account.
     pub(crate) fn last_provider_sign_in(&self, account: &str, owner: &UpstreamIdentity) -> Option<Wall> {
-        let records = self.user_identity_records(&UpstreamIdentity::sign_in_id(account), &owner.user, owner.sub);
+        let records = self.user_identity_records(&UpstreamIdentity::sign_in_cell_id(account), &owner.user, owner.sub);
         records.into_iter().map(|record| record.added).max()
     }
 
@@ -180,14 +181,14 @@ impl View {
     }
 
     /// Returns true if the login name still belongs to the user who linked the account.
-    fn is_same_user(&self, identity: &UpstreamIdentity) -> bool {
+    fn linked_user_exists(&self, identity: &UpstreamIdentity) -> bool {
         self.user(&identity.user).is_some_and(|user| user.sub == identity.sub)
     }
 
     /// Returns true if an account's current or last owner is disabled, so that unlinking the account does not bypass
     /// the restriction.
     pub fn is_upstream_disabled(&self, account: &str) -> bool {
-        let last = self.last_upstream_identity(account).filter(|last| self.is_same_user(last));
+        let last = self.last_upstream_identity(account).filter(|last| self.linked_user_exists(last));
         last.is_some_and(|last| self.user(&last.user).is_some_and(|user| user.is_disabled))
     }
 
@@ -196,6 +197,7 @@ impl View {
         let listed = self.listed_accounts(user);
         let own =
             listed.into_iter().filter_map(|account| self.upstream_identity(&account).map(|owner| (account, owner)));
+        // A listed account may now belong to another user. Only the account's own cell decides.
         let mut own: Vec<_> = own.filter(|(_, owner)| owner.user == user).collect();
         own.sort_by_key(|(_, owner)| owner.added);
         own

@@ -1,6 +1,6 @@
-//! The stored form of users. A user's profile, subject identifier, credential, status and memberships are separate
-//! cells, so that a profile edit never re-enables the user or undoes a password change. All are keyed by the original
-//! login name, which a rename does not change.
+//! The stored form of users. A user's profile, subject identifier, credential, status and memberships are replicated
+//! as separate values, so that a concurrent profile edit never re-enables the user or undoes a password change. All
+//! are keyed by the original login name, which a rename does not change.
 
 use std::fmt;
 
@@ -144,7 +144,7 @@ pub struct Sub(
 #[derive(Clone, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct Credential {
-    /// The Argon2id hash in PHC string form, or [`Credential::IN_DIRECTORY`] followed by the user's identifier in the
+    /// The Argon2id hash in PHC string form, or [`Credential::DIRECTORY_PREFIX`] followed by the user's identifier in the
     /// directory, or a reference to an [`ImportedPassword`](super::ImportedPassword).
     #[n(0)]
     pub password: String,
@@ -164,11 +164,11 @@ pub struct Credential {
 impl Credential {
     /// Replaces the hash for users whose password is in the directory. No password matches it, so a node without a
     /// directory rejects their sign-ins.
-    const IN_DIRECTORY: &str = "directory ";
+    const DIRECTORY_PREFIX: &str = "directory ";
 
     /// The credential of a user whose password is in the directory. `subject` is their permanent identifier there.
     pub fn in_directory(subject: &str, sub: Sub, since: Wall) -> Credential {
-        Credential::new(format!("{}{subject}", Credential::IN_DIRECTORY), since, sub)
+        Credential::new(format!("{}{subject}", Credential::DIRECTORY_PREFIX), since, sub)
     }
 
     /// A new password for an existing user, by its hash.
@@ -188,7 +188,7 @@ impl Credential {
 
     /// The user's identifier in the directory, if their password is stored there.
     pub fn directory_subject(&self) -> Option<&str> {
-        self.password.strip_prefix(Credential::IN_DIRECTORY)
+        self.password.strip_prefix(Credential::DIRECTORY_PREFIX)
     }
 }
 
@@ -245,6 +245,7 @@ impl CollectionValue for Profile {
 impl Address {
     fn check(&self) -> Result<(), Invalid> {
         let Address { formatted, street_address, locality, region, postal_code, country } = self;
+        // Unlike other claims, a postal address may contain line breaks.
         let lines = |text: &Option<String>| text.as_deref().unwrap_or_default().replace(['\r', '\n'], " ");
         [formatted, street_address, locality, region, postal_code, country]
             .into_iter()
@@ -336,6 +337,7 @@ impl Sub {
     const EXTERNAL_BIT: u8 = 0x80;
 
     pub(crate) fn is_external(self) -> bool {
+        // In a random (version 4) UUID, the bit has no meaning.
         self.0[6] >> 4 == 8 && self.0[7] & Sub::EXTERNAL_BIT != 0
     }
 

@@ -7,14 +7,14 @@ use super::View;
 use super::entry::{EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES};
 
 /// Consonants, which spell no words and are hard to confuse (RFC 8628, section 6.1).
-const LETTERS: &[u8; 20] = b"BCDFGHJKLMNPQRSTVWXZ";
-const LENGTH: usize = 8;
+const CODE_ALPHABET: &[u8; 20] = b"BCDFGHJKLMNPQRSTVWXZ";
+const CODE_LENGTH: usize = 8;
 /// Length of the field in front of the request, which holds its length.
-const HEAD_BYTES: usize = 2;
+const LENGTH_PREFIX_BYTES: usize = 2;
 
 /// The code that a user types to approve a device.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct UserCode([u8; LENGTH]);
+pub struct UserCode([u8; CODE_LENGTH]);
 
 /// The request of a device, and its answer. Both are opaque bytes here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,8 +32,8 @@ impl UserCode {
     pub fn random(bytes: [u8; 8]) -> UserCode {
         let mut number = u64::from_be_bytes(bytes);
         UserCode(std::array::from_fn(|_| {
-            let letter = LETTERS[(number % LETTERS.len() as u64) as usize];
-            number /= LETTERS.len() as u64;
+            let letter = CODE_ALPHABET[(number % CODE_ALPHABET.len() as u64) as usize];
+            number /= CODE_ALPHABET.len() as u64;
             letter
         }))
     }
@@ -41,10 +41,10 @@ impl UserCode {
     /// Reads a typed code. Lower case is accepted, and so are separators between the letters.
     pub fn parse(typed: &str) -> Option<UserCode> {
         let mut letters = typed.chars().filter(|typed| typed.is_alphanumeric());
-        let mut code = [0; LENGTH];
+        let mut code = [0; CODE_LENGTH];
         for slot in &mut code {
             let letter = u8::try_from(letters.next()?.to_ascii_uppercase()).ok()?;
-            *slot = Some(letter).filter(|letter| LETTERS.contains(letter))?;
+            *slot = Some(letter).filter(|letter| CODE_ALPHABET.contains(letter))?;
         }
         letters.next().is_none().then_some(UserCode(code))
     }
@@ -59,7 +59,7 @@ impl UserCode {
 /// Formats the code for display, as in `BCDF-GHJK`.
 impl fmt::Display for UserCode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (first, second) = self.0.split_at(LENGTH / 2);
+        let (first, second) = self.0.split_at(CODE_LENGTH / 2);
         write!(f, "{}-{}", first.escape_ascii(), second.escape_ascii())
     }
 }
@@ -74,7 +74,7 @@ impl fmt::Debug for UserCode {
 impl<'a> DeviceRequest<'a> {
     /// Reads a value. A malformed one counts as denied.
     pub fn read(value: &'a EntryValue) -> DeviceRequest<'a> {
-        let parts = value.bytes().split_first_chunk::<HEAD_BYTES>();
+        let parts = value.bytes().split_first_chunk::<LENGTH_PREFIX_BYTES>();
         let parts = parts.and_then(|(head, rest)| rest.split_at_checked(u16::from_be_bytes(*head).into()));
         match parts {
             Some((request, [])) => DeviceRequest::Pending(request),

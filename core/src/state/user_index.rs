@@ -17,7 +17,7 @@ use crate::crdt::VersionVector;
 /// others.
 pub struct UserIndex {
     /// The changes that the index includes.
-    vector: VersionVector,
+    indexed_version: VersionVector,
     users: PrefixIndex,
     /// A search for users also suggests groups.
     groups: PrefixIndex,
@@ -30,7 +30,7 @@ impl UserIndex {
     pub fn from_view(view: &View) -> UserIndex {
         let build = |namespace| view.build_prefix_index(namespace, |key| search_terms(view, namespace, key));
         UserIndex {
-            vector: view.cells.vector().clone(),
+            indexed_version: view.cells.vector().clone(),
             users: build(Namespace::Users),
             groups: build(Namespace::Groups),
             members: view.aliases.member_index().clone(),
@@ -40,19 +40,19 @@ impl UserIndex {
     /// Updates the index to a newer view. The cost depends on the number of changes.
     pub fn update(&mut self, view: &View) {
         let now = view.cells.vector();
-        if self.vector.covers(now) {
+        if self.indexed_version.covers(now) {
             return;
         }
         // The view lacks changes that the index includes, which means that a database was lost.
-        if !now.covers(&self.vector) {
+        if !now.covers(&self.indexed_version) {
             *self = UserIndex::from_view(view);
             return;
         }
-        for (namespace, key) in view.cells.uncovered_keys(&self.vector).iter().filter_map(named_object) {
+        for (namespace, key) in view.cells.uncovered_keys(&self.indexed_version).iter().filter_map(named_object) {
             let index = if namespace == Namespace::Users { &mut self.users } else { &mut self.groups };
             index.add_names(&key, &search_terms(view, namespace, &key));
         }
-        (self.vector, self.members) = (now.clone(), view.aliases.member_index().clone());
+        (self.indexed_version, self.members) = (now.clone(), view.aliases.member_index().clone());
     }
 
     /// Whether there were so many updates that the owner should replace the index with a new one.

@@ -28,7 +28,7 @@ pub struct UserNameIndex(OrdMap<NameBucket, Arc<[Arc<str>]>>, SubjectIndex, Memb
 
 /// The CBOR keys of two fields of [`Profile`].
 const EMAIL_KEY: u32 = 8;
-const EMAIL_VERIFIED: u32 = 9;
+const EMAIL_VERIFIED_KEY: u32 = 9;
 
 /// A truncated hash of a normalized name. Users whose names collide share a list.
 type NameBucket = u16;
@@ -40,7 +40,7 @@ impl UserNameIndex {
         let users = cells.range(first..).take_while(|(cell, _)| cell.collection == Profile::COLLECTION);
         let mut listed: Vec<(NameBucket, Arc<str>)> = Vec::new();
         for (user, cell) in users {
-            for_each_indexed_name(&user.id, cell, |name| listed.push((bucket_of(name), user.id.clone())));
+            for_each_indexed_name(&user.id, cell, |name| listed.push((name_bucket(name), user.id.clone())));
         }
         listed.sort_unstable();
         listed.dedup();
@@ -65,7 +65,7 @@ impl UserNameIndex {
         }
         let Some(cell) = cells.get(changed) else { return };
         self.3.index_profile(&changed.id, cell);
-        for_each_indexed_name(&changed.id, cell, |name| self.insert(cells, bucket_of(name), &changed.id));
+        for_each_indexed_name(&changed.id, cell, |name| self.insert(cells, name_bucket(name), &changed.id));
     }
 
     /// The index of users by subject identifier.
@@ -93,14 +93,14 @@ impl UserNameIndex {
             return;
         }
         // Old names are removed only when the length of the list reaches a power of two, so that long lists are seldom checked.
-        let is_due = listed.len().is_power_of_two();
-        let stays = |other: &&Arc<str>| !is_due || is_indexed_at(cells, other, at);
+        let should_prune = listed.len().is_power_of_two();
+        let stays = |other: &&Arc<str>| !should_prune || belongs_in_bucket(cells, other, at);
         let users = listed.iter().filter(stays).chain([user]).cloned().collect();
         self.0.insert(at, users);
     }
 
     fn candidate_users(&self, form: &str) -> &[Arc<str>] {
-        self.0.get(&bucket_of(form)).map_or(&[], |users| &users[..])
+        self.0.get(&name_bucket(form)).map_or(&[], |users| &users[..])
     }
 }
 
@@ -121,14 +121,15 @@ impl View {
     /// only by their exact name.
     pub fn find_by_username(&self, typed: &str) -> Option<Arc<str>> {
         let by_alias = || self.find_by_alias(Namespace::Users, typed).map(Arc::from);
-        mutate!(AliasBeatsKey, { return by_alias().or_else(|| self.find_by_key(typed)) });
-        self.find_by_key(typed).or_else(by_alias)
+        mutate!(AliasBeatsKey, { return by_alias().or_else(|| self.find_by_original_name(typed)) });
+        // An original login name wins, so that an alias cannot capture another user's sign-ins.
+        self.find_by_original_name(typed).or_else(by_alias)
     }
 
-    fn find_by_key(&self, typed: &str) -> Option<Arc<str>> {
+    fn find_by_original_name(&self, typed: &str) -> Option<Arc<str>> {
         let (spelled, form) = (display_form(typed), normalize_name(typed));
         let exact = [typed, &spelled, &form].into_iter().find(|name| self.user(name).is_some());
-        exact.map(Arc::from).or_else(|| only_user(self.users_by_normalized_name(&form)))
+        exact.map(Arc::from).or_else(|| unique_user(self.users_by_normalized_name(&form)))
     }
 
     /// The same as [`View::find_user`], for e-mail addresses only. An address that two users have finds neither of them.
@@ -140,8 +141,9 @@ impl View {
         let has_address =
             |user: User<'_>| user.profile.verified_address().is_some_and(|address| normalize_name(address) == typed);
         let candidates = self.aliases.candidate_users(&typed).iter();
+        // This check does not decode the profile, so it discards hash collisions cheaply.
         let candidates = candidates.filter(|user| has_name(&self.cells, user, |name| name == typed));
-        only_user(candidates.filter(|user| self.user(user).is_some_and(has_address)))
+        unique_user(candidates.filter(|user| self.user(user).is_some_and(has_address)))
     }
 
     /// The only user who has this email address without having verified it. Such an address never signs a user in, but
@@ -152,11 +154,13 @@ impl View {
             profile.verified_address().is_none()
                 && profile.email.as_deref().is_some_and(|own| normalize_name(own) == typed)
         };
-        only_user(self.aliases.candidate_users(&typed).iter().filter(|user| self.user(user).is_some_and(has_address)))
+        unique_user(
+            self.aliases.candidate_users(&typed).iter().filter(|user| self.user(user).is_some_and(has_address)),
+        )
     }
 
     /// Whether this is the verified email address of any user other than `user`.
-    pub fn is_address_of_another(&self, address: &str, user: &str) -> bool {
+    pub fn is_other_users_email(&self, address: &str, user: &str) -> bool {
         let address = normalize_name(address);
         let has_address =
             |other: User<'_>| other.profile.verified_address().is_some_and(|own| normalize_name(own) == address);
@@ -180,7 +184,8 @@ impl View {
 
     /// Like [`View::user_with_same_name`], without aliases.
     pub(crate) fn user_with_same_key(&self, name: &str) -> Option<Arc<str>> {
-        self.find_by_key(name).or_else(|| self.users_by_normalized_name(&normalize_name(name)).next().cloned())
+        self.find_by_original_name(name)
+            .or_else(|| self.users_by_normalized_name(&normalize_name(name)).next().cloned())
     }
 
     /// Returns true if a name is free in any form: no user has it as login name, alias or verified e-mail address, and it is not in the users
@@ -217,11 +222,11 @@ impl Profile {
 }
 
 /// The only item, or `None` if there are several.
-fn only_user<'a>(mut users: impl Iterator<Item = &'a Arc<str>>) -> Option<Arc<str>> {
+fn unique_user<'a>(mut users: impl Iterator<Item = &'a Arc<str>>) -> Option<Arc<str>> {
     users.next().filter(|_| users.next().is_none()).cloned()
 }
 
-fn bucket_of(form: &str) -> NameBucket {
+fn name_bucket(form: &str) -> NameBucket {
     let mut hasher = DefaultHasher::new();
     form.hash(&mut hasher);
     hasher.finish() as NameBucket
@@ -245,10 +250,10 @@ fn for_each_indexed_name(user: &str, cell: &Cell<Value>, mut list: impl FnMut(&s
     email_addresses(cell, false).for_each(|address| list(&address));
 }
 
-fn is_indexed_at(cells: &DottedStore<CellId, Value>, user: &Arc<str>, at: NameBucket) -> bool {
+fn belongs_in_bucket(cells: &DottedStore<CellId, Value>, user: &Arc<str>, at: NameBucket) -> bool {
     let mut found = false;
     let cell = cells.get(&CellId::new(Profile::COLLECTION, user.clone()));
-    cell.into_iter().for_each(|cell| for_each_indexed_name(user, cell, |name| found |= bucket_of(name) == at));
+    cell.into_iter().for_each(|cell| for_each_indexed_name(user, cell, |name| found |= name_bucket(name) == at));
     found
 }
 
@@ -273,7 +278,7 @@ fn extract_email(profile: &[u8]) -> Option<(&str, bool)> {
     while fields > 0 {
         match reader.u32().ok()? {
             EMAIL_KEY => address = Some(reader.str().ok()?),
-            EMAIL_VERIFIED => return address.zip(Some(reader.bool().unwrap_or(false))),
+            EMAIL_VERIFIED_KEY => return address.zip(Some(reader.bool().unwrap_or(false))),
             _ => reader.skip().ok()?,
         }
         fields -= 1;

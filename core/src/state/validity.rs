@@ -112,7 +112,7 @@ pub(crate) struct Requirements<'a> {
     view: &'a View,
     now: Wall,
     /// True while a credential that outlives cutoffs has not required a mark.
-    lacks_mark: bool,
+    needs_revocation_mark: bool,
     /// Whether the result grants access. A due offboarding then applies even before the node has written it.
     grants_access: bool,
 }
@@ -132,12 +132,22 @@ impl View {
 
     fn evaluate_dependencies<C: Revocable>(&self, credential: &C, now: Wall, grants_access: bool) -> Validity {
         let lacks_mark = C::KIND.outlives_cutoffs();
-        credential.dependencies(&mut Requirements { view: self, now, lacks_mark, grants_access })
+        credential.dependencies(&mut Requirements {
+            view: self,
+            now,
+            needs_revocation_mark: lacks_mark,
+            grants_access,
+        })
     }
 
     /// Whether a cutoff revokes a stored credential that was created at this time. A much older cutoff does not count,
     /// because it may already have expired on the creating node.
-    pub(super) fn is_cut_off(&self, subjects: &[CutoffSubject<'_>], known: &str, created: Wall) -> bool {
+    pub(super) fn is_revoked_by_recent_cutoff(
+        &self,
+        subjects: &[CutoffSubject<'_>],
+        known: &str,
+        created: Wall,
+    ) -> bool {
         self.is_revoked_by_cutoff(subjects, &KnownCutoffs::parse(known).unwrap_or_default())
             && self.has_cutoff_after(subjects, created.before(MAX_STAY_TTL))
     }
@@ -148,13 +158,13 @@ fn require(is_met: bool, otherwise: CredentialRejection) -> Validity {
 }
 
 impl Requirements<'_> {
-    /// An exposed sign-in requires the record of that exposure, which is part of the user's data.
+    /// If the user had an [exposed](crate::state::Exposure) credential at sign-in, this node has the record of that.
     pub fn exposure_recorded(&self, user: &str, is_exposed: bool) -> Validity {
-        require(!self.view.lacks_exposure(user, is_exposed), CredentialRejection::UnknownUser)
+        require(!self.view.lacks_exposure_record(user, is_exposed), CredentialRejection::UnknownUser)
     }
 
     /// Like [`Requirements::exposure_recorded`], but only for a user with a role.
-    pub fn exposure_for_role(&self, user: &str, is_exposed: bool) -> Validity {
+    pub fn exposure_recorded_if_privileged(&self, user: &str, is_exposed: bool) -> Validity {
         self.exposure_recorded(user, is_exposed && self.view.has_role(user))
     }
 
@@ -177,10 +187,10 @@ impl Requirements<'_> {
         require(!self.view.is_grant_revoked(grant), CredentialRejection::Revoked)
     }
 
-    /// The subjects have no cutoffs but those that were `known` at issuance.
+    /// The subjects have no bulk revocations (cutoffs) but those that were `known` at issuance.
     pub fn no_new_cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &KnownCutoffs) -> Validity {
         // A credential that outlives cutoffs must require its marks first.
-        debug_assert!(!self.lacks_mark);
+        debug_assert!(!self.needs_revocation_mark);
         require(!self.view.is_revoked_by_cutoff(subjects, known), CredentialRejection::Revoked)
     }
 
@@ -195,8 +205,8 @@ impl Requirements<'_> {
     }
 
     /// Like [`Self::no_new_cutoffs_from_text`], but ignores cutoffs that may have expired before the credential was `created`.
-    pub fn recent_cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &str, created: Wall) -> Validity {
-        require(!self.view.is_cut_off(subjects, known, created), CredentialRejection::Revoked)
+    pub fn no_recent_cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &str, created: Wall) -> Validity {
+        require(!self.view.is_revoked_by_recent_cutoff(subjects, known, created), CredentialRejection::Revoked)
     }
 
     /// Compares timestamps, for a credential that does not record the cutoffs of these subjects.
@@ -206,8 +216,8 @@ impl Requirements<'_> {
 
     /// The mark has no writes but those that were `known` at issuance.
     pub fn unchanged_mark(&mut self, mark: RevocationMark<'_>, known: &KnownWrites) -> Validity {
-        self.lacks_mark = false;
-        require(self.view.is_mark_known(mark, known), CredentialRejection::Revoked)
+        self.needs_revocation_mark = false;
+        require(self.view.is_mark_unchanged(mark, known), CredentialRejection::Revoked)
     }
 
     /// Like [`Self::unchanged_mark`], for several. A mark without an entry in `known` must have no writes.
@@ -221,20 +231,21 @@ impl Requirements<'_> {
 
     /// Compares timestamps, for a credential from an older build, which does not record these marks.
     pub fn no_mark_since(&mut self, marks: &[RevocationMark<'_>], issued: Wall) -> Validity {
-        self.lacks_mark = false;
-        require(!marks.iter().any(|mark| self.view.is_marked_after(*mark, issued)), CredentialRejection::Revoked)
+        self.needs_revocation_mark = false;
+        require(!marks.iter().any(|mark| self.view.is_revoked_since(*mark, issued)), CredentialRejection::Revoked)
     }
 
     /// The user exists and is enabled.
     pub fn enabled_user(&self, name: &str, sub: Sub) -> Validity {
         let user = self.view.user(name).ok_or(CredentialRejection::UnknownUser)?;
         require(user.sub == sub, CredentialRejection::ReplacedUser)?;
-        let is_due = self.grants_access && self.view.offboarding_schedule(name).is_some_and(|it| it.at <= self.now);
-        require(!user.is_disabled && !is_due, CredentialRejection::DisabledUser)
+        let is_offboarded =
+            self.grants_access && self.view.offboarding_schedule(name).is_some_and(|it| it.at <= self.now);
+        require(!user.is_disabled && !is_offboarded, CredentialRejection::DisabledUser)
     }
 
     /// The user has existed and been enabled without interruption since this record was made.
-    pub fn always_enabled_owner(&mut self, owner: &TokenOwner) -> Validity {
+    pub fn owner_never_disabled(&mut self, owner: &TokenOwner) -> Validity {
         enforce(
             Mutant::ApiTokenOutlivesOwner,
             self.unchanged_mark(RevocationMark::UserStatus(&owner.user), &owner.status),
@@ -254,7 +265,7 @@ impl Requirements<'_> {
     }
 
     /// The API token that created the credential was not revoked. It may have expired.
-    pub fn creating_token(&self, id: &str) -> Validity {
+    pub fn creator_token_not_revoked(&self, id: &str) -> Validity {
         let token = StoredToken::find(self.view, id).ok_or(CredentialRejection::UnknownApiToken)?;
         let validity = self.view.recorded_validity(&token, self.now);
         require(matches!(validity, Ok(()) | Err(CredentialRejection::Expired)), CredentialRejection::Revoked)
@@ -262,14 +273,15 @@ impl Requirements<'_> {
 
     /// The sessions of the credential's creator were not revoked, except by the setup of a first factor. `known` has
     /// the encoding of [`CutoffVector`]; without it, timestamps are compared.
-    pub fn creator_sessions(&self, user: &str, known: Option<&[u8]>, created: Wall) -> Validity {
+    pub fn creator_sessions_not_revoked(&self, user: &str, known: Option<&[u8]>, created: Wall) -> Validity {
         let known = known.map(|known| CutoffVector::from_bytes(known).unwrap_or_default());
         let cutoffs = self.view.cutoff_names(CutoffSubject::User(user));
         let recorded = known.iter().flat_map(|known| known.0.iter());
         let mut counted = cutoffs.0.iter().chain(recorded).filter(|(author, _)| author.node != FIRST_FACTOR_AUTHOR);
         let is_known = |(author, number)| match &known {
             Some(known) => {
-                known.0.get(author) >= number && !self.view.has_awaited_mark(CutoffSubject::User(user), known, author)
+                known.0.get(author) >= number
+                    && !self.view.awaited_mark_arrived(CutoffSubject::User(user), known, author)
             }
             None => Hlc(number).wall() <= created,
         };
@@ -277,10 +289,12 @@ impl Requirements<'_> {
     }
 
     /// One of the writes that gave the creator their role is still in effect. `known` has the encoding of [`CutoffVector`].
-    pub fn creator_role(&self, user: &str, known: &[u8]) -> Validity {
+    pub fn creator_keeps_role(&self, user: &str, known: &[u8]) -> Validity {
         let known = CutoffVector::from_bytes(known).unwrap_or_default();
         let groups = [self.view.admin_group(), self.view.helper_group()];
         let mut writes = groups.into_iter().flat_map(|group| self.view.membership_writes(user, group));
+        // Comparing writes, instead of the current membership, keeps a role that was removed and granted again from
+        // reviving the credential.
         require(writes.any(|dot| known.0.get(dot.replica) == dot.seq), CredentialRejection::CreatorChanged)
     }
 

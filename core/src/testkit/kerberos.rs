@@ -18,7 +18,7 @@ pub enum TokenFraming {
 }
 
 impl TokenFraming {
-    /// All wrappings.
+    /// All framings.
     pub const ALL: [TokenFraming; 4] =
         [TokenFraming::Spnego, TokenFraming::Windows, TokenFraming::Bare, TokenFraming::OtherOptions];
 

@@ -25,7 +25,7 @@ pub struct AuditEntry {
     /// The object of the action.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub subject: String,
-    /// The id of the session that a log-in opened, by which it can be ended.
+    /// The ID of the session that a sign-in created, by which it can be ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session: Option<String>,
     /// The reason for a refusal. Absent if the request was carried out.
@@ -37,7 +37,7 @@ pub struct AuditEntry {
     /// For a change received from a peer: the id of the node that wrote it. That node chose the name in `actor` itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// Members of collections that changed, such as `clients/5f…`: the first [`MAX_ENTRIES`].
+    /// The first [`MAX_ENTRIES`] objects that changed, such as `clients/5f…`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub entries: Vec<String>,
     /// Whether the first item in `entries` did not exist before.
@@ -96,13 +96,14 @@ pub struct FieldChange {
 /// Replaces secrets, hashes, keys and images in a [`FieldChange`].
 pub const REDACTED: &str = "[redacted]";
 
-/// The length to which [`truncate_text`] cuts a text, as JSON.
+/// The length to which [`truncate_text`] limits a string, measured in its JSON encoding.
 const MAX_TEXT_BYTES: usize = 1024;
 
 /// Truncates a text that could make an entry too large.
 pub fn truncate_text(mut text: String) -> String {
     let mut bytes = 0;
     let end = text.find(|char: char| {
+        // JSON escapes a control character in up to six bytes, and a quote or backslash in two.
         bytes += if char.is_control() { 6 } else { char.len_utf8() + usize::from(matches!(char, '"' | '\\')) };
         bytes > MAX_TEXT_BYTES
     });
@@ -114,7 +115,7 @@ pub fn truncate_text(mut text: String) -> String {
 }
 
 impl AuditEntry {
-    /// The value of its row.
+    /// Encodes the entry as the value of a database row.
     pub fn to_bytes(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("a line is made of text and numbers")
     }
@@ -122,6 +123,7 @@ impl AuditEntry {
 
 /// The key of a row: its timestamp, and a number that distinguishes the entries of one write.
 pub fn key(at: Wall, number: usize) -> Vec<u8> {
+    // Big-endian keys sort chronologically.
     [at.0.to_be_bytes(), (number as u64).to_be_bytes()].concat()
 }
 

@@ -24,8 +24,8 @@ impl AuditKey {
     pub const MAX: AuditKey = AuditKey(i64::MAX, [u8::MAX; 16]);
 
     /// The key of an encoded entry, or `None` if the entry is not replicated.
-    pub fn from_encoded(at_ms: i64, line: &[u8]) -> Option<AuditKey> {
-        let id = serde_json::from_slice::<AuditEntryHeader<'_>>(line).ok()?.entry_id;
+    pub fn from_encoded(at_ms: i64, encoded: &[u8]) -> Option<AuditKey> {
+        let id = serde_json::from_slice::<AuditEntryHeader<'_>>(encoded).ok()?.entry_id;
         Some(AuditKey(at_ms, u128::from_str_radix(id, 16).ok()?.to_be_bytes()))
     }
 
@@ -36,15 +36,15 @@ impl AuditKey {
 }
 
 /// Converts an entry from a peer to the form in which `own` stores it. Returns `None` if it is invalid.
-pub fn stored_form(at_ms: i64, line: &[u8], own: NodeId) -> Option<(AuditKey, Vec<u8>)> {
-    let header = serde_json::from_slice::<AuditEntryHeader<'_>>(line).ok()?;
-    let (key, origin) = (AuditKey::from_encoded(at_ms, line)?, header.origin?);
+pub fn stored_form(at_ms: i64, encoded: &[u8], own: NodeId) -> Option<(AuditKey, Vec<u8>)> {
+    let header = serde_json::from_slice::<AuditEntryHeader<'_>>(encoded).ok()?;
+    let (key, origin) = (AuditKey::from_encoded(at_ms, encoded)?, header.origin?);
     // Older releases recognize a peer's change by these fields.
     let (node, is_copy) = (format!(r#","node":"{origin}"}}"#), header.node.is_some());
     // The entry for a restore already has `written_ms`: the time of the backup.
-    let is_dated = if is_copy { line.ends_with(node.as_bytes()) } else { header.written_ms.is_some() };
+    let is_dated = if is_copy { encoded.ends_with(node.as_bytes()) } else { header.written_ms.is_some() };
     let suffix = if is_dated { node } else { format!(r#","node":"{origin}","written_ms":{at_ms}}}"#) };
-    let fields = line.strip_suffix(if is_copy { suffix.as_bytes() } else { b"}" })?;
+    let fields = encoded.strip_suffix(if is_copy { suffix.as_bytes() } else { b"}" })?;
     let end = if origin == own.to_string() { "}" } else { &suffix };
     (at_ms >= 0 && fields.len() < MAX_ENTRY_BYTES).then(|| (key, [fields, end.as_bytes()].concat()))
 }

@@ -1,9 +1,10 @@
-//! The encoding of cells. Replica ids are listed once, in a table, and cells refer to them by their index.
+//! The CBOR encoding of cells, the individual replicated values. To save space, replica IDs are listed once in a
+//! table, and cells refer to them by index.
 
 use minicbor::Decoder;
 
 use crate::codec::{
-    Enc, EncodeResult, WireFault, expect_array_len, list, read_array_len, read_byte_array, read_text,
+    EncodeResult, VecEncoder, WireFault, expect_array_len, read_array_len, read_byte_array, read_list, read_text,
 };
 use crate::config::{MAX_ID_BYTES, MAX_VALUE_BYTES};
 use crate::crdt::{Cell, Dot, Hlc, Incarnation, MAX_SEQ, NodeId, Op, ReplicaId};
@@ -50,17 +51,17 @@ impl ReplicaTable {
         self.order.len()
     }
 
-    pub(super) fn write(&self, e: &mut Enc<'_>) -> EncodeResult {
+    pub(super) fn write(&self, e: &mut VecEncoder<'_>) -> EncodeResult {
         e.array(self.order.len() as u64)?;
         self.order.iter().try_for_each(|replica| write_replica(e, *replica))
     }
 
     pub(super) fn read(d: &mut Decoder<'_>) -> Result<Vec<ReplicaId>, WireFault> {
-        list(d, MAX_OPS, read_replica)
+        read_list(d, MAX_OPS, read_replica)
     }
 }
 
-pub(super) fn write_replica(e: &mut Enc<'_>, replica: ReplicaId) -> EncodeResult {
+pub(super) fn write_replica(e: &mut VecEncoder<'_>, replica: ReplicaId) -> EncodeResult {
     e.array(2)?.bytes(&replica.node.0)?.u64(replica.incarnation.0)?;
     Ok(())
 }
@@ -83,7 +84,7 @@ pub(super) fn read_seq(d: &mut Decoder<'_>) -> Result<u64, WireFault> {
     }
 }
 
-pub(super) fn write_key(e: &mut Enc<'_>, key: &CellId) -> EncodeResult {
+pub(super) fn write_key(e: &mut VecEncoder<'_>, key: &CellId) -> EncodeResult {
     e.u8(key.collection.0)?.str(&key.id)?;
     Ok(())
 }
@@ -93,7 +94,7 @@ pub(super) fn read_key(d: &mut Decoder<'_>) -> Result<CellId, WireFault> {
 }
 
 /// Writes a cell as an array of operations, each `[replica index, seq, hlc]`, followed by its value if it has one.
-pub(super) fn write_cell(e: &mut Enc<'_>, cell: &Cell<Value>, replicas: &mut ReplicaTable) -> EncodeResult {
+pub(super) fn write_cell(e: &mut VecEncoder<'_>, cell: &Cell<Value>, replicas: &mut ReplicaTable) -> EncodeResult {
     e.array(cell.ops().len() as u64)?;
     for op in cell.ops() {
         e.array(if op.value.is_some() { 4 } else { 3 })?;
@@ -106,7 +107,7 @@ pub(super) fn write_cell(e: &mut Enc<'_>, cell: &Cell<Value>, replicas: &mut Rep
 }
 
 pub(super) fn read_cell(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Cell<Value>, WireFault> {
-    let ops = list(d, MAX_OPS, |d| {
+    let ops = read_list(d, MAX_OPS, |d| {
         let len = read_array_len(d, 4)?;
         if len < 3 {
             return Err(WireFault("an operation must have three or four elements"));
@@ -127,7 +128,7 @@ fn read_value(d: &mut Decoder<'_>) -> Result<Value, WireFault> {
     Ok(Value::from_bytes(raw))
 }
 
-/// The approximate encoded size of a cell. Deltas are cut into parts by it.
+/// The approximate encoded size of a cell, which is used to split deltas into parts.
 pub fn cell_size(key: &CellId, cell: &Cell<Value>) -> usize {
     let values: usize = cell.ops().iter().map(|op| op.value.as_ref().map_or(0, |value| value.raw().len() + 3)).sum();
     key.id.len() + 8 + cell.ops().len() * 20 + values

@@ -5,7 +5,9 @@
 
 use minicbor::Decoder;
 
-use crate::codec::{Enc, EncodeResult, WireFault, decode_with, encode_with, expect_array_len, read_byte_array};
+use crate::codec::{
+    EncodeResult, VecEncoder, WireFault, decode_with, encode_with, expect_array_len, read_byte_array,
+};
 use crate::fault::Reject;
 use crate::state::{ClaimStatus, CodeClaim, GrantId};
 
@@ -55,7 +57,7 @@ pub fn decode_response(bytes: &[u8]) -> Result<(CodeClaim, ClaimStatus), Reject>
     decode_with(bytes, read).map_err(|_| Reject::Malformed)
 }
 
-fn write_claim(e: &mut Enc<'_>, fields: u64, claim: &CodeClaim) -> EncodeResult {
+fn write_claim(e: &mut VecEncoder<'_>, fields: u64, claim: &CodeClaim) -> EncodeResult {
     e.array(fields)?.u8(VERSION)?.bytes(&claim.grant.0)?.bytes(&claim.redemption)?.ok()
 }
 

@@ -4,7 +4,7 @@
 use minicbor::Decoder;
 
 use super::cell::{ReplicaTable, read_replica_index, read_seq};
-use crate::codec::{Enc, EncodeResult, WireFault, expect_array_len, read_byte_array};
+use crate::codec::{EncodeResult, VecEncoder, WireFault, expect_array_len, read_byte_array};
 use crate::crdt::ReplicaId;
 use crate::crypto::{Signature, SigningKey, VerifyingKey};
 
@@ -48,7 +48,7 @@ fn signed_bytes(cluster: &[u8; 16], replica: ReplicaId, seq: u64) -> [u8; SIGNED
     out
 }
 
-pub(super) fn write_mark(e: &mut Enc<'_>, mark: &Mark, replicas: &mut ReplicaTable) -> EncodeResult {
+pub(super) fn write_mark(e: &mut VecEncoder<'_>, mark: &Mark, replicas: &mut ReplicaTable) -> EncodeResult {
     e.array(3)?.u32(replicas.intern(mark.replica))?.u64(mark.seq)?.bytes(&mark.signature)?;
     Ok(())
 }

@@ -9,8 +9,8 @@ use super::cell::{ReplicaTable, read_cell, read_key, read_replica_index, read_se
 use super::compression::{COMPRESSED_COLLECTIONS, compress, decompress};
 use super::mark::{Mark, read_mark, write_mark};
 use crate::codec::{
-    Enc, EncodeResult, WireFault, decode_with, encode_into, encode_with, expect_array_len, list, read_array_len,
-    read_byte_array, read_fields,
+    EncodeResult, VecEncoder, WireFault, decode_with, encode_into, encode_with, expect_array_len, read_array_len,
+    read_byte_array, read_fields, read_list,
 };
 use crate::config::{
     MAX_ARRIVALS_PER_FRAME, MAX_FORMER_INCARNATIONS, MAX_PART_CELLS, MAX_PEERS, MAX_RECORDS_PER_FRAME,
@@ -26,9 +26,9 @@ use crate::time::Wall;
 /// The version that this build writes, and the only one that it reads.
 pub const VERSION: u8 = 2;
 /// The maximum number of entries in a version vector, for current and previous incarnations.
-const MAX_VECTOR: usize = 65_536;
+const MAX_VECTOR_ENTRIES: usize = 65_536;
 /// The most (node, version) pairs in a list of records, including those of former incarnations.
-const MAX_VERSIONS: usize = MAX_PEERS * (1 + MAX_FORMER_INCARNATIONS);
+const MAX_RECORD_VERSIONS: usize = MAX_PEERS * (1 + MAX_FORMER_INCARNATIONS);
 /// The maximum number of epoch digests in a message.
 const MAX_EPOCHS: usize = 65_536;
 
@@ -38,7 +38,8 @@ const MIN_COMPRESSED_CELLS: usize = 16;
 /// The most audit entries in one message.
 pub(crate) const MAX_AUDIT_ENTRIES: usize = 512;
 
-/// One half of a round. It describes one view of its sender. An empty message carries no information.
+/// The request or reply of a gossip round. It describes one view of its sender. An empty message carries no
+/// information.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Message {
     /// The number of the sender's version vector. It increases with the vector, and restarts with each incarnation.
@@ -69,11 +70,11 @@ pub struct Message {
     /// The (node, version) pairs of the sender's records, including those of former incarnations. Sent while the
     /// digests differ.
     pub record_versions: Vec<(NodeId, u64)>,
-    /// The version of the receiver's own record that the sender holds.
+    /// The version of the receiver's own record that the sender stores.
     pub your_record: u64,
     /// Expiring entries that the receiver may lack.
     pub arrivals: Vec<WireEntry>,
-    /// The kinds of expiring entries that the sender knows, a bit each.
+    /// The kinds of expiring entries that the sender supports, as a bit mask.
     pub kinds: u64,
     /// The digest of all entries of the kinds in `kinds` above the sender's purge mark.
     pub expiring: Digest,
@@ -150,9 +151,9 @@ impl DeltaPart {
 /// The body of a packet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
-    /// Half of a round.
+    /// The request or reply of a gossip round.
     Message(Box<Message>),
-    /// The receiver's frame was authentic, but is refused, and why.
+    /// The receiver's frame was authentic, but is rejected for this reason.
     Refusal(FrameRefusal),
 }
 
@@ -170,7 +171,7 @@ pub struct FrameRefusal {
     pub is_clock_unproven: bool,
 }
 
-/// The bytes of a body.
+/// Encodes the body of a packet.
 pub fn encode(body: &Body) -> Vec<u8> {
     match body {
         Body::Message(message) => encode_message(message),
@@ -201,6 +202,7 @@ fn is_compressible(key: &CellId) -> bool {
 }
 
 fn encode_message_with(message: &Message, compresses_part: bool) -> Vec<u8> {
+    // The table precedes the fields that refer to it, so it must be complete first.
     let mut replicas = replica_table(message);
     let capacity = estimated_size(message) + 32 + 32 * replicas.len();
     let table_len = replicas.len();
@@ -236,7 +238,7 @@ pub fn encode_wrapping_key_request(ids: &[WrappingKeyId]) -> Vec<u8> {
 /// # Errors
 /// As [`decode`].
 pub fn decode_wrapping_key_request(bytes: &[u8]) -> Result<Vec<WrappingKeyId>, Reject> {
-    decode_versioned(bytes, |d| list(d, MAX_WRAPPING_KEYS, |d| Ok(WrappingKeyId(read_byte_array(d)?))))
+    decode_versioned(bytes, |d| read_list(d, MAX_WRAPPING_KEYS, |d| Ok(WrappingKeyId(read_byte_array(d)?))))
 }
 
 /// Encodes the answer to [`encode_wrapping_key_request`]: the requested keys that this node has.
@@ -252,7 +254,7 @@ pub fn encode_wrapping_key_response(secrets: &[&Secret32]) -> Vec<u8> {
 /// # Errors
 /// As [`decode`].
 pub fn decode_wrapping_key_response(bytes: &[u8]) -> Result<Vec<Secret32>, Reject> {
-    decode_versioned(bytes, |d| list(d, MAX_WRAPPING_KEYS, |d| Ok(Secret32::new(read_byte_array(d)?))))
+    decode_versioned(bytes, |d| read_list(d, MAX_WRAPPING_KEYS, |d| Ok(Secret32::new(read_byte_array(d)?))))
 }
 
 fn decode_versioned<T>(
@@ -281,14 +283,14 @@ fn check_version(bytes: &[u8]) -> Result<(), Reject> {
 /// The replica ids of a message, in the order in which the message refers to them.
 fn replica_table(message: &Message) -> ReplicaTable {
     let mut replicas = ReplicaTable::with_capacity(message.changes.len() + 2);
-    let mut name = |replica: ReplicaId| {
+    let mut intern = |replica: ReplicaId| {
         replicas.intern(replica);
     };
-    message.changes.iter().for_each(|(replica, _)| name(*replica));
+    message.changes.iter().for_each(|(replica, _)| intern(*replica));
     if let Some(part) = &message.part {
-        part.floor.iter().for_each(|(replica, _)| name(*replica));
-        part.marks.iter().for_each(|mark| name(mark.replica));
-        part.cells.iter().flat_map(|(_, cell)| cell.context()).for_each(|dot| name(dot.replica));
+        part.floor.iter().for_each(|(replica, _)| intern(*replica));
+        part.marks.iter().for_each(|mark| intern(mark.replica));
+        part.cells.iter().flat_map(|(_, cell)| cell.context()).for_each(|dot| intern(dot.replica));
     }
     replicas
 }
@@ -307,7 +309,7 @@ fn estimated_size(message: &Message) -> usize {
 }
 
 fn write_message(
-    e: &mut Enc<'_>,
+    e: &mut VecEncoder<'_>,
     message: &Message,
     compresses_part: bool,
     replicas: &mut ReplicaTable,
@@ -375,7 +377,7 @@ fn write_message(
 
 /// Writes the optional fields. A field without a value is left out.
 fn write_optional(
-    e: &mut Enc<'_>,
+    e: &mut VecEncoder<'_>,
     message: &Message,
     compresses_part: bool,
     replicas: &mut ReplicaTable,
@@ -411,7 +413,7 @@ fn write_optional(
     }
     if !arrivals.is_empty() {
         e.u8(16)?.array(arrivals.len() as u64)?;
-        arrivals.iter().try_for_each(|arrival| write_arrival(e, arrival))?;
+        arrivals.iter().try_for_each(|arrival| write_expiring_entry(e, arrival))?;
     }
     if let Some(epochs) = epochs {
         e.u8(17)?.array(epochs.len() as u64)?;
@@ -431,8 +433,8 @@ fn write_optional(
     flags.into_iter().filter(|(_, is_set)| *is_set).try_for_each(|(key, _)| e.u8(key)?.bool(true)?.ok())?;
     if !message.audit_entries.is_empty() {
         e.u8(23)?.array(message.audit_entries.len() as u64)?;
-        for (number, (at, line)) in &message.audit_entries {
-            e.array(3)?.u64(*number)?.u64(at.0)?.bytes(line)?;
+        for (number, (at, entry)) in &message.audit_entries {
+            e.array(3)?.u64(*number)?.u64(at.0)?.bytes(entry)?;
         }
     }
     if message.audit_stored > 0 {
@@ -441,7 +443,7 @@ fn write_optional(
     Ok(())
 }
 
-fn write_record(e: &mut Enc<'_>, (raw, signature): &RawRecord) -> EncodeResult {
+fn write_record(e: &mut VecEncoder<'_>, (raw, signature): &RawRecord) -> EncodeResult {
     e.array(2)?.bytes(raw)?.bytes(signature)?.ok()
 }
 
@@ -453,7 +455,7 @@ fn refusal_code(reason: Reject) -> u8 {
     }
 }
 
-fn write_part(e: &mut Enc<'_>, part: &DeltaPart, replicas: &mut ReplicaTable) -> EncodeResult {
+fn write_part(e: &mut VecEncoder<'_>, part: &DeltaPart, replicas: &mut ReplicaTable) -> EncodeResult {
     let DeltaPart { index, last, full, floor, marks, cells } = part;
     e.array(6)?.u32(*index)?.bool(*last)?.bool(*full)?;
     write_vector(e, floor, replicas)?;
@@ -463,7 +465,7 @@ fn write_part(e: &mut Enc<'_>, part: &DeltaPart, replicas: &mut ReplicaTable) ->
 }
 
 /// Writes key 26: the part without its compressible cells, and then those cells in compressed form.
-fn write_compressed_part(e: &mut Enc<'_>, part: &DeltaPart, replicas: &mut ReplicaTable) -> EncodeResult {
+fn write_compressed_part(e: &mut VecEncoder<'_>, part: &DeltaPart, replicas: &mut ReplicaTable) -> EncodeResult {
     let mut plain = part.clone();
     let compressible = Vec::from_iter(plain.cells.extract_if(.., |(key, _)| is_compressible(key)));
     // A peer that was just downgraded skips key 26. It must still see that a delta is in progress.
@@ -472,7 +474,7 @@ fn write_compressed_part(e: &mut Enc<'_>, part: &DeltaPart, replicas: &mut Repli
     e.bytes(&compress(&encode_with(|e| write_cells(e, &compressible, replicas))))?.ok()
 }
 
-fn write_cells(e: &mut Enc<'_>, cells: &[(CellId, Cell<Value>)], replicas: &mut ReplicaTable) -> EncodeResult {
+fn write_cells(e: &mut VecEncoder<'_>, cells: &[(CellId, Cell<Value>)], replicas: &mut ReplicaTable) -> EncodeResult {
     e.array(cells.len() as u64)?;
     for (key, cell) in cells {
         e.array(3)?;
@@ -482,12 +484,12 @@ fn write_cells(e: &mut Enc<'_>, cells: &[(CellId, Cell<Value>)], replicas: &mut 
     Ok(())
 }
 
-fn write_vector(e: &mut Enc<'_>, entries: &[(ReplicaId, u64)], replicas: &mut ReplicaTable) -> EncodeResult {
+fn write_vector(e: &mut VecEncoder<'_>, entries: &[(ReplicaId, u64)], replicas: &mut ReplicaTable) -> EncodeResult {
     e.array(entries.len() as u64)?;
     entries.iter().try_for_each(|(replica, seq)| e.array(2)?.u32(replicas.intern(*replica))?.u64(*seq)?.ok())
 }
 
-fn write_arrival(e: &mut Enc<'_>, WireEntry { kind, id, expiry, value }: &WireEntry) -> EncodeResult {
+fn write_expiring_entry(e: &mut VecEncoder<'_>, WireEntry { kind, id, expiry, value }: &WireEntry) -> EncodeResult {
     let value = value.bytes();
     e.array(3 + u64::from(!value.is_empty()))?.u8(kind.0)?.bytes(id)?.u64(expiry.0)?;
     if value.is_empty() { Ok(()) } else { e.bytes(value)?.ok() }
@@ -495,6 +497,7 @@ fn write_arrival(e: &mut Enc<'_>, WireEntry { kind, id, expiry, value }: &WireEn
 
 fn read_body(d: &mut Decoder<'_>) -> Result<Body, WireFault> {
     let len = read_array_len(d, 5)?;
+    // `decode` has already checked the version.
     d.u8()?;
     match (d.u8()?, len) {
         (0, 4) => {
@@ -539,25 +542,26 @@ fn read_message(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Message, Wir
             8 => message.your_incarnation = Incarnation(d.u64()?),
             9 => message.resync = d.bool()?,
             10 => message.changes = read_vector(d, table)?,
-            11 => message.buckets = list(d, BUCKETS, |d| Ok(Digest(read_byte_array(d)?)))?,
+            11 => message.buckets = read_list(d, BUCKETS, |d| Ok(Digest(read_byte_array(d)?)))?,
             12 => message.part = Some(read_part(d, table)?),
             13 => {
                 expect_array_len(d, 2)?;
                 message.want = Some((d.u64()?, d.u32()?));
             }
-            14 => message.records = list(d, MAX_RECORDS_PER_FRAME, read_record)?,
-            15 => message.record_versions = list(d, MAX_VERSIONS, read_version)?,
-            16 => message.arrivals = list(d, MAX_ARRIVALS_PER_FRAME, read_arrival)?,
-            17 => message.epochs = Some(list(d, MAX_EPOCHS, read_epoch)?),
+            14 => message.records = read_list(d, MAX_RECORDS_PER_FRAME, read_record)?,
+            15 => message.record_versions = read_list(d, MAX_RECORD_VERSIONS, read_version)?,
+            16 => message.arrivals = read_list(d, MAX_ARRIVALS_PER_FRAME, read_expiring_entry)?,
+            17 => message.epochs = Some(read_list(d, MAX_EPOCHS, read_epoch)?),
             18 => message.answers = Some(read_byte_array(d)?),
             19 => message.kinds = d.u64()?,
             20 => message.has_more_arrivals = d.bool()?,
             21 => message.is_absent = d.bool()?,
             22 => message.is_membership_only = d.bool()?,
-            23 => message.audit_entries = list(d, MAX_AUDIT_ENTRIES, read_audit_entry)?,
+            23 => message.audit_entries = read_list(d, MAX_AUDIT_ENTRIES, read_audit_entry)?,
             24 => message.audit_stored = d.u64()?,
             25 => message.wants_pause = d.bool()?,
             26 => message.part = Some(read_compressed_part(d, table)?),
+            // Unknown keys are skipped, so that newer builds can add fields.
             _ => return Ok(false),
         }
         Ok(true)
@@ -575,7 +579,7 @@ fn read_part(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<DeltaPart, Wire
     expect_array_len(d, 6)?;
     let (index, last, full) = (d.u32()?, d.bool()?, d.bool()?);
     let floor = read_vector(d, table)?;
-    let marks = list(d, MAX_VECTOR, |d| read_mark(d, table))?;
+    let marks = read_list(d, MAX_VECTOR_ENTRIES, |d| read_mark(d, table))?;
     Ok(DeltaPart { index, last, full, floor, marks, cells: read_cells(d, table, MAX_PART_CELLS)? })
 }
 
@@ -591,7 +595,7 @@ fn read_compressed_part(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Delt
 }
 
 fn read_cells(d: &mut Decoder<'_>, table: &[ReplicaId], max: usize) -> Result<Vec<(CellId, Cell<Value>)>, WireFault> {
-    list(d, max, |d| {
+    read_list(d, max, |d| {
         if read_array_len(d, 3)? != 3 {
             return Err(WireFault("a cell must have three elements"));
         }
@@ -602,7 +606,7 @@ fn read_cells(d: &mut Decoder<'_>, table: &[ReplicaId], max: usize) -> Result<Ve
 }
 
 fn read_vector(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Vec<(ReplicaId, u64)>, WireFault> {
-    list(d, MAX_VECTOR, |d| {
+    read_list(d, MAX_VECTOR_ENTRIES, |d| {
         expect_array_len(d, 2)?;
         Ok((read_replica_index(d, table)?, read_seq(d)?))
     })
@@ -618,7 +622,7 @@ fn read_version(d: &mut Decoder<'_>) -> Result<(NodeId, u64), WireFault> {
     Ok((NodeId(read_byte_array(d)?), d.u64()?))
 }
 
-fn read_arrival(d: &mut Decoder<'_>) -> Result<WireEntry, WireFault> {
+fn read_expiring_entry(d: &mut Decoder<'_>) -> Result<WireEntry, WireFault> {
     let len = read_array_len(d, 4)?;
     if len < 3 {
         return Err(WireFault("an expiring entry must have three or four elements"));

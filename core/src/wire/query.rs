@@ -25,10 +25,10 @@ pub fn decode_request(bytes: &[u8]) -> Result<(String, Vec<u8>), Reject> {
     decode_versioned(bytes, |d| Ok((read_text(d, MAX_KIND_BYTES)?.to_owned(), d.bytes()?.to_vec())))
 }
 
-/// Encodes an answer: the result, or the reason for a refusal. It names the nonce of the frame that asked.
-pub fn encode_response(answers: &Nonce, response: Result<&[u8], &str>) -> Vec<u8> {
+/// Encodes a response: the result, or the reason for a refusal. It includes the nonce of the request's frame.
+pub fn encode_response(request_nonce: &Nonce, response: Result<&[u8], &str>) -> Vec<u8> {
     encode_with(|e| {
-        e.array(3)?.u8(VERSION)?.bytes(answers)?;
+        e.array(3)?.u8(VERSION)?.bytes(request_nonce)?;
         match response {
             Ok(bytes) => e.bytes(bytes)?.ok(),
             Err(reason) => e.str(reason)?.ok(),
@@ -42,12 +42,12 @@ pub fn encode_response(answers: &Nonce, response: Result<&[u8], &str>) -> Vec<u8
 /// As [`decode_request`].
 pub fn decode_response(bytes: &[u8]) -> Result<(Nonce, Result<Vec<u8>, String>), Reject> {
     decode_versioned(bytes, |d| {
-        let answers = read_byte_array(d)?;
+        let request_nonce = read_byte_array(d)?;
         let response = match d.datatype()? {
             minicbor::data::Type::String => Err(d.str()?.to_owned()),
             _ => Ok(d.bytes()?.to_vec()),
         };
-        Ok((answers, response))
+        Ok((request_nonce, response))
     })
 }
 

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use minicbor::Decoder;
 
 use crate::codec::{
-    Enc, EncodeResult, WireFault, decode_with, encode_into, expect_array_len, list, read_byte_array, read_fields,
-    read_text,
+    EncodeResult, VecEncoder, WireFault, decode_with, encode_into, expect_array_len, read_byte_array, read_fields,
+    read_list, read_text,
 };
 use crate::config::{MAX_ADDRESS_BYTES, MAX_ID_BYTES, MAX_LOCAL_SECTIONS, MAX_TOKEN_KEYS, MAX_WRAPPING_KEYS};
 use crate::crdt::{Incarnation, NodeId};
@@ -51,6 +51,7 @@ pub fn decode(raw: &Arc<[u8]>, signature: Signature) -> Result<NodeRecord, WireF
         return Err(WireFault("a node record is too long"));
     }
     let mut record = decode_with(raw, read)?;
+    // The signature covers the original bytes, including any fields that this build cannot read.
     record.raw = raw.clone();
     record.signature = signature;
     Ok(record)
@@ -67,7 +68,7 @@ fn signed_bytes(cluster: &[u8; 16], raw: &[u8]) -> Vec<u8> {
     [SIGNATURE_CONTEXT, cluster, raw].concat()
 }
 
-fn write(e: &mut Enc<'_>, record: &NodeRecord) -> EncodeResult {
+fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
     let NodeRecord {
         node,
         version,
@@ -89,12 +90,12 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> EncodeResult {
         raw: _,
         signature: _,
     } = record;
-    let dated = signed.0 > 0;
-    let (es256, further): (Vec<_>, Vec<_>) =
+    let has_timestamp = signed.0 > 0;
+    let (es256, other_keys): (Vec<_>, Vec<_>) =
         token_keys.iter().partition(|key| key.algorithm() == JwsAlgorithm::Es256);
     let optional = [
-        dated,
-        !further.is_empty(),
+        has_timestamp,
+        !other_keys.is_empty(),
         !link.is_empty(),
         !obeys.is_empty(),
         !capabilities.is_empty(),
@@ -103,7 +104,7 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> EncodeResult {
         role_groups.is_some(),
         !ldap_url.is_empty(),
     ];
-    e.map(9 + optional.into_iter().filter(|is_there| *is_there).count() as u64)?;
+    e.map(9 + optional.into_iter().filter(|is_present| *is_present).count() as u64)?;
     e.u8(0)?.bytes(&node.0)?;
     e.u8(1)?.u64(*version)?;
     e.u8(2)?.str(name)?;
@@ -115,12 +116,12 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> EncodeResult {
     es256.into_iter().try_for_each(|key| write_es256_key(e, key))?;
     e.u8(8)?.array(wrapping.len() as u64)?;
     wrapping.iter().try_for_each(|id| e.bytes(&id.0)?.ok())?;
-    if dated {
+    if has_timestamp {
         e.u8(9)?.u64(signed.0)?;
     }
-    if !further.is_empty() {
-        e.u8(10)?.array(further.len() as u64)?;
-        further.into_iter().try_for_each(|key| write_tagged_key(e, key))?;
+    if !other_keys.is_empty() {
+        e.u8(10)?.array(other_keys.len() as u64)?;
+        other_keys.into_iter().try_for_each(|key| write_tagged_key(e, key))?;
     }
     if !link.is_empty() {
         e.u8(11)?.str(link)?;
@@ -128,7 +129,7 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> EncodeResult {
     write_numbers(e, 12, obeys.iter().map(|collection| collection.0))?;
     write_numbers(e, 13, capabilities.iter().map(|capability| capability.0))?;
     if let Some(mark) = unconfirmed {
-        e.u8(14)?.u8(mark_number(*mark))?;
+        e.u8(14)?.u8(recovery_mark_code(*mark))?;
     }
     write_local_sections(e, local_sections)?;
     if let Some(groups) = role_groups {
@@ -137,14 +138,14 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> EncodeResult {
     if ldap_url.is_empty() { Ok(()) } else { e.u8(78)?.str(ldap_url)?.ok() }
 }
 
-fn write_numbers(e: &mut Enc<'_>, key: u8, mut numbers: impl ExactSizeIterator<Item = u8>) -> EncodeResult {
+fn write_numbers(e: &mut VecEncoder<'_>, key: u8, mut numbers: impl ExactSizeIterator<Item = u8>) -> EncodeResult {
     if numbers.len() > 0 {
         e.u8(key)?.array(numbers.len() as u64)?;
     }
     numbers.try_for_each(|number| e.u8(number)?.ok())
 }
 
-fn write_role_groups(e: &mut Enc<'_>, groups: &RoleGroups) -> EncodeResult {
+fn write_role_groups(e: &mut VecEncoder<'_>, groups: &RoleGroups) -> EncodeResult {
     e.u8(73)?.array(3)?.str(&groups.admin_group)?.str(&groups.helper_group)?;
     e.bool(groups.is_helper_from_option)?.ok()
 }
@@ -156,7 +157,7 @@ fn read_role_groups(d: &mut Decoder<'_>) -> Result<RoleGroups, WireFault> {
     Ok(RoleGroups { admin_group, helper_group, revisions: None, is_helper_from_option: d.bool()? })
 }
 
-fn write_local_sections(e: &mut Enc<'_>, sections: &BTreeMap<String, u32>) -> EncodeResult {
+fn write_local_sections(e: &mut VecEncoder<'_>, sections: &BTreeMap<String, u32>) -> EncodeResult {
     if !sections.is_empty() {
         e.u8(60)?.array(sections.len() as u64)?;
     }
@@ -169,7 +170,7 @@ fn read_local_section(d: &mut Decoder<'_>) -> Result<(String, u32), WireFault> {
 }
 
 /// The number that stands for a mark in records. It never changes.
-fn mark_number(mark: RecoveryMark) -> u8 {
+fn recovery_mark_code(mark: RecoveryMark) -> u8 {
     match mark {
         RecoveryMark::Lost => 0,
         RecoveryMark::Restored => 1,
@@ -178,24 +179,25 @@ fn mark_number(mark: RecoveryMark) -> u8 {
 }
 
 /// Reads a mark. One that only a newer build knows counts as a lost database, so that the check fails closed.
-fn read_mark(d: &mut Decoder<'_>) -> Result<RecoveryMark, WireFault> {
+fn read_recovery_mark(d: &mut Decoder<'_>) -> Result<RecoveryMark, WireFault> {
     let number = d.u8()?;
-    let known = [RecoveryMark::Restored, RecoveryMark::Joining].into_iter().find(|mark| mark_number(*mark) == number);
+    let known =
+        [RecoveryMark::Restored, RecoveryMark::Joining].into_iter().find(|mark| recovery_mark_code(*mark) == number);
     Ok(known.unwrap_or(RecoveryMark::Lost))
 }
 
-fn write_es256_key(e: &mut Enc<'_>, key: &PublishedKey) -> EncodeResult {
+fn write_es256_key(e: &mut VecEncoder<'_>, key: &PublishedKey) -> EncodeResult {
     e.array(5)?;
     write_key(e, key)
 }
 
 /// Writes a key with its algorithm in front. Builds that know only ES256 skip the whole field.
-fn write_tagged_key(e: &mut Enc<'_>, key: &PublishedKey) -> EncodeResult {
+fn write_tagged_key(e: &mut VecEncoder<'_>, key: &PublishedKey) -> EncodeResult {
     e.array(6)?.u8(algorithm_code(key.algorithm()))?;
     write_key(e, key)
 }
 
-fn write_key(e: &mut Enc<'_>, key: &PublishedKey) -> EncodeResult {
+fn write_key(e: &mut VecEncoder<'_>, key: &PublishedKey) -> EncodeResult {
     let (stage, until) = match key.stage {
         KeyStage::Upcoming => (0, 0),
         KeyStage::Active => (1, 0),
@@ -217,7 +219,7 @@ fn algorithm_code(algorithm: JwsAlgorithm) -> u8 {
 fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
     let (mut node, mut version, mut incarnation, mut gossip_key, mut kem_key) = (None, None, None, None, None);
     let [mut name, mut address, mut link, mut ldap_url] = [(); 4].map(|()| Arc::<str>::from(""));
-    let (mut token_keys, mut further, mut wrapping, mut signed) = (Vec::new(), Vec::new(), Vec::new(), Wall(0));
+    let (mut token_keys, mut other_keys, mut wrapping, mut signed) = (Vec::new(), Vec::new(), Vec::new(), Wall(0));
     let (mut obeys, mut capabilities, mut unconfirmed) = (Vec::new(), Vec::new(), None);
     let (mut local_sections, mut role_groups) = (Vec::new(), None);
     read_fields(d, |key, d| {
@@ -229,15 +231,15 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
             4 => address = read_text(d, MAX_ADDRESS_BYTES)?.into(),
             5 => gossip_key = Some(read_byte_array(d)?),
             6 => kem_key = Some(Box::new(read_byte_array(d)?)),
-            7 => token_keys = list(d, MAX_TOKEN_KEYS, read_es256_key)?,
-            8 => wrapping = list(d, MAX_WRAPPING_KEYS, |d| Ok(WrappingKeyId(read_byte_array(d)?)))?,
+            7 => token_keys = read_list(d, MAX_TOKEN_KEYS, read_es256_key)?,
+            8 => wrapping = read_list(d, MAX_WRAPPING_KEYS, |d| Ok(WrappingKeyId(read_byte_array(d)?)))?,
             9 => signed = Wall(d.u64()?),
-            10 => further = list(d, MAX_READ_KEYS, read_tagged_key)?,
+            10 => other_keys = read_list(d, MAX_READ_KEYS, read_tagged_key)?,
             11 => link = read_text(d, MAX_ADDRESS_BYTES)?.into(),
-            12 => obeys = list(d, MAX_RESTRICTIONS, |d| Ok(Collection(d.u8()?)))?,
-            13 => capabilities = list(d, MAX_CAPABILITIES, |d| Ok(Capability(d.u8()?)))?,
-            14 => unconfirmed = Some(read_mark(d)?),
-            60 => local_sections = list(d, MAX_LOCAL_SECTIONS, read_local_section)?,
+            12 => obeys = read_list(d, MAX_RESTRICTIONS, |d| Ok(Collection(d.u8()?)))?,
+            13 => capabilities = read_list(d, MAX_CAPABILITIES, |d| Ok(Capability(d.u8()?)))?,
+            14 => unconfirmed = Some(read_recovery_mark(d)?),
+            60 => local_sections = read_list(d, MAX_LOCAL_SECTIONS, read_local_section)?,
             73 => role_groups = Some(read_role_groups(d)?),
             78 => ldap_url = read_text(d, MAX_ID_BYTES)?.into(),
             _ => return Ok(false),
@@ -245,7 +247,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
         Ok(true)
     })?;
     let missing = WireFault("a node record is missing a required field");
-    token_keys.extend(further);
+    token_keys.extend(other_keys);
     Ok(NodeRecord {
         node: node.ok_or(missing)?,
         version: version.ok_or(missing)?,

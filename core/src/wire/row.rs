@@ -6,7 +6,8 @@ use minicbor::Decoder;
 use super::cell::{ReplicaTable, read_cell, read_replica, read_seq, write_cell, write_replica};
 use super::record;
 use crate::codec::{
-    WireFault, decode_with, encode_into, encode_with, expect_array_len, list, read_byte_array, read_fields, read_text,
+    WireFault, decode_with, encode_into, encode_with, expect_array_len, read_byte_array, read_fields, read_list,
+    read_text,
 };
 use crate::config::MAX_ADDRESS_BYTES;
 use crate::crdt::{Cell, Digest, Hlc, Incarnation, NodeId, ReplicaId};
@@ -14,8 +15,8 @@ use crate::crypto::Signature;
 use crate::state::{CellId, Collection, EntryId, EntryKind, EntryValue, NodeRecord, PinnedPeer, Value};
 use crate::time::Wall;
 
-/// The version of all rows. Rows of the version before are upgraded ([`super::former`]), and a store with any other version
-/// is refused.
+/// The version of all rows. Rows of the previous version are [upgraded](super::upgrade), and a store with any other
+/// version is rejected.
 pub const VERSION: u32 = 2;
 
 /// The first byte of the keys of statements.
@@ -32,7 +33,7 @@ pub struct MetaRow {
     pub floor: Vec<(ReplicaId, u64)>,
     /// The digest of the live cells and the version vector, updated with each batch of writes.
     pub digest: Digest,
-    /// The purge mark: entries that expire at or before it have expired for ever.
+    /// The purge mark: entries that expire at or before it have expired permanently.
     pub purge_mark: Wall,
     /// The time of the backup from which the store was restored. The first boot after that removes it.
     pub put_back: Option<Wall>,
@@ -64,7 +65,7 @@ pub fn read_cell_key(bytes: &[u8]) -> Result<CellId, WireFault> {
     Ok(CellId::new(Collection(*collection), id))
 }
 
-/// The value of a row of cells.
+/// Encodes a cell as the value of its row.
 pub fn encode_cell(cell: &Cell<Value>) -> Vec<u8> {
     let mut replicas = ReplicaTable::default();
     replicas.add_authors(cell);
@@ -81,7 +82,7 @@ fn max_row_size(cell: &Cell<Value>) -> usize {
     16 + 64 * cell.ops().len() + values.sum::<usize>()
 }
 
-/// Reads [`cell`].
+/// Reads [`encode_cell`].
 ///
 /// # Errors
 /// If the bytes are malformed.
@@ -92,9 +93,9 @@ pub fn read_cell_row(bytes: &[u8]) -> Result<Cell<Value>, WireFault> {
     })
 }
 
-/// The value of a row of cells whose content is secret: [`cell`], encrypted.
-pub fn encode_encrypted_cell(sealed: &[u8]) -> Vec<u8> {
-    encode_with(|e| e.array(2)?.u32(VERSION)?.bytes(sealed)?.ok())
+/// Encodes the row of a secret cell, given the encrypted output of [`encode_cell`].
+pub fn encode_encrypted_cell(ciphertext: &[u8]) -> Vec<u8> {
+    encode_with(|e| e.array(2)?.u32(VERSION)?.bytes(ciphertext)?.ok())
 }
 
 /// Reads [`encode_encrypted_cell`]; `None` if the row is not encrypted.
@@ -146,7 +147,7 @@ pub fn previous_record_key(node: NodeId, incarnation: Incarnation) -> Vec<u8> {
     [&node.0[..], &incarnation.0.to_be_bytes()].concat()
 }
 
-/// The value of a row of records.
+/// Encodes a node record as the value of its row.
 pub fn encode_record(record: &NodeRecord) -> Vec<u8> {
     let capacity = record.raw.len() + record.signature.len() + 16;
     encode_into(Vec::with_capacity(capacity), |e| {
@@ -154,7 +155,7 @@ pub fn encode_record(record: &NodeRecord) -> Vec<u8> {
     })
 }
 
-/// Reads [`record`].
+/// Reads [`encode_record`].
 ///
 /// # Errors
 /// If the bytes are malformed.
@@ -170,7 +171,7 @@ pub fn entry_key(id: EntryId) -> Vec<u8> {
     [&[id.kind.0], &id.id[..], &id.value_slot().to_be_bytes()].concat()
 }
 
-/// The value of a row of expiring entries.
+/// Encodes an expiring entry as the value of its row.
 pub fn encode_entry(expiry: Wall, value: &EntryValue) -> Vec<u8> {
     encode_with(|e| e.array(3)?.u32(VERSION)?.u64(expiry.0)?.bytes(value.bytes())?.ok())
 }
@@ -268,7 +269,7 @@ pub fn read_meta(bytes: &[u8]) -> Result<MetaRow, WireFault> {
             match key {
                 0 => meta.incarnation = Incarnation(d.u64()?),
                 1 => meta.clock = Hlc(d.u64()?),
-                2 => meta.floor = list(d, usize::MAX, read_floor_entry)?,
+                2 => meta.floor = read_list(d, usize::MAX, read_floor_entry)?,
                 3 => meta.digest = Digest(read_byte_array(d)?),
                 4 => meta.purge_mark = Wall(d.u64()?),
                 5 => meta.put_back = Some(Wall(d.u64()?)),
@@ -291,17 +292,17 @@ pub fn row_version(bytes: &[u8]) -> Option<u32> {
     d.u32().ok()
 }
 
-/// The row of a private ES256 key.
+/// The row key of a private ES256 key.
 pub fn token_secret_key(kid: &str) -> Vec<u8> {
     [b"token/", kid.as_bytes()].concat()
 }
 
-/// The row of a private key of any algorithm but ES256. Older builds do not read such rows.
+/// The row key of a private key of any algorithm except ES256. Older builds do not read such rows.
 pub fn jws_secret_key(kid: &str) -> Vec<u8> {
     [b"jws/", kid.as_bytes()].concat()
 }
 
-/// The row of a wrapping key.
+/// The row key of a wrapping key.
 pub fn wrapping_secret_key(id: &[u8; 16]) -> Vec<u8> {
     [&b"ring/"[..], id].concat()
 }

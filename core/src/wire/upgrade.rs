@@ -35,7 +35,7 @@ pub fn upgrade_value(bytes: &[u8]) -> Result<Vec<u8>, WireFault> {
 /// Upgrades the row of a revocation to that of an expiring entry, key and value.
 ///
 /// # Errors
-/// If the row does not hold a revocation.
+/// If the row does not contain a revocation.
 pub fn upgrade_revocation(key: &[u8], value: &[u8]) -> Result<(Vec<u8>, Vec<u8>), WireFault> {
     let fault = WireFault("a revocation key must consist of a kind and 16 bytes");
     let (kind, id) = key.split_first().ok_or(fault)?;

@@ -95,7 +95,7 @@ pub struct Node {
     pub facts: Vec<Fact>,
     /// How often it was woken.
     pub wakes: u64,
-    blocked: Vec<Effect>,
+    blocked_writes: Vec<Effect>,
     boots: u8,
 }
 
@@ -156,9 +156,9 @@ pub struct Cluster {
     effects: VecDeque<(usize, Effect)>,
     carrying_out: bool,
     /// The messages in flight, by arrival time and then in the order of sending.
-    parcels: BTreeMap<(u64, u64), NetworkMessage>,
+    messages_in_flight: BTreeMap<(u64, u64), NetworkMessage>,
     sent: u64,
-    open: BTreeMap<CallId, (usize, usize, ExchangeId)>,
+    open_exchanges: BTreeMap<CallId, (usize, usize, ExchangeId)>,
     next_call: u64,
 }
 
@@ -167,7 +167,7 @@ pub fn config(name: &str) -> Config {
 }
 
 /// A confidential client.
-pub fn shop() -> Client {
+pub fn shop_client() -> Client {
     Client {
         name: "shop".into(),
         auth_method: ClientAuthMethod::SecretPost,
@@ -200,9 +200,9 @@ impl Cluster {
             outcomes: Vec::new(),
             effects: VecDeque::new(),
             carrying_out: false,
-            parcels: BTreeMap::new(),
+            messages_in_flight: BTreeMap::new(),
             sent: 0,
-            open: BTreeMap::new(),
+            open_exchanges: BTreeMap::new(),
             next_call: 0,
         };
         for index in 0..count {
@@ -212,7 +212,7 @@ impl Cluster {
     }
 
     /// Boots `count` nodes, pins each at all others, and lets them settle.
-    pub fn of(count: usize) -> Cluster {
+    pub fn with_nodes(count: usize) -> Cluster {
         let mut cluster = Cluster::unpinned(count);
         cluster.pin_all();
         cluster.run_ms(5_000);
@@ -231,7 +231,7 @@ impl Cluster {
                 keys.clone(),
                 RecoveredRows::default(),
                 [0; 32],
-                self.at(0),
+                self.now_with_skew(0),
             )
             .expect("an empty disk boots");
             replica.view()
@@ -247,20 +247,20 @@ impl Cluster {
             view,
             facts: Vec::new(),
             wakes: 0,
-            blocked: Vec::new(),
+            blocked_writes: Vec::new(),
             boots: 0,
         });
         self.boot(index).expect("an empty disk boots");
         index
     }
 
-    fn at(&self, skew_ms: i64) -> Now {
+    fn now_with_skew(&self, skew_ms: i64) -> Now {
         let wall = (EPOCH_MS + self.elapsed_ms).saturating_add_signed(skew_ms);
         Now { tick: Tick(self.elapsed_ms), wall: Wall(wall) }
     }
 
     pub fn now(&self, index: usize) -> Now {
-        self.at(self.nodes[index].skew_ms)
+        self.now_with_skew(self.nodes[index].skew_ms)
     }
 
     /// Begins a new incarnation on the disk as it is.
@@ -268,7 +268,7 @@ impl Cluster {
         let now = self.now(index);
         let node = &mut self.nodes[index];
         node.boots += 1;
-        node.blocked.clear();
+        node.blocked_writes.clear();
         let recovered = testkit::disk_rows(&node.disk).collect();
         let seed = [index as u8 ^ node.boots; 32];
         let (replica, effects) =
@@ -282,7 +282,7 @@ impl Cluster {
     /// Kills a node's process. Its work in flight is lost.
     pub fn kill(&mut self, index: usize) {
         self.nodes[index].replica = None;
-        self.nodes[index].blocked.clear();
+        self.nodes[index].blocked_writes.clear();
     }
 
     /// Kills a node's process, and starts another.
@@ -292,7 +292,7 @@ impl Cluster {
     }
 
     /// The names of the reasons why a node is not ready.
-    pub fn reasons(&self, index: usize) -> Vec<&'static str> {
+    pub fn unready_reasons(&self, index: usize) -> Vec<&'static str> {
         self.nodes[index].view.readiness.reported().map(|(name, _)| *name).collect()
     }
 
@@ -326,7 +326,7 @@ impl Cluster {
 
     /// Like `ask`, for a node that may be unavailable.
     pub fn try_ask<Q: Question>(&mut self, index: usize, question: Q) -> Result<Q::Answer, Unavailable> {
-        let call = self.begin(index, question, None);
+        let call = self.begin_request(index, question, None);
         for _ in 0..10_000 {
             if let Some((answer, _)) = self.answers.remove(&call) {
                 return answer.map(downcast_answer::<Q>);
@@ -337,7 +337,7 @@ impl Cluster {
     }
 
     /// Asks a question without waiting. The answer appears in `answers` later.
-    pub fn begin<Q: Question>(&mut self, index: usize, question: Q, concern: Option<WriteConcern>) -> CallId {
+    pub fn begin_request<Q: Question>(&mut self, index: usize, question: Q, concern: Option<WriteConcern>) -> CallId {
         self.begin_as(index, Actor::Operator, question, concern)
     }
 
@@ -381,7 +381,7 @@ impl Cluster {
         self.deliver();
         loop {
             let deadlines = self.nodes.iter().filter_map(|node| Some(node.replica.as_ref()?.deadline().0.0));
-            let arrival = self.parcels.keys().map(|(at, _)| *at).next();
+            let arrival = self.messages_in_flight.keys().map(|(at, _)| *at).next();
             let next = deadlines.chain(arrival).min().unwrap_or(u64::MAX).max(self.elapsed_ms);
             if next > end {
                 break;
@@ -404,9 +404,9 @@ impl Cluster {
     }
 
     /// The disk of a node answers again.
-    pub fn unblock(&mut self, index: usize) {
+    pub fn unblock_disk(&mut self, index: usize) {
         self.nodes[index].disk_blocked = false;
-        let blocked = std::mem::take(&mut self.nodes[index].blocked);
+        let blocked = std::mem::take(&mut self.nodes[index].blocked_writes);
         for effect in blocked {
             self.apply_effect(index, effect);
         }
@@ -414,7 +414,7 @@ impl Cluster {
     }
 
     /// Delivers a frame to a node as a peer would, and returns the reply.
-    pub fn inject(&mut self, index: usize, bytes: Vec<u8>) -> Result<Vec<u8>, Reject> {
+    pub fn inject_frame(&mut self, index: usize, bytes: Vec<u8>) -> Result<Vec<u8>, Reject> {
         let call = self.next_call_id();
         let now = self.now(index);
         let replica = self.nodes[index].replica.as_mut().expect("the node is up");
@@ -448,7 +448,7 @@ impl Cluster {
 
     fn apply_effect(&mut self, index: usize, effect: Effect) {
         match effect {
-            Effect::Write { .. } if self.nodes[index].disk_blocked => self.nodes[index].blocked.push(effect),
+            Effect::Write { .. } if self.nodes[index].disk_blocked => self.nodes[index].blocked_writes.push(effect),
             Effect::Write { id, batch } => {
                 testkit::write(&mut self.nodes[index].disk, batch);
                 self.handle(index, Event::Written(id));
@@ -465,7 +465,7 @@ impl Cluster {
                 self.send((index, to), NetworkMessage::Request { from: index, to, exchange, frame });
             }
             Effect::Reply { call, outcome } => {
-                if let Some((from, to, exchange)) = self.open.remove(&call) {
+                if let Some((from, to, exchange)) = self.open_exchanges.remove(&call) {
                     self.outcomes.push(outcome.as_ref().map(Vec::len).map_err(|reject| *reject));
                     if let Ok(frame) = &outcome {
                         self.frames.push((to, from, frame.clone()));
@@ -510,12 +510,14 @@ impl Cluster {
         }
         for at in arrivals {
             self.sent += 1;
-            self.parcels.insert((at, self.sent), message.clone());
+            self.messages_in_flight.insert((at, self.sent), message.clone());
         }
     }
 
     fn deliver(&mut self) {
-        while let Some(message) = self.parcels.first_entry().filter(|first| first.key().0 <= self.elapsed_ms) {
+        while let Some(message) =
+            self.messages_in_flight.first_entry().filter(|first| first.key().0 <= self.elapsed_ms)
+        {
             match message.remove() {
                 NetworkMessage::Request { from, to, exchange, frame } => {
                     if self.cut.contains(&(from, to)) || self.nodes[to].replica.is_none() {
@@ -523,7 +525,7 @@ impl Cluster {
                         continue;
                     }
                     let call = self.next_call_id();
-                    self.open.insert(call, (from, to, exchange));
+                    self.open_exchanges.insert(call, (from, to, exchange));
                     self.handle(to, Event::Frame { call, bytes: frame });
                 }
                 NetworkMessage::Response { to, exchange, outcome: Ok(bytes) } => {
@@ -558,7 +560,7 @@ impl Cluster {
 
     /// Creates a client on this node, and returns its id.
     pub fn create_client(&mut self, index: usize) -> String {
-        let NewClientCredentials { id, .. } = self.ask(index, CreateClient(shop())).expect("a good client");
+        let NewClientCredentials { id, .. } = self.ask(index, CreateClient(shop_client())).expect("a good client");
         id
     }
 
@@ -594,7 +596,7 @@ impl Cluster {
     }
 
     /// Cuts or restores the link between two nodes, in both directions.
-    pub fn split(&mut self, one: usize, other: usize, is_cut: bool) {
+    pub fn set_partitioned(&mut self, one: usize, other: usize, is_cut: bool) {
         for link in [(one, other), (other, one)] {
             if is_cut {
                 self.cut.insert(link);

@@ -68,7 +68,7 @@ impl Cluster {
     pub fn send_as(&mut self, from: usize, to: usize, message: Message) -> Result<(), Reject> {
         let packet = self.packet(from, to, message::encode(&Body::Message(Box::new(message))));
         let frame = self.frame(from, to, &packet);
-        self.inject(to, frame).map(|_| ())
+        self.inject_frame(to, frame).map(|_| ())
     }
 
     /// A node's signed mark that its own writes reach `seq`.
@@ -79,7 +79,7 @@ impl Cluster {
         Mark::sign(&*key, &cluster_id("test"), self.replica_id(index), seq)
     }
 
-    pub fn rejects(&mut self, index: usize, by: usize, reason: Reject) -> (u64, u64) {
+    pub fn reject_counts(&mut self, index: usize, by: usize, reason: Reject) -> (u64, u64) {
         let stats = self.stats(index);
         let of = |rejects: &std::collections::BTreeMap<Reject, u64>| rejects.get(&reason).copied().unwrap_or(0);
         let peer = stats.peers.get(&self.nodes[by].keys.node());

@@ -1,4 +1,5 @@
-//! Callers who wait until peers hold their change, while those peers have changes of their own to send.
+//! Searches for stalled acknowledgements: a caller waits for its change to replicate while the peers have changes of
+//! their own to send.
 
 use std::time::Duration;
 
@@ -10,12 +11,12 @@ use super::cluster::{Cluster, scope};
 /// first offset from a change of the peer, in milliseconds, at which a caller waits more than a few round trips.
 pub fn first_stall() -> Option<u64> {
     (0..12).find(|apart_ms| {
-        let mut cluster = Cluster::of(2);
+        let mut cluster = Cluster::with_nodes(2);
         cluster.run_ms(3_000);
-        cluster.begin(1, scope("theirs"), None);
+        cluster.begin_request(1, scope("theirs"), None);
         cluster.run_ms(*apart_ms);
         let concern = WriteConcern { holders: RequiredAcks::All, within: Duration::from_secs(5) };
-        let call = cluster.begin(0, scope("ours"), Some(concern));
+        let call = cluster.begin_request(0, scope("ours"), Some(concern));
         cluster.run_ms(100);
         !cluster.answers.remove(&call).is_some_and(|(_, receipt)| receipt.concern_met)
     })

@@ -15,7 +15,7 @@ pub struct ToyJws {
     pub is_held: AtomicBool,
 }
 
-struct Toy(JwsPublicKey);
+struct FakeKey(JwsPublicKey);
 
 impl JwsKeys for ToyJws {
     fn is_signed_by(&self, _: &ForeignKey, _: &[u8], _: &[u8]) -> bool {
@@ -41,15 +41,15 @@ impl JwsKeys for ToyJws {
         let mut public = vec![0; bytes];
         blake3::Hasher::new().update(private).finalize_xof().fill(&mut public);
         public[0] |= 0x80;
-        Some(Arc::new(Toy(JwsPublicKey::from_bytes(algorithm, &public)?)))
+        Some(Arc::new(FakeKey(JwsPublicKey::from_bytes(algorithm, &public)?)))
     }
 
     fn verifying_key(&self, public: &JwsPublicKey) -> Option<Arc<dyn JwsVerifying>> {
-        Some(Arc::new(Toy(public.clone())))
+        Some(Arc::new(FakeKey(public.clone())))
     }
 }
 
-impl JwsSigning for Toy {
+impl JwsSigning for FakeKey {
     fn sign(&self, message: &[u8]) -> Vec<u8> {
         let mut signature = vec![0; self.0.bytes().len().max(64)];
         blake3::Hasher::new().update(self.0.bytes()).update(message).finalize_xof().fill(&mut signature);
@@ -61,7 +61,7 @@ impl JwsSigning for Toy {
     }
 }
 
-impl JwsVerifying for Toy {
+impl JwsVerifying for FakeKey {
     fn verify(&self, message: &[u8], signature: &[u8]) -> bool {
         self.sign(message) == signature
     }

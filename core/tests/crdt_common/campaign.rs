@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use symbolon_core::crdt::{Cell, CutPart, Delta, DeltaCut, Dot, HybridClock, ReplicaId, StoreLoader, VersionVector};
 use symbolon_core::time::Wall;
 
-use super::{Key, Store, TestRng, Value, live, replica};
+use super::{Key, Store, TestRng, Value, live_values, replica};
 
 /// A rule that is left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub struct HistorySize {
 }
 
 impl HistorySize {
-    pub fn of(seed: u64) -> HistorySize {
+    pub fn from_seed(seed: u64) -> HistorySize {
         let draw = seed as usize;
         HistorySize { seed, steps: 50 + draw % 150, nodes: 2 + draw % 4, keys: 1 + draw % 3 }
     }
@@ -66,7 +66,7 @@ struct Member {
     clock: HybridClock,
     acknowledged: BTreeMap<usize, VersionVector>,
     /// Every op that reached this disk. Only the oracle reads this.
-    truth: BTreeSet<Dot>,
+    expected_dots: BTreeSet<Dot>,
 }
 
 struct Entry {
@@ -80,31 +80,31 @@ struct Transfer {
     to: usize,
     cut: DeltaCut<Key, Value>,
     staged: Vec<CutPart<Key, Value>>,
-    truth: BTreeSet<Dot>,
+    expected_dots: BTreeSet<Dot>,
 }
 
 struct World {
-    shape: HistorySize,
-    mistake: Option<InjectedBug>,
-    dice: TestRng,
+    size: HistorySize,
+    injected_bug: Option<InjectedBug>,
+    rng: TestRng,
     members: Vec<Member>,
     log: BTreeMap<Dot, Entry>,
-    away: BTreeSet<usize>,
+    offline: BTreeSet<usize>,
     backups: BTreeMap<usize, Member>,
     transfers: Vec<Transfer>,
     boots: Vec<u64>,
-    wounds: usize,
+    damaged_disks: usize,
 }
 
 /// Plays one history to its end. Returns `None` if the oracle finds no error.
-pub fn run(shape: HistorySize, mistake: Option<InjectedBug>) -> Option<Violation> {
+pub fn run(size: HistorySize, mistake: Option<InjectedBug>) -> Option<Violation> {
     #[cfg(feature = "mutants")]
     symbolon_core::mutants::plant(match mistake {
         Some(InjectedBug::Planted(bug)) => Some(bug),
         _ => None,
     });
-    let mut world = World::new(shape, mistake);
-    for at in 0..shape.steps {
+    let mut world = World::new(size, mistake);
+    for at in 0..size.steps {
         if let Err(wrong) = world.step(at as u64) {
             return Some(wrong);
         }
@@ -116,7 +116,7 @@ impl Member {
     fn new(node: usize, incarnation: u64) -> Member {
         let store = Store::new();
         let (clock, acknowledged, truth) = Default::default();
-        Member { id: replica(node as u8, incarnation), store, clock, acknowledged, truth }
+        Member { id: replica(node as u8, incarnation), store, clock, acknowledged, expected_dots: truth }
     }
 
     fn boot(&mut self, incarnation: u64, bug: Option<InjectedBug>) {
@@ -140,7 +140,7 @@ impl Member {
             Some(value) => self.store.write(self.id, key, value, stamp),
             None => self.store.remove(self.id, &key, stamp).expect("a sibling is live"),
         };
-        self.truth.insert(dot);
+        self.expected_dots.insert(dot);
         Some((dot, Entry { key, value, replaced }))
     }
 
@@ -157,53 +157,53 @@ impl Member {
 }
 
 impl World {
-    fn new(shape: HistorySize, bug: Option<InjectedBug>) -> World {
+    fn new(size: HistorySize, bug: Option<InjectedBug>) -> World {
         World {
-            shape,
-            mistake: bug,
-            dice: TestRng::new(shape.seed),
-            members: (0..shape.nodes).map(|node| Member::new(node, 1)).collect(),
+            size,
+            injected_bug: bug,
+            rng: TestRng::new(size.seed),
+            members: (0..size.nodes).map(|node| Member::new(node, 1)).collect(),
             log: BTreeMap::new(),
-            away: BTreeSet::new(),
+            offline: BTreeSet::new(),
             backups: BTreeMap::new(),
             transfers: Vec::new(),
-            boots: vec![1; shape.nodes],
-            wounds: 0,
+            boots: vec![1; size.nodes],
+            damaged_disks: 0,
         }
     }
 
     fn step(&mut self, at: u64) -> Result<(), Violation> {
-        let who = self.dice.below(self.shape.nodes);
-        match self.dice.percent() {
-            0..28 => self.write(who, Some(Value(at)), at),
-            28..40 => self.write(who, None, at),
-            40..62 => self.open_transfer(who),
-            62..85 => return self.move_transfer(),
-            85..92 => self.forget(who, at),
+        let index = self.rng.below(self.size.nodes);
+        match self.rng.percent() {
+            0..28 => self.write(index, Some(Value(at)), at),
+            28..40 => self.write(index, None, at),
+            40..62 => self.open_transfer(index),
+            62..85 => return self.advance_transfer(),
+            85..92 => self.drop_tombstones(index, at),
             92..94 => {
-                if !self.away.remove(&who) {
-                    self.away.insert(who);
+                if !self.offline.remove(&index) {
+                    self.offline.insert(index);
                 }
             }
             94..96 => {
-                self.backups.insert(who, self.members[who].clone());
+                self.backups.insert(index, self.members[index].clone());
             }
-            96..98 => self.reboot(who, None),
-            _ => self.damage_disk(who),
+            96..98 => self.reboot(index, None),
+            _ => self.damage_disk(index),
         }
         Ok(())
     }
 
-    fn write(&mut self, who: usize, value: Option<Value>, at: u64) {
-        let key = Key(self.dice.below(self.shape.keys) as u8);
+    fn write(&mut self, index: usize, value: Option<Value>, at: u64) {
+        let key = Key(self.rng.below(self.size.keys) as u8);
         // The clock of each node is one second ahead of the previous node's.
-        let now = Wall(at + 1000 * who as u64);
-        self.log.extend(self.members[who].write(key, value, now, self.mistake));
+        let now = Wall(at + 1000 * index as u64);
+        self.log.extend(self.members[index].write(key, value, now, self.injected_bug));
     }
 
     fn open_transfer(&mut self, from: usize) {
-        let to = self.dice.below(self.shape.nodes);
-        if to == from || self.away.contains(&from) || self.away.contains(&to) {
+        let to = self.rng.below(self.size.nodes);
+        if to == from || self.offline.contains(&from) || self.offline.contains(&to) {
             return;
         }
         self.transfers.push(self.transfer(from, to));
@@ -211,17 +211,17 @@ impl World {
 
     fn transfer(&self, from: usize, to: usize) -> Transfer {
         let cut = self.members[from].store.cut_delta(self.members[to].store.vector());
-        Transfer { from, to, cut, staged: Vec::new(), truth: self.members[from].truth.clone() }
+        Transfer { from, to, cut, staged: Vec::new(), expected_dots: self.members[from].expected_dots.clone() }
     }
 
-    fn move_transfer(&mut self) -> Result<(), Violation> {
+    fn advance_transfer(&mut self) -> Result<(), Violation> {
         if self.transfers.is_empty() {
             return Ok(());
         }
-        let chosen = self.dice.below(self.transfers.len());
+        let chosen = self.rng.below(self.transfers.len());
         let mut transfer = self.transfers.swap_remove(chosen);
         // One connection in twelve breaks, and the staged parts are lost.
-        if self.dice.percent() >= 8 && !self.deliver(&mut transfer)? {
+        if self.rng.percent() >= 8 && !self.deliver(&mut transfer)? {
             self.transfers.push(transfer);
         }
         Ok(())
@@ -229,23 +229,23 @@ impl World {
 
     /// Delivers one part, which is staged. The last one merges them all, and both sides learn each other's vector.
     fn deliver(&mut self, transfer: &mut Transfer) -> Result<bool, Violation> {
-        let most = 1 + self.dice.below(2);
-        let mut part = transfer.cut.next_part(most, |_, _| 1, 2).expect("a transfer ends with its last part");
-        if self.dice.percent() < 10 {
+        let max_cells = 1 + self.rng.below(2);
+        let mut part = transfer.cut.next_part(max_cells, |_, _| 1, 2).expect("a transfer ends with its last part");
+        if self.rng.percent() < 10 {
             let again = transfer.cut.part(part.index);
             assert_eq!(again, Some(part.clone()), "a lost part is produced again unchanged");
         }
-        if self.mistake == Some(InjectedBug::MovingView) {
+        if self.injected_bug == Some(InjectedBug::MovingView) {
             let now = &self.members[transfer.from].store;
             part.cells = part.cells.iter().filter_map(|(key, _)| Some((*key, now.get(key)?.clone()))).collect();
         }
         let last = part.last;
-        if self.mistake == Some(InjectedBug::VectorCommitsEarly) && part.index == 0 {
+        if self.injected_bug == Some(InjectedBug::VectorCommitsEarly) && part.index == 0 {
             let vector = transfer.cut.vector().clone();
             self.merge(transfer.to, Delta { cells: Vec::new(), vector, floor: VersionVector::new(), full: false })?;
         }
         #[cfg(feature = "mutants")]
-        if self.mistake == Some(InjectedBug::PartsAsTheyCome) {
+        if self.injected_bug == Some(InjectedBug::PartsAsTheyCome) {
             self.apply_at_once(transfer, &mut part)?;
         }
         transfer.staged.push(part);
@@ -257,16 +257,16 @@ impl World {
 
     fn finish(&mut self, transfer: &mut Transfer) -> Result<(), Violation> {
         let cut = &transfer.cut;
-        let late = self.mistake == Some(InjectedBug::LateVector);
+        let late = self.injected_bug == Some(InjectedBug::LateVector);
         let vector = if late { self.members[transfer.from].store.vector() } else { cut.vector() }.clone();
-        let full = cut.is_full() && self.mistake != Some(InjectedBug::NoFullSync);
+        let full = cut.is_full() && self.injected_bug != Some(InjectedBug::NoFullSync);
         assert!(
-            self.members[transfer.to].store.vector().covers(cut.base()) || self.mistake.is_some(),
+            self.members[transfer.to].store.vector().covers(cut.base()) || self.injected_bug.is_some(),
             "a transfer does not outlive the boot of its receiver"
         );
         let cells = transfer.staged.drain(..).flat_map(|part| part.cells).collect();
         self.merge(transfer.to, Delta { cells, vector, floor: cut.floor().clone(), full })?;
-        self.members[transfer.to].truth.extend(&transfer.truth);
+        self.members[transfer.to].expected_dots.extend(&transfer.expected_dots);
         self.learn_vector(transfer.from, transfer.to);
         self.learn_vector(transfer.to, transfer.from);
         Ok(())
@@ -275,10 +275,10 @@ impl World {
     fn merge(&mut self, to: usize, delta: Delta<Key, Value>) -> Result<(), Violation> {
         let member = &mut self.members[to];
         delta.cells.iter().for_each(|(_, cell)| member.clock.observe(cell.last_modified()));
-        let before = live(&member.store);
+        let before = live_values(&member.store);
         let changes = member.store.merge(delta).map_err(Violation::Refused)?;
-        if self.mistake.is_none() {
-            let after = live(&member.store);
+        if self.injected_bug.is_none() {
+            let after = live_values(&member.store);
             let born = after.keys().filter(|key| !before.contains_key(key));
             let died = before.keys().filter(|key| !after.contains_key(key));
             assert!(changes.born.iter().collect::<BTreeSet<_>>() == born.collect(), "each key that became live");
@@ -287,41 +287,41 @@ impl World {
         Ok(())
     }
 
-    fn learn_vector(&mut self, who: usize, from: usize) {
+    fn learn_vector(&mut self, index: usize, from: usize) {
         let vector = self.members[from].store.vector().clone();
-        self.members[who].acknowledged.insert(from, vector);
+        self.members[index].acknowledged.insert(from, vector);
     }
 
-    fn forget(&mut self, who: usize, at: u64) {
-        let horizon = (self.dice.percent() < 20).then(|| self.dice.below(3) as u64);
-        let member = &mut self.members[who];
+    fn drop_tombstones(&mut self, index: usize, at: u64) {
+        let horizon = (self.rng.percent() < 20).then(|| self.rng.below(3) as u64);
+        let member = &mut self.members[index];
         let all: Vec<_> = member.acknowledged.values().collect();
         match horizon {
             Some(0) => member.store.drop_before_horizon(super::hlc(at)),
             Some(_) => member.store.drop_before_horizon(super::hlc(u64::MAX >> 16)),
-            None if all.len() + 1 == self.shape.nodes => member.store.drop_empty(&all),
+            None if all.len() + 1 == self.size.nodes => member.store.drop_empty(&all),
             None => Vec::new(),
         };
     }
 
-    fn reboot(&mut self, who: usize, disk: Option<Member>) {
-        self.transfers.retain(|transfer| transfer.from != who && transfer.to != who);
-        self.boots[who] += 1;
+    fn reboot(&mut self, index: usize, disk: Option<Member>) {
+        self.transfers.retain(|transfer| transfer.from != index && transfer.to != index);
+        self.boots[index] += 1;
         if let Some(disk) = disk {
-            self.members[who] = disk;
+            self.members[index] = disk;
         }
-        self.members[who].boot(self.boots[who], self.mistake);
+        self.members[index].boot(self.boots[index], self.injected_bug);
     }
 
     /// A member loses its disk, or gets an older one from a backup.
-    fn damage_disk(&mut self, who: usize) {
-        if self.wounds == 3 {
+    fn damage_disk(&mut self, index: usize) {
+        if self.damaged_disks == 3 {
             return;
         }
-        self.wounds += 1;
-        let backup = if self.dice.percent() < 60 { self.backups.get(&who).cloned() } else { None };
-        let disk = backup.unwrap_or_else(|| Member::new(who, 1));
-        self.reboot(who, Some(disk));
+        self.damaged_disks += 1;
+        let backup = if self.rng.percent() < 60 { self.backups.get(&index).cloned() } else { None };
+        let disk = backup.unwrap_or_else(|| Member::new(index, 1));
+        self.reboot(index, Some(disk));
     }
 
     /// All members exchange deltas until nothing changes any more. Then the oracle compares them.
@@ -329,24 +329,24 @@ impl World {
         self.transfers.clear();
         for _ in 0..8 {
             let before: Vec<_> = self.members.iter().map(|member| member.store.vector().clone()).collect();
-            for from in 0..self.shape.nodes {
-                for to in (0..self.shape.nodes).filter(|to| *to != from) {
+            for from in 0..self.size.nodes {
+                for to in (0..self.size.nodes).filter(|to| *to != from) {
                     let mut transfer = self.transfer(from, to);
                     while !self.deliver(&mut transfer)? {}
                 }
             }
-            if self.mistake.is_none() && self.members.iter().map(|member| member.store.vector()).eq(&before) {
+            if self.injected_bug.is_none() && self.members.iter().map(|member| member.store.vector()).eq(&before) {
                 break;
             }
         }
-        self.verdict()
+        self.check_against_oracle()
     }
 
-    fn verdict(&self) -> Result<(), Violation> {
+    fn check_against_oracle(&self) -> Result<(), Violation> {
         let first = &self.members[0].store;
-        let got = live(first);
+        let got = live_values(first);
         for member in &self.members {
-            if live(&member.store) != got {
+            if live_values(&member.store) != got {
                 return Err(Violation::LiveDiffers);
             }
             if member.store.vector() != first.vector() {
@@ -355,13 +355,13 @@ impl World {
             if member.store.root() != first.root() || member.store.buckets() != first.buckets() {
                 return Err(Violation::DigestsDiffer);
             }
-            if self.mistake.is_none() {
+            if self.injected_bug.is_none() {
                 member.store.assert_invariants();
             }
         }
         // Every op that reached a surviving disk has survived. The ops that it replaced are dead, and so are those
         // that they had replaced.
-        let survived: BTreeSet<Dot> = self.members.iter().flat_map(|member| &member.truth).copied().collect();
+        let survived: BTreeSet<Dot> = self.members.iter().flat_map(|member| &member.expected_dots).copied().collect();
         let mut dead = BTreeSet::new();
         let mut todo: Vec<Dot> = survived.iter().flat_map(|dot| &self.log[dot].replaced).copied().collect();
         while let Some(dot) = todo.pop() {
@@ -391,8 +391,8 @@ impl World {
         beside(Mutant::VectorHeldBack, true, || self.merge(transfer.to, delta))?;
         let arrived: BTreeSet<Key> =
             cut.part(part.index).into_iter().flat_map(|part| part.cells).map(|c| c.0).collect();
-        let truth = transfer.truth.iter().filter(|dot| arrived.contains(&self.log[dot].key));
-        self.members[transfer.to].truth.extend(truth);
+        let truth = transfer.expected_dots.iter().filter(|dot| arrived.contains(&self.log[dot].key));
+        self.members[transfer.to].expected_dots.extend(truth);
         Ok(())
     }
 }

@@ -17,7 +17,7 @@ pub struct Key(pub u8);
 pub struct Value(pub u64);
 
 pub type Store = DottedStore<Key, Value>;
-pub type Live = BTreeMap<Key, BTreeMap<Dot, Value>>;
+pub type LiveValues = BTreeMap<Key, BTreeMap<Dot, Value>>;
 
 impl Fingerprint for Key {
     fn fingerprint(&self, sink: &mut dyn FnMut(&[u8])) {
@@ -35,7 +35,7 @@ pub fn replica(node: u8, incarnation: u64) -> ReplicaId {
     ReplicaId { node: NodeId([node; 16]), incarnation: Incarnation(incarnation) }
 }
 
-pub fn live(store: &Store) -> Live {
+pub fn live_values(store: &Store) -> LiveValues {
     let cells = store.iter().filter(|(_, cell)| cell.is_live());
     cells.map(|(key, cell)| (*key, cell.siblings().map(|s| (s.dot, *s.value)).collect())).collect()
 }

@@ -27,9 +27,9 @@ pub struct World {
     pub gone: BTreeSet<usize>,
     /// The compromised node, which also admits fake members.
     pub stolen: Option<usize>,
-    invented: Vec<Arc<dyn SigningKey>>,
+    fake_node_keys: Vec<Arc<dyn SigningKey>>,
     /// Each node's side of the network partition.
-    side: Vec<u64>,
+    partition_sides: Vec<u64>,
 }
 
 /// Publishes arbitrary membership statements, as a node that follows no rules would.
@@ -55,11 +55,11 @@ impl World {
             key,
             gone: BTreeSet::new(),
             stolen: None,
-            invented: Vec::new(),
-            side: vec![0; count],
+            fake_node_keys: Vec::new(),
+            partition_sides: vec![0; count],
         };
         let first: Vec<Statement> =
-            (0..count).map(|index| world.by_key(StatementKind::Admit, world.id(index))).collect();
+            (0..count).map(|index| world.key_statement(StatementKind::Admit, world.id(index))).collect();
         for index in 0..count {
             world.configure_cluster(index, first.clone());
         }
@@ -72,7 +72,7 @@ impl World {
         self.cluster.nodes[index].keys.node()
     }
 
-    pub fn by_key(&self, kind: StatementKind, node: NodeId) -> Statement {
+    pub fn key_statement(&self, kind: StatementKind, node: NodeId) -> Statement {
         Statement::sign(&*self.key, &self.key.public(), (kind, node), None, self.wall())
     }
 
@@ -101,7 +101,7 @@ impl World {
     }
 
     /// The members that are not stolen.
-    pub fn honest(&self) -> Vec<usize> {
+    pub fn honest_members(&self) -> Vec<usize> {
         let all = 0..self.cluster.nodes.len();
         all.filter(|index| !self.gone.contains(index) && Some(*index) != self.stolen).collect()
     }
@@ -113,12 +113,12 @@ impl World {
     /// A new node presents this invitation to a member.
     pub fn request_join(&mut self, inviter: usize, newcomer: usize, invitation: &Invitation) -> Result<(), Refusal> {
         let (node, keys) = (self.cluster.peer_info(newcomer), &self.cluster.nodes[newcomer].keys);
-        let (said, key) = (join_message(&node), invitation.key(&self.cluster.nodes[newcomer].crypto));
+        let (statements, key) = (join_message(&node), invitation.key(&self.cluster.nodes[newcomer].crypto));
         let join = Join {
             node,
             invitation: key.public(),
-            by_invitation: key.sign(&said),
-            by_newcomer: keys.signer().sign(&said),
+            by_invitation: key.sign(&statements),
+            by_newcomer: keys.signer().sign(&statements),
         };
         self.cluster.ask(inviter, join)
     }
@@ -136,29 +136,29 @@ impl World {
     }
 
     pub fn add_unjoined(&mut self) -> usize {
-        self.side.push(0);
+        self.partition_sides.push(0);
         let name = format!("n{}", self.cluster.nodes.len() + 1);
         self.cluster.add(&name)
     }
 
-    pub fn grow(&mut self, inviter: usize) -> usize {
+    pub fn add_member(&mut self, inviter: usize) -> usize {
         let (invitation, newcomer) = (self.invite(inviter).expect("it may invite"), self.add_unjoined());
         self.request_join(inviter, newcomer, &invitation).expect("the invitation is good");
-        self.set_side(newcomer, self.side[inviter]);
+        self.set_partition_side(newcomer, self.partition_sides[inviter]);
         self.start_joined(inviter, newcomer);
         newcomer
     }
 
     /// Puts a node on a side of the network.
-    fn set_side(&mut self, node: usize, side: u64) {
-        self.side[node] = side;
-        for other in (0..self.side.len()).filter(|other| *other != node) {
-            self.cluster.split(node, other, self.side[other] != side);
+    fn set_partition_side(&mut self, node: usize, side: u64) {
+        self.partition_sides[node] = side;
+        for other in (0..self.partition_sides.len()).filter(|other| *other != node) {
+            self.cluster.set_partitioned(node, other, self.partition_sides[other] != side);
         }
     }
 
     /// The ids of the wrapping keys that a node has.
-    pub fn wrapping(&self, index: usize) -> BTreeSet<String> {
+    pub fn wrapping_key_ids(&self, index: usize) -> BTreeSet<String> {
         self.cluster.nodes[index].view.wrapping_keys().map(|(id, _)| id.to_string()).collect()
     }
 
@@ -182,11 +182,11 @@ impl World {
     pub fn expel(&mut self, from: usize, index: usize) {
         let roster = self.cluster.nodes[from].view.roster.clone();
         let own: Vec<NodeId> =
-            self.honest().into_iter().filter(|own| *own != index).map(|own| self.id(own)).collect();
+            self.honest_members().into_iter().filter(|own| *own != index).map(|own| self.id(own)).collect();
         let stays = roster.members().chain(roster.orphaned()).filter(|node| own.contains(node));
-        let mut said = vec![self.by_key(StatementKind::Remove, self.id(index))];
-        said.extend(stays.map(|node| self.by_key(StatementKind::Admit, node)));
-        for some in said.chunks(16) {
+        let mut statements = vec![self.key_statement(StatementKind::Remove, self.id(index))];
+        statements.extend(stays.map(|node| self.key_statement(StatementKind::Admit, node)));
+        for some in statements.chunks(16) {
             self.cluster.ask(from, SubmitStatements(some.to_vec())).expect("the key signed it");
         }
         self.gone.insert(index);
@@ -194,35 +194,35 @@ impl World {
 }
 
 /// Runs one random history, and returns the violation that it finds, if any.
-pub fn campaign(seed: u64) -> Result<(), String> {
+pub fn run_random_history(seed: u64) -> Result<(), String> {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let mut world = World::of(2 + (random.next_u32() % 2) as usize);
     for _ in 0..4 + random.next_u32() % 8 {
-        step(&mut world, &mut random)?;
-        for index in world.honest() {
+        random_step(&mut world, &mut random)?;
+        for index in world.honest_members() {
             let (roster, own) = (&world.cluster.nodes[index].view.roster, world.id(index));
             if roster.members().any(|node| roster.is_removed(node)) {
                 return Err(format!("{own} takes a node for a member that is out"));
             }
         }
     }
-    for index in 0..world.side.len() {
-        world.set_side(index, 0);
+    for index in 0..world.partition_sides.len() {
+        world.set_partition_side(index, 0);
     }
     world.cluster.run_ms(20_000);
     // Expel again, now that all nodes answer: members that an expelled node had invited unnoticed are readmitted.
     let gone: BTreeSet<usize> = world.gone.iter().copied().chain(world.stolen).collect();
     for index in gone {
-        let from = world.honest()[0];
+        let from = world.honest_members()[0];
         world.expel(from, index);
     }
     world.cluster.run_ms(5_000);
-    let from = world.honest()[0];
-    let read_by_thief = world.wrapping(from);
+    let from = world.honest_members()[0];
+    let read_by_thief = world.wrapping_key_ids(from);
     world.cluster.ask(from, RevokeEverything).map_err(|e| format!("not everything ends: {e}"))?;
     world.cluster.run_ms(20_000);
-    for index in world.honest() {
-        let known = world.wrapping(index);
+    for index in world.honest_members() {
+        let known = world.wrapping_key_ids(index);
         if known.is_empty() || !known.is_disjoint(&read_by_thief) {
             return Err(format!("{} opens what a thief can seal", world.id(index)));
         }
@@ -233,13 +233,13 @@ pub fn campaign(seed: u64) -> Result<(), String> {
         let tells = |other: usize| {
             node.view.pinned.contains_key(&world.id(other)) && world.cluster.nodes[other].view.nodes.contains_key(&id)
         };
-        node.replica.is_some() && node.view.readiness.is_ready() && world.honest().into_iter().any(tells)
+        node.replica.is_some() && node.view.readiness.is_ready() && world.honest_members().into_iter().any(tells)
     };
     if let Some(index) = world.gone.iter().copied().find(serves_on) {
         return Err(format!("{} serves on, and was put out", world.id(index)));
     }
-    let honest: BTreeSet<NodeId> = world.honest().into_iter().map(|index| world.id(index)).collect();
-    for index in world.honest() {
+    let honest: BTreeSet<NodeId> = world.honest_members().into_iter().map(|index| world.id(index)).collect();
+    for index in world.honest_members() {
         let (known, name) = (world.members(index), world.id(index));
         if let Some(other) = known.difference(&honest).next() {
             return Err(format!("{name} takes {other} for a member, which is out or invented"));
@@ -255,8 +255,8 @@ pub fn campaign(seed: u64) -> Result<(), String> {
     Ok(())
 }
 
-fn step(world: &mut World, random: &mut ChaCha8Rng) -> Result<(), String> {
-    let honest = world.honest();
+fn random_step(world: &mut World, random: &mut ChaCha8Rng) -> Result<(), String> {
+    let honest = world.honest_members();
     let mut one_of = |from: &[usize]| from[random.next_u32() as usize % from.len()];
     let (one, other) = (one_of(&honest), one_of(&honest));
     match random.next_u32() % 8 {
@@ -266,7 +266,7 @@ fn step(world: &mut World, random: &mut ChaCha8Rng) -> Result<(), String> {
                 // The first answer may have been lost.
                 world.request_join(one, newcomer, &invitation).map_err(|e| format!("a newcomer is shut out: {e}"))?;
             }
-            world.set_side(newcomer, world.side[one]);
+            world.set_partition_side(newcomer, world.partition_sides[one]);
             world.start_joined(one, newcomer);
             world.settle();
             let (finder, inviter) = (world.add_unjoined(), one);
@@ -282,30 +282,30 @@ fn step(world: &mut World, random: &mut ChaCha8Rng) -> Result<(), String> {
         3 if honest.len() > 2 && one != other => world.expel(one, other),
         4 if honest.len() > 2 && world.stolen.is_none() => world.stolen = Some(one),
         5 => {
-            let sides: Vec<u64> = world.side.iter().map(|_| random.next_u64() % 2).collect();
-            sides.into_iter().enumerate().for_each(|(index, side)| world.set_side(index, side));
+            let sides: Vec<u64> = world.partition_sides.iter().map(|_| random.next_u64() % 2).collect();
+            sides.into_iter().enumerate().for_each(|(index, side)| world.set_partition_side(index, side));
         }
-        _ => steal(world, random, one),
+        _ => attack_membership(world, random, one),
     }
     world.settle();
     Ok(())
 }
 
 /// The attacker publishes statements that admit fake nodes and remove honest ones.
-fn steal(world: &mut World, random: &mut ChaCha8Rng, victim: usize) {
+fn attack_membership(world: &mut World, random: &mut ChaCha8Rng, victim: usize) {
     let Some(stolen) = world.stolen else { return };
-    let crypto = soft::crypto(Arc::new(SeededRandom::new([100 + world.invented.len() as u8; 32])));
+    let crypto = soft::crypto(Arc::new(SeededRandom::new([100 + world.fake_node_keys.len() as u8; 32])));
     let fake = crypto.generate_signing_key().1;
     let named = |key: &Arc<dyn SigningKey>| NodeId(symbolon_core::crypto::node_id(&key.public()));
     let (own, wall) = (world.cluster.nodes[stolen].keys.clone(), world.wall());
     let (key, thief) = (world.key.public(), world.id(stolen));
     let by = |author: &dyn SigningKey, kind, node| Statement::sign(author, &key, (kind, node), None, wall);
-    let said = match random.next_u32() % 4 {
+    let statements = match random.next_u32() % 4 {
         0 => by(own.signer(), StatementKind::Admit, named(&fake)),
         1 => by(own.signer(), StatementKind::Remove, world.id(victim)),
         2 => by(own.signer(), StatementKind::Admit, thief),
         _ => by(&*fake, StatementKind::Admit, named(&fake)),
     };
-    world.invented.push(fake);
-    world.cluster.ask(stolen, PublishStatements(vec![said]));
+    world.fake_node_keys.push(fake);
+    world.cluster.ask(stolen, PublishStatements(vec![statements]));
 }

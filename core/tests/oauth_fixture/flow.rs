@@ -16,7 +16,7 @@ use symbolon_core::time::Wall;
 use super::{ISSUER, NOW, SECRET, World, basic, client};
 
 pub const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
-pub const APP: &str = "https://app.example/back";
+pub const APP_REDIRECT_URI: &str = "https://app.example/back";
 pub const EVA: Sub = Sub([7; 16]);
 
 /// A world with the app `web`, a public one called `phone`, and eva, who is signed in.
@@ -27,16 +27,16 @@ pub struct Flow {
 
 impl Flow {
     pub fn new() -> Flow {
-        Flow::on(World::new())
+        Flow::from_world(World::new())
     }
 
-    pub fn on(mut world: World) -> Flow {
+    pub fn from_world(mut world: World) -> Flow {
         let app = |method, address: &str| Client {
             grants: ["authorization_code", "refresh_token"].map(str::to_owned).into(),
             redirect_uris: vec![address.to_owned()],
             ..client(method, &["read"])
         };
-        world.register("web", app(ClientAuthMethod::SecretBasic, APP));
+        world.register("web", app(ClientAuthMethod::SecretBasic, APP_REDIRECT_URI));
         world.register("phone", app(ClientAuthMethod::None, "http://127.0.0.1/back"));
         world.put("eva", &Profile { email: Some("eva@example.org".into()), ..Profile::default() });
         world.put("eva", &EVA);
@@ -51,7 +51,7 @@ impl Flow {
     /// The cookie of eva, who authenticated in these ways.
     pub fn sign_in_by(world: &World, amr: &[&str]) -> String {
         let known = WorkResults::default();
-        let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+        let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
         session::issue_session(&on, "eva", EVA, amr).expect("there is a wrapping key").0.to_string()
     }
 
@@ -67,7 +67,9 @@ impl Flow {
         let cookie = is_signed_in.then(|| self.cookie.clone().into());
         let question = Authorize::new(query, cookie);
         let outcome = match self.world.decide(&question) {
-            Outcome::Work(work @ Work::Arbitrate(_)) => self.decide_after(&question, testkit::perform_work(work)),
+            Outcome::Work(work @ Work::Arbitrate(_)) => {
+                self.decide_with_result(&question, testkit::perform_work(work))
+            }
             outcome => outcome,
         };
         match outcome {
@@ -78,8 +80,8 @@ impl Flow {
     }
 
     /// Decides a question again, with the result of the work that it asked for.
-    fn decide_after<Q: Question>(&self, question: &Q, worked: WorkResult) -> Outcome<Q::Answer> {
-        let (known, now) = (WorkResults::from(vec![worked]), self.world.reading());
+    fn decide_with_result<Q: Question>(&self, question: &Q, result: WorkResult) -> Outcome<Q::Answer> {
+        let (known, now) = (WorkResults::from(vec![result]), self.world.clock_reading());
         question.decide(&Context { state: &self.world.view, known: &known, now, crypto: &self.world.crypto })
     }
 
@@ -88,7 +90,7 @@ impl Flow {
     pub fn redirect_params(&self, query: &str, is_signed_in: bool) -> Vec<(String, String)> {
         let Authorization::Back(address) = self.authorize(query, is_signed_in) else { panic!("it stays here") };
         let (to, query) = address.split_once('?').expect("a query");
-        assert_eq!(to, APP);
+        assert_eq!(to, APP_REDIRECT_URI);
         serde_urlencoded::from_str(query).expect("pairs")
     }
 
@@ -101,12 +103,16 @@ impl Flow {
 
     /// Redeems a code as `web`, and applies the resulting changes.
     pub fn redeem(&mut self, code: &str, more: &str) -> Result<TokenReply, &'static str> {
-        self.redeem_as(&basic("web", SECRET), code, &format!("redirect_uri={APP}&code_verifier={VERIFIER}{more}"))
+        self.redeem_as(
+            &basic("web", SECRET),
+            code,
+            &format!("redirect_uri={APP_REDIRECT_URI}&code_verifier={VERIFIER}{more}"),
+        )
     }
 
     pub fn redeem_as(&mut self, who: &str, code: &str, form: &str) -> Result<TokenReply, &'static str> {
         let form = format!("grant_type=authorization_code&code={code}&{form}");
-        let answer = self.issue(&IssueToken(present(who, &form)))?;
+        let answer = self.issue(&IssueToken(client_request(who, &form)))?;
         answer.map(GrantedTokens::sign).map_err(|error| error.error)
     }
 
@@ -118,7 +124,8 @@ impl Flow {
     }
 
     pub fn refresh(&self, who: &str, token: &str, more: &str) -> Result<TokenReply, &'static str> {
-        let question = IssueToken(present(who, &format!("grant_type=refresh_token&refresh_token={token}{more}")));
+        let question =
+            IssueToken(client_request(who, &format!("grant_type=refresh_token&refresh_token={token}{more}")));
         let Outcome::Done { answer, changes } = self.world.decide(&question) else { return Err("missing") };
         assert!(changes.is_empty(), "a refresh leaves nothing behind");
         answer.map(GrantedTokens::sign).map_err(|error| error.error)
@@ -129,7 +136,7 @@ impl Flow {
         let mut outcome = self.world.decide(question);
         if let Outcome::Work(Work::Settle(changes)) = outcome {
             self.apply(changes);
-            outcome = self.decide_after(question, WorkResult::Settled(true));
+            outcome = self.decide_with_result(question, WorkResult::Settled(true));
         }
         let Outcome::Done { answer, changes } = outcome else { return Err("missing") };
         self.apply(changes);
@@ -137,23 +144,28 @@ impl Flow {
     }
 
     /// Asks for a token, perhaps with a proof of possession, and applies the resulting changes.
-    pub fn token_with(&mut self, who: &str, form: &str, proof: Option<String>) -> Result<TokenReply, &'static str> {
-        let answer = self.issue(&IssueToken(present(who, form).with_proof(proof.map(DpopProof::new))))?;
+    pub fn request_token(
+        &mut self,
+        who: &str,
+        form: &str,
+        proof: Option<String>,
+    ) -> Result<TokenReply, &'static str> {
+        let answer = self.issue(&IssueToken(client_request(who, form).with_proof(proof.map(DpopProof::new))))?;
         answer.map(GrantedTokens::sign).map_err(|error| error.error)
     }
 
     /// Requests a token over a connection with this client certificate.
-    pub fn token_over(
+    pub fn request_token_mtls(
         &mut self,
         certificate: Option<&Arc<ClientCertificate>>,
         form: &str,
     ) -> Result<TokenReply, &'static str> {
-        let answer = self.issue(&IssueToken(present("", form).with_certificate(certificate.cloned())))?;
+        let answer = self.issue(&IssueToken(client_request("", form).with_certificate(certificate.cloned())))?;
         answer.map(GrantedTokens::sign).map_err(|error| error.error)
     }
 
     /// A code for an app that needs eva's consent.
-    pub fn allowed_code(&mut self, query: &str) -> String {
+    pub fn consented_code(&mut self, query: &str) -> String {
         let Authorization::Consent(asking) = self.authorize(query, true) else { panic!("she is not asked") };
         let allow = GrantConsent { request: asking.request, cookie: self.cookie.clone().into() };
         let Outcome::Done { answer: Some(query), .. } = self.world.decide(&allow) else { panic!("she saw the page") };
@@ -173,7 +185,7 @@ impl Flow {
     }
 
     /// Userinfo for a token that is bound to a key.
-    pub fn userinfo_by(&self, token: &str, proof: &str) -> Result<(), BearerError> {
+    pub fn userinfo_dpop(&self, token: &str, proof: &str) -> Result<(), BearerError> {
         let question = UserInfo::by_dpop(token.to_owned(), "GET", Some(DpopProof::new(proof)));
         match self.world.decide(&question) {
             Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer.map(drop),
@@ -182,7 +194,7 @@ impl Flow {
     }
 
     pub fn revoke(&mut self, who: &str, token: &str) -> Result<(), &'static str> {
-        let question = Revoke::new(present(who, &format!("token={token}")));
+        let question = Revoke::new(client_request(who, &format!("token={token}")));
         let Outcome::Done { answer, changes } = self.world.decide(&question) else { return Err("missing") };
         self.apply(changes);
         answer.map_err(|error| error.error)
@@ -190,7 +202,7 @@ impl Flow {
 
     pub fn userinfo(&self, token: &TokenReply) -> Result<Json, BearerError> {
         match self.world.decide(&UserInfo::new(token.access_token.clone())) {
-            Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer.map(|told| match told {
+            Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer.map(|reply| match reply {
                 UserInfoReply::Plain(claims) => claims,
                 UserInfoReply::Signed(token) => token.sign().into(),
             }),
@@ -199,10 +211,10 @@ impl Flow {
     }
 }
 
-pub fn present(who: &str, form: &str) -> ClientRequest {
+pub fn client_request(who: &str, form: &str) -> ClientRequest {
     ClientRequest::new(Some(who).filter(|who| !who.is_empty()), Form::parse(form.as_bytes()).expect("a form"))
 }
 
-pub fn later(seconds: u64) -> Wall {
+pub fn now_plus_s(seconds: u64) -> Wall {
     Wall(NOW.0 + seconds * 1000)
 }

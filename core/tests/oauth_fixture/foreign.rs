@@ -1,4 +1,4 @@
-//! Keys of apps, and what apps sign with them.
+//! Signing keys for test clients, which sign client assertions and DPoP proofs.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,12 +14,12 @@ use super::{ISSUER, World, soft_crypto};
 /// A signing key that belongs to a client or an external issuer.
 pub struct ForeignSigner {
     key: Arc<dyn SigningKey>,
-    names: AtomicU64,
+    jti_counter: AtomicU64,
 }
 
 impl ForeignSigner {
     pub fn new(seed: u8) -> ForeignSigner {
-        ForeignSigner { key: soft_crypto(seed).generate_signing_key().1, names: AtomicU64::new(1) }
+        ForeignSigner { key: soft_crypto(seed).generate_signing_key().1, jti_counter: AtomicU64::new(1) }
     }
 
     pub fn jwk(&self) -> Json {
@@ -34,7 +34,7 @@ impl ForeignSigner {
 
     /// A `jti` that was never used.
     pub fn fresh_jti(&self) -> String {
-        format!("name-{}", self.names.fetch_add(1, Ordering::Relaxed))
+        format!("name-{}", self.jti_counter.fetch_add(1, Ordering::Relaxed))
     }
 
     pub fn sign(&self, header: &Json, claims: &Json) -> String {
@@ -57,7 +57,13 @@ impl ForeignSigner {
     }
 
     /// A proof of possession for a request, with these claims in the place of the right ones.
-    pub fn proof(&self, world: &World, (method, path): (&str, &str), token: Option<&str>, other: Json) -> String {
+    pub fn dpop_proof(
+        &self,
+        world: &World,
+        (method, path): (&str, &str),
+        token: Option<&str>,
+        other: Json,
+    ) -> String {
         let hash = |token: &str| URL_SAFE_NO_PAD.encode(Sha256::digest(token));
         let claims = json!({
             "htm": method, "htu": format!("{ISSUER}{path}"), "jti": self.fresh_jti(), "iat": world.now.seconds(),

@@ -6,7 +6,7 @@ use symbolon_core::state::{Client, ClientAuthMethod, Group, Membership, Profile,
 
 use super::{SECRET, World, client};
 
-pub const SERVICE: &str = "cn=service,dc=mail,dc=symbolon";
+pub const SERVICE_DN: &str = "cn=service,dc=mail,dc=symbolon";
 
 pub struct Directory {
     pub world: World,
@@ -20,7 +20,7 @@ impl Directory {
         let grants = Default::default();
         world.register("mail", Client { ldap: Some(true), grants, ..client(ClientAuthMethod::SecretBasic, &[]) });
         world.put("staff", &Group::default());
-        let service = bind(&world, SERVICE, SECRET).expect("the secret is correct");
+        let service = bind(&world, SERVICE_DN, SECRET).expect("the secret is correct");
         let mut directory = Directory { world, service };
         for user in ["eva", "jan"] {
             directory.add_user(user, "staff");

@@ -41,7 +41,7 @@ pub enum Verdict<T> {
 }
 
 impl<T> Verdict<T> {
-    fn of(outcome: Outcome<Result<T, OAuthError>>) -> (Verdict<T>, Vec<Change>) {
+    fn from_outcome(outcome: Outcome<Result<T, OAuthError>>) -> (Verdict<T>, Vec<Change>) {
         match outcome {
             Outcome::Done { answer: Ok(answer), changes } => (Verdict::Done(answer), changes),
             Outcome::Done { answer: Err(error), changes } => (Verdict::Refused(error), changes),
@@ -91,10 +91,10 @@ pub fn basic(id: &str, secret: &str) -> String {
 
 /// The claims of a token, unverified.
 pub fn claims(token: &str) -> Json {
-    part(token, 1)
+    jwt_part(token, 1)
 }
 
-pub fn part(token: &str, index: usize) -> Json {
+pub fn jwt_part(token: &str, index: usize) -> Json {
     let part = token.split('.').nth(index).expect("three parts");
     serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part).expect("base64url")).expect("JSON")
 }
@@ -103,15 +103,15 @@ impl World {
     /// A ready node with an active key, the scopes `read` and `write`, and the clients `app` (basic), `post` (post) and
     /// `spa` (public), each with both scopes.
     pub fn new() -> World {
-        World::with(soft_crypto(1))
+        World::with_crypto(soft_crypto(1))
     }
 
-    pub fn with(crypto: Crypto) -> World {
+    pub fn with_crypto(crypto: Crypto) -> World {
         let identity = Identity { node: NodeId([1; 16]), name: "a".into(), incarnation: Incarnation(1) };
         let view = View {
             recent_audit: Default::default(),
             replay_cache: Default::default(),
-            read: at(0),
+            read: clock_at(0),
             booted: Wall(0),
             config: Arc::new(config()),
             identity,
@@ -143,7 +143,7 @@ impl World {
         world
     }
 
-    fn writer(&self) -> ReplicaId {
+    fn replica_id(&self) -> ReplicaId {
         ReplicaId { node: self.view.identity.node, incarnation: self.view.identity.incarnation }
     }
 
@@ -155,7 +155,7 @@ impl World {
         self.writes += 1;
         let hlc = Hlc::at(Wall(NOW.0 + self.writes));
         let cell = CellId::new(collection, id);
-        self.view.cells.write(self.writer(), cell.clone(), value, hlc);
+        self.view.cells.write(self.replica_id(), cell.clone(), value, hlc);
         self.view.update_user_name_index(&cell);
         self.view.update_settings_index(&cell);
     }
@@ -163,7 +163,7 @@ impl World {
     pub fn remove<T: CollectionValue>(&mut self, id: &str) {
         self.writes += 1;
         let hlc = Hlc::at(Wall(NOW.0 + self.writes));
-        self.view.cells.remove(self.writer(), &CellId::of::<T>(id), hlc).expect("it was there");
+        self.view.cells.remove(self.replica_id(), &CellId::of::<T>(id), hlc).expect("it was there");
     }
 
     /// A client whose secret is [`SECRET`].
@@ -184,7 +184,7 @@ impl World {
         let key = OwnKey::mint(&self.crypto, self.now);
         let signer = key.signer().expect("an ES256 key");
         let kid = signer.kid.clone();
-        self.publish(&key, KeyStage::Active);
+        self.publish_key(&key, KeyStage::Active);
         self.view.signer = Some(signer);
         self.keys.push(key);
         kid
@@ -192,7 +192,7 @@ impl World {
 
     /// Signs with a fresh key of another algorithm too, once the crypto provider has made one.
     #[allow(clippy::disallowed_methods, reason = "the key is made in another thread, in real time")]
-    pub fn sign_also_with(&mut self, algorithm: JwsAlgorithm) -> Arc<str> {
+    pub fn add_signing_algorithm(&mut self, algorithm: JwsAlgorithm) -> Arc<str> {
         let key = loop {
             match OwnKey::generate(algorithm, &self.crypto, self.now) {
                 Some(key) => break key,
@@ -201,23 +201,23 @@ impl World {
         };
         let (signer, others) = (key.jws_signer(), self.view.further_signers.to_vec());
         let kid = signer.kid.clone();
-        self.publish(&key, KeyStage::Active);
+        self.publish_key(&key, KeyStage::Active);
         self.view.further_signers =
             others.into_iter().filter(|other| other.algorithm != algorithm).chain([signer]).collect();
         self.keys.push(key);
         kid
     }
 
-    pub fn publish(&mut self, key: &OwnKey, stage: KeyStage) {
+    pub fn publish_key(&mut self, key: &OwnKey, stage: KeyStage) {
         let published = PublishedKey { stage, ..key.published.clone() };
         let verifier = self.crypto.jws_verifier(&published.public).expect("a public key");
         let (kid, owner) = (published.kid.clone(), self.view.identity.node);
         self.view.token_keys.insert(kid, Arc::new(TokenKey { published, owner, verifier }));
     }
 
-    pub fn restage(&mut self, kid: &str, stage: KeyStage) {
+    pub fn set_key_stage(&mut self, kid: &str, stage: KeyStage) {
         let key = self.keys.iter().find(|key| *key.published.kid == *kid).expect("a key of ours").clone();
-        self.publish(&key, stage);
+        self.publish_key(&key, stage);
     }
 
     /// The error for a token request after the key set at `url` was fetched with this result.
@@ -228,8 +228,8 @@ impl World {
             is_fresh: true,
         };
         let known = WorkResults::from(vec![fetched]);
-        let on = Context { state: &self.view, known: &known, now: self.reading(), crypto: &self.crypto };
-        match IssueToken(flow::present("", form)).decide(&on) {
+        let on = Context { state: &self.view, known: &known, now: self.clock_reading(), crypto: &self.crypto };
+        match IssueToken(flow::client_request("", form)).decide(&on) {
             Outcome::Missing(_, Err(error)) => error,
             _ => panic!("the request must be refused after a lookup"),
         }
@@ -238,25 +238,30 @@ impl World {
     /// Decides a question on the view as it is.
     pub fn decide<Q: Question>(&self, question: &Q) -> Outcome<Q::Answer> {
         let known = WorkResults::default();
-        question.decide(&Context { state: &self.view, known: &known, now: self.reading(), crypto: &self.crypto })
+        question.decide(&Context {
+            state: &self.view,
+            known: &known,
+            now: self.clock_reading(),
+            crypto: &self.crypto,
+        })
     }
 
     pub fn token(&self, authorization: Option<&str>, body: &str) -> Verdict<TokenReply> {
-        self.asked(authorization, body, IssueToken, GrantedTokens::sign).0
+        self.send_request(authorization, body, IssueToken, GrantedTokens::sign).0
     }
 
     /// Reads both clocks, which have advanced equally since the view was published.
-    pub fn reading(&self) -> Now {
+    pub fn clock_reading(&self) -> Now {
         Now { tick: Tick(self.now.0 - NOW.0), wall: self.now }
     }
 
     pub fn introspect(&self, authorization: Option<&str>, body: &str) -> Verdict<Introspection> {
-        self.asked(authorization, body, Introspect::new, |answer| answer).0
+        self.send_request(authorization, body, Introspect::new, |answer| answer).0
     }
 
     /// Sends a revocation request, and returns the revoked entry with its expiry.
     pub fn revoke(&self, authorization: Option<&str>, body: &str) -> Verdict<Option<(EntryId, Wall)>> {
-        let (verdict, changes) = self.asked(authorization, body, Revoke::new, |()| None);
+        let (verdict, changes) = self.send_request(authorization, body, Revoke::new, |()| None);
         match (verdict, &changes[..]) {
             (Verdict::Done(_), [Change::Void { entry, expiry, .. }]) => Verdict::Done(Some((*entry, *expiry))),
             (verdict, []) => verdict,
@@ -265,7 +270,7 @@ impl World {
     }
 
     /// A token for `app` with these further parameters, which must succeed.
-    pub fn issued(&self, parameters: &str) -> TokenReply {
+    pub fn issue_token(&self, parameters: &str) -> TokenReply {
         let body = format!("grant_type=client_credentials&{parameters}");
         match self.token(Some(&basic("app", SECRET)), &body) {
             Verdict::Done(reply) => reply,
@@ -274,7 +279,7 @@ impl World {
     }
 
     /// Introspects a token of `app` as the client `post`, which may audit it, and returns the JSON.
-    pub fn introspected(&self, token: &str) -> Json {
+    pub fn introspect_json(&self, token: &str) -> Json {
         let body = format!("client_id=post&client_secret={SECRET}&token={token}");
         let answer = match self.introspect(None, &body) {
             Verdict::Done(answer) | Verdict::Missing(_, Ok(answer)) => answer,
@@ -283,7 +288,7 @@ impl World {
         serde_json::to_value(answer).expect("JSON")
     }
 
-    fn asked<Q: Question<Answer = Result<A, OAuthError>>, A, T>(
+    fn send_request<Q: Question<Answer = Result<A, OAuthError>>, A, T>(
         &self,
         authorization: Option<&str>,
         body: &str,
@@ -295,10 +300,10 @@ impl World {
             Err(error) => return (Verdict::Refused(error), Vec::new()),
         };
         let question = question(ClientRequest::new(authorization, parsed));
-        Verdict::of(self.decide(&question).map(|answer| answer.map(form)))
+        Verdict::from_outcome(self.decide(&question).map(|answer| answer.map(form)))
     }
 }
 
-pub fn at(tick_s: u64) -> Now {
+pub fn clock_at(tick_s: u64) -> Now {
     Now { tick: Tick(tick_s * 1000), wall: Wall(NOW.0 + tick_s * 1000) }
 }

@@ -9,8 +9,8 @@ use symbolon_core::replica::{self, Table};
 use symbolon_core::state::UserInvitation;
 use symbolon_core::testkit::{self, ADMINS};
 
-use self::Condition::*;
 use self::Event::*;
+use self::NodeCondition::*;
 use super::fixture::*;
 use crate::common::cluster::{Cluster, scope};
 
@@ -39,7 +39,7 @@ pub enum Event {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Condition {
+pub enum NodeCondition {
     Healthy,
     Partitioned,
     StoreFailed,
@@ -77,16 +77,20 @@ impl Event {
     pub fn apply(self, fixture: &mut Fixture) {
         let (name, node) = (|| "eva".to_owned(), fixture.probe(fixture.node));
         match self {
-            EditProfile => fixture.must(EditUser { name: name(), profile: json!({ "name": "Eva" }), password: None }),
-            SignOut => {
-                fixture.sessions.clone().into_iter().for_each(|sid| fixture.must(EndSession { sid, expires: None }))
+            EditProfile => {
+                fixture.expect_ok(EditUser { name: name(), profile: json!({ "name": "Eva" }), password: None })
             }
-            SignOutEverywhere => fixture.must(EndSessions { user: name() }),
+            SignOut => fixture
+                .sessions
+                .clone()
+                .into_iter()
+                .for_each(|sid| fixture.expect_ok(EndSession { sid, expires: None })),
+            SignOutEverywhere => fixture.expect_ok(EndSessions { user: name() }),
             ChangePassword => set_password(fixture, "another password"),
-            FactorReset => fixture.must(ResetFactors { name: name() }),
+            FactorReset => fixture.expect_ok(ResetFactors { name: name() }),
             FirstFactor => add_authenticator(fixture),
-            Disable => fixture.must(SetDisabled { name: name(), disabled: true }),
-            Delete => fixture.must(DeleteUser { name: name() }),
+            Disable => fixture.expect_ok(SetDisabled { name: name(), disabled: true }),
+            Delete => fixture.expect_ok(DeleteUser { name: name() }),
             LoseRole => {
                 set_role(fixture, false);
                 // For its first minute, a link whose creator has no role gets 503.
@@ -97,25 +101,25 @@ impl Event {
             RevokeAccess => {
                 APPS.into_iter().for_each(|app| fixture.ask(RevokeConsent { user: name(), client: app.into() }))
             }
-            DeleteApp => APPS.into_iter().for_each(|app| fixture.must(DeleteClient { id: app.into() })),
-            RevokePasswords => fixture.must(RevokeAppPasswords { user: name(), id: None }),
+            DeleteApp => APPS.into_iter().for_each(|app| fixture.expect_ok(DeleteClient { id: app.into() })),
+            RevokePasswords => fixture.expect_ok(RevokeAppPasswords { user: name(), id: None }),
             RevokeTokens => node
                 .view
                 .active_tokens(node.now.wall)
-                .for_each(|(id, _)| fixture.must(RevokeApiToken { id: id.into() })),
+                .for_each(|(id, _)| fixture.expect_ok(RevokeApiToken { id: id.into() })),
             RevokeInvitations => {
                 for (id, _) in node.view.all::<UserInvitation>("") {
-                    fixture.must(RevokeInvitation { id: id.to_string() });
+                    fixture.expect_ok(RevokeInvitation { id: id.to_string() });
                 }
                 for invitation in node_invitations(&node.view, node.now.wall, &node.crypto) {
-                    fixture.must(RevokeNodeInvitation { id: invitation.id });
+                    fixture.expect_ok(RevokeNodeInvitation { id: invitation.id });
                 }
             }
-            EndAllSessions => _ = fixture.must(RevokeEverything),
+            EndAllSessions => _ = fixture.expect_ok(RevokeEverything),
             AcceptBackup => {
                 fixture.restart(|cluster| (0..cluster.nodes.len()).for_each(|index| restore(cluster, index)));
                 fixture.cluster().run_ms(20_000);
-                fixture.must(AcceptDatabase);
+                fixture.expect_ok(AcceptDatabase);
                 fixture.cluster().run_ms(40_000);
             }
             AcceptClock => accept_clock(fixture),
@@ -127,7 +131,7 @@ impl Event {
     pub fn undo(self, fixture: &mut Fixture) {
         match self {
             ChangePassword => set_password(fixture, PASSWORD),
-            Disable => fixture.must(SetDisabled { name: "eva".into(), disabled: false }),
+            Disable => fixture.expect_ok(SetDisabled { name: "eva".into(), disabled: false }),
             Delete => fixture.add_user("eva", &[ADMINS]),
             LoseRole => set_role(fixture, true),
             ChangeEmail => set_email(fixture, "eva@example.org"),
@@ -140,7 +144,7 @@ impl Event {
 }
 
 fn set_password(fixture: &mut Fixture, password: &str) {
-    fixture.must(EditUser {
+    fixture.expect_ok(EditUser {
         name: "eva".into(),
         profile: json!({}),
         password: Some(Password::Hash(password.into())),
@@ -148,26 +152,26 @@ fn set_password(fixture: &mut Fixture, password: &str) {
 }
 
 fn set_email(fixture: &mut Fixture, address: &str) {
-    fixture.must(EditUser { name: "eva".into(), profile: json!({ "email": address }), password: None });
+    fixture.expect_ok(EditUser { name: "eva".into(), profile: json!({ "email": address }), password: None });
 }
 
 fn set_role(fixture: &mut Fixture, belongs: bool) {
-    fixture.must(SetMembership { user: "eva".into(), group: ADMINS.into(), belongs });
+    fixture.expect_ok(SetMembership { user: "eva".into(), group: ADMINS.into(), belongs });
 }
 
 fn set_denials(fixture: &mut Fixture, denied: bool) {
     for app in APPS {
-        fixture.must(SetDenial { user: "eva".into(), client: app.into(), denied, by: "operator".into() });
+        fixture.expect_ok(SetDenial { user: "eva".into(), client: app.into(), denied, by: "operator".into() });
     }
 }
 
 pub fn add_authenticator(fixture: &mut Fixture) {
     let mut session = fixture.sign_in().session;
     session.amr.push("mfa".into());
-    let started = fixture.must(SetUpAuthenticator { session: session.clone() });
+    let started = fixture.expect_ok(SetUpAuthenticator { session: session.clone() });
     let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
     let code = totp::code(&secret, fixture.cluster().now(0).wall);
-    fixture.must(ConfirmAuthenticator { session, hidden: started.hidden, code });
+    fixture.expect_ok(ConfirmAuthenticator { session, hidden: started.hidden, code });
 }
 
 /// Marks a stopped node's database as restored from a backup.
@@ -192,30 +196,30 @@ fn accept_clock(fixture: &mut Fixture) {
     cluster.run_ms(40_000);
 }
 
-impl Condition {
-    pub const ALL: &[Condition] =
+impl NodeCondition {
+    pub const ALL: &[NodeCondition] =
         &[Healthy, Partitioned, StoreFailed, Expelled, Left, Unconfirmed, CatchingUp, ClockOutvoted, LongAbsent];
     /// The node, of three, that is in the condition.
     pub const NODE: usize = 2;
 
-    pub fn serves(self) -> bool {
+    pub fn can_serve(self) -> bool {
         matches!(self, Healthy | Partitioned)
     }
 
-    pub fn cause(self, fixture: &mut Fixture) {
-        const NODE: usize = Condition::NODE;
+    pub fn induce(self, fixture: &mut Fixture) {
+        const NODE: usize = NodeCondition::NODE;
         let cluster = fixture.cluster();
         match self {
             Healthy => {}
-            Partitioned => (0..NODE).for_each(|peer| cluster.split(peer, NODE, true)),
+            Partitioned => (0..NODE).for_each(|peer| cluster.set_partitioned(peer, NODE, true)),
             StoreFailed => {
                 cluster.nodes[NODE].disk_blocked = true;
-                cluster.begin(NODE, scope("unwritten"), None);
+                cluster.begin_request(NODE, scope("unwritten"), None);
                 cluster.handle(NODE, replica::Event::WriteFailed { reason: "the disk is full".into() });
             }
             LongAbsent => {
-                (0..NODE).for_each(|peer| cluster.split(peer, NODE, true));
-                fixture.pass_days(8);
+                (0..NODE).for_each(|peer| cluster.set_partitioned(peer, NODE, true));
+                fixture.advance_days(8);
             }
             Expelled => fixture.world.expel(0, NODE),
             Left => assert!(fixture.world.leave(NODE)),

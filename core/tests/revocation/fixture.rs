@@ -15,13 +15,13 @@ use symbolon_core::time::Now;
 
 use crate::common::cluster::Cluster;
 use crate::members_common::World;
-use crate::oauth_fixture::flow::{APP, VERIFIER, present};
+use crate::oauth_fixture::flow::{APP_REDIRECT_URI, VERIFIER, client_request};
 use crate::oauth_fixture::{SECRET, basic};
 
 pub const PASSWORD: &str = "violet harbor quartz 41";
 pub const DAY_MS: u64 = 24 * 3600 * 1000;
 pub const APPS: [&str; 4] = ["web", "wiki", "mail", "tools"];
-pub const TOOLS: &str = "https://tools.example/mcp";
+pub const MCP_SERVER_URL: &str = "https://tools.example/mcp";
 
 pub struct Fixture {
     pub world: World,
@@ -32,13 +32,13 @@ pub struct Fixture {
 }
 
 /// Decides requests on a view, and discards their changes.
-pub struct Probe {
+pub struct ViewProbe {
     pub view: View,
     pub now: Now,
     pub crypto: Crypto,
 }
 
-impl Probe {
+impl ViewProbe {
     pub fn ask<Q: Question>(&self, question: Q) -> Q::Answer {
         let mut known = WorkResults::default();
         loop {
@@ -75,9 +75,9 @@ impl Fixture {
         &mut self.world.cluster
     }
 
-    pub fn probe(&self, index: usize) -> Probe {
+    pub fn probe(&self, index: usize) -> ViewProbe {
         let (node, now) = (&self.world.cluster.nodes[index], self.world.cluster.now(index));
-        Probe { view: View::clone(&node.view), now, crypto: node.crypto.clone() }
+        ViewProbe { view: View::clone(&node.view), now, crypto: node.crypto.clone() }
     }
 
     pub fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {
@@ -86,7 +86,7 @@ impl Fixture {
 
     /// Makes a request that must succeed.
     #[track_caller]
-    pub fn must<T, E: std::fmt::Debug, Q: Question<Answer = Result<T, E>>>(&mut self, question: Q) -> T {
+    pub fn expect_ok<T, E: std::fmt::Debug, Q: Question<Answer = Result<T, E>>>(&mut self, question: Q) -> T {
         self.ask(question).expect(Q::NAME)
     }
 
@@ -98,7 +98,7 @@ impl Fixture {
         (0..cluster.nodes.len()).for_each(|index| cluster.boot(index).expect("an intact disk"));
     }
 
-    pub fn pass_days(&mut self, days: u64) {
+    pub fn advance_days(&mut self, days: u64) {
         self.restart(|cluster| cluster.elapsed_ms += days * DAY_MS);
         self.cluster().run_ms(20_000);
     }
@@ -107,22 +107,26 @@ impl Fixture {
         let groups = groups.iter().map(|group| (*group).to_owned()).collect();
         let (profile, password) =
             (json!({ "email": format!("{name}@example.org") }), Some(Password::Hash(PASSWORD.into())));
-        self.must(AddUser { name: name.into(), profile, groups, password });
+        self.expect_ok(AddUser { name: name.into(), profile, groups, password });
     }
 
     pub fn add_app(&mut self, id: &str) {
         let mut profile = match id {
-            "web" => json!({ "redirect_uris": [APP], "consent_required": true, "scope": "register_clients" }),
-            "agent" => json!({ "redirect_uris": [APP], "audience": [TOOLS], "scope": "read write" }),
+            "web" => {
+                json!({ "redirect_uris": [APP_REDIRECT_URI], "consent_required": true, "scope": "register_clients" })
+            }
+            "agent" => {
+                json!({ "redirect_uris": [APP_REDIRECT_URI], "audience": [MCP_SERVER_URL], "scope": "read write" })
+            }
             "auditor" => json!({ "introspects_all": true }),
             "wiki" => json!({ "protect": true, "origins": ["https://wiki.example"] }),
             "mail" => json!({ "ldap": true }),
-            _ => json!({ "mcp_resource": TOOLS, "scope": "read write" }),
+            _ => json!({ "mcp_resource": MCP_SERVER_URL, "scope": "read write" }),
         };
         profile["client_name"] = id.into();
         let secret = (id != "wiki").then(|| SECRET.to_owned().into());
         let given = ClientOptions { id: Some(id.into()), secret, rule: Value::Null };
-        self.must(CreateClientWithOptions(new_client(&profile).expect("a valid profile"), given));
+        self.expect_ok(CreateClientWithOptions(new_client(&profile).expect("a valid profile"), given));
     }
 
     pub fn sign_in(&mut self) -> IssuedSession {
@@ -148,15 +152,17 @@ impl Fixture {
         let query = self.authorize(&authorization_query(app, scope));
         let query: BTreeMap<String, String> = serde_urlencoded::from_str(&query).expect("a query");
         let code = query.get("code").unwrap_or_else(|| panic!("{query:?}"));
-        let form = format!("grant_type=authorization_code&code={code}&redirect_uri={APP}&code_verifier={VERIFIER}");
-        self.must(IssueToken(present(&basic(app, SECRET), &form))).sign()
+        let form = format!(
+            "grant_type=authorization_code&code={code}&redirect_uri={APP_REDIRECT_URI}&code_verifier={VERIFIER}"
+        );
+        self.expect_ok(IssueToken(client_request(&basic(app, SECRET), &form))).sign()
     }
 
     pub fn site_cookie(&mut self) -> SiteCookie {
         let verdict = self.ask(ForwardAuthCheck { app: "wiki".into(), headers: site_headers(None) });
         let forward_auth::ProxyVerdict::SignIn(pending, url) = verdict else { panic!("{verdict:?}") };
         let query = self.authorize(url.split_once('?').expect("a query").1).into();
-        let result = self.must(Callback { query, headers: site_headers(Some(&pending)) });
+        let result = self.expect_ok(Callback { query, headers: site_headers(Some(&pending)) });
         let CallbackResult::Continue { mut cookies, .. } = result else { panic!("{result:?}") };
         cookies.remove(0)
     }
@@ -166,13 +172,13 @@ impl Fixture {
         let name = format!("script{}", u64::from_be_bytes(*self.probe(self.node).crypto.bytes()));
         let (lifetime, owner) = (std::time::Duration::from_millis(days * DAY_MS), Some(owner.to_owned()));
         let (role, grants) = (TokenRole::Admin, [TokenGrant::Nodes].into());
-        self.must(CreateApiToken { name, role, grants, lifetime, owner, creator: eva() })
+        self.expect_ok(CreateApiToken { name, role, grants, lifetime, owner, creator: eva() })
     }
 
     /// A script with a token of eva's that is valid for one day.
-    pub fn script(&mut self) -> Actor {
+    pub fn api_token_actor(&mut self) -> Actor {
         let token = self.api_token("eva", 1).token;
-        Actor::ApiToken(self.must(AuthenticateApiToken { token }).into())
+        Actor::ApiToken(self.expect_ok(AuthenticateApiToken { token }).into())
     }
 }
 
@@ -182,12 +188,12 @@ pub fn eva() -> Actor {
 
 pub fn authorization_query(app: &str, scope: &str) -> String {
     let pkce = format!("code_challenge={}&code_challenge_method=S256", pkce_challenge(VERIFIER));
-    format!("client_id={app}&redirect_uri={APP}&response_type=code&scope={scope}&{pkce}")
+    format!("client_id={app}&redirect_uri={APP_REDIRECT_URI}&response_type=code&scope={scope}&{pkce}")
 }
 
 pub fn refresh(app: &str, tokens: &TokenReply) -> IssueToken {
     let token = tokens.refresh_token.as_ref().expect("a refresh token").as_str();
-    IssueToken(present(&basic(app, SECRET), &format!("grant_type=refresh_token&refresh_token={token}")))
+    IssueToken(client_request(&basic(app, SECRET), &format!("grant_type=refresh_token&refresh_token={token}")))
 }
 
 pub fn site_headers(cookie: Option<&SiteCookie>) -> Headers {

@@ -12,10 +12,10 @@ use symbolon_core::testkit::USER;
 
 use super::credentials::Response::*;
 use super::credentials::*;
-use super::events::{Condition, Event, add_authenticator};
+use super::events::{Event, NodeCondition, add_authenticator};
 use super::fixture::*;
 use crate::common::cluster::Write;
-use crate::oauth_fixture::flow::present;
+use crate::oauth_fixture::flow::client_request;
 use crate::oauth_fixture::{SECRET, basic, claims};
 
 impl Fixture {
@@ -28,7 +28,7 @@ impl Fixture {
         self.cluster().run_ms(10_000);
     }
 
-    fn responses<const N: usize>(&self, credentials: &[Presenter; N]) -> [Response; N] {
+    fn responses<const N: usize>(&self, credentials: &[CredentialPresenter; N]) -> [Response; N] {
         credentials.each_ref().map(|present| present(&self.probe(0)))
     }
 }
@@ -39,7 +39,7 @@ fn cutoff_from_an_older_build_becomes_permanent() {
     let revoked = [api_token(f, "eva"), consent(f), app_password(f)];
     f.ask(Write(vec![Change::cut_off(CutoffSubject::Everybody)]));
     let later = [api_token(f, "eva"), mcp_consent(f), app_password(f)];
-    f.pass_days(35);
+    f.advance_days(35);
     assert_eq!((f.responses(&revoked), f.responses(&later)), ([Rejected; 3], [Accepted; 3]));
 }
 
@@ -56,7 +56,7 @@ fn late_consent_stays_revoked_after_app_passwords_are_revoked() {
         assert_eq!(f.responses(&given), [Accepted]);
         Event::SignOutEverywhere.apply(f);
         Event::RevokePasswords.apply(f);
-        f.pass_days(35);
+        f.advance_days(35);
         f.put(&id, &record);
         assert_eq!(f.responses(&given), [Rejected]);
     }
@@ -84,7 +84,7 @@ fn only_a_transfer_by_another_administrator_releases_a_token_from_its_creator() 
         let mut fixture = Fixture::new(1);
         fixture.add_user("ben", &[symbolon_core::testkit::ADMINS]);
         let CreatedApiToken { id, token } = fixture.api_token(USER, 1);
-        fixture.must(TransferApiToken { id, owner: owner.into(), by });
+        fixture.expect_ok(TransferApiToken { id, owner: owner.into(), by });
         Event::Delete.apply(&mut fixture);
         assert_eq!(fixture.ask(AuthenticateApiToken { token }).is_ok(), survives);
     }
@@ -93,14 +93,14 @@ fn only_a_transfer_by_another_administrator_releases_a_token_from_its_creator() 
 #[test]
 fn links_of_an_expired_token_survive_a_full_list() {
     let f = &mut Fixture::new(1);
-    let script = f.script();
+    let script = f.api_token_actor();
     f.restart(|cluster| cluster.elapsed_ms += DAY_MS - 60_000);
     f.world.settle();
     let links = [link(f, "jan", script.clone()), user_invitation(f, script)];
     f.cluster().run_ms(60_000);
     for _ in 0..MAX_INACTIVE_TOKENS + 2 {
         let id = f.api_token("eva", 1).id;
-        f.must(RevokeApiToken { id });
+        f.expect_ok(RevokeApiToken { id });
     }
     assert_eq!(f.responses(&links), [Accepted; 2]);
 }
@@ -113,7 +113,7 @@ fn expired_tokens_are_limited_in_number_and_age() {
     let copy = |number| Change::put(format!("{number:016x}"), &token).expect("a valid token");
     fixture.ask(Write((0..limit).map(copy).collect()));
     for (days, kept) in [(2, limit), (30, MAX_INACTIVE_TOKENS)] {
-        fixture.pass_days(days);
+        fixture.advance_days(days);
         fixture.api_token("eva", 1);
         assert_eq!(fixture.probe(0).view.all::<ApiToken>("").count(), kept + 1);
     }
@@ -125,7 +125,7 @@ fn deleted_user_registers_no_app() {
     fixture.configure(0, |config| config.registration = Registration::Token);
     let token = fixture.tokens("web", "register_clients").access_token;
     let register = || Register::new(json!({ "redirect_uris": ["https://new.example/back"] }), Some(token.clone()));
-    fixture.must(register());
+    fixture.expect_ok(register());
     Event::Delete.apply(&mut fixture);
     assert_eq!(fixture.ask(register()).map_err(|error| error.error), Err("invalid_token"));
 }
@@ -136,7 +136,7 @@ fn revoked_refresh_token_ends_no_session() {
     let form = format!("refresh_token={}", fixture.tokens("web", "openid").refresh_token.expect("a token").as_str());
     let web = fixture.probe(0).view.get::<Client>("web").expect("it exists").clone();
     fixture.put("web", &Client { keycloak_realm: Some("acme".into()), ..web });
-    let log_out = |node: Probe| node.ask(LogOutByRefreshToken(present(&basic("web", SECRET), &form)));
+    let log_out = |node: ViewProbe| node.ask(LogOutByRefreshToken(client_request(&basic("web", SECRET), &form)));
     log_out(fixture.probe(0)).expect("a valid token");
     Event::Deny.apply(&mut fixture);
     assert_eq!(log_out(fixture.probe(0)).map_err(|error| error.error), Err("invalid_grant"));
@@ -149,9 +149,9 @@ fn revoked_site_cookie_ends_no_session() {
     let mut fixture = Fixture::new(1);
     let cookie = fixture.site_cookie();
     let sign_out = || SignOutAtSite { headers: site_headers(Some(&cookie)) };
-    assert!(matches!(fixture.must(sign_out()), SiteSignOut::End(..)));
+    assert!(matches!(fixture.expect_ok(sign_out()), SiteSignOut::End(..)));
     Event::Deny.apply(&mut fixture);
-    assert!(matches!(fixture.must(sign_out()), SiteSignOut::Confirm));
+    assert!(matches!(fixture.expect_ok(sign_out()), SiteSignOut::Confirm));
 }
 
 #[test]
@@ -159,8 +159,8 @@ fn fixed_mcp_client_loses_the_scopes_that_its_server_loses() {
     let mut fixture = Fixture::new(1);
     let tokens = fixture.tokens("agent", "read+write");
     for scope in [json!("read write"), json!("read"), Value::Null] {
-        fixture.must(EditClient { id: "tools".into(), profile: json!({ "scope": scope }) });
-        assert_eq!(claims(&fixture.must(refresh("agent", &tokens)).sign().access_token)["scope"], scope);
+        fixture.expect_ok(EditClient { id: "tools".into(), profile: json!({ "scope": scope }) });
+        assert_eq!(claims(&fixture.expect_ok(refresh("agent", &tokens)).sign().access_token)["scope"], scope);
     }
 }
 
@@ -168,21 +168,21 @@ fn fixed_mcp_client_loses_the_scopes_that_its_server_loses() {
 fn fixed_mcp_client_keeps_its_other_audiences_and_can_connect_again() {
     let f = &mut Fixture::new(1);
     // A grant records the first 16 servers, and compares timestamps for the last one.
-    let mut audience: Vec<String> = (0..17).map(|number| format!("{TOOLS}{number}")).collect();
+    let mut audience: Vec<String> = (0..17).map(|number| format!("{MCP_SERVER_URL}{number}")).collect();
     for (number, url) in audience.iter().enumerate() {
         let server = new_client(&json!({ "client_name": "server", "mcp_resource": url })).expect("a valid profile");
-        f.must(CreateClientWithOptions(
+        f.expect_ok(CreateClientWithOptions(
             server,
             ClientOptions { id: Some(format!("server{number}")), ..ClientOptions::default() },
         ));
     }
-    f.must(EditClient { id: "agent".into(), profile: json!({ "audience": audience }) });
+    f.expect_ok(EditClient { id: "agent".into(), profile: json!({ "audience": audience }) });
     let tokens = f.tokens("agent", "read");
     for number in [16, 0] {
         f.world.settle();
         f.ask(RevokeConsent { user: "eva".into(), client: format!("server{number}") });
         audience.remove(number);
-        assert_eq!(claims(&f.must(refresh("agent", &tokens)).sign().access_token)["aud"], json!(audience));
+        assert_eq!(claims(&f.expect_ok(refresh("agent", &tokens)).sign().access_token)["aud"], json!(audience));
     }
     let again = [access_token(f, "agent", "read"), refresh_token(f, "agent", "read")];
     assert_eq!(f.responses(&again), [Accepted; 2]);
@@ -191,17 +191,17 @@ fn fixed_mcp_client_keeps_its_other_audiences_and_can_connect_again() {
 #[test]
 fn grant_from_before_its_mcp_server_is_valid_until_revoked_and_then_stays_revoked() {
     let f = &mut Fixture::new(1);
-    f.must(DeleteClient { id: "tools".into() });
-    for url in [TOOLS, "https://later.example/mcp"] {
-        f.must(EditClient { id: "agent".into(), profile: json!({ "audience": [url] }) });
+    f.expect_ok(DeleteClient { id: "tools".into() });
+    for url in [MCP_SERVER_URL, "https://later.example/mcp"] {
+        f.expect_ok(EditClient { id: "agent".into(), profile: json!({ "audience": [url] }) });
         let tokens = [access_token(f, "agent", "read"), refresh_token(f, "agent", "read")];
         f.world.settle();
         let server = new_client(&json!({ "client_name": "server", "mcp_resource": url })).expect("a valid profile");
-        let id = f.must(CreateClient(server)).id;
+        let id = f.expect_ok(CreateClient(server)).id;
         assert_eq!(f.responses(&tokens), [Accepted; 2]);
         f.ask(RevokeConsent { user: "eva".into(), client: id.clone() });
         assert_eq!(f.responses(&tokens), [Rejected; 2]);
-        f.must(DeleteClient { id });
+        f.expect_ok(DeleteClient { id });
         assert_eq!(f.responses(&tokens), [Rejected; 2]);
     }
 }
@@ -211,17 +211,17 @@ fn grant_from_a_fast_clock_before_its_mcp_server_is_revoked_at_the_server() {
     let url = "https://later.example/mcp";
     for is_deleted in [false, true] {
         let f = &mut Fixture::new(1);
-        f.must(EditClient { id: "agent".into(), profile: json!({ "audience": [url] }) });
+        f.expect_ok(EditClient { id: "agent".into(), profile: json!({ "audience": [url] }) });
         f.restart(|cluster| cluster.nodes[0].skew_ms = 7_200_000);
         f.world.settle();
         let tokens = [refresh_token(f, "agent", "read")];
         f.cluster().nodes[0].skew_ms = 0;
         f.cluster().run_ms(70_000);
         let server = new_client(&json!({ "client_name": "server", "mcp_resource": url })).expect("a valid profile");
-        let id = f.must(CreateClient(server)).id;
+        let id = f.expect_ok(CreateClient(server)).id;
         assert_eq!(f.responses(&tokens), [Accepted]);
         if is_deleted {
-            f.must(DeleteClient { id });
+            f.expect_ok(DeleteClient { id });
         } else {
             f.ask(RevokeConsent { user: "eva".into(), client: id });
         }
@@ -239,7 +239,7 @@ fn token_from_a_fast_clock_can_be_revoked_before_it_is_valid() {
     f.cluster().run_ms(70_000);
     let is_valid_later = |f: &Fixture| verify(&f.probe(0).view, &token, issued, &Default::default()).is_ok();
     assert!(is_valid_later(f));
-    f.must(Revoke::new(present(&basic("web", SECRET), &format!("token={}", token.as_str()))));
+    f.expect_ok(Revoke::new(client_request(&basic("web", SECRET), &format!("token={}", token.as_str()))));
     assert!(!is_valid_later(f));
 }
 
@@ -253,16 +253,16 @@ fn cutoff_outlasts_the_credentials_that_a_partitioned_node_issued() {
     };
     for days in [10, 45] {
         let f = &mut Fixture::new(3);
-        Condition::Partitioned.cause(f);
+        NodeCondition::Partitioned.induce(f);
         Event::SignOutEverywhere.apply(f);
         run_days(f, days);
-        f.node = Condition::NODE;
+        f.node = NodeCondition::NODE;
         let cookie = trusted_browser(f);
-        assert_eq!(cookie(&f.probe(Condition::NODE)), Accepted);
+        assert_eq!(cookie(&f.probe(NodeCondition::NODE)), Accepted);
         f.cluster().cut.clear();
         f.cluster().run_ms(61_000);
         run_days(f, 25);
-        assert_eq!([0, Condition::NODE].map(|index| cookie(&f.probe(index))), [Rejected; 2], "{days} days");
+        assert_eq!([0, NodeCondition::NODE].map(|index| cookie(&f.probe(index))), [Rejected; 2], "{days} days");
         run_days(f, 10);
         assert!(
             !f.probe(0).view.entries.contains(&CutoffSubject::User("eva").entry()),
@@ -274,9 +274,9 @@ fn cutoff_outlasts_the_credentials_that_a_partitioned_node_issued() {
 #[test]
 fn late_mark_still_revokes_after_its_cutoff_has_expired() {
     let (f, eva) = (&mut Fixture::new(3), CutoffSubject::User("eva"));
-    Condition::Partitioned.cause(f);
+    NodeCondition::Partitioned.induce(f);
     Event::SignOutEverywhere.apply(f);
-    let [author, mut early] = [0, Condition::NODE].map(|index| View::clone(&f.probe(index).view));
+    let [author, mut early] = [0, NodeCondition::NODE].map(|index| View::clone(&f.probe(index).view));
     early.entries = author.entries.clone();
     let (complete, partial) = (author.cutoffs(&[eva]), early.cutoffs(&[eva]));
     assert!(!early.is_revoked_by_cutoff(&[eva], &partial) && author.is_revoked_by_cutoff(&[eva], &partial));
@@ -291,7 +291,7 @@ fn creator_cannot_release_her_own_token_by_transferring_it() {
     let f = &mut Fixture::new(1);
     let token = [api_token(f, "eva")];
     let id = f.probe(0).view.all::<ApiToken>("").next().expect("one token").0.to_string();
-    f.must(TransferApiToken { id, owner: USER.into(), by: eva() });
+    f.expect_ok(TransferApiToken { id, owner: USER.into(), by: eva() });
     assert_eq!(f.responses(&token), [Accepted]);
     Event::Disable.apply(f);
     assert_eq!(f.responses(&token), [Rejected]);
@@ -300,7 +300,7 @@ fn creator_cannot_release_her_own_token_by_transferring_it() {
 fn sign_in_at_provider(fixture: &mut Fixture) -> Session {
     let claims = [("preferred_username".to_owned(), json!("bob"))].into_iter().collect();
     let bob = ExternalIdentity { upstream: "work".into(), subject: "1".into(), claims, authenticated: None };
-    fixture.must(LogInFromUpstream(bob)).signed_in().expect("no second factor").session
+    fixture.expect_ok(LogInFromUpstream(bob)).signed_in().expect("no second factor").session
 }
 
 fn set_suspension(value: Value) -> SetPolicies {
@@ -313,18 +313,20 @@ fn app_password_is_suspended_after_30_days_without_a_provider_sign_in() {
     let work = Upstream { name: "work".into(), issuer: "https://work.example".into(), ..Upstream::default() };
     f.configure(0, |config| config.upstreams = vec![Upstream { adds_users: true, ..work }]);
     let session = sign_in_at_provider(f);
-    let created = f.must(CreateAppPassword { session, client: "mail".into(), name: "phone".into(), lifetime: None });
-    let denial = |node: Probe| node.view.check_app_password("mail", "bob", &created.password, node.now.wall).err();
+    let created =
+        f.expect_ok(CreateAppPassword { session, client: "mail".into(), name: "phone".into(), lifetime: None });
+    let denial =
+        |node: ViewProbe| node.view.check_app_password("mail", "bob", &created.password, node.now.wall).err();
     for _ in 0..2 {
         sign_in_at_provider(f);
-        f.pass_days(29);
+        f.advance_days(29);
         assert_eq!(denial(f.probe(0)), None);
-        f.pass_days(1);
+        f.advance_days(1);
         assert_eq!(denial(f.probe(0)), Some(AppPasswordDenial::ProviderSignInRequired));
     }
-    f.must(set_suspension(json!(false)));
+    f.expect_ok(set_suspension(json!(false)));
     assert_eq!(denial(f.probe(0)), None);
-    f.must(set_suspension(Value::Null));
+    f.expect_ok(set_suspension(Value::Null));
     assert!(denial(f.probe(0)).is_some());
     assert_eq!(f.probe(0).view.stored_policies().count(), 0, "a default excludes no older build");
 }
@@ -337,7 +339,7 @@ fn upgraded_cluster_suspends_app_passwords_only_on_request_and_without_older_mem
     assert!(f.ask(set_suspension(json!(true))).is_err());
     f.configure(1, |config| config.without.capabilities.clear());
     assert_eq!(f.probe(0).view.policies().suspend_app_passwords, Some(false));
-    f.must(set_suspension(json!(true)));
+    f.expect_ok(set_suspension(json!(true)));
     assert_eq!(f.probe(0).view.policies().suspend_app_passwords, Some(true));
 }
 
@@ -350,7 +352,7 @@ fn upgraded_cluster_requires_recent_sign_ins_only_on_request_and_without_older_m
     assert!(f.ask(require()).is_err());
     f.configure(1, |config| config.without.capabilities.clear());
     assert_eq!(f.probe(0).view.policies().require_recent_sign_in, Some(false));
-    f.must(require());
+    f.expect_ok(require());
     assert_eq!(f.probe(0).view.policies().require_recent_sign_in, Some(true));
 }
 

@@ -7,22 +7,22 @@ use symbolon_core::testkit::USER;
 
 use super::credentials::*;
 use super::events::Event::*;
-use super::events::{Condition, Event};
-use super::fixture::{Fixture, Probe, eva};
+use super::events::{Event, NodeCondition};
+use super::fixture::{Fixture, ViewProbe, eva};
 
-const CLUSTER: &[Event] = &[EndAllSessions, AcceptBackup, AcceptClock];
-const ACCOUNT: &[Event] = &[Disable, Delete];
-const SESSIONS: &[Event] = &[SignOutEverywhere, ChangePassword, FactorReset];
-const APP: &[Event] = &[Deny, RevokeAccess, DeleteApp];
-/// Lifetimes, in days. `SHORT` stands for any that ends before a cutoff does.
-const SHORT: u64 = 30;
+const CLUSTER_EVENTS: &[Event] = &[EndAllSessions, AcceptBackup, AcceptClock];
+const ACCOUNT_EVENTS: &[Event] = &[Disable, Delete];
+const SESSION_EVENTS: &[Event] = &[SignOutEverywhere, ChangePassword, FactorReset];
+const APP_EVENTS: &[Event] = &[Deny, RevokeAccess, DeleteApp];
+/// Lifetimes, in days. `SHORT_DAYS` stands for any that ends before a cutoff does.
+const SHORT_DAYS: u64 = 30;
 const UNLIMITED: u64 = u64::MAX;
 
 struct Row {
     name: &'static str,
     lifetime_days: u64,
     revoked_by: Vec<Event>,
-    present: Presenter,
+    present: CredentialPresenter,
 }
 
 /// Issues the credentials of one kind. The match is exhaustive, so a new kind does not compile without a row.
@@ -33,55 +33,77 @@ fn rows(kind: CredentialKind, f: &mut Fixture) -> Vec<Row> {
         revoked_by: events.concat(),
         present,
     };
-    let owned: &[Event] = &[CLUSTER, ACCOUNT].concat();
-    let user: &[Event] = &[owned, SESSIONS, &[FirstFactor]].concat();
-    let created: &[Event] = &[owned, SESSIONS, &[LoseRole]].concat();
+    let owned: &[Event] = &[CLUSTER_EVENTS, ACCOUNT_EVENTS].concat();
+    let user: &[Event] = &[owned, SESSION_EVENTS, &[FirstFactor]].concat();
+    let created: &[Event] = &[owned, SESSION_EVENTS, &[LoseRole]].concat();
     let (listed, token): (&[Event], &[Event]) = (&[RevokeInvitations], &[RevokeTokens]);
     match kind {
-        CredentialKind::Session => vec![row("session", SHORT, &[user, &[SignOut]], session(f))],
-        CredentialKind::SignInTicket => vec![row("ticket", SHORT, &[user], ticket(f))],
-        CredentialKind::TrustedBrowser => vec![row("trusted browser", SHORT, &[user], trusted_browser(f))],
+        CredentialKind::Session => vec![row("session", SHORT_DAYS, &[user, &[SignOut]], session(f))],
+        CredentialKind::SignInTicket => vec![row("ticket", SHORT_DAYS, &[user], ticket(f))],
+        CredentialKind::TrustedBrowser => vec![row("trusted browser", SHORT_DAYS, &[user], trusted_browser(f))],
         CredentialKind::KnownBrowser => vec![row("known browser", UNLIMITED, &[user], known_browser(f))],
-        CredentialKind::SiteCookie => vec![row("site cookie", SHORT, &[user, APP, &[SignOut]], site_cookie(f))],
+        CredentialKind::SiteCookie => {
+            vec![row("site cookie", SHORT_DAYS, &[user, APP_EVENTS, &[SignOut]], site_cookie(f))]
+        }
         CredentialKind::Grant => vec![
-            row("refresh token", SHORT, &[user, APP, &[SignOut]], refresh_token(f, "web", "openid")),
-            row("offline token", SHORT, &[user, APP], refresh_token(f, "web", "openid+offline_access")),
-            row("MCP refresh token", SHORT, &[user, APP, &[SignOut]], refresh_token(f, "agent", "read")),
+            row("refresh token", SHORT_DAYS, &[user, APP_EVENTS, &[SignOut]], refresh_token(f, "web", "openid")),
+            row("offline token", SHORT_DAYS, &[user, APP_EVENTS], refresh_token(f, "web", "openid+offline_access")),
+            row("MCP refresh token", SHORT_DAYS, &[user, APP_EVENTS, &[SignOut]], refresh_token(f, "agent", "read")),
         ],
         CredentialKind::AccessToken => vec![
-            row("access token", SHORT, &[user, APP], access_token(f, "web", "openid")),
-            row("MCP access token", SHORT, &[user, APP], access_token(f, "agent", "read")),
+            row("access token", SHORT_DAYS, &[user, APP_EVENTS], access_token(f, "web", "openid")),
+            row("MCP access token", SHORT_DAYS, &[user, APP_EVENTS], access_token(f, "agent", "read")),
         ],
         CredentialKind::Consent => vec![
-            row("consent", UNLIMITED, &[user, APP], consent(f)),
-            row("MCP consent", UNLIMITED, &[user, APP], mcp_consent(f)),
+            row("consent", UNLIMITED, &[user, APP_EVENTS], consent(f)),
+            row("MCP consent", UNLIMITED, &[user, APP_EVENTS], mcp_consent(f)),
         ],
         CredentialKind::AppPassword => {
-            vec![row("app password", UNLIMITED, &[user, APP, &[RevokePasswords]], app_password(f))]
+            vec![row("app password", UNLIMITED, &[user, APP_EVENTS, &[RevokePasswords]], app_password(f))]
         }
-        CredentialKind::LdapBinding => vec![row("LDAP binding", UNLIMITED, &[user, APP], ldap_binding(f))],
+        CredentialKind::LdapBinding => vec![row("LDAP binding", UNLIMITED, &[user, APP_EVENTS], ldap_binding(f))],
         CredentialKind::ApiToken => vec![
             row("own API token", 366, &[owned, token], api_token(f, "eva")),
             row("API token for another owner", 366, &[owned, token], api_token(f, USER)),
         ],
         CredentialKind::Link => vec![
-            row("link for eva", SHORT, &[user], link(f, "eva", Actor::Operator)),
-            row("link by eva", SHORT, &[created], link(f, "jan", eva())),
-            row("link by a script", SHORT, &[created, token], by_script(f, |f, script| link(f, "jan", script))),
+            row("link for eva", SHORT_DAYS, &[user], link(f, "eva", Actor::Operator)),
+            row("link by eva", SHORT_DAYS, &[created], link(f, "jan", eva())),
+            row(
+                "link by a script",
+                SHORT_DAYS,
+                &[created, token],
+                issue_by_api_token(f, |f, script| link(f, "jan", script)),
+            ),
         ],
-        CredentialKind::EmailLink => vec![row("email link", SHORT, &[user, &[ChangeEmail]], email_link(f))],
+        CredentialKind::EmailLink => vec![row("email link", SHORT_DAYS, &[user, &[ChangeEmail]], email_link(f))],
         CredentialKind::UserInvitation => vec![
-            row("invitation by eva", SHORT, &[created, listed], user_invitation(f, eva())),
-            row("invitation by a script", SHORT, &[created, listed, token], by_script(f, user_invitation)),
-            row("invitation from a host", SHORT, &[CLUSTER, listed], user_invitation(f, Actor::Operator)),
+            row("invitation by eva", SHORT_DAYS, &[created, listed], user_invitation(f, eva())),
+            row(
+                "invitation by a script",
+                SHORT_DAYS,
+                &[created, listed, token],
+                issue_by_api_token(f, user_invitation),
+            ),
+            row("invitation from a host", SHORT_DAYS, &[CLUSTER_EVENTS, listed], user_invitation(f, Actor::Operator)),
         ],
         CredentialKind::NodeInvitation => {
             // The fast clock expires it.
             let recovery = &[AcceptBackup, AcceptClock];
             vec![
-                row("node invitation by eva", SHORT, &[owned, listed], node_invitation(f, eva())),
-                row("node invitation by a script", SHORT, &[owned, listed, token], by_script(f, node_invitation)),
-                row("node invitation from a host", SHORT, &[recovery, listed], node_invitation(f, Actor::Operator)),
+                row("node invitation by eva", SHORT_DAYS, &[owned, listed], node_invitation(f, eva())),
+                row(
+                    "node invitation by a script",
+                    SHORT_DAYS,
+                    &[owned, listed, token],
+                    issue_by_api_token(f, node_invitation),
+                ),
+                row(
+                    "node invitation from a host",
+                    SHORT_DAYS,
+                    &[recovery, listed],
+                    node_invitation(f, Actor::Operator),
+                ),
             ]
         }
     }
@@ -94,12 +116,12 @@ fn issue_all(fixture: &mut Fixture) -> Vec<Row> {
 }
 
 /// Brings a real replica into a condition, checks its responses to valid credentials, and returns its view.
-fn view_in(condition: Condition) -> View {
+fn view_in_condition(condition: NodeCondition) -> View {
     let mut fixture = Fixture::new(3);
     let rows = issue_all(&mut fixture);
-    condition.cause(&mut fixture);
-    let node = fixture.probe(Condition::NODE);
-    let expected = if condition.serves() { Response::Accepted } else { Response::Unavailable };
+    condition.induce(&mut fixture);
+    let node = fixture.probe(NodeCondition::NODE);
+    let expected = if condition.can_serve() { Response::Accepted } else { Response::Unavailable };
     for row in rows {
         assert_eq!((row.present)(&node), expected, "{} on a node that is {condition:?}", row.name);
     }
@@ -108,24 +130,24 @@ fn view_in(condition: Condition) -> View {
 
 /// A node with the data of `healthy` and the condition of another view. Most conditions are irreversible, so real
 /// replicas would need a new cluster for each combination.
-fn combined(healthy: Probe, condition: &View) -> Probe {
+fn probe_in_condition(healthy: ViewProbe, condition: &View) -> ViewProbe {
     let View { read, cells, aliases, settings, merges, entries, token_keys, signer, wrapping, .. } = healthy.view;
     let view =
         View { read, cells, aliases, settings, merges, entries, token_keys, signer, wrapping, ..condition.clone() };
-    Probe { view, ..healthy }
+    ViewProbe { view, ..healthy }
 }
 
 /// The responses after an event that differ from the table. The event happens on another node than the one that is asked.
-fn deviations(event: Event, conditions: &[(Condition, View)]) -> Vec<String> {
+fn deviations(event: Event, conditions: &[(NodeCondition, View)]) -> Vec<String> {
     let (mut fixture, mut found) = (Fixture::new(3), Vec::new());
     let rows = issue_all(&mut fixture);
     let mut check = |fixture: &Fixture, when: &str, day: u64| {
-        let healthy = || fixture.probe(Condition::NODE);
-        let others = conditions.iter().map(|(condition, view)| (*condition, combined(healthy(), view)));
-        for (condition, node) in others.chain([(Condition::Healthy, healthy())]) {
+        let healthy = || fixture.probe(NodeCondition::NODE);
+        let others = conditions.iter().map(|(condition, view)| (*condition, probe_in_condition(healthy(), view)));
+        for (condition, node) in others.chain([(NodeCondition::Healthy, healthy())]) {
             for row in &rows {
                 let expected = match row.revoked_by.contains(&event) || day > row.lifetime_days {
-                    _ if !condition.serves() => Response::Unavailable,
+                    _ if !condition.can_serve() => Response::Unavailable,
                     true => Response::Rejected,
                     false => Response::Accepted,
                 };
@@ -142,17 +164,18 @@ fn deviations(event: Event, conditions: &[(Condition, View)]) -> Vec<String> {
     check(&fixture, "immediately", 0);
     event.undo(&mut fixture);
     check(&fixture, "undone", 0);
-    fixture.pass_days(35);
-    assert_eq!(fixture.probe(Condition::NODE).view.entries.count(EntryKind::CUTOFF.0), 0, "{event:?}");
+    fixture.advance_days(35);
+    assert_eq!(fixture.probe(NodeCondition::NODE).view.entries.count(EntryKind::CUTOFF.0), 0, "{event:?}");
     check(&fixture, "day 35", 35);
-    fixture.pass_days(365);
+    fixture.advance_days(365);
     check(&fixture, "day 400", 400);
     found
 }
 
 #[test]
 fn every_credential_follows_the_table_after_every_event_in_every_condition() {
-    let conditions: Vec<_> = Condition::ALL.iter().map(|condition| (*condition, view_in(*condition))).collect();
+    let conditions: Vec<_> =
+        NodeCondition::ALL.iter().map(|condition| (*condition, view_in_condition(*condition))).collect();
     let found: Vec<String> = Event::ALL.iter().flat_map(|event| deviations(*event, &conditions)).collect();
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
@@ -160,19 +183,19 @@ fn every_credential_follows_the_table_after_every_event_in_every_condition() {
 /// A node issues credentials while it is isolated from an event, and returns after `days`.
 fn deviations_after_isolation(event: Event, days: u64) -> Vec<String> {
     let mut fixture = Fixture::new(3);
-    Condition::Partitioned.cause(&mut fixture);
+    NodeCondition::Partitioned.induce(&mut fixture);
     event.apply(&mut fixture);
     event.undo(&mut fixture);
-    fixture.node = Condition::NODE;
+    fixture.node = NodeCondition::NODE;
     // An isolated node redeems no codes.
     let kinds = CredentialKind::ALL
         .iter()
         .filter(|kind| !matches!(kind, CredentialKind::Grant | CredentialKind::AccessToken));
     let rows: Vec<Row> = kinds.flat_map(|kind| rows(*kind, &mut fixture)).collect();
-    fixture.pass_days(days);
+    fixture.advance_days(days);
     fixture.cluster().cut.clear();
     fixture.cluster().run_ms(61_000);
-    let nodes = [0, Condition::NODE].map(|place| fixture.probe(place));
+    let nodes = [0, NodeCondition::NODE].map(|index| fixture.probe(index));
     let deviates = |row: &&Row| {
         let is_valid = !row.revoked_by.contains(&event) && days <= row.lifetime_days;
         nodes.iter().any(|node| (row.present)(node) != if is_valid { Response::Accepted } else { Response::Rejected })
@@ -182,7 +205,7 @@ fn deviations_after_isolation(event: Event, days: u64) -> Vec<String> {
 
 #[test]
 fn revocation_covers_credentials_from_a_node_that_returns_later() {
-    let events = [ACCOUNT, APP, &[SignOutEverywhere, RevokePasswords, EndAllSessions]].concat();
+    let events = [ACCOUNT_EVENTS, APP_EVENTS, &[SignOutEverywhere, RevokePasswords, EndAllSessions]].concat();
     let cases = events.into_iter().map(|event| (event, 90)).chain([(Disable, 0), (EndAllSessions, 0)]);
     let found: Vec<String> = cases.flat_map(|(event, days)| deviations_after_isolation(event, days)).collect();
     assert!(found.is_empty(), "{}", found.join("\n"));

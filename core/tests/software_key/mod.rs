@@ -31,7 +31,7 @@ pub struct SoftwareKey {
 
 enum Key {
     Es256(Box<SigningKey>),
-    Further(Arc<dyn JwsSigning>),
+    OtherAlgorithm(Arc<dyn JwsSigning>),
 }
 
 const PRESENT: u8 = 0x01;
@@ -53,7 +53,7 @@ impl SoftwareKey {
 
     /// A passkey with an Ed25519 or RSA key.
     pub fn with_key(fill: u8, site: &str, key: Arc<dyn JwsSigning>) -> SoftwareKey {
-        SoftwareKey { key: Key::Further(key), ..SoftwareKey::new(fill, site) }
+        SoftwareKey { key: Key::OtherAlgorithm(key), ..SoftwareKey::new(fill, site) }
     }
 
     /// A passkey that reports `cose` as its public key.
@@ -68,7 +68,7 @@ impl SoftwareKey {
                 let point = key.verifying_key().to_sec1_point(false);
                 return cose(2, -7, Some(1), &[(-2, &point.as_bytes()[1..33]), (-3, &point.as_bytes()[33..])]);
             }
-            Key::Further(key) => key.public(),
+            Key::OtherAlgorithm(key) => key.public(),
         };
         match key.algorithm() {
             JwsAlgorithm::EdDsa => cose(1, -8, Some(6), &[(-2, key.bytes())]),
@@ -83,19 +83,19 @@ impl SoftwareKey {
             .into_bytes()
     }
 
-    fn data(&self, flags: u8) -> Vec<u8> {
+    fn authenticator_data(&self, flags: u8) -> Vec<u8> {
         let verified = if self.verifies { VERIFIED } else { 0 };
         [&Sha256::digest(&self.site)[..], &[PRESENT | verified | flags], &[0; 4]].concat()
     }
 
     /// The browser's response when it creates a passkey.
     pub fn create(&mut self, options: &Value) -> PublicKeyCredential {
-        read(self.create_json(options))
+        parse_credential(self.create_json(options))
     }
 
     /// The browser's response when it signs in with a passkey.
     pub fn get(&self, options: &Value) -> PublicKeyCredential {
-        read(self.get_json(options))
+        parse_credential(self.get_json(options))
     }
 
     /// `navigator.credentials.create()`.
@@ -103,14 +103,14 @@ impl SoftwareKey {
         self.handle = options["user"]["id"].as_str().map(str::to_owned);
         let cose = self.cose.clone().unwrap_or_else(|| self.public());
         let length = u16::try_from(self.credential.len()).expect("short").to_be_bytes();
-        let data = [&self.data(ATTESTED)[..], &[0; 16], &length, &self.credential, &cose].concat();
+        let data = [&self.authenticator_data(ATTESTED)[..], &[0; 16], &length, &self.credential, &cose].concat();
         let mut object = Vec::new();
         let mut e = Encoder::new(&mut object);
         e.map(3).and_then(|e| e.str("fmt")?.str("none")?.str("attStmt")?.map(0)).expect("memory");
         e.str("authData").and_then(|e| e.bytes(&data)).expect("memory");
-        self.answer(json!({
-            "clientDataJSON": text(&self.client_data("webauthn.create", options)),
-            "attestationObject": text(&object),
+        self.credential_json(json!({
+            "clientDataJSON": base64url(&self.client_data("webauthn.create", options)),
+            "attestationObject": base64url(&object),
             "transports": ["internal"],
         }))
     }
@@ -119,7 +119,7 @@ impl SoftwareKey {
     pub fn sign(&self, message: &[u8]) -> Vec<u8> {
         let key = match &self.key {
             Key::Es256(key) => key,
-            Key::Further(key) => return key.sign(message),
+            Key::OtherAlgorithm(key) => return key.sign(message),
         };
         let signature: Signature = key.sign(message);
         let low = signature.normalize_s();
@@ -129,17 +129,17 @@ impl SoftwareKey {
 
     /// `navigator.credentials.get()`.
     pub fn get_json(&self, options: &Value) -> Value {
-        let (client, data) = (self.client_data("webauthn.get", options), self.data(0));
-        self.answer(json!({
-            "clientDataJSON": text(&client),
-            "authenticatorData": text(&data),
-            "signature": text(&self.sign(&[&data[..], &Sha256::digest(&client)].concat())),
+        let (client, data) = (self.client_data("webauthn.get", options), self.authenticator_data(0));
+        self.credential_json(json!({
+            "clientDataJSON": base64url(&client),
+            "authenticatorData": base64url(&data),
+            "signature": base64url(&self.sign(&[&data[..], &Sha256::digest(&client)].concat())),
             "userHandle": self.handle,
         }))
     }
 
-    fn answer(&self, response: Value) -> Value {
-        let id = text(&self.credential);
+    fn credential_json(&self, response: Value) -> Value {
+        let id = base64url(&self.credential);
         json!({ "id": id, "rawId": id, "type": "public-key", "response": response, "clientExtensionResults": {} })
     }
 }
@@ -159,10 +159,10 @@ pub fn cose(kind: u8, algorithm: i16, curve: Option<u8>, numbers: &[(i8, &[u8])]
     cose
 }
 
-fn read(answer: Value) -> PublicKeyCredential {
+fn parse_credential(answer: Value) -> PublicKeyCredential {
     serde_json::from_value(answer).expect("what browsers write")
 }
 
-fn text(bytes: &[u8]) -> String {
+fn base64url(bytes: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }

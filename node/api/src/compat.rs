@@ -4,6 +4,7 @@ use crate::health::Health;
 use crate::readiness::Readiness;
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Health {
     pub fn of_reachable(readiness: Option<&Readiness>, is_behind: bool) -> Health { Self::for_reachable_member(readiness, is_behind) }
 }

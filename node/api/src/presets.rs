@@ -107,7 +107,7 @@ pub const PRESETS: &[Preset] = &[
             name: "organization",
             example: "acme",
             is_required: false,
-            is_valid: is_label,
+            is_valid: is_dns_label,
             problem: "must be the name of a GitHub organization as it appears in its URL, such as acme",
         }),
         required_keys: &["client_id", "client_secret"],
@@ -199,13 +199,13 @@ fn base_dn(attribute: &str, domain: &str) -> String {
 }
 
 /// Whether the text is a DNS label. Such a text needs no escaping in a URL or a DN.
-fn is_label(text: &str) -> bool {
+fn is_dns_label(text: &str) -> bool {
     let has_plain_bytes = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
     (1..=63).contains(&text.len()) && has_plain_bytes && !text.starts_with('-')
 }
 
 fn is_domain(text: &str) -> bool {
-    text.len() <= 253 && text.split('.').all(is_label)
+    text.len() <= 253 && text.split('.').all(is_dns_label)
 }
 
 /// Entra ID's metadata names the tenant by its GUID, and the issuer must match it exactly.

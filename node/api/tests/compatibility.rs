@@ -10,7 +10,7 @@ use symbolon_api::statistics::Statistics;
 use symbolon_api::status::ClusterStatus;
 use symbolon_api::users::UserBody;
 
-fn error<T: DeserializeOwned>(body: Value) -> String {
+fn decode_error<T: DeserializeOwned>(body: Value) -> String {
     from_value::<T>(body).err().expect("the body is invalid").to_string()
 }
 
@@ -50,8 +50,10 @@ fn client_with_unknown_fields_and_values_round_trips() {
 
 #[test]
 fn missing_required_field_fails_even_if_nullable() {
-    assert!(error::<Receipt>(json!({ "changed": true, "held_by": [], "peers": 2 })).contains("`concern_met`"));
-    assert!(error::<MemberList>(json!({ "members": [], "left": [], "put_out": [] })).contains("`cluster_key`"));
+    assert!(decode_error::<Receipt>(json!({ "changed": true, "held_by": [], "peers": 2 })).contains("`concern_met`"));
+    assert!(
+        decode_error::<MemberList>(json!({ "members": [], "left": [], "put_out": [] })).contains("`cluster_key`")
+    );
 }
 
 #[test]
@@ -65,5 +67,5 @@ fn user_update_keeps_null_and_adds_no_fields() {
 /// `/api/gossip/join` returns this message to callers.
 #[test]
 fn peer_of_the_wrong_type_is_named_in_the_error() {
-    assert!(error::<Peer>(json!(1)).ends_with("expected struct Peer"));
+    assert!(decode_error::<Peer>(json!(1)).ends_with("expected struct Peer"));
 }

@@ -52,7 +52,7 @@ impl TrustedProxies {
     }
 
     /// Whether this is the address of a load balancer or proxy, which keeps connections open for later requests of any caller.
-    pub(crate) fn keep_connections(&self, address: IpAddr) -> bool {
+    pub(crate) fn is_balancer_or_proxy(&self, address: IpAddr) -> bool {
         self.is_balancer(address) || self.is_proxy(address)
     }
 
@@ -88,20 +88,23 @@ impl TrustedProxies {
 impl Network {
     /// Reads an address, or a network such as `10.0.0.0/8`.
     pub fn parse(text: &str) -> Option<Network> {
-        let (first, bits) = text.split_once('/').map_or((text, None), |(first, bits)| (first, Some(bits)));
-        let first = first.parse::<IpAddr>().ok()?.to_canonical();
-        let max_bits = if first.is_ipv4() { 32 } else { 128 };
+        let (base, bits) = text.split_once('/').map_or((text, None), |(base, bits)| (base, Some(bits)));
+        let base = base.parse::<IpAddr>().ok()?.to_canonical();
+        let max_bits = if base.is_ipv4() { 32 } else { 128 };
         let bits = bits.map_or(Some(max_bits), |bits| bits.parse().ok())?;
-        (bits <= max_bits).then_some(Network { base: first, prefix_len: bits })
+        (bits <= max_bits).then_some(Network { base, prefix_len: bits })
     }
 
     fn contains(&self, address: IpAddr) -> bool {
-        let same = |one: u128, other: u128, max_bits: u32| {
+        let has_same_prefix = |one: u128, other: u128, max_bits: u32| {
+            // For `::/0` the shift is 128 bits, which overflows. Every IPv6 address matches then.
             (one ^ other).checked_shr(max_bits - self.prefix_len).unwrap_or(0) == 0
         };
         match (self.base, address.to_canonical()) {
-            (IpAddr::V4(first), IpAddr::V4(address)) => same(u32::from(first).into(), u32::from(address).into(), 32),
-            (IpAddr::V6(first), IpAddr::V6(address)) => same(first.into(), address.into(), 128),
+            (IpAddr::V4(base), IpAddr::V4(address)) => {
+                has_same_prefix(u32::from(base).into(), u32::from(address).into(), 32)
+            }
+            (IpAddr::V6(base), IpAddr::V6(address)) => has_same_prefix(base.into(), address.into(), 128),
             (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => false,
         }
     }
@@ -135,6 +138,7 @@ async fn read_proxy_header(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<
         if header.len() == MAX_LINE_BYTES {
             return Err("the PROXY header is too long");
         }
+        // A version 1 header has no length field. Reading single bytes leaves the data after it in the stream.
         header.push(stream.read_u8().await.map_err(|_| TRUNCATED)?);
     }
     Ok(header)
@@ -154,8 +158,8 @@ pub fn parse_proxy_header(header: &[u8]) -> Result<Option<SocketAddr>, &'static 
 /// Parses a version 1 header, such as `PROXY TCP4 192.0.2.1 198.51.100.1 56324 443`.
 fn parse_v1(line: &[u8]) -> Option<Option<SocketAddr>> {
     let line = std::str::from_utf8(line).ok()?.strip_prefix("PROXY ")?.strip_suffix("\r\n")?;
-    let words: Vec<&str> = line.split(' ').collect();
-    match words[..] {
+    let fields: Vec<&str> = line.split(' ').collect();
+    match fields[..] {
         ["UNKNOWN", ..] => Some(None),
         ["TCP4", from, _, port, _] => Some(Some((from.parse::<Ipv4Addr>().ok()?, port.parse().ok()?).into())),
         ["TCP6", from, _, port, _] => Some(Some((from.parse::<Ipv6Addr>().ok()?, port.parse().ok()?).into())),

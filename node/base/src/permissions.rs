@@ -11,7 +11,7 @@ pub const GROUP_AND_OTHERS: u32 = 0o077;
 /// All permissions of users who are neither the owner nor in the group.
 pub const OTHERS_BITS: u32 = 0o007;
 /// The write permission of the group and of other users.
-pub const SHARED_WRITE: u32 = 0o022;
+pub const GROUP_AND_OTHERS_WRITE: u32 = 0o022;
 
 /// The mode bit of directories that are meant to be shared, such as `/tmp`.
 const STICKY: u32 = 0o1000;
@@ -59,4 +59,7 @@ pub fn restrict_permissions(path: &Path, excess: u32) -> io::Result<RestrictOutc
 
 // Released names.
 #[doc(hidden)]
-pub use self::{OTHERS_BITS as OTHERS, RestrictOutcome as Restriction, restrict_permissions as restrict};
+pub use self::{
+    GROUP_AND_OTHERS_WRITE as SHARED_WRITE, OTHERS_BITS as OTHERS, RestrictOutcome as Restriction,
+    restrict_permissions as restrict,
+};

@@ -9,7 +9,7 @@ use crate::{InputFile, MAX_BYTES, MAX_ERRORS, MAX_USERS, ParseResult, ParsedExpo
 
 /// The result of a reader while it is being built.
 #[derive(Default)]
-pub(crate) struct Collector {
+pub(crate) struct ImportCollector {
     pub(crate) source: ParsedExport,
     errors: Vec<Note>,
     group_names: BTreeSet<String>,
@@ -18,10 +18,10 @@ pub(crate) struct Collector {
     has_exceeded_limit: bool,
 }
 
-impl Collector {
+impl ImportCollector {
     /// An empty result, which is already stopped if the files are too large.
-    pub(crate) fn new(files: &[InputFile]) -> Collector {
-        let mut collector = Collector::default();
+    pub(crate) fn new(files: &[InputFile]) -> ImportCollector {
+        let mut collector = ImportCollector::default();
         let mut total = 0;
         let too_large = files.iter().find(|file| {
             total += file.bytes.len();
@@ -116,7 +116,7 @@ impl Collector {
 }
 
 /// Derives the display name from the given and the family name, if the profile has none.
-pub(crate) fn complete_name(profile: &mut Map<String, Value>) {
+pub(crate) fn fill_display_name(profile: &mut Map<String, Value>) {
     let parts: Vec<&str> =
         ["given_name", "family_name"].iter().filter_map(|key| profile.get(*key)?.as_str()).collect();
     if !parts.is_empty() && !profile.contains_key("name") {
@@ -167,7 +167,7 @@ pub(crate) mod testing {
 
     #[test]
     fn limits_stop_the_reader() {
-        let mut collector = Collector::default();
+        let mut collector = ImportCollector::default();
         (0..=MAX_USERS).for_each(|_| collector.add_user(ImportedUser::default()));
         assert_error(collector.finish(&[]), "", "250000 users");
 

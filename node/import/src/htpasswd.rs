@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use symbolon_api::import::{ImportedUser, Note};
 use zeroize::Zeroizing;
 
-use crate::collect::Collector;
+use crate::collect::ImportCollector;
 use crate::{InputFile, ParseResult, note_at, sniff, text};
 
 /// Reads password files and group files, in any order.
 pub fn read(files: &[InputFile]) -> ParseResult {
-    let mut collector = Collector::new(files);
+    let mut collector = ImportCollector::new(files);
     if collector.is_stopped() {
         return collector.finish(files);
     }
@@ -27,7 +27,8 @@ pub fn read(files: &[InputFile]) -> ParseResult {
         read_users(name, text, &mut collector);
     }
     let known: BTreeSet<String> = collector.source.records.users.iter().map(|user| user.name.clone()).collect();
-    let (group_files, others): (Vec<_>, Vec<_>) = others.into_iter().partition(|(_, text)| has_groups(text, &known));
+    let (group_files, others): (Vec<_>, Vec<_>) =
+        others.into_iter().partition(|(_, text)| is_group_file(text, &known));
     for (name, text) in others {
         read_users(name, text, &mut collector);
     }
@@ -45,7 +46,7 @@ pub fn read(files: &[InputFile]) -> ParseResult {
 }
 
 fn decode(file: &InputFile) -> Result<std::borrow::Cow<'_, str>, Note> {
-    if let Some(message) = sniff::binary_format(&file.bytes) {
+    if let Some(message) = sniff::binary_format_error(&file.bytes) {
         return Err(note_at(&file.name, message));
     }
     let text = text::decode(file)?;
@@ -65,12 +66,12 @@ fn entries(text: &str) -> impl Iterator<Item = (&str, &str)> {
 
 /// Whether a file without marked hashes lists groups. `staff:ada` could also be a user with a DES hash or a plaintext
 /// password, so a line must have a space or name a known user.
-fn has_groups(text: &str, users: &BTreeSet<String>) -> bool {
+fn is_group_file(text: &str, users: &BTreeSet<String>) -> bool {
     entries(text).all(|(_, rest)| !rest.contains(':'))
         && entries(text).any(|(_, rest)| rest.contains([' ', '\t']) || users.contains(rest))
 }
 
-fn read_users(file: &str, text: &str, collector: &mut Collector) {
+fn read_users(file: &str, text: &str, collector: &mut ImportCollector) {
     for (number, line) in content_lines(text) {
         if collector.is_stopped() {
             return;
@@ -120,7 +121,7 @@ fn parse_user(line: &str) -> Result<ImportedUser, &'static str> {
     Ok(user)
 }
 
-fn read_groups(file: &str, text: &str, users: &BTreeMap<String, usize>, collector: &mut Collector) {
+fn read_groups(file: &str, text: &str, users: &BTreeMap<String, usize>, collector: &mut ImportCollector) {
     /// The name is copied to every member.
     const MAX_NAME_BYTES: usize = 256;
     for (number, line) in content_lines(text) {

@@ -13,7 +13,7 @@ const PLACEHOLDERS: &[&str] =
     &["null", "none", "nil", "nan", "na", "np", "undefined", "redacted", "hidden", "masked"];
 
 /// The error for a file that is not text.
-pub(crate) fn binary_format(bytes: &[u8]) -> Option<&'static str> {
+pub(crate) fn binary_format_error(bytes: &[u8]) -> Option<&'static str> {
     match bytes {
         [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] => {
             Some("this is a spreadsheet or a ZIP archive, not a text file: save it as CSV UTF-8, or unpack it")
@@ -42,7 +42,7 @@ pub(crate) fn is_system_file(path: &str) -> bool {
 }
 
 /// The format that a text appears to have.
-pub(crate) fn text_format(text: &str) -> Option<&'static str> {
+pub(crate) fn detect_text_format(text: &str) -> Option<&'static str> {
     let is_content = |line: &&str| !line.is_empty() && !line.starts_with('#') && !line.starts_with("version:");
     let first = split_lines(text).map(str::trim).find(is_content)?;
     match first.split_once(':') {
@@ -59,7 +59,7 @@ pub(crate) fn text_format(text: &str) -> Option<&'static str> {
 
 /// The error for a text that has another format than `expected`.
 pub(crate) fn other_format(text: &str, expected: &str) -> Option<Message> {
-    let found = text_format(text).filter(|found| *found != expected)?;
+    let found = detect_text_format(text).filter(|found| *found != expected)?;
     Some(Message::new(
         "csv_other_format",
         "this file looks like {found}, not {expected}: run `symbolon import --help` to see the \

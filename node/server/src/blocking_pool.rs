@@ -73,6 +73,7 @@ impl BlockingPool for WorkerPool {
     }
 
     fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
+        // Network requests take no hashing slot, so a slow server cannot block password checks.
         if let Work::Tell { app, address, text, signer, source } = work {
             let fetcher = self.fetcher.clone();
             return Box::pin(async move {
@@ -99,6 +100,7 @@ impl BlockingPool for WorkerPool {
             return Box::pin(async move { response.await.map(WorkResult::Attested) });
         }
         let before = self.pending.fetch_add(1, Ordering::Relaxed);
+        // The guard is created before the check, so that a rejected job also undoes the increment.
         let guard = JobGuard(self.pending.clone());
         if before >= self.max_pending {
             return Box::pin(std::future::ready(None));

@@ -7,22 +7,24 @@ use symbolon_core::time::Wall;
 use symbolon_server_base::ports::StoreError;
 
 use crate::join::{Newcomer, Welcome};
+use crate::node::{Node, NodeError, Reloader};
+use crate::storage::store::Stopped;
+use crate::systemd::Manager;
 use symbolon_server_base::config::Settings;
 use symbolon_server_base::net::listeners::Listeners;
 use symbolon_server_base::pki::tls::TlsError;
-use symbolon_server_base::runtime::handle::Handle;
-use crate::node::{Node, NodeError, Reloader};
 use symbolon_server_base::ports::Ports;
-use crate::systemd::Manager;
-use crate::storage::store::Stopped;
+use symbolon_server_base::runtime::handle::Handle;
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Stopped {
     pub fn take(path: &Path) -> Result<Stopped, symbolon_server_base::ports::StoreError> { Self::acquire(path) }
     pub fn put_back(&self, copy: &Path, made: Wall) -> Result<Option<PathBuf>, StoreError> { self.restore(copy, made) }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Node {
     pub async fn start_at(listeners: Option<Listeners>, settings: &Settings, ports: Ports) -> Result<Node, NodeError> { Self::start_with_sockets(listeners, settings, ports).await }
     pub fn stopper(&self) -> tokio::sync::watch::Sender<bool> { self.stop_sender() }
@@ -30,11 +32,13 @@ impl Node {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Reloader {
     pub async fn renewed(&mut self, every: Duration) -> Result<(), TlsError> { self.reload_on_renewal(every).await }
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl Manager {
     pub fn at(address: Option<&str>) -> std::io::Result<Manager> { Self::from_address(address) }
     pub fn waiting(&self) { self.notify_awaiting_setup() }
@@ -45,6 +49,7 @@ impl Manager {
 }
 
 #[doc(hidden)]
+#[rustfmt::skip]
 impl<'a> Newcomer<'a> {
     pub async fn show_invitation(&self, string: &str) -> Result<Welcome, String> { self.present_invitation(string).await }
 }

@@ -53,14 +53,14 @@ pub struct Driver {
     completions: (mpsc::UnboundedSender<Completion>, mpsc::UnboundedReceiver<Completion>),
     waiters: BTreeMap<CallId, ResponseChannel>,
     last_call: u64,
-    submitted: WriteId,
-    durable: WriteId,
+    last_submitted: WriteId,
+    last_durable: WriteId,
     scrub_interval: Duration,
-    end: Option<ExitReason>,
+    exit_reason: Option<ExitReason>,
     /// Inputs that arrived while no replica was running, and that no caller waits for.
     deferred: Vec<DriverInput>,
     /// Inputs that were queued while no replica was running.
-    missed: usize,
+    stale_inputs: usize,
 }
 
 /// The result of a background task, and the span in which the replica handles it.
@@ -92,18 +92,18 @@ impl Driver {
             completions: mpsc::unbounded_channel(),
             waiters: BTreeMap::new(),
             last_call: 0,
-            submitted: WriteId(0),
-            durable: WriteId(0),
-            end: None,
+            last_submitted: WriteId(0),
+            last_durable: WriteId(0),
+            exit_reason: None,
             deferred: Vec::new(),
-            missed: 0,
+            stale_inputs: 0,
         }
     }
 
     /// Prepares the driver to run after a replica restart. It handles the `deferred` inputs first. The first `missed`
     /// inputs in the queue also predate the restart, and callers that wait for one of them get an error.
     pub fn after_fault(self, deferred: Vec<DriverInput>, missed: usize) -> Driver {
-        Driver { deferred, missed, ..self }
+        Driver { deferred, stale_inputs: missed, ..self }
     }
 
     /// Runs until the node stops or the replica fails; `first` are the effects of booting. All submitted writes are
@@ -116,26 +116,30 @@ impl Driver {
     ) -> ExitReason {
         self.replica.enable_row_streams();
         self.apply_effects(first);
-        let missed = std::mem::take(&mut self.missed);
+        // The deferred inputs have already left the queue, so they must not use up the count of stale ones.
+        let missed = std::mem::take(&mut self.stale_inputs);
         std::mem::take(&mut self.deferred).into_iter().for_each(|input| self.admit_input(input));
-        self.missed = missed;
+        self.stale_inputs = missed;
         let mut batch = Vec::with_capacity(MAX_BATCH_INPUTS);
         let mut scrub = tokio::time::interval(self.scrub_interval);
         // An interval's first tick is immediate. Resetting it avoids a scrub at every start.
         scrub.reset();
-        while self.end.is_none() {
+        while self.exit_reason.is_none() {
             let (deadline, _) = self.replica.deadline();
             let wait = Duration::from_millis(deadline.0.saturating_sub(self.ports.clock.now().tick.0));
-            let accepts_input = self.submitted.0.saturating_sub(self.durable.0) < MAX_OPEN_WRITES;
+            // Backpressure: stop reading requests while the disk is too far behind.
+            let accepts_input = self.last_submitted.0.saturating_sub(self.last_durable.0) < MAX_OPEN_WRITES;
             tokio::select! {
+                // A fixed polling order keeps simulations deterministic, and completes started work before new
+                // requests are accepted.
                 biased;
-                () = wait_for_stop(stop) => self.end = Some(ExitReason::Stopped),
+                () = wait_for_stop(stop) => self.exit_reason = Some(ExitReason::Stopped),
                 Some(report) = self.reports.recv() => self.handle_store_report(report),
                 Some((event, span)) = self.completions.1.recv() => span.in_scope(|| self.handle_event(event)),
                 _ = scrub.tick() => self.store.scrub(self.replica.auditor()),
                 () = tokio::time::sleep(wait) => self.handle_event(Event::Tick),
                 count = inputs.recv_many(&mut batch, MAX_BATCH_INPUTS), if accepts_input => match count {
-                    0 => self.end = Some(ExitReason::Stopped),
+                    0 => self.exit_reason = Some(ExitReason::Stopped),
                     _ => batch.drain(..).for_each(|input| self.admit_input(input)),
                 },
             }
@@ -160,18 +164,19 @@ impl Driver {
                 }
             }
         }
-        self.end.unwrap_or(ExitReason::Stopped)
+        self.exit_reason.unwrap_or(ExitReason::Stopped)
     }
 
     fn handle_store_report(&mut self, report: StoreReport) {
         let event = match report {
             StoreReport::Written(id) => {
-                self.durable = id;
+                self.last_durable = id;
+                // A successful write shows that the store works again after a failure.
                 self.shared.set_down(false);
                 Event::Written(id)
             }
             StoreReport::Failed(reason) => {
-                self.end = Some(ExitReason::StoreFailed(reason.clone()));
+                self.exit_reason = Some(ExitReason::StoreFailed(reason.clone()));
                 Event::WriteFailed { reason }
             }
             StoreReport::Scrubbed { sound } => Event::Scrubbed { sound },
@@ -180,8 +185,9 @@ impl Driver {
     }
 
     fn admit_input(&mut self, input: DriverInput) {
-        let is_missed = self.missed > 0;
-        self.missed = self.missed.saturating_sub(1);
+        let is_missed = self.stale_inputs > 0;
+        self.stale_inputs = self.stale_inputs.saturating_sub(1);
+        // Dropping the input closes its response channel, which reports the failure to the caller.
         if is_missed && input.is_awaited() {
             return;
         }
@@ -229,7 +235,7 @@ impl Driver {
         for effect in effects {
             match effect {
                 Effect::Write { id, batch } => {
-                    self.submitted = id;
+                    self.last_submitted = id;
                     match self.replica.take_row_stream(id) {
                         Some(stream) => self.store.commit_with_stream(id, batch, stream),
                         None => self.store.commit(id, batch),
@@ -260,7 +266,7 @@ impl Driver {
                 Effect::Note(fact) => self.record_fact(&fact),
             }
         }
-        self.shared.set_load(self.waiters.len(), self.submitted.0.saturating_sub(self.durable.0));
+        self.shared.set_load(self.waiters.len(), self.last_submitted.0.saturating_sub(self.last_durable.0));
     }
 
     fn send(&self, exchange: ExchangeId, to: Destination, endpoint: Endpoint, frame: Vec<u8>) {
@@ -292,8 +298,8 @@ impl Driver {
         self.ports.observer.noted(fact);
         match fact {
             Fact::CredentialsChanged { notice } => self.shared.queue_notice(notice),
-            Fact::Unsound => self.end = Some(ExitReason::Unsound),
-            Fact::Superseded { stops: true, .. } => self.end = Some(ExitReason::Superseded),
+            Fact::Unsound => self.exit_reason = Some(ExitReason::Unsound),
+            Fact::Superseded { stops: true, .. } => self.exit_reason = Some(ExitReason::Superseded),
             _ => {}
         }
     }

@@ -32,13 +32,13 @@ struct DelayState {
     pool: Arc<dyn BlockingPool>,
     handle: Handle,
     clock: Arc<dyn Clock>,
-    delayed: Semaphore,
+    delay_slots: Semaphore,
     costs: Mutex<HashCosts>,
 }
 
 #[derive(Default)]
 struct HashCosts {
-    scanned: Option<Tick>,
+    scanned_at: Option<Tick>,
     slowest: SlowestHashes,
     /// The time of one check on this machine, by hash.
     measured: BTreeMap<String, Duration>,
@@ -51,7 +51,7 @@ impl FailureDelay {
             pool: ports.blocking_pool.clone(),
             handle: handle.clone(),
             clock: ports.clock.clone(),
-            delayed: Semaphore::new(MAX_DELAYED),
+            delay_slots: Semaphore::new(MAX_DELAYED),
             costs: Mutex::default(),
         })));
     }
@@ -60,17 +60,18 @@ impl FailureDelay {
 impl BlockingPool for FailureDelay {
     fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
         let Work::VerifyPassword { password, .. } = &work else { return self.0.pool.work(work) };
-        if self.0.delayed.available_permits() == 0 {
+        // Refuse before checking the password, so that an overload response does not reveal whether it was correct.
+        if self.0.delay_slots.available_permits() == 0 {
             return Box::pin(std::future::ready(None));
         }
         let (shared, password, started) = (self.0.clone(), password.clone(), self.0.clock.micros());
         let check = self.0.pool.work(work);
         Box::pin(async move {
-            let worked = check.await;
-            if matches!(worked, Some(WorkResult::Verified { matches: false, .. })) {
+            let result = check.await;
+            if matches!(result, Some(WorkResult::Verified { matches: false, .. })) {
                 shared.delay_failure(&password, started).await;
             }
-            worked
+            result
         })
     }
 
@@ -93,8 +94,8 @@ impl DelayState {
         if !self.has_imported_passwords() {
             return;
         }
-        let _place = self.delayed.try_acquire();
-        let rest = self.slowest_check(password).await.saturating_sub(self.elapsed_since(started_micros));
+        let _permit = self.delay_slots.try_acquire();
+        let rest = self.slowest_check_time(password).await.saturating_sub(self.elapsed_since(started_micros));
         if !rest.is_zero() {
             tokio::time::sleep(rest).await;
         }
@@ -109,7 +110,7 @@ impl DelayState {
     }
 
     /// The time in which this password can be checked against any hash in use, with a margin of a quarter.
-    async fn slowest_check(&self, password: &str) -> Duration {
+    async fn slowest_check_time(&self, password: &str) -> Duration {
         let mut costs = self.costs.lock().await;
         self.refresh_costs(&mut costs).await;
         let HashCosts { slowest, measured, .. } = &mut *costs;
@@ -125,6 +126,8 @@ impl DelayState {
                     measured.insert(hash.text().to_owned(), self.elapsed_since(started));
                 }
             }
+            // If the measurement failed, assume the worst, because a delay that is too short would reveal which users
+            // exist.
             let once = measured.get(hash.text()).copied().unwrap_or(MAX_DELAY);
             longest = longest.max(once * password::relative_cost(password, hash.scheme()));
         }
@@ -134,7 +137,7 @@ impl DelayState {
     /// Brings the slowest hashes up to date, on another thread because a large import takes a while to read.
     async fn refresh_costs(&self, costs: &mut HashCosts) {
         let (view, now) = (self.handle.view(), self.clock.now().tick);
-        let is_recent = costs.scanned.is_some_and(|scanned| now.since(scanned) < RESCAN_AFTER);
+        let is_recent = costs.scanned_at.is_some_and(|scanned| now.since(scanned) < RESCAN_AFTER);
         let (mut slowest, (sender, receiver)) = (costs.slowest.clone(), oneshot::channel());
         self.pool.run(Box::new(move || {
             match is_recent {
@@ -146,7 +149,7 @@ impl DelayState {
         let Ok(slowest) = receiver.await else { return };
         match is_recent {
             true => costs.slowest = slowest,
-            false => *costs = HashCosts { scanned: Some(now), slowest, measured: BTreeMap::new() },
+            false => *costs = HashCosts { scanned_at: Some(now), slowest, measured: BTreeMap::new() },
         }
     }
 }

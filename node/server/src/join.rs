@@ -13,7 +13,7 @@ use hyper::body::Bytes;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, Request, Response};
 use serde_json::{Value, json};
-use symbolon_core::admin::{Invitation, JoinTerms, PeerInfo, fingerprint, join_message, welcome_message};
+use symbolon_core::admin::{Invitation, PeerInfo, SharedClusterSettings, fingerprint, join_message, welcome_message};
 use symbolon_core::config::host_of;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::{
@@ -43,7 +43,7 @@ use zeroize::Zeroizing;
 
 use crate::storage::store::write_peers;
 
-const UNPARSABLE: &str = "the response cannot be parsed";
+const UNPARSABLE_RESPONSE: &str = "the response cannot be parsed";
 /// The endpoint at which a member admits invited nodes.
 const JOIN_PATH: &str = "/api/gossip/join";
 /// The endpoint for new nodes whose hosts prove themselves by a Kerberos ticket.
@@ -102,6 +102,8 @@ fn joining_node(settings: &Settings) -> Result<JoiningNode<'_>, String> {
     let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production());
     let keys = keys.map_err(|e| e.to_string())?;
     let secrets = settings.link.load_secrets().map_err(|e| e.to_string())?;
+    // This node does not know the cluster's CA yet, so the certificate is not verified. The inviter's signature,
+    // Kerberos or the link secret authenticates the response instead.
     let transport: JoinTransport = Box::new(|origin, request| {
         Box::pin(async move { Client::with_trust(ServerTrust::Anybody, None)?.exchange(&origin, request).await })
     });
@@ -159,11 +161,11 @@ pub fn stored_invitation(settings: &Settings) -> Result<Option<Zeroizing<String>
 /// A message: the file cannot be removed.
 pub fn remove_invitation(settings: &Settings) -> Result<(), String> {
     let path = settings.invitation_file();
-    remove(&path).map_err(|e| format!("{}: {e}", path.display()))
+    remove_if_exists(&path).map_err(|e| format!("{}: {e}", path.display()))
 }
 
 /// Removes a file, if it exists.
-fn remove(path: &Path) -> io::Result<()> {
+fn remove_if_exists(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(e) if e.kind() != io::ErrorKind::NotFound => Err(e),
         _ => Ok(()),
@@ -207,7 +209,7 @@ impl<'a> JoiningNode<'a> {
             gossip_key: keys.gossip_key(),
             kem_key: Box::new(*keys.kem_key()),
             address: address.to_owned(),
-            terms: JoinTerms {
+            terms: SharedClusterSettings {
                 cluster: Some(cluster.0.to_owned()),
                 issuer: Some(cluster.1.to_owned()),
                 inviter: None,
@@ -230,8 +232,8 @@ impl<'a> JoiningNode<'a> {
     fn join_request(&self) -> Value {
         json!({
             "node_id": self.info.node.to_string(),
-            "kem_public_key_der": encode(&spki_der_ml_kem(&self.info.kem_key)),
-            "gossip_signing_pub_key_der": encode(&spki_der_p256(&self.info.gossip_key)),
+            "kem_public_key_der": encode_base64(&spki_der_ml_kem(&self.info.kem_key)),
+            "gossip_signing_pub_key_der": encode_base64(&spki_der_p256(&self.info.gossip_key)),
             "address": self.info.address,
             "cluster": self.info.terms.cluster,
             "issuer": self.info.terms.issuer,
@@ -242,12 +244,12 @@ impl<'a> JoiningNode<'a> {
 
     fn certificate_request(&self) -> Option<SignedCertificateRequest> {
         let wanted = self.certificate_files.as_ref()?.join_request()?;
-        let signature = encode(&self.keys.signer().sign(&request_signing_input(&self.join_message, &wanted)));
+        let signature = encode_base64(&self.keys.signer().sign(&request_signing_input(&self.join_message, &wanted)));
         Some(SignedCertificateRequest { wanted, signature })
     }
 
     fn signature(&self) -> String {
-        encode(&self.keys.signer().sign(&self.join_message))
+        encode_base64(&self.keys.signer().sign(&self.join_message))
     }
 
     /// Presents an invitation to the member that it names, and verifies the response.
@@ -256,14 +258,14 @@ impl<'a> JoiningNode<'a> {
     /// A message: the invitation is malformed or refused, or the response is not authentic.
     pub async fn present_invitation(&self, string: &str) -> Result<JoinResponse, String> {
         let (origin, invitation) =
-            read(string).ok_or("the invitation is invalid: create one with `symbolon node invite`")?;
+            parse_invitation(string).ok_or("the invitation is invalid: create one with `symbolon node invite`")?;
         let key = invitation.key(&self.crypto);
         let mut node = self.join_request();
-        node["inviter"] = json!(encode(&invitation.fingerprint));
+        node["inviter"] = json!(encode_base64(&invitation.fingerprint));
         let request = json!({
             "node": node,
-            "invitation": encode(&key.public()),
-            "by_invitation": encode(&key.sign(&self.join_message)),
+            "invitation": encode_base64(&key.public()),
+            "by_invitation": encode_base64(&key.sign(&self.join_message)),
             "by_newcomer": self.signature(),
         });
         let endpoint = RequestTarget { to: invitation.fingerprint, path: JOIN_PATH };
@@ -281,7 +283,7 @@ impl<'a> JoiningNode<'a> {
         }
         let token = kubernetes::read_token(token_file)?;
         let (_, answer) = self.send(origin, endpoint, None, json!({ "token": *token })).await?;
-        let invitation = answer["invitation"].as_str().ok_or_else(|| format!("{origin}: {UNPARSABLE}"))?;
+        let invitation = answer["invitation"].as_str().ok_or_else(|| format!("{origin}: {UNPARSABLE_RESPONSE}"))?;
         Ok(invitation.to_owned().into())
     }
 
@@ -298,7 +300,7 @@ impl<'a> JoiningNode<'a> {
         let ticket = format!("Negotiate {}", STANDARD.encode(token));
         let endpoint = RequestTarget { to: UNKNOWN_RECIPIENT, path: REGISTER_PATH };
         let (headers, answer) = self.send(origin, endpoint, Some(ticket), request).await?;
-        let unparsable = || format!("{origin}: {UNPARSABLE}");
+        let unparsable = || format!("{origin}: {UNPARSABLE_RESPONSE}");
         let presented = headers.get(WWW_AUTHENTICATE).and_then(|header| header.to_str().ok());
         let presented = presented.and_then(|header| STANDARD.decode(header.strip_prefix("Negotiate ")?).ok());
         let (payload, signature) = signed_text(&answer).ok_or_else(unparsable)?;
@@ -327,7 +329,7 @@ impl<'a> JoiningNode<'a> {
             request = request.header(AUTHORIZATION, ticket);
         }
         if let Some(proof) = &proof {
-            request = request.header(SECRET_HEADER, encode(proof.header()));
+            request = request.header(SECRET_HEADER, encode_base64(proof.header()));
         }
         let response =
             (self.transport)(origin.to_owned(), request.body(body.into()).map_err(|e| e.to_string())?).await?;
@@ -343,7 +345,7 @@ impl<'a> JoiningNode<'a> {
 }
 
 /// Parses an invitation into the origin of the member to contact, and the credential to present.
-pub fn read(string: &str) -> Option<(String, Invitation)> {
+pub fn parse_invitation(string: &str) -> Option<(String, Invitation)> {
     let (address, code) = string.trim().rsplit_once('/')?;
     let code: [u8; 32] = URL_SAFE_NO_PAD.decode(code).ok()?.try_into().ok()?;
     let (fingerprint, seed) = code.split_first_chunk::<16>()?;
@@ -358,7 +360,7 @@ pub fn inviter_origin(string: &str) -> Option<String> {
     let string = string.trim();
     match string.strip_prefix(KERBEROS_PREFIX).or_else(|| string.strip_prefix(KUBERNETES_PREFIX)) {
         Some(member) => Some(with_default_scheme(member)),
-        None => read(string).map(|(origin, _)| origin),
+        None => parse_invitation(string).map(|(origin, _)| origin),
     }
 }
 
@@ -372,7 +374,7 @@ fn signed_text(answer: &Value) -> Option<(&str, Vec<u8>)> {
     Some((answer["welcome"].as_str()?, decode_base64(&answer["signature"])?))
 }
 
-fn encode(bytes: &[u8]) -> String {
+fn encode_base64(bytes: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
@@ -381,7 +383,7 @@ fn decode_base64(text: &Value) -> Option<Vec<u8>> {
 }
 
 /// Checks that an option has the same value in the cluster as on this node.
-fn check_same(option: &str, theirs: &Value, ours: &str) -> Result<(), String> {
+fn check_option_matches(option: &str, theirs: &Value, ours: &str) -> Result<(), String> {
     match theirs.as_str() {
         Some(theirs) if theirs == ours => Ok(()),
         Some(theirs) => Err(format!("{option} is {theirs:?} in the cluster, but {ours:?} on this node")),
@@ -423,8 +425,8 @@ impl JoinResponse {
         keys: &IdentityKeys,
         crypto: &Crypto,
     ) -> Result<JoinResponse, String> {
-        let (payload, signature) = signed_text(answer).ok_or(UNPARSABLE)?;
-        let signature = signature.try_into().map_err(|_| UNPARSABLE)?;
+        let (payload, signature) = signed_text(answer).ok_or(UNPARSABLE_RESPONSE)?;
+        let signature = signature.try_into().map_err(|_| UNPARSABLE_RESPONSE)?;
         let welcome = JoinResponse::parse(payload, cluster)?;
         welcome.verify_inviter(invitation, keys.node(), payload, &signature, crypto)?;
         welcome.verify_membership(keys, crypto)?;
@@ -433,10 +435,10 @@ impl JoinResponse {
 
     /// Parses the text of a member's answer, and checks that it is about the cluster with this name and issuer.
     fn parse(payload: &str, (name, issuer): (&str, &str)) -> Result<JoinResponse, String> {
-        let answer: Value = serde_json::from_str(payload).map_err(|_| UNPARSABLE)?;
-        check_same("cluster.name", &answer["cluster"], name)?;
-        check_same("cluster.issuer", &answer["issuer"], issuer)?;
-        Ok(JoinResponse::read(&answer).ok_or(UNPARSABLE)?)
+        let answer: Value = serde_json::from_str(payload).map_err(|_| UNPARSABLE_RESPONSE)?;
+        check_option_matches("cluster.name", &answer["cluster"], name)?;
+        check_option_matches("cluster.issuer", &answer["issuer"], issuer)?;
+        Ok(JoinResponse::read(&answer).ok_or(UNPARSABLE_RESPONSE)?)
     }
 
     fn read(answer: &Value) -> Option<JoinResponse> {
@@ -499,7 +501,7 @@ impl JoinResponse {
         write_peers(&settings.peers_file(), rows)?;
         let path = settings.cluster_file();
         // `init` may have left a cluster file for a node that begins a cluster of its own.
-        remove(&path)?;
+        remove_if_exists(&path)?;
         self.file.write(&path)
     }
 }
@@ -508,5 +510,5 @@ impl JoinResponse {
 #[doc(hidden)]
 pub use self::{
     JoinResponse as Welcome, JoinTransport as Transport, JoiningNode as Newcomer, inviter_origin as member,
-    remove_invitation as forget_invitation, stored_invitation as kept_invitation,
+    parse_invitation as read, remove_invitation as forget_invitation, stored_invitation as kept_invitation,
 };

@@ -1,5 +1,5 @@
-//! The protocol by which systemd starts and watches a service: a socket that is opened before the node starts, and
-//! datagrams that report the node's status. Without a service manager, nothing is sent.
+//! Integrates the node with systemd through socket activation and `sd_notify` status messages. Without a service
+//! manager, nothing is sent.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -15,7 +15,7 @@ use symbolon_server_base::runtime::handle::Handle;
 /// The state of the node is checked for changes this often.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 /// The last writes, and the end of the process, may take this long.
-const STOP_MARGIN: Duration = Duration::from_secs(20);
+const STOP_TIMEOUT_MARGIN: Duration = Duration::from_secs(20);
 
 /// The socket for notifying the service manager, if there is one.
 #[derive(Clone)]
@@ -57,7 +57,7 @@ impl ServiceManager {
 
     /// Notifies systemd that the node will stop within about this time.
     pub fn notify_stopping(&self, within: Duration) {
-        self.notify(&format!("STOPPING=1\nEXTEND_TIMEOUT_USEC={}", (within + STOP_MARGIN).as_micros()));
+        self.notify(&format!("STOPPING=1\nEXTEND_TIMEOUT_USEC={}", (within + STOP_TIMEOUT_MARGIN).as_micros()));
     }
 
     /// Sends systemd a one-line status of the node whenever the status changes. `systemctl status` shows the line.
@@ -85,8 +85,9 @@ impl ServiceManager {
 fn status_line(handle: &Handle) -> String {
     let view = handle.view();
     let list = |found: &[(&'static str, String)]| {
-        let words = found.iter().map(|(name, detail)| format!("{name} ({detail})"));
-        words.collect::<Vec<_>>().join("; ").replace('\n', " ")
+        let items = found.iter().map(|(name, detail)| format!("{name} ({detail})"));
+        // In the notification protocol, a newline would start another variable.
+        items.collect::<Vec<_>>().join("; ").replace('\n', " ")
     };
     let mut line = match handle.not_ready_reasons() {
         reasons if reasons.is_empty() => "ready".to_owned(),

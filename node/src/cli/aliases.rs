@@ -5,14 +5,14 @@ use clap::Command;
 /// Adds aliases to the subcommands of a group such as `user`.
 pub(super) fn add_aliases(group: Command) -> Command {
     let noun = group.get_name().to_owned();
-    group.mut_subcommands(|verb| {
-        let aliases = aliases(&noun, verb.get_name());
-        verb.visible_aliases(aliases.iter().copied())
+    group.mut_subcommands(|subcommand| {
+        let aliases = aliases(&noun, subcommand.get_name());
+        subcommand.visible_aliases(aliases.iter().copied())
     })
 }
 
-fn aliases(noun: &str, verb: &str) -> &'static [&'static str] {
-    match (noun, verb) {
+fn aliases(noun: &str, subcommand: &str) -> &'static [&'static str] {
+    match (noun, subcommand) {
         (_, "add") => &["create"],
         ("invitation", "create") => &["add"],
         (_, "show") => &["get"],

@@ -48,7 +48,7 @@ pub(super) fn prompt_for_new_password(prompt: &str) -> Result<Zeroizing<String>,
 /// Turns off terminal echo until this guard is dropped. If a signal ends the command before that, the shell restores
 /// the terminal.
 struct EchoGuard {
-    before: Termios,
+    saved_termios: Termios,
 }
 
 impl EchoGuard {
@@ -58,13 +58,13 @@ impl EchoGuard {
         no_echo.local_modes.remove(LocalModes::ECHO);
         no_echo.local_modes.insert(LocalModes::ECHONL);
         tcsetattr(io::stdin(), OptionalActions::Flush, &no_echo)?;
-        Ok(EchoGuard { before })
+        Ok(EchoGuard { saved_termios: before })
     }
 }
 
 impl Drop for EchoGuard {
     fn drop(&mut self) {
         // The terminal may be gone by now.
-        tcsetattr(io::stdin(), OptionalActions::Now, &self.before).unwrap_or_default();
+        tcsetattr(io::stdin(), OptionalActions::Now, &self.saved_termios).unwrap_or_default();
     }
 }

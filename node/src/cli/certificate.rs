@@ -15,7 +15,7 @@ use symbolon_server::runtime::ports::Clock as _;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 /// The longest validity of a certificate, in days. Some browsers reject longer ones.
-const MAX_DAYS: i64 = 825;
+const MAX_VALIDITY_DAYS: i64 = 825;
 
 #[derive(clap::Subcommand)]
 pub(super) enum CertificateCommand {
@@ -39,7 +39,7 @@ pub(super) enum CertificateCommand {
         #[arg(long, value_name = "DIR")]
         ca: PathBuf,
         /// The certificate's validity period, in days.
-        #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(i64).range(1..=MAX_DAYS))]
+        #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(i64).range(1..=MAX_VALIDITY_DAYS))]
         days: i64,
         /// An additional host name or IP address to include in the certificate. Can be repeated.
         #[arg(long, value_name = "HOST")]
@@ -124,7 +124,7 @@ fn issue_certificate(
         }
     };
     let now = SystemClock::default().now().wall;
-    let validity = authority::validity_from_now(now, length.min(authority::MAX_LENGTH));
+    let validity = authority::validity_from_now(now, length.min(authority::MAX_REQUESTED_LIFETIME));
     let mut hosts = authority::node_hosts(&settings);
     hosts.extend(extra_hosts);
     let is_renewed = cert.exists();

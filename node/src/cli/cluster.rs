@@ -64,7 +64,7 @@ struct BootstrapNode {
     id: String,
     origin: String,
     cookie: Zeroizing<String>,
-    seed: Peer,
+    peer_info: Peer,
     name: String,
 }
 
@@ -99,7 +99,7 @@ impl BootstrapArgs {
             members.push(self.connect(client, origin, password, None).await?);
         }
         let mut problems = self.discover_members(client, password, &mut members).await?;
-        let seeds = Vec::from_iter(members.iter().map(|member| (member.id.clone(), json!(member.seed))));
+        let seeds = Vec::from_iter(members.iter().map(|member| (member.id.clone(), json!(member.peer_info))));
         for member in &mut members {
             let (own, endpoint) = (member.id.clone(), ("POST", "/api/admin/nodes/seed"));
             for (_, seed) in seeds.iter().filter(|(id, _)| *id != own) {
@@ -204,7 +204,7 @@ impl BootstrapArgs {
         let session = response.require_success(&origin)?;
         let cookie =
             session.cookie.ok_or_else(|| format!("{origin}: the sign-in response contains no session cookie"))?;
-        Ok(BootstrapNode { id: found, origin, cookie, seed, name })
+        Ok(BootstrapNode { id: found, origin, cookie, peer_info: seed, name })
     }
 
     async fn await_convergence(&self, client: &Client, members: &[BootstrapNode]) -> Result<Duration, String> {

@@ -48,28 +48,28 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
 fn find_problems(settings: &Settings) -> Vec<String> {
     let Settings { tls_cert, tls_key, identity_file, identity_key, outgoing_ca, .. } = settings;
     let serving = || (!settings.plain).then(|| tls::load_server_tls(tls_cert, tls_key)).transpose();
-    let for_clients = || tls::server_for_clients((tls_cert, tls_key), settings.client_ca_files());
+    let for_clients = || tls::mtls_server_config((tls_cert, tls_key), settings.client_ca_files());
     let checks = [
-        error_of(node::load_users(settings)),
-        error_of(node::load_upstreams(settings)),
-        error_of(settings.link.load_secrets()),
-        error_of(Branding::read(settings)),
-        error_of(serving()),
-        settings.acme.enabled.then(|| error_of(AcmeCa::from_settings(settings))).flatten(),
-        settings.mtls_listen.and_then(|_| error_of(for_clients())),
-        error_of(tls::for_peers(settings.gossip_ca.as_deref())),
-        error_of(Fetcher::new(outgoing_ca.as_deref(), settings.calls_private_addresses)),
-        error_of(Ldap::from_settings(&settings.directory)),
-        error_of(directory::kerberos::acceptor(settings)),
+        error_message(node::load_users(settings)),
+        error_message(node::load_upstreams(settings)),
+        error_message(settings.link.load_secrets()),
+        error_message(Branding::read(settings)),
+        error_message(serving()),
+        settings.acme.enabled.then(|| error_message(AcmeCa::from_settings(settings))).flatten(),
+        settings.mtls_listen.and_then(|_| error_message(for_clients())),
+        error_message(tls::peer_client_config(settings.gossip_ca.as_deref())),
+        error_message(Fetcher::new(outgoing_ca.as_deref(), settings.calls_private_addresses)),
+        error_message(Ldap::from_settings(&settings.directory)),
+        error_message(directory::kerberos::acceptor(settings)),
         describe_keytab(settings).and_then(Result::err),
-        error_of(mail::SmtpRelay::from_settings(settings)),
-        error_of(symbolon_server::crypto::identity::load(
+        error_message(mail::SmtpRelay::from_settings(settings)),
+        error_message(symbolon_server::crypto::identity::load(
             identity_file,
             identity_key.as_ref(),
             &crypto::production(),
         )),
-        error_of(node::load_cluster_file(settings)),
-        error_of(directory::load_saved(&settings.hosts_file()))
+        error_message(node::load_cluster_file(settings)),
+        error_message(directory::load_saved(&settings.hosts_file()))
             .map(|problem| format!("{}: {problem}", settings.hosts_file().display())),
     ];
     let mut problems: Vec<String> = checks.into_iter().flatten().collect();
@@ -155,6 +155,6 @@ fn language_warnings(settings: &Settings) -> String {
     languages.warnings().iter().map(|warning| format!("warning: {warning}\n")).collect()
 }
 
-fn error_of<T, E: Display>(outcome: Result<T, E>) -> Option<String> {
+fn error_message<T, E: Display>(outcome: Result<T, E>) -> Option<String> {
     outcome.err().map(|problem| problem.to_string())
 }

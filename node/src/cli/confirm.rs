@@ -37,7 +37,7 @@ fn prompt_for_command(noun: &str, verb: &str) -> Option<ConfirmationPrompt> {
 }
 
 /// Adds `--yes` to the destructive subcommands of a group such as `user`.
-pub(super) fn add_flags(group: Command) -> Command {
+pub(super) fn add_yes_flags(group: Command) -> Command {
     let noun = group.get_name().to_owned();
     let help = "Do not ask for confirmation. The command asks only if standard input is a terminal";
     let flag = Arg::new(YES_FLAG).long(YES_FLAG).short('y').action(ArgAction::SetTrue).help(help);

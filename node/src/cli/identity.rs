@@ -50,11 +50,11 @@ pub(super) fn parse_identity(bytes: &[u8], settings: &Settings) -> Result<Identi
 /// missing.
 fn find_key(settings: &Settings) -> Result<Option<ProtectionKey>, Failure> {
     if let Some(path) = &settings.identity_key_file {
-        return read("node.identity_key_file", path).map(Some);
+        return read_key_file("node.identity_key_file", path).map(Some);
     }
     let credential = env_var("CREDENTIALS_DIRECTORY").map(|directory| Path::new(&directory).join(SYSTEMD_CREDENTIAL));
     if let Some(path) = credential.filter(|path| path.exists()) {
-        return read(SYSTEMD_CREDENTIAL, &path).map(Some);
+        return read_key_file(SYSTEMD_CREDENTIAL, &path).map(Some);
     }
     if let Some(text) = env_var(KEY_ENV_VAR) {
         return parse_protection_key(KEY_ENV_VAR, text.into_bytes().into()).map(Some);
@@ -62,7 +62,7 @@ fn find_key(settings: &Settings) -> Result<Option<ProtectionKey>, Failure> {
     stdin().is_terminal().then(|| prompt_key(&format!("Key for {}", settings.identity_file.display()))).transpose()
 }
 
-fn read(name: &str, path: &Path) -> Result<ProtectionKey, Failure> {
+fn read_key_file(name: &str, path: &Path) -> Result<ProtectionKey, Failure> {
     let bytes = secret_text::read_raw(path, password::MAX_PASSWORD_BYTES as u64);
     parse_protection_key(name, bytes.map_err(|error| Failure::Usage(format!("{name}: {}: {error}", path.display())))?)
 }
@@ -95,7 +95,7 @@ pub(super) fn run(command: IdentityCommand, globals: &live::GlobalArgs) -> Resul
 /// Obtains a new encryption key from `--key-file` or a prompt, and rejects one that is too short.
 pub(super) fn new_passphrase(key_file: Option<&Path>, prompt: &str) -> Result<ProtectionKey, Failure> {
     let key = match key_file {
-        Some(path) => read("--key-file", path)?,
+        Some(path) => read_key_file("--key-file", path)?,
         None => prompt_new_key(prompt)?,
     };
     match key.is_short() {
@@ -106,7 +106,7 @@ pub(super) fn new_passphrase(key_file: Option<&Path>, prompt: &str) -> Result<Pr
 
 /// Obtains an existing file's key from `--key-file` or a prompt.
 pub(super) fn existing_passphrase(key_file: Option<&Path>, prompt: &str) -> Result<ProtectionKey, Failure> {
-    key_file.map_or_else(|| prompt_key(prompt), |path| read("--key-file", path))
+    key_file.map_or_else(|| prompt_key(prompt), |path| read_key_file("--key-file", path))
 }
 
 /// Prompts for a new key, twice at a terminal, so that a typo does not make the file unreadable.

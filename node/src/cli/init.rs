@@ -28,13 +28,13 @@ use symbolon_server::pki::authority::CertificateAuthority;
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
 use symbolon_server::setup::new_node::{
-    DEFAULT_CLUSTER_NAME, InitialConfig, NO_USERS, TlsFiles, conflicting_entry, users_toml,
+    DEFAULT_CLUSTER_NAME, EMPTY_USERS_FILE, InitialConfig, TlsFiles, conflicting_entry, users_toml,
 };
 
 /// The characters of a generated password: none that look alike.
 const PASSWORD_ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 /// The longest wait for the inviting member to report the name of its cluster.
-const TIMEOUT: Duration = Duration::from_secs(10);
+const INVITER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The length of a generated password. Each character has 5 bits of entropy.
 const PASSWORD_CHARS: usize = 20;
 
@@ -79,7 +79,7 @@ struct NewNode<'a> {
     name: String,
     id: NodeId,
     dir: &'a Path,
-    shared: ClusterBasics,
+    shared: SharedSettings,
     /// The generated password of the user `admin`.
     password: Option<Zeroizing<String>>,
     /// The generated cluster key.
@@ -88,16 +88,16 @@ struct NewNode<'a> {
 
 pub(super) fn run(args: &InitArgs, as_json: bool) -> Result<(), Failure> {
     let dir = &args.dir;
-    let failed = |what: &Path| {
-        let what = what.display().to_string();
-        move |e: std::io::Error| Failure::Failed(format!("{what}: {e}"))
+    let failed = |file: &Path| {
+        let file = file.display().to_string();
+        move |e: std::io::Error| Failure::Failed(format!("{file}: {e}"))
     };
     check_arguments(args)?;
-    let name = name(args)?;
-    let mut shared = ClusterBasics::from_args(args, &name)?;
+    let name = node_name(args)?;
+    let mut shared = SharedSettings::from_args(args, &name)?;
     let like = args.like.as_ref().map(|other| super::load_settings(&other.join("symbolon.toml"))).transpose()?;
     let acme = args.acme.resolve(like.as_ref(), args.join.is_some())?;
-    let config = symbolon_toml(args, &name, &shared) + &acme.section.to_toml();
+    let config = render_config_file(args, &name, &shared) + &acme.section.to_toml();
     let settings = config::parse(&dir.join("symbolon.toml"), &config, []).map_err(config_failure)?;
     shared.note += &args.acme.check(&settings)?;
     fs::create_dir_all(dir.join("tls")).map_err(failed(dir))?;
@@ -165,7 +165,7 @@ fn check_arguments(args: &InitArgs) -> Result<(), Failure> {
 
 impl NewNode<'_> {
     fn text_summary(&self) -> String {
-        let NewNode { name, id, shared: ClusterBasics { users_note, note, .. }, .. } = self;
+        let NewNode { name, id, shared: SharedSettings { users_note, note, .. }, .. } = self;
         let users = Zeroizing::new(match self.password.as_deref() {
             Some(password) => {
                 format!("User admin has the password {password} (shown only once; users.toml stores its hash).")
@@ -239,7 +239,7 @@ fn initial_membership(
 }
 
 /// The node's name: the one given on the command line, or else the name of the new directory.
-fn name(args: &InitArgs) -> Result<String, Failure> {
+fn node_name(args: &InitArgs) -> Result<String, Failure> {
     if let Some(name) = &args.name {
         return Ok(name.clone());
     }
@@ -258,7 +258,7 @@ fn config_failure(problems: Vec<ConfigProblem>) -> Failure {
 }
 
 /// The settings that all nodes of a cluster share.
-struct ClusterBasics {
+struct SharedSettings {
     cluster: String,
     issuer: Option<String>,
     /// The users file.
@@ -269,15 +269,15 @@ struct ClusterBasics {
     note: String,
 }
 
-impl ClusterBasics {
-    fn from_args(args: &InitArgs, name: &str) -> Result<ClusterBasics, Failure> {
+impl SharedSettings {
+    fn from_args(args: &InitArgs, name: &str) -> Result<SharedSettings, Failure> {
         if let Some(invitation) = &args.join {
-            return ClusterBasics::from_inviter(args, invitation);
+            return SharedSettings::from_inviter(args, invitation);
         }
         let Some(dir) = &args.like else {
             let (cluster, issuer) =
                 (args.cluster.clone().unwrap_or_else(|| DEFAULT_CLUSTER_NAME.into()), args.issuer.clone());
-            return Ok(ClusterBasics {
+            return Ok(SharedSettings {
                 cluster,
                 issuer,
                 users: None,
@@ -294,7 +294,7 @@ impl ClusterBasics {
         let users = symbolon_server::config::read_text(&file)
             .map_err(|e| Failure::Usage(format!("--like: {}: {e}", file.display())))?
             + "\n";
-        Ok(ClusterBasics {
+        Ok(SharedSettings {
             users_note: format!(
                 "The users were copied from {}. They can sign in after `symbolon node bootstrap` has \
                  joined the nodes.",
@@ -312,7 +312,7 @@ impl ClusterBasics {
     }
 
     /// The settings that the inviting member publishes. They are verified when the new node joins, and it refuses to join if they are wrong.
-    fn from_inviter(args: &InitArgs, invitation: &str) -> Result<ClusterBasics, Failure> {
+    fn from_inviter(args: &InitArgs, invitation: &str) -> Result<SharedSettings, Failure> {
         let Some(member) = join::inviter_origin(invitation) else {
             return Err(Failure::Usage(
                 "--join: invalid invitation: run `symbolon node invite` on a member to create one".into(),
@@ -325,10 +325,10 @@ impl ClusterBasics {
                 Failure::Failed(format!("--join: {problem}: {remedy}"))
             })?,
         };
-        Ok(ClusterBasics {
+        Ok(SharedSettings {
             cluster: args.cluster.clone().unwrap_or(info.0),
             issuer: Some(args.issuer.clone().unwrap_or(info.1)),
-            users: Some(NO_USERS.to_owned().into()),
+            users: Some(EMPTY_USERS_FILE.to_owned().into()),
             users_note: "The node joins the cluster at its first start, and uses that cluster's users and cluster \
              key. Invitations are valid for one hour."
                 .into(),
@@ -349,7 +349,8 @@ fn fetch_node_info(origin: &str) -> Result<Value, String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|e| e.to_string())?;
     runtime.block_on(async {
         let client = Client::with_trust(ServerTrust::Anybody, None)?;
-        let answer = tokio::time::timeout(TIMEOUT, client.send(origin, ("GET", "/api/gossip/kem-info"), &[], None));
+        let answer =
+            tokio::time::timeout(INVITER_TIMEOUT, client.send(origin, ("GET", "/api/gossip/kem-info"), &[], None));
         let answer = answer.await.map_err(|_| format!("{origin} did not respond"))??;
         Ok(answer.require_success(origin)?.body)
     })
@@ -384,7 +385,7 @@ fn generate_password(crypto: &Crypto) -> Zeroizing<String> {
     Zeroizing::new(random.iter().map(|byte| char::from(PASSWORD_ALPHABET[usize::from(byte % 32)])).collect())
 }
 
-fn symbolon_toml(args: &InitArgs, name: &str, shared: &ClusterBasics) -> String {
+fn render_config_file(args: &InitArgs, name: &str, shared: &SharedSettings) -> String {
     let (cluster, issuer, address) = (&*shared.cluster, shared.issuer.as_deref(), args.address.as_deref());
     InitialConfig { cluster, issuer, name, listen: args.listen, address, http: "" }.to_toml()
 }

@@ -65,12 +65,12 @@ pub(super) fn serve_target(config: Option<PathBuf>, dir: Option<PathBuf>) -> Res
 pub(super) fn find_config(config: Option<&Path>) -> Result<PathBuf, Failure> {
     if let Some(config) = config {
         let dir = config.parent().unwrap_or(Path::new(""));
-        return if awaits_setup(dir) { Err(not_set_up(dir)) } else { Ok(config.to_owned()) };
+        return if awaits_setup(dir) { Err(not_set_up_error(dir)) } else { Ok(config.to_owned()) };
     }
     let mut inaccessible = None;
     for dir in search_directories() {
         if awaits_setup(&dir) {
-            return Err(not_set_up(&dir));
+            return Err(not_set_up_error(&dir));
         }
         match dir.join(CONFIG_FILE).try_exists() {
             Ok(true) => return Ok(dir.join(CONFIG_FILE)),
@@ -109,7 +109,7 @@ pub(super) fn environment(config: &Path) -> Result<Vec<(String, String)>, Failur
 }
 
 /// The command that prints another link to the setup page of the new node in this directory.
-pub(super) fn command_for_link(dir: &Path) -> String {
+pub(super) fn setup_link_command(dir: &Path) -> String {
     match search_directories().any(|usual| usual == dir) {
         true => "symbolon setup".to_owned(),
         false => format!("symbolon setup --dir {}", dir.display()),
@@ -117,7 +117,7 @@ pub(super) fn command_for_link(dir: &Path) -> String {
 }
 
 /// Prints another link to the setup page of a new node.
-pub(super) fn print_link(dir: Option<PathBuf>) -> Result<(), Failure> {
+pub(super) fn print_setup_link(dir: Option<PathBuf>) -> Result<(), Failure> {
     let dirs: Vec<PathBuf> = dir.map_or_else(|| search_directories().collect(), |dir| vec![dir]);
     if let Some(dir) = dirs.iter().find(|dir| awaits_setup(dir)) {
         let link = first_start::new_setup_link(dir).map_err(Failure::Failed)?;
@@ -145,7 +145,7 @@ pub(super) fn check_free_for_init(dir: &Path) -> Result<(), Failure> {
             "a server is waiting for setup in {}: stop it first and empty the directory, or open the link that \
              `{}` prints",
             display_dir(dir),
-            command_for_link(dir)
+            setup_link_command(dir)
         ))),
         false => Ok(()),
     }
@@ -170,7 +170,7 @@ fn awaits_setup(dir: &Path) -> bool {
     dir.join(link::KEY_FILE).exists() && !dir.join("identity.key").exists()
 }
 
-fn not_set_up(dir: &Path) -> Failure {
+fn not_set_up_error(dir: &Path) -> Failure {
     let problem =
         format!("the node in {} is not set up yet: open the link that `symbolon setup` prints", display_dir(dir));
     Failure::Failed(problem)

@@ -113,7 +113,7 @@ enum Failure {
     /// The change was applied, but replicated to fewer peers than requested: exit code 3.
     Unreplicated(String),
     /// The command printed a negative result, such as denied access or pending changes: exit code 4.
-    Negative,
+    NegativeResult,
 }
 
 impl Failure {
@@ -122,7 +122,7 @@ impl Failure {
         match self {
             Failure::Usage(message) | Failure::Failed(message) | Failure::Unreplicated(message) => message,
             Failure::Rejected(error) => &error.message,
-            Failure::Negative => "",
+            Failure::NegativeResult => "",
         }
     }
 }
@@ -155,11 +155,11 @@ fn dispatch(matches: &ArgMatches) -> Result<(), Failure> {
 /// The whole command line, with all subcommands and aliases.
 pub fn command() -> clap::Command {
     let mut root = Cli::command().subcommands(live::plain_commands());
-    for (noun, action, fields) in live::fields_of_commands() {
+    for (noun, action, fields) in live::command_field_schemas() {
         root = root
             .mut_subcommand(noun, |noun| noun.mut_subcommand(action, |action| action.after_long_help(fields.help())));
     }
-    root.mut_subcommands(|group| confirm::add_flags(aliases::add_aliases(group)))
+    root.mut_subcommands(|group| confirm::add_yes_flags(aliases::add_aliases(group)))
 }
 
 fn run_command(command: Command, globals: &live::GlobalArgs) -> Result<(), Failure> {
@@ -169,7 +169,9 @@ fn run_command(command: Command, globals: &live::GlobalArgs) -> Result<(), Failu
         Command::Setup { dir: Some(_) } if globals.config().is_some() => {
             Err(Failure::Usage("--dir and --config each select a node: use only one".into()))
         }
-        Command::Setup { dir } => locate::print_link(dir.or_else(|| Some(globals.config()?.parent()?.to_owned()))),
+        Command::Setup { dir } => {
+            locate::print_setup_link(dir.or_else(|| Some(globals.config()?.parent()?.to_owned())))
+        }
         Command::Cluster(command) => cluster::run(command, globals),
         Command::Certificate(command) => certificate::run(command, globals),
         Command::Identity(command) => identity::run(command, globals),
@@ -205,7 +207,7 @@ fn exit_code(outcome: Result<(), Failure>) -> ExitCode {
         Err(Failure::Rejected(error)) => report_error(&error.message, 1),
         Err(Failure::Failed(message)) => report_error(&message, 1),
         Err(Failure::Unreplicated(message)) => report_error(&message, 3),
-        Err(Failure::Negative) => ExitCode::from(4),
+        Err(Failure::NegativeResult) => ExitCode::from(4),
     }
 }
 
@@ -251,7 +253,7 @@ fn config_error(problems: &[ConfigProblem]) -> Failure {
 fn environment() -> Result<Vec<(String, String)>, Failure> {
     let mut ours = Vec::new();
     for (name, value) in std::env::vars_os() {
-        let Some(name) = name.into_string().ok().filter(|name| config::is_variable(name)) else { continue };
+        let Some(name) = name.into_string().ok().filter(|name| config::is_config_variable(name)) else { continue };
         let value =
             value.into_string().map_err(|_| Failure::Usage(format!("{name}: the value is not valid UTF-8")))?;
         ours.push((name, value));

@@ -7,7 +7,7 @@ use hyper::Request;
 use hyper::http::request::Builder;
 use serde_json::Value;
 
-use super::{FORM, TestNode, TestResponse};
+use super::{FORM_CONTENT_TYPE, TestNode, TestResponse};
 
 pub const ISSUER: &str = "https://id.example";
 
@@ -96,7 +96,7 @@ impl<'a> Browser<'a> {
     }
 
     pub async fn post(&mut self, url: &str, form: &[(&str, &str)]) -> TestResponse {
-        let request = self.post_request(url, FORM);
+        let request = self.post_request(url, FORM_CONTENT_TYPE);
         self.send(request, serde_urlencoded::to_string(form).expect("pairs")).await
     }
 
@@ -136,7 +136,7 @@ pub fn html(answer: &TestResponse) -> String {
 }
 
 /// The value of a field or button.
-pub fn value(html: &str, name: &str) -> String {
+pub fn form_value(html: &str, name: &str) -> String {
     let (_, rest) = html.split_once(&format!("name=\"{name}\" value=\"")).expect("the field is there");
     rest.split('"').next().expect("it ends").to_owned()
 }

@@ -42,7 +42,7 @@ use tokio_rustls::TlsConnector;
 pub use ports::free_address;
 
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(30);
-pub const FORM: &str = "application/x-www-form-urlencoded";
+pub const FORM_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
 
 /// The administrator alice and the regular user bob. Both have the password alice123.
 const USERS: &str = r#"
@@ -58,15 +58,15 @@ groups = ["staff"]
 "#;
 
 /// A directory as `symbolon init` makes it, with alice and bob.
-pub fn directory() -> TempDir {
+pub fn init_node_dir() -> TempDir {
     let dir = tempfile::tempdir().expect("a directory");
-    let made = symbolon(&["init", &at(dir.path(), "node"), "--listen", "127.0.0.1:0"]);
-    assert!(made.status.success(), "{made:?}");
+    let output = symbolon(&["init", &path_in(dir.path(), "node"), "--listen", "127.0.0.1:0"]);
+    assert!(output.status.success(), "{output:?}");
     std::fs::write(dir.path().join("node/users.toml"), USERS).expect("our directory");
     dir
 }
 
-pub fn at(dir: &Path, name: &str) -> String {
+pub fn path_in(dir: &Path, name: &str) -> String {
     dir.join(name).display().to_string()
 }
 
@@ -78,9 +78,9 @@ pub fn symbolon(arguments: &[&str]) -> std::process::Output {
 }
 
 /// A node running as a child process, which is killed on drop.
-pub struct Process(pub Child);
+pub struct ChildGuard(pub Child);
 
-impl Drop for Process {
+impl Drop for ChildGuard {
     fn drop(&mut self) {
         self.0.kill().ok();
         self.0.wait().ok();
@@ -88,13 +88,13 @@ impl Drop for Process {
 }
 
 /// A pseudo-terminal: the user's end, and the program's end.
-pub fn terminal() -> (OwnedFd, OwnedFd) {
+pub fn open_pty() -> (OwnedFd, OwnedFd) {
     let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
-    let person = openpt(flags).expect("a terminal");
-    grantpt(&person).expect("it is ours");
-    unlockpt(&person).expect("it is ours");
-    let programs = ioctl_tiocgptpeer(&person, flags).expect("its other end");
-    (person, programs)
+    let user_end = openpt(flags).expect("a terminal");
+    grantpt(&user_end).expect("it is ours");
+    unlockpt(&user_end).expect("it is ours");
+    let programs = ioctl_tiocgptpeer(&user_end, flags).expect("its other end");
+    (user_end, programs)
 }
 
 pub fn settings(dir: &Path, environment: &[(&str, &str)]) -> Settings {
@@ -136,7 +136,7 @@ impl TestResponse {
 
     /// Asserts the status and the stable name of an error.
     #[track_caller]
-    pub fn error(self, status: u16, name: &str) -> TestResponse {
+    pub fn expect_error(self, status: u16, name: &str) -> TestResponse {
         let answer = self.expect(status);
         assert_eq!(answer.json()["error"], name, "{answer:?}");
         answer
@@ -146,25 +146,25 @@ impl TestResponse {
 impl TestNode {
     /// A node over TLS.
     pub async fn start() -> TestNode {
-        TestNode::start_in(directory(), &[]).await
+        TestNode::start_in(init_node_dir(), &[]).await
     }
 
     /// A node over plain HTTP.
-    pub async fn plain() -> TestNode {
-        TestNode::start_in(directory(), &[("SYMBOLON_HTTP__PLAIN", "true")]).await
+    pub async fn start_plain() -> TestNode {
+        TestNode::start_in(init_node_dir(), &[("SYMBOLON_HTTP__PLAIN", "true")]).await
     }
 
     pub async fn start_in(dir: TempDir, environment: &[(&str, &str)]) -> TestNode {
         let world = TestNode::spawn(dir, environment, WriteGate::default()).await;
-        world.ready().await;
+        world.wait_until_ready().await;
         world
     }
 
     /// A node over plain HTTP that peers can reach, with alice logged in.
-    pub async fn member() -> TestNode {
+    pub async fn start_member() -> TestNode {
         let listen = free_address().to_string();
         let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__LISTEN", &*listen)];
-        let world = TestNode::start_in(directory(), &environment).await;
+        let world = TestNode::start_in(init_node_dir(), &environment).await;
         world.login("alice", "alice123").await.expect(200);
         world
     }
@@ -174,7 +174,7 @@ impl TestNode {
         TestNode::spawn_with(dir, environment, gate, |_| ()).await
     }
 
-    /// Like `begin`, with other implementations of the port traits than in production.
+    /// Like `spawn`, with other implementations of the port traits than in production.
     pub async fn spawn_with(
         dir: TempDir,
         environment: &[(&str, &str)],
@@ -190,7 +190,7 @@ impl TestNode {
         TestNode { dir, settings, node, gate, cookie: Mutex::default() }
     }
 
-    pub async fn ready(&self) {
+    pub async fn wait_until_ready(&self) {
         let ready = async {
             while self.get("/readyz").await.status != 200 {
                 tokio::time::sleep(Duration::from_millis(20)).await;
@@ -200,7 +200,7 @@ impl TestNode {
     }
 
     /// Pins another node here, as an administrator who is logged in.
-    pub async fn pin(&self, other: &TestNode) {
+    pub async fn pin_peer(&self, other: &TestNode) {
         let mut seed = other.get("/api/gossip/kem-info").await.expect(200).json();
         let fields = ["node_id", "kem_public_key_der", "gossip_signing_pub_key_der", "address"];
         seed.as_object_mut().expect("an object").retain(|name, _| fields.contains(&&**name));
@@ -219,7 +219,7 @@ impl TestNode {
     }
 
     /// The CA that `init` made.
-    pub fn ca(&self) -> PathBuf {
+    pub fn ca_path(&self) -> PathBuf {
         self.dir.path().join("node/tls/ca.pem")
     }
 
@@ -228,7 +228,7 @@ impl TestNode {
         if self.settings.plain {
             return Box::new(stream);
         }
-        let trust = tls::node_client_config(Some(&self.ca())).expect("the CA of init");
+        let trust = tls::node_client_config(Some(&self.ca_path())).expect("the CA of init");
         let name = ServerName::try_from("127.0.0.1").expect("an address");
         Box::new(TlsConnector::from(trust).connect(name, stream).await.expect("a handshake"))
     }
@@ -252,8 +252,8 @@ impl TestNode {
     }
 
     /// Posts a form, with an Authorization header if one is given.
-    pub async fn form(&self, path: &str, authorization: Option<&str>, form: &str) -> TestResponse {
-        let mut request = Request::post(path).header(CONTENT_TYPE, FORM);
+    pub async fn post_form(&self, path: &str, authorization: Option<&str>, form: &str) -> TestResponse {
+        let mut request = Request::post(path).header(CONTENT_TYPE, FORM_CONTENT_TYPE);
         if let Some(value) = authorization {
             request = request.header("authorization", value);
         }
@@ -288,7 +288,7 @@ impl TestNode {
     }
 
     /// A confidential client: its id and secret.
-    pub async fn client(&self, method: &str) -> (String, String) {
+    pub async fn create_client(&self, method: &str) -> (String, String) {
         let profile = json!({ "client_name": "test", "token_endpoint_auth_method": method, "scope": "read write" });
         let created = self.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
         let text = |name: &str| created[name].as_str().expect("a confidential client has it").to_owned();
@@ -299,7 +299,7 @@ impl TestNode {
 /// A gate that holds back disk writes while it is shut.
 #[derive(Default)]
 pub struct WriteGate {
-    held: Mutex<Option<Vec<(WriteId, Vec<Row>)>>>,
+    blocked: Mutex<Option<Vec<(WriteId, Vec<Row>)>>>,
     store: Mutex<Option<Arc<dyn Store + Sync>>>,
     reports: Mutex<Option<mpsc::UnboundedSender<StoreReport>>>,
 }
@@ -348,30 +348,30 @@ struct GatedStore {
 }
 
 impl WriteGate {
-    pub fn shut(&self) {
-        *self.held.lock().expect("no panic") = Some(Vec::new());
+    pub fn block_writes(&self) {
+        *self.blocked.lock().expect("no panic") = Some(Vec::new());
     }
 
     /// The number of blocked writes.
     pub fn blocked_writes(&self) -> usize {
-        self.held.lock().expect("no panic").as_ref().map_or(0, Vec::len)
+        self.blocked.lock().expect("no panic").as_ref().map_or(0, Vec::len)
     }
 
     /// Reports a disk failure to the driver.
-    pub fn fail(&self) {
+    pub fn report_disk_failure(&self) {
         let reports = self.reports.lock().expect("no panic").clone().expect("a store is open");
         reports.send(StoreReport::Failed("no space left on device".into())).expect("the driver listens");
     }
 
     /// Opens the gate and drops the held writes, as a failed disk does.
     pub fn discard_writes(&self) {
-        *self.held.lock().expect("no panic") = None;
+        *self.blocked.lock().expect("no panic") = None;
     }
 
-    pub fn open(&self) {
-        let held = self.held.lock().expect("no panic").take().unwrap_or_default();
+    pub fn release_writes(&self) {
+        let blocked = self.blocked.lock().expect("no panic").take().unwrap_or_default();
         let store = self.store.lock().expect("no panic").clone().expect("a store is open");
-        held.into_iter().for_each(|(id, batch)| store.commit(id, batch));
+        blocked.into_iter().for_each(|(id, batch)| store.commit(id, batch));
     }
 }
 
@@ -406,8 +406,8 @@ impl Storage for GatedStorage {
 
 impl Store for GatedStore {
     fn commit(&self, id: WriteId, batch: Vec<Row>) {
-        match self.gate.held.lock().expect("no panic").as_mut() {
-            Some(held) => held.push((id, batch)),
+        match self.gate.blocked.lock().expect("no panic").as_mut() {
+            Some(blocked) => blocked.push((id, batch)),
             None => self.inner.commit(id, batch),
         }
     }

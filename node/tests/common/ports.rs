@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::Mutex;
 
 const PORTS: Range<u16> = 61_000..65_500;
-const BLOCK: u16 = 20;
+const PORTS_PER_BLOCK: u16 = 20;
 
 /// The blocks of ports that this process has reserved.
 struct ReservedPorts {
@@ -28,9 +28,9 @@ pub fn free_address() -> SocketAddr {
             return address;
         }
         let lock = |first| Some((first, UdpSocket::bind((Ipv4Addr::LOCALHOST, first)).ok()?));
-        let (first, socket) = PORTS.step_by(BLOCK.into()).find_map(lock).expect("a free block of ports");
+        let (first, socket) = PORTS.step_by(PORTS_PER_BLOCK.into()).find_map(lock).expect("a free block of ports");
         reserved.locks.push(socket);
         // A server that also listens on UDP, such as a KDC, cannot use the port of the lock.
-        reserved.unused = first + 1..first + BLOCK;
+        reserved.unused = first + 1..first + PORTS_PER_BLOCK;
     }
 }

@@ -9,17 +9,17 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-use super::{Process, TEST_TIMEOUT, at, free_address};
+use super::{ChildGuard, TEST_TIMEOUT, free_address, path_in};
 
 const SLAPD: &str = "/usr/sbin/slapd";
 const SLAPADD: &str = "/usr/sbin/slapadd";
 /// The DN and the password with which nodes bind.
-pub const READER: (&str, &str) = ("cn=node,dc=example,dc=org", "reads names");
+pub const BIND_CREDENTIALS: (&str, &str) = ("cn=node,dc=example,dc=org", "reads names");
 
 /// A running slapd process.
 pub struct Slapd {
     dir: TempDir,
-    process: Option<Process>,
+    process: Option<ChildGuard>,
     /// For connections with implicit TLS (`ldaps`).
     pub ldaps: String,
     /// For connections that use StartTLS.
@@ -46,7 +46,7 @@ impl Slapd {
         let dir = tempfile::tempdir().expect("a directory");
         let home = dir.path();
         std::fs::write(home.join("more.schema"), schema).expect("our directory");
-        std::fs::write(home.join("slapd.conf"), configuration(home, tls)).expect("our directory");
+        std::fs::write(home.join("slapd.conf"), slapd_config(home, tls)).expect("our directory");
         let [ldaps, ldap] = ["ldaps", "ldap"].map(|scheme| format!("{scheme}://{}", free_address()));
         let mut slapd = Slapd { dir, process: None, ldaps, ldap };
         slapd.configure("");
@@ -60,9 +60,9 @@ impl Slapd {
         let log = std::fs::File::create(self.dir.path().join("log")).expect("our directory");
         let mut command = Command::new(SLAPD);
         // With -d slapd stays in the foreground, so it ends when it is killed.
-        command.args(["-d", "0", "-f", &at(self.dir.path(), "slapd.conf")]);
+        command.args(["-d", "0", "-f", &path_in(self.dir.path(), "slapd.conf")]);
         command.args(["-h", &format!("{} {}", self.ldaps, self.ldap)]).stdout(Stdio::null()).stderr(log);
-        self.process = Some(Process(command.spawn().expect("it is here")));
+        self.process = Some(ChildGuard(command.spawn().expect("it is here")));
         let since = Instant::now();
         let is_there = |url: &str| TcpStream::connect(url.split_once("://").expect("a URL").1).is_ok();
         while !is_there(&self.ldaps) || !is_there(&self.ldap) {
@@ -91,11 +91,11 @@ impl Slapd {
         self.process = None;
     }
 
-    /// A file with the password of [`READER`].
+    /// A file with the password of [`BIND_CREDENTIALS`].
     pub fn password_file(&self) -> PathBuf {
         use std::os::unix::fs::PermissionsExt;
         let path = self.dir.path().join("reader");
-        std::fs::write(&path, format!("{}\n", READER.1)).expect("our directory");
+        std::fs::write(&path, format!("{}\n", BIND_CREDENTIALS.1)).expect("our directory");
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).expect("our file");
         path
     }
@@ -109,15 +109,16 @@ impl Slapd {
         let top = "dn: dc=example,dc=org\nobjectClass: domain\ndc: example\n\n";
         std::fs::write(home.join("entries.ldif"), format!("{top}{entries}")).expect("our directory");
         let mut add = Command::new(SLAPADD);
-        let added = add.args(["-q", "-f", &at(home, "slapd.conf"), "-l", &at(home, "entries.ldif")]).output();
+        let added =
+            add.args(["-q", "-f", &path_in(home, "slapd.conf"), "-l", &path_in(home, "entries.ldif")]).output();
         let added = added.expect("it comes with slapd");
         assert!(added.status.success(), "{}", String::from_utf8_lossy(&added.stderr));
         self.restart();
     }
 }
 
-fn configuration(home: &Path, tls: &Path) -> String {
-    let (name, password) = READER;
+fn slapd_config(home: &Path, tls: &Path) -> String {
+    let (name, password) = BIND_CREDENTIALS;
     let [home, tls] = [home, tls].map(|path| path.display());
     format!(
         "include /etc/ldap/schema/core.schema\n\

@@ -29,7 +29,7 @@ pub enum Tls {
 
 /// What the server does when it has received a whole message.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum AfterDot {
+pub enum EndOfDataAction {
     Accept,
     /// Accepts the message after [`Smtp::release`].
     Wait,
@@ -49,7 +49,7 @@ pub struct SmtpBehavior {
     /// Accepts connections but never responds.
     pub is_silent: bool,
     pub offers_utf8: bool,
-    pub after_dot: AfterDot,
+    pub after_dot: EndOfDataAction,
 }
 
 /// A well-behaved server without TLS.
@@ -59,7 +59,7 @@ pub const PLAIN: SmtpBehavior = SmtpBehavior {
     puts_off: 0,
     is_silent: false,
     offers_utf8: false,
-    after_dot: AfterDot::Accept,
+    after_dot: EndOfDataAction::Accept,
 };
 
 /// A mail that arrived.
@@ -82,13 +82,13 @@ impl ReceivedMail {
     /// The parts of the body, decoded: plain text and HTML.
     pub fn parts(&self) -> [String; 2] {
         let boundary = self.text.split("boundary=\"").nth(1).and_then(|rest| rest.split('"').next()).expect("parts");
-        let parts: Vec<String> = self.text.split(&format!("--{boundary}")).skip(1).map(decoded).collect();
+        let parts: Vec<String> = self.text.split(&format!("--{boundary}")).skip(1).map(decode_mime_part).collect();
         [parts[0].clone(), parts[1].clone()]
     }
 }
 
 /// The text of a MIME part, whatever its transfer encoding.
-fn decoded(part: &str) -> String {
+fn decode_mime_part(part: &str) -> String {
     let (head, body) = part.split_once("\r\n\r\n").unwrap_or_default();
     let bytes = match head.to_lowercase() {
         head if head.contains("base64") => STANDARD.decode(body.replace("\r\n", "")).expect("base64"),
@@ -114,13 +114,13 @@ fn decoded(part: &str) -> String {
 /// A server that runs until the test ends.
 pub struct Smtp {
     pub address: SocketAddr,
-    manners: SmtpBehavior,
+    behavior: SmtpBehavior,
     arrived: mpsc::UnboundedReceiver<ReceivedMail>,
-    control: Arc<Control>,
+    control: Arc<ServerControl>,
 }
 
 /// What a test changes while the server runs.
-struct Control {
+struct ServerControl {
     /// The access token that XOAUTH2 accepts.
     token: Mutex<String>,
     releases: Semaphore,
@@ -137,13 +137,13 @@ impl Smtp {
             .clone();
         let (sender, arrived) = mpsc::unbounded_channel();
         let puts_off = Arc::new(AtomicUsize::new(behavior.puts_off));
-        let control = Arc::new(Control { token: Mutex::default(), releases: Semaphore::new(0) });
+        let control = Arc::new(ServerControl { token: Mutex::default(), releases: Semaphore::new(0) });
         let shared = control.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let acceptor = TlsAcceptor::from(config.clone());
                 let session = Session {
-                    manners: behavior,
+                    behavior,
                     acceptor,
                     puts_off: puts_off.clone(),
                     arrived: sender.clone(),
@@ -153,7 +153,7 @@ impl Smtp {
                 tokio::spawn(async move { session.serve(stream).await.ok() });
             }
         });
-        Smtp { address, manners: behavior, arrived, control }
+        Smtp { address, behavior, arrived, control }
     }
 
     pub fn accept_token(&self, token: &str) {
@@ -167,11 +167,11 @@ impl Smtp {
 
     /// The server's URL, in the format of the `mail.server` option.
     pub fn url(&self) -> String {
-        format!("{}://{}", if self.manners.tls == Tls::FromTheStart { "smtps" } else { "smtp" }, self.address)
+        format!("{}://{}", if self.behavior.tls == Tls::FromTheStart { "smtps" } else { "smtp" }, self.address)
     }
 
     /// The next mail.
-    pub async fn next(&mut self) -> ReceivedMail {
+    pub async fn next_mail(&mut self) -> ReceivedMail {
         let next = tokio::time::timeout(TEST_TIMEOUT, self.arrived.recv()).await;
         next.expect("a mail in time").expect("the server runs")
     }
@@ -183,26 +183,26 @@ impl Smtp {
 }
 
 struct Session {
-    manners: SmtpBehavior,
+    behavior: SmtpBehavior,
     acceptor: TlsAcceptor,
     puts_off: Arc<AtomicUsize>,
     arrived: mpsc::UnboundedSender<ReceivedMail>,
-    control: Arc<Control>,
+    control: Arc<ServerControl>,
 }
 
 impl Session {
     async fn serve(self, stream: TcpStream) -> std::io::Result<()> {
-        let mut over_tls = self.manners.tls == Tls::FromTheStart;
+        let mut over_tls = self.behavior.tls == Tls::FromTheStart;
         let stream: Box<dyn Stream> = match over_tls {
             true => Box::new(self.acceptor.accept(stream).await?),
             false => Box::new(stream),
         };
         let mut stream = BufReader::new(stream);
-        if self.manners.is_silent {
+        if self.behavior.is_silent {
             return std::future::pending().await;
         }
         stream.write_all(b"220 mail.example.org at your service\r\n").await?;
-        let (mut is_known, mut from, mut to) = (!self.manners.asks_password, String::new(), String::new());
+        let (mut is_known, mut from, mut to) = (!self.behavior.asks_password, String::new(), String::new());
         loop {
             let mut line = String::new();
             if stream.read_line(&mut line).await? == 0 {
@@ -210,8 +210,8 @@ impl Session {
             }
             let (verb, rest) = line.trim_end().split_once(' ').unwrap_or((line.trim_end(), ""));
             let reply = match verb {
-                "EHLO" if self.manners.tls == Tls::OnRequest && !over_tls => "250-mail.example.org\r\n250 STARTTLS",
-                "EHLO" if self.manners.offers_utf8 => "250-mail.example.org\r\n250 SMTPUTF8",
+                "EHLO" if self.behavior.tls == Tls::OnRequest && !over_tls => "250-mail.example.org\r\n250 STARTTLS",
+                "EHLO" if self.behavior.offers_utf8 => "250-mail.example.org\r\n250 SMTPUTF8",
                 "EHLO" => "250-mail.example.org\r\n250-AUTH CRAM-MD5 PLAIN LOGIN XOAUTH2\r\n250 8BITMIME",
                 "STARTTLS" => {
                     stream.write_all(b"220 2.0.0 Ready\r\n").await?;
@@ -228,16 +228,16 @@ impl Session {
                     from = rest.to_owned();
                     "250 2.1.0 Ok"
                 }
-                "RCPT" if self.greylists() => "451 4.7.1 Greylisted, try again later",
+                "RCPT" if self.should_greylist() => "451 4.7.1 Greylisted, try again later",
                 "RCPT" => {
                     to = rest.to_owned();
                     "250 2.1.5 Ok"
                 }
                 "DATA" => {
                     stream.write_all(b"354 Go on\r\n").await?;
-                    let text = read_text(&mut stream).await?;
+                    let text = read_message_data(&mut stream).await?;
                     self.arrived.send(ReceivedMail { from: from.clone(), to: to.clone(), text, over_tls }).ok();
-                    let Some(reply) = self.after_dot(&mut stream).await? else { return Ok(()) };
+                    let Some(reply) = self.end_of_data_reply(&mut stream).await? else { return Ok(()) };
                     reply
                 }
                 "QUIT" => "221 2.0.0 Bye",
@@ -247,7 +247,7 @@ impl Session {
         }
     }
 
-    fn greylists(&self) -> bool {
+    fn should_greylist(&self) -> bool {
         self.puts_off.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok()
     }
 
@@ -267,17 +267,20 @@ impl Session {
     }
 
     /// The reply to the final dot, or `None` to close the connection.
-    async fn after_dot(&self, stream: &mut BufReader<Box<dyn Stream>>) -> std::io::Result<Option<&'static str>> {
+    async fn end_of_data_reply(
+        &self,
+        stream: &mut BufReader<Box<dyn Stream>>,
+    ) -> std::io::Result<Option<&'static str>> {
         const ACCEPTED: &str = "250 2.0.0 Ok: queued as 4F2A";
-        Ok(match self.manners.after_dot {
-            AfterDot::Accept => Some(ACCEPTED),
-            AfterDot::Wait => {
+        Ok(match self.behavior.after_dot {
+            EndOfDataAction::Accept => Some(ACCEPTED),
+            EndOfDataAction::Wait => {
                 self.control.releases.acquire().await.expect("it is never closed").forget();
                 Some(ACCEPTED)
             }
-            AfterDot::Defer => Some("451 4.3.0 Try again later"),
-            AfterDot::HangUp => None,
-            AfterDot::AcceptAndHangUp => {
+            EndOfDataAction::Defer => Some("451 4.3.0 Try again later"),
+            EndOfDataAction::HangUp => None,
+            EndOfDataAction::AcceptAndHangUp => {
                 stream.write_all(format!("{ACCEPTED}\r\n").as_bytes()).await?;
                 None
             }
@@ -286,7 +289,7 @@ impl Session {
 }
 
 /// Reads a mail up to the line that has only a dot.
-async fn read_text(stream: &mut BufReader<Box<dyn Stream>>) -> std::io::Result<String> {
+async fn read_message_data(stream: &mut BufReader<Box<dyn Stream>>) -> std::io::Result<String> {
     let mut text = String::new();
     loop {
         let mut line = String::new();

@@ -6,13 +6,13 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::output::test_output;
-use super::trio::{eventually, with_input};
-use super::{Process, at, directory, free_address, symbolon};
+use super::trio::{eventually, run_with_input};
+use super::{ChildGuard, free_address, init_node_dir, path_in, symbolon};
 
 /// One node.
 pub struct SingleNode {
     pub dir: TempDir,
-    process: Option<Process>,
+    process: Option<ChildGuard>,
 }
 
 impl SingleNode {
@@ -28,10 +28,11 @@ impl SingleNode {
 
     /// Starts a node after editing its configuration. `edit` also receives the node's address.
     pub fn start_with(edit: impl FnOnce(&str, &str) -> String) -> SingleNode {
-        let dir = directory();
-        let (home, listen, like) = (at(dir.path(), "solo"), free_address().to_string(), at(dir.path(), "node"));
-        let made = symbolon(&["init", &home, "--listen", &listen, "--like", &like]);
-        assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+        let dir = init_node_dir();
+        let (home, listen, like) =
+            (path_in(dir.path(), "solo"), free_address().to_string(), path_in(dir.path(), "node"));
+        let output = symbolon(&["init", &home, "--listen", &listen, "--like", &like]);
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         // Without its import record, the node starts a cluster of its own instead of waiting to join one.
         std::fs::remove_file(dir.path().join("solo/identity.imports")).expect("init wrote it");
         let mut solo = SingleNode { dir, process: None };
@@ -40,18 +41,18 @@ impl SingleNode {
         std::fs::write(&config, edit(&text, &listen)).expect("it can be written");
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(test_output());
-        solo.process = Some(Process(command.spawn().expect("the binary runs")));
+        solo.process = Some(ChildGuard(command.spawn().expect("the binary runs")));
         eventually("the node answers", || solo.run(&["status"], "").status.success());
         solo
     }
 
     pub fn config(&self) -> String {
-        at(self.dir.path(), "solo/symbolon.toml")
+        path_in(self.dir.path(), "solo/symbolon.toml")
     }
 
     /// Runs a command at the node.
     pub fn run(&self, arguments: &[&str], input: &str) -> Output {
-        with_input(&[&["--config", &self.config()], arguments].concat(), input)
+        run_with_input(&[&["--config", &self.config()], arguments].concat(), input)
     }
 
     /// Runs a command that must succeed, and returns its output as JSON.

@@ -10,16 +10,16 @@ use symbolon_server::net::client::{Client, NodeResponse};
 use tempfile::TempDir;
 
 use super::output::test_output;
-use super::{Process, TEST_TIMEOUT, at, directory, free_address, symbolon};
+use super::{ChildGuard, TEST_TIMEOUT, free_address, init_node_dir, path_in, symbolon};
 
 /// Three nodes that are one cluster.
 pub struct TestCluster {
     pub dir: TempDir,
-    pub nodes: [Option<Process>; 3],
+    pub nodes: [Option<ChildGuard>; 3],
 }
 
 /// Runs a command with this standard input.
-pub fn with_input(arguments: &[&str], input: &str) -> Output {
+pub fn run_with_input(arguments: &[&str], input: &str) -> Output {
     let mut command = Command::new("timeout");
     command.arg(TEST_TIMEOUT.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon")).args(arguments);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -39,35 +39,35 @@ pub fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
 
 impl TestCluster {
     pub fn start() -> TestCluster {
-        let dir = directory();
+        let dir = init_node_dir();
         let mut origins = Vec::new();
         for name in ["n1", "n2", "n3"] {
-            let (home, listen) = (at(dir.path(), name), free_address().to_string());
-            let like = at(dir.path(), "node");
-            let made = symbolon(&["init", &home, "--name", name, "--listen", &listen, "--like", &like]);
-            assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+            let (home, listen) = (path_in(dir.path(), name), free_address().to_string());
+            let like = path_in(dir.path(), "node");
+            let output = symbolon(&["init", &home, "--name", name, "--listen", &listen, "--like", &like]);
+            assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
             origins.push(format!("https://{listen}"));
         }
         // The template is never served, so the first node imports the users in its place.
         std::fs::remove_file(dir.path().join("n1/identity.imports")).expect("init wrote it");
         let mut trio = TestCluster { dir, nodes: [None, None, None] };
         (0..3).for_each(|node| trio.serve(node));
-        let ca = at(trio.dir.path(), "node/tls/ca.pem");
+        let ca = path_in(trio.dir.path(), "node/tls/ca.pem");
         let mut arguments = vec!["cluster", "bootstrap", "--user", "alice", "--ca", &ca];
         arguments.extend(origins.iter().map(String::as_str));
-        let made = with_input(&arguments, "alice123\n");
-        assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+        let output = run_with_input(&arguments, "alice123\n");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         trio
     }
 
     pub fn config(&self, node: usize) -> String {
-        at(self.dir.path(), &format!("n{}/symbolon.toml", node + 1))
+        path_in(self.dir.path(), &format!("n{}/symbolon.toml", node + 1))
     }
 
     pub fn serve(&mut self, node: usize) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.args(["serve", "--config", &self.config(node)]).stdout(Stdio::null()).stderr(test_output());
-        self.nodes[node] = Some(Process(command.spawn().expect("the binary runs")));
+        self.nodes[node] = Some(ChildGuard(command.spawn().expect("the binary runs")));
         eventually("the node answers", || self.run(node, &["status"], "").status.success());
     }
 
@@ -78,7 +78,7 @@ impl TestCluster {
     /// Runs a command at a node, with JSON as its answer.
     pub fn run(&self, node: usize, arguments: &[&str], input: &str) -> Output {
         let config = self.config(node);
-        with_input(&[&["--config", &config, "--json"], arguments].concat(), input)
+        run_with_input(&[&["--config", &config, "--json"], arguments].concat(), input)
     }
 
     /// Runs a command that must end with this exit code, and returns its output.
@@ -96,15 +96,15 @@ impl TestCluster {
     /// Signs in at a node, as a browser would, and returns the cookie.
     pub fn sign_in(&self, node: usize, user: &str, password: &str) -> Option<String> {
         let body = json!({ "username": user, "password": password });
-        let answer = self.browse(node, ("POST", "/api/auth/login"), None, Some(&body));
+        let answer = self.browser_request(node, ("POST", "/api/auth/login"), None, Some(&body));
         answer.cookie.map(|cookie| cookie.to_string())
     }
 
     pub fn is_signed_in(&self, node: usize, cookie: &str) -> bool {
-        self.browse(node, ("GET", "/api/auth/session"), Some(cookie), None).status == 200
+        self.browser_request(node, ("GET", "/api/auth/session"), Some(cookie), None).status == 200
     }
 
-    pub fn browse(
+    pub fn browser_request(
         &self,
         node: usize,
         endpoint: (&str, &str),

@@ -45,7 +45,7 @@ fn corpus_inputs(target: &Target) -> Vec<(String, Vec<u8>)> {
 fn initial_corpus(target: &Target) -> String {
     let (examples, mut mutator) = ((target.seeds)(), Mutator::new(target.name));
     let is_small = |input: &Vec<u8>| (1..=MAX_INPUT_BYTES).contains(&input.len());
-    let mutations = (0..MUTATIONS).map(|_| mutator.next(&examples)).filter(is_small);
+    let mutations = (0..MUTATIONS).map(|_| mutator.next_input(&examples)).filter(is_small);
     let (accepted, rejected): (Vec<_>, Vec<_>) = mutations.partition(|input| check(target, "a mutation", input));
     let mutations = [accepted, rejected].into_iter().flat_map(|inputs| inputs.into_iter().take(INITIAL_MUTATIONS));
     let inputs = examples.into_iter().filter(is_small).chain(mutations);
@@ -94,7 +94,7 @@ fn mutated_examples_violate_no_invariant() {
                 inputs.extend(corpus_inputs(target).into_iter().map(|(_, input)| input));
                 let mut mutator = Mutator::new(target.name);
                 for turn in 0..MUTATIONS {
-                    check(target, &format!("mutation {turn}"), &mutator.next(&inputs));
+                    check(target, &format!("mutation {turn}"), &mutator.next_input(&inputs));
                 }
             });
         }
@@ -128,5 +128,5 @@ fn every_target_has_a_corpus() {
 #[test]
 fn each_collection_with_a_type_has_its_target() {
     let kinds = symbolon_core::state::COLLECTIONS.iter().filter(|kind| !kind.name.ends_with("_statuses"));
-    assert_eq!(targets::COLLECTIONS, kinds.count(), "add the type to MEMBERS in targets/members.rs");
+    assert_eq!(targets::COLLECTION_COUNT, kinds.count(), "add the type to MEMBERS in targets/members.rs");
 }

@@ -16,32 +16,32 @@ impl Mutator {
         Mutator(SeededRandom::new(seed))
     }
 
-    fn below(&self, end: usize) -> usize {
+    fn random_below(&self, end: usize) -> usize {
         let mut bytes = [0; 8];
         self.0.fill(&mut bytes);
         (u64::from_le_bytes(bytes) % end.max(1) as u64) as usize
     }
 
     /// One of the inputs with one to four changes.
-    pub fn next(&mut self, inputs: &[Vec<u8>]) -> Vec<u8> {
-        let mut input = inputs[self.below(inputs.len())].clone();
-        for _ in 0..=self.below(4) {
-            let at = self.below(input.len());
-            match self.below(7) {
-                _ if input.is_empty() => input.push(BOUNDARY_BYTES[self.below(BOUNDARY_BYTES.len())]),
-                0 => input[at] ^= 1 << self.below(8),
-                1 => input[at] = BOUNDARY_BYTES[self.below(BOUNDARY_BYTES.len())],
+    pub fn next_input(&mut self, inputs: &[Vec<u8>]) -> Vec<u8> {
+        let mut input = inputs[self.random_below(inputs.len())].clone();
+        for _ in 0..=self.random_below(4) {
+            let at = self.random_below(input.len());
+            match self.random_below(7) {
+                _ if input.is_empty() => input.push(BOUNDARY_BYTES[self.random_below(BOUNDARY_BYTES.len())]),
+                0 => input[at] ^= 1 << self.random_below(8),
+                1 => input[at] = BOUNDARY_BYTES[self.random_below(BOUNDARY_BYTES.len())],
                 2 => input.truncate(at),
-                3 => input.insert(at, BOUNDARY_BYTES[self.below(BOUNDARY_BYTES.len())]),
-                4 => drop(input.drain(at..(at + 1 + self.below(8)).min(input.len()))),
+                3 => input.insert(at, BOUNDARY_BYTES[self.random_below(BOUNDARY_BYTES.len())]),
+                4 => drop(input.drain(at..(at + 1 + self.random_below(8)).min(input.len()))),
                 5 => {
-                    let again = input[at..(at + 1 + self.below(32)).min(input.len())].to_vec();
+                    let again = input[at..(at + 1 + self.random_below(32)).min(input.len())].to_vec();
                     input.splice(at..at, again);
                 }
                 _ => {
-                    let other = &inputs[self.below(inputs.len())];
+                    let other = &inputs[self.random_below(inputs.len())];
                     input.truncate(at);
-                    input.extend_from_slice(&other[self.below(other.len()).min(other.len())..]);
+                    input.extend_from_slice(&other[self.random_below(other.len()).min(other.len())..]);
                 }
             }
         }

@@ -12,13 +12,13 @@ use symbolon_server::storage::store::SqliteStorage;
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 
-use super::{FORMER, left_by, rows};
+use super::{V1_STORE_COMMIT, copy_of_release, rows};
 
 fn database(dir: &TempDir) -> PathBuf {
     dir.path().join("node/data/symbolon.db")
 }
 
-fn beside(path: &Path, end: &str) -> PathBuf {
+fn with_suffix(path: &Path, end: &str) -> PathBuf {
     PathBuf::from(format!("{}{end}", path.display()))
 }
 
@@ -32,7 +32,7 @@ async fn open(path: &Path) -> Result<(), StoreError> {
 }
 
 /// The names of the files beside a database, but for the lock.
-fn files(path: &Path) -> Vec<String> {
+fn sibling_files(path: &Path) -> Vec<String> {
     let entries = fs::read_dir(path.parent().expect("a directory")).expect("it is there");
     let names = entries.map(|entry| entry.expect("an entry").file_name().into_string().expect("text"));
     let mut names: Vec<String> = names.filter(|name| !name.ends_with(".lock")).collect();
@@ -40,72 +40,72 @@ fn files(path: &Path) -> Vec<String> {
     names
 }
 
-fn rows_brought_up(path: &Path) -> Vec<Row> {
+fn upgraded_rows(path: &Path) -> Vec<Row> {
     let mut rows: Vec<Row> = rows(path).into_iter().map(|row| row.upgrade().expect("it can be read")).collect();
     rows.sort_by(|one, other| (one.table, &one.key).cmp(&(other.table, &other.key)));
     rows
 }
 
 /// A step of the migration, and a function that creates the files that a kill after it leaves.
-type Step = (&'static str, fn(&Path));
+type CrashPoint = (&'static str, fn(&Path));
 
-const STEPS: &[Step] = &[
+const CRASH_POINTS: &[CrashPoint] = &[
     ("nothing was done", |_| ()),
     ("the new database was begun", |path| {
-        fs::write(beside(path, ".unfinished"), b"SQLite format 3\0").expect("our directory");
-        fs::write(beside(path, ".unfinished-wal"), [7; 5000]).expect("our directory");
-        fs::write(beside(path, ".unfinished-shm"), [7; 32768]).expect("our directory");
+        fs::write(with_suffix(path, ".unfinished"), b"SQLite format 3\0").expect("our directory");
+        fs::write(with_suffix(path, ".unfinished-wal"), [7; 5000]).expect("our directory");
+        fs::write(with_suffix(path, ".unfinished-shm"), [7; 32768]).expect("our directory");
     }),
     ("the new database was complete", |path| {
-        fs::copy(path, beside(path, ".unfinished")).expect("our directory");
+        fs::copy(path, with_suffix(path, ".unfinished")).expect("our directory");
     }),
     ("the former file had its second name", |path| {
-        fs::copy(path, beside(path, ".unfinished")).expect("our directory");
-        fs::hard_link(path, beside(path, ".version-1")).expect("our directory");
+        fs::copy(path, with_suffix(path, ".unfinished")).expect("our directory");
+        fs::hard_link(path, with_suffix(path, ".version-1")).expect("our directory");
     }),
 ];
 
 #[tokio::test]
 async fn a_process_that_was_killed_on_the_way_lost_nothing() {
-    for (step, leave) in STEPS {
-        let dir = left_by(FORMER);
+    for (step, leave) in CRASH_POINTS {
+        let dir = copy_of_release(V1_STORE_COMMIT);
         let path = database(&dir);
-        let (former, expected) = (rows(&path), rows_brought_up(&path));
+        let (former, expected) = (rows(&path), upgraded_rows(&path));
         leave(&path);
         for _ in 0..2 {
             open(&path).await.unwrap_or_else(|problem| panic!("{step}: {problem}"));
             assert_eq!(rows(&path), expected, "{step}");
-            assert_eq!(rows(&beside(&path, ".version-1")), former, "{step}");
+            assert_eq!(rows(&with_suffix(&path, ".version-1")), former, "{step}");
         }
-        assert_eq!(files(&path), ["symbolon.db", "symbolon.db.version-1"], "{step}");
+        assert_eq!(sibling_files(&path), ["symbolon.db", "symbolon.db.version-1"], "{step}");
     }
 }
 
 /// The old build was killed too, so its last writes are in the write-ahead log.
 #[tokio::test]
 async fn the_log_of_a_killed_build_counts() {
-    let (left, dir) = (left_by(FORMER), left_by(FORMER));
+    let (left, dir) = (copy_of_release(V1_STORE_COMMIT), copy_of_release(V1_STORE_COMMIT));
     let (running, path) = (database(&left), database(&dir));
     let connection = rusqlite::Connection::open(&running).expect("a database");
     connection.pragma_update(None, "journal_mode", "WAL").expect("it can have a log");
     connection.execute("INSERT INTO secrets (key, value) VALUES (x'07', x'07')", []).expect("a row");
     for end in ["", "-wal"] {
-        fs::copy(beside(&running, end), beside(&path, end)).expect("a copy");
+        fs::copy(with_suffix(&running, end), with_suffix(&path, end)).expect("a copy");
     }
     open(&path).await.expect("it is sound");
-    for path in [&path, &beside(&path, ".version-1")] {
+    for path in [&path, &with_suffix(&path, ".version-1")] {
         assert!(rows(path).iter().any(|row| row.key == [7]), "{}", path.display());
     }
 }
 
 #[tokio::test]
 async fn a_way_back_that_was_taken_is_kept_once_more() {
-    let dir = left_by(FORMER);
+    let dir = copy_of_release(V1_STORE_COMMIT);
     let path = database(&dir);
     open(&path).await.expect("it is sound");
-    fs::copy(beside(&path, ".version-1"), &path).expect("the former build runs again");
+    fs::copy(with_suffix(&path, ".version-1"), &path).expect("the former build runs again");
     open(&path).await.expect("and this one afterwards");
-    assert_eq!(files(&path), ["symbolon.db", "symbolon.db.version-1", "symbolon.db.version-1.2"]);
+    assert_eq!(sibling_files(&path), ["symbolon.db", "symbolon.db.version-1", "symbolon.db.version-1.2"]);
 }
 
 #[tokio::test]
@@ -116,35 +116,35 @@ async fn what_cannot_be_brought_up_stays_as_it_is() {
         ("DELETE FROM marks", "does not match its stored digest"),
     ];
     for (statement, reason) in damage {
-        let dir = left_by(FORMER);
+        let dir = copy_of_release(V1_STORE_COMMIT);
         let path = database(&dir);
         rusqlite::Connection::open(&path).and_then(|it| it.execute(statement, [])).expect("a change");
         let before = rows(&path);
         let problem = open(&path).await.expect_err(statement);
         assert!(!problem.is_corrupt(), "it is not moved aside");
-        let said = problem.to_string();
-        assert!(said.contains(reason) && said.contains("restore a backup"), "{said}");
+        let message = problem.to_string();
+        assert!(message.contains(reason) && message.contains("restore a backup"), "{message}");
         assert_eq!(rows(&path), before);
-        assert_eq!(files(&path), ["symbolon.db"]);
+        assert_eq!(sibling_files(&path), ["symbolon.db"]);
     }
 }
 
 #[tokio::test]
 async fn another_program_that_reads_it_is_named() {
-    let dir = left_by(FORMER);
+    let dir = copy_of_release(V1_STORE_COMMIT);
     let path = database(&dir);
     let connection = rusqlite::Connection::open(&path).expect("a database");
     connection.pragma_update(None, "journal_mode", "WAL").expect("it can have a log");
     let reading = connection.unchecked_transaction().expect("a transaction");
     let _: u32 = reading.query_row("SELECT count(*) FROM cells", [], |row| row.get(0)).expect("a number");
-    let said = open(&path).await.expect_err("its log cannot be removed").to_string();
-    assert!(said.contains("open in another program"), "{said}");
+    let message = open(&path).await.expect_err("its log cannot be removed").to_string();
+    assert!(message.contains("open in another program"), "{message}");
 }
 
 /// Files may grow to 34 KiB: enough for the shared memory of SQLite, too little for the new database.
 #[test]
 fn a_full_disk_changes_nothing() {
-    let dir = left_by(FORMER);
+    let dir = copy_of_release(V1_STORE_COMMIT);
     let path = database(&dir);
     let before = rows(&path);
     let config = dir.path().join("node/symbolon.toml").display().to_string();
@@ -152,9 +152,9 @@ fn a_full_disk_changes_nothing() {
     let mut command = std::process::Command::new("bash");
     command.args(["-c", script, env!("CARGO_BIN_EXE_symbolon"), &config]).env("SYMBOLON_HTTP__LISTEN", "127.0.0.1:0");
     let refused = command.output().expect("there is a shell");
-    let said = String::from_utf8_lossy(&refused.stderr).into_owned() + &String::from_utf8_lossy(&refused.stdout);
-    assert_eq!(refused.status.code(), Some(1), "{said}");
-    assert!(said.contains("was left unchanged"), "{said}");
+    let message = String::from_utf8_lossy(&refused.stderr).into_owned() + &String::from_utf8_lossy(&refused.stdout);
+    assert_eq!(refused.status.code(), Some(1), "{message}");
+    assert!(message.contains("was left unchanged"), "{message}");
     assert_eq!(rows(&path), before);
-    assert_eq!(files(&path), ["symbolon.db"]);
+    assert_eq!(sibling_files(&path), ["symbolon.db"]);
 }

@@ -17,27 +17,27 @@ use symbolon_core::replica::{Row, Table};
 use tempfile::TempDir;
 
 /// A store of version 1.
-const FORMER: &str = "fe771d8";
+const V1_STORE_COMMIT: &str = "fe771d8";
 /// The released builds, oldest first. `released/leave.py` creates the directory for another one.
 const RELEASES: &[&str] = &["12b34a1", "12eaf8d", "e7f74b7"];
 
-fn released(commit: &str) -> PathBuf {
+fn release_dir(commit: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(commit)
 }
 
-fn expected(commit: &str) -> Value {
-    let text = std::fs::read_to_string(released(commit).join("expected.json")).expect("it lies beside this test");
+fn expected_data(commit: &str) -> Value {
+    let text = std::fs::read_to_string(release_dir(commit).join("expected.json")).expect("it lies beside this test");
     serde_json::from_str(&text).expect("JSON")
 }
 
 /// Copies a directory. Only the owner may read the copies: git keeps no such mode.
-fn copy(from: &Path, to: &Path) {
+fn copy_dir(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("our directory");
     for entry in std::fs::read_dir(from).expect("it is there") {
         let entry = entry.expect("an entry");
         let to = to.join(entry.file_name());
         if entry.file_type().expect("a type").is_dir() {
-            copy(&entry.path(), &to);
+            copy_dir(&entry.path(), &to);
             continue;
         }
         std::fs::copy(entry.path(), &to).expect("a copy");
@@ -46,9 +46,9 @@ fn copy(from: &Path, to: &Path) {
 }
 
 /// The directory of the node that a build left.
-fn left_by(commit: &str) -> TempDir {
+fn copy_of_release(commit: &str) -> TempDir {
     let dir = tempfile::tempdir().expect("a directory");
-    copy(&released(commit).join("n1"), &dir.path().join("node"));
+    copy_dir(&release_dir(commit).join("n1"), &dir.path().join("node"));
     dir
 }
 

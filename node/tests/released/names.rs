@@ -1,25 +1,26 @@
-//! Names that released builds had: each one still exists. More may come, and texts may change.
+//! Checks that every public name of a released version, such as an API route or field, still exists. Names may be
+//! added, and descriptions may change.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::Value;
 
-use super::{RELEASES, released};
+use super::{RELEASES, release_dir};
 use crate::common::{TestNode, symbolon};
 
 /// Schemas may name themselves.
 const MAX_DEPTH: usize = 8;
 
 /// The lines of this file from all releases.
-fn lines(file: &str) -> BTreeSet<String> {
+fn released_lines(file: &str) -> BTreeSet<String> {
     let read =
-        |release: &&str| std::fs::read_to_string(released(release).join(file)).expect("it lies beside this test");
+        |release: &&str| std::fs::read_to_string(release_dir(release).join(file)).expect("it lies beside this test");
     RELEASES.iter().map(read).flat_map(|text| text.lines().map(str::to_owned).collect::<Vec<_>>()).collect()
 }
 
 /// The names of all routes, with their methods, parameters and fields.
-fn names(document: &Value) -> BTreeSet<String> {
+fn api_names(document: &Value) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     let objects = |value: &Value| value.as_object().cloned().unwrap_or_default().into_iter();
     for (path, methods) in objects(&document["paths"]) {
@@ -29,11 +30,11 @@ fn names(document: &Value) -> BTreeSet<String> {
                 names.insert(format!("{route}: {} {}", parameter["in"], parameter["name"]));
             }
             for (_, content) in objects(&operation["requestBody"]["content"]) {
-                fields(document, &content["schema"], &format!("{route}: takes "), 0, &mut names);
+                collect_fields(document, &content["schema"], &format!("{route}: takes "), 0, &mut names);
             }
             for (status, answer) in objects(&operation["responses"]) {
                 for (_, content) in objects(&answer["content"]) {
-                    fields(document, &content["schema"], &format!("{route}: {status} gives "), 0, &mut names);
+                    collect_fields(document, &content["schema"], &format!("{route}: {status} gives "), 0, &mut names);
                 }
             }
             names.insert(route);
@@ -42,32 +43,32 @@ fn names(document: &Value) -> BTreeSet<String> {
     names
 }
 
-fn fields(document: &Value, schema: &Value, before: &str, depth: usize, names: &mut BTreeSet<String>) {
+fn collect_fields(document: &Value, schema: &Value, before: &str, depth: usize, names: &mut BTreeSet<String>) {
     if depth == MAX_DEPTH {
         return;
     }
     if let Some(place) = schema["$ref"].as_str() {
         let named = document.pointer(place.trim_start_matches('#')).expect("what is called is there");
-        return fields(document, named, before, depth + 1, names);
+        return collect_fields(document, named, before, depth + 1, names);
     }
     for (name, schema) in schema["properties"].as_object().into_iter().flatten() {
         names.insert(format!("{before}{name}"));
-        fields(document, schema, &format!("{before}{name}."), depth + 1, names);
+        collect_fields(document, schema, &format!("{before}{name}."), depth + 1, names);
     }
     let parts =
         ["allOf", "anyOf", "oneOf"].into_iter().flat_map(|kind| schema[kind].as_array().into_iter().flatten());
     for schema in parts.chain(schema.get("items")) {
-        fields(document, schema, before, depth + 1, names);
+        collect_fields(document, schema, before, depth + 1, names);
     }
 }
 
 #[tokio::test]
 async fn every_route_with_its_methods_and_fields_is_there() {
-    let described = lines("openapi.json");
+    let described = released_lines("openapi.json");
     let then: BTreeSet<String> =
-        described.iter().flat_map(|document| names(&serde_json::from_str(document).expect("JSON"))).collect();
+        described.iter().flat_map(|document| api_names(&serde_json::from_str(document).expect("JSON"))).collect();
     assert!(then.contains("POST /api/admin/clients: takes client_name"), "names are found");
-    let now = names(&TestNode::plain().await.get("/api/openapi.json").await.expect(200).json());
+    let now = api_names(&TestNode::start_plain().await.get("/api/openapi.json").await.expect(200).json());
     let lost: Vec<&String> = then.difference(&now).collect();
     assert!(lost.is_empty(), "callers rely on {lost:#?}");
 }
@@ -75,7 +76,7 @@ async fn every_route_with_its_methods_and_fields_is_there() {
 /// A command or an option that help does not show any more still works.
 #[test]
 fn every_command_takes_its_options() {
-    for line in lines("commands.txt") {
+    for line in released_lines("commands.txt") {
         let (options, command): (Vec<&str>, Vec<&str>) = line.split(' ').partition(|word| word.starts_with('-'));
         let command = command.strip_prefix(&["symbolon"]).unwrap_or(&command);
         let help = symbolon(&[command, &["--help"]].concat());
@@ -85,15 +86,15 @@ fn every_command_takes_its_options() {
         for option in options.into_iter().filter(|option| !is_shown(option)) {
             // The option must be recognised, even if the command fails for another reason.
             let tried = symbolon(&[command, &[&format!("{option}=1"), "--help"]].concat());
-            let said = String::from_utf8_lossy(&tried.stderr);
-            assert!(!said.contains("unexpected argument"), "{command:?} {option}: {said}");
+            let stderr = String::from_utf8_lossy(&tried.stderr);
+            assert!(!stderr.contains("unexpected argument"), "{command:?} {option}: {stderr}");
         }
     }
 }
 
 #[test]
 fn every_option_of_the_configuration_is_known() {
-    for line in lines("options.txt") {
+    for line in released_lines("options.txt") {
         let (section, key) = line.split_once('.').expect("a section and a key");
         let header = if section == "upstream" { "[[upstream]]" } else { &format!("[{section}]") };
         // No option takes a table, so each gives an error. An unknown option gives a different error.

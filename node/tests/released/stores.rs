@@ -14,16 +14,16 @@ use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock;
 use tempfile::TempDir;
 
-use super::{FORMER, RELEASES, expected, left_by, rows};
+use super::{RELEASES, V1_STORE_COMMIT, copy_of_release, expected_data, rows};
 use crate::common::{TestNode, WriteGate};
 
 /// A clock that began on another day.
-struct ThatDay {
+struct BackdatedClock {
     began: Wall,
     clock: SystemClock,
 }
 
-impl Clock for ThatDay {
+impl Clock for BackdatedClock {
     fn now(&self) -> Now {
         let now = self.clock.now();
         Now { wall: Wall(self.began.0 + now.tick.0), ..now }
@@ -35,7 +35,7 @@ impl Clock for ThatDay {
 }
 
 /// The node runs again, as on the day when its build left it.
-async fn open(dir: TempDir, expected: &Value) -> TestNode {
+async fn start_node(dir: TempDir, expected: &Value) -> TestNode {
     let token = expected["good_token"].as_str().expect("a token");
     let issued = claims(token)["iat"].as_u64().expect("a time");
     let issuer = expected["issuer"].as_str().expect("an address");
@@ -44,10 +44,10 @@ async fn open(dir: TempDir, expected: &Value) -> TestNode {
         ("SYMBOLON_HTTP__LISTEN", "127.0.0.1:0"),
         ("SYMBOLON_CLUSTER__ISSUER", issuer),
     ];
-    let that_day = ThatDay { began: Wall((issued + 60) * 1000), clock: SystemClock::default() };
+    let that_day = BackdatedClock { began: Wall((issued + 60) * 1000), clock: SystemClock::default() };
     let world =
         TestNode::spawn_with(dir, &environment, WriteGate::default(), |ports| ports.clock = Arc::new(that_day)).await;
-    world.ready().await;
+    world.wait_until_ready().await;
     world
 }
 
@@ -64,12 +64,12 @@ fn basic(client: &Value) -> String {
 
 async fn is_active(world: &TestNode, client: &Value, token: &Value) -> bool {
     let form = format!("token={}", token.as_str().expect("a token"));
-    let answer = world.form("/introspect", Some(&basic(client)), &form).await.expect(200).json();
+    let answer = world.post_form("/introspect", Some(&basic(client)), &form).await.expect(200).json();
     answer["active"].as_bool().expect("a verdict")
 }
 
 async fn gets_a_token(world: &TestNode, client: &Value) -> u16 {
-    world.form("/token", Some(&basic(client)), "grant_type=client_credentials").await.status
+    world.post_form("/token", Some(&basic(client)), "grant_type=client_credentials").await.status
 }
 
 async fn assert_ids(world: &TestNode, path: &str, ids: &[&str], gone: &Value) {
@@ -81,9 +81,9 @@ async fn assert_ids(world: &TestNode, path: &str, ids: &[&str], gone: &Value) {
 
 #[tokio::test]
 async fn a_store_of_version_1_opens_whole() {
-    let expected = expected(FORMER);
-    let dir = left_by(FORMER);
-    let world = open(dir, &expected).await;
+    let expected = expected_data(V1_STORE_COMMIT);
+    let dir = copy_of_release(V1_STORE_COMMIT);
+    let world = start_node(dir, &expected).await;
     let password = expected["admin_password"].as_str().expect("a password");
     world.login("admin", password).await.expect(200);
 
@@ -91,13 +91,13 @@ async fn a_store_of_version_1_opens_whole() {
     let ids = [shop, phone].map(|client| client["client_id"].as_str().expect("an id"));
     assert_ids(&world, "/api/admin/clients", &ids, &expected["deleted_client"]).await;
     for (client, id) in [shop, phone].into_iter().zip(ids) {
-        let held = world.json("GET", &format!("/api/admin/clients/{id}"), None).await.json();
+        let stored = world.json("GET", &format!("/api/admin/clients/{id}"), None).await.json();
         let fields =
             ["client_name", "scope", "audience", "redirect_uris", "grant_types", "token_endpoint_auth_method"];
         for field in fields {
-            assert_eq!(held[field], client[field], "{field} of {id}");
+            assert_eq!(stored[field], client[field], "{field} of {id}");
         }
-        assert_eq!(held["client_id_issued_at"], client["client_id_issued_at"]);
+        assert_eq!(stored["client_id_issued_at"], client["client_id_issued_at"]);
     }
     assert_ids(&world, "/api/admin/scopes", &["orders.read", "orders.write"], &expected["deleted_scope"]).await;
     assert_eq!(gets_a_token(&world, shop).await, 200);
@@ -108,10 +108,10 @@ async fn a_store_of_version_1_opens_whole() {
     world.json("PUT", "/api/admin/scopes/later", Some(json!({}))).await;
     let dir = world.stop().await;
     let kept = dir.path().join("node/data/symbolon.db.version-1");
-    let untouched = left_by(FORMER);
+    let untouched = copy_of_release(V1_STORE_COMMIT);
     assert_eq!(rows(&kept), rows(&untouched.path().join("node/data/symbolon.db")));
     assert_eq!(std::fs::metadata(&kept).expect("it is kept").permissions().mode() & 0o777, 0o600);
-    let world = open(dir, &expected).await;
+    let world = start_node(dir, &expected).await;
     world.login("admin", password).await.expect(200);
     world.json("GET", "/api/admin/scopes/later", None).await.expect(200);
 }
@@ -119,12 +119,12 @@ async fn a_store_of_version_1_opens_whole() {
 #[tokio::test]
 async fn the_store_of_each_release_opens_whole() {
     for release in RELEASES {
-        assert_whole(&expected(release), left_by(release)).await;
+        assert_data_intact(&expected_data(release), copy_of_release(release)).await;
     }
 }
 
-async fn assert_whole(expected: &Value, dir: TempDir) {
-    let world = open(dir, expected).await;
+async fn assert_data_intact(expected: &Value, dir: TempDir) {
+    let world = start_node(dir, expected).await;
     let password = |user: &str| expected[user]["password"].as_str().expect("a password").to_owned();
     world.login("ada", &password("ada")).await.expect(200);
 
@@ -149,10 +149,10 @@ async fn assert_whole(expected: &Value, dir: TempDir) {
         ids[1],
         expected["ada"]["refresh_token"].as_str().expect("a token")
     );
-    world.form("/token", None, &form).await.expect(200);
+    world.post_form("/token", None, &form).await.expect(200);
 
     // Users with a second factor are still asked for it, and disabled users stay disabled.
-    world.login("eva", &password("eva")).await.error(401, "second_factor_required");
+    world.login("eva", &password("eva")).await.expect_error(401, "second_factor_required");
     let with = |code: &str| json!({ "username": "eva", "password": password("eva"), "code": code });
     let secret = expected["eva"]["authenticator"].as_str().expect("a secret");
     let secret = BASE32_NOPAD.decode(secret.as_bytes()).expect("base32");
@@ -178,7 +178,7 @@ fn assert_contains(now: &Value, released: &Value, path: &str) {
 }
 
 /// The status of a request with this credential. The other headers are those of a forward auth check.
-async fn status_with(world: &TestNode, path: &str, authorization: String) -> u16 {
+async fn status_with_auth(world: &TestNode, path: &str, authorization: String) -> u16 {
     let mut request = Request::get(path).header("authorization", authorization);
     for (name, value) in [("proto", "https"), ("host", "wiki.example"), ("method", "GET"), ("uri", "/")] {
         request = request.header(format!("x-forwarded-{name}"), value);
@@ -189,21 +189,21 @@ async fn status_with(world: &TestNode, path: &str, authorization: String) -> u16
 #[tokio::test]
 async fn stores_since_e7f74b7_keep_their_settings_apps_and_credentials() {
     for release in RELEASES.iter().skip_while(|release| **release != "e7f74b7") {
-        let expected = expected(release);
-        let world = open(left_by(release), &expected).await;
+        let expected = expected_data(release);
+        let world = start_node(copy_of_release(release), &expected).await;
         for (state, status) in [("valid", 200), ("revoked", 401)] {
             let secrets =
                 |kind: &str| expected[kind][state].as_array().expect("a list").iter().filter_map(Value::as_str);
             for token in secrets("api_tokens") {
                 assert_eq!(
-                    status_with(&world, "/api/admin/users", format!("Bearer {token}")).await,
+                    status_with_auth(&world, "/api/admin/users", format!("Bearer {token}")).await,
                     status,
                     "{token}"
                 );
             }
             for login in secrets("app_passwords") {
                 let basic = format!("Basic {}", STANDARD.encode(login));
-                assert_eq!(status_with(&world, "/forward-auth/wiki/check", basic).await, status, "{login}");
+                assert_eq!(status_with_auth(&world, "/forward-auth/wiki/check", basic).await, status, "{login}");
             }
         }
         world.login("ada", expected["ada"]["password"].as_str().expect("a password")).await.expect(200);

@@ -13,15 +13,15 @@ const GOSSIP_MS: u64 = 200;
 
 /// One node of the counter. It stores, for each node, the sum of what that node added.
 pub struct Counter {
-    own: usize,
+    node_index: usize,
     sums: Vec<u64>,
     /// The counts on the disk. Only these are sent to other nodes, since a crash loses the rest.
     durable: Vec<u64>,
     /// The counts that this node last sent to the other nodes.
     last_sent: Vec<u64>,
     /// Writes that are under way, each with the call that it answers.
-    writing: VecDeque<(Vec<u64>, Option<u64>)>,
-    bug: Option<&'static str>,
+    pending_writes: VecDeque<(Vec<u64>, Option<u64>)>,
+    mutant: Option<&'static str>,
 }
 
 /// A client request.
@@ -34,7 +34,7 @@ pub enum CounterRequest {
 
 impl Counter {
     fn write(&mut self, answers: Option<u64>) -> Effect<Counter> {
-        self.writing.push_back((self.sums.clone(), answers));
+        self.pending_writes.push_back((self.sums.clone(), answers));
         Effect::Write(self.sums.clone())
     }
 }
@@ -50,27 +50,27 @@ impl Machine for Counter {
         match event {
             Event::Begins | Event::Tick => {
                 let told = std::mem::replace(&mut self.last_sent, self.durable.clone());
-                let is_silent = self.bug == Some("tell-once") && told == self.last_sent;
-                let others = (0..self.sums.len()).filter(|node| *node != self.own && !is_silent);
+                let is_silent = self.mutant == Some("tell-once") && told == self.last_sent;
+                let others = (0..self.sums.len()).filter(|node| *node != self.node_index && !is_silent);
                 let sends = others.map(|to| Effect::Send { to, message: self.last_sent.clone() });
                 sends.chain([Effect::Wake { at_ms: now_ms + GOSSIP_MS }]).collect()
             }
             Event::Message { message, .. } => {
                 let before = self.sums.clone();
                 for (known, told) in self.sums.iter_mut().zip(message) {
-                    *known = if self.bug == Some("last-one-wins") { told } else { told.max(*known) };
+                    *known = if self.mutant == Some("last-one-wins") { told } else { told.max(*known) };
                 }
                 if self.sums == before { Vec::new() } else { vec![self.write(None)] }
             }
             Event::Call { number, call: CounterRequest::Add(count) } => {
-                self.sums[self.own] += count;
-                if self.bug == Some("answer-too-early") {
+                self.sums[self.node_index] += count;
+                if self.mutant == Some("answer-too-early") {
                     return vec![Effect::Answer { number, answer: () }, self.write(None)];
                 }
                 vec![self.write(Some(number))]
             }
             Event::Written => {
-                let Some((sums, number)) = self.writing.pop_front() else { return Vec::new() };
+                let Some((sums, number)) = self.pending_writes.pop_front() else { return Vec::new() };
                 self.durable = sums;
                 number.map(|number| Effect::Answer { number, answer: () }).into_iter().collect()
             }
@@ -84,9 +84,9 @@ impl Machine for Counter {
 
 /// The replicated counter, as a system under test.
 #[derive(Clone)]
-pub struct Counters;
+pub struct CounterSystem;
 
-impl System for Counters {
+impl System for CounterSystem {
     type Machine = Counter;
 
     const PROGRAM: &'static str = "counter";
@@ -98,7 +98,14 @@ impl System for Counters {
 
     fn begin(&self, (own, nodes): (usize, usize), disk: Option<Vec<u64>>, bug: Option<&'static str>) -> Counter {
         let sums = disk.unwrap_or_else(|| vec![0; nodes]);
-        Counter { own, durable: sums.clone(), sums, last_sent: Vec::new(), writing: VecDeque::new(), bug }
+        Counter {
+            node_index: own,
+            durable: sums.clone(),
+            sums,
+            last_sent: Vec::new(),
+            pending_writes: VecDeque::new(),
+            mutant: bug,
+        }
     }
 
     fn draw(&self, rng: KeyedRng) -> CounterRequest {
@@ -136,5 +143,5 @@ impl Check<Counter> for SumCheck {
 }
 
 fn main() -> ExitCode {
-    cli::main(&Simulation::new(Counters))
+    cli::main(&Simulation::new(CounterSystem))
 }

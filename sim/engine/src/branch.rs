@@ -1,5 +1,6 @@
-//! Finds the nearest passing branch of a failing run: the passing run that shares the longest prefix with it. Unlike
-//! [`explain`](crate::explain), which measures how often a failure recurs, it needs one run that passes all checks.
+//! Given a failing simulation run, finds the passing run that shares the longest prefix of events with it, for
+//! comparison. Unlike [`explain`](crate::explain), which measures how often a failure recurs, it needs one run that
+//! passes all checks.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Instant;
@@ -9,7 +10,7 @@ use crate::panics::without_panic_output;
 use crate::world::{Inspection, Plan, Reseed, RunMode, ShrinkLimits, World};
 
 /// The search may use this fraction of the runs and of the time that the world allows for shrinking.
-const BOUND_DIVISOR: u32 = 4;
+const SHRINK_BUDGET_DIVISOR: u32 = 4;
 
 /// A passing run that is close to a failing one.
 pub(crate) struct PassingBranch {
@@ -38,7 +39,7 @@ pub(crate) struct BranchSearchResult {
 
 struct BranchSearcher<'a, W> {
     world: &'a W,
-    bound: ShrinkLimits,
+    limits: ShrinkLimits,
     started: Instant,
     runs: usize,
     is_incomplete: bool,
@@ -48,8 +49,9 @@ struct BranchSearcher<'a, W> {
 /// without which the plan passes.
 pub(crate) fn nearest_passing<W: World>(world: &W, plan: &W::Plan, failure: &Failure) -> BranchSearchResult {
     let ShrinkLimits { runs, time } = world.bound();
-    let bound = ShrinkLimits { runs: runs / BOUND_DIVISOR as usize, time: time / BOUND_DIVISOR };
-    let mut searcher = BranchSearcher { world, bound, started: Instant::now(), runs: 0, is_incomplete: false };
+    let bound = ShrinkLimits { runs: runs / SHRINK_BUDGET_DIVISOR as usize, time: time / SHRINK_BUDGET_DIVISOR };
+    let mut searcher =
+        BranchSearcher { world, limits: bound, started: Instant::now(), runs: 0, is_incomplete: false };
     let branch = without_panic_output(|| {
         searcher.find_by_reseeding(plan, failure).or_else(|| searcher.find_by_deleting_step(plan, failure))
     });
@@ -60,9 +62,9 @@ impl<W: World> BranchSearcher<'_, W> {
     /// Bisects the time before the failure, down to one millisecond. A moment from which few draws pass can be missed;
     /// the result is then an earlier moment.
     fn find_by_reseeding(&mut self, plan: &W::Plan, failure: &Failure) -> Option<PassingBranch> {
-        let salts = (self.bound.runs as u64 / 25).clamp(4, 8);
+        let salts = (self.limits.runs as u64 / 25).clamp(4, 8);
         // If no draw passes, half of the time remains for deleting steps.
-        let (started, time) = (self.started, self.bound.time / 2);
+        let (started, time) = (self.started, self.limits.time / 2);
         let mut best = self.find_passing_reseed(plan, 0, (1..=salts).take_while(|_| started.elapsed() < time))?;
         let mut failing_ms = failure.at_ms + 1;
         while failing_ms - best.at_ms > 1 && !self.is_incomplete {
@@ -114,7 +116,7 @@ impl<W: World> BranchSearcher<'_, W> {
 
     /// Whether a run passes. Once the bound is reached, nothing runs and nothing passes.
     fn passes(&mut self, plan: &W::Plan, mode: RunMode) -> bool {
-        self.is_incomplete |= self.runs >= self.bound.runs || self.started.elapsed() >= self.bound.time;
+        self.is_incomplete |= self.runs >= self.limits.runs || self.started.elapsed() >= self.limits.time;
         if self.is_incomplete {
             return false;
         }

@@ -1,5 +1,5 @@
 //! Writes a simulated run as an HTML debugger: one self-contained page that steps through the run's events, and
-//! compares a failing run with its nearest passing branch.
+//! compares a failing run with the closest variant of it that passes.
 
 use crate::branch::{BranchOrigin, BranchSearchResult, PassingBranch, nearest_passing};
 use crate::history::History;

@@ -71,16 +71,16 @@ pub fn explain<W: World>(world: &W, plan: &W::Plan, budget: ExplainBudget) -> Op
     let mut points: Vec<ReseedPoint> = times.map(repeat).collect();
     points.dedup_by_key(|point| point.at_ms);
     bisect(&mut points, failure.at_ms, repeat);
-    let certain = first_certain(&points);
+    let certain = first_inevitable_point(&points);
     let certain_ms = certain.map(|index| points[index].at_ms);
     let open_ms = certain.and_then(|index| Some(points[index.checked_sub(1)?].at_ms));
     Some(Explanation { failure, points, certain_ms, open_ms, history })
 }
 
 /// The first point in time at which every repetition fails, and does so at all later points too.
-fn first_certain(points: &[ReseedPoint]) -> Option<usize> {
-    let open = points.iter().rposition(|point| point.failed < point.of);
-    let first = open.map_or(0, |index| index + 1);
+fn first_inevitable_point(points: &[ReseedPoint]) -> Option<usize> {
+    let last_avoidable = points.iter().rposition(|point| point.failed < point.of);
+    let first = last_avoidable.map_or(0, |index| index + 1);
     (first < points.len()).then_some(first)
 }
 
@@ -90,7 +90,7 @@ fn bisect(points: &mut Vec<ReseedPoint>, end_ms: u64, repeat: impl Fn(u64) -> Re
     const RESOLUTION_MS: u64 = 20;
     const MAX_BISECTIONS: usize = 8;
     for _ in 0..MAX_BISECTIONS {
-        let first = first_certain(points);
+        let first = first_inevitable_point(points);
         let high_ms = first.map_or(end_ms, |index| points[index].at_ms);
         let index = first.unwrap_or(points.len());
         let Some(low_ms) = index.checked_sub(1).map(|before| points[before].at_ms) else {
@@ -106,13 +106,13 @@ fn bisect(points: &mut Vec<ReseedPoint>, end_ms: u64, repeat: impl Fn(u64) -> Re
 impl Explanation {
     /// The entries of the timeline around the moment at which the failure became certain.
     pub fn nearby_entries(&self) -> Vec<Index> {
-        const AFTER_MS: u64 = 5;
+        const CONTEXT_AFTER_MS: u64 = 5;
         let (Some(certain_ms), Some(open_ms)) = (self.certain_ms, self.open_ms) else {
             return Vec::new();
         };
         let hidden = self.history.redundant_entries();
         let entries = self.history.entries.iter().enumerate();
-        let near = entries.filter(|(_, entry)| (open_ms..=certain_ms + AFTER_MS).contains(&entry.at_ms));
+        let near = entries.filter(|(_, entry)| (open_ms..=certain_ms + CONTEXT_AFTER_MS).contains(&entry.at_ms));
         let near = near.filter(|(_, entry)| {
             timeline::is_shown_by_default(&entry.kind) && skipped::reason(&entry.kind).is_none()
         });

@@ -19,8 +19,8 @@ impl Failure {
     /// Returns this failure with the plan's names in place of random ids, as the history of the run has it.
     pub fn with_plan_names(self, history: &History) -> Failure {
         match history.failure().map(|entry| &entry.kind) {
-            Some(HistoryEvent::Failed { check, what }) if *check == self.check => {
-                Failure { what: what.clone(), ..self }
+            Some(HistoryEvent::Failed { check, what: message }) if *check == self.check => {
+                Failure { what: message.clone(), ..self }
             }
             _ => self,
         }
@@ -34,7 +34,7 @@ impl Failure {
 }
 
 /// Describes a failure in one line: which check failed, when, at which node, and what was wrong.
-pub(crate) fn describe_failure(check: &str, at_ms: u64, node: Option<&str>, what: &str) -> String {
-    let place = node.map_or(String::new(), |node| format!(" on {node}"));
-    format!("{check} at {}.{:03} s{place}: {what}", at_ms / 1000, at_ms % 1000)
+pub(crate) fn describe_failure(check: &str, at_ms: u64, node: Option<&str>, message: &str) -> String {
+    let location = node.map_or(String::new(), |node| format!(" on {node}"));
+    format!("{check} at {}.{:03} s{location}: {message}", at_ms / 1000, at_ms % 1000)
 }

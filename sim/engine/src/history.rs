@@ -288,13 +288,13 @@ impl DeliveryOutcome {
 }
 
 impl ReplicatedItem {
-    /// True if the node holds the item after this many entries.
+    /// Whether the node stores the item after this many entries.
     pub fn is_stored_on(&self, node: usize, at: Index) -> bool {
-        let mut held = false;
+        let mut is_stored = false;
         for event in self.spread.iter().filter(|event| event.node == node && event.after <= at) {
-            held = event.held;
+            is_stored = event.held;
         }
-        held
+        is_stored
     }
 }
 

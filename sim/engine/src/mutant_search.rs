@@ -1,5 +1,5 @@
-//! Searches for a seed that detects a mutant: its run fails with the mutant enabled and passes without it. A check
-//! that no mutant triggers may be ineffective.
+//! Searches for a seed that detects a mutant, which is a deliberately injected bug. The seed's run fails with the
+//! mutant enabled and passes without it. A check that no mutant triggers may be ineffective.
 
 use std::time::Duration;
 
@@ -37,11 +37,11 @@ pub fn find_mutant<W: World>(world: &W, first: u64, cpu_limit: Duration) -> Sear
     loop {
         let seed = first + runs;
         let plan = world.draw(seed);
-        let catch = mutant_failure(world, &plan).map(|failure| Detection { seed, plan, failure });
+        let detection = mutant_failure(world, &plan).map(|failure| Detection { seed, plan, failure });
         runs += 1;
-        let spent = thread_cpu_time().saturating_sub(before);
-        if catch.is_some() || spent >= cpu_limit {
-            return SearchOutcome { catch, runs, spent };
+        let cpu_time = thread_cpu_time().saturating_sub(before);
+        if detection.is_some() || cpu_time >= cpu_limit {
+            return SearchOutcome { catch: detection, runs, spent: cpu_time };
         }
     }
 }

@@ -6,12 +6,12 @@ use std::sync::Once;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The number of calls to [`without_panic_output`] that are in progress on any thread.
-static QUIET_CALLS: AtomicUsize = AtomicUsize::new(0);
+static SUPPRESSION_COUNT: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! {
-    static FIRST_MESSAGE: Cell<Option<String>> = const { Cell::new(None) };
+    static FIRST_PANIC_MESSAGE: Cell<Option<String>> = const { Cell::new(None) };
     /// The number of calls to [`without_panic_output`] that are in progress on this thread.
-    static OWN_QUIET_CALLS: Cell<usize> = const { Cell::new(0) };
+    static THREAD_SUPPRESSION_COUNT: Cell<usize> = const { Cell::new(0) };
 }
 
 /// Returns the message of the first panic on this thread since the previous call, even if that panic was caught.
@@ -19,29 +19,30 @@ thread_local! {
 /// The first call installs a panic hook, which calls the former hook. A hook that is set later replaces it.
 pub fn take_first_panic() -> Option<String> {
     install_hook();
-    FIRST_MESSAGE.take()
+    FIRST_PANIC_MESSAGE.take()
 }
 
 /// Runs worlds without printing panic messages: a failed assertion of a node is a panic, which the run reports as its
 /// verdict. This silences the calling thread and all unnamed threads, such as those that `run` spawns. Other tests,
 /// whose threads have names, still print their panics.
 pub fn without_panic_output<T>(run: impl FnOnce() -> T) -> T {
-    struct QuietGuard;
-    impl Drop for QuietGuard {
+    struct SuppressionGuard;
+    impl Drop for SuppressionGuard {
         fn drop(&mut self) {
-            QUIET_CALLS.fetch_sub(1, Ordering::Relaxed);
-            OWN_QUIET_CALLS.set(OWN_QUIET_CALLS.get() - 1);
+            SUPPRESSION_COUNT.fetch_sub(1, Ordering::Relaxed);
+            THREAD_SUPPRESSION_COUNT.set(THREAD_SUPPRESSION_COUNT.get() - 1);
         }
     }
     install_hook();
-    QUIET_CALLS.fetch_add(1, Ordering::Relaxed);
-    OWN_QUIET_CALLS.set(OWN_QUIET_CALLS.get() + 1);
-    let _quiet = QuietGuard;
+    SUPPRESSION_COUNT.fetch_add(1, Ordering::Relaxed);
+    THREAD_SUPPRESSION_COUNT.set(THREAD_SUPPRESSION_COUNT.get() + 1);
+    let _quiet = SuppressionGuard;
     run()
 }
 
-fn is_quiet() -> bool {
-    OWN_QUIET_CALLS.get() > 0 || QUIET_CALLS.load(Ordering::Relaxed) > 0 && std::thread::current().name().is_none()
+fn is_output_suppressed() -> bool {
+    THREAD_SUPPRESSION_COUNT.get() > 0
+        || SUPPRESSION_COUNT.load(Ordering::Relaxed) > 0 && std::thread::current().name().is_none()
 }
 
 fn install_hook() {
@@ -51,8 +52,8 @@ fn install_hook() {
         panic::set_hook(Box::new(move |info| {
             let message = || info.payload_as_str().unwrap_or("a panic without a message").to_owned();
             // The slot is gone while a thread's destructors run.
-            FIRST_MESSAGE.try_with(|first| first.set(first.take().or_else(|| Some(message())))).ok();
-            if !is_quiet() {
+            FIRST_PANIC_MESSAGE.try_with(|first| first.set(first.take().or_else(|| Some(message())))).ok();
+            if !is_output_suppressed() {
                 former(info);
             }
         }));
@@ -69,10 +70,10 @@ mod tests {
 
     #[test]
     fn a_quiet_run_does_not_silence_other_named_threads() {
-        let on = |thread: std::thread::Builder| thread.spawn(is_quiet).unwrap().join().unwrap();
+        let on = |thread: std::thread::Builder| thread.spawn(is_output_suppressed).unwrap().join().unwrap();
         let named = || std::thread::Builder::new().name("another test".into());
         assert_eq!(
-            without_panic_output(|| [is_quiet(), on(std::thread::Builder::new()), on(named())]),
+            without_panic_output(|| [is_output_suppressed(), on(std::thread::Builder::new()), on(named())]),
             [true, true, false]
         );
     }

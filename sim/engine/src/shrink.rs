@@ -17,11 +17,11 @@ use crate::world::{Plan, RunMode, World};
 /// quadratically.
 const MAX_STEPS_FOR_PAIRS: usize = 14;
 /// How many other seeds are tried at the end of shrinking.
-const RESEEDS: u64 = 12;
+const RESEED_ATTEMPTS: u64 = 12;
 /// A plan with at most this many steps is not tried with other seeds.
 const SMALL_PLAN_STEPS: usize = 3;
 
-/// The limit that ended a shrinking before everything was tried.
+/// The limit that stopped shrinking before all reductions were tried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Limit {
     /// The search reached this maximum number of runs.
@@ -63,8 +63,9 @@ pub struct ShrinkResult<P> {
 
 /// Shrinks a plan; `None` if it does not fail in this world.
 pub fn shrink<W: World>(world: &W, plan: &W::Plan, limits: ShrinkLimits) -> Option<ShrinkResult<W::Plan>> {
-    let fixed = world.bug().and_then(|_| world.with_bug(None));
-    let without_bug = fixed.as_ref().map(|fixed| move |plan: &W::Plan| fixed.run(plan, RunMode::Plain).failure);
+    let baseline = world.bug().and_then(|_| world.with_bug(None));
+    let without_bug =
+        baseline.as_ref().map(|baseline| move |plan: &W::Plan| baseline.run(plan, RunMode::Plain).failure);
     let without_bug = without_bug.as_ref().map(|run| run as Runner<'_, W::Plan>);
     minimize_plan(plan, limits, |plan| world.run(plan, RunMode::Plain).failure, without_bug)
 }
@@ -89,19 +90,19 @@ fn minimize_plan<P: Plan>(
 ) -> Option<ShrinkResult<P>> {
     let (started, mut run) = (Instant::now(), run);
     let failure = run(plan)?;
-    let symptom = Symptom::from_failure(plan, &failure);
+    let symptom = FailureSignature::from_failure(plan, &failure);
     let best = ShrinkResult { plan: plan.clone(), failure: failure.clone(), runs: 1, limit: None };
     let mut shrinker =
-        Shrinker { best, original: plan, failure, symptom, controls: Vec::new(), bound: limits, started, run };
+        Shrinker { best, original: plan, failure, symptom, controls: Vec::new(), limits, started, run };
     shrinker.choose_controls(without_bug);
     // Try a lenient plan, which skips steps that depend on deleted ones. If the failure is itself a step that cannot be
     // done, the lenient plan does not reproduce it, and the plan stays strict.
     shrinker.try_change(P::forgive);
-    // Acts that begin after the failure cannot have caused it.
+    // Steps that begin after the failure cannot have caused it.
     let at_ms = shrinker.best.failure.at_ms;
     shrinker.try_change(|plan| plan.end_at(at_ms));
     shrinker.reduce_to_fixpoint();
-    shrinker.delete_pairs();
+    shrinker.delete_step_pairs();
     shrinker.try_other_seeds();
     Some(shrinker.best)
 }
@@ -123,8 +124,8 @@ struct Shrinker<'a, P, R> {
     /// The controls that the original plan passes.
     controls: Vec<ControlExperiment<'a, P>>,
     /// The symptom of the first run's failure. Every smaller plan must fail with the same symptom.
-    symptom: Symptom,
-    bound: ShrinkLimits,
+    symptom: FailureSignature,
+    limits: ShrinkLimits,
     started: Instant,
     run: R,
 }
@@ -183,7 +184,7 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
     }
 
     fn limit_reached(&mut self) -> bool {
-        self.best.limit = self.best.limit.or_else(|| self.bound.exceeded_limit(self.best.runs, self.started));
+        self.best.limit = self.best.limit.or_else(|| self.limits.exceeded_limit(self.best.runs, self.started));
         self.best.limit.is_some()
     }
 
@@ -202,14 +203,14 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
         }
     }
 
-    /// Deletes acts in pairs: one may undo the other, so that neither can go alone.
-    fn delete_pairs(&mut self) {
+    /// Deletes steps in pairs: one may undo the other, so that neither can be removed alone.
+    fn delete_step_pairs(&mut self) {
         if self.best.plan.acts() > MAX_STEPS_FOR_PAIRS {
             return;
         }
         let mut first = 0;
         while first < self.best.plan.acts() {
-            let acts = self.best.plan.acts();
+            let steps = self.best.plan.acts();
             let both = |second: usize| {
                 move |plan: &mut P| {
                     // Delete the later step first, so that the index of the earlier one stays valid.
@@ -217,14 +218,14 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
                     plan.delete(first..first + 1);
                 }
             };
-            let deleted = (first + 1..acts).rev().any(|second| self.try_change(both(second)));
+            let deleted = (first + 1..steps).rev().any(|second| self.try_change(both(second)));
             first = if deleted { 0 } else { first + 1 };
         }
     }
 
-    /// Tries other seeds: with other random numbers fewer acts may be enough.
+    /// Tries other seeds, because fewer steps may be enough with different random choices.
     fn try_other_seeds(&mut self) {
-        for seed in 1..=RESEEDS {
+        for seed in 1..=RESEED_ATTEMPTS {
             if self.best.plan.acts() <= SMALL_PLAN_STEPS || self.best.limit.is_some() {
                 return;
             }
@@ -253,6 +254,7 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
                     at += chunk;
                 }
             }
+            // Single steps are tried again after any deletion, because it may have made other steps unnecessary.
             if !deleted || chunk > 1 {
                 chunk = if chunk == 1 { 0 } else { chunk / 2 };
             }
@@ -292,29 +294,29 @@ fn is_replayable<P: Plan>(plan: &P) -> bool {
 /// The symptom of a failure: what stays the same when a smaller plan fails for the same reason. The numbers and ids in its text
 /// differ from run to run, and are left out.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Symptom {
+struct FailureSignature {
     check: &'static str,
     /// The node that failed, by name: its index changes when other nodes are taken out of the plan.
     node: Option<String>,
     /// The step or expectation that failed, by its line in the file, as in `line 25`.
-    act: Option<String>,
+    step: Option<String>,
     /// The remaining words of the failure's text, and the nodes that the text names.
     words: BTreeSet<String>,
 }
 
-impl Symptom {
+impl FailureSignature {
     /// The symptom of this plan's failure.
-    fn from_failure(plan: &impl Plan, failure: &Failure) -> Symptom {
+    fn from_failure(plan: &impl Plan, failure: &Failure) -> FailureSignature {
         let node = failure.node.and_then(|node| plan.nodes().get(node)).cloned();
-        let (act, what) = match failure.what.split_once(": ") {
-            Some((act, what)) if act.starts_with("line ") => (Some(act.to_owned()), what),
+        let (step, what) = match failure.what.split_once(": ") {
+            Some((step, what)) if step.starts_with("line ") => (Some(step.to_owned()), what),
             _ => (None, failure.what.as_str()),
         };
         let words = what.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '_');
         let is_plain = |word: &str| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_lowercase());
         let is_node = |word: &str| plan.nodes().iter().any(|node| node == word);
         let words = words.filter(|word| is_plain(word) || is_node(word)).map(str::to_owned).collect();
-        Symptom { check: failure.check, node, act, words }
+        FailureSignature { check: failure.check, node, step, words }
     }
 
     /// Whether another failure shows this symptom, and nothing beside it.
@@ -322,8 +324,8 @@ impl Symptom {
     /// The other failure may mention less. A failure that lists three nodes which disagree is the same one when only
     /// two of them are left.
     fn matches(&self, plan: &impl Plan, failure: &Failure) -> bool {
-        let other = Symptom::from_failure(plan, failure);
-        (self.check, &self.node, &self.act) == (other.check, &other.node, &other.act)
+        let other = FailureSignature::from_failure(plan, failure);
+        (self.check, &self.node, &self.step) == (other.check, &other.node, &other.step)
             && other.words.is_subset(&self.words)
     }
 }

@@ -24,6 +24,7 @@ pub fn normalize(text: &str) -> String {
 fn decode(bytes: &[u8]) -> Result<String, (usize, String)> {
     match bytes {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, ..] => Err((1, "the file is UTF-32 or not text".into())),
+        // Without a byte order mark, the zero byte of a leading ASCII character reveals UTF-16 and its byte order.
         [0xff, 0xfe, ..] | [1..=0xff, 0, ..] => decode_utf16(bytes, u16::from_le_bytes),
         [0xfe, 0xff, ..] | [0, 1..=0xff, ..] => decode_utf16(bytes, u16::from_be_bytes),
         _ => std::str::from_utf8(bytes).map(str::to_owned).map_err(|error| {

@@ -1,4 +1,5 @@
-//! The two traits through which the engine drives the system under test: a world that runs plans, and its plans.
+//! The two traits through which the engine drives the system under test. A [`Plan`] is a test scenario of steps and
+//! faults, and a [`World`] is a simulation that generates and runs plans.
 
 pub(crate) mod exploration;
 
@@ -11,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use self::exploration::{Branch, Exploration, PlanOutline};
 use crate::failure::Failure;
 use crate::history::{History, RunDetails};
-use crate::report::story::{Sentence, story_with_writes};
+use crate::report::story::{Sentence, explain_with_writes};
 use crate::rng::KeyedRng;
 
 /// A simulation of the system under test, optionally with a mutant enabled. Within one build, the same plan must
@@ -133,7 +134,7 @@ impl Inspection {
     /// Combines the records of a run, and derives the story of its failure from the history and the writes.
     pub fn new(verdict: Verdict, details: RunDetails) -> Inspection {
         let history = verdict.history.as_deref();
-        let story = history.map(|history| story_with_writes(history, &details.writes)).unwrap_or_default();
+        let story = history.map(|history| explain_with_writes(history, &details.writes)).unwrap_or_default();
         Inspection { verdict, details, story }
     }
 }
@@ -162,22 +163,22 @@ pub trait Plan: Clone + PartialEq + Sized + 'static {
     /// The names of the nodes.
     fn nodes(&self) -> &[String];
 
-    /// The number of acts.
+    /// The number of steps.
     fn acts(&self) -> usize;
 
-    /// Deletes these acts.
+    /// Deletes the steps in this range.
     fn delete(&mut self, acts: Range<usize>);
 
-    /// Deletes the acts that begin after this time.
+    /// Deletes the steps that begin after this time.
     fn end_at(&mut self, at_ms: u64);
 
-    /// Makes the plan lenient: an act that depends on a deleted act is skipped.
+    /// Makes the plan lenient: a step that depends on a deleted step is skipped.
     fn forgive(&mut self);
 
     /// Changes that make a plan simpler or its faults milder. Shrinking tries each of them alone.
     fn simplifications() -> &'static [fn(&mut Self)];
 
-    /// Deletes a node, with every act that names it.
+    /// Deletes a node, with every step that names it.
     fn leave(&mut self, node: usize);
 
     /// Replaces the seed for all random choices that the plan does not fix.

@@ -10,7 +10,7 @@ use symbolon_engine::cluster::{Cluster, ScriptAction};
 use symbolon_engine::explain::{ExplainBudget, explain};
 use symbolon_engine::mutant_search::{Detection, find_mutant};
 use symbolon_engine::report::html::{Page, render_page};
-use symbolon_engine::report::story::story;
+use symbolon_engine::report::story::explain_failure;
 use symbolon_engine::report::timeline::{DetailLevel, timeline};
 use symbolon_engine::shrink::{ShrinkLimits, shrink};
 use symbolon_engine::{Plan as _, RunMode, World};
@@ -19,20 +19,20 @@ use symbolon_engine::{Plan as _, RunMode, World};
 #[allow(dead_code)]
 mod counter;
 
-use counter::Counters;
+use counter::CounterSystem;
 
-fn with_bug(name: &str) -> Cluster<Counters> {
-    Cluster::new(Counters).with_bug(Some(name)).expect("the bug has this name")
+fn with_bug(name: &str) -> Cluster<CounterSystem> {
+    Cluster::new(CounterSystem).with_bug(Some(name)).expect("the bug has this name")
 }
 
 #[test]
 fn seeds_pass_and_replay_identically() {
-    let world = Cluster::new(Counters);
+    let world = Cluster::new(CounterSystem);
     for seed in 0..200 {
         let plan = world.draw(seed);
-        let (once, told) = (world.run(&plan, RunMode::Plain), world.run(&plan, RunMode::WithHistory));
+        let (once, explanation) = (world.run(&plan, RunMode::Plain), world.run(&plan, RunMode::WithHistory));
         assert_eq!(once.failure, None, "seed {seed}");
-        assert_eq!((once.trace, once.counts), (told.trace, told.counts), "seed {seed}");
+        assert_eq!((once.trace, once.counts), (explanation.trace, explanation.counts), "seed {seed}");
     }
     let traces = [1, 2].map(|seed| world.run(&world.draw(seed), RunMode::Plain).trace);
     assert_ne!(traces[0], traces[1]);
@@ -40,7 +40,7 @@ fn seeds_pass_and_replay_identically() {
 
 #[test]
 fn every_mutant_is_detected_and_its_plan_shrinks() {
-    for bug in Cluster::new(Counters).bugs() {
+    for bug in Cluster::new(CounterSystem).bugs() {
         let world = with_bug(bug.name);
         let Detection { plan, failure, .. } = find_mutant(&world, 0, Duration::from_secs(60))
             .catch
@@ -48,7 +48,7 @@ fn every_mutant_is_detected_and_its_plan_shrinks() {
         let shrunk = shrink(&world, &plan, ShrinkLimits::QUICK).expect("it fails again");
         assert_eq!(shrunk.failure.check, failure.check, "{}", bug.name);
         assert!(shrunk.plan.acts() <= 4, "{}: {}", bug.name, shrunk.plan.text());
-        let read = <Cluster<Counters> as World>::Plan::read("least.toml", &shrunk.plan.text());
+        let read = <Cluster<CounterSystem> as World>::Plan::read("least.toml", &shrunk.plan.text());
         assert_eq!(read.as_ref(), Ok(&shrunk.plan), "{}", bug.name);
     }
 }
@@ -62,17 +62,18 @@ fn failure_is_explained_with_the_time_it_became_inevitable() {
         plan.acts.iter().find(|act| matches!(act.deed, ScriptAction::Crash(_))).expect("only a crash loses a write");
     let history = world.run(&plan, RunMode::WithHistory).history.expect("it was asked for");
     let text = timeline(&history, DetailLevel::Usual);
-    let places = ["Add(", "crash for", "down", "heal", "FAILS end: the counter is"].map(|words| text.find(words));
-    assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{text}");
-    let told = story(&history);
-    assert!(told.iter().any(|sentence| sentence.text.contains("crash for")), "{told:?}");
+    let positions =
+        ["Add(", "crash for", "down", "heal", "FAILS end: the counter is"].map(|needle| text.find(needle));
+    assert!(positions.iter().all(Option::is_some) && positions.is_sorted(), "{text}");
+    let explanation = explain_failure(&history);
+    assert!(explanation.iter().any(|sentence| sentence.text.contains("crash for")), "{explanation:?}");
     let shown = render_page(&Page {
         title: "A lost sum",
         about: "",
         replay: "",
         weather: &[],
         history: &history,
-        story: &told,
+        story: &explanation,
     });
     assert!(shown.contains("crash for"));
     let explained = explain(&world, &plan, ExplainBudget { points: 20, salts: 8 }).expect("it fails again");
@@ -86,7 +87,7 @@ fn failure_is_explained_with_the_time_it_became_inevitable() {
 /// Programs written against the released engine match these phrases.
 #[test]
 fn invalid_plan_is_rejected_with_its_location() {
-    type Plan = <Cluster<Counters> as World>::Plan;
+    type Plan = <Cluster<CounterSystem> as World>::Plan;
     let plan =
         "nodes = [\"n1\"]\nuntil = \"1s\"\n[[act]]\nat = \"100ms\"\non = \"n1\"\ndo = { call = { add = 1 } }\n";
     assert!(Plan::read("plan.toml", plan).is_ok());

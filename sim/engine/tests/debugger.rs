@@ -12,7 +12,7 @@ use symbolon_engine::shrink::ShrinkLimits;
 use symbolon_engine::{Bug, Failure, Inspection, Plan, Reseed, RunMode, Verdict, World, debugger};
 
 const CRASH_MS: u64 = 700;
-const HOSTILE: &str = "</script><!--<script>{{data}}{{script}}{{style}}";
+const HOSTILE_HTML: &str = "</script><!--<script>{{data}}{{script}}{{style}}";
 const PLAN: &str = r#"
 nodes = ["n1"]
 until = "2s"
@@ -44,19 +44,24 @@ enum PassCondition {
 }
 
 #[derive(Clone)]
-struct OneWrite {
+struct OneWriteWorld {
     passes: PassCondition,
     records_reseeded_runs: bool,
-    bound: ShrinkLimits,
+    shrink_limits: ShrinkLimits,
     runs: Arc<AtomicUsize>,
 }
 
-impl OneWrite {
-    fn new(passes: PassCondition) -> OneWrite {
-        OneWrite { passes, records_reseeded_runs: true, bound: ShrinkLimits::QUICK, runs: Arc::default() }
+impl OneWriteWorld {
+    fn new(passes: PassCondition) -> OneWriteWorld {
+        OneWriteWorld {
+            passes,
+            records_reseeded_runs: true,
+            shrink_limits: ShrinkLimits::QUICK,
+            runs: Arc::default(),
+        }
     }
 
-    fn play(&self, plan: &Script<u64>, reseed: Option<Reseed>) -> Inspection {
+    fn run_plan(&self, plan: &Script<u64>, reseed: Option<Reseed>) -> Inspection {
         let crashes = plan.acts.iter().any(|act| act.at.ms() == CRASH_MS);
         let passes = match self.passes {
             PassCondition::WithLuck => !crashes || reseed.is_some_and(|one| one.at_ms <= CRASH_MS && one.salt == 2),
@@ -64,24 +69,25 @@ impl OneWrite {
             other => other == PassCondition::Always,
         };
         let (mut scribe, mut details) = (HistoryWriter::new(plan.nodes.clone()), RunDetails::default());
-        details.set_state(0, scribe.moment(), vec![(HOSTILE.into(), HOSTILE.into())]);
+        details.set_state(0, scribe.moment(), vec![(HOSTILE_HTML.into(), HOSTILE_HTML.into())]);
         scribe.record(Some(0), HistoryEvent::Up { kept: true }, Vec::new());
         let write = details.begin_write(0, scribe.moment(), "vote".into());
         scribe.now_ms = CRASH_MS;
         details.end_write(write, scribe.moment(), if passes { WriteOutcome::Durable } else { WriteOutcome::Lost });
         // The history has no entry for the failure, like one that has reached its size limit.
-        let failure = (!passes).then(|| Failure { check: "vote", at_ms: 1000, node: Some(0), what: HOSTILE.into() });
+        let failure =
+            (!passes).then(|| Failure { check: "vote", at_ms: 1000, node: Some(0), what: HOSTILE_HTML.into() });
         let history = (reseed.is_none() || self.records_reseeded_runs).then(|| Box::new(scribe.history));
         Inspection::new(Verdict { failure, history, ..Verdict::default() }, details)
     }
 
     fn page(&self) -> String {
         let plan = self.draw(0);
-        debugger::render_page(self, &plan, &self.inspect(&plan, None), HOSTILE)
+        debugger::render_page(self, &plan, &self.inspect(&plan, None), HOSTILE_HTML)
     }
 }
 
-impl World for OneWrite {
+impl World for OneWriteWorld {
     type Plan = Script<u64>;
 
     fn program(&self) -> &str {
@@ -100,25 +106,25 @@ impl World for OneWrite {
         None
     }
 
-    fn with_bug(&self, _: Option<&str>) -> Option<OneWrite> {
+    fn with_bug(&self, _: Option<&str>) -> Option<OneWriteWorld> {
         None
     }
 
     fn bound(&self) -> ShrinkLimits {
-        self.bound
+        self.shrink_limits
     }
 
     fn draw(&self, _: u64) -> Script<u64> {
-        Script::read("plan.toml", &format!("story = {HOSTILE:?}{PLAN}")).expect("the plan is valid")
+        Script::read("plan.toml", &format!("story = {HOSTILE_HTML:?}{PLAN}")).expect("the plan is valid")
     }
 
     fn run(&self, plan: &Script<u64>, mode: RunMode) -> Verdict {
         self.runs.fetch_add(1, Ordering::Relaxed);
-        self.play(plan, if let RunMode::Reseeded(reseed) = mode { Some(reseed) } else { None }).verdict
+        self.run_plan(plan, if let RunMode::Reseeded(reseed) = mode { Some(reseed) } else { None }).verdict
     }
 
     fn inspect(&self, plan: &Script<u64>, reseed: Option<Reseed>) -> Inspection {
-        self.play(plan, reseed)
+        self.run_plan(plan, reseed)
     }
 }
 
@@ -134,7 +140,7 @@ fn outcomes(data: &Value) -> Value {
 
 #[test]
 fn the_branch_starts_at_the_last_moment_from_which_a_draw_passes() {
-    let data = data(&OneWrite::new(PassCondition::WithLuck).page());
+    let data = data(&OneWriteWorld::new(PassCondition::WithLuck).page());
     assert_eq!(outcomes(&data), json!(["lost", "durable"]));
     assert!(data["comparison"]["summary"].as_str().is_some_and(|text| text.contains("0.700 s")), "{data}");
     assert_eq!(data["comparison"]["deleted"], "");
@@ -142,8 +148,8 @@ fn the_branch_starts_at_the_last_moment_from_which_a_draw_passes() {
 
 #[test]
 fn a_step_is_deleted_if_no_reseeded_run_passes_or_can_be_recorded() {
-    let unrecorded = OneWrite { records_reseeded_runs: false, ..OneWrite::new(PassCondition::WithLuck) };
-    for world in [OneWrite::new(PassCondition::WithoutTheCrash), unrecorded] {
+    let unrecorded = OneWriteWorld { records_reseeded_runs: false, ..OneWriteWorld::new(PassCondition::WithLuck) };
+    for world in [OneWriteWorld::new(PassCondition::WithoutTheCrash), unrecorded] {
         let data = data(&world.page());
         assert_eq!(outcomes(&data), json!(["lost", "durable"]));
         let deleted = data["comparison"]["deleted"].as_str().expect("text");
@@ -156,7 +162,7 @@ fn the_search_respects_its_bound_and_reports_that_there_is_no_branch() {
     let few_runs = ShrinkLimits { runs: 20, ..ShrinkLimits::QUICK };
     let no_time = ShrinkLimits { time: Duration::ZERO, ..ShrinkLimits::QUICK };
     for (bound, runs) in [(ShrinkLimits::QUICK, 8 + 3), (few_runs, 5), (no_time, 0)] {
-        let world = OneWrite { bound, ..OneWrite::new(PassCondition::Never) };
+        let world = OneWriteWorld { shrink_limits: bound, ..OneWriteWorld::new(PassCondition::Never) };
         let data = data(&world.page());
         assert_eq!((outcomes(&data), world.runs.load(Ordering::Relaxed)), (json!(["lost"]), runs));
         assert!(data["comparison"].is_object() && data["failure"]["check"] == "vote", "{data}");
@@ -165,7 +171,7 @@ fn the_search_respects_its_bound_and_reports_that_there_is_no_branch() {
 
 #[test]
 fn a_passing_run_is_not_compared() {
-    let world = OneWrite::new(PassCondition::Always);
+    let world = OneWriteWorld::new(PassCondition::Always);
     let data = data(&world.page());
     assert_eq!((&data["comparison"], &data["failure"]), (&Value::Null, &Value::Null));
     assert_eq!(world.runs.load(Ordering::Relaxed), 0);
@@ -173,11 +179,11 @@ fn a_passing_run_is_not_compared() {
 
 #[test]
 fn recorded_text_cannot_change_the_markup() {
-    let page = OneWrite::new(PassCondition::WithLuck).page();
+    let page = OneWriteWorld::new(PassCondition::WithLuck).page();
     assert_eq!(["<script", "</script", "<!--"].map(|markup| page.matches(markup).count()), [2, 2, 0]);
     assert!(page.contains("<title>&lt;/script&gt;&lt;!--&lt;script&gt;{{data}}{{script}}{{style}}</title>"));
     let data = data(&page);
     for text in [&data["title"], &data["replay"], &data["failure"]["what"], &data["texts"][0]] {
-        assert_eq!(text, HOSTILE);
+        assert_eq!(text, HOSTILE_HTML);
     }
 }

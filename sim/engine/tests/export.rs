@@ -12,7 +12,7 @@ use symbolon_engine::cluster::Script;
 use symbolon_engine::history::{Format, HistoryPosition, ReturnBeforeCall, RunDetails, export};
 use symbolon_engine::{Bug, Failure, Inspection, KeyedRng, Plan as _, Reseed, RunMode, Verdict, World};
 
-fn at(at_ms: u64, entries: usize, messages: usize) -> HistoryPosition {
+fn position(at_ms: u64, entries: usize, messages: usize) -> HistoryPosition {
     HistoryPosition { at_ms, entries, messages }
 }
 
@@ -69,7 +69,8 @@ fn intervals(details: &RunDetails, format: Format) -> Vec<Interval> {
 #[test]
 fn both_formats_keep_exactly_the_real_time_order_and_no_client_has_two_open_operations() {
     // There are few distinct moments, so many are equal or share a millisecond.
-    let moment = |rng: KeyedRng| at(rng.at(0).below(3), rng.at(1).below(2) as usize, rng.at(2).below(2) as usize);
+    let moment =
+        |rng: KeyedRng| position(rng.at(0).below(3), rng.at(1).below(2) as usize, rng.at(2).below(2) as usize);
     for seed in 0..50 {
         let mut details = RunDetails::default();
         for index in 0..12 {
@@ -100,9 +101,9 @@ fn both_formats_keep_exactly_the_real_time_order_and_no_client_has_two_open_oper
 #[test]
 fn a_missing_response_differs_from_null_and_its_client_is_not_reused() {
     let mut details = RunDetails::default();
-    record(&mut details, json!({ "write": u64::MAX }), at(1, 0, 0), None);
-    record(&mut details, json!("read"), at(2, 1, 0), Some((at(5, 1, 2), Value::Null)));
-    record(&mut details, json!("read"), at(5, 2, 2), Some((at(5, 3, 2), json!(u64::MAX))));
+    record(&mut details, json!({ "write": u64::MAX }), position(1, 0, 0), None);
+    record(&mut details, json!("read"), position(2, 1, 0), Some((position(5, 1, 2), Value::Null)));
+    record(&mut details, json!("read"), position(5, 2, 2), Some((position(5, 3, 2), json!(u64::MAX))));
     let porcupine = r#"[
 {"clientId":0,"call":0,"return":5,"input":{"write":18446744073709551615},"output":null,"metadata":{"node":"n1","callMs":1,"returnMs":null}},
 {"clientId":1,"call":1,"return":2,"input":"read","output":{"ok":null},"metadata":{"node":"n1","callMs":2,"returnMs":5}},
@@ -135,7 +136,7 @@ fn jepsen_completions_have_the_function_and_value_that_models_expect() {
     ];
     for (input, output, expected) in cases {
         let mut details = RunDetails::default();
-        record(&mut details, input, at(0, 0, 0), Some((at(0, 0, 0), output)));
+        record(&mut details, input, position(0, 0, 0), Some((position(0, 0, 0), output)));
         let text = exported(&details, Format::Jepsen);
         assert!(text.ends_with(&format!(":type :ok, :process 0, :f {expected}, :node \"n1\"}}\n")), "{text}");
     }
@@ -144,8 +145,8 @@ fn jepsen_completions_have_the_function_and_value_that_models_expect() {
 #[test]
 fn a_response_before_its_request_is_an_error() {
     let mut details = RunDetails::default();
-    record(&mut details, json!("read"), at(1, 0, 0), None);
-    record(&mut details, json!("read"), at(1, 1, 0), Some((at(1, 0, 0), Value::Null)));
+    record(&mut details, json!("read"), position(1, 0, 0), None);
+    record(&mut details, json!("read"), position(1, 1, 0), Some((position(1, 0, 0), Value::Null)));
     assert_eq!(export(&details.operations, &[], Format::Porcupine), Err(ReturnBeforeCall(1)));
 }
 
@@ -194,7 +195,7 @@ impl World for Recorder {
     fn inspect(&self, plan: &Script<u8>, _: Option<Reseed>) -> Inspection {
         let mut details = RunDetails::default();
         if plan.seed < 100 {
-            record(&mut details, json!({ "write": plan.seed }), at(0, 0, 0), None);
+            record(&mut details, json!({ "write": plan.seed }), position(0, 0, 0), None);
         }
         Inspection::new(self.run(plan, RunMode::WithHistory), details)
     }

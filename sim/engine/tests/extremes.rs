@@ -25,7 +25,7 @@ struct TickerConfig {
 const TICK_MS: u64 = 100;
 
 struct Ticker {
-    habits: TickerConfig,
+    config: TickerConfig,
     index: u64,
     ticks: u64,
     /// The tick at which each request is answered, and its number.
@@ -43,20 +43,20 @@ impl Machine for Ticker {
 
     fn handle(&mut self, now_ms: u64, event: Event<Ticker>) -> Vec<Effect<Ticker>> {
         let mut effects = Vec::new();
-        if self.habits.always_writes && matches!(event, Event::Begins | Event::Written) {
+        if self.config.always_writes && matches!(event, Event::Begins | Event::Written) {
             effects.push(Effect::Write(()));
         }
         match event {
             Event::Begins | Event::Tick => {
                 self.ticks += 1;
-                effects.extend((0..self.habits.pings).map(|_| Effect::Send { to: 0, message: now_ms }));
+                effects.extend((0..self.config.pings).map(|_| Effect::Send { to: 0, message: now_ms }));
                 effects.push(Effect::Wake { at_ms: now_ms + TICK_MS });
                 while let Some((_, number)) = self.requests.pop_front_if(|(tick, _)| *tick <= self.ticks) {
                     self.writes.push_back(number);
                     effects.push(Effect::Write(()));
                 }
             }
-            Event::Call { number, .. } => self.requests.push_back((self.ticks + self.habits.response_ticks, number)),
+            Event::Call { number, .. } => self.requests.push_back((self.ticks + self.config.response_ticks, number)),
             Event::Written => {
                 effects.extend(self.writes.pop_front().map(|number| Effect::Answer { number, answer: () }))
             }
@@ -67,7 +67,7 @@ impl Machine for Ticker {
 
     /// Whether the node has recovered.
     fn state(&self) -> bool {
-        self.habits.recovery_ticks == 0 || self.ticks > self.habits.recovery_ticks + self.index
+        self.config.recovery_ticks == 0 || self.ticks > self.config.recovery_ticks + self.index
     }
 }
 
@@ -77,7 +77,7 @@ impl System for TickerConfig {
     const PROGRAM: &'static str = "tickers";
 
     fn begin(&self, (index, _): (usize, usize), _: Option<()>, _: Option<&'static str>) -> Ticker {
-        Ticker { habits: *self, index: index as u64, ticks: 0, requests: VecDeque::new(), writes: VecDeque::new() }
+        Ticker { config: *self, index: index as u64, ticks: 0, requests: VecDeque::new(), writes: VecDeque::new() }
     }
 
     fn draw(&self, _: KeyedRng) -> u8 {

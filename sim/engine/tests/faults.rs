@@ -65,11 +65,11 @@ fn messages_follow_their_rates_until_the_network_heals() {
         loss_permille: 300,
         duplicate_permille: 500,
     };
-    let drawn: Vec<_> = rngs(2000).map(|rng| rates.generate(rng)).collect();
-    assert!(drawn.iter().all(|it| (2..=1004).contains(&it.delay_ms) && it.duplicate_after_ms < Some(200)));
-    assert!(drawn.iter().filter(|it| it.delay_ms > 4).count().abs_diff(200) < 50);
-    assert!(drawn.iter().filter(|it| it.lost).count().abs_diff(600) < 80);
-    assert!(drawn.iter().filter(|it| it.duplicate_after_ms.is_some()).count().abs_diff(1000) < 80);
+    let generated: Vec<_> = rngs(2000).map(|rng| rates.generate(rng)).collect();
+    assert!(generated.iter().all(|it| (2..=1004).contains(&it.delay_ms) && it.duplicate_after_ms < Some(200)));
+    assert!(generated.iter().filter(|it| it.delay_ms > 4).count().abs_diff(200) < 50);
+    assert!(generated.iter().filter(|it| it.lost).count().abs_diff(600) < 80);
+    assert!(generated.iter().filter(|it| it.duplicate_after_ms.is_some()).count().abs_diff(1000) < 80);
 
     let healed = rngs(200)
         .map(|rng| rates.without_faults().generate(rng))

@@ -17,9 +17,9 @@ static LEAKED: AtomicBool = AtomicBool::new(false);
 
 /// Seed 0 passes, 1 always fails, and 6 always panics. Seeds 2 to 5 each depend on [`LEAKED`] in another way.
 #[derive(Clone)]
-struct Leaky;
+struct LeakyWorld;
 
-impl World for Leaky {
+impl World for LeakyWorld {
     type Plan = Script<u8>;
 
     fn program(&self) -> &str {
@@ -38,8 +38,8 @@ impl World for Leaky {
         None
     }
 
-    fn with_bug(&self, _: Option<&str>) -> Option<Leaky> {
-        Some(Leaky)
+    fn with_bug(&self, _: Option<&str>) -> Option<LeakyWorld> {
+        Some(LeakyWorld)
     }
 
     fn draw(&self, seed: u64) -> Script<u8> {
@@ -88,7 +88,7 @@ fn test() {
 fn main() -> ExitCode {
     let has = |flag: &str| std::env::args().any(|argument| argument == flag);
     if std::env::var_os(AS_SIMULATOR).is_some() {
-        return cli::main(&Leaky);
+        return cli::main(&LeakyWorld);
     }
     match (has("--list"), has("--ignored")) {
         (_, true) => {}

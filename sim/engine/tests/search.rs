@@ -15,19 +15,19 @@ const COMBINATION: u64 = 0x5ca1_ab1e;
 const DIGITS: u64 = 8;
 
 #[derive(Clone)]
-struct Lock {
+struct CombinationLock {
     has_bug: bool,
     /// Whether the lock reports its right digits as coverage.
     has_coverage: bool,
 }
 
-const LOCK: Lock = Lock { has_bug: true, has_coverage: true };
+const LOCK: CombinationLock = CombinationLock { has_bug: true, has_coverage: true };
 
 fn right_digits(plan: &Script<u8>) -> u64 {
     u64::from((plan.seed ^ COMBINATION).trailing_zeros() / 4).min(DIGITS)
 }
 
-impl World for Lock {
+impl World for CombinationLock {
     type Plan = Script<u8>;
 
     fn program(&self) -> &str {
@@ -46,8 +46,8 @@ impl World for Lock {
         self.has_bug.then_some("opens")
     }
 
-    fn with_bug(&self, name: Option<&str>) -> Option<Lock> {
-        Some(Lock { has_bug: name.is_some(), ..*self })
+    fn with_bug(&self, name: Option<&str>) -> Option<CombinationLock> {
+        Some(CombinationLock { has_bug: name.is_some(), ..*self })
     }
 
     fn draw(&self, seed: u64) -> Script<u8> {
@@ -74,7 +74,7 @@ impl World for Lock {
     }
 }
 
-fn runs_until_open(lock: &Lock, start: u64) -> Option<usize> {
+fn runs_until_open(lock: &CombinationLock, start: u64) -> Option<usize> {
     let mut explorer = Explorer::new(lock, start);
     (0..4_000).position(|_| explorer.run_next().1.failure.is_some())
 }
@@ -82,7 +82,7 @@ fn runs_until_open(lock: &Lock, start: u64) -> Option<usize> {
 #[test]
 fn coverage_leads_to_a_failure_that_is_not_found_without_it() {
     assert!((0..3).all(|start| runs_until_open(&LOCK, start).is_some()));
-    assert_eq!(runs_until_open(&Lock { has_coverage: false, ..LOCK }, 0), None);
+    assert_eq!(runs_until_open(&CombinationLock { has_coverage: false, ..LOCK }, 0), None);
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn the_command_saves_one_plan_per_failed_check_and_none_without_a_failure() {
             search: SearchCommand,
         }
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let search = |lock: &Lock, runs: &str| {
+        let search = |lock: &CombinationLock, runs: &str| {
             let keep = dir.path().to_str().expect("the path is text");
             let arguments = ["search", "--jobs", "2", "--runs", runs, "--keep", keep];
             let ended = Arguments::parse_from(arguments).search.run(lock).expect("the search runs");
@@ -126,7 +126,7 @@ fn the_command_saves_one_plan_per_failed_check_and_none_without_a_failure() {
             (ended, files.flat_map(|file| std::fs::read_to_string(file.path())).collect::<Vec<_>>())
         };
         assert!(
-            matches!(search(&Lock { has_bug: false, ..LOCK }, "100"), (CommandStatus::Well, files) if files.is_empty())
+            matches!(search(&CombinationLock { has_bug: false, ..LOCK }, "100"), (CommandStatus::Well, files) if files.is_empty())
         );
         let (ended, files) = search(&LOCK, "20000");
         assert!(matches!(ended, CommandStatus::Badly) && files.len() == 1);

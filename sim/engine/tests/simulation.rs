@@ -22,7 +22,7 @@ const RECOVERY_MS: u64 = 600;
 
 /// Appends each request to its disk, and sends its clock's reading to all peers. Nothing is replicated.
 struct Logger {
-    place: (usize, usize),
+    position: (usize, usize),
     seed: u64,
     log: Vec<u8>,
     pending: Vec<(u64, u8)>,
@@ -41,12 +41,12 @@ impl Machine for Logger {
         match event {
             Event::Begins | Event::Tick => {
                 self.ticks += 1;
-                let peers = (0..self.place.1).filter(|peer| *peer != self.place.0);
+                let peers = (0..self.position.1).filter(|peer| *peer != self.position.0);
                 let pings = peers.map(|to| Effect::Send { to, message: now_ms });
                 pings.chain([Effect::Wake { at_ms: now_ms + PING_MS }]).collect()
             }
             Event::Message { .. } => Vec::new(),
-            Event::Call { .. } if self.bug == Some("silent") && self.place.0 == 1 => Vec::new(),
+            Event::Call { .. } if self.bug == Some("silent") && self.position.0 == 1 => Vec::new(),
             Event::Call { number, call } => {
                 self.pending.push((number, call));
                 vec![Effect::Write(vec![call, call]), Effect::Send { to: 0, message: u64::MAX }]
@@ -63,7 +63,7 @@ impl Machine for Logger {
     fn state(&self) -> bool {
         match self.bug {
             Some("slow-recovery") => self.ticks * PING_MS > RECOVERY_MS,
-            Some("flapping") => self.place.0 == 0 || self.ticks % 4 < 2,
+            Some("flapping") => self.position.0 == 0 || self.ticks % 4 < 2,
             _ => true,
         }
     }
@@ -105,8 +105,8 @@ impl System for Loggers {
         Loggers(seed)
     }
 
-    fn begin(&self, place: (usize, usize), disk: Option<Vec<u8>>, bug: Option<&'static str>) -> Logger {
-        Logger { place, seed: self.0, log: disk.unwrap_or_default(), pending: Vec::new(), ticks: 0, bug }
+    fn begin(&self, position: (usize, usize), disk: Option<Vec<u8>>, bug: Option<&'static str>) -> Logger {
+        Logger { position, seed: self.0, log: disk.unwrap_or_default(), pending: Vec::new(), ticks: 0, bug }
     }
 
     fn draw(&self, _: KeyedRng) -> u8 {
@@ -141,7 +141,7 @@ impl Check<Logger> for LoggerCheck {
 }
 
 /// A plan for three nodes. Each step is a time, a node or nothing, and an action.
-fn text(faults: &str, steps: &[(u64, &str, &str)]) -> String {
+fn plan_text(faults: &str, steps: &[(u64, &str, &str)]) -> String {
     let step = |(at, on, action): &(u64, &str, &str)| {
         let on = if on.is_empty() { String::new() } else { format!("on = \"{on}\"") };
         format!("[[step]]\nat = \"{at}ms\"\n{on}\ndo = {action}\n")
@@ -151,7 +151,7 @@ fn text(faults: &str, steps: &[(u64, &str, &str)]) -> String {
 }
 
 fn plan(faults: &str, steps: &[(u64, &str, &str)]) -> Schedule<u8> {
-    Plan::read("plan.toml", &text(faults, steps)).unwrap()
+    Plan::read("plan.toml", &plan_text(faults, steps)).unwrap()
 }
 
 fn inspect(bug: Option<&str>, plan: &Schedule<u8>) -> Inspection {
@@ -285,7 +285,7 @@ fn agreement_before_recovery_is_not_a_failure_in_either_world() {
     let crashes = ["n1", "n2", "n3"].map(|node| (1000, node, r#"{ crash = "5s" }"#));
     assert_eq!(inspect(Some("slow-recovery"), &plan("", &crashes)).verdict.failure, None);
     let basic = Cluster::new(Loggers::default()).with_bug(Some("slow-recovery")).unwrap();
-    let script = Plan::read("plan.toml", &text("", &crashes).replace("[[step]]", "[[act]]")).unwrap();
+    let script = Plan::read("plan.toml", &plan_text("", &crashes).replace("[[step]]", "[[act]]")).unwrap();
     assert_eq!(basic.run(&script, RunMode::Plain).failure, None);
 }
 
@@ -301,13 +301,13 @@ fn a_step_does_not_change_the_fate_of_other_messages() {
 
 #[test]
 fn the_story_of_a_lost_acknowledged_write_names_the_write_and_its_node() {
-    let world = Simulation::new(counter::Counters).with_bug(Some("answer-too-early")).unwrap();
+    let world = Simulation::new(counter::CounterSystem).with_bug(Some("answer-too-early")).unwrap();
     let steps = [
         (100, "n3", r#"{ crash = "200ms" }"#),
         (400, "n2", r#"{ crash-after = { next = "response", for = "5ms" } }"#),
         (500, "n2", "{ call = { add = 5 } }"),
     ];
-    let plan = Plan::read("plan.toml", &text("", &steps)).unwrap();
+    let plan = Plan::read("plan.toml", &plan_text("", &steps)).unwrap();
     let runs = (0..20).map(|seed| {
         let mut plan = Schedule::clone(&plan);
         plan.reseed(seed);
@@ -323,13 +323,13 @@ fn the_story_of_a_lost_acknowledged_write_names_the_write_and_its_node() {
 
 #[test]
 fn seeds_use_the_configured_faults_and_their_plans_survive_a_file() {
-    let kinds = |world: Simulation<counter::Counters>| {
+    let kinds = |world: Simulation<counter::CounterSystem>| {
         let plans: Vec<_> = (0..100).map(|seed| world.draw(seed)).collect();
         assert!(plans.iter().all(|plan| Plan::read("plan.toml", &plan.text()).as_ref() == Ok(plan)));
         let kind = |action: &Action<_>| format!("{action:?}").split(['(', ' ']).next().unwrap().to_owned();
         plans.iter().flat_map(|plan| &plan.steps).map(|step| kind(&step.action)).collect::<BTreeSet<_>>()
     };
-    let world = || Simulation::new(counter::Counters);
+    let world = || Simulation::new(counter::CounterSystem);
     assert_eq!(kinds(world()).len(), 12);
     assert_eq!(kinds(world().with_faults(|mix| (mix.lose_disk, mix.restore) = (1, 1))).len(), 15);
     assert_eq!(kinds(world().with_faults(|mix| mix.nodes = 1..=1)).len(), 9);
@@ -354,14 +354,14 @@ fn an_invalid_plan_is_refused_with_its_cause() {
         ("", (2001, "n1", "{ call = 1 }"), "increase `until`"),
     ];
     for (faults, step, cause) in cases {
-        let error = Schedule::<u8>::read("plan.toml", &text(faults, &[step])).unwrap_err();
+        let error = Schedule::<u8>::read("plan.toml", &plan_text(faults, &[step])).unwrap_err();
         assert!(error.starts_with("plan.toml: ") && error.contains(cause), "{error}");
     }
 }
 
 #[test]
 fn recording_does_not_change_a_run() {
-    let world = Simulation::new(counter::Counters);
+    let world = Simulation::new(counter::CounterSystem);
     for plan in (0..10).map(|seed| world.draw(seed)) {
         let verdicts = [world.inspect(&plan, None).verdict, world.explore(&plan).verdict];
         assert_eq!(verdicts.map(|verdict| verdict.trace), [world.run(&plan, RunMode::Plain).trace; 2]);
@@ -370,7 +370,7 @@ fn recording_does_not_change_a_run() {
 
 #[test]
 fn the_assertions_pass_for_a_correct_system_and_panic_with_a_shrunk_plan_otherwise() {
-    let world = Simulation::new(counter::Counters);
+    let world = Simulation::new(counter::CounterSystem);
     assert_seeds_pass(&world, 0..50);
     assert_mutants_caught(&world, Duration::from_secs(60));
     let mutant = world.with_bug(Some("answer-too-early")).unwrap();
@@ -381,7 +381,7 @@ fn the_assertions_pass_for_a_correct_system_and_panic_with_a_shrunk_plan_otherwi
 /// Saved seeds and plans of `Cluster` keep their results. The hash is that of the released engine.
 #[test]
 fn the_basic_world_keeps_its_released_traces() {
-    let world = Cluster::new(counter::Counters);
+    let world = Cluster::new(counter::CounterSystem);
     let traces: Vec<u8> = (0..50).flat_map(|seed| world.run(&world.draw(seed), RunMode::Plain).trace).collect();
     assert_eq!(&blake3::hash(&traces).to_hex()[..16], "83f47a722a6951f6");
     let plan = world.draw(19);
@@ -395,16 +395,16 @@ fn the_basic_world_keeps_its_released_traces() {
 
 /// A machine without clients, timers or disk, whose nodes never agree.
 #[derive(Clone)]
-struct Idle(usize);
+struct IdleMachine(usize);
 
-impl Machine for Idle {
+impl Machine for IdleMachine {
     type Message = ();
     type Call = ();
     type Answer = ();
     type Disk = ();
     type State = usize;
 
-    fn handle(&mut self, _: u64, _: Event<Idle>) -> Vec<Effect<Idle>> {
+    fn handle(&mut self, _: u64, _: Event<IdleMachine>) -> Vec<Effect<IdleMachine>> {
         Vec::new()
     }
 
@@ -413,28 +413,28 @@ impl Machine for Idle {
     }
 }
 
-impl Check<Idle> for Idle {}
+impl Check<IdleMachine> for IdleMachine {}
 
-impl System for Idle {
-    type Machine = Idle;
+impl System for IdleMachine {
+    type Machine = IdleMachine;
 
     const PROGRAM: &'static str = "idle";
 
-    fn begin(&self, (node, _): (usize, usize), _: Option<()>, _: Option<&'static str>) -> Idle {
-        Idle(node * self.0)
+    fn begin(&self, (node, _): (usize, usize), _: Option<()>, _: Option<&'static str>) -> IdleMachine {
+        IdleMachine(node * self.0)
     }
 
     fn draw(&self, _: KeyedRng) {}
 
-    fn check(&self) -> Box<dyn Check<Idle>> {
-        Box::new(Idle(0))
+    fn check(&self) -> Box<dyn Check<IdleMachine>> {
+        Box::new(IdleMachine(0))
     }
 }
 
 #[test]
 fn a_system_without_clients_gets_no_requests_and_its_plans_can_be_saved() {
-    assert_seeds_pass(&Simulation::new(Idle(0)), 0..10);
-    let world = Simulation::new(Idle(1));
+    assert_seeds_pass(&Simulation::new(IdleMachine(0)), 0..10);
+    let world = Simulation::new(IdleMachine(1));
     for plan in (0..10).map(|seed| world.draw(seed)) {
         assert_eq!(Plan::read("plan.toml", &plan.text()).as_ref(), Ok(&plan));
         let run = world.inspect(&plan, None);
@@ -445,7 +445,7 @@ fn a_system_without_clients_gets_no_requests_and_its_plans_can_be_saved() {
 #[test]
 fn a_plan_keeps_requests_with_any_64_bit_number() {
     let step = ScheduledStep::new(Span::from_ms(1), Some("n1"), Action::Call(counter::CounterRequest::Add(u64::MAX)));
-    let mut plan = Simulation::new(counter::Counters).draw(u64::MAX);
+    let mut plan = Simulation::new(counter::CounterSystem).draw(u64::MAX);
     plan.steps = vec![step];
     assert_eq!(Plan::read("plan.toml", &plan.text()), Ok(plan));
 }

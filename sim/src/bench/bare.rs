@@ -38,14 +38,14 @@ pub struct BaselineArgs {
     flows: Option<PathBuf>,
 }
 
-pub(super) struct BareKeys {
+pub(super) struct BaselineKeys {
     pair: EcdsaKeyPair,
     public: ParsedPublicKey,
     random: SystemRandom,
     header: String,
 }
 
-impl BareKeys {
+impl BaselineKeys {
     pub(super) fn sign(&self, message: &[u8]) -> Option<Signature> {
         self.pair.sign(&self.random, message).ok()
     }
@@ -89,7 +89,7 @@ pub fn serve_baseline(arguments: &BaselineArgs) -> Result<CommandStatus> {
         let public = ParsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, pair.public_key().as_ref())?;
         let header = URL_SAFE_NO_PAD
             .encode(r#"{"alg":"ES256","kid":"-x0bare0x-x0bare0x-x0bare0x-x0bare0x-x0bare0x-","typ":"at+jwt"}"#);
-        let keys = BareKeys { pair, public, random: SystemRandom::new(), header };
+        let keys = BaselineKeys { pair, public, random: SystemRandom::new(), header };
         let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, arguments.port)).await?;
         if let Some(dir) = &arguments.flows {
             bare_flow::serve(keys, listener, dir).await?;
@@ -99,7 +99,7 @@ pub fn serve_baseline(arguments: &BaselineArgs) -> Result<CommandStatus> {
             .route("/token", post(token))
             .route("/introspect", post(introspect))
             .with_state(Arc::new(keys))
-            .merge(super::forward_auth::bare_routes()?);
+            .merge(super::forward_auth::baseline_routes()?);
         // Setting `TCP_NODELAY` fails only for a connection that is closed already.
         let listener = listener.tap_io(|stream| drop(stream.set_nodelay(true)));
         axum::serve(listener, router).await?;
@@ -108,7 +108,7 @@ pub fn serve_baseline(arguments: &BaselineArgs) -> Result<CommandStatus> {
 }
 
 async fn token(
-    State(keys): State<Arc<BareKeys>>,
+    State(keys): State<Arc<BaselineKeys>>,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<impl IntoResponse, StatusCode> {
@@ -123,7 +123,7 @@ async fn token(
 }
 
 async fn introspect(
-    State(keys): State<Arc<BareKeys>>,
+    State(keys): State<Arc<BaselineKeys>>,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<impl IntoResponse, StatusCode> {
@@ -144,7 +144,7 @@ pub(super) fn basic_client_id(headers: &HeaderMap) -> Option<String> {
 }
 
 /// A signed token for this client.
-pub(super) fn issue_token(keys: &BareKeys, client: &str) -> Option<String> {
+pub(super) fn issue_token(keys: &BaselineKeys, client: &str) -> Option<String> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
     let mut jti = [0; 16];
     aws_lc_rs::rand::fill(&mut jti).ok()?;
@@ -167,7 +167,7 @@ pub(super) fn issue_token(keys: &BareKeys, client: &str) -> Option<String> {
     Some(token)
 }
 
-fn verify(keys: &BareKeys, token: &str) -> Option<serde_json::Value> {
+fn verify(keys: &BaselineKeys, token: &str) -> Option<serde_json::Value> {
     let (signed, signature) = token.rsplit_once('.')?;
     let signature = URL_SAFE_NO_PAD.decode(signature).ok()?;
     keys.public.verify_sig(signed.as_bytes(), &signature).ok()?;

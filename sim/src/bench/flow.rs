@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use super::BenchConfig;
 use super::figure::{Figure, Goal};
 use super::population::{self, login_name};
-use super::tokens::{bare_client, launch_bare};
+use super::tokens::{baseline_client, launch_baseline};
 use crate::client::api::{Api, Client, Session};
 use crate::client::{CallResult, redemption_form, refresh_form};
 use crate::modes::live::cluster::{PASSWORD, USER};
@@ -34,7 +34,7 @@ struct FlowUser {
     api: Api,
     app: Arc<Client>,
     session: Session,
-    refresh: String,
+    refresh_token: String,
 }
 
 /// How often something was done, and the processor time that the server needed for it.
@@ -52,13 +52,13 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let mut ours =
         FlowServer { pid: node.pid().await?, users: sign_in(&node.api, add_users_and_app(&cluster).await?).await? };
     let dir = cluster.dir().to_str().context("the directory path is not valid UTF-8")?;
-    let (process, port) = launch_bare(&["--flows", dir], None, &cluster.dir().join("bare.log")).await?;
+    let (process, port) = launch_baseline(&["--flows", dir], None, &cluster.dir().join("bare.log")).await?;
     let trust = TlsTrust::pinned(CertificateDer::from_pem_file(
         cluster.ca_file().context("the cluster has no CA certificate")?,
     )?)?;
     let mut bare = FlowServer {
         pid: process.pid(),
-        users: sign_in(&Api::new(loopback_client(port, trust)), bare_client()).await?,
+        users: sign_in(&Api::new(loopback_client(port, trust)), baseline_client()).await?,
     };
     let mut figures = Vec::new();
     for (name, is_refresh, goal) in [("code_flow", false, Some(Goal::AtMost(1.5))), ("refresh", true, None)] {
@@ -90,7 +90,7 @@ async fn sign_in(api: &Api, app: Client) -> Result<Vec<FlowUser>> {
     let (app, mut users) = (Arc::new(app), Vec::with_capacity(USER_COUNT));
     for number in 0..USER_COUNT {
         let session = api.login(&login_name(number as u64), PASSWORD).await?;
-        users.push(FlowUser { api: api.clone(), app: app.clone(), session, refresh: String::new() });
+        users.push(FlowUser { api: api.clone(), app: app.clone(), session, refresh_token: String::new() });
     }
     Ok(users)
 }
@@ -126,7 +126,7 @@ impl FlowUser {
     async fn get_tokens(&mut self, by_refresh: bool) -> Result<()> {
         let code;
         let form = if by_refresh {
-            refresh_form(&self.refresh)
+            refresh_form(&self.refresh_token)
         } else {
             let request = Authorize {
                 code: String::new(),
@@ -142,7 +142,7 @@ impl FlowUser {
         else {
             bail!("the response contains no ID token");
         };
-        self.refresh = refresh.unwrap_or_else(|| std::mem::take(&mut self.refresh));
+        self.refresh_token = refresh.unwrap_or_else(|| std::mem::take(&mut self.refresh_token));
         Ok(())
     }
 }

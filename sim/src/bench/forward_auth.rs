@@ -1,5 +1,5 @@
-//! Measures a whole forward auth check over HTTP, against a bare handler that only decrypts one cookie. Both get the
-//! same request, and slices of load alternate between them.
+//! Benchmarks a forward auth check over HTTP against a baseline handler that only decrypts one cookie. Both get the
+//! same request, in alternating periods of load.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use serde_json::json;
 
 use super::BenchConfig;
 use super::figure::{Figure, Goal};
-use super::tokens::{LoadTarget, LoadTotals, launch_bare};
+use super::tokens::{LoadTarget, LoadTotals, launch_baseline};
 use crate::client::api::Api;
 use crate::client::http::{HttpRequest, Reply};
 use crate::modes::live::cluster::{PASSWORD, USER};
@@ -53,10 +53,10 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     cluster.start().await?;
     let node = cluster.nodes().first().context("the cluster has no nodes")?;
     let cookie = sign_in(&node.api).await?;
-    let (process, port) = launch_bare(&[], Some(workers), &cluster.dir().join("bare.log")).await?;
+    let (process, port) = launch_baseline(&[], Some(workers), &cluster.dir().join("bare.log")).await?;
     let mut sides = [
         (LoadTarget::new(node.port, node.pid().await?), build_request(&cookie), LoadTotals::default()),
-        (LoadTarget::new(port, process.pid()), build_request(&bare_cookie(cookie.len())?), LoadTotals::default()),
+        (LoadTarget::new(port, process.pid()), build_request(&baseline_cookie(cookie.len())?), LoadTotals::default()),
     ];
     for turn in 0..config.slices * 2 {
         let (side, request, sum) = &mut sides[usize::from(turn % 4 == 0 || turn % 4 == 3)];
@@ -67,8 +67,8 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let [(.., ours), (.., bare)] = sides;
     let cpu =
         Figure::new("forward_auth.cpu", ours.cpu_us(), "µs").with_baseline("bare.forward_auth.cpu", bare.cpu_us());
-    let rate =
-        Figure::new("forward_auth.rate", ours.per_s(), "1/s").with_baseline("bare.forward_auth.rate", bare.per_s());
+    let rate = Figure::new("forward_auth.rate", ours.requests_per_s(), "1/s")
+        .with_baseline("bare.forward_auth.rate", bare.requests_per_s());
     Ok(vec![cpu.with_goal(Goal::AtMost(1.5)), rate])
 }
 
@@ -115,29 +115,29 @@ fn build_request(cookie: &str) -> Vec<u8> {
         .into_bytes()
 }
 
-fn bare_key() -> Result<LessSafeKey> {
+fn baseline_key() -> Result<LessSafeKey> {
     UnboundKey::new(&AES_256_GCM, &[7; 32]).map(LessSafeKey::new).map_err(|_| anyhow!("cannot create a key"))
 }
 
 /// A cookie for the bare handler that is as long as the node's. It starts with the username.
-fn bare_cookie(length: usize) -> Result<String> {
+fn baseline_cookie(length: usize) -> Result<String> {
     let mut content = b"eva".to_vec();
     content.resize((length - COOKIE.len()) * 3 / 4 - NONCE.len() - TAG_BYTES, 0);
     let sealed =
-        bare_key()?.seal_in_place_append_tag(Nonce::assume_unique_for_key(NONCE), Aad::empty(), &mut content);
+        baseline_key()?.seal_in_place_append_tag(Nonce::assume_unique_for_key(NONCE), Aad::empty(), &mut content);
     sealed.map_err(|_| anyhow!("cannot encrypt a cookie"))?;
     Ok(format!("{COOKIE}{}", URL_SAFE_NO_PAD.encode([&NONCE[..], &content].concat())))
 }
 
 /// The bare handler. Its key is expanded once, it checks nothing, and it returns one header.
-pub(super) fn bare_routes() -> Result<Router> {
+pub(super) fn baseline_routes() -> Result<Router> {
     let check = |State(key): State<Arc<LessSafeKey>>, request: Request| async move {
-        bare_user(&key, &request).map(|user| [("remote-user", user)]).ok_or(StatusCode::UNAUTHORIZED)
+        baseline_user(&key, &request).map(|user| [("remote-user", user)]).ok_or(StatusCode::UNAUTHORIZED)
     };
-    Ok(Router::new().route(CHECK_PATH, get(check)).with_state(Arc::new(bare_key()?)))
+    Ok(Router::new().route(CHECK_PATH, get(check)).with_state(Arc::new(baseline_key()?)))
 }
 
-fn bare_user(key: &LessSafeKey, request: &Request) -> Option<HeaderValue> {
+fn baseline_user(key: &LessSafeKey, request: &Request) -> Option<HeaderValue> {
     let mut cookies = request.headers().get(header::COOKIE)?.to_str().ok()?.split("; ");
     let mut bytes = URL_SAFE_NO_PAD.decode(cookies.find_map(|pair| pair.strip_prefix(COOKIE))?).ok()?;
     let (nonce, sealed) = bytes.split_first_chunk_mut::<12>()?;

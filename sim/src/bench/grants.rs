@@ -33,7 +33,7 @@ pub(super) struct GrantClient {
     api: Api,
     client: Arc<Client>,
     session: Session,
-    refresh: String,
+    refresh_token: String,
 }
 
 /// Measures two nodes at each of these numbers of open grants.
@@ -87,7 +87,7 @@ pub(super) async fn sign_in(api: &Api, admin: &Session, count: usize) -> Result<
     let mut users = Vec::with_capacity(count);
     for number in 0..count {
         let session = api.login(&login_name(number as u64), PASSWORD).await?;
-        users.push(GrantClient { api: api.clone(), client: client.clone(), session, refresh: String::new() });
+        users.push(GrantClient { api: api.clone(), client: client.clone(), session, refresh_token: String::new() });
     }
     Ok(users)
 }
@@ -117,8 +117,8 @@ impl GrantClient {
     pub(super) async fn open_grants(mut self, count: usize) -> Result<GrantClient> {
         for _ in 0..count {
             let code = self.api.authorize(&self.client, &self.session, &consenting_request()).await?;
-            self.refresh = self.request_tokens(redemption_form(&code)).await?;
-            self.refresh = self.request_tokens(refresh_form(&self.refresh)).await?;
+            self.refresh_token = self.request_tokens(redemption_form(&code)).await?;
+            self.refresh_token = self.request_tokens(refresh_form(&self.refresh_token)).await?;
         }
         Ok(self)
     }
@@ -127,7 +127,7 @@ impl GrantClient {
         let mut latencies_us = Vec::new();
         while Instant::now() < until {
             let begin = Instant::now();
-            self.refresh = self.request_tokens(refresh_form(&self.refresh)).await?;
+            self.refresh_token = self.request_tokens(refresh_form(&self.refresh_token)).await?;
             latencies_us.push(u32::try_from(begin.elapsed().as_micros())?);
         }
         Ok((self, latencies_us))
@@ -143,7 +143,7 @@ impl GrantClient {
             let mut longest = Duration::ZERO;
             while !is_done.get() {
                 let begin = Instant::now();
-                self.refresh = self.request_tokens(refresh_form(&self.refresh)).await?;
+                self.refresh_token = self.request_tokens(refresh_form(&self.refresh_token)).await?;
                 longest = longest.max(begin.elapsed());
                 tokio::time::sleep(PROBE_INTERVAL).await;
             }

@@ -1,5 +1,6 @@
-//! Benchmarks: a node against bare handlers on the same machine in the same run, and a cluster against its goals. A
-//! missed goal is shown in the table but does not change the exit code, because a busy machine misses goals too.
+//! Benchmarks a node against minimal baseline handlers on the same machine, and a cluster against its performance
+//! goals. A missed goal is shown in the table but does not change the exit code, because a busy machine misses goals
+//! too.
 
 mod audit;
 mod bare;
@@ -94,7 +95,7 @@ struct BenchConfig {
     /// The number of load slices for each kind of request and each server.
     slices: usize,
     /// The number of changes whose spread to the other nodes is timed.
-    changes: usize,
+    change_count: usize,
     /// How long the idle cluster is measured.
     idle: Duration,
     /// Numbers of users, growing.
@@ -114,7 +115,7 @@ struct BenchConfig {
 const FULL: BenchConfig = BenchConfig {
     slice: Duration::from_secs(1),
     slices: 4,
-    changes: 200,
+    change_count: 200,
     idle: Duration::from_secs(64),
     users: &[10_000, 100_000],
     imports: [10_000, 100_000],
@@ -127,7 +128,7 @@ const LARGE: BenchConfig = BenchConfig { users: &[10_000, 100_000, 1_000_000], g
 const QUICK: BenchConfig = BenchConfig {
     slice: Duration::from_millis(500),
     slices: 2,
-    changes: 20,
+    change_count: 20,
     idle: Duration::from_secs(6),
     users: &[100, 1_000],
     imports: [100, 1_000],
@@ -247,8 +248,8 @@ async fn measure_cluster(config: &BenchConfig, spread: bool, idle: bool) -> Resu
         figures.extend(replication::measure_idle(&cluster, &admins, config.idle).await?);
     }
     if spread {
-        print_note(&format!("measuring the replication of {} changes …", config.changes));
-        figures.extend(replication::measure_changes(&cluster, &admins, config.changes).await?);
+        print_note(&format!("measuring the replication of {} changes …", config.change_count));
+        figures.extend(replication::measure_changes(&cluster, &admins, config.change_count).await?);
     }
     cluster.stop_all().await?;
     Ok(figures)

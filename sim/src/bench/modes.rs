@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 
 use super::figure::{Figure, Goal};
-use crate::generators::{generate_busy_for, generate_for};
+use crate::generators::{generate_for, generate_with_load_for};
 use crate::modes::live::proc;
 use crate::modes::{core_mode, turmoil_mode};
 
@@ -43,7 +43,7 @@ pub(super) fn measure_turmoil(slice: Duration) -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
     for nodes in [TURMOIL_GOAL_NODES, 5, 9, 25] {
         let run = SeedCost::measure(slice, |seed| {
-            let outcome = turmoil_mode::run(&generate_busy_for(seed, nodes));
+            let outcome = turmoil_mode::run(&generate_with_load_for(seed, nodes));
             let failure = outcome.verdict.failure;
             ensure!(failure.is_none(), "seed {seed} failed with {nodes} nodes: {failure:?}");
             let delivered = outcome.verdict.counts.delivered;

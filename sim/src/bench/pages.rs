@@ -30,7 +30,7 @@ pub(super) const USERS_PER_APP: u64 = 100;
 /// The number of apps that have one user's consent, and the number of users who are denied access to one app.
 const LONG_LIST_LEN: usize = 100;
 /// The number of overviews that are open at the same time.
-const OVERVIEWS: u64 = 200;
+const OPEN_OVERVIEW_PAGES: u64 = 200;
 
 /// Measures each page on a node with the configured number of users.
 pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
@@ -66,7 +66,7 @@ async fn watch_overviews(api: &Api, admin: &Session, pid: u32) -> Result<Figure>
     let call =
         HttpRequest { path: "/ui/events".into(), cookie: Some(admin.cookie.clone()), ..HttpRequest::default() };
     let (events, mut readers) = (Arc::new(AtomicU64::new(0)), JoinSet::new());
-    for _ in 0..OVERVIEWS {
+    for _ in 0..OPEN_OVERVIEW_PAGES {
         let (mut body, events) = (api.http().stream(&call).await?, events.clone());
         readers.spawn(async move {
             while let Some(Ok(_)) = body.frame().await {
@@ -82,7 +82,7 @@ async fn watch_overviews(api: &Api, admin: &Session, pid: u32) -> Result<Figure>
     }
     let share = cpu()?.saturating_sub(before).as_secs_f64() / begin.elapsed().as_secs_f64();
     ensure!(readers.try_join_next().is_none(), "the event stream of an overview page was closed");
-    ensure!(events.load(Ordering::Relaxed) > 2 * OVERVIEWS, "the overview pages show no changes");
+    ensure!(events.load(Ordering::Relaxed) > 2 * OPEN_OVERVIEW_PAGES, "the overview pages show no changes");
     Ok(Figure::new("page.overviews.cpu", 100.0 * share, "% of a core").with_goal(Goal::AtMost(10.0)))
 }
 

@@ -1,5 +1,5 @@
-//! Measures how fast one node issues and introspects tokens over plain HTTP. Slices of load alternate between the
-//! node and the bare handlers, so that noise of the machine falls on both.
+//! Measures how fast one node issues and introspects tokens over plain HTTP. Short periods of load (slices) alternate
+//! between the node and minimal baseline handlers, so that noise on the machine affects both equally.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::plan::action::Auth;
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The database is locked for this long, which is less than the node waits for a lock.
-const BLOCKED_FOR: Duration = Duration::from_secs(2);
+const DATABASE_LOCK_TIME: Duration = Duration::from_secs(2);
 
 /// A server under load, and the requests that it gets.
 pub(super) struct LoadTarget {
@@ -46,7 +46,7 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     cluster.start().await?;
     let ours = node_target(&cluster).await?;
     let log = cluster.dir().join("bare.log");
-    let (process, bare) = start_bare(workers, &log).await?;
+    let (process, bare) = start_baseline(workers, &log).await?;
     let mut figures = Vec::new();
     for (kind, cpu_goal) in [("token", Some(Goal::AtMost(1.2))), ("introspect", None)] {
         let (mut our_sum, mut bare_sum) = (LoadTotals::default(), LoadTotals::default());
@@ -74,11 +74,11 @@ async fn measure_blocked_disk(cluster: &Cluster, target: &LoadTarget, config: &B
     let (mut free, mut held) = (LoadTotals::default(), LoadTotals::default());
     let holder = rusqlite::Connection::open(cluster.nodes()[0].database())?;
     for turn in 0..2 {
-        free.measure_slice(target, &target.token, config.slice.min(BLOCKED_FOR)).await?;
+        free.measure_slice(target, &target.token, config.slice.min(DATABASE_LOCK_TIME)).await?;
         holder.execute_batch("BEGIN IMMEDIATE")?;
         let (name, description) = (format!("late.{turn}"), json!({ "description": "waits for the disk" }));
         let mut change = Box::pin(api.put(&admin, "scopes", &name, &description));
-        let slice = held.measure_slice(target, &target.token, config.slice.min(BLOCKED_FOR));
+        let slice = held.measure_slice(target, &target.token, config.slice.min(DATABASE_LOCK_TIME));
         tokio::select! {
             biased;
             done = &mut change => bail!("the disk was not blocked: {done:?}"),
@@ -87,8 +87,8 @@ async fn measure_blocked_disk(cluster: &Cluster, target: &LoadTarget, config: &B
         holder.execute_batch("ROLLBACK")?;
         change.await?;
     }
-    let rate = Figure::new("token.rate_while_disk_blocked", held.per_s(), "1/s");
-    Ok(rate.with_baseline("token.rate_while_disk_free", free.per_s()).with_goal(Goal::AtLeast(0.8)))
+    let rate = Figure::new("token.rate_while_disk_blocked", held.requests_per_s(), "1/s");
+    Ok(rate.with_baseline("token.rate_while_disk_free", free.requests_per_s()).with_goal(Goal::AtLeast(0.8)))
 }
 
 /// The first node, with a client of its own.
@@ -101,15 +101,16 @@ pub(super) async fn node_target(cluster: &Cluster) -> Result<LoadTarget> {
     load_target(node.port, pid, &node.api, &client).await
 }
 
-async fn start_bare(workers: usize, log: &std::path::Path) -> Result<(Process, LoadTarget)> {
-    let (process, port) = launch_bare(&[], Some(workers), log).await?;
+async fn start_baseline(workers: usize, log: &std::path::Path) -> Result<(Process, LoadTarget)> {
+    let (process, port) = launch_baseline(&[], Some(workers), log).await?;
     let target =
-        load_target(port, process.pid(), &Api::new(loopback_client(port, TlsTrust::plain())), &bare_client()).await?;
+        load_target(port, process.pid(), &Api::new(loopback_client(port, TlsTrust::plain())), &baseline_client())
+            .await?;
     Ok((process, target))
 }
 
 /// Starts the bare handlers with these options, and waits until they listen on the port that is returned.
-pub(super) async fn launch_bare(
+pub(super) async fn launch_baseline(
     options: &[&str],
     workers: Option<usize>,
     log: &std::path::Path,
@@ -130,7 +131,7 @@ pub(super) async fn launch_bare(
 }
 
 /// A client of the bare handlers. Its id and its secret are as long as real ones.
-pub(super) fn bare_client() -> Client {
+pub(super) fn baseline_client() -> Client {
     let id = "00000000-0000-0000-0000-000000000000".to_owned();
     Client { id, secret: Some("0".repeat(43)), auth: Auth::ClientSecretBasic, audits: false, without_pkce: false }
 }
@@ -168,7 +169,7 @@ impl LoadTotals {
         Ok(())
     }
 
-    pub(super) fn per_s(&self) -> f64 {
+    pub(super) fn requests_per_s(&self) -> f64 {
         self.latencies_us.len() as f64 / self.elapsed.as_secs_f64()
     }
 
@@ -192,7 +193,7 @@ fn compare_to_baseline(
     let mut cpu = against("cpu", ours.cpu_us(), bare.cpu_us(), "µs");
     cpu.wanted = cpu_goal;
     vec![
-        against("rate", ours.per_s(), bare.per_s(), "1/s").with_goal(Goal::AtLeast(0.8)),
+        against("rate", ours.requests_per_s(), bare.requests_per_s(), "1/s").with_goal(Goal::AtLeast(0.8)),
         cpu,
         against("p50", at(&ours, 0.5), at(&bare, 0.5), "µs"),
         against("p99", at(&ours, 0.99), at(&bare, 0.99), "µs"),

@@ -68,7 +68,7 @@ async fn measure_cluster(config: &BenchConfig, users: u64) -> Result<Vec<Figure>
         memory_figure("join.peak", proc::peak_resident_bytes(cluster.nodes()[1].pid().await?))?,
     ]);
     let p99 = |sorted_us: &[u32]| f64::from(quantile(sorted_us, 0.99).unwrap_or_default());
-    let changes_us = replication::measure_latencies(&cluster, &admins, config.changes / 4).await?;
+    let changes_us = replication::measure_latencies(&cluster, &admins, config.change_count / 4).await?;
     figures.push(Figure::new("change.p99", p99(&changes_us) / 1000.0, "ms"));
     let (mut tokens, target) = (LoadTotals::default(), node_target(&cluster).await?);
     tokens.measure_slice(&target, &target.token, config.slice).await?;

@@ -33,10 +33,10 @@ impl Check for AppAccessCheck {
                 let grants = grants_for_sessions(log, app, sessions);
                 // A node of an older build does not support access rules, and admits every user. Newer nodes set no
                 // rules while they know of such a member.
-                for one in end.nodes.iter().filter(|one| !end.plan.is_older(one.node)) {
+                for one in end.nodes.iter().filter(|one| !end.plan.runs_older_build(one.node)) {
                     if let Some(what) = remaining_access(one, client, sessions, &grants) {
-                        let (there, here) = (end.name(logged.node), end.name(one.node));
-                        bail!("{user} lost access to an app on {there}, but {here} {what}");
+                        let (origin, node_name) = (end.name(logged.node), end.name(one.node));
+                        bail!("{user} lost access to an app on {origin}, but {node_name} {what}");
                     }
                 }
             }
@@ -65,20 +65,20 @@ fn grants_for_sessions<'a>(log: &'a CallLog, app: &str, sessions: &[&Session]) -
 
 /// Describes what this node still gives an app for the user of these sessions. `None` if it gives nothing.
 fn remaining_access(
-    on: &FinalState<'_>,
+    node: &FinalState<'_>,
     client: Option<&Client>,
     sessions: &[&Session],
     grants: &[LoggedGrant<'_>],
 ) -> Option<&'static str> {
-    if client.is_some_and(|client| sessions.iter().any(|session| on.issues_code(client, session))) {
+    if client.is_some_and(|client| sessions.iter().any(|session| node.issues_code(client, session))) {
         return Some("still issues a code for that user");
     }
-    if grants.iter().any(|grant| grant.refresh_succeeds(on)) {
+    if grants.iter().any(|grant| grant.refresh_succeeds(node)) {
         return Some("still refreshes the app's tokens for that user");
     }
     grants
         .iter()
-        .any(|grant| grant.userinfo_succeeds(on))
+        .any(|grant| grant.userinfo_succeeds(node))
         .then_some("still accepts the app's access token for that user")
 }
 

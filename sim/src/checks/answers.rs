@@ -12,7 +12,7 @@ const RESPONSE_TIMEOUT_MS: u64 = 3_000;
 #[derive(Default)]
 pub(super) struct ResponseCheck {
     /// The calls that wait for an answer, by node, each with the time at which it was made.
-    open: BTreeMap<(usize, CallId), u64>,
+    pending_calls: BTreeMap<(usize, CallId), u64>,
 }
 
 impl Check for ResponseCheck {
@@ -23,21 +23,23 @@ impl Check for ResponseCheck {
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Asked(call) => {
-                self.open.insert((moment.node, *call), moment.at_ms);
+                self.pending_calls.insert((moment.node, *call), moment.at_ms);
             }
             Observation::Answered { call, .. } => {
-                let is_open = self.open.remove(&(moment.node, *call)).is_some();
+                let is_open = self.pending_calls.remove(&(moment.node, *call)).is_some();
                 ensure!(is_open, "call {} received a response although it was not pending", call.0);
             }
             // A process that has ended cannot respond to its pending calls.
-            Observation::Ended => self.open.retain(|(node, _), _| *node != moment.node),
+            Observation::Ended => self.pending_calls.retain(|(node, _), _| *node != moment.node),
             _ => {}
         }
         Ok(())
     }
 
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
-        for ((node, call), since) in self.open.iter().filter(|(_, since)| **since + RESPONSE_TIMEOUT_MS < end.at_ms) {
+        for ((node, call), since) in
+            self.pending_calls.iter().filter(|(_, since)| **since + RESPONSE_TIMEOUT_MS < end.at_ms)
+        {
             if let Some(here) = end.find_node(|one| one.node == *node) {
                 bail!("call {}, sent to {here} at {since} ms, never received a response", call.0);
             }

@@ -19,7 +19,7 @@ use crate::client::{Call, CallResult};
 use crate::plan::{CodePolicy, Plan, Step, StepAction};
 
 /// Availability is checked for codes up to this age, which is well within their documented lifetime.
-const FRESH_MS: u64 = 30_000;
+const MAX_FRESH_CODE_AGE_MS: u64 = 30_000;
 
 pub(super) struct ArbiterCheck {
     /// Empty if the plan has no client without PKCE.
@@ -64,7 +64,7 @@ impl ArbiterCheck {
         plan.nodes.len() <= 2 || (lost * 2 >= plan.nodes.len() && !plan.has_expulsion())
     }
 
-    fn are_acquainted(&self) -> bool {
+    fn nodes_share_keys(&self) -> bool {
         let views: Option<Vec<&Arc<View>>> = self.nodes.iter().map(|node| node.view.as_ref()).collect();
         let can_open = |reader: &View, issuer: &View| {
             issuer.readiness.is_ready()
@@ -87,7 +87,7 @@ impl Check for ArbiterCheck {
             Observation::Published { after, .. } => {
                 node.view = Some(Arc::clone(after));
                 node.ready_since_ms = after.readiness.is_ready().then(|| node.ready_since_ms.unwrap_or(moment.at_ms));
-                self.acquainted_ms = self.acquainted_ms.or_else(|| self.are_acquainted().then_some(moment.at_ms));
+                self.acquainted_ms = self.acquainted_ms.or_else(|| self.nodes_share_keys().then_some(moment.at_ms));
             }
             Observation::Noted(Fact::PeerLost { peer, .. }) => drop(node.lost.insert(*peer, moment.at_ms)),
             Observation::Noted(Fact::PeerBack { peer, .. }) => drop(node.lost.remove(peer)),
@@ -99,11 +99,11 @@ impl Check for ArbiterCheck {
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {
         let plan = moment.plan;
         match (&last.call, &last.heard) {
-            (Call::Authorize { client, how, .. }, CallResult::Code(value)) if client.without_pkce => {
+            (Call::Authorize { client, how: step, .. }, CallResult::Code(value)) if client.without_pkce => {
                 let is_enabled = plan.tokens.codes != CodePolicy::Strict
-                    && (0..plan.nodes.len()).all(|node| plan.is_current(node));
+                    && (0..plan.nodes.len()).all(|node| plan.runs_current_build(node));
                 let is_local = is_enabled && self.lacks_majority(moment, last.asked_ms);
-                let (name, issuer, asked_ms) = (how.code.clone(), moment.node, last.asked_ms);
+                let (name, issuer, asked_ms) = (step.code.clone(), moment.node, last.asked_ms);
                 self.codes.insert(value.clone(), IssuedCode { name, issuer, asked_ms, is_local, redeemed_on: None });
             }
             (Call::Redeem { code, .. }, CallResult::Tokens { .. }) => {
@@ -122,25 +122,31 @@ impl Check for ArbiterCheck {
         Ok(())
     }
 
-    fn rejected(&mut self, moment: Moment<'_>, call: &Call, why: &str) -> Result<()> {
+    fn rejected(&mut self, moment: Moment<'_>, call: &Call, reason: &str) -> Result<()> {
         let Call::Redeem { code, .. } = call else { return Ok(()) };
         let Some(code) = self.codes.get(code) else { return Ok(()) };
         let has_begun = |step: &&Step| step.at.is_none_or(|at| at.ms() <= moment.at_ms);
-        let verbs = || moment.plan.steps().filter(has_begun).map(|step| &step.verb);
+        let actions = || moment.plan.steps().filter(has_begun).map(|step| &step.verb);
         let presentations =
-            verbs().filter(|action| matches!(action, StepAction::Redeem(redeem) if redeem.code == code.name));
+            actions().filter(|action| matches!(action, StepAction::Redeem(redeem) if redeem.code == code.name));
         let is_valid = presentations.count() == 1
-            && verbs().all(preserves_codes)
-            && moment.at_ms < code.asked_ms + FRESH_MS
+            && actions().all(preserves_codes)
+            && moment.at_ms < code.asked_ms + MAX_FRESH_CODE_AGE_MS
             && self.nodes[code.issuer].ready_since_ms.is_some_and(|since_ms| since_ms < code.asked_ms);
         if !is_valid {
             return Ok(());
         }
-        let (name, here) = (&code.name, moment.name());
+        let (name, node_name) = (&code.name, moment.name());
         let needs_no_peer = code.is_local && moment.node == code.issuer;
-        ensure!(!needs_no_peer, "{here} issued code {name} while it had no quorum, but refuses to redeem it: {why}");
+        ensure!(
+            !needs_no_peer,
+            "{node_name} issued code {name} while it had no quorum, but refuses to redeem it: {reason}"
+        );
         let is_readable = self.acquainted_ms.is_some_and(|at_ms| at_ms < code.asked_ms);
-        ensure!(!(is_readable && why.contains("invalid_grant")), "{here} rejects the unused code {name}: {why}");
+        ensure!(
+            !(is_readable && reason.contains("invalid_grant")),
+            "{node_name} rejects the unused code {name}: {reason}"
+        );
         Ok(())
     }
 }

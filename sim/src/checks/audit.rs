@@ -7,7 +7,7 @@ use symbolon_core::wire::audit::AuditEntry;
 use super::{Check, KindSet, Moment, Observation, Result, bail};
 
 /// The collections that define users, apps and their access.
-const ADMINISTRATIVE: &[&str] = &[
+const ADMIN_COLLECTIONS: &[&str] = &[
     "aliases",
     "api_tokens",
     "app_denials",
@@ -74,7 +74,7 @@ fn is_wrongly_local(line: &[u8]) -> bool {
     let Ok(entry) = serde_json::from_slice::<AuditEntry>(line) else { return false };
     let is_open_registration = matches!(&*entry.action, "register" | "manage_registration");
     let is_administrative =
-        |object: &String| object.split_once('/').is_some_and(|(it, _)| ADMINISTRATIVE.contains(&it));
+        |object: &String| object.split_once('/').is_some_and(|(it, _)| ADMIN_COLLECTIONS.contains(&it));
     entry.entry_id.is_none() && !is_open_registration && entry.entries.iter().any(is_administrative)
 }
 

@@ -34,6 +34,7 @@ impl Check for BackchannelLogoutCheck {
     }
 
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
+        // Without convergence, or after a lost disk, the record of a session's apps or of its end may be missing.
         if end.converged_ms.is_none() || !log.no_disk_lost() {
             return Ok(());
         }
@@ -42,7 +43,7 @@ impl Check for BackchannelLogoutCheck {
             let sid = sid_claim(grant.id?)?;
             Some(((grant.client.id.clone(), sid), log.find_code(grant.code)?))
         });
-        let has_healed = |by: usize| end.nodes.iter().any(|one| one.node == by);
+        let has_healed = |node: usize| end.nodes.iter().any(|one| one.node == node);
         let has_pending = || end.nodes.iter().any(|one| !one.latest.pending_logouts().is_empty());
         for (visit, code) in visited.collect::<BTreeMap<_, _>>() {
             let (is_notified, ended) = (self.notified.contains_key(&visit), log.find_logout(code.session));
@@ -50,8 +51,9 @@ impl Check for BackchannelLogoutCheck {
             // notified.
             let is_sender_here = self.notified.get(&visit).into_iter().flatten().any(|sender| has_healed(*sender));
             let all_know = is_sender_here && ended.is_none_or(|logout| has_healed(logout.node));
-            if let Some(here) = end.find_node(|one| is_notified && all_know && one.accepts_session(code.session)) {
-                bail!("an app received a logout token for a session that {here} still accepts");
+            if let Some(node_name) = end.find_node(|one| is_notified && all_know && one.accepts_session(code.session))
+            {
+                bail!("an app received a logout token for a session that {node_name} still accepts");
             }
             let ends_all = |logged: &&LoggedCall| {
                 let is_of_user =
@@ -64,11 +66,11 @@ impl Check for BackchannelLogoutCheck {
             };
             let is_known = || end.nodes.iter().any(|one| one.latest.get::<Client>(&visit.0).is_some());
             if !is_notified && is_known() {
-                let there = end.name(logout.node);
+                let origin = end.name(logout.node);
                 if !has_pending() {
-                    bail!("{there} ended a session, but no node sends a logout token to the app that used it");
+                    bail!("{origin} ended a session, but no node sends a logout token to the app that used it");
                 }
-                self.pending.insert(visit, there.to_owned());
+                self.pending.insert(visit, origin.to_owned());
             }
         }
         Ok(())

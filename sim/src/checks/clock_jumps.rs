@@ -11,7 +11,7 @@ use super::{Check, KindSet, Moment, Observation, Result, ensure};
 use crate::plan::StepAction;
 
 #[derive(Default)]
-pub(super) struct ClockJumps {
+pub(super) struct ClockJumpCheck {
     /// The true time and the wall clock at each node's latest publication, if the node trusted its clock then.
     trusted: BTreeMap<usize, (u64, Wall)>,
 }
@@ -20,7 +20,7 @@ fn has_unready_reason(view: &View, reason: &str) -> bool {
     view.readiness.reasons.iter().any(|(name, _)| name.starts_with(reason))
 }
 
-impl Check for ClockJumps {
+impl Check for ClockJumpCheck {
     fn watches(&self) -> KindSet {
         KindSet::BOOTED | KindSet::NOTED | KindSet::PUBLISHED
     }

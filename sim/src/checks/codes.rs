@@ -19,11 +19,11 @@ pub(super) struct RedemptionCheck {
 }
 
 impl Check for RedemptionCheck {
-    fn rejected(&mut self, moment: Moment<'_>, call: &Call, why: &str) -> Result<()> {
+    fn rejected(&mut self, moment: Moment<'_>, call: &Call, reason: &str) -> Result<()> {
         // Only the description distinguishes a reused code from an expired or unknown one, which revokes nothing.
         if let Call::Redeem { code, .. } = call
-            && why.contains("invalid_grant")
-            && why.contains("already")
+            && reason.contains("invalid_grant")
+            && reason.contains("already")
         {
             self.reuses.entry(code.clone()).or_default().push((moment.node, moment.at_ms));
         }
@@ -49,16 +49,17 @@ impl Check for RedemptionCheck {
         log.grants().for_each(|grant| redeemed.entry(grant.code).or_default().push(grant));
         for (code, grants) in &redeemed {
             let mut reuses = self.reuses.get(*code).into_iter().flatten();
-            let is_stolen = grants.len() > 1 && grants.iter().all(|grant| log.is_replicated(end, grant.by))
+            let is_reused = grants.len() > 1 && grants.iter().all(|grant| log.is_replicated(end, grant.by))
                 || reuses.any(|(node, at_ms)| *at_ms < end.stood_ms && log.is_replicated(end, *node));
-            let why = if is_stolen { Some("a code was presented twice") } else { revocation_reason(end, log, code) };
+            let reason =
+                if is_reused { Some("a code was presented twice") } else { revocation_reason(end, log, code) };
             for (grant, one) in grants.iter().flat_map(|grant| end.nodes.iter().map(move |one| (grant, one))) {
-                let (by, here) = (end.name(grant.by), end.name(one.node));
-                if is_stolen && grant.userinfo_succeeds(one) {
-                    bail!("a code was presented twice, but {here} still accepts the token that {by} issued");
+                let (issuer, node_name) = (end.name(grant.by), end.name(one.node));
+                if is_reused && grant.userinfo_succeeds(one) {
+                    bail!("a code was presented twice, but {node_name} still accepts the token that {issuer} issued");
                 }
-                if let Some(why) = why.filter(|_| grant.refresh_succeeds(one)) {
-                    bail!("{why}, but {here} still accepts the refresh token that {by} issued");
+                if let Some(reason) = reason.filter(|_| grant.refresh_succeeds(one)) {
+                    bail!("{reason}, but {node_name} still accepts the refresh token that {issuer} issued");
                 }
             }
         }

@@ -16,26 +16,27 @@ pub(super) struct ConsentCheck;
 
 impl Check for ConsentCheck {
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {
-        let Call::Authorize { how, .. } = &last.call else { return Ok(()) };
+        let Call::Authorize { how: authorize, .. } = &last.call else { return Ok(()) };
         let allows = |step: &Step| {
             let is_past = step.at.is_none_or(|at| at.ms() <= moment.at_ms);
-            is_past && matches!(&step.verb, StepAction::Authorize(one) if one.allows && one.client == how.client)
+            is_past
+                && matches!(&step.verb, StepAction::Authorize(one) if one.allows && one.client == authorize.client)
         };
-        if how.allows || !requires_consent(moment.plan, how) || moment.plan.steps().any(allows) {
+        if authorize.allows || !requires_consent(moment.plan, authorize) || moment.plan.steps().any(allows) {
             return Ok(());
         }
-        bail!("client {} received code {} without the user's consent", how.client, how.code)
+        bail!("client {} received code {} without the user's consent", authorize.client, authorize.code)
     }
 
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         // The consents that users gave, keyed by the plan's name for the resulting code.
         let mut allowed = BTreeMap::new();
         for logged in log.calls() {
-            if let Call::Authorize { client, session, how } = &logged.call
-                && how.allows
-                && requires_consent(end.plan, how)
+            if let Call::Authorize { client, session, how: authorize } = &logged.call
+                && authorize.allows
+                && requires_consent(end.plan, authorize)
             {
-                allowed.insert(how.code.as_str(), (logged, client, session));
+                allowed.insert(authorize.code.as_str(), (logged, client, session));
             }
         }
         for logged in log.calls().filter(|logged| log.is_replicated(end, logged.node)) {
@@ -43,16 +44,18 @@ impl Check for ConsentCheck {
             let user = log.session_user(session).unwrap_or_default();
             let is_before = |code: &str| allowed.get(code).is_some_and(|(given, ..)| given.at_ms < logged.asked_ms);
             let stale_node = end.find_node(|one| one.view.consent(user, client).is_some());
-            if let Some(here) = stale_node.filter(|_| !may_be_allowed_since(end.plan, logged.asked_ms, is_before)) {
-                let there = end.name(logged.node);
-                bail!("{user} revoked consent on {there}, but {here} still treats it as granted");
+            if let Some(node_name) =
+                stale_node.filter(|_| !may_have_consented_since(end.plan, logged.asked_ms, is_before))
+            {
+                let origin = end.name(logged.node);
+                bail!("{user} revoked consent on {origin}, but {node_name} still treats it as granted");
             }
         }
         for (code, (logged, client, session)) in allowed {
             let user = log.session_user(session).unwrap_or_default();
             let is_kept = log.is_replicated(end, logged.node) && keeps_access(end.plan, code);
-            if let Some(here) = end.find_node(|one| is_kept && one.view.consent(user, &client.id).is_none()) {
-                bail!("{user} gave consent for code {code}, but {here} asks for it again");
+            if let Some(node_name) = end.find_node(|one| is_kept && one.view.consent(user, &client.id).is_none()) {
+                bail!("{user} gave consent for code {code}, but {node_name} asks for it again");
             }
         }
         Ok(())
@@ -60,15 +63,16 @@ impl Check for ConsentCheck {
 }
 
 /// Whether the app that this code is for has to ask for consent.
-fn requires_consent(plan: &Plan, how: &Authorize) -> bool {
-    let is_match = |action: &StepAction| matches!(action, StepAction::CreateClient(create) if create.client == how.client && create.asks);
+fn requires_consent(plan: &Plan, authorize: &Authorize) -> bool {
+    let is_match = |action: &StepAction| matches!(action, StepAction::CreateClient(create) if create.client == authorize.client && create.asks);
     plan.steps().any(|step| is_match(&step.verb))
 }
 
-/// Whether anybody may have given a consent after this time. `is_before` tells whether the consent for a code is older.
-fn may_be_allowed_since(plan: &Plan, since_ms: u64, is_before: impl Fn(&str) -> bool) -> bool {
+/// Whether a user may have granted consent after this time. `is_before` returns whether the consent for a code is
+/// older.
+fn may_have_consented_since(plan: &Plan, since_ms: u64, is_before: impl Fn(&str) -> bool) -> bool {
     plan.steps().any(|step| match &step.verb {
-        StepAction::Authorize(how) if how.allows && !is_before(&how.code) => {
+        StepAction::Authorize(authorize) if authorize.allows && !is_before(&authorize.code) => {
             step.at.is_none_or(|at| at.ms() + MAX_CALL_MS > since_ms)
         }
         _ => false,

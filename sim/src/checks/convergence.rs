@@ -23,8 +23,10 @@ impl Check for ConvergenceCheck {
             }
             if let Some(first) = first {
                 let differing = describe_differences(state.view, first.view);
-                let of = end.name(first.node);
-                problems.extend((!differing.is_empty()).then(|| format!("{name} and {of} differ in {differing}")));
+                let first_name = end.name(first.node);
+                problems.extend(
+                    (!differing.is_empty()).then(|| format!("{name} and {first_name} differ in {differing}")),
+                );
             }
         }
         problems.extend(unreplicated_keys(end));

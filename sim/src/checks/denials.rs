@@ -16,10 +16,10 @@ impl Check for DeletedClientCheck {
             Call::DeleteClient(id) => Some((id, logged.node)),
             _ => None,
         });
-        for (id, by) in deleted.collect::<BTreeMap<_, _>>() {
-            let is_known = log.is_replicated(end, by);
-            if let Some(here) = end.find_node(|one| is_known && !one.view.is_denied(status::CLIENTS, id)) {
-                bail!("{} deleted client {id}, but {here} does not deny it", end.name(by));
+        for (id, origin) in deleted.collect::<BTreeMap<_, _>>() {
+            let is_known = log.is_replicated(end, origin);
+            if let Some(node_name) = end.find_node(|one| is_known && !one.view.is_denied(status::CLIENTS, id)) {
+                bail!("{} deleted client {id}, but {node_name} does not deny it", end.name(origin));
             }
         }
         Ok(())

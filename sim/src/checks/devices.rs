@@ -22,7 +22,9 @@ struct DeviceGrant<'a> {
 impl Check for DeviceGrantCheck {
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {
         match &last.call {
-            Call::Device(DeviceCall::Poll { device, .. }) if !is_allowed(moment.plan, device, moment.at_ms) => {
+            Call::Device(DeviceCall::Poll { device, .. })
+                if !is_device_approved(moment.plan, device, moment.at_ms) =>
+            {
                 bail!("device {device} received tokens without the user's approval")
             }
             _ => Ok(()),
@@ -32,22 +34,22 @@ impl Check for DeviceGrantCheck {
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         let drift_ms = end.plan.gossip.config().max_clock_drift.as_millis() as u64;
         for (name, DeviceGrant { client, code, expires_ms, answers }) in device_grants(log) {
-            if end.converged_ms.is_none() || !answers.iter().all(|(by, _)| log.is_replicated(end, *by)) {
+            if end.converged_ms.is_none() || !answers.iter().all(|(node, _)| log.is_replicated(end, *node)) {
                 continue;
             }
             // Within the allowed clock drift of the expiry time, a node may either accept or reject the code.
             let is_expired = end.stood_ms > expires_ms + drift_ms;
             let is_denied = answers.len() > 1 || answers.iter().any(|(_, allows)| !allows);
-            let is_served =
+            let must_issue =
                 answers.len() == 1 && end.stood_ms + drift_ms < expires_ms && is_answered_once(end.plan, name);
             for one in end.nodes {
-                let (here, issues) = (end.name(one.node), one.issues_tokens(client, poll_form(code)));
+                let (node_name, issues) = (end.name(one.node), one.issues_tokens(client, poll_form(code)));
                 if issues && is_expired {
-                    bail!("the device code for {name} has expired, but {here} issues tokens for it");
+                    bail!("the device code for {name} has expired, but {node_name} issues tokens for it");
                 } else if issues && is_denied {
-                    bail!("device {name} was denied, but {here} issues tokens to it");
-                } else if !issues && is_served && !is_denied {
-                    bail!("device {name} was approved, but {here} issues no tokens to it");
+                    bail!("device {name} was denied, but {node_name} issues tokens to it");
+                } else if !issues && must_issue && !is_denied {
+                    bail!("device {name} was approved, but {node_name} issues no tokens to it");
                 }
             }
         }
@@ -78,7 +80,7 @@ fn device_grants(log: &CallLog) -> BTreeMap<&str, DeviceGrant<'_>> {
 }
 
 /// Whether a step of the plan has approved the device by now. The step counts even if its response was lost.
-fn is_allowed(plan: &Plan, device: &str, now_ms: u64) -> bool {
+fn is_device_approved(plan: &Plan, device: &str, now_ms: u64) -> bool {
     plan.steps().any(|step| {
         let is_past = step.at.is_none_or(|at| at.ms() <= now_ms);
         is_past

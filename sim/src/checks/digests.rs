@@ -12,7 +12,7 @@ const SAMPLE_EVERY: u64 = 8;
 
 #[derive(Default)]
 pub(super) struct DigestCheck {
-    seen: u64,
+    views_seen: u64,
     by_root: BTreeMap<Digest, [u8; 32]>,
     by_state: BTreeMap<[u8; 32], Digest>,
 }
@@ -20,10 +20,10 @@ pub(super) struct DigestCheck {
 impl DigestCheck {
     fn check_digest(&mut self, view: &View) -> Result<()> {
         let (root, state) = (view.cells.root(), hash_live_state(view));
-        let same = *self.by_root.entry(root).or_insert(state) == state;
-        let alike = *self.by_state.entry(state).or_insert(root) == root;
-        ensure!(same, "two different states have the same digest");
-        ensure!(alike, "the same state has two different digests");
+        let same_state = *self.by_root.entry(root).or_insert(state) == state;
+        let same_digest = *self.by_state.entry(state).or_insert(root) == root;
+        ensure!(same_state, "two different states have the same digest");
+        ensure!(same_digest, "the same state has two different digests");
         Ok(())
     }
 }
@@ -38,8 +38,8 @@ impl Check for DigestCheck {
         if before.cells.vector() == after.cells.vector() && before.cells.root() == after.cells.root() {
             return Ok(());
         }
-        self.seen += 1;
-        if self.seen.is_multiple_of(SAMPLE_EVERY) { self.check_digest(after) } else { Ok(()) }
+        self.views_seen += 1;
+        if self.views_seen.is_multiple_of(SAMPLE_EVERY) { self.check_digest(after) } else { Ok(()) }
     }
 
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {

@@ -8,7 +8,7 @@ use crate::plan::{Plan, StepAction};
 pub(super) fn is_undisturbed(plan: &Plan, client: &str, session: &str) -> bool {
     let user = session_user(plan, session);
     let is_user = |name: &String| user == Some(name);
-    let ends = |action: &StepAction| match action {
+    let ends_access = |action: &StepAction| match action {
         StepAction::Logout(logout) => logout.session == session,
         StepAction::EndSessions(end) => is_user(&end.user),
         StepAction::SetPassword(set) => is_user(&set.user),
@@ -27,13 +27,15 @@ pub(super) fn is_undisturbed(plan: &Plan, client: &str, session: &str) -> bool {
         StepAction::RestrictApp(restrict) => restrict.client == client,
         _ => false,
     };
-    has_no_disruptions(plan) && !plan.steps().any(|step| ends(&step.verb))
+    has_no_disruptions(plan) && !plan.steps().any(|step| ends_access(&step.verb))
 }
 
 /// Whether no step of the plan ends the access that an app got by the code of this name.
 pub(super) fn keeps_access(plan: &Plan, code: &str) -> bool {
     plan.steps().any(|step| match &step.verb {
-        StepAction::Authorize(how) => how.code == code && is_undisturbed(plan, &how.client, &how.session),
+        StepAction::Authorize(authorize) => {
+            authorize.code == code && is_undisturbed(plan, &authorize.client, &authorize.session)
+        }
         _ => false,
     })
 }

@@ -113,7 +113,7 @@ impl FinalState<'_> {
 impl PasswordLink {
     /// Whether a node would accept this link for setting a password without a second factor.
     pub fn sets_password(&self, state: &View, now: Now, crypto: &Crypto) -> bool {
-        let request = login::UseLink {
+        let request = login::SetPasswordByLink {
             link: self.value.clone().into(),
             user: self.user.clone(),
             session: None,
@@ -124,7 +124,7 @@ impl PasswordLink {
             match request.decide(&Context { state, known: &known, now, crypto }) {
                 Outcome::Done { answer, .. } => return answer.is_ok(),
                 Outcome::Missing(..) => return false,
-                Outcome::Work(work) => known.record_result(jobs::work(work)),
+                Outcome::Work(work) => known.record_result(jobs::run_job(work)),
             }
         }
     }

@@ -4,11 +4,11 @@
 use super::{CallLog, Check, LoggedCall, Moment, Result, bail};
 use crate::client::{Call, CallResult};
 
-pub(super) struct EndedSessions;
+pub(super) struct EndedSessionCheck;
 
-impl Check for EndedSessions {
+impl Check for EndedSessionCheck {
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {
-        let (session, gives) = match (&last.call, &last.heard) {
+        let (session, issued) = match (&last.call, &last.heard) {
             (Call::Authorize { session, .. }, CallResult::Code(_)) => (session, "a code"),
             (Call::Refresh { how, .. }, CallResult::Tokens { .. }) => {
                 match log.codes().rfind(|code| code.how.code == how.code && !code.how.offline) {
@@ -20,7 +20,7 @@ impl Check for EndedSessions {
         };
         match log.durable_on(moment.node).find(|logged| logged.is_logout_of(session)).map(|logout| logout.at_ms) {
             Some(ended_ms) if ended_ms < last.asked_ms => {
-                bail!("{} ended a session at {ended_ms} ms, but still issues {gives} for it", moment.name())
+                bail!("{} ended a session at {ended_ms} ms, but still issues {issued} for it", moment.name())
             }
             Some(_) | None => Ok(()),
         }

@@ -39,7 +39,7 @@ impl ExpelledNodeCheck {
     /// Notes which nodes know of each expulsion by now. Fails if an expelled node knows of its own expulsion, and is
     /// still ready to serve.
     fn track_expulsions(&mut self, moment: Moment<'_>) -> Result<()> {
-        let is_member = |index: &usize| moment.plan.heals(*index) && moment.plan.is_member(*index);
+        let is_member = |index: &usize| moment.plan.is_in_healed_set(*index) && moment.plan.is_member(*index);
         let members: Vec<usize> = (0..moment.plan.nodes.len()).filter(is_member).collect();
         for (node, expelled) in &mut self.expelled {
             let Some(statement) = expelled.statement else { continue };

@@ -24,17 +24,17 @@ const LONGEST_WRITE_MS: u64 = 10_000;
 
 #[derive(Default)]
 pub(super) struct ForgeryCheck {
-    /// False messages of a hostile member that may still arrive, by the hash of their frame.
+    /// Forged messages from a Byzantine member that may still arrive, by the hash of their frame.
     in_flight: BTreeMap<u64, ForgedChange>,
-    /// False messages that nodes accepted because they could not detect them.
+    /// Forged messages that nodes accepted because the forgery was undetectable.
     accepted: Vec<ForgedChange>,
     alarmed: BTreeSet<usize>,
     /// The clones, with the times at which they began.
     clones: BTreeMap<usize, u64>,
     /// True if a process stopped because another one has its identity.
-    stopped: bool,
+    has_clone_stopped: bool,
     /// Nodes that reported changes which peers hold in the node's name, and which the node does not have.
-    warned: BTreeSet<usize>,
+    reported_impersonation: BTreeSet<usize>,
     /// Readings of each node's clock, each with its true time: the first one, and one after each jump of the clock.
     clocks: BTreeMap<usize, Vec<(u64, Wall)>>,
     latest: BTreeMap<usize, Arc<View>>,
@@ -46,15 +46,18 @@ impl ForgeryCheck {
         ForgeryCheck { is_needed: plan.steps().any(|step| step.verb.is_hostile()), ..ForgeryCheck::default() }
     }
 
-    fn record_accepted(&mut self, moment: Moment<'_>, name: u64) {
+    fn record_accepted(&mut self, moment: Moment<'_>, frame_hash: u64) {
         let is_current = |forgery: &&ForgedChange| {
             self.latest.get(&moment.node).is_none_or(|view| view.identity.incarnation == forgery.to)
         };
         // A node that does not know a forgery's author yet defers the change instead of rejecting it. Accepting the
         // frame is therefore not a failure, even if the forgery is detectable. `check_not_stored` verifies that no
         // node merges it.
-        let forgery =
-            self.in_flight.get(&name).filter(is_current).filter(|forgery| forgery.shows == Detectability::Never);
+        let forgery = self
+            .in_flight
+            .get(&frame_hash)
+            .filter(is_current)
+            .filter(|forgery| forgery.shows == Detectability::Never);
         self.accepted.extend(forgery.cloned());
     }
 
@@ -96,7 +99,7 @@ impl ForgeryCheck {
     fn check_clone_stopped(&mut self, moment: Moment<'_>) -> Result<()> {
         let began_ms = self.clones.remove(&moment.node);
         let had_time = began_ms.is_some_and(|began_ms| began_ms + moment.plan.settle_ms() <= moment.at_ms);
-        ensure!(!had_time || self.stopped, "a node and its clone ran concurrently, and neither stopped");
+        ensure!(!had_time || self.has_clone_stopped, "a node and its clone ran concurrently, and neither stopped");
         Ok(())
     }
 
@@ -124,7 +127,9 @@ impl ForgeryCheck {
             let has_warned = |node: &usize| self.latest.get(node).is_some_and(|view| view.identity.node == own);
             let mut forged_dots =
                 self.accepted.iter().map(|forgery| forgery.dot).filter(|dot| dot.replica.node == own);
-            if forged_dots.any(|dot| one.view.cells.vector().knows(dot)) && !self.warned.iter().any(has_warned) {
+            if forged_dots.any(|dot| one.view.cells.vector().knows(dot))
+                && !self.reported_impersonation.iter().any(has_warned)
+            {
                 bail!("an attacker forged a change by {}, but that node does not report it", end.name(one.node));
             }
         }
@@ -142,10 +147,12 @@ impl Check for ForgeryCheck {
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
-            Observation::Lied { name, lie: forgery } => {
-                self.in_flight.insert(*name, (*forgery).clone());
+            Observation::Lied { name: frame_hash, lie: forgery } => {
+                self.in_flight.insert(*frame_hash, (*forgery).clone());
             }
-            Observation::Took { name, .. } if !self.in_flight.is_empty() => self.record_accepted(moment, *name),
+            Observation::Took { name: frame_hash, .. } if !self.in_flight.is_empty() => {
+                self.record_accepted(moment, *frame_hash)
+            }
             Observation::Published { before, after, wall } => {
                 self.latest.insert(moment.node, Arc::clone(after));
                 self.check_not_stored(after)?;
@@ -159,9 +166,9 @@ impl Check for ForgeryCheck {
                 self.alarmed.insert(moment.node);
             }
             Observation::Noted(Fact::Restored { .. } | Fact::Impersonated { .. }) => {
-                self.warned.insert(moment.node);
+                self.reported_impersonation.insert(moment.node);
             }
-            Observation::Noted(Fact::Superseded { stops: true, .. }) => self.stopped = true,
+            Observation::Noted(Fact::Superseded { stops: true, .. }) => self.has_clone_stopped = true,
             _ => {}
         }
         Ok(())

@@ -22,20 +22,20 @@ pub(super) struct FrameCheck {
 }
 
 impl FrameCheck {
-    fn check_accepted(&mut self, moment: Moment<'_>, name: u64, wall: Wall, began: Wall) -> Result<()> {
-        let Some((sent, sent_ms)) = self.sent.get(&name).copied() else {
+    fn check_accepted(&mut self, moment: Moment<'_>, frame_hash: u64, wall: Wall, booted: Wall) -> Result<()> {
+        let Some((sent, sent_ms)) = self.sent.get(&frame_hash).copied() else {
             bail!("the node accepted a frame that no node had sent")
         };
-        ensure!(self.accepted.entry(moment.node).or_default().insert(name), "a frame was accepted twice");
+        ensure!(self.accepted.entry(moment.node).or_default().insert(frame_hash), "a frame was accepted twice");
         // After the node's clock was set back, its reading at boot no longer orders frames, and only true time does.
         let booted_ms = self.booted_ms.get(&moment.node).copied().unwrap_or_default();
-        let is_set_back = wall.0 + MAX_SLEW_MS < began.0 + moment.at_ms.saturating_sub(booted_ms);
-        if sent <= began && !(is_set_back && sent_ms > booted_ms) {
-            let early_ms = began.distance(sent).as_millis();
+        let is_set_back = wall.0 + MAX_SLEW_MS < booted.0 + moment.at_ms.saturating_sub(booted_ms);
+        if sent <= booted && !(is_set_back && sent_ms > booted_ms) {
+            let early_ms = booted.distance(sent).as_millis();
             bail!("the node accepted a frame sent {early_ms} ms before this incarnation started");
         }
-        let budget = moment.plan.gossip.config().max_clock_drift;
-        if sent.distance(wall) > budget {
+        let max_drift = moment.plan.gossip.config().max_clock_drift;
+        if sent.distance(wall) > max_drift {
             let side = if sent > wall { "ahead" } else { "ago" };
             bail!("the node accepted a frame sent {} ms {side}", sent.distance(wall).as_millis());
         }
@@ -50,13 +50,15 @@ impl Check for FrameCheck {
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
-            Observation::Requested { name, wall } => {
-                self.sent.insert(*name, (*wall, moment.at_ms));
+            Observation::Requested { name: frame_hash, wall } => {
+                self.sent.insert(*frame_hash, (*wall, moment.at_ms));
             }
             Observation::Booted { .. } => {
                 self.booted_ms.insert(moment.node, moment.at_ms);
             }
-            Observation::Took { name, wall, began } => return self.check_accepted(moment, *name, *wall, *began),
+            Observation::Took { name: frame_hash, wall, began: booted } => {
+                return self.check_accepted(moment, *frame_hash, *wall, *booted);
+            }
             Observation::Ended => {
                 self.accepted.remove(&moment.node);
             }

@@ -10,7 +10,7 @@ pub(super) struct GuaranteeCheck;
 impl Check for GuaranteeCheck {
     fn heard(&mut self, _: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {
         match &last.heard {
-            CallResult::Errand(Err(broken)) => bail!("{broken}"),
+            CallResult::Errand(Err(violation)) => bail!("{violation}"),
             _ => Ok(()),
         }
     }

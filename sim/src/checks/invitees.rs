@@ -36,15 +36,15 @@ impl Check for InviteeCheck {
             if is_admitted_by_another(&view.roster, *invitee, *inviter) {
                 continue;
             }
-            let here = moment.name();
+            let node_name = moment.name();
             if *invitee == view.identity.node {
-                ensure!(!view.readiness.is_ready(), "{here} is ready, although its inviter was expelled");
+                ensure!(!view.readiness.is_ready(), "{node_name} is ready, although its inviter was expelled");
                 continue;
             }
-            ensure!(!view.pinned.contains_key(invitee), "{here} still pins {name}, whose inviter was expelled");
+            ensure!(!view.pinned.contains_key(invitee), "{node_name} still pins {name}, whose inviter was expelled");
             ensure!(
                 !view.token_keys.values().any(|key| key.owner == *invitee),
-                "{here} still trusts the signing keys of {name}, whose inviter was expelled"
+                "{node_name} still trusts the signing keys of {name}, whose inviter was expelled"
             );
         }
         Ok(())
@@ -57,8 +57,8 @@ impl Check for InviteeCheck {
                     self.invitees.entry(*node).or_insert((name.clone(), *inviter));
                 }
             }
-            Call::Expel { node, said } => {
-                let expulsion = said.iter().find(|statement| statement.word == StatementKind::Remove);
+            Call::Expel { node, said: statements } => {
+                let expulsion = statements.iter().find(|statement| statement.word == StatementKind::Remove);
                 self.expulsions.extend(expulsion.map(|statement| (*node, statement.entry().0)));
             }
             _ => {}

@@ -22,15 +22,15 @@ pub(super) struct SigningKeyCheck {
 impl SigningKeyCheck {
     fn record_keys(&mut self, moment: Moment<'_>, view: &View) {
         let records = view.nodes.values().chain(view.former.values());
-        let now = records.flat_map(|record| record.token_keys.iter().map(|key| key.kid.clone())).collect();
-        let before = self.known.insert(moment.node, now).unwrap_or_default();
+        let current = records.flat_map(|record| record.token_keys.iter().map(|key| key.kid.clone())).collect();
+        let before = self.known.insert(moment.node, current).unwrap_or_default();
         let is_lost = |kid: &Arc<str>| self.used.contains(kid) && !self.is_known(moment, kid);
         let lost: Vec<_> = before.into_iter().filter(is_lost).collect();
         self.lost.extend(lost);
     }
 
     fn is_known(&self, moment: Moment<'_>, kid: &Arc<str>) -> bool {
-        let stays = |node: usize| moment.plan.heals(node) && moment.plan.is_member(node);
+        let stays = |node: usize| moment.plan.is_in_healed_set(node) && moment.plan.is_member(node);
         self.known.iter().any(|(node, kids)| stays(*node) && kids.contains(kid))
     }
 }
@@ -79,9 +79,9 @@ impl Check for SigningKeyCheck {
             return Ok(());
         }
         for token in end.tokens.iter().filter(|token| !self.lost.contains(&token.kid)) {
-            let Ok(read) = PresentedToken::read(&token.token) else { continue };
+            let Ok(presented) = PresentedToken::read(&token.token) else { continue };
             let issuer = end.name(token.issuer);
-            let lacks = |one: &FinalState<'_>| {
+            let lacks_key = |one: &FinalState<'_>| {
                 // The keys of an expelled node and of its invitees are no longer trusted.
                 let is_invitee = end.plan.is_newcomer(token.issuer) && end.plan.has_expulsion();
                 let is_excluded =
@@ -90,11 +90,11 @@ impl Check for SigningKeyCheck {
                 !one.view.key_is_withdrawn(&token.kid)
                     && !record.is_some_and(|node| is_excluded(node.node))
                     && matches!(
-                        read.validate(one.view, one.wall, &SignatureCache::default()),
+                        presented.validate(one.view, one.wall, &SignatureCache::default()),
                         Err(TokenError::UnknownKey(_))
                     )
             };
-            if let Some(here) = end.find_node(lacks) {
+            if let Some(here) = end.find_node(lacks_key) {
                 bail!("{here} does not have the signing key for token {} from {issuer}", token.name);
             }
         }

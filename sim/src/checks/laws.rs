@@ -16,7 +16,7 @@ type Store = DottedStore<CellId, Value>;
 
 #[derive(Default)]
 pub(super) struct MergeLawCheck {
-    seen: u64,
+    views_seen: u64,
     samples: Vec<Arc<View>>,
 }
 
@@ -28,8 +28,8 @@ impl Check for MergeLawCheck {
     /// Keeps the 27th and the 81st view, so that one is early and one is late.
     fn see(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         if let Observation::Published { after, .. } = observation {
-            self.seen += 1;
-            if self.seen == 3_u64.pow(3 + self.samples.len() as u32) && self.samples.len() < SAMPLED_VIEWS {
+            self.views_seen += 1;
+            if self.views_seen == 3_u64.pow(3 + self.samples.len() as u32) && self.samples.len() < SAMPLED_VIEWS {
                 self.samples.push(Arc::clone(after));
             }
         }

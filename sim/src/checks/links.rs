@@ -7,44 +7,44 @@ use crate::plan::{Plan, StepAction};
 /// A request that was under way when its link secret became invalid may still be accepted for this long.
 const IN_FLIGHT_GRACE_MS: u64 = 1_000;
 
-pub(super) struct ReplicaLinks {
+pub(super) struct LinkSecretCheck {
     /// The link secrets that each node has, and since when.
     nodes: Vec<(LinkSecretState, u64)>,
     /// True if the plan clones a node. Then two nodes have one identity, and the check cannot tell them apart.
     has_clone: bool,
 }
 
-impl ReplicaLinks {
-    pub(super) fn new(plan: &Plan) -> ReplicaLinks {
+impl LinkSecretCheck {
+    pub(super) fn new(plan: &Plan) -> LinkSecretCheck {
         let has_clone = plan.steps().any(|step| matches!(step.verb, StepAction::Clone(_)));
-        ReplicaLinks { nodes: vec![Default::default(); plan.nodes.len()], has_clone }
+        LinkSecretCheck { nodes: vec![Default::default(); plan.nodes.len()], has_clone }
     }
 
     /// The link secrets that a node has. `None` if they changed so shortly before this time that requests may still be
     /// under way.
     fn stable_secrets(&self, node: usize, at_ms: u64) -> Option<LinkSecretState> {
-        let (known, since_ms) = self.nodes[node];
-        (since_ms == 0 || since_ms + IN_FLIGHT_GRACE_MS < at_ms).then_some(known)
+        let (secrets, since_ms) = self.nodes[node];
+        (since_ms == 0 || since_ms + IN_FLIGHT_GRACE_MS < at_ms).then_some(secrets)
     }
 }
 
-impl Check for ReplicaLinks {
+impl Check for LinkSecretCheck {
     fn watches(&self) -> KindSet {
         KindSet::ENTRUSTED | KindSet::LET_IN
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
-        let (from, asked_ms, way) = match observation {
-            Observation::Entrusted(known) => {
-                self.nodes[moment.node] = (*known, moment.at_ms);
+        let (from, asked_ms, channel) = match observation {
+            Observation::Entrusted(secrets) => {
+                self.nodes[moment.node] = (*secrets, moment.at_ms);
                 return Ok(());
             }
-            Observation::LetIn { from, asked_ms, way } if !self.has_clone => (*from, *asked_ms, *way),
+            Observation::LetIn { from, asked_ms, way: channel } if !self.has_clone => (*from, *asked_ms, *channel),
             _ => return Ok(()),
         };
         let name = &moment.plan.nodes[from];
-        let known = self.stable_secrets(moment.node, asked_ms).zip(self.stable_secrets(from, asked_ms));
-        match (way, known.filter(|(own, other)| own.requires || other.requires)) {
+        let secrets = self.stable_secrets(moment.node, asked_ms).zip(self.stable_secrets(from, asked_ms));
+        match (channel, secrets.filter(|(own, other)| own.requires || other.requires)) {
             (PeerChannel::Swapped, _) => {
                 bail!("a replica link was accepted from a caller that swapped the node IDs and posed as {name}")
             }

@@ -161,13 +161,13 @@ impl LoggedCall {
 
 impl LoggedGrant<'_> {
     /// Whether a node answers the app's userinfo request for this grant.
-    pub(super) fn userinfo_succeeds(&self, on: &FinalState<'_>) -> bool {
-        let question = UserInfo::new(self.access.to_owned());
-        try_from_view(&question, on.view, on.now(), on.crypto).is_some_and(|result| result.is_ok())
+    pub(super) fn userinfo_succeeds(&self, node: &FinalState<'_>) -> bool {
+        let request = UserInfo::new(self.access.to_owned());
+        try_from_view(&request, node.view, node.now(), node.crypto).is_some_and(|result| result.is_ok())
     }
 
     /// Whether a node exchanges the refresh token for new tokens.
-    pub(super) fn refresh_succeeds(&self, on: &FinalState<'_>) -> bool {
-        self.refresh.is_some_and(|token| on.issues_tokens(self.client, refresh_form(token)))
+    pub(super) fn refresh_succeeds(&self, node: &FinalState<'_>) -> bool {
+        self.refresh.is_some_and(|token| node.issues_tokens(self.client, refresh_form(token)))
     }
 }

@@ -126,10 +126,10 @@ pub struct Checks {
     /// Each check with its stable name.
     all: Vec<(&'static str, Box<dyn Check>)>,
     /// For each kind of observations, the indices into `all` of the checks that watch that kind.
-    watching: [Vec<usize>; KindSet::COUNT],
+    checks_by_kind: [Vec<usize>; KindSet::COUNT],
     log: CallLog,
-    /// True once the nodes have converged or the deadline for it has passed. The final checks use the state at that
-    /// time.
+    /// True once the nodes have converged or the convergence deadline has passed. The final checks use the state at
+    /// that time.
     is_final: bool,
     failure: Option<Failure>,
 }
@@ -145,15 +145,15 @@ impl Checks {
             ("digests", Box::new(digests::DigestCheck::default())),
             ("revocation", Box::new(revocation::RevocationCheck::default())),
             ("recovery", Box::new(recovery::RecoveryCheck::default())),
-            ("tokens", Box::new(tokens::TokenValidity::default())),
+            ("tokens", Box::new(tokens::TokenValidityCheck::default())),
             ("verdicts", Box::new(verdicts::TokenVerdictCheck)),
             ("denials", Box::new(denials::DeletedClientCheck)),
             ("sessions", Box::new(sessions::SessionCheck)),
-            ("ended-sessions", Box::new(ended_sessions::EndedSessions)),
-            ("used-links", Box::new(used_links::UsedLinks)),
+            ("ended-sessions", Box::new(ended_sessions::EndedSessionCheck)),
+            ("used-links", Box::new(used_links::UsedLinkCheck)),
             ("resets", Box::new(resets::PasswordResetCheck)),
             ("void-links", Box::new(revoked_links::RevokedLinkCheck)),
-            ("second-factors", Box::new(second_factors::SecondFactors)),
+            ("second-factors", Box::new(second_factors::SecondFactorCheck)),
             ("good-links", Box::new(valid_links::ValidLinkCheck)),
             ("codes", Box::new(codes::RedemptionCheck::default())),
             ("arbiters", Box::new(arbiters::ArbiterCheck::new(plan))),
@@ -165,14 +165,14 @@ impl Checks {
             ("visits", Box::new(backchannel_logout::BackchannelLogoutCheck::default())),
             ("members", Box::new(members::ExpulsionCheck::default())),
             ("invitees", Box::new(invitees::InviteeCheck::default())),
-            ("revoked-invitations", Box::new(revoked_invitations::RevokedInvitations::default())),
+            ("revoked-invitations", Box::new(revoked_invitations::RevokedInvitationCheck::default())),
             ("outsiders", Box::new(expelled_nodes::ExpelledNodeCheck::default())),
-            ("links", Box::new(links::ReplicaLinks::new(plan))),
+            ("links", Box::new(links::LinkSecretCheck::new(plan))),
             ("keys", Box::new(keys::SigningKeyCheck::default())),
             ("stages", Box::new(stages::KeyLifecycleCheck::default())),
             ("wrapping", Box::new(wrapping::WrappingKeyCheck::default())),
             ("strangers", Box::new(uninvited_nodes::UninvitedNodeCheck::default())),
-            ("clock-jumps", Box::new(clock_jumps::ClockJumps::default())),
+            ("clock-jumps", Box::new(clock_jumps::ClockJumpCheck::default())),
             ("frames", Box::new(frames::FrameCheck::default())),
             ("facts", Box::new(facts::LogEventCheck::default())),
             ("trail", Box::new(audit::AuditCheck::default())),
@@ -186,13 +186,13 @@ impl Checks {
             let watches = |index: &usize| all[*index].1.watches().contains(kind);
             (0..all.len()).filter(watches).collect()
         });
-        Checks { all, watching, log: CallLog::default(), is_final: false, failure: None }
+        Checks { all, checks_by_kind: watching, log: CallLog::default(), is_final: false, failure: None }
     }
 
     /// Adds a check after all others.
     pub fn add(&mut self, name: &'static str, check: Box<dyn Check>) {
         for kind in (0..KindSet::COUNT).filter(|kind| check.watches().contains(*kind)) {
-            self.watching[kind].push(self.all.len());
+            self.checks_by_kind[kind].push(self.all.len());
         }
         self.all.push((name, check));
     }
@@ -212,7 +212,7 @@ impl Checks {
             Observation::Booted { disk: DiskContinuity::Broken, .. } => self.log.record_disk_loss(moment.node),
             _ => {}
         }
-        for index in &self.watching[KindSet::from_observation(observation).index()] {
+        for index in &self.checks_by_kind[KindSet::from_observation(observation).index()] {
             let (check, invariant) = &mut self.all[*index];
             if let Err(what) = invariant.see(moment, observation) {
                 let (what, node) = (what.to_string(), Some(moment.node));

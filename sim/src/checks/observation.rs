@@ -28,7 +28,7 @@ impl<'a> Moment<'a> {
 
 /// An event that checks can observe. Times in it are readings of the node's own clock.
 pub enum Observation<'a> {
-    /// A node began an incarnation with what it read from its disk.
+    /// A node started a new incarnation from the state on its disk.
     Booted {
         view: &'a Arc<View>,
         disk: DiskContinuity,
@@ -105,7 +105,7 @@ pub enum Observation<'a> {
         name: u64,
         lie: &'a ForgedChange,
     },
-    /// This node began as a clone: with the identity of another node, which still runs.
+    /// This node started as a clone, with the identity of another node that is still running.
     Cloned,
     /// The link secrets that this node has from now on. They may be unchanged.
     Entrusted(LinkSecretState),
@@ -197,7 +197,7 @@ pub enum PeerChannel {
     Relay,
     /// The node opened a link for an attacker who has the identity keys of a node, but not the link secret.
     Intruder,
-    /// The node opened a link for an attacker who has both identity keys and the link secret, but gives the ids of
-    /// caller and called node the other way round.
+    /// The node opened a link for an attacker who has the identity keys and the link secret, but swaps the IDs of the
+    /// two nodes.
     Swapped,
 }

@@ -59,6 +59,7 @@ impl RecoveryCheck {
         let peers = self.nodes.values().filter_map(|other| other.latest.clone());
         let peers = peers.map(|view| (view.identity.node, view)).collect();
         self.nodes.entry(moment.node).or_default().peers = peers;
+        // A node that lost its disk can no longer supply the entries of its earlier views.
         if disk == DiskContinuity::Broken {
             self.nodes.values_mut().for_each(|other| drop(other.peers.remove(&view.identity.node)));
         }
@@ -67,7 +68,7 @@ impl RecoveryCheck {
         let sources = intact.filter_map(|(_, other)| other.published.as_ref().or(other.booted.as_ref()));
         let sources = sources.map(|view| view.cells.vector().clone()).collect();
         let node = self.nodes.entry(moment.node).or_default();
-        if disk == DiskContinuity::Broken && moment.plan.is_current(moment.node) {
+        if disk == DiskContinuity::Broken && moment.plan.runs_current_build(moment.node) {
             let is_empty = view.nodes.is_empty();
             let is_detectable = if is_empty { node.published.is_some() } else { node.is_restored };
             // Restoring a lone node implies accepting its database.
@@ -107,7 +108,7 @@ impl RecoveryCheck {
             return Ok(());
         };
         node.published = Some(after.clone());
-        if moment.plan.is_current(moment.node) {
+        if moment.plan.runs_current_build(moment.node) {
             node.check_imports(moment.plan, before, after)?;
         }
         if let Some(loss) = &mut node.loss {
@@ -163,12 +164,12 @@ impl NodeHistory {
     }
 
     fn check_keys_are_revoked(&self) -> Result<()> {
-        let Some((booted, now)) = self.booted.as_ref().zip(self.published.as_ref()) else { return Ok(()) };
+        let Some((booted, published)) = self.booted.as_ref().zip(self.published.as_ref()) else { return Ok(()) };
         let mut restored = booted.nodes.values().flat_map(|record| &record.token_keys);
-        if let Some(key) = restored.find(|key| now.token_keys.contains_key(&key.kid)) {
+        if let Some(key) = restored.find(|key| published.token_keys.contains_key(&key.kid)) {
             bail!("the database was accepted, but its signing key {} still verifies tokens", key.kid);
         }
-        let is_kept = booted.wrapping_keys().any(|(id, _)| now.wrapping.get(id).is_some());
+        let is_kept = booted.wrapping_keys().any(|(id, _)| published.wrapping.get(id).is_some());
         ensure!(!is_kept, "the database was accepted, but one of its wrapping keys still decrypts sessions");
         Ok(())
     }
@@ -203,7 +204,7 @@ impl Check for RecoveryCheck {
             Observation::Noted(Fact::Confirmed { by }) => node.check_revocations(*by, self.purged)?,
             Observation::Noted(
                 Fact::Changed { request: "accept_database", .. } | Fact::PutBack { is_alone: true, .. },
-            ) if moment.plan.is_current(moment.node) => {
+            ) if moment.plan.runs_current_build(moment.node) => {
                 node.check_keys_are_revoked()?;
             }
             _ => {}

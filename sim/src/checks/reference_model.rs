@@ -107,12 +107,14 @@ impl Check for ReferenceModelCheck {
     }
 
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
-        end.nodes.iter().try_for_each(|one| self.compare_all_cells(one.view))?;
+        end.nodes.iter().try_for_each(|state| self.compare_all_cells(state.view))?;
         let is_broken = |node: usize| self.nodes.get(&node).is_some_and(|node| node.lost_disk);
-        for one in end.nodes.iter().filter(|one| !is_broken(one.node)) {
+        for state in end.nodes.iter().filter(|state| !is_broken(state.node)) {
             for (at_ms, (replica, seq)) in &self.acknowledged {
-                let counts = *at_ms < end.stood_ms && replica.node == one.view.identity.node;
-                if let Some(other) = end.find_node(|other| counts && other.view.cells.vector().get(*replica) < *seq) {
+                let is_required = *at_ms < end.stood_ms && replica.node == state.view.identity.node;
+                if let Some(other) =
+                    end.find_node(|other| is_required && other.view.cells.vector().get(*replica) < *seq)
+                {
                     bail!("{} was acknowledged, but {other} does not have it", replica.dot(*seq));
                 }
             }

@@ -31,16 +31,16 @@ impl Check for RefreshRotationCheck {
             return Ok(());
         }
         for (code, [own, copy]) in &token_families(log) {
-            let is_known = own.issuers.iter().chain(&copy.issuers).all(|by| log.is_replicated(end, *by));
-            let is_stolen = is_known && own.exchanged.len() >= 2 && copy.exchanged.len() >= 2;
+            let is_replicated = own.issuers.iter().chain(&copy.issuers).all(|issuer| log.is_replicated(end, *issuer));
+            let is_stolen = is_replicated && own.exchanged.len() >= 2 && copy.exchanged.len() >= 2;
             let must_work = copy.exchanged.is_empty() && !own.exchanged.is_empty() && stays_valid(end, code, own);
-            for one in end.nodes {
-                let here = end.name(one.node);
-                if is_stolen && own.is_accepted(one) && copy.is_accepted(one) {
-                    bail!("{here} accepts both the app's and the attacker's refresh token from code {code}");
+            for state in end.nodes {
+                let node_name = end.name(state.node);
+                if is_stolen && own.is_accepted(state) && copy.is_accepted(state) {
+                    bail!("{node_name} accepts both the app's and the attacker's refresh token from code {code}");
                 }
-                if must_work && !own.is_accepted(one) {
-                    bail!("{here} rejects the app's valid refresh token from code {code}");
+                if must_work && !own.is_accepted(state) {
+                    bail!("{node_name} rejects the app's valid refresh token from code {code}");
                 }
             }
         }
@@ -58,10 +58,10 @@ fn check_withdrawn_keys(end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         };
         // A refresh token is opaque, but the access token of the same response names the node's signing key.
         let Some(kid) = key_id(access) else { continue };
-        if let Some(here) =
-            end.find_node(|one| one.view.key_is_withdrawn(&kid) && one.issues_tokens(client, refresh_form(refresh)))
-        {
-            bail!("{kid} was withdrawn, but {here} still accepts a refresh token that it signed");
+        if let Some(node_name) = end.find_node(|state| {
+            state.view.key_is_withdrawn(&kid) && state.issues_tokens(client, refresh_form(refresh))
+        }) {
+            bail!("{kid} was withdrawn, but {node_name} still accepts a refresh token that it signed");
         }
     }
     Ok(())
@@ -96,7 +96,7 @@ fn token_families(log: &CallLog) -> BTreeMap<&str, [RefreshChain<'_>; 2]> {
 /// a signing key also invalidates the refresh tokens that it signed.
 fn stays_valid(end: &RunEnd<'_>, code: &str, own: &RefreshChain<'_>) -> bool {
     let plan: &Plan = end.plan;
-    let signed = |node: &String| own.issuers.iter().any(|by| end.name(*by) == node);
+    let signed = |node: &String| own.issuers.iter().any(|issuer| end.name(*issuer) == node);
     let is_revoked =
         plan.steps().any(|step| matches!(&step.verb, StepAction::WithdrawKey(withdraw) if signed(&withdraw.of)));
     let redemptions =
@@ -106,7 +106,7 @@ fn stays_valid(end: &RunEnd<'_>, code: &str, own: &RefreshChain<'_>) -> bool {
 
 impl RefreshChain<'_> {
     /// Whether this node would exchange the latest token for a new one.
-    fn is_accepted(&self, on: &FinalState<'_>) -> bool {
-        self.last.is_some_and(|(client, token)| on.issues_tokens(client, refresh_form(token)))
+    fn is_accepted(&self, state: &FinalState<'_>) -> bool {
+        self.last.is_some_and(|(client, token)| state.issues_tokens(client, refresh_form(token)))
     }
 }

@@ -43,14 +43,14 @@ impl Check for RevocationCheck {
         // If the sets of revocations converged, all nodes hold each revocation that any node has seen and still keeps.
         // Kinds that an older build does not support are left out, because it keeps them under another name.
         let common =
-            end.nodes.iter().fold(u64::MAX, |kinds, one| kinds & EntryKind::known_kinds_mask(&one.view.config));
-        for one in end.nodes {
-            let known = self.known.get(&one.node).into_iter().flatten();
-            let known = known.filter(|id| id.kind.bit() & common != 0 && one.view.entries.contains(id));
+            end.nodes.iter().fold(u64::MAX, |kinds, state| kinds & EntryKind::known_kinds_mask(&state.view.config));
+        for state in end.nodes {
+            let known = self.known.get(&state.node).into_iter().flatten();
+            let known = known.filter(|id| id.kind.bit() & common != 0 && state.view.entries.contains(id));
             for id in known {
                 if let Some(other) = end.find_node(|other| !other.view.entries.contains(id)) {
-                    let here = end.name(one.node);
-                    bail!("{here} has the revocation of {id:?}, but {other} does not");
+                    let node_name = end.name(state.node);
+                    bail!("{node_name} has the revocation of {id:?}, but {other} does not");
                 }
             }
         }
@@ -69,11 +69,11 @@ fn check_acknowledged(end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         let Call::Revoke(value) = &logged.call else { continue };
         let Some(token) = end.tokens.iter().find(|token| token.token == *value) else { continue };
         let drift = end.plan.gossip.config().max_clock_drift;
-        if let Some(here) =
-            end.find_node(|one| verify(one.view, value, one.wall.after(drift), &SignatureCache::default()).is_ok())
+        if let Some(node_name) = end
+            .find_node(|state| verify(state.view, value, state.wall.after(drift), &SignatureCache::default()).is_ok())
         {
             bail!(
-                "{} confirmed the revocation of token {}, but {here} accepts the token",
+                "{} confirmed the revocation of token {}, but {node_name} accepts the token",
                 end.name(logged.node),
                 token.name
             );

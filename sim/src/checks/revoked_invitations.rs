@@ -9,12 +9,12 @@ use super::{CallLog, Check, KindSet, LoggedCall, Moment, Observation, Result, en
 use crate::client::Call;
 
 #[derive(Default)]
-pub(super) struct RevokedInvitations {
+pub(super) struct RevokedInvitationCheck {
     /// When each node first published each revocation, by node and invitation ID.
     published_ms: BTreeMap<(usize, String), u64>,
 }
 
-impl Check for RevokedInvitations {
+impl Check for RevokedInvitationCheck {
     fn watches(&self) -> KindSet {
         KindSet::BOOTED | KindSet::PUBLISHED
     }

@@ -13,26 +13,26 @@ impl Check for RevokedLinkCheck {
         let mut created = created_links(log).filter(|(_, created, _)| created.value == link.value);
         let is_known = |block: &LoggedCall| block.node == moment.node && block.at_ms < last.asked_ms;
         match created.next().and_then(|created| revocation_reason(moment.plan, log, created, is_known)) {
-            Some(why) => bail!("link {} set a password, although {why} earlier on this node", link.name),
+            Some(reason) => bail!("link {} set a password, although {reason} earlier on this node", link.name),
             None => Ok(()),
         }
     }
 
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         for created in created_links(log) {
-            let Some(why) = revocation_reason(end.plan, log, created, |block| log.is_replicated(end, block.node))
+            let Some(reason) = revocation_reason(end.plan, log, created, |block| log.is_replicated(end, block.node))
             else {
                 continue;
             };
-            if let Some(here) = end.find_node(|one| one.accepts_password_link(created.1)) {
-                bail!("{here} still accepts link {}, although {why}", created.1.name);
+            if let Some(node_name) = end.find_node(|state| state.accepts_password_link(created.1)) {
+                bail!("{node_name} still accepts link {}, although {reason}", created.1.name);
             }
         }
         Ok(())
     }
 }
 
-/// A link that was made, with the call and the administrator who made it.
+/// A password link, with the call and the administrator that created it.
 type CreatedLink<'a> = (&'a LoggedCall, &'a PasswordLink, &'a str);
 
 fn created_links(log: &CallLog) -> impl Iterator<Item = CreatedLink<'_>> {

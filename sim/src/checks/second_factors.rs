@@ -4,14 +4,16 @@ use super::{CallLog, Check, LoggedCall, Moment, Result, RunEnd, bail};
 use crate::client::{Call, CallResult, PasswordLinkCall};
 use crate::plan::{Plan, StepAction};
 
-pub(super) struct SecondFactors;
+pub(super) struct SecondFactorCheck;
 
-impl Check for SecondFactors {
+impl Check for SecondFactorCheck {
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {
         let Call::PasswordLink(PasswordLinkCall::Use { link, code: None, .. }) = &last.call else { return Ok(()) };
         let (name, user) = (&link.name, &link.user);
         match find_enrollment(moment.plan, log, user) {
-            Some(set) if set.node == moment.node && set.at_ms < last.asked_ms && log.no_disk_lost() => {
+            Some(enrollment)
+                if enrollment.node == moment.node && enrollment.at_ms < last.asked_ms && log.no_disk_lost() =>
+            {
                 bail!("link {name} set the password of user {user} without their second factor")
             }
             _ => Ok(()),
@@ -22,9 +24,10 @@ impl Check for SecondFactors {
         for logged in log.calls() {
             let CallResult::Link(link) = &logged.heard else { continue };
             let (name, user) = (&link.name, &link.user);
-            let has_factor = find_enrollment(end.plan, log, user).is_some_and(|set| log.is_replicated(end, set.node));
-            if let Some(here) = end.find_node(|one| has_factor && one.accepts_password_link(link)) {
-                bail!("user {user} has a second factor, but {here} does not require it for link {name}");
+            let has_factor = find_enrollment(end.plan, log, user)
+                .is_some_and(|enrollment| log.is_replicated(end, enrollment.node));
+            if let Some(node_name) = end.find_node(|state| has_factor && state.accepts_password_link(link)) {
+                bail!("user {user} has a second factor, but {node_name} does not require it for link {name}");
             }
         }
         Ok(())

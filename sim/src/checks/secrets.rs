@@ -7,18 +7,18 @@ use foldhash::fast::FixedState;
 use super::{Check, KindSet, Moment, Observation, Result, bail, scans_frames, scans_rows};
 use crate::plan::Plan;
 
-/// Eight consecutive bytes of a secret. The search looks for these pieces instead of whole secrets.
+/// Eight consecutive bytes of a secret. The scan looks for fragments instead of whole secrets.
 type Fragment = [u8; 8];
 
-/// The search tests only one in this many byte offsets. Each secret is stored as this many pieces, which begin at
-/// consecutive offsets, so one piece is tested wherever the secret lies.
+/// The scan tests only one in this many byte offsets. Each secret is stored as this many fragments with consecutive
+/// offsets, so one of them is tested at any alignment.
 const STRIDE: usize = 16;
 
 pub(super) struct SecretLeakCheck {
-    /// True if frames are encrypted as real ones are. Otherwise frames and facts are not searched.
+    /// True if frames are encrypted as in production. Otherwise, frames and log events are not scanned.
     frames: bool,
     rows: bool,
-    pieces: HashSet<Fragment, FixedState>,
+    fragments: HashSet<Fragment, FixedState>,
     filter: BloomFilter,
 }
 
@@ -36,18 +36,18 @@ impl Default for BloomFilter {
 }
 
 impl BloomFilter {
-    fn word_and_mask(piece: Fragment) -> (usize, u64) {
-        let hash = u64::from_le_bytes(piece).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 48;
+    fn word_and_mask(fragment: Fragment) -> (usize, u64) {
+        let hash = u64::from_le_bytes(fragment).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 48;
         ((hash >> 6) as usize, 1 << (hash & 63))
     }
 
-    fn insert(&mut self, piece: Fragment) {
-        let (word, bit) = BloomFilter::word_and_mask(piece);
+    fn insert(&mut self, fragment: Fragment) {
+        let (word, bit) = BloomFilter::word_and_mask(fragment);
         self.0[word] |= bit;
     }
 
-    fn may_contain(&self, piece: Fragment) -> bool {
-        let (word, bit) = BloomFilter::word_and_mask(piece);
+    fn may_contain(&self, fragment: Fragment) -> bool {
+        let (word, bit) = BloomFilter::word_and_mask(fragment);
         self.0[word] & bit != 0
     }
 }
@@ -57,15 +57,16 @@ impl SecretLeakCheck {
         SecretLeakCheck {
             frames: scans_frames(plan),
             rows: scans_rows(plan),
-            pieces: HashSet::default(),
+            fragments: HashSet::default(),
             filter: BloomFilter::default(),
         }
     }
 
     fn check_for_secrets(&self, what: &str, bytes: &[u8]) -> Result<()> {
         let pieces = bytes.chunks(STRIDE).map_while(|chunk| chunk.first_chunk::<8>());
-        let found =
-            pieces.enumerate().find(|(_, piece)| self.filter.may_contain(**piece) && self.pieces.contains(*piece));
+        let found = pieces
+            .enumerate()
+            .find(|(_, fragment)| self.filter.may_contain(**fragment) && self.fragments.contains(*fragment));
         found.map_or(Ok(()), |(at, _)| bail!("a secret appears in clear text in {what}, near byte {}", at * STRIDE))
     }
 }
@@ -83,10 +84,10 @@ impl Check for SecretLeakCheck {
         match observation {
             Observation::Secrets(secrets) => {
                 for secret in *secrets {
-                    for piece in secret.windows(8).take(STRIDE) {
-                        let piece = Fragment::try_from(piece).expect("a window has its length");
-                        self.pieces.insert(piece);
-                        self.filter.insert(piece);
+                    for fragment in secret.windows(8).take(STRIDE) {
+                        let fragment = Fragment::try_from(fragment).expect("a window has its length");
+                        self.fragments.insert(fragment);
+                        self.filter.insert(fragment);
                     }
                 }
                 Ok(())

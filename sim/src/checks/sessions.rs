@@ -32,19 +32,20 @@ impl Check for SessionCheck {
             let at_ms = logged.at_ms;
             match log.calls().find(|later| ends_session(end.plan, later, logged, user, session)) {
                 Some(ending) => {
-                    let is_known = log.is_replicated(end, ending.node);
-                    if let Some(here) = end.find_node(|one| is_known && one.accepts_session(session)) {
-                        let there = end.name(ending.node);
+                    let is_replicated = log.is_replicated(end, ending.node);
+                    if let Some(node_name) = end.find_node(|state| is_replicated && state.accepts_session(session)) {
+                        let origin = end.name(ending.node);
                         bail!(
-                            "{there} ended the session that user {user} started at {at_ms} ms, \
-                             but {here} still accepts it"
+                            "{origin} ended the session that user {user} started at {at_ms} ms, \
+                             but {node_name} still accepts it"
                         );
                     }
                 }
                 None => {
-                    if let Some(here) = end.find_node(|one| must_stay_open && !one.accepts_session(session)) {
+                    if let Some(node_name) = end.find_node(|state| must_stay_open && !state.accepts_session(session))
+                    {
                         bail!(
-                            "the session that user {user} started at {at_ms} ms was never ended, but {here} rejects it"
+                            "the session that user {user} started at {at_ms} ms was never ended, but {node_name} rejects it"
                         );
                     }
                 }
@@ -67,13 +68,13 @@ fn ends_session(plan: &Plan, logged: &LoggedCall, opening: &LoggedCall, user: &s
     match &logged.call {
         Call::Logout(_) => logged.is_logout_of(session),
         Call::EndEverything => opening.at_ms < logged.asked_ms,
-        Call::SetPassword { password, .. } if may_be_current(plan, password) => false,
+        Call::SetPassword { password, .. } if may_be_current_password(plan, password) => false,
         other => other.ends_sessions_of() == Some(user) && opening.at_ms < logged.asked_ms,
     }
 }
 
 /// Whether a user may already have the password that a step sets. Setting it again ends no session.
-fn may_be_current(plan: &Plan, password: &str) -> bool {
+fn may_be_current_password(plan: &Plan, password: &str) -> bool {
     let sets = |action: &StepAction| match action {
         StepAction::AddUser(add) => add.password.as_deref() == Some(password),
         StepAction::SetPassword(set) => set.password == password,
@@ -94,7 +95,7 @@ fn is_added_or_enabled(plan: &Plan, user: &str) -> bool {
 
 /// Whether no step of the plan can end a session, so that all sessions have to stay open.
 fn keeps_sessions(plan: &Plan) -> bool {
-    // A call without an answer may have been carried out all the same. When an operator confirms a clock, that may end all sessions.
+    // A call that got no response may still have taken effect. Accepting a clock may also end all sessions.
     let ends = |action: &StepAction| {
         matches!(action, StepAction::Logout(_) | StepAction::EndSessions(_) | StepAction::EndEverything(_))
             || matches!(action, StepAction::SetPassword(_) | StepAction::DisableUser(_) | StepAction::DeleteUser(_))

@@ -63,29 +63,29 @@ impl KeyLifecycleCheck {
         for key in &own.token_keys {
             let new = KeyHistory { stage: KeyPhase::Upcoming, since_ms: moment.at_ms, until: None };
             let before = known.get(&key.kid).copied().unwrap_or(new);
-            let (now, known_ms) = (key_phase(key), moment.at_ms - before.since_ms);
+            let (phase, published_for_ms) = (key_phase(key), moment.at_ms - before.since_ms);
             ensure!(
-                now >= before.stage,
+                phase >= before.stage,
                 "{} returned to an earlier stage: {}",
                 key.kid,
                 names::stage_name(key.stage)
             );
-            let begins = before.stage == KeyPhase::Upcoming && now == KeyPhase::Active;
-            if begins && takes_over && known_ms < tokens.jwks_max_age.as_millis() as u64 {
-                bail!("key {} signs tokens, but was published only {known_ms} ms ago", key.kid);
+            let is_activated = before.stage == KeyPhase::Upcoming && phase == KeyPhase::Active;
+            if is_activated && takes_over && published_for_ms < tokens.jwks_max_age.as_millis() as u64 {
+                bail!("key {} signs tokens, but was published only {published_for_ms} ms ago", key.kid);
             }
             let until = match key.stage {
                 KeyStage::Retiring(until) => Some(until),
                 KeyStage::Upcoming | KeyStage::Active => None,
             };
-            let last = wall.after(tokens.access_ttl);
+            let last_token_expiry = wall.after(tokens.access_ttl);
             if before.stage == KeyPhase::Active
-                && let Some(early) = until.filter(|until| *until < last)
+                && let Some(early) = until.filter(|until| *until < last_token_expiry)
             {
-                let early_ms = last.distance(early).as_millis();
+                let early_ms = last_token_expiry.distance(early).as_millis();
                 bail!("key {} is scheduled for removal {early_ms} ms before its last token expires", key.kid);
             }
-            known.insert(key.kid.clone(), KeyHistory { stage: now, until, ..before });
+            known.insert(key.kid.clone(), KeyHistory { stage: phase, until, ..before });
         }
         let names = |kid: &Kid| own.token_keys.iter().any(|key| key.kid == *kid);
         for (kid, history) in known.iter_mut().filter(|(kid, _)| !names(kid)) {
@@ -134,13 +134,13 @@ impl Check for KeyLifecycleCheck {
     }
 
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
-        for one in end.nodes.iter().filter(|_| end.converged_ms.is_some()) {
-            let Some(signer) = one.latest.signer.as_ref().map(|signer| &signer.kid) else { continue };
+        for state in end.nodes.iter().filter(|_| end.converged_ms.is_some()) {
+            let Some(signer) = state.latest.signer.as_ref().map(|signer| &signer.kid) else { continue };
             let saw_retired = |other: usize| self.retired.get(&other).is_some_and(|retired| retired.contains(signer));
             if let Some(other) =
                 end.find_node(|other| !self.lost_disks.contains(&other.node) && saw_retired(other.node))
             {
-                bail!("{} signs with key {signer}, which {other} knows to be retired", end.name(one.node));
+                bail!("{} signs with key {signer}, which {other} knows to be retired", end.name(state.node));
             }
         }
         Ok(())

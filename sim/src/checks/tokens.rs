@@ -9,11 +9,11 @@ use symbolon_core::state::{EntryId, View, status};
 use super::{CallLog, Check, KindSet, Moment, Observation, Result, RunEnd, bail, verdicts};
 
 #[derive(Default)]
-pub(super) struct TokenValidity {
+pub(super) struct TokenValidityCheck {
     ids: BTreeSet<EntryId>,
 }
 
-impl Check for TokenValidity {
+impl Check for TokenValidityCheck {
     fn watches(&self) -> KindSet {
         KindSet::ISSUED | KindSet::JUDGED
     }
@@ -36,20 +36,23 @@ impl Check for TokenValidity {
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
         let Some(first) = end.nodes.first().filter(|_| end.converged_ms.is_some()) else { return Ok(()) };
         for token in end.tokens {
-            let read = PresentedToken::read(&token.token).ok();
-            let proof = SignatureCache::default();
+            let presented = PresentedToken::read(&token.token).ok();
+            let cache = SignatureCache::default();
             // All nodes are evaluated with the same clock reading, so that only their states can cause a difference.
-            let is_valid =
-                |view: &View| read.as_ref().is_some_and(|read| read.validate(view, first.wall, &proof).is_ok());
+            let is_valid = |view: &View| {
+                presented.as_ref().is_some_and(|presented| presented.validate(view, first.wall, &cache).is_ok())
+            };
             let expected = is_valid(first.view);
             let other = end.nodes.iter().find(|other| is_valid(other.view) != expected);
             if let Some(other) = other {
                 let (accepting, rejecting) = if expected { (first, other) } else { (other, first) };
                 let (name, issuer) = (&token.name, end.name(token.issuer));
-                let (there, here) = (end.name(accepting.node), end.name(rejecting.node));
-                let why = verdicts::rejection_reason(rejecting.view, token, first.wall)
+                let (accepting_name, rejecting_name) = (end.name(accepting.node), end.name(rejecting.node));
+                let reason = verdicts::rejection_reason(rejecting.view, token, first.wall)
                     .unwrap_or("there is no reason to reject it");
-                bail!("token {name} from {issuer} is accepted on {there} but rejected on {here}, where {why}");
+                bail!(
+                    "token {name} from {issuer} is accepted on {accepting_name} but rejected on {rejecting_name}, where {reason}"
+                );
             }
         }
         Ok(())

@@ -2,9 +2,9 @@
 
 use super::{CallLog, Check, LoggedCall, Moment, Result, RunEnd, bail};
 
-pub(super) struct UsedLinks;
+pub(super) struct UsedLinkCheck;
 
-impl Check for UsedLinks {
+impl Check for UsedLinkCheck {
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {
         let Some(link) = last.used_link().filter(|_| log.no_disk_lost()) else { return Ok(()) };
         let is_same = |logged: &LoggedCall| logged.used_link().is_some_and(|used| used.value == link.value);
@@ -17,9 +17,9 @@ impl Check for UsedLinks {
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         for logged in log.calls().filter(|logged| log.is_replicated(end, logged.node)) {
             let Some(link) = logged.used_link() else { continue };
-            if let Some(here) = end.find_node(|one| one.accepts_password_link(link)) {
-                let (name, there, at_ms) = (&link.name, end.name(logged.node), logged.at_ms);
-                bail!("link {name} set a password on {there} at {at_ms} ms, but {here} still accepts it");
+            if let Some(node_name) = end.find_node(|state| state.accepts_password_link(link)) {
+                let (name, origin, at_ms) = (&link.name, end.name(logged.node), logged.at_ms);
+                bail!("link {name} set a password on {origin} at {at_ms} ms, but {node_name} still accepts it");
             }
         }
         Ok(())

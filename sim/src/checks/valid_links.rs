@@ -17,9 +17,9 @@ impl Check for ValidLinkCheck {
             let Call::PasswordLink(PasswordLinkCall::Make { maker, .. }) = &creation.call else { continue };
             let CallResult::Link(link) = &creation.heard else { continue };
             let is_valid = had_all_changes(end.plan, log, creation, [&link.user, maker]);
-            if let Some(here) = end.find_node(|one| is_valid && !one.accepts_link(link)) {
+            if let Some(node_name) = end.find_node(|state| is_valid && !state.accepts_link(link)) {
                 let name = &link.name;
-                bail!("{here} rejects link {name}, which was neither used nor revoked");
+                bail!("{node_name} rejects link {name}, which was neither used nor revoked");
             }
         }
         Ok(())
@@ -28,22 +28,22 @@ impl Check for ValidLinkCheck {
 
 /// Whether the node that made a link had received every change that the plan makes to the link's owner and creator.
 fn had_all_changes(plan: &Plan, log: &CallLog, creation: &LoggedCall, users: [&str; 2]) -> bool {
-    let is_known = |done: &&LoggedCall| {
-        let user = match &done.call {
+    let is_known = |logged: &&LoggedCall| {
+        let user = match &logged.call {
             // It does not matter which node added the user: a node that makes a link for a user already has that user.
             Call::AddUser { user, .. } => Some(user.as_str()),
-            Call::SetDisabled { user, .. } if done.node == creation.node => Some(user.as_str()),
-            other => other.ends_sessions_of().filter(|_| done.node == creation.node),
+            Call::SetDisabled { user, .. } if logged.node == creation.node => Some(user.as_str()),
+            other => other.ends_sessions_of().filter(|_| logged.node == creation.node),
         };
-        user.is_some_and(|user| users.contains(&user)) && done.at_ms < creation.asked_ms
+        user.is_some_and(|user| users.contains(&user)) && logged.at_ms < creation.asked_ms
     };
     let steps = plan.steps().filter(|step| affected_user(plan, &step.verb).is_some_and(|user| users.contains(&user)));
     log.calls().filter(is_known).count() == steps.count()
 }
 
 /// The user whose links this step may end: links to their account, and links that they made as an administrator.
-fn affected_user<'p>(plan: &'p Plan, verb: &'p StepAction) -> Option<&'p str> {
-    match verb {
+fn affected_user<'p>(plan: &'p Plan, action: &'p StepAction) -> Option<&'p str> {
+    match action {
         StepAction::AddUser(add) => Some(&add.user),
         StepAction::SetPassword(set) => Some(&set.user),
         StepAction::DisableUser(disable) => Some(&disable.user),

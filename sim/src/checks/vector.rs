@@ -16,7 +16,7 @@ pub(super) struct MonotonicityCheck {
 #[derive(Default)]
 struct ObservedState {
     vector: VersionVector,
-    mark: Wall,
+    purge_mark: Wall,
     /// The cluster-wide cutoff that ended all sessions and tokens, if there is one.
     global_cutoff: Option<EntryValue>,
     revoked: Vec<(Wall, EntryId)>,
@@ -35,7 +35,7 @@ impl Check for MonotonicityCheck {
                 return Ok(());
             }
             Observation::Booted { view, disk: DiskContinuity::Kept } => (view, false),
-            // If the records are the same object as in the last view, none of them went back.
+            // Records that are shared with the previous view cannot have regressed.
             Observation::Published { before, after, .. } => (after, before.nodes.ptr_eq(&after.nodes)),
             _ => return Ok(()),
         };
@@ -51,10 +51,10 @@ impl Check for MonotonicityCheck {
         let is_new = std::mem::replace(&mut previous.global_cutoff, cutoff.clone()) != cutoff;
         // A purge mark that is ahead of the node's clock comes from a time when that clock was wrong, and may go back too.
         let latest = view.read.wall.after(moment.plan.gossip.config().max_clock_drift);
-        if view.entries.purge_mark() < previous.mark && !is_new && previous.mark <= latest {
+        if view.entries.purge_mark() < previous.purge_mark && !is_new && previous.purge_mark <= latest {
             bail!("the purge mark moved backward");
         }
-        previous.mark = view.entries.purge_mark();
+        previous.purge_mark = view.entries.purge_mark();
         for record in view.nodes.values().filter(|_| !same_records) {
             let known = previous.records.entry(record.node).or_default();
             ensure!(record.version >= *known, "the record of {} reverted to an older version", record.name);

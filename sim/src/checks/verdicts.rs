@@ -50,14 +50,17 @@ pub(crate) fn is_missing_changes(view: &View) -> bool {
 /// The reason why a node must reject a token that a member issued, or `None` if the token is valid.
 pub(super) fn rejection_reason(view: &View, token: &MintedToken, wall: Wall) -> Option<&'static str> {
     let has_passed = |instant: Wall| instant <= wall || instant <= view.entries.purge_mark();
-    let ahead = wall.after(view.config.gossip.max_clock_drift);
+    let latest_issue_time = wall.after(view.config.gossip.max_clock_drift);
     let claims = unverified_claims(&token.token);
     let key = view.token_keys.get(&token.kid);
     let retired =
         key.is_some_and(|key| matches!(key.published.stage, KeyStage::Retiring(until) if has_passed(until)));
     let reasons = [
         (has_passed(token.expires), "it has expired"),
-        (claims.as_ref().and_then(issued_at).is_none_or(|issued| issued > ahead), "its issue time is in the future"),
+        (
+            claims.as_ref().and_then(issued_at).is_none_or(|issued| issued > latest_issue_time),
+            "its issue time is in the future",
+        ),
         (view.key_is_withdrawn(&token.kid), "its signing key was revoked"),
         (key.is_none(), "its signing key is unknown"),
         (retired, "its signing key has expired"),
@@ -93,8 +96,8 @@ fn issued_at(claims: &Value) -> Option<Wall> {
 fn is_revoked_by_cutoff(view: &View, claims: &Value, client: &str) -> bool {
     let known = claims["cut"].as_str().and_then(KnownCutoffs::parse).unwrap_or_default();
     [CutoffSubject::Everybody, CutoffSubject::Client(client)].into_iter().enumerate().any(|(index, subject)| {
-        let here = view.entries.get(&subject.entry()).and_then(CutoffVector::read).unwrap_or_default();
+        let stored = view.entries.get(&subject.entry()).and_then(CutoffVector::read).unwrap_or_default();
         let is_known = |(replica, number)| known.0.get(index).is_some_and(|names| names.0.get(replica) >= number);
-        !here.0.iter().all(is_known)
+        !stored.0.iter().all(is_known)
     })
 }

@@ -87,7 +87,7 @@ pub(super) fn mutants(arguments: &MutantOptions) -> Result<CommandStatus> {
         return Ok(CommandStatus::Well);
     }
     if !cfg!(feature = "mutants") {
-        bail!(UsageError(mutants::NOT_BUILT.into()));
+        bail!(UsageError(mutants::MUTANTS_NOT_BUILT.into()));
     }
     if !arguments.compare_only.is_empty() {
         let entries = CATALOGUE.iter().filter(|mutant| arguments.compare_only.contains(&mutant.planted));

@@ -18,7 +18,7 @@ use crate::modes::live::PortSelection;
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
 use crate::numbers::milliseconds;
 use crate::plan::Plan;
-use crate::report::{ActRecord, FailureRecord, RunReport, SimulationRecord, TerminalReport, out};
+use crate::report::{EntryRecord, FailureRecord, RunReport, SimulationRecord, TerminalReport, out};
 use crate::runner::phases;
 use crate::simulation;
 
@@ -69,7 +69,7 @@ pub(super) fn run(arguments: &RunOptions) -> Result<CommandStatus> {
     plan.seed = arguments.seed.unwrap_or(plan.seed);
     let cannot = match arguments.world {
         ModeChoice::Quick => core_mode::find_unsupported(&plan),
-        ModeChoice::Whole => turmoil_mode::unsupported(&plan),
+        ModeChoice::Whole => turmoil_mode::find_unsupported(&plan),
         ModeChoice::Live => crate::modes::live::find_unsupported(&plan),
     };
     if let Some(UnsupportedPlan { line, problem }) = cannot {
@@ -106,7 +106,7 @@ fn run_simulated(
         pass: verdict.failure.is_none(),
         elapsed_ms: milliseconds(begin.elapsed()),
         simulated: Some(summary(plan, &verdict)),
-        acts: verdict.acts.iter().map(|done| ActRecord::from_simulated(&plan.acts[done.act], done)).collect(),
+        acts: verdict.acts.iter().map(|done| EntryRecord::from_simulated(&plan.acts[done.act], done)).collect(),
         ..RunReport::new(file, world.name(), plan)
     };
     if !record.pass {
@@ -114,7 +114,7 @@ fn run_simulated(
     }
     screen.print_header(file, plan.nodes.len(), world.cli_name(), &plan.story);
     screen.print_line("");
-    let folded = skipped::summary(record.acts.iter().filter_map(ActRecord::skip_reason));
+    let folded = skipped::summary(record.acts.iter().filter_map(EntryRecord::skip_reason));
     for (done, act) in verdict.acts.iter().zip(&record.acts) {
         plan.acts[done.act].scene.iter().for_each(|scene| screen.print_heading(scene));
         if folded.is_none() || act.skip_reason().is_none() {

@@ -17,9 +17,9 @@ use crate::plan::action::{Auth, CreateClient};
 
 const JSON: &str = "application/json";
 /// The path of the endpoint to which peers post gossip frames.
-pub const SYNC: &str = "/api/gossip/sync";
+pub const SYNC_PATH: &str = "/api/gossip/sync";
 /// The media type of frames (RFC 8551, section 3.2.2).
-pub const FRAME: &str = "application/pkcs7-mime";
+pub const FRAME_CONTENT_TYPE: &str = "application/pkcs7-mime";
 pub(super) const FORM: &str = "application/x-www-form-urlencoded";
 
 /// A typed HTTP client for the endpoints of one node.
@@ -76,7 +76,7 @@ impl Session {
 impl Api {
     /// Wraps an HTTP client of one node. Authenticator apps use this machine's clock by default.
     pub fn new(http: HttpClient) -> Api {
-        Api { http, clock: machine_clock }
+        Api { http, clock: system_clock }
     }
 
     /// Sets the clock from which TOTP codes are computed.
@@ -112,7 +112,7 @@ impl Api {
     /// `GET /readyz`: the reason why the node is not ready. `None` if it is ready.
     pub async fn unready_reason(&self) -> Result<Option<String>> {
         let reply = self.call(None, Method::GET, "/readyz", Value::Null).await?;
-        Ok((reply.status != StatusCode::OK).then(|| reply.excerpt()))
+        Ok((reply.status != StatusCode::OK).then(|| reply.body_excerpt()))
     }
 
     /// `POST /api/auth/login`.
@@ -234,9 +234,15 @@ impl Api {
 
     /// Posts arbitrary bytes to the gossip endpoint, with these headers. Returns the response, whatever its status.
     pub async fn post_frame(&self, headers: Vec<(&'static str, String)>, bytes: Vec<u8>) -> Result<Reply> {
-        let body = Some((FRAME, bytes));
+        let body = Some((FRAME_CONTENT_TYPE, bytes));
         self.http
-            .send(&HttpRequest { method: Method::POST, path: SYNC.into(), headers, body, ..HttpRequest::default() })
+            .send(&HttpRequest {
+                method: Method::POST,
+                path: SYNC_PATH.into(),
+                headers,
+                body,
+                ..HttpRequest::default()
+            })
             .await
     }
 
@@ -308,7 +314,7 @@ impl Reply {
 
     /// Turns this unexpected response into an error.
     pub fn to_error(&self) -> anyhow::Error {
-        StatusError { status: self.status, text: self.excerpt() }.into()
+        StatusError { status: self.status, text: self.body_excerpt() }.into()
     }
 
     pub fn text(&self) -> String {
@@ -316,7 +322,7 @@ impl Reply {
     }
 
     /// The start of the response body, for error messages.
-    fn excerpt(&self) -> String {
+    fn body_excerpt(&self) -> String {
         self.text().chars().take(300).collect()
     }
 }
@@ -332,7 +338,7 @@ pub fn basic_auth_header(id: &str, secret: &str) -> String {
     format!("Basic {}", STANDARD.encode(format!("{id}:{secret}")))
 }
 
-fn machine_clock() -> Wall {
+fn system_clock() -> Wall {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     Wall::from_seconds(since.as_secs())
 }
@@ -381,4 +387,7 @@ impl GossipStats {
 
 // Released names.
 #[doc(hidden)]
-pub use self::{StatusError as Refused, basic_auth_header as basic, path_segment as segment};
+pub use self::{
+    FRAME_CONTENT_TYPE as FRAME, SYNC_PATH as SYNC, StatusError as Refused, basic_auth_header as basic,
+    path_segment as segment,
+};

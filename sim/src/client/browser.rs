@@ -12,9 +12,9 @@ use super::calls::{authorization_query, extract_code};
 use super::http::{HttpRequest, Reply};
 use crate::plan::action::Authorize;
 
-/// The path of the consent page, which leads back to `AUTHORIZE` after the user has answered.
-const CONSENT: &str = "/ui/consent?";
-const AUTHORIZE: &str = "/authorize?";
+/// The path of the consent page, which leads back to `AUTHORIZE_PATH` after the user has answered.
+const CONSENT_PATH: &str = "/ui/consent?";
+const AUTHORIZE_PATH: &str = "/authorize?";
 
 /// A browser that keeps cookies.
 pub struct Browser<'a> {
@@ -43,7 +43,7 @@ impl Browser<'_> {
         self.call(HttpRequest { method: Method::GET, path: path.into(), ..HttpRequest::default() }).await
     }
 
-    pub async fn send(&mut self, path: &str, form: &[(&str, &str)]) -> Result<Reply> {
+    pub async fn post_form(&mut self, path: &str, form: &[(&str, &str)]) -> Result<Reply> {
         let form = serde_urlencoded::to_string(form).context("cannot encode the form")?;
         let body = Some((FORM, form.into_bytes()));
         self.call(HttpRequest { method: Method::POST, path: path.into(), body, ..HttpRequest::default() }).await
@@ -68,16 +68,17 @@ impl Api {
     pub async fn authorize(&self, client: &Client, session: &Session, step: &Authorize) -> Result<String> {
         let query = authorization_query(client, step.offline);
         let mut address =
-            redirect_location(&Browser::with_session(self, session).get(&format!("{AUTHORIZE}{query}")).await?)?;
-        if let Some((_, request)) = address.split_once(CONSENT) {
+            redirect_location(&Browser::with_session(self, session).get(&format!("{AUTHORIZE_PATH}{query}")).await?)?;
+        if let Some((_, request)) = address.split_once(CONSENT_PATH) {
             ensure!(step.allows, "the app requires the user's consent");
             let form = [("request", request), ("answer", "allow")];
-            let page = Browser::with_session(self, session).send("/ui/consent", &form).await?.text();
+            let page = Browser::with_session(self, session).post_form("/ui/consent", &form).await?.text();
             let page = page.replace("&#38;", "&").replace("&amp;", "&");
-            let next = text_between(&page, AUTHORIZE, "\"")
+            let next = text_between(&page, AUTHORIZE_PATH, "\"")
                 .context("the page after consent does not link to the authorization endpoint")?;
-            address =
-                redirect_location(&Browser::with_session(self, session).get(&format!("{AUTHORIZE}{next}")).await?)?;
+            address = redirect_location(
+                &Browser::with_session(self, session).get(&format!("{AUTHORIZE_PATH}{next}")).await?,
+            )?;
         }
         extract_code(&address)
     }
@@ -85,7 +86,7 @@ impl Api {
     /// Withdraws the consent for an app, on the account page.
     pub async fn revoke_consent(&self, session: &Session, client: &str) -> Result<()> {
         let reply =
-            Browser::with_session(self, session).send("/ui/account/apps/remove", &[("remove", client)]).await?;
+            Browser::with_session(self, session).post_form("/ui/account/apps/remove", &[("remove", client)]).await?;
         let address = redirect_location(&reply)?;
         ensure!(address.ends_with("done=app-removed"), "unexpected redirect to {address}");
         Ok(())
@@ -95,7 +96,7 @@ impl Api {
     pub async fn answer_device(&self, session: &Session, client: &str, user_code: &str, allows: bool) -> Result<()> {
         let answer = if allows { "allow" } else { "deny" };
         let form = [("user_code", user_code), ("client", client), ("answer", answer)];
-        Browser::with_session(self, session).send("/ui/device/confirm", &form).await?.ensure_success()
+        Browser::with_session(self, session).post_form("/ui/device/confirm", &form).await?.ensure_success()
     }
 }
 

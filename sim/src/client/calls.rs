@@ -1,4 +1,5 @@
-//! Descriptions of calls and their results, and the forms that simulated apps send.
+//! Describes the requests that simulated clients make, and their results, for the invariant checks. It also builds
+//! the forms that simulated apps send.
 
 use std::collections::BTreeMap;
 
@@ -86,11 +87,11 @@ pub enum CallResult {
 }
 
 /// The redirect URI of all apps in plans.
-pub const CALLBACK: &str = "https://127.0.0.1/callback";
+pub const REDIRECT_URI: &str = "https://127.0.0.1/callback";
 /// The back-channel logout URI of the apps in plans.
 pub const BACKCHANNEL_URI: &str = "https://127.0.0.1/signed-out";
 /// The PKCE code verifier (RFC 7636) of all apps. One is enough, because apps of a plan steal no codes from each other.
-const VERIFIER: &str = "the-same-verifier-for-every-code-of-a-simulated-app";
+const PKCE_VERIFIER: &str = "the-same-verifier-for-every-code-of-a-simulated-app";
 
 impl CallResult {
     /// Summarizes the result for reports.
@@ -139,10 +140,10 @@ impl Call {
 
 /// The query of an authorization request. With `offline`, the app also asks for `offline_access`.
 pub fn authorization_query(client: &Client, offline: bool) -> String {
-    let challenge = symbolon_core::oauth::pkce_challenge(VERIFIER);
+    let challenge = symbolon_core::oauth::pkce_challenge(PKCE_VERIFIER);
     let query = [
         ("client_id", client.id.as_str()),
-        ("redirect_uri", CALLBACK),
+        ("redirect_uri", REDIRECT_URI),
         ("response_type", "code"),
         ("scope", if offline { "openid offline_access" } else { "openid" }),
         ("code_challenge", &challenge),
@@ -165,8 +166,8 @@ pub fn redemption_form(code: &str) -> Vec<(&'static str, &str)> {
     vec![
         ("grant_type", "authorization_code"),
         ("code", code),
-        ("redirect_uri", CALLBACK),
-        ("code_verifier", VERIFIER),
+        ("redirect_uri", REDIRECT_URI),
+        ("code_verifier", PKCE_VERIFIER),
     ]
 }
 

@@ -16,10 +16,10 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 /// How long one exchange may take, connecting included.
 pub const TIMEOUT: Duration = Duration::from_secs(5);
-/// The most bytes of a response that are read.
+/// The maximum number of response bytes that are read.
 const MAX_REPLY_BYTES: usize = 8 << 20;
-/// The most idle connections that a client keeps for reuse.
-const MAX_IDLE: usize = 64;
+/// The maximum number of idle connections that a client keeps for reuse.
+const MAX_IDLE_CONNECTIONS: usize = 64;
 
 /// An open connection, on which requests go one after another.
 pub type RequestSender = SendRequest<Full<Bytes>>;
@@ -129,7 +129,7 @@ impl HttpClient {
                 continue;
             }
             match sender.try_send_request(self.build_request(call)?).await {
-                Ok(response) => return self.read(sender, response).await,
+                Ok(response) => return self.read_response(sender, response).await,
                 Err(mut error) => {
                     // A request that was never written can be sent again: the server had closed this connection.
                     if error.take_message().is_none() {
@@ -140,7 +140,7 @@ impl HttpClient {
         }
         let mut sender = self.connector.open().await?;
         let response = sender.send_request(self.build_request(call)?).await?;
-        self.read(sender, response).await
+        self.read_response(sender, response).await
     }
 
     fn take_idle_connection(&self) -> Option<RequestSender> {
@@ -167,13 +167,17 @@ impl HttpClient {
         Ok(request.body(Full::new(body))?)
     }
 
-    async fn read(&self, sender: RequestSender, response: hyper::Response<hyper::body::Incoming>) -> Result<Reply> {
+    async fn read_response(
+        &self,
+        sender: RequestSender,
+        response: hyper::Response<hyper::body::Incoming>,
+    ) -> Result<Reply> {
         let (head, body) = response.into_parts();
         let Ok(body) = Limited::new(body, MAX_REPLY_BYTES).collect().await else {
             bail!("the response was truncated or exceeds {MAX_REPLY_BYTES} bytes");
         };
         let mut idle = self.idle.lock().expect("nobody panics while holding it");
-        if idle.len() < MAX_IDLE {
+        if idle.len() < MAX_IDLE_CONNECTIONS {
             idle.push(sender);
         }
         Ok(Reply { status: head.status, headers: head.headers, body: body.to_bytes() })

@@ -10,13 +10,13 @@ mod ldap;
 mod registration;
 mod replica;
 
-pub(crate) use symbolon_server::cluster::join::read as read_invitation;
+pub(crate) use symbolon_server::cluster::join::parse_invitation as read_invitation;
 pub(crate) use symbolon_server::http::route_list;
 pub(crate) use symbolon_server::mail::message::Message;
 
 pub use self::calls::{
-    ADMINS, AdminRequest, BACKCHANNEL_URI, CALLBACK, Call, CallResult, DeviceCall, DeviceCodes, PasswordLink,
-    PasswordLinkCall, authorization_query, client_request, extract_code, poll_form, redemption_form, refresh_form,
+    ADMINS, AdminRequest, BACKCHANNEL_URI, Call, CallResult, DeviceCall, DeviceCodes, PasswordLink, PasswordLinkCall,
+    REDIRECT_URI, authorization_query, client_request, extract_code, poll_form, redemption_form, refresh_form,
 };
 pub(crate) use self::gateway::{ClientJob, GatewayHost, GatewayState};
 pub use self::gateway::{Gateway, PeerLinks};

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use symbolon_core::state;
 
 use super::api::Client;
-use super::calls::{AdminRequest, BACKCHANNEL_URI, CALLBACK, CallResult};
+use super::calls::{AdminRequest, BACKCHANNEL_URI, CallResult, REDIRECT_URI};
 use crate::plan::action::{Auth, CreateClient};
 
 impl CreateClient {
@@ -20,7 +20,7 @@ impl CreateClient {
 
     fn redirect_uris(&self) -> Vec<String> {
         let has_browsers = self.grants().contains(&"authorization_code");
-        has_browsers.then(|| CALLBACK.to_owned()).into_iter().collect()
+        has_browsers.then(|| REDIRECT_URI.to_owned()).into_iter().collect()
     }
 
     fn client_name(&self) -> String {

@@ -1,4 +1,5 @@
-//! The client for a bare replica. Core mode polls its calls and delivers their requests.
+//! The client that calls a replica directly, without HTTP. The event loop of the simulator's core mode polls its
+//! calls and delivers their requests.
 
 use std::cell::RefCell;
 use std::error::Error;

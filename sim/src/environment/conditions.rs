@@ -1,4 +1,5 @@
-//! Records the injected faults in a form that depends neither on the mode nor on the state of the product.
+//! Records which faults are injected into each node over time, independently of the simulation mode and of the nodes'
+//! own state.
 
 use std::num::NonZeroU64;
 
@@ -6,7 +7,7 @@ use super::EPOCH_MS;
 use crate::plan::Plan;
 
 /// While no fault changes, the readiness of the nodes is checked at this interval.
-const SAMPLE_MS: u64 = 100;
+const SAMPLE_INTERVAL_MS: u64 = 100;
 
 /// The faults of a node's machine. Steps set them here, and both modes read them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -58,7 +59,7 @@ pub struct FaultConditions {
     pub hosts: Vec<HostFaults>,
     pub(crate) sampled_ms: u64,
     /// The time and the length of each skip of the calendar.
-    pub(crate) skips: Vec<(u64, u64)>,
+    pub(crate) time_skips: Vec<(u64, u64)>,
     longest_stop_ms: u64,
     /// The latest time at which some clock had a fault.
     clock_fault_ms: Option<u64>,
@@ -78,7 +79,7 @@ impl FaultConditions {
 
     /// The true Unix time at this time of the run, in milliseconds.
     pub fn calendar_ms(&self, at_ms: u64) -> u64 {
-        let skips = self.skips.iter().filter(|(skipped_at_ms, _)| *skipped_at_ms <= at_ms);
+        let skips = self.time_skips.iter().filter(|(skipped_at_ms, _)| *skipped_at_ms <= at_ms);
         EPOCH_MS + at_ms + skips.map(|(_, span_ms)| span_ms).sum::<u64>()
     }
 
@@ -136,7 +137,7 @@ impl FaultConditions {
 
     /// Whether the record must be updated although no fault has changed.
     pub fn is_sample_due(&self, at_ms: u64) -> bool {
-        at_ms >= self.sampled_ms + SAMPLE_MS
+        at_ms >= self.sampled_ms + SAMPLE_INTERVAL_MS
     }
 
     pub(crate) fn record(&mut self, at_ms: u64, node: usize, faults: NodeFaults, wall_ms: u64) {

@@ -21,14 +21,14 @@ groups = ["support = helpers", "operators = admins"]
 "#;
 
 /// A node's settings, with further environment variables.
-pub(crate) fn read(node: &str, more: &[(&str, &str)]) -> Settings {
+pub(crate) fn parse_settings(node: &str, extra_env: &[(&str, &str)]) -> Settings {
     let own = [("SYMBOLON_NODE__NAME", node), ("SYMBOLON_UPSTREAM__SSO__CLIENT_SECRET", "a secret")];
-    let environment = own.iter().chain(more).map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    let environment = own.iter().chain(extra_env).map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
     config::parse(Path::new("symbolon.toml"), CONFIG_TOML, environment).expect("the configuration is valid")
 }
 
 /// Takes what the file sets from `settings`, and what a plan varies or the simulator replaces from `planned`.
-pub(crate) fn apply(settings: &Settings, planned: Config) -> Config {
+pub(crate) fn merge_with_planned(settings: &Settings, planned: Config) -> Config {
     let Config { address, link_address, gossip, tokens, cluster_key, directory, certificates_at, without, .. } =
         planned;
     let read = settings.replica_config(planned.users, None);

@@ -23,8 +23,8 @@ pub fn fake_crypto(random: Arc<SeededRandom>) -> Crypto {
     Crypto { random, ecdsa, kem, aead, jws: Arc::new(super::rsa::FakeRsa) }
 }
 
-/// The random numbers of one node: the same seed gives the same bytes. It remembers the values of 32 bytes, so that a
-/// check can search for them.
+/// A node's deterministic random number generator. It records every 32-byte output, so that a check can detect leaked
+/// secrets.
 pub struct SeededRandom(Mutex<EntropyState>);
 
 struct EntropyState {
@@ -38,7 +38,7 @@ impl SeededRandom {
         SeededRandom(Mutex::new(EntropyState { seed, counter: 0, secrets: Vec::new() }))
     }
 
-    /// Every value of 32 bytes that was drawn since the last call.
+    /// Takes the 32-byte values that were generated since the last call.
     pub fn take_secrets(&self) -> Vec<[u8; 32]> {
         std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner).secrets)
     }
@@ -193,8 +193,8 @@ fn apply_keystream(key: &[u8; 32], nonce: &[u8; 12], text: &mut [u8]) {
 }
 
 fn authentication_tag(key: &[u8; 32], nonce: &[u8; 12], aad: &[u8], sealed: &[u8]) -> [u8; TAG_BYTES] {
-    let whole = fast_digest(b"tag", &[key, nonce, &(aad.len() as u64).to_le_bytes(), aad, sealed]);
-    std::array::from_fn(|at| whole[at])
+    let digest = fast_digest(b"tag", &[key, nonce, &(aad.len() as u64).to_le_bytes(), aad, sealed]);
+    std::array::from_fn(|at| digest[at])
 }
 
 impl Aead for FakeCrypto {

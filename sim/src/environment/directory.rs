@@ -8,7 +8,7 @@ use super::kerberos;
 
 pub(crate) const DIRECTORY_PASSWORD: &str = "directory user password";
 /// The only group of the upstream provider that is mapped to a local group. Its members become helpers.
-pub(crate) const SUPPORT: &str = "support";
+pub(crate) const SUPPORT_GROUP: &str = "support";
 
 /// The user whose directory account changes, and one whose account stays.
 pub(crate) const EMPLOYEE: &str = "employee";
@@ -52,9 +52,9 @@ pub enum DirectoryState {
 }
 
 impl DirectoryState {
-    pub fn respond_to_query(self, inquiry: &DirectoryQuery) -> DirectoryResponse {
+    pub fn respond_to_query(self, query: &DirectoryQuery) -> DirectoryResponse {
         use DirectoryState::*;
-        let DirectoryResponse::Person { subject, mut claims } = directory_response(inquiry) else {
+        let DirectoryResponse::Person { subject, mut claims } = directory_response(query) else {
             return DirectoryResponse::Nobody;
         };
         match (self, subject.as_str()) {
@@ -87,7 +87,7 @@ impl DirectoryState {
 
 /// The directory's entry for the employee or the colleague. Both are in the group that maps to the help desk.
 fn employee_entry(name: &str) -> DirectoryResponse {
-    let claims = [("preferred_username".to_owned(), json!(name)), ("groups".to_owned(), json!([SUPPORT]))];
+    let claims = [("preferred_username".to_owned(), json!(name)), ("groups".to_owned(), json!([SUPPORT_GROUP]))];
     match name {
         EMPLOYEE | COLLEAGUE => {
             DirectoryResponse::Person { subject: name.to_owned(), claims: claims.into_iter().collect() }

@@ -31,7 +31,7 @@ pub struct ExternalServices {
     mail_accounts: Mutex<Vec<(String, String)>>,
     logout_tokens: Mutex<Vec<String>>,
     directory: Mutex<DirectoryState>,
-    surveys: AtomicU64,
+    account_scans: AtomicU64,
     has_keytab: AtomicBool,
     /// Without these, messages arrive at once instead of over SMTP.
     smtp: Option<Arc<Settings>>,
@@ -42,9 +42,9 @@ pub struct ExternalServices {
 }
 
 /// Restores the directory when it is dropped.
-pub(crate) struct DirectoryFault<'a>(&'a ExternalServices);
+pub(crate) struct DirectoryFaultGuard<'a>(&'a ExternalServices);
 
-impl Drop for DirectoryFault<'_> {
+impl Drop for DirectoryFaultGuard<'_> {
     fn drop(&mut self) {
         self.0.set_directory(DirectoryState::Normal);
     }
@@ -52,13 +52,15 @@ impl Drop for DirectoryFault<'_> {
 
 impl ExternalServices {
     pub(crate) fn new(plan: &Plan) -> ExternalServices {
-        let smtp = plan.has_workload().then(|| Arc::new(config_file::read("node", &smtp::SMTP_ENV)));
+        let smtp = plan.has_workload().then(|| Arc::new(config_file::parse_settings("node", &smtp::SMTP_ENV)));
         ExternalServices { smtp, has_manual_rechecks: plan.has_workload(), ..ExternalServices::default() }
     }
 
-    /// `None` if the directory has another fault.
-    pub(crate) fn fail_rechecks(&self, state: DirectoryState) -> Option<DirectoryFault<'_>> {
-        (self.directory() == DirectoryState::Normal).then(|| self.set_directory(state)).map(|()| DirectoryFault(self))
+    /// Injects a directory fault until the guard is dropped. Returns `None` if another fault is active.
+    pub(crate) fn fail_rechecks(&self, state: DirectoryState) -> Option<DirectoryFaultGuard<'_>> {
+        (self.directory() == DirectoryState::Normal)
+            .then(|| self.set_directory(state))
+            .map(|()| DirectoryFaultGuard(self))
     }
 
     pub(crate) fn mail_fault(&self) -> MutexGuard<'_, Option<MailFault>> {
@@ -110,7 +112,7 @@ impl ExternalServices {
 
     /// The number of directory account scans that the node has started.
     pub fn account_scan_count(&self) -> u64 {
-        self.surveys.load(Ordering::Relaxed)
+        self.account_scans.load(Ordering::Relaxed)
     }
 
     fn directory(&self) -> DirectoryState {
@@ -163,10 +165,10 @@ impl Acceptor for ExternalServices {
 }
 
 impl Directory for ExternalServices {
-    fn attest(&self, inquiry: DirectoryQuery) -> BoxFuture<Option<DirectoryResponse>> {
-        let is_unaffected = self.has_manual_rechecks && !matches!(inquiry, DirectoryQuery::Person { .. });
+    fn attest(&self, query: DirectoryQuery) -> BoxFuture<Option<DirectoryResponse>> {
+        let is_unaffected = self.has_manual_rechecks && !matches!(query, DirectoryQuery::Person { .. });
         let state = if is_unaffected { DirectoryState::Normal } else { self.directory() };
-        Box::pin(ready(Some(state.respond_to_query(&inquiry))))
+        Box::pin(ready(Some(state.respond_to_query(&query))))
     }
 
     fn hosts(&self) -> BoxFuture<Result<BTreeSet<String>, String>> {
@@ -178,7 +180,7 @@ impl Directory for ExternalServices {
     }
 
     fn survey(&self) -> Option<Box<dyn DirectoryScan>> {
-        self.surveys.fetch_add(1, Ordering::Relaxed);
+        self.account_scans.fetch_add(1, Ordering::Relaxed);
         Some(Box::new(self.directory()))
     }
 }

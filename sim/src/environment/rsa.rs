@@ -7,7 +7,7 @@ use zeroize::Zeroizing;
 
 const MODULUS_BYTES: usize = 256;
 
-/// Accepts any bytes as an RSA private key. It generates no keys itself, so nodes sign tokens only with ES256.
+/// Accepts any bytes as an RSA private key. It generates keys and signs with RS256, but verifies no signatures.
 pub struct FakeRsa;
 
 struct FakeKey([u8; MODULUS_BYTES]);

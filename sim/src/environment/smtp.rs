@@ -23,7 +23,7 @@ const BUFFER_BYTES: usize = 1 << 18;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum MailFault {
     /// The server responds to this command with a temporary error. `.` is the end of the message.
-    Defers(&'static str),
+    TemporaryError(&'static str),
     /// The server delivers the message, and closes the connection without confirming it.
     Unconfirmed,
 }
@@ -62,7 +62,7 @@ async fn serve(stream: DuplexStream, to: &str, fault: Option<MailFault>) -> io::
         }
         let reply = match fault {
             _ if line.as_deref() != Some(expected) => "503 unexpected command",
-            Some(MailFault::Defers(command)) if expected.starts_with(command) => "451 try again later",
+            Some(MailFault::TemporaryError(command)) if expected.starts_with(command) => "451 try again later",
             Some(MailFault::Unconfirmed) if expected == "." => break,
             _ => reply,
         };

@@ -1,18 +1,18 @@
-//! Derives a new plan from a run that guided search kept. The steps before the branch stay as they are, so the new run
-//! reaches the same point before it departs.
+//! Mutates a test plan for coverage-guided search. The steps before the branch point are unchanged, so the new run
+//! reaches the same state as an earlier one before it diverges.
 //!
 //! The invariants assume what the generators guarantee, so a branch adds only faults that any generated plan may have,
 //! and never moves or removes a change of membership, a clock fault or a backup.
 
 use symbolon_engine::search::Branch;
 
-use super::candidates::{after_operations, scripted_operations};
+use super::candidates::{index_after_operations, scripted_operations};
 use super::generate::{one_of, random_fault};
 use super::scripted::{generate_scripted, pick};
 use super::scripted_http::generate_scripted_http;
 use crate::plan::action::*;
 use crate::plan::action::{App, Task};
-use crate::plan::{KeyedRng, MAX_ACTS, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step};
+use crate::plan::{KeyedRng, MAX_PLAN_ENTRIES, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step};
 
 /// A branch adds no step to a plan that has this many faults.
 const MAX_FAULTS: usize = 24;
@@ -26,7 +26,7 @@ const MAX_KEPT_OPERATIONS: usize = 20;
 const REPEAT_PERMILLE: u64 = 300;
 
 /// A plan that departs from a kept run at the time of the branch.
-pub fn branch(from: &Branch<'_, Plan>, is_turmoil: bool) -> Plan {
+pub fn branch_plan(from: &Branch<'_, Plan>, is_turmoil: bool) -> Plan {
     let mut plan = from.plan.clone();
     let is_written = plan.acts.is_empty() || plan.acts.iter().any(|act| act.line > 0);
     if plan.has_scripts() {
@@ -44,7 +44,7 @@ pub fn branch(from: &Branch<'_, Plan>, is_turmoil: bool) -> Plan {
         let draw = from.rng.at(1 + number);
         let has_room = plan.steps().filter(|step| step.verb.is_fault()).count() < MAX_FAULTS;
         match draw.below(10) {
-            0..=4 if has_room && plan.acts.len() < MAX_ACTS => add_fault(&mut plan, from, draw, is_written),
+            0..=4 if has_room && plan.acts.len() < MAX_PLAN_ENTRIES => add_fault(&mut plan, from, draw, is_written),
             5 | 6 => drop_some_requests(&mut plan, from.at_ms, draw),
             _ => move_request(&mut plan, from.at_ms, draw),
         }
@@ -56,7 +56,7 @@ fn step_entry(step: Step) -> PlanEntry {
     PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }
 }
 
-fn time_ms(act: &PlanEntry) -> Option<u64> {
+fn entry_time_ms(act: &PlanEntry) -> Option<u64> {
     match &act.what {
         PlanItem::Step(step) => step.at.map(Span::ms),
         PlanItem::Expect(_) => None,
@@ -81,9 +81,9 @@ fn drop_expectations(plan: &mut Plan) {
 }
 
 /// Inserts a step in the order of time. Among steps without times, it gets a random position and no time.
-fn insert(plan: &mut Plan, mut step: Step, rng: KeyedRng) {
-    let index = match plan.acts.iter().all(|act| time_ms(act).is_some()) {
-        true => plan.acts.partition_point(|act| time_ms(act) <= step.at.map(Span::ms)),
+fn insert_step(plan: &mut Plan, mut step: Step, rng: KeyedRng) {
+    let index = match plan.acts.iter().all(|act| entry_time_ms(act).is_some()) {
+        true => plan.acts.partition_point(|act| entry_time_ms(act) <= step.at.map(Span::ms)),
         false => {
             step.at = None;
             rng.between(0, plan.acts.len() as u64) as usize
@@ -111,17 +111,20 @@ fn add_fault(plan: &mut Plan, from: &Branch<'_, Plan>, rng: KeyedRng, is_written
         _ => Kill { yes: TrueFlag, lasts: lasts(one_of(rng.at(4), &[20, 200, 2_000])) }.into(),
     };
     let step = Step { at: Some(Span::from_ms(at_ms)), on: NodeSelector::One(node.clone()), refused: false, verb };
-    insert(plan, step, rng.at(5));
+    insert_step(plan, step, rng.at(5));
 }
 
 /// Whether a step is a generated request after this time that changes no membership.
-fn is_free_request(act: &PlanEntry, after_ms: u64) -> bool {
+fn is_movable_request(act: &PlanEntry, after_ms: u64) -> bool {
     let PlanItem::Step(step) = &act.what else { return false };
     let changes_members = matches!(
         step.verb,
         StepAction::InviteNode(_) | StepAction::RevokeNodeInvitation(_) | StepAction::Join(_) | StepAction::Expel(_)
     );
-    act.line == 0 && time_ms(act) > Some(after_ms) && step.verb.kind() == ActionKind::Request && !changes_members
+    act.line == 0
+        && entry_time_ms(act) > Some(after_ms)
+        && step.verb.kind() == ActionKind::Request
+        && !changes_members
 }
 
 /// Removes some of the later requests. Many invariants apply only if no other step explains what they observe.
@@ -129,14 +132,15 @@ fn drop_some_requests(plan: &mut Plan, after_ms: u64, rng: KeyedRng) {
     let (rate, mut number) = (one_of(rng.at(0), &[200, 500]), 0);
     plan.acts.retain(|act| {
         number += 1;
-        !(is_free_request(act, after_ms) && rng.at(number).permille(rate))
+        !(is_movable_request(act, after_ms) && rng.at(number).permille(rate))
     });
 }
 
 /// Sends a later request to another node.
 fn move_request(plan: &mut Plan, after_ms: u64, rng: KeyedRng) {
     let node = plan.nodes[rng.at(0).below(plan.nodes.len() as u64) as usize].clone();
-    let mut free: Vec<&mut PlanEntry> = plan.acts.iter_mut().filter(|act| is_free_request(act, after_ms)).collect();
+    let mut free: Vec<&mut PlanEntry> =
+        plan.acts.iter_mut().filter(|act| is_movable_request(act, after_ms)).collect();
     let index = rng.at(1).below(free.len().min(8) as u64) as usize;
     if let Some(PlanItem::Step(step)) = free.get_mut(index).map(|act| &mut act.what) {
         step.on = NodeSelector::One(node);
@@ -154,14 +158,15 @@ fn regenerate_variants(plan: &mut Plan, done: usize, rng: KeyedRng) {
 /// and the app of the last operation that stays.
 fn continue_operations(plan: &mut Plan, done: usize, rng: KeyedRng, is_turmoil: bool) {
     let done = done.min(MAX_KEPT_OPERATIONS);
-    let (Some(end), Some(last)) = (after_operations(plan, done), scripted_operations(plan).nth(done - 1).cloned())
+    let (Some(end), Some(last)) =
+        (index_after_operations(plan, done), scripted_operations(plan).nth(done - 1).cloned())
     else {
         return;
     };
     let seed = rng.at(0).to_u64() >> 32;
     let mut donor = if is_turmoil { generate_scripted_http(seed) } else { generate_scripted(seed) };
     let total = scripted_operations(&mut donor).count();
-    let Some(begin) = after_operations(&donor, total - pick(rng.at(1), &[4, 8, 12])) else { return };
+    let Some(begin) = index_after_operations(&donor, total - pick(rng.at(1), &[4, 8, 12])) else { return };
     donor.acts.drain(..begin);
     for (number, script) in scripted_operations(&mut donor).filter(|script| script.task != Task::Look).enumerate() {
         if [script.app, last.app].iter().all(|app| App::USER_FACING.contains(app)) {

@@ -3,22 +3,22 @@
 
 use super::generate::{FAULT_PHASE_MS, FIRST_STEP_MS, one_of, partition_groups, random_rate, step};
 use crate::plan::action::*;
-use crate::plan::names::name;
+use crate::plan::names::default_node_name;
 use crate::plan::{CodePolicy, DurationRange, InitialMembership, KeyedRng, Plan, PlanEntry, PlanItem, Span, Step};
 
-const CODES_KEY: u64 = 71;
+const RNG_KEY: u64 = 71;
 const CLIENT: &str = "forge";
 /// The cluster has this long to form before the first sign-in of a dedicated plan.
-const FORMED_MS: u64 = 3_000;
+const CLUSTER_FORMATION_MS: u64 = 3_000;
 /// The time between two sign-ins of a dedicated plan. Most faults end within it.
 const SIGN_IN_MS: u64 = 4_000;
 const SIGN_INS: u64 = 6;
 
 /// A plan that consists only of such sign-ins. Nothing in it signs a user out, so availability can be checked too.
-pub fn generate_codes(seed: u64) -> Plan {
-    let rng = KeyedRng::new(seed, CODES_KEY);
+pub fn generate_code_redemptions(seed: u64) -> Plan {
+    let rng = KeyedRng::new(seed, RNG_KEY);
     let nodes = one_of(rng.at(0), &[2, 2, 2, 3, 3, 3, 4, 5]);
-    let until_ms = FORMED_MS + SIGN_INS * SIGN_IN_MS;
+    let until_ms = CLUSTER_FORMATION_MS + SIGN_INS * SIGN_IN_MS;
     let mut plan = Plan {
         story: format!("Codes without PKCE, generated from seed {seed}."),
         seed,
@@ -28,9 +28,9 @@ pub fn generate_codes(seed: u64) -> Plan {
         ..Plan::with_nodes(nodes as usize)
     };
     configure(&mut plan, rng.at(1));
-    let mut steps = vec![registration_step(FORMED_MS / 2, 0)];
+    let mut steps = vec![registration_step(CLUSTER_FORMATION_MS / 2, 0)];
     for number in 0..SIGN_INS {
-        let (draw, at_ms) = (rng.at(100 + number), FORMED_MS + number * SIGN_IN_MS);
+        let (draw, at_ms) = (rng.at(100 + number), CLUSTER_FORMATION_MS + number * SIGN_IN_MS);
         // Lost disks come last, since they exempt the rest of the run from the availability checks.
         let faults =
             if number + 2 < SIGN_INS { &SignInFault::ALL[..SignInFault::ALL.len() - 1] } else { SignInFault::ALL };
@@ -46,7 +46,7 @@ pub fn generate_codes(seed: u64) -> Plan {
 
 /// The sign-ins that a quarter of the ordinary plans contain, among their own faults.
 pub(super) fn fault_phase_steps(seed: u64, nodes: u64) -> Vec<Step> {
-    let rng = KeyedRng::new(seed, CODES_KEY).at(3);
+    let rng = KeyedRng::new(seed, RNG_KEY).at(3);
     if !rng.permille(250) {
         return Vec::new();
     }
@@ -79,7 +79,7 @@ fn configure(plan: &mut Plan, rng: KeyedRng) {
     plan.weather.silent = one_of(rng.at(6), &[0, 500, 1000]);
     match rng.at(7).below(10) {
         0 => plan.tokens.codes = CodePolicy::Strict,
-        1 | 2 => plan.previous_release = vec![name(rng.at(8).below(plan.nodes.len() as u64))],
+        1 | 2 => plan.previous_release = vec![default_node_name(rng.at(8).below(plan.nodes.len() as u64))],
         _ => {}
     }
 }
@@ -87,15 +87,15 @@ fn configure(plan: &mut Plan, rng: KeyedRng) {
 /// In some plans the last node starts late, or is expelled while codes are open.
 fn change_members(plan: &mut Plan, rng: KeyedRng) -> Option<Step> {
     let last = plan.nodes.len() as u64 - 1;
-    let at_ms = FORMED_MS + rng.at(0).below(SIGN_INS) * SIGN_IN_MS + rng.at(1).between(2_000, 3_000);
+    let at_ms = CLUSTER_FORMATION_MS + rng.at(0).below(SIGN_INS) * SIGN_IN_MS + rng.at(1).between(2_000, 3_000);
     match rng.at(2).below(8) {
         0 if last >= 2 => {
-            plan.absent = vec![name(last)];
+            plan.absent = vec![default_node_name(last)];
             Some(step(at_ms, last, Restart { yes: TrueFlag }.into()))
         }
         1 if last >= 2 => {
-            plan.heals = (0..last).map(name).collect();
-            Some(step(at_ms, rng.at(3).below(last), Expel { node: name(last) }.into()))
+            plan.heals = (0..last).map(default_node_name).collect();
+            Some(step(at_ms, rng.at(3).below(last), Expel { node: default_node_name(last) }.into()))
         }
         _ => None,
     }
@@ -133,7 +133,7 @@ impl SignInFault {
 
 /// One sign-in: where and when its code is issued and first presented.
 struct SignIn {
-    chance: KeyedRng,
+    rng: KeyedRng,
     number: u64,
     nodes: u64,
     start_ms: u64,
@@ -147,7 +147,7 @@ impl SignIn {
     fn new(rng: KeyedRng, number: u64, nodes: u64, start_ms: u64) -> SignIn {
         let issuer = rng.at(0).below(nodes);
         let peer = (issuer + 1 + rng.at(1).below(nodes - 1)) % nodes;
-        SignIn { chance: rng, number, nodes, start_ms, redeem_ms: start_ms + 2_500, issuer, peer }
+        SignIn { rng, number, nodes, start_ms, redeem_ms: start_ms + 2_500, issuer, peer }
     }
 
     fn steps_with_fault(&self, fault: SignInFault) -> Vec<Step> {
@@ -163,13 +163,16 @@ impl SignIn {
     }
 
     fn redemption_steps(&self, fault: SignInFault) -> Vec<Step> {
-        let SignIn { chance: rng, nodes, start_ms, redeem_ms, issuer, peer, .. } = *self;
+        let SignIn { rng, nodes, start_ms, redeem_ms, issuer, peer, .. } = *self;
         let redeem =
             |after_ms, on| step(redeem_ms + after_ms, on, Redeem { code: format!("g{}", self.number) }.into());
         let any = |purpose: u64| rng.at(purpose).below(nodes);
         let lasts = |ms| Some(Span::from_ms(ms));
         let isolate = |at_ms, node: u64, ms| {
-            let groups = vec![vec![name(node)], (0..nodes).filter(|other| *other != node).map(name).collect()];
+            let groups = vec![
+                vec![default_node_name(node)],
+                (0..nodes).filter(|other| *other != node).map(default_node_name).collect(),
+            ];
             step(at_ms, node, Partition { groups, lasts: lasts(ms) }.into())
         };
         let (soon_ms, jitter_ms) = (one_of(rng.at(2), &[0, 0, 10, 50, 400]), rng.at(3).below(80));
@@ -190,7 +193,8 @@ impl SignIn {
             }
             SignInFault::StalledRedeemer => {
                 let others = || (0..nodes).filter(|other| *other != peer);
-                let clog = |to| step(redeem_ms - 1, peer, Clog { to: name(to), lasts: lasts(1_400) }.into());
+                let clog =
+                    |to| step(redeem_ms - 1, peer, Clog { to: default_node_name(to), lasts: lasts(1_400) }.into());
                 // A sign-in is a write, so each of the other nodes opens a round with the stalled one.
                 let writes = others().map(|on| step(redeem_ms + 100, on, login(None)));
                 others().map(clog).chain(writes).chain([redeem(0, peer), redeem(400, issuer)]).collect()

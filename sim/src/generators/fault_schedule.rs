@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use super::generate::{self, one_of, partition_groups, step};
 use crate::plan::action::*;
-use crate::plan::names::name;
+use crate::plan::names::default_node_name;
 use crate::plan::{
     ClockError, ClockShift, InitialMembership, KeyedRng, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step,
     TokenSettings,
@@ -21,14 +21,14 @@ const DAY_MS: u64 = 24 * HOUR_MS;
 /// The families of [`generate::random_fault`] that require a second node.
 const LINK_FAMILIES: [u64; 3] = [6, 7, 10];
 /// The longest duration of a fault of [`generate::random_fault`].
-const BRIEF_MS: u64 = 4_000;
+const MAX_BRIEF_FAULT_MS: u64 = 4_000;
 
 /// Long enough for a node to trust a stable clock, which takes a minute.
-const SETTLING_MS: u64 = 62_000;
+const CLOCK_SETTLING_MS: u64 = 62_000;
 /// The families of short faults that [`generate::random_fault`] lacks.
-const FULL_DISK: u64 = generate::FAULT_FAMILY_COUNT;
-const SLOW_LINK: u64 = FULL_DISK + 1;
-const STOP: u64 = FULL_DISK + 2;
+const FULL_DISK_FAMILY: u64 = generate::FAULT_FAMILY_COUNT;
+const SLOW_LINK_FAMILY: u64 = FULL_DISK_FAMILY + 1;
+const STOP_FAMILY: u64 = FULL_DISK_FAMILY + 2;
 
 /// A plan without operations, and the periods in which the workload should place them.
 pub(super) fn generate_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>) {
@@ -39,25 +39,25 @@ pub(super) fn generate_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u
         ScheduleBuilder { plan, nodes, is_turmoil, at_ms: SETUP_MS, steps: Vec::new(), windows: Vec::new() };
     let is_enabled =
         |family: &u64| rng.at(1).at(*family).permille(300) && (nodes > 1 || !LINK_FAMILIES.contains(family));
-    let families: Vec<u64> = (0..=STOP).filter(is_enabled).collect();
-    schedule.silent_hosts(rng.at(6));
+    let families: Vec<u64> = (0..=STOP_FAMILY).filter(is_enabled).collect();
+    schedule.add_unresponsive_hosts(rng.at(6));
     schedule.run_workload(2_500);
-    schedule.brief_faults(rng.at(3), &families);
+    schedule.add_brief_faults(rng.at(3), &families);
     generate::separate_clock_jumps(&mut schedule.steps);
     let (period, is_cluster) = (rng.at(7), nodes > 1);
     match rng.at(2).below(20) {
-        0..=4 => schedule.wrong_clocks(period),
-        5..=7 if is_cluster => schedule.long_outage(period),
+        0..=4 => schedule.add_clock_faults(period),
+        5..=7 if is_cluster => schedule.add_long_outage(period),
         8..=10 if is_cluster => schedule.add_node_removal(period),
         11..=12 => schedule.add_restore(period),
         13..=14 if is_cluster && !is_turmoil && schedule.plan.weather == Default::default() => {
-            schedule.slow_transfer(period)
+            schedule.add_slow_transfer(period)
         }
         15..=16 if is_cluster => schedule.add_long_absence(period),
         _ => {}
     }
     if rng.at(4).permille(450) {
-        schedule.time_skip(rng.at(5));
+        schedule.add_time_skip(rng.at(5));
     }
     schedule.finish()
 }
@@ -82,7 +82,13 @@ pub(super) fn generate_partition(seed: u64, is_turmoil: bool) -> (Plan, Vec<Rang
     };
     schedule.run_workload(1_000);
     schedule.at_ms += 2_000;
-    schedule.add_step(0, Partition { groups: vec![vec![name(0)], (1..nodes).map(name).collect()], lasts: None });
+    schedule.add_step(
+        0,
+        Partition {
+            groups: vec![vec![default_node_name(0)], (1..nodes).map(default_node_name).collect()],
+            lasts: None,
+        },
+    );
     schedule.run_workload(1_500);
     wait(&mut schedule, rng.at(2));
     schedule.add_step(0, Heal { yes: TrueFlag });
@@ -106,10 +112,10 @@ fn base_plan(seed: u64, rng: KeyedRng, nodes: u64, is_turmoil: bool) -> Plan {
     if rng.at(2).permille(500) {
         plan.weather = generate::random_profile(rng.at(3), rng.at(4));
     }
-    let clocks = (0..nodes).map(|node| (name(node), generate::random_clock_error(rng.at(5), node)));
+    let clocks = (0..nodes).map(|node| (default_node_name(node), generate::random_clock_error(rng.at(5), node)));
     plan.clocks = clocks.filter(|(_, error)| *error != ClockError::default()).collect();
     if nodes > 1 && rng.at(6).permille(130) {
-        plan.previous_release = vec![name(rng.at(7).below(nodes))];
+        plan.previous_release = vec![default_node_name(rng.at(7).below(nodes))];
     }
     if is_turmoil {
         // Many waits last two heartbeats, and simulated time is expensive in this mode.
@@ -150,7 +156,7 @@ impl ScheduleBuilder {
     }
 
     /// One short fault, or several that overlap, followed by a calm period.
-    fn brief_faults(&mut self, rng: KeyedRng, families: &[u64]) {
+    fn add_brief_faults(&mut self, rng: KeyedRng, families: &[u64]) {
         let count = if families.is_empty() { 0 } else { one_of(rng.at(0), &[1, 1, 3, 5]) };
         for rng in (0..count).map(|number| rng.at(1).at(number)) {
             for step in self.brief_fault(rng, one_of(rng.at(22), families)) {
@@ -161,17 +167,17 @@ impl ScheduleBuilder {
                 self.steps.push(Step { at: Some(Span::from_ms(at_ms)), ..step });
             }
         }
-        self.run_workload(BRIEF_MS);
+        self.run_workload(MAX_BRIEF_FAULT_MS);
         self.at_ms += 3_000;
         self.run_workload(1_500);
     }
 
     fn brief_fault(&self, rng: KeyedRng, family: u64) -> Vec<Step> {
-        let lasts = Some(Span::from_ms(rng.at(0).between(500, BRIEF_MS)));
+        let lasts = Some(Span::from_ms(rng.at(0).between(500, MAX_BRIEF_FAULT_MS)));
         let action = match family {
-            FULL_DISK => FillDisk { yes: TrueFlag, lasts }.into(),
-            SLOW_LINK => self.slow_link(lasts).into(),
-            STOP => Stop { yes: TrueFlag, lasts }.into(),
+            FULL_DISK_FAMILY => FillDisk { yes: TrueFlag, lasts }.into(),
+            SLOW_LINK_FAMILY => self.slow_link(lasts).into(),
+            STOP_FAMILY => Stop { yes: TrueFlag, lasts }.into(),
             _ => return generate::random_fault(rng, self.steps.len() as u64, self.nodes, &[family]),
         };
         vec![step(0, rng.at(1).below(self.nodes), action)]
@@ -183,7 +189,7 @@ impl ScheduleBuilder {
         SlowLink { kib_per_s: NonZeroU64::MIN.saturating_add(40_000 / timeout_ms), lasts }
     }
 
-    fn silent_hosts(&mut self, rng: KeyedRng) {
+    fn add_unresponsive_hosts(&mut self, rng: KeyedRng) {
         if self.nodes > 1 && rng.at(0).permille(500) {
             self.add_on_nodes(0..self.nodes, Silence { what: SilenceMode::Host });
         }
@@ -194,12 +200,12 @@ impl ScheduleBuilder {
     }
 
     /// Some or all clocks boot wrong or jump by the same amount, and are corrected with or without a restart.
-    fn wrong_clocks(&mut self, rng: KeyedRng) {
+    fn add_clock_faults(&mut self, rng: KeyedRng) {
         let wrong = 0..one_of(rng.at(0), &[1, self.nodes / 2 + 1, self.nodes]);
         let hours = [-35 * 24, -3 * 24, -20, -1, 1, 2, 9, 9, 23, 23, 3 * 24];
         let shift = hours.get(rng.at(1).below(12) as usize).map(|hours| ClockShift(hours * HOUR_MS as i64));
         // The longest wait outlasts the window in which peers remember frames.
-        let waits_ms: &[u64] = if self.is_turmoil { &[0] } else { &[0, SETTLING_MS, 200_000] };
+        let waits_ms: &[u64] = if self.is_turmoil { &[0] } else { &[0, CLOCK_SETTLING_MS, 200_000] };
         let wait_ms = one_of(rng.at(2), waits_ms) + self.plan.recovery_ms() + 2_000;
         let ending = rng.at(3).below(4);
         let lasts = (ending > 1).then_some(Span::from_ms(wait_ms + 3_000));
@@ -219,12 +225,12 @@ impl ScheduleBuilder {
             self.at_ms += down_ms;
         }
         self.run_workload(1_000);
-        self.at_ms += if self.nodes == 1 { SETTLING_MS } else { 2 * self.plan.gossip.heartbeat_ms() };
+        self.at_ms += if self.nodes == 1 { CLOCK_SETTLING_MS } else { 2 * self.plan.gossip.heartbeat_ms() };
         self.run_workload(2_500);
     }
 
     /// A fault that outlasts every timeout. It begins amid operations, and the first node may restart during it.
-    fn long_outage(&mut self, rng: KeyedRng) {
+    fn add_long_outage(&mut self, rng: KeyedRng) {
         let victims = rng.at(0).between(1, self.nodes - 1)..self.nodes;
         if rng.at(1).permille(400) {
             // Transfers take long, so the fault is likely to interrupt one.
@@ -235,7 +241,7 @@ impl ScheduleBuilder {
         let lasts = Some(Span::from_ms(self.plan.recovery_ms() + 5_000));
         match rng.at(2).below(6) {
             0 => self.add_on_nodes(victims, FillDisk { yes: TrueFlag, lasts }),
-            1 => self.add_on_nodes(victims, Cut { to: name(0), lasts }),
+            1 => self.add_on_nodes(victims, Cut { to: default_node_name(0), lasts }),
             2 => self.add_step(0, Partition { groups: partition_groups(rng.at(3), self.nodes), lasts }),
             _ => self.add_on_nodes(victims, Kill { yes: TrueFlag, lasts }),
         }
@@ -251,13 +257,13 @@ impl ScheduleBuilder {
     /// The last node dies, leaves or is expelled. The first may then be restored from an earlier backup.
     fn add_node_removal(&mut self, rng: KeyedRng) {
         let (last, kind) = (self.nodes - 1, rng.at(0).below(4));
-        self.plan.heals = (0..last).map(name).collect();
+        self.plan.heals = (0..last).map(default_node_name).collect();
         if kind <= 1 {
             self.add_step(last, Kill { yes: TrueFlag, lasts: None });
         }
         match kind {
             0 => {}
-            1 | 2 => self.add_step(last - 1, Expel { node: name(last) }),
+            1 | 2 => self.add_step(last - 1, Expel { node: default_node_name(last) }),
             _ => self.add_step(last, Leave { yes: TrueFlag }),
         }
         self.run_workload(1_500);
@@ -272,10 +278,10 @@ impl ScheduleBuilder {
     fn add_restore(&mut self, rng: KeyedRng) {
         let backup = "nightly".to_owned();
         self.steps.push(step(SETUP_MS + rng.at(0).below(2_000), 0, Backup { backup: backup.clone() }.into()));
-        let members = (0..self.nodes).filter(|node| self.plan.heals(*node as usize)).count() as u64;
+        let members = (0..self.nodes).filter(|node| self.plan.is_in_healed_set(*node as usize)).count() as u64;
         let (down, new_machine) = (rng.at(1).between(1, members)..members, rng.at(2).permille(500));
         // An older build trusts the list of members in its backup.
-        let new_machine = new_machine && (self.plan.is_current(0) || members == self.nodes);
+        let new_machine = new_machine && (self.plan.runs_current_build(0) || members == self.nodes);
         self.add_on_nodes(down.clone(), Kill { yes: TrueFlag, lasts: Some(Span::from_ms(4_000)) });
         self.add_step(0, Restore { backup, new_machine, lasts: Some(Span::from_ms(100)) });
         self.run_workload(2_500);
@@ -284,7 +290,7 @@ impl ScheduleBuilder {
                 // Accepting an earlier list of members would undo the removal, so the operator waits for the peers.
                 1 if new_machine && members < self.nodes => {}
                 1 => self.add_step(0, AcceptDatabase { yes: TrueFlag }),
-                _ => self.add_step(0, ResumeNode { yes: TrueFlag, from: Some(name(1)) }),
+                _ => self.add_step(0, ResumeNode { yes: TrueFlag, from: Some(default_node_name(1)) }),
             }
         }
         self.at_ms += 2_500;
@@ -292,7 +298,7 @@ impl ScheduleBuilder {
     }
 
     /// A node misses more changes than its link carries in one round.
-    fn slow_transfer(&mut self, rng: KeyedRng) {
+    fn add_slow_transfer(&mut self, rng: KeyedRng) {
         self.plan.gossip.part_cells = None;
         self.add_step(1, Kill { yes: TrueFlag, lasts: Some(Span::from_ms(2_000)) });
         self.add_step(1, self.slow_link(Some(Span::from_ms(12_000))));
@@ -313,7 +319,13 @@ impl ScheduleBuilder {
         self.at_ms += wait_ms;
         self.run_workload(1_500);
         let lasts = Some(Span::from_ms(wait_ms + 2_500));
-        self.add_step(0, Partition { groups: vec![vec![name(0)], (1..self.nodes).map(name).collect()], lasts });
+        self.add_step(
+            0,
+            Partition {
+                groups: vec![vec![default_node_name(0)], (1..self.nodes).map(default_node_name).collect()],
+                lasts,
+            },
+        );
         match rng.at(2).permille(400) {
             true => self.add_step(0, BootClock { time: BootTime::Shifted(ClockShift(-(span_ms as i64))), lasts }),
             false if rng.at(4).permille(500) => self.add_step(0, Restart { yes: TrueFlag }),
@@ -342,7 +354,7 @@ impl ScheduleBuilder {
     }
 
     /// Hours or days pass, often during a partition with operations on both sides.
-    fn time_skip(&mut self, rng: KeyedRng) {
+    fn add_time_skip(&mut self, rng: KeyedRng) {
         let is_split = self.nodes > 1 && rng.at(0).permille(600);
         if is_split {
             self.add_step(0, Partition { groups: partition_groups(rng.at(1), self.nodes), lasts: None });

@@ -4,7 +4,7 @@ use super::generate::{FAULT_PHASE_MS, FIRST_STEP_MS, step};
 use crate::plan::action::{FailDisk, TrueFlag};
 use crate::plan::{KeyedRng, Plan, Step};
 
-const FULL_DISK: u64 = 71;
+const RNG_KEY: u64 = 71;
 /// The share of plans with a full disk, in thousandths.
 const SHARE_PERMILLE: u64 = 200;
 /// A node retries its disk once a second, so a fault at this interval makes every attempt fail.
@@ -12,8 +12,8 @@ const INTERVAL_MS: u64 = 800;
 const MAX_FAULTS: u64 = 4;
 
 /// The steps that keep one node's disk full, in some plans.
-pub(super) fn full_disk(plan: &Plan) -> Vec<Step> {
-    let rng = KeyedRng::new(plan.seed, FULL_DISK);
+pub(super) fn full_disk_steps(plan: &Plan) -> Vec<Step> {
+    let rng = KeyedRng::new(plan.seed, RNG_KEY);
     if !rng.permille(SHARE_PERMILLE) {
         return Vec::new();
     }

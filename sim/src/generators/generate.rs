@@ -5,7 +5,7 @@ use symbolon_engine::faults::random_split;
 
 use super::{membership, oauth_flows, outages, password_links, workload};
 use crate::plan::action::*;
-use crate::plan::names::name;
+use crate::plan::names::default_node_name;
 use crate::plan::{
     ClockError, ClockShift, CodePolicy, DurationRange, FaultProfile, GossipSettings, InitialMembership, KeyedRng,
     NodeSelector, Plan, PlanEntry, PlanItem, SlowMessages, Span, Step, TokenSettings,
@@ -35,7 +35,7 @@ const INVITED_KEY: u64 = 16;
 pub(super) const FAULT_PHASE_MS: u64 = 10_000;
 pub(super) const FIRST_STEP_MS: u64 = 300;
 /// A client that may introspect all tokens. No generated step deletes it.
-pub(super) const AUDITOR: &str = "auditor";
+pub(super) const INTROSPECTING_CLIENT: &str = "auditor";
 /// The number of fault families that [`random_fault`] draws from.
 pub(super) const FAULT_FAMILY_COUNT: u64 = 14;
 const DRIFT_MS: u64 = 10_000;
@@ -61,7 +61,7 @@ pub fn generate_for(seed: u64, count: usize) -> Plan {
     steps.extend(workload::user_steps(root.at(USER_WORKLOAD), nodes));
     steps.extend(workload::collection_steps(root.at(CRUD_WORKLOAD), nodes));
     steps.extend(oauth_flows::generate_code_flows(root.at(APPS_KEY), nodes));
-    steps.extend(outages::app_outage(root.at(OUTAGES_KEY), nodes));
+    steps.extend(outages::app_outage_steps(root.at(OUTAGES_KEY), nodes));
     steps.extend(random_faults(root.at(FAULT_KEY), nodes));
     steps.extend(super::codes::fault_phase_steps(seed, nodes));
     steps.extend(byzantine_steps(root.at(BYZANTINE_KEY), nodes));
@@ -90,17 +90,17 @@ pub(super) fn complete_plan(seed: u64, count: usize, mut steps: Vec<Step>) -> Pl
             InitialMembership::Cluster
         },
         until: Span::from_ms(FAULT_PHASE_MS),
-        heals: (0..healing).map(name).collect(),
+        heals: (0..healing).map(default_node_name).collect(),
         gossip,
         tokens,
         weather: random_profile(root.at(NETWORK_KEY), root.at(DISK_KEY)),
         ..Plan::with_nodes(count)
     };
     if count > 2 && healing == 0 && members_rng.permille(60) {
-        plan.uninvited = vec![name(nodes - 1)];
+        plan.uninvited = vec![default_node_name(nodes - 1)];
     }
     if count > 2 && members_rng.at(1).permille(120) {
-        plan.absent = vec![name(0)];
+        plan.absent = vec![default_node_name(0)];
         steps.push(step(
             members_rng.at(2).between(FIRST_STEP_MS, FAULT_PHASE_MS),
             0,
@@ -109,9 +109,9 @@ pub(super) fn complete_plan(seed: u64, count: usize, mut steps: Vec<Step>) -> Pl
     }
     steps.extend(membership::generate_join(&mut plan, root.at(NEWCOMERS_KEY)));
     if members_rng.at(9).permille(80) {
-        plan.older = vec![name(members_rng.at(10).below(nodes))];
+        plan.older = vec![default_node_name(members_rng.at(10).below(nodes))];
     } else if members_rng.at(11).permille(100) {
-        plan.previous_release = vec![name(members_rng.at(10).below(nodes))];
+        plan.previous_release = vec![default_node_name(members_rng.at(10).below(nodes))];
     }
     if healing > 0 && members_rng.at(3).permille(500) {
         let leaves_ms = members_rng.at(4).between(FIRST_STEP_MS, FAULT_PHASE_MS);
@@ -120,8 +120,8 @@ pub(super) fn complete_plan(seed: u64, count: usize, mut steps: Vec<Step>) -> Pl
     if healing > 0 && members_rng.at(5).permille(500) {
         let (at_ms, on) =
             (members_rng.at(6).between(FIRST_STEP_MS, FAULT_PHASE_MS), members_rng.at(7).below(nodes - 1));
-        steps.push(step(at_ms, on, Expel { node: name(nodes - 1) }.into()));
-        steps.extend(lost_files(members_rng.at(8), nodes - 1));
+        steps.push(step(at_ms, on, Expel { node: default_node_name(nodes - 1) }.into()));
+        steps.extend(trust_file_loss_steps(members_rng.at(8), nodes - 1));
     }
     steps.sort_by_key(|step| step.at);
     plan.acts =
@@ -129,7 +129,7 @@ pub(super) fn complete_plan(seed: u64, count: usize, mut steps: Vec<Step>) -> Pl
     for node in 0..nodes {
         let error = random_clock_error(root.at(CLOCK_KEY), node);
         if error != ClockError::default() {
-            plan.clocks.insert(name(node), error);
+            plan.clocks.insert(default_node_name(node), error);
         }
     }
     plan
@@ -197,7 +197,12 @@ pub(super) fn random_clock_error(rng: KeyedRng, node: u64) -> ClockError {
 }
 
 pub(super) fn step(at_ms: u64, on: u64, action: StepAction) -> Step {
-    Step { at: Some(Span::from_ms(at_ms)), on: NodeSelector::One(name(on)), refused: false, verb: action }
+    Step {
+        at: Some(Span::from_ms(at_ms)),
+        on: NodeSelector::One(default_node_name(on)),
+        refused: false,
+        verb: action,
+    }
 }
 
 /// Generates faults from a random subset of the families. Unless the subset is empty, there are at least
@@ -216,7 +221,7 @@ pub(super) fn random_fault(rng: KeyedRng, number: u64, nodes: u64, families: &[u
     let on = rng.at(1).below(nodes);
     let at_ms = rng.at(2).between(FIRST_STEP_MS, FAULT_PHASE_MS - 1000);
     let lasts = Some(Span::from_ms(rng.at(3).between(50, 4000)));
-    let other = name((on + 1 + rng.at(4).below(nodes.max(2) - 1)) % nodes);
+    let other = default_node_name((on + 1 + rng.at(4).below(nodes.max(2) - 1)) % nodes);
     let down = |max_ms: u64| Some(Span::from_ms(rng.at(5).between(0, max_ms)));
     let action = match one_of(rng.at(0), families) {
         0 => Kill { yes: TrueFlag, lasts: down(3000) }.into(),
@@ -255,7 +260,7 @@ pub(super) fn byzantine_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
     let one = |n: u64| {
         let draw = rng.at(100 + n);
         let action = match draw.at(0).below(2) {
-            0 => ForgeDots { of: name((on + 1 + draw.at(1).below(nodes - 1)) % nodes) }.into(),
+            0 => ForgeDots { of: default_node_name((on + 1 + draw.at(1).below(nodes - 1)) % nodes) }.into(),
             _ => LieAboutTime { by: random_clock_shift(draw.at(1)) }.into(),
         };
         step(draw.at(2).between(FIRST_STEP_MS, FAULT_PHASE_MS), on, action)
@@ -264,7 +269,7 @@ pub(super) fn byzantine_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
 }
 
 /// In half of the plans that expel a node, members lose their trust files.
-pub(super) fn lost_files(rng: KeyedRng, members: u64) -> Vec<Step> {
+pub(super) fn trust_file_loss_steps(rng: KeyedRng, members: u64) -> Vec<Step> {
     if !rng.permille(500) {
         return Vec::new();
     }
@@ -292,7 +297,7 @@ fn backup_and_restore(rng: KeyedRng, number: u64, at_ms: u64, on: u64) -> Vec<St
 /// Splits the nodes into two groups. Sometimes one node is in both, as a bridge.
 pub(super) fn partition_groups(rng: KeyedRng, nodes: u64) -> Vec<Vec<String>> {
     let groups = random_split(rng, nodes as usize).into_iter();
-    groups.map(|group| group.into_iter().map(|node| name(node as u64)).collect()).collect()
+    groups.map(|group| group.into_iter().map(|node| default_node_name(node as u64)).collect()).collect()
 }
 
 /// Keeps two clocks from jumping by nearly the same large amount, by reversing the direction of one jump. Clocks with

@@ -1,8 +1,8 @@
 //! Generates nodes that join by invitation, and the expulsion of the member that invited them.
 
-use super::generate::{FAULT_PHASE_MS, FIRST_STEP_MS, lost_files, step};
+use super::generate::{FAULT_PHASE_MS, FIRST_STEP_MS, step, trust_file_loss_steps};
 use crate::plan::action::*;
-use crate::plan::names::name;
+use crate::plan::names::default_node_name;
 use crate::plan::{KeyedRng, Plan, Step};
 
 const SHARE_PERMILLE: u64 = 160;
@@ -19,10 +19,10 @@ pub(super) fn generate_join(plan: &mut Plan, rng: KeyedRng) -> Vec<Step> {
     let last = plan.nodes.len() as u64 - 1;
     let expels = last >= 3 && rng.at(0).permille(EXPELLED_PERMILLE);
     let inviter = if expels { last - 1 } else { rng.at(1).below(last) };
-    plan.newcomers = vec![name(last)];
+    plan.newcomers = vec![default_node_name(last)];
     let at_ms = rng.at(2).between(FIRST_STEP_MS, 2_500);
     let invite = |invitation: &str| InviteNode { invitation: invitation.into() }.into();
-    let join = || Join { node: name(last), invitation: "i*".into() }.into();
+    let join = || Join { node: default_node_name(last), invitation: "i*".into() }.into();
     // The second attempt is a retry, a join with another invitation, or a request to the wrong member.
     let second = if rng.at(3).permille(250) { rng.at(4).below(last) } else { inviter };
     let mut steps = vec![
@@ -36,10 +36,10 @@ pub(super) fn generate_join(plan: &mut Plan, rng: KeyedRng) -> Vec<Step> {
         steps.push(step(at_ms + rng.at(9).between(200, 420), rng.at(10).below(last), revoke));
     }
     if expels {
-        plan.heals = (0..inviter).map(name).collect();
+        plan.heals = (0..inviter).map(default_node_name).collect();
         let (at_ms, on) = (rng.at(5).between(at_ms, FAULT_PHASE_MS), rng.at(6).below(inviter));
-        steps.push(step(at_ms, on, Expel { node: name(inviter) }.into()));
-        steps.extend(lost_files(rng.at(7), inviter));
+        steps.push(step(at_ms, on, Expel { node: default_node_name(inviter) }.into()));
+        steps.extend(trust_file_loss_steps(rng.at(7), inviter));
     }
     steps
 }

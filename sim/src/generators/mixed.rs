@@ -11,7 +11,7 @@ use crate::workload::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, Operation, USERS
 const RNG_KEY: u64 = 73;
 /// The population is created at these times. The second attempt completes what a starting cluster refused.
 const SETUP_MS: [u64; 2] = [700, 2_800];
-const FIRST_MS: u64 = 1_300;
+const FIRST_OPERATION_MS: u64 = 1_300;
 /// More than the smaller tables and quotas allow.
 const BURST_SIZE: u32 = 110;
 
@@ -230,14 +230,15 @@ impl WorkloadMix {
     }
 
     fn setup_steps(&self, plan: &Plan, rng: KeyedRng) -> Vec<Step> {
-        let first = (0..plan.nodes.len() as u64).find(|node| plan.is_current(*node as usize)).unwrap_or_default();
+        let first =
+            (0..plan.nodes.len() as u64).find(|node| plan.runs_current_build(*node as usize)).unwrap_or_default();
         let populate = Perform { name: "populate".into(), ..Perform::default() };
         let mut steps = Vec::from(SETUP_MS.map(|at_ms| step(at_ms, first, populate.clone().into())));
         if self.is_turmoil {
             // Nothing can excuse a refusal yet, so this procedure must complete.
             let all = Operation::procedures();
             let procedure = &all[rng.at(3).below(all.len() as u64) as usize];
-            steps.push(step(FIRST_MS, first, self.generate_step(procedure, rng.at(4)).into()));
+            steps.push(step(FIRST_OPERATION_MS, first, self.generate_step(procedure, rng.at(4)).into()));
         }
         steps
     }

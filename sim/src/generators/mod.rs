@@ -19,10 +19,10 @@ mod scripted;
 mod scripted_http;
 mod workload;
 
-pub use self::branch::branch;
+pub use self::branch::branch_plan;
 pub use self::candidates::generate_candidate;
-pub use self::client_load::{generate_busy, generate_busy_for};
-pub use self::codes::generate_codes;
+pub use self::client_load::{generate_with_load, generate_with_load_for};
+pub use self::codes::generate_code_redemptions;
 pub use self::generate::{generate, generate_for};
 pub(crate) use self::mixed::generate_admin_race;
 pub use self::mixed::{generate_mixed, generate_race};

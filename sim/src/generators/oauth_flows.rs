@@ -23,12 +23,12 @@ pub(super) fn generate_code_flows(rng: KeyedRng, nodes: u64) -> Vec<Step> {
     let create = CreateClient { client: "app".into(), auth, app, asks, hears, ..CreateClient::default() };
     let first = step(FIRST_STEP_MS, rng.at(1).below(nodes), create.into());
     let visits = (0..rng.at(2).between(1, 4)).flat_map(|n| code_flow(rng.at(100 + n), n, nodes, auth, asks));
-    std::iter::once(first).chain(visits).chain(block_access(rng.at(6), nodes)).collect()
+    std::iter::once(first).chain(visits).chain(access_denial_steps(rng.at(6), nodes)).collect()
 }
 
 /// In some plans with an app, an operator blocks alice or all users from it. Sometimes access is restored later, on a
 /// random node.
-fn block_access(rng: KeyedRng, nodes: u64) -> Vec<Step> {
+fn access_denial_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
     if !rng.permille(250) {
         return Vec::new();
     }
@@ -49,39 +49,39 @@ fn block_access(rng: KeyedRng, nodes: u64) -> Vec<Step> {
 }
 
 /// A user signs in and authorizes the app, and may later revoke consent or sign out.
-fn code_flow(draw: KeyedRng, number: u64, nodes: u64, auth: Auth, asks: bool) -> Vec<Step> {
+fn code_flow(rng: KeyedRng, number: u64, nodes: u64, auth: Auth, asks: bool) -> Vec<Step> {
     let (session, code, client) = (format!("q{number}"), format!("k{number}"), "app".to_owned());
-    let at_ms = draw.at(0).between(FIRST_STEP_MS + 500, FAULT_PHASE_MS - 1500);
+    let at_ms = rng.at(0).between(FIRST_STEP_MS + 500, FAULT_PHASE_MS - 1500);
     let redeem = |on: u64| step(at_ms + 1000, on % nodes, Redeem { code: code.clone() }.into());
-    let on = draw.at(2).below(nodes);
+    let on = rng.at(2).below(nodes);
     let authorize = Authorize {
         code: code.clone(),
         client: client.clone(),
         session: session.clone(),
-        allows: asks && draw.at(20).permille(700),
-        offline: draw.at(21).permille(300),
+        allows: asks && rng.at(20).permille(700),
+        offline: rng.at(21).permille(300),
     };
     let mut steps = vec![
-        step(at_ms, draw.at(1).below(nodes), login(&session)),
+        step(at_ms, rng.at(1).below(nodes), login(&session)),
         step(at_ms + 500, on, authorize.into()),
         redeem(on),
     ];
-    steps.extend(draw.at(3).permille(400).then(|| redeem(on + 1)));
+    steps.extend(rng.at(3).permille(400).then(|| redeem(on + 1)));
     if auth == Auth::None {
         // Each refresh token of a public client works once. Some tokens are also used by a thief, and some answers get lost.
-        let has_thief = draw.at(6).permille(500);
+        let has_thief = rng.at(6).permille(500);
         steps.extend((0..REFRESHES).map(|n| {
             let stolen = has_thief && n % 2 == 1;
-            let lost = !stolen && draw.at(30 + n).permille(200);
+            let lost = !stolen && rng.at(30 + n).permille(200);
             let action = Refresh { code: code.clone(), stolen, lost }.into();
-            step(at_ms + 1200 + 150 * n, draw.at(10 + n).below(nodes), action)
+            step(at_ms + 1200 + 150 * n, rng.at(10 + n).below(nodes), action)
         }));
     }
     let revoke = TakeBack { client, session: session.clone() }.into();
-    let revokes = asks && draw.at(22).permille(300);
-    steps.extend(revokes.then(|| step(at_ms + 1400, draw.at(23).below(nodes), revoke)));
+    let revokes = asks && rng.at(22).permille(300);
+    steps.extend(revokes.then(|| step(at_ms + 1400, rng.at(23).below(nodes), revoke)));
     let logout = Logout { session }.into();
-    steps.extend(draw.at(4).permille(300).then(|| step(at_ms + 1500, draw.at(5).below(nodes), logout)));
+    steps.extend(rng.at(4).permille(300).then(|| step(at_ms + 1500, rng.at(5).below(nodes), logout)));
     steps
 }
 

@@ -13,7 +13,7 @@ const CODE: &str = "g0";
 
 /// In some plans a user signs in to an app, the app goes down, and the session ends. Most outages outlast the first
 /// retry.
-pub(super) fn app_outage(rng: KeyedRng, nodes: u64) -> Vec<Step> {
+pub(super) fn app_outage_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
     if !rng.permille(SHARE_PERMILLE) {
         return Vec::new();
     }

@@ -10,7 +10,7 @@ const ADMIN: &str = "ben";
 /// The plan's name for the session of the administrator who makes the links.
 const ADMIN_SESSION: &str = "b";
 /// When a link is created that stays unused. Most other links have been used by then.
-const UNUSED_MS: u64 = 9_300;
+const UNUSED_LINK_AT_MS: u64 = 9_300;
 
 /// In a fifth of all plans, a user sets passwords through links. In some of them, the links' creator is disabled or
 /// deleted meanwhile, or the user is disabled.
@@ -30,7 +30,7 @@ pub(super) fn password_link_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
     steps.extend((0..rng.at(4).between(1, 4)).flat_map(|n| link_steps(rng.at(100 + n), n, nodes)));
     if rng.at(13).permille(600) {
         let last = Reset { link: "last".into(), user: OWNER.into(), session: ADMIN_SESSION.into() };
-        steps.push(step(UNUSED_MS, rng.at(14).below(nodes), last.into()));
+        steps.push(step(UNUSED_LINK_AT_MS, rng.at(14).below(nodes), last.into()));
     }
     let at_ms = |at: u64| rng.at(at).between(FIRST_STEP_MS + 2000, FAULT_PHASE_MS);
     let maker = || ADMIN.to_owned();

@@ -1,9 +1,9 @@
 //! Generates race-free plans: each step waits for the previous one, and each object is changed on only one node. Such
 //! a plan must end in the same state in every mode, regardless of faults.
 
-use super::generate::{AUDITOR, one_of, random_rate};
+use super::generate::{INTROSPECTING_CLIENT, one_of, random_rate};
 use crate::plan::action::*;
-use crate::plan::names::name;
+use crate::plan::names::default_node_name;
 use crate::plan::{
     ClockError, ClockShift, DurationRange, Expect, FaultProfile, GossipSettings, KeyedRng, NodeSelector, Plan,
     PlanEntry, PlanItem, SlowMessages, Span, Step, TokenSettings,
@@ -49,7 +49,7 @@ pub fn generate_race_free(seed: u64) -> Plan {
         plan.clocks.insert(plan.nodes[node as usize].clone(), error);
     }
     plan.acts =
-        PlanGenerator { root: root.at(7), nodes: nodes as u64, acts: Vec::new(), state: PlannedState::default() }
+        PlanGenerator { root: root.at(7), nodes: nodes as u64, entries: Vec::new(), state: PlannedState::default() }
             .generate_entries();
     plan
 }
@@ -87,14 +87,14 @@ struct PlannedState {
 struct PlanGenerator {
     root: KeyedRng,
     nodes: u64,
-    acts: Vec<PlanEntry>,
+    entries: Vec<PlanEntry>,
     state: PlannedState,
 }
 
 impl PlanGenerator {
     fn generate_entries(mut self) -> Vec<PlanEntry> {
         self.expect_convergence(true);
-        self.push_on(0, StepAction::CreateClient(create_client(AUDITOR.into(), None)));
+        self.push_on(0, StepAction::CreateClient(create_client(INTROSPECTING_CLIENT.into(), None)));
         self.expect_convergence(false);
         for number in 0..self.root.at(0).between(25, 40) {
             let rng = self.root.at(1).at(number);
@@ -111,11 +111,11 @@ impl PlanGenerator {
         for token in 0..self.state.tokens.len() {
             (0..self.nodes).for_each(|node| self.push_on(node, introspect(token as u64)));
         }
-        self.acts
+        self.entries
     }
 
     fn push_step(&mut self, on: NodeSelector, action: StepAction) {
-        self.acts.push(PlanEntry {
+        self.entries.push(PlanEntry {
             line: 0,
             scene: None,
             what: PlanItem::Step(Step { at: None, on, refused: false, verb: action }),
@@ -123,7 +123,7 @@ impl PlanGenerator {
     }
 
     fn push_on(&mut self, node: u64, action: StepAction) {
-        self.push_step(NodeSelector::One(name(node)), action);
+        self.push_step(NodeSelector::One(default_node_name(node)), action);
     }
 
     /// Waits until all nodes agree.
@@ -134,20 +134,20 @@ impl PlanGenerator {
             ready: ready.then_some(true),
             ..Expect::default()
         };
-        self.acts.push(PlanEntry { line: 0, scene: None, what: PlanItem::Expect(expect) });
+        self.entries.push(PlanEntry { line: 0, scene: None, what: PlanItem::Expect(expect) });
     }
 
     /// Adds a client or operator request on the only node that changes the chosen object. Returns false if no step is
     /// possible.
     fn try_add_request(&mut self, rng: KeyedRng, number: u64) -> bool {
         let object = rng.at(1).to_u64();
-        let away = self.state.unavailable.as_ref().map(|(node, _)| *node);
-        let home = |object: u64| Some(object % self.nodes).filter(|home| Some(*home) != away);
+        let down_node = self.state.unavailable.as_ref().map(|(node, _)| *node);
+        let home = |object: u64| Some(object % self.nodes).filter(|home| Some(*home) != down_node);
         let (node, action) = match rng.at(0).below(10) {
-            0..=3 => (home(object % CLIENTS), self.client_action(object % CLIENTS, rng.at(2), number, away)),
+            0..=3 => (home(object % CLIENTS), self.client_action(object % CLIENTS, rng.at(2), number, down_node)),
             4 | 5 => (home(self.token_owner(object)), self.token_action(self.token_owner(object), rng.at(2))),
-            6 | 7 => (home(object % SCOPES), self.scope_action(object % SCOPES, number, away)),
-            8 => (home(object % SESSIONS), self.session_action(object % SESSIONS, away)),
+            6 | 7 => (home(object % SCOPES), self.scope_action(object % SCOPES, number, down_node)),
+            8 => (home(object % SESSIONS), self.session_action(object % SESSIONS, down_node)),
             _ => (home(object), Some(RotateKey { yes: TrueFlag }.into())),
         };
         let (Some(node), Some(action)) = (node, action) else { return false };
@@ -155,8 +155,14 @@ impl PlanGenerator {
         true
     }
 
-    fn client_action(&mut self, client_at: u64, rng: KeyedRng, number: u64, away: Option<u64>) -> Option<StepAction> {
-        if Some(client_at % self.nodes) == away {
+    fn client_action(
+        &mut self,
+        client_at: u64,
+        rng: KeyedRng,
+        number: u64,
+        down_node: Option<u64>,
+    ) -> Option<StepAction> {
+        if Some(client_at % self.nodes) == down_node {
             return None;
         }
         let exists = &mut self.state.clients[client_at as usize];
@@ -202,8 +208,8 @@ impl PlanGenerator {
         Some(introspect(token))
     }
 
-    fn scope_action(&mut self, scope_at: u64, number: u64, away: Option<u64>) -> Option<StepAction> {
-        if Some(scope_at % self.nodes) == away {
+    fn scope_action(&mut self, scope_at: u64, number: u64, down_node: Option<u64>) -> Option<StepAction> {
+        if Some(scope_at % self.nodes) == down_node {
             return None;
         }
         let exists = &mut self.state.scopes[scope_at as usize];
@@ -215,8 +221,8 @@ impl PlanGenerator {
         })
     }
 
-    fn session_action(&mut self, session_at: u64, away: Option<u64>) -> Option<StepAction> {
-        if Some(session_at % self.nodes) == away {
+    fn session_action(&mut self, session_at: u64, down_node: Option<u64>) -> Option<StepAction> {
+        if Some(session_at % self.nodes) == down_node {
             return None;
         }
         let exists = &mut self.state.sessions[session_at as usize];
@@ -238,12 +244,12 @@ impl PlanGenerator {
     /// Adds a fault of a node or a link. At most one node is down or paused at a time.
     fn add_fault(&mut self, rng: KeyedRng) {
         let node = rng.at(1).below(self.nodes);
-        let other = name((node + 1 + rng.at(2).below(self.nodes - 1)) % self.nodes);
+        let other = default_node_name((node + 1 + rng.at(2).below(self.nodes - 1)) % self.nodes);
         let span = Span::from_ms(rng.at(3).between(100, 3000));
         let lasts = Some(span);
         match rng.at(0).below(9) {
             0 | 1 => {
-                let groups = (0..self.nodes).map(|node| vec![name(node)]).collect();
+                let groups = (0..self.nodes).map(|node| vec![default_node_name(node)]).collect();
                 self.push_step(NodeSelector::default(), Partition { groups, lasts }.into());
             }
             2 => self.push_on(node, Cut { to: other, lasts }.into()),
@@ -270,10 +276,10 @@ impl PlanGenerator {
 }
 
 fn create_client(client: String, name: Option<String>) -> CreateClient {
-    let audits = client == AUDITOR;
+    let audits = client == INTROSPECTING_CLIENT;
     CreateClient { client, auth: Auth::ClientSecretPost, name, audits, ..CreateClient::default() }
 }
 
 fn introspect(token: u64) -> StepAction {
-    Introspect { token: format!("t{token}"), by: Some(AUDITOR.into()) }.into()
+    Introspect { token: format!("t{token}"), by: Some(INTROSPECTING_CLIENT.into()) }.into()
 }

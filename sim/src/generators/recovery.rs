@@ -91,7 +91,7 @@ pub(super) fn generate_disaster(seed: u64, nodes: u64) -> Vec<Step> {
         let draw = rng.at(100 + node);
         let fate = if extent < 2 { extent } else { draw.at(0).below(3) };
         if node == victim || fate == 1 {
-            steps.extend(data_loss(draw, node, backup_ms, disaster_ms));
+            steps.extend(data_loss_steps(draw, node, backup_ms, disaster_ms));
         } else if fate == 0 {
             let lasts = Some(Span::from_ms(draw.at(1).between(1500, 5000)));
             steps.push(step(disaster_ms - 1, node, Kill { yes: TrueFlag, lasts }.into()));
@@ -105,9 +105,9 @@ pub(super) fn generate_disaster(seed: u64, nodes: u64) -> Vec<Step> {
 }
 
 /// The database of a node is lost, damaged or restored.
-fn data_loss(draw: KeyedRng, node: u64, backup_ms: u64, at_ms: u64) -> Vec<Step> {
-    let lasts = Some(Span::from_ms(draw.at(2).between(0, 500)));
-    match draw.at(3).below(4) {
+fn data_loss_steps(rng: KeyedRng, node: u64, backup_ms: u64, at_ms: u64) -> Vec<Step> {
+    let lasts = Some(Span::from_ms(rng.at(2).between(0, 500)));
+    match rng.at(3).below(4) {
         0 => vec![step(at_ms, node, LoseDisk { yes: TrueFlag, lasts }.into())],
         1 => vec![step(at_ms, node, TearDisk { yes: TrueFlag, lasts }.into())],
         _ => vec![

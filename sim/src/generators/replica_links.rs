@@ -3,7 +3,7 @@
 
 use super::generate::{FAULT_PHASE_MS, FIRST_STEP_MS, step};
 use crate::plan::action::{Intrude, LoseSecret, LostSecret, Relay, RollSecret, TrueFlag};
-use crate::plan::names::name;
+use crate::plan::names::default_node_name;
 use crate::plan::{KeyedRng, LinkSetting, Plan, Span, Step};
 
 const RNG_STREAM: u64 = 11;
@@ -33,7 +33,7 @@ pub(super) fn generate_link_steps(plan: &Plan) -> (LinkSetting, Vec<Step>) {
 /// Picks two distinct nodes. Returns the index of the first and the name of the second.
 fn pick_pair(rng: KeyedRng, nodes: u64) -> (u64, String) {
     let one = rng.at(0).below(nodes);
-    (one, name((one + 1 + rng.at(1).below(nodes - 1)) % nodes))
+    (one, default_node_name((one + 1 + rng.at(1).below(nodes - 1)) % nodes))
 }
 
 /// All nodes change to another link secret together, step by step. In the end, some of them are one step ahead.
@@ -49,8 +49,8 @@ fn secret_rotations(chance: KeyedRng, nodes: u64) -> Vec<Step> {
 }
 
 fn secret_loss(rng: KeyedRng, node: u64) -> Option<Step> {
-    let what = if rng.at(0).permille(500) { LostSecret::Absent } else { LostSecret::Wrong };
-    let lose = LoseSecret { what, lasts: Some(Span::from_ms(rng.at(1).between(1_500, 5_000))) };
+    let loss = if rng.at(0).permille(500) { LostSecret::Absent } else { LostSecret::Wrong };
+    let lose = LoseSecret { what: loss, lasts: Some(Span::from_ms(rng.at(1).between(1_500, 5_000))) };
     let at_ms = rng.at(2).between(FIRST_STEP_MS, FAULT_PHASE_MS);
     rng.at(3).permille(250).then(|| step(at_ms, node, lose.into()))
 }

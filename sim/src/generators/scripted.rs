@@ -4,7 +4,7 @@
 use super::generate::one_of;
 use crate::plan::action::*;
 use crate::plan::action::{App, ScriptUser, Task};
-use crate::plan::names::name;
+use crate::plan::names::default_node_name;
 use crate::plan::{
     ClockError, ClockShift, CodePolicy, InitialMembership, KeyedRng, NodeSelector, Plan, PlanEntry, PlanItem,
     RECONNECT_MS, Span, Step,
@@ -32,17 +32,19 @@ pub fn generate_scripted(seed: u64) -> Plan {
         let task = if number == OPERATION_COUNT { Task::Look } else { pick(step_rng.at(0), &tasks) };
         let is_about_service = matches!(task, Task::Restrict | Task::Deny) && step_rng.at(1).permille(250);
         let app = pick(step_rng.at(2), if is_about_service { &[App::Orders, App::Stock] } else { &apps });
-        let person = pick(step_rng.at(3), &[ScriptUser::Jan, ScriptUser::Jan, ScriptUser::Jana]);
+        let user = pick(step_rng.at(3), &[ScriptUser::Jan, ScriptUser::Jan, ScriptUser::Jana]);
         if step_rng.at(40).permille(ROTATION_PERMILLE) {
             steps.push(step(step_rng.at(41).below(nodes), SetClusterKey { key: format!("k{number}") }));
         }
         steps.extend(pause_steps(step_rng.at(4), nodes));
         steps.push(step(
             step_rng.at(5).below(nodes),
-            Errand { task, person, app, variant: step_rng.at(6).below(1000) },
+            Errand { task, person: user, app, variant: step_rng.at(6).below(1000) },
         ));
     }
-    let clock = |node| (name(node), ClockError { offset: ClockShift(rng.at(4).at(node).plus_or_minus(500)), ppm: 0 });
+    let clock = |node| {
+        (default_node_name(node), ClockError { offset: ClockShift(rng.at(4).at(node).plus_or_minus(500)), ppm: 0 })
+    };
     let mut plan = Plan {
         story: format!("Model-checked operations, generated from seed {seed}."),
         seed,
@@ -66,14 +68,14 @@ fn pause_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
     };
     match rng.below(40) {
         0..=4 => vec![step(0, Wait { span: span(&[10, 35, 70, 200]) })],
-        5 => off(NodeSelector::One(name(rng.at(2).below(nodes))), span(&[1])),
+        5 => off(NodeSelector::One(default_node_name(rng.at(2).below(nodes))), span(&[1])),
         6 | 7 => off(NodeSelector::default(), span(&[400, 900, 2 * HOUR_S, 9 * HOUR_S, 40 * HOUR_S, 240 * HOUR_S])),
         _ => Vec::new(),
     }
 }
 
 pub(super) fn step(on: u64, action: impl Into<StepAction>) -> Step {
-    Step { at: None, on: NodeSelector::One(name(on)), refused: false, verb: action.into() }
+    Step { at: None, on: NodeSelector::One(default_node_name(on)), refused: false, verb: action.into() }
 }
 
 pub(super) fn pick<T: Copy>(rng: KeyedRng, all: &[T]) -> T {

@@ -4,7 +4,7 @@
 use super::scripted::{pick, step};
 use crate::plan::action::*;
 use crate::plan::action::{App, ScriptUser, Task};
-use crate::plan::names::name;
+use crate::plan::names::default_node_name;
 use crate::plan::{
     ClockError, ClockShift, CodePolicy, InitialMembership, KeyedRng, NodeSelector, Plan, PlanEntry, PlanItem, Span,
     Step,
@@ -13,7 +13,7 @@ use crate::plan::{
 const RNG_KEY: u64 = 18;
 const OPERATION_COUNT: u64 = 24;
 /// A pause before the operation with this number makes the sessions from the first operation stale.
-const STALE_FROM: u64 = 5;
+const SESSIONS_STALE_AT_OPERATION: u64 = 5;
 const HOUR_S: u64 = 3600;
 /// The time that restarted nodes have before the next operation is sent.
 const BOOT_MS: u64 = 100;
@@ -32,7 +32,7 @@ pub fn generate_scripted_http(seed: u64) -> Plan {
         let task = if number == OPERATION_COUNT { Task::Look } else { pick(draw.at(0), &tasks) };
         let (app, person) =
             (pick(draw.at(1), &apps), pick(draw.at(2), &[ScriptUser::Jan, ScriptUser::Jan, ScriptUser::Jana]));
-        if number == STALE_FROM {
+        if number == SESSIONS_STALE_AT_OPERATION {
             steps.extend(stop_all(pick(draw.at(3), &[930, 930, 2 * HOUR_S, 9 * HOUR_S])));
         } else if number > 1 && draw.at(4).permille(80) {
             steps.extend(stop_all(pick(draw.at(3), &[35, 70, 400, 800, 9 * HOUR_S, 40 * HOUR_S, 240 * HOUR_S])));
@@ -43,7 +43,9 @@ pub fn generate_scripted_http(seed: u64) -> Plan {
             steps.push(step(0, Wait { span: Span::from_ms(6_000) }));
         }
     }
-    let clock = |node| (name(node), ClockError { offset: ClockShift(rng.at(4).at(node).plus_or_minus(40)), ppm: 0 });
+    let clock = |node| {
+        (default_node_name(node), ClockError { offset: ClockShift(rng.at(4).at(node).plus_or_minus(40)), ppm: 0 })
+    };
     let mut plan = Plan {
         story: format!("Model-checked operations over HTTP, generated from seed {seed}."),
         seed,

@@ -6,14 +6,14 @@
 use symbolon_core::state::CollectionInfo;
 use symbolon_core::testkit::{PASSWORD, USER};
 
-use super::generate::{AUDITOR, FAULT_PHASE_MS, FIRST_STEP_MS, step};
+use super::generate::{FAULT_PHASE_MS, FIRST_STEP_MS, INTROSPECTING_CLIENT, step};
 use crate::plan::action::*;
-use crate::plan::names::name;
+use crate::plan::names::default_node_name;
 use crate::plan::{KeyedRng, Step};
 
 /// The number of names for tokens and sessions. A later one may reuse the name of an earlier one.
-const TOKENS: u64 = 12;
-const SESSIONS: u64 = 4;
+const TOKEN_NAME_COUNT: u64 = 12;
+const SESSION_NAME_COUNT: u64 = 4;
 /// The interval between the first steps, which create the targets of the later ones.
 const SETUP_MS: u64 = 300;
 /// Random requests begin at this time, after the first objects have been created.
@@ -36,7 +36,7 @@ pub(super) fn client_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
         let (at_ms, on) = (FIRST_STEP_MS + n * SETUP_MS, (rng.at(3).below(nodes) + n) % nodes);
         let token = Token { token: format!("t{n}"), client: "c*".into(), scope: None };
         [
-            step(at_ms, on, create_client(format!("{AUDITOR}{n}"), true)),
+            step(at_ms, on, create_client(format!("{INTROSPECTING_CLIENT}{n}"), true)),
             step(at_ms, on, create_client(format!("c{n}"), false)),
             step(at_ms + SETUP_MS, on, token.into()),
         ]
@@ -53,19 +53,20 @@ pub(super) fn client_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
             21..=25 => DefineScope { scope: numbered("s", scopes), description: format!("version {n}") }.into(),
             26..=28 => RemoveScope { scope: "s*".into() }.into(),
             29..=31 => {
-                Login { user: USER.into(), password: PASSWORD.into(), name: Some(numbered("u", SESSIONS)) }.into()
+                Login { user: USER.into(), password: PASSWORD.into(), name: Some(numbered("u", SESSION_NAME_COUNT)) }
+                    .into()
             }
             32..=33 => Logout { session: "u*".into() }.into(),
             34 if draw.at(10).below(4) == 0 => EndEverything { yes: TrueFlag }.into(),
             34 => EndSessions { user: USER.into() }.into(),
-            35..=58 => Token { token: numbered("t", TOKENS), client, scope: None }.into(),
+            35..=58 => Token { token: numbered("t", TOKEN_NAME_COUNT), client, scope: None }.into(),
             59..=63 => Revoke { token }.into(),
             64 => SetClusterKey { key: format!("k{n}") }.into(),
             65 => RotateKey { yes: TrueFlag }.into(),
-            66 => WithdrawKey { of: name(draw.at(6).below(nodes)) }.into(),
+            66 => WithdrawKey { of: default_node_name(draw.at(6).below(nodes)) }.into(),
             _ => {
                 let by = match draw.at(9).below(4) {
-                    0 | 1 => Some(format!("{AUDITOR}*")),
+                    0 | 1 => Some(format!("{INTROSPECTING_CLIENT}*")),
                     2 => Some(client),
                     _ => None,
                 };

@@ -1,4 +1,5 @@
-//! Describes a plan before it runs: its settings, its kinds of steps, the order of steps on one object, and its cost.
+//! Summarizes a test plan before it runs, for coverage-guided search: its settings, its kinds of steps, the order of
+//! steps on one object, and its estimated cost.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ const LONG_WAIT_MS: u64 = 300_000;
 
 /// The features and the estimated cost of a plan.
 pub fn outline(plan: &Plan, is_turmoil: bool) -> PlanOutline {
-    let mut outline = PlanOutline::new(cost_us(plan, is_turmoil));
+    let mut outline = PlanOutline::new(estimated_cost_us(plan, is_turmoil));
     let is_mixed = !plan.older.is_empty() || !plan.previous_release.is_empty();
     let cluster = (plan.nodes.len().min(3), is_mixed, plan.tokens.codes as u8);
     // The kinds of the earlier steps on each object.
@@ -109,7 +110,7 @@ fn object_keys(step: &Step) -> Vec<u64> {
 }
 
 /// A rough estimate of the CPU time of a run. Only the ratios between plans matter.
-fn cost_us(plan: &Plan, is_turmoil: bool) -> u64 {
+fn estimated_cost_us(plan: &Plan, is_turmoil: bool) -> u64 {
     // In turmoil mode, every simulated second is expensive, even if nothing happens in it.
     let (second_us, operation_us, request_us) = if is_turmoil { (2_500, 8_000, 150) } else { (50, 1_000, 40) };
     let step_us = |step: &Step| match &step.verb {

@@ -62,7 +62,8 @@ impl ProbeState {
         let is_peer_down = self.nodes.iter().enumerate().any(|(peer, state)| peer != node && state.is_down);
         let state = &mut self.nodes[node];
         let has_restarted = state.restarted_ms.is_some_and(|since_ms| at_ms < since_ms + RESTARTED_MS);
-        let condition = (state.is_ready, state.is_caught_up, has_restarted, is_peer_down, plan.is_current(node));
+        let condition =
+            (state.is_ready, state.is_caught_up, has_restarted, is_peer_down, plan.runs_current_build(node));
         self.exploration.record_point((0, event, condition), at_ms);
         self.exploration.record_point((1, event, std::mem::replace(&mut state.last_event, event)), at_ms);
     }

@@ -72,7 +72,12 @@ impl FrameDecoder {
     }
 
     /// A summary of a frame, and the identities of the items in it.
-    pub(super) fn open(&self, from: usize, to: usize, frame: &[u8]) -> (MessageSummary, Vec<ItemId>) {
+    pub(super) fn decrypt_and_summarize(
+        &self,
+        from: usize,
+        to: usize,
+        frame: &[u8],
+    ) -> (MessageSummary, Vec<ItemId>) {
         let unreadable = || (summarize("unreadable", MessagePurpose::Question, [0; 3]), Vec::new());
         let (Some((Some(author), _)), Some((_, opener))) = (self.keys.get(from), self.keys.get(to)) else {
             return unreadable();

@@ -36,7 +36,7 @@ pub(crate) fn differing_cell(one: &View, other: &View) -> Option<String> {
 }
 
 /// The positions at which a text contains a phrase, other than as part of a longer word.
-fn occurrences(text: &str, phrase: &str) -> Vec<usize> {
+fn whole_word_positions(text: &str, phrase: &str) -> Vec<usize> {
     let is_word = |next: char| next.is_alphanumeric() || next == '#';
     let is_whole = |at: &usize| !text[..*at].ends_with(is_word) && !text[at + phrase.len()..].starts_with(is_word);
     text.match_indices(phrase).map(|(at, _)| at).filter(is_whole).collect()
@@ -84,7 +84,7 @@ pub struct NameTable {
     indices: BTreeMap<Subject, Index>,
     ids: BTreeMap<String, Index>,
     /// Texts that stand for nodes and expiring entries, with their names. The latest come first.
-    texts: Vec<(String, String)>,
+    replacements: Vec<(String, String)>,
     /// Texts that stand for items, each with the item and its description.
     items: BTreeMap<String, (Index, String)>,
 }
@@ -108,7 +108,7 @@ impl NameTable {
 
     /// From now on `text` is replaced by `by`, the name of a node or an expiring entry.
     pub fn add_replacement(&mut self, text: &str, by: &str) {
-        self.texts.insert(0, (text.to_owned(), by.to_owned()));
+        self.replacements.insert(0, (text.to_owned(), by.to_owned()));
     }
 
     /// From now on `text` is replaced by `by`, the description of this item.
@@ -174,16 +174,19 @@ impl NameTable {
     /// Replaces the ids in a text by names. Also returns all subjects that the text names, in the order of their
     /// indices.
     pub fn translate(&self, text: &str) -> (String, Vec<Index>) {
-        let mut output = self.texts.iter().fold(text.to_owned(), |output, (text, by)| output.replace(text, by));
+        let mut output =
+            self.replacements.iter().fold(text.to_owned(), |output, (text, by)| output.replace(text, by));
         let mut about = Vec::new();
         for (id, index) in &self.ids {
             // Replace from the end, so that the earlier offsets stay valid.
-            for at in occurrences(&output, id).into_iter().rev() {
+            for at in whole_word_positions(&output, id).into_iter().rev() {
                 output.replace_range(at..at + id.len(), self.name(*index));
                 about.push(*index);
             }
         }
-        about.extend((0..self.subjects.len()).filter(|index| !occurrences(&output, self.name(*index)).is_empty()));
+        about.extend(
+            (0..self.subjects.len()).filter(|index| !whole_word_positions(&output, self.name(*index)).is_empty()),
+        );
         about.sort_unstable();
         about.dedup();
         (output, about)

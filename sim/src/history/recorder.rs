@@ -41,8 +41,8 @@ pub struct Recorder {
     last_request: Option<Index>,
     attribution_ms: u64,
     /// The message that is being delivered.
-    arriving: Option<Index>,
-    known: BTreeMap<ItemId, Index>,
+    arriving_message: Option<Index>,
+    items_by_id: BTreeMap<ItemId, Index>,
     /// The subject of each cell that was written. It is kept only while details are recorded.
     cell_subjects: BTreeMap<CellId, Index>,
     nodes: Vec<RecordedNode>,
@@ -63,7 +63,7 @@ struct RecordedNode {
     /// For each item, the messages that brought it: one of each sender, the latest at the end.
     delivered_by: BTreeMap<Index, Vec<Index>>,
     /// The new items of the node's last view that no fact has been reported for.
-    fresh: Vec<Index>,
+    new_items: Vec<Index>,
     /// The new items of the node's last view that no merged message accounts for yet.
     unattributed: Vec<Index>,
 }
@@ -87,8 +87,8 @@ impl Recorder {
             step: None,
             last_request: None,
             attribution_ms: 0,
-            arriving: None,
-            known: BTreeMap::new(),
+            arriving_message: None,
+            items_by_id: BTreeMap::new(),
             cell_subjects: BTreeMap::new(),
             inspector: None,
         }
@@ -98,7 +98,7 @@ impl Recorder {
     pub fn set_time(&mut self, now_ms: u64) {
         self.writer.now_ms = now_ms;
         self.step = None;
-        self.arriving = None;
+        self.arriving_message = None;
     }
 
     /// Sets how long after a step the writes of its node are attributed to it. This is needed in modes where calls
@@ -164,17 +164,17 @@ impl Recorder {
             _ => false,
         };
         let is_recorded = self.writer.history.entries.iter().skip(step).any(is_result);
-        if let Some(what) = self.step_title(step).filter(|_| !is_recorded).map(str::to_owned) {
-            self.writer.record(Some(node), HistoryEvent::Answer { what, step: Some(step) }, Vec::new());
+        if let Some(description) = self.step_title(step).filter(|_| !is_recorded).map(str::to_owned) {
+            self.writer.record(Some(node), HistoryEvent::Answer { what: description, step: Some(step) }, Vec::new());
         }
     }
 
     /// Records the result of a step, and its subjects.
-    pub fn record_result(&mut self, node: usize, what: String, about: &[String]) {
+    pub fn record_result(&mut self, node: usize, description: String, about: &[String]) {
         let about = about.iter().map(|name| self.names.intern_subject(name)).collect();
         self.writer.record(
             Some(node),
-            HistoryEvent::Answer { what, step: self.step.or(self.recent_step(node)) },
+            HistoryEvent::Answer { what: description, step: self.step.or(self.recent_step(node)) },
             about,
         );
     }
@@ -195,7 +195,7 @@ impl Recorder {
         self.nodes[node].view = None;
         self.nodes[node].delivered_by.clear();
         self.record_view(node, view);
-        self.nodes[node].fresh.clear();
+        self.nodes[node].new_items.clear();
         self.add_entry(Some(node), HistoryEvent::Up { kept });
     }
 
@@ -228,7 +228,7 @@ impl Recorder {
     }
 
     pub fn record_send(&mut self, from: usize, to: usize, frame: &[u8], in_reply_to: Option<Index>) -> Index {
-        let opened = self.decoder.as_ref().map(|decoder| decoder.open(from, to, frame));
+        let opened = self.decoder.as_ref().map(|decoder| decoder.decrypt_and_summarize(from, to, frame));
         let unopened = || {
             (
                 MessageSummary { what: "message".into(), cargo: MessagePurpose::Question, items: Vec::new() },
@@ -275,7 +275,7 @@ impl Recorder {
 
     /// Attributes a rejection to the last of these messages that `from` sent. If the receiver could not identify the
     /// sender, only a corrupted message qualifies.
-    pub fn refuse_one_of(&mut self, arrived: &[Index], from: Option<NodeId>, reason: &'static str) {
+    pub fn attribute_rejection(&mut self, arrived: &[Index], from: Option<NodeId>, reason: &'static str) {
         let qualifies = |message: &Message| {
             let is_sender = from.map_or(message.corrupt, |from| self.ids[message.from] == from);
             is_sender && matches!(message.fate, DeliveryOutcome::Arrived { .. })
@@ -293,7 +293,7 @@ impl Recorder {
     pub fn record_arrival(&mut self, message: Index) {
         self.writer.record_arrival(message);
         let Some(arrived) = self.writer.history.messages.get(message) else { return };
-        self.arriving = Some(message);
+        self.arriving_message = Some(message);
         for item in arrived.carried.items.iter().filter(|_| !arrived.corrupt) {
             let brought = self.nodes[arrived.to].delivered_by.entry(*item).or_default();
             brought.retain(|former| self.writer.history.messages[*former].from != arrived.from);
@@ -312,20 +312,20 @@ impl Recorder {
     }
 
     /// Records that the last request or command to a node failed, after the caller had waited for it.
-    pub fn last_request_failed(&mut self, why: &str) {
+    pub fn last_request_failed(&mut self, reason: &str) {
         self.step = self.last_request;
-        self.no_effect(why);
+        self.record_no_effect(reason);
     }
 
     /// Records that the step which has just begun was not attempted.
-    pub fn record_skip(&mut self, why: &str) {
+    pub fn record_skip(&mut self, reason: &str) {
         self.step =
             self.writer.history.entries.iter().rposition(|entry| matches!(entry.kind, HistoryEvent::Step { .. }));
-        self.no_effect(&format!("{}{why}", skipped::PREFIX));
+        self.record_no_effect(&format!("{}{reason}", skipped::PREFIX));
     }
 
     /// Records that the current step had no effect.
-    pub fn no_effect(&mut self, why: &str) {
+    pub fn record_no_effect(&mut self, reason: &str) {
         let Some((step, entry)) = self.step.and_then(|step| Some((step, self.writer.history.entries.get(step)?)))
         else {
             return;
@@ -335,9 +335,9 @@ impl Recorder {
             return;
         }
         let (node, about) = (entry.node, entry.about.clone());
-        let what = self.step_title(step).unwrap_or_default().to_owned();
-        let why = self.translate(why);
-        self.writer.record(node, HistoryEvent::Vain { what, why, step }, about);
+        let description = self.step_title(step).unwrap_or_default().to_owned();
+        let reason = self.translate(reason);
+        self.writer.record(node, HistoryEvent::Vain { what: description, why: reason, step }, about);
     }
 
     fn step_title(&self, step: Index) -> Option<&str> {
@@ -364,9 +364,9 @@ impl Recorder {
     /// Records the failure that ended the run.
     pub fn record_failure(&mut self, failure: &Failure) {
         self.writer.now_ms = failure.at_ms;
-        let (what, items) = self.names.name_items(&failure.what);
-        let (what, mut about) = self.names.translate(&what);
-        let what = names::without_ids(&what);
+        let (description, items) = self.names.name_items(&failure.what);
+        let (description, mut about) = self.names.translate(&description);
+        let description = names::without_ids(&description);
         about.extend(items.iter().flat_map(|item| self.writer.history.items[*item].about.iter().copied()));
         self.writer.history.failed = items;
         if about.is_empty() {
@@ -375,7 +375,7 @@ impl Recorder {
         if about.is_empty() {
             self.writer.history.failed = self.partly_replicated();
         }
-        self.writer.record(failure.node, HistoryEvent::Failed { check: failure.check, what }, about);
+        self.writer.record(failure.node, HistoryEvent::Failed { check: failure.check, what: description }, about);
     }
 
     /// The subjects of the last step that was not a fault, if that step happened at the current time.

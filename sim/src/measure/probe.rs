@@ -24,7 +24,7 @@ struct WatchedChange {
     subject: ProbeSubject,
     responded_ms: Option<u64>,
     /// The nodes that do not have the change yet.
-    missing: BTreeSet<usize>,
+    pending_nodes: BTreeSet<usize>,
     replicated_ms: Option<u64>,
 }
 
@@ -88,7 +88,12 @@ impl Check for ReplicationProbe {
                 if let Some(subject) = self.measured_subject(moment) {
                     self.calls.insert(*call, self.watched.len());
                     let missing = (0..moment.plan.nodes.len()).collect();
-                    self.watched.push(WatchedChange { subject, responded_ms: None, missing, replicated_ms: None });
+                    self.watched.push(WatchedChange {
+                        subject,
+                        responded_ms: None,
+                        pending_nodes: missing,
+                        replicated_ms: None,
+                    });
                 }
             }
             Observation::Answered { call, .. } => {
@@ -97,10 +102,10 @@ impl Check for ReplicationProbe {
                 }
             }
             Observation::Published { after, .. } => {
-                let open = self.watched.iter_mut().filter(|one| one.missing.contains(&moment.node));
+                let open = self.watched.iter_mut().filter(|one| one.pending_nodes.contains(&moment.node));
                 for one in open.filter(|one| one.subject.is_visible(after)) {
-                    one.missing.remove(&moment.node);
-                    one.replicated_ms = one.missing.is_empty().then_some(moment.at_ms);
+                    one.pending_nodes.remove(&moment.node);
+                    one.replicated_ms = one.pending_nodes.is_empty().then_some(moment.at_ms);
                 }
             }
             _ => {}

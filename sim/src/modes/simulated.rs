@@ -9,7 +9,9 @@ use symbolon_core::config::{Config, StaticUser, Without};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{RecoveredRows, Row, Table};
-use symbolon_core::state::{COLLECTIONS, Capability, EntryKind, RESTRICTIONS, Release, Statement, StatementKind};
+use symbolon_core::state::{
+    COLLECTIONS, Capability, EntryKind, RESTRICTING_COLLECTIONS, Release, Statement, StatementKind,
+};
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::time::{Now, Tick, Wall};
 use symbolon_core::wire::row;
@@ -57,14 +59,14 @@ fn revokes_file_user(action: &StepAction) -> bool {
 fn missing_features(plan: &Plan, index: usize) -> Without {
     let mut without = Without::default();
     without.capabilities.extend(&plan.without_capabilities);
-    if !plan.is_current(index) {
+    if !plan.runs_current_build(index) {
         without.capabilities.extend(Capability::ALL.iter().map(|capability| capability.0));
         let newer = COLLECTIONS.iter().filter(|kind| kind.since > Release::Commit12eaf8d);
         without.collections.extend(newer.map(|kind| kind.collection.0));
         without.entries.insert(EntryKind::RETIRED_KEY.0);
     }
-    if plan.is_older(index) {
-        without.collections.extend(RESTRICTIONS.iter().map(|collection| collection.0));
+    if plan.runs_older_build(index) {
+        without.collections.extend(RESTRICTING_COLLECTIONS.iter().map(|collection| collection.0));
         without.entries.insert(EntryKind::LISTED.0);
     }
     without
@@ -251,8 +253,11 @@ impl DiskContents {
 
 // Released names.
 #[doc(hidden)]
-pub use self::{DiskContents as Stored, install_cluster_key as found, node_config as config, random_bytes as bytes};
+pub use self::{
+    DiskContents as Stored, install_cluster_key as found, node_config as config, random_bytes as bytes,
+    run_job as work,
+};
 #[doc(hidden)]
 pub use crate::environment::random_bytes;
 #[doc(hidden)]
-pub use crate::scripts::jobs::work;
+pub use crate::scripts::jobs::run_job;

@@ -1,29 +1,33 @@
-//! Mutants in declarative configuration.
+//! Deliberate bugs (mutants) in declarative configuration, which the simulator must detect.
 
 use symbolon_core::mutants::Mutant::*;
 
 use super::entry::DetectionMethod::InWhole;
-use super::entry::{CatalogueEntry, bug};
+use super::entry::{CatalogueEntry, mutant_entry};
 use crate::active_mutant::ActiveMutant::Core;
 
 pub(super) const MUTANTS: &[CatalogueEntry] = &[
-    bug("apply-ignores-owner", Core(ApplyIgnoresOwner), InWhole(plan!("regressions/concurrent-applies")))
-        .does("A configuration changes and removes the objects of other configurations.")
-        .breaks("guarantee: a configuration removes only what it owns"),
-    bug("apply-removes-shared", Core(ApplyRemovesShared), InWhole(plan!("regressions/concurrent-applies")))
-        .does("A configuration deletes a group that another one created concurrently.")
-        .breaks("guarantee: a configuration removes only what it owns"),
-    bug("ownership-by-name", Core(OwnershipByName), InWhole(plan!("regressions/concurrent-applies")))
-        .does("A configuration owns any user who has the name of one that it created.")
-        .breaks("guarantee: a configuration changes only what it owns"),
-    bug("apply-always-overwrites", Core(ApplyAlwaysOverwrites), InWhole(plan!("regressions/apply-after-disabling")))
-        .does("A configuration enables a user or an app that an administrator has disabled.")
-        .breaks("guarantee: applying a configuration never reverses an administrator's disabling"),
-    bug(
+    mutant_entry("apply-ignores-owner", Core(ApplyIgnoresOwner), InWhole(plan!("regressions/concurrent-applies")))
+        .with_description("A configuration changes and removes the objects of other configurations.")
+        .violates("guarantee: a configuration removes only what it owns"),
+    mutant_entry("apply-removes-shared", Core(ApplyRemovesShared), InWhole(plan!("regressions/concurrent-applies")))
+        .with_description("A configuration deletes a group that another one created concurrently.")
+        .violates("guarantee: a configuration removes only what it owns"),
+    mutant_entry("ownership-by-name", Core(OwnershipByName), InWhole(plan!("regressions/concurrent-applies")))
+        .with_description("A configuration owns any user who has the name of one that it created.")
+        .violates("guarantee: a configuration changes only what it owns"),
+    mutant_entry(
+        "apply-always-overwrites",
+        Core(ApplyAlwaysOverwrites),
+        InWhole(plan!("regressions/apply-after-disabling")),
+    )
+    .with_description("A configuration enables a user or an app that an administrator has disabled.")
+    .violates("guarantee: applying a configuration never reverses an administrator's disabling"),
+    mutant_entry(
         "apply-lifts-concurrent-disabling",
         Core(ApplyLiftsConcurrentDisabling),
         InWhole(plan!("regressions/apply-after-disabling")),
     )
-    .does("A configuration that disabled a user also lifts an administrator's concurrent disabling.")
-    .breaks("guarantee: applying a configuration never reverses an administrator's disabling"),
+    .with_description("A configuration that disabled a user also lifts an administrator's concurrent disabling.")
+    .violates("guarantee: applying a configuration never reverses an administrator's disabling"),
 ];

@@ -45,17 +45,21 @@ impl DirectedScenario {
     }
 }
 
-/// Begins an entry of the catalogue; the methods `does` and `breaks` complete it.
-pub(super) const fn bug(name: &'static str, planted: ActiveMutant, shown: DetectionMethod) -> CatalogueEntry {
-    CatalogueEntry { name, planted, does: "", source: "", shown }
+/// Begins an entry of the catalogue; the methods `with_description` and `violates` complete it.
+pub(super) const fn mutant_entry(
+    name: &'static str,
+    mutant: ActiveMutant,
+    detection: DetectionMethod,
+) -> CatalogueEntry {
+    CatalogueEntry { name, planted: mutant, does: "", source: "", shown: detection }
 }
 
 impl CatalogueEntry {
-    pub(super) const fn does(self, does: &'static str) -> CatalogueEntry {
+    pub(super) const fn with_description(self, does: &'static str) -> CatalogueEntry {
         CatalogueEntry { does, ..self }
     }
 
-    pub(super) const fn breaks(self, source: &'static str) -> CatalogueEntry {
+    pub(super) const fn violates(self, source: &'static str) -> CatalogueEntry {
         CatalogueEntry { source, ..self }
     }
 

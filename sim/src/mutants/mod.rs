@@ -43,7 +43,7 @@ pub use catalogue::CATALOGUE;
 pub use entry::{CatalogueEntry, DetectionMethod, DirectedScenario};
 
 /// The error message of builds that do not include the core's mutants.
-pub const NOT_BUILT: &str = "this binary does not include the core's mutants; rebuild it with: \
+pub const MUTANTS_NOT_BUILT: &str = "this binary does not include the core's mutants; rebuild it with: \
                              cargo build --release -p symbolon-sim --features mutants";
 
 impl ActiveMutant {
@@ -59,7 +59,7 @@ impl FromStr for ActiveMutant {
     fn from_str(name: &str) -> Result<ActiveMutant, String> {
         match CATALOGUE.iter().find(|entry| entry.name == name).map(|entry| entry.planted) {
             None => Err("unknown mutant; list the mutants with `symbolon-sim mutants --list`".into()),
-            Some(ActiveMutant::Core(_)) if !cfg!(feature = "mutants") => Err(NOT_BUILT.into()),
+            Some(ActiveMutant::Core(_)) if !cfg!(feature = "mutants") => Err(MUTANTS_NOT_BUILT.into()),
             Some(mutant) => Ok(mutant),
         }
     }
@@ -67,4 +67,4 @@ impl FromStr for ActiveMutant {
 
 // Released names.
 #[doc(hidden)]
-pub use self::{DetectionMethod as Noticed, DirectedScenario as Directed};
+pub use self::{DetectionMethod as Noticed, DirectedScenario as Directed, MUTANTS_NOT_BUILT as NOT_BUILT};

@@ -10,7 +10,7 @@ use super::{ClockShift, Span};
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct FaultProfile {
     /// The time that an ordinary message takes in one direction.
-    #[serde(skip_serializing_if = "is_near")]
+    #[serde(skip_serializing_if = "is_default_latency")]
     pub latency: DurationRange,
     #[serde(skip_serializing_if = "super::is_default")]
     pub slow: SlowMessages,
@@ -32,7 +32,7 @@ pub struct FaultProfile {
     /// The bandwidth of each link in KiB per second. 0 means no limit.
     #[serde(skip_serializing_if = "super::is_default")]
     pub bandwidth: u64,
-    #[serde(skip_serializing_if = "is_quick")]
+    #[serde(skip_serializing_if = "is_default_commit")]
     pub commit: DurationRange,
 }
 
@@ -68,11 +68,11 @@ const DEFAULT_LATENCY: DurationRange = DurationRange { min: Span::from_ms(1), ma
 /// The time of a commit on a good disk.
 const DEFAULT_COMMIT: DurationRange = DurationRange { min: Span::from_ms(1), max: Span::from_ms(2) };
 
-fn is_near(range: &DurationRange) -> bool {
+fn is_default_latency(range: &DurationRange) -> bool {
     *range == DEFAULT_LATENCY
 }
 
-fn is_quick(range: &DurationRange) -> bool {
+fn is_default_commit(range: &DurationRange) -> bool {
     *range == DEFAULT_COMMIT
 }
 
@@ -118,10 +118,10 @@ impl FaultProfile {
 
     /// A short human-readable description.
     pub fn describe(&self) -> String {
-        let mut words = vec![format!("latency {}–{}", self.latency.min, self.latency.max)];
-        let mut rate = |rate: u64, what: &str| {
+        let mut parts = vec![format!("latency {}–{}", self.latency.min, self.latency.max)];
+        let mut rate = |rate: u64, label: &str| {
             if rate > 0 {
-                words.push(format!("{}.{} % {what}", rate / 10, rate % 10));
+                parts.push(format!("{}.{} % {label}", rate / 10, rate % 10));
             }
         };
         rate(self.slow.permille, &format!("delayed by up to {}", self.slow.up_to));
@@ -132,9 +132,9 @@ impl FaultProfile {
         rate(self.corrupt, "corrupted");
         rate(self.truncated, "truncated");
         if self.bandwidth > 0 {
-            words.push(format!("{} KiB/s per link", self.bandwidth));
+            parts.push(format!("{} KiB/s per link", self.bandwidth));
         }
-        words.push(format!("commits {}–{}", self.commit.min, self.commit.max));
-        words.join(", ")
+        parts.push(format!("commits {}–{}", self.commit.min, self.commit.max));
+        parts.join(", ")
     }
 }

@@ -36,7 +36,7 @@ const SYNONYMS: &[(&str, &str)] = &[
 const RATE_KEYS: [&str; 7] = ["lost-requests", "lost-replies", "silent", "twice", "corrupt", "truncated", "permille"];
 
 /// The message for a `do` table in which no key is an action. `first` is its first key.
-pub(super) fn unknown_action(first: Option<&str>) -> String {
+pub(super) fn unknown_action_message(first: Option<&str>) -> String {
     let Some(first) = first else {
         return "`do` is empty; name an action, such as do = { kill = true }".into();
     };

@@ -37,7 +37,7 @@ pub use step::Step;
 pub const MAX_NODES: usize = 100;
 
 /// The maximum total number of steps and expectations in a plan.
-pub const MAX_ACTS: usize = 10_000;
+pub const MAX_PLAN_ENTRIES: usize = 10_000;
 
 /// The version of the plan language. A plan that names a later one is refused.
 pub const VERSION: u32 = 1;
@@ -212,21 +212,22 @@ impl Plan {
         self.nodes.iter().position(|node| node == name)
     }
 
-    pub fn heals(&self, index: usize) -> bool {
+    pub fn is_in_healed_set(&self, index: usize) -> bool {
         self.heals.is_empty() || self.heals.contains(&self.nodes[index])
     }
 
-    pub fn is_older(&self, index: usize) -> bool {
+    pub fn runs_older_build(&self, index: usize) -> bool {
         self.older.contains(&self.nodes[index])
     }
 
     /// Whether a node runs this build, and not an earlier one.
-    pub fn is_current(&self, index: usize) -> bool {
-        !self.is_older(index) && !self.previous_release.contains(&self.nodes[index])
+    pub fn runs_current_build(&self, index: usize) -> bool {
+        !self.runs_older_build(index) && !self.previous_release.contains(&self.nodes[index])
     }
 
     pub(crate) fn replicates_audit_log(&self, index: usize) -> bool {
-        self.is_current(index) && !self.without_capabilities.contains(&symbolon_core::state::Capability::AUDIT_LOG.0)
+        self.runs_current_build(index)
+            && !self.without_capabilities.contains(&symbolon_core::state::Capability::AUDIT_LOG.0)
     }
 
     pub fn is_newcomer(&self, index: usize) -> bool {
@@ -292,17 +293,17 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 pub use self::{
     CallerSettings as Callers, ClientExpectation as ClientIs, ClockShift as Shift, CodePolicy as Codes,
     DurationRange as Range, GossipSettings as Gossip, InitialMembership as Start, IntrospectingClient as Vantage,
-    LinkSetting as Link, NodeSelector as On, PlanEntry as Act, PlanItem as What, RECONNECT_MS as MEET_MS,
-    ScopeExpectation as ScopeIs, SessionExpectation as SessionIs, SessionLiveness as Pulse, SlowMessages as Slow,
-    StepAction as Verb, TokenActivity as Activity, TokenExpectation as TokenIs, TokenSettings as Tokens,
-    action as verb,
+    LinkSetting as Link, MAX_PLAN_ENTRIES as MAX_ACTS, NodeSelector as On, PlanEntry as Act, PlanItem as What,
+    RECONNECT_MS as MEET_MS, ScopeExpectation as ScopeIs, SessionExpectation as SessionIs, SessionLiveness as Pulse,
+    SlowMessages as Slow, StepAction as Verb, TokenActivity as Activity, TokenExpectation as TokenIs,
+    TokenSettings as Tokens, action as verb, branch_plan as branch,
 };
 #[doc(hidden)]
 pub use crate::generators::{
-    branch, generate as draw, generate_busy as draw_busy, generate_busy_for as draw_busy_for,
-    generate_candidate as draw_candidate, generate_codes as draw_codes, generate_for as draw_for,
-    generate_race_free as draw_orderly, generate_scripted as draw_everyday,
-    generate_scripted_http as draw_everyday_http,
+    branch_plan, generate as draw, generate_candidate as draw_candidate, generate_code_redemptions as draw_codes,
+    generate_for as draw_for, generate_race_free as draw_orderly, generate_scripted as draw_everyday,
+    generate_scripted_http as draw_everyday_http, generate_with_load as draw_busy,
+    generate_with_load_for as draw_busy_for,
 };
 #[doc(hidden)]
 pub use fault_profile::FaultProfile as Weather;

@@ -53,11 +53,11 @@ impl NodeSelector {
 
 /// The names `n1`, `n2` and so on.
 pub(super) fn numbered_names(count: usize) -> Vec<String> {
-    (0..count as u64).map(name).collect()
+    (0..count as u64).map(default_node_name).collect()
 }
 
 /// The name of the node with this index, unless the plan names its nodes itself.
-pub(crate) fn name(index: u64) -> String {
+pub(crate) fn default_node_name(index: u64) -> String {
     format!("n{}", index + 1)
 }
 

@@ -29,7 +29,7 @@ pub fn unmatched_name(pattern: &str) -> String {
 }
 
 impl StepAction {
-    /// The names in this verb that may be patterns, each with the kind of object that it refers to.
+    /// The names in this action that may be patterns, each with the kind of object that it refers to.
     pub fn targets_mut(&mut self) -> Vec<(&'static str, &mut String)> {
         match self {
             StepAction::EditClient(verb) => vec![("client", &mut verb.client)],

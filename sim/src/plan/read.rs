@@ -7,7 +7,9 @@ use symbolon_core::characters::SuspiciousChar;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Error, ValueDeserializer};
 
-use super::{Expect, MAX_ACTS, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step, StepAction, VERSION, hints};
+use super::{
+    Expect, MAX_PLAN_ENTRIES, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step, StepAction, VERSION, hints,
+};
 
 /// The keys whose text is only displayed.
 const FREE_TEXT_KEYS: [&str; 4] = ["story", "scene", "name", "description"];
@@ -89,10 +91,10 @@ fn parse_plan(text: &str) -> Result<Plan, ParseError> {
         let mut expect: Expect = from_table(expect)?;
         acts.push((start, PlanEntry { line, scene: expect.scene.take(), what: PlanItem::Expect(expect) }));
     }
-    if acts.len() > MAX_ACTS {
+    if acts.len() > MAX_PLAN_ENTRIES {
         return Err(ParseError {
-            offset: acts[MAX_ACTS].0,
-            problem: format!("a plan may have at most {MAX_ACTS} steps and expectations"),
+            offset: acts[MAX_PLAN_ENTRIES].0,
+            problem: format!("a plan may have at most {MAX_PLAN_ENTRIES} steps and expectations"),
         });
     }
     // TOML parses steps and expectations into separate arrays. Their offsets restore the order of the file.
@@ -189,7 +191,7 @@ fn read_step(step: Spanned<DeTable<'_>>) -> Result<(Option<String>, Step), Parse
     let mut keys = action.keys().filter_map(|key| StepAction::canonical_key(key.get_ref()));
     let Some(key) = keys.next() else {
         let first = action.keys().min_by_key(|key| key.span().start);
-        return Err(error_at(span, hints::unknown_action(first.map(|key| key.get_ref().as_ref()))));
+        return Err(error_at(span, hints::unknown_action_message(first.map(|key| key.get_ref().as_ref()))));
     };
     if let Some(second) = keys.next() {
         return Err(error_at(

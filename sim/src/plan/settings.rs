@@ -22,7 +22,7 @@ pub struct GossipSettings {
     pub max_clock_drift: Option<Span>,
     /// Empty cells are dropped after this time, even if a peer has not acknowledged them.
     pub remove_horizon: Option<Span>,
-    /// The most cells in one part of a delta.
+    /// The maximum number of cells in one part of a delta.
     pub part_cells: Option<usize>,
 }
 

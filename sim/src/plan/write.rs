@@ -13,12 +13,12 @@ pub(super) fn write(plan: &Plan) -> String {
     for act in &plan.acts {
         text.push('\n');
         // Writing to a string cannot fail.
-        let _ = write_act(&mut text, act);
+        let _ = write_entry(&mut text, act);
     }
     text
 }
 
-fn write_act(text: &mut String, act: &PlanEntry) -> std::fmt::Result {
+fn write_entry(text: &mut String, act: &PlanEntry) -> std::fmt::Result {
     let key = if matches!(act.what, PlanItem::Step(_)) { "step" } else { "expect" };
     writeln!(text, "[[{key}]]")?;
     if let Some(scene) = &act.scene {

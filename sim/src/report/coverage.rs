@@ -68,7 +68,7 @@ impl CoverageReport {
         add_counts(&mut self.outcomes, run.tally.group("outcome"));
         let points = Situation::ALL.iter().filter(|point| run.coverage.hit_count(**point) > 0);
         add_counts(&mut self.points, points.map(|point| (point.name(), 1)));
-        self.add_pairs(run);
+        self.count_actions_under_faults(run);
     }
 
     /// The route of a request. As in the router, a literal segment takes precedence over a parameter.
@@ -81,14 +81,14 @@ impl CoverageReport {
         })
     }
 
-    fn add_pairs(&mut self, run: &Verdict) {
+    fn count_actions_under_faults(&mut self, run: &Verdict) {
         let mut faults: Vec<(&Step, u64)> = Vec::new();
         for done in &run.acts {
             let Some(PlanItem::Step(step)) = run.plan.acts.get(done.act).map(|act| &act.what) else { continue };
             if done.saw.as_ref().is_ok_and(|saw| saw.starts_with(skipped::PREFIX)) {
                 continue;
             }
-            faults.retain(|(fault, end_ms)| done.began_ms < *end_ms && !may_end(step, fault));
+            faults.retain(|(fault, end_ms)| done.began_ms < *end_ms && !may_end_fault(step, fault));
             let keys = serde_json::to_value(&step.verb).unwrap_or_default();
             if step.verb.kind() == ActionKind::Request {
                 let name = keys["perform"].as_str().or(keys["operation"].as_str()).unwrap_or(step.verb.key());
@@ -105,7 +105,7 @@ impl CoverageReport {
 }
 
 /// Whether a step can end a fault before its time is over.
-fn may_end(step: &Step, fault: &Step) -> bool {
+fn may_end_fault(step: &Step, fault: &Step) -> bool {
     match step.verb {
         StepAction::Heal(_) => {
             matches!(fault.verb, StepAction::Partition(_) | StepAction::Cut(_) | StepAction::Clog(_))

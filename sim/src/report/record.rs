@@ -7,7 +7,7 @@ use crate::client::api::GossipStats;
 use crate::modes::live::{ActOutcome, NodeTraffic};
 use crate::numbers::milliseconds;
 use crate::plan::{Plan, PlanEntry, PlanItem};
-use crate::runner::ActResult;
+use crate::runner::PlanEntryResult;
 
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct RunReport {
@@ -22,7 +22,7 @@ pub struct RunReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub simulated: Option<SimulationRecord>,
     /// The steps and expectations of the plan that were reached, in their order.
-    pub acts: Vec<ActRecord>,
+    pub acts: Vec<EntryRecord>,
     /// Traffic and gossip statistics per node. Empty in simulated modes.
     pub nodes: Vec<NodeRecord>,
     /// The number of expectations in the plan, including those that the run did not reach.
@@ -57,7 +57,7 @@ pub struct FailureRecord {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct ActRecord {
+pub struct EntryRecord {
     /// The line in the plan, or 0 for an implicit step such as starting the nodes.
     pub line: usize,
     pub on: String,
@@ -132,22 +132,22 @@ impl RunReport {
             return Some(format!("{}{line}: {}: {saw}", self.plan, act.title));
         }
         let FailureRecord { check, at_ms, node, what } = self.simulated.as_ref()?.failed.as_ref()?;
-        let place = node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
-        Some(format!("{check} at {}.{:03} s{place}: {what}", at_ms / 1000, at_ms % 1000))
+        let location = node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
+        Some(format!("{check} at {}.{:03} s{location}: {what}", at_ms / 1000, at_ms % 1000))
     }
 }
 
-impl ActRecord {
+impl EntryRecord {
     /// Records a step or expectation of a live run.
-    pub fn from_live(outcome: &ActOutcome) -> ActRecord {
+    pub fn from_live(outcome: &ActOutcome) -> EntryRecord {
         let (Ok(saw) | Err(saw)) = &outcome.saw;
         let (on, title, saw) = (outcome.on.clone(), outcome.title.clone(), saw.clone());
         let (pass, elapsed_ms) = (outcome.saw.is_ok(), milliseconds(outcome.elapsed));
-        ActRecord { line: outcome.line, on, title, pass, saw, elapsed_ms, at_ms: None, is_expectation: false }
+        EntryRecord { line: outcome.line, on, title, pass, saw, elapsed_ms, at_ms: None, is_expectation: false }
     }
 
     /// Records a step or expectation of a simulated run.
-    pub fn from_simulated(act: &PlanEntry, done: &ActResult) -> ActRecord {
+    pub fn from_simulated(act: &PlanEntry, done: &PlanEntryResult) -> EntryRecord {
         let (on, title) = match &act.what {
             PlanItem::Step(step) => (&step.on, step.verb.title()),
             PlanItem::Expect(expect) => (&expect.on, expect.title()),
@@ -156,7 +156,7 @@ impl ActRecord {
         let (pass, saw, on, at_ms) = (done.saw.is_ok(), saw.clone(), on.label(), Some(done.began_ms));
         let elapsed_ms = (done.ended_ms - done.began_ms) as f64;
         let is_expectation = matches!(act.what, PlanItem::Expect(_));
-        ActRecord { line: act.line, on, title, pass, saw, elapsed_ms, at_ms, is_expectation }
+        EntryRecord { line: act.line, on, title, pass, saw, elapsed_ms, at_ms, is_expectation }
     }
 
     /// The reason why the step was skipped, if it was.

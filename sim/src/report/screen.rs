@@ -8,7 +8,7 @@ use std::time::Duration;
 use console::{Term, style};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use super::{ActRecord, NodeRecord, RunReport, out};
+use super::{EntryRecord, NodeRecord, RunReport, out};
 use crate::modes::live::Progress;
 use crate::numbers::format_thousands;
 
@@ -38,14 +38,14 @@ impl TerminalReport {
         TerminalReport { silent, write_error: Mutex::new(None), bar, last_progress: Mutex::new(Duration::ZERO) }
     }
 
-    /// Prints what is run, and the story of the plan.
-    pub fn print_header(&self, plan: &str, nodes: usize, world: &str, story: &str) {
+    /// Prints what is run, and the plan's description.
+    pub fn print_header(&self, plan: &str, nodes: usize, mode: &str, description: &str) {
         self.print_line(&format!(
             "\n  {}",
-            style(format!("{plan} · {nodes} node{} · {world}", if nodes == 1 { "" } else { "s" })).bold()
+            style(format!("{plan} · {nodes} node{} · {mode}", if nodes == 1 { "" } else { "s" })).bold()
         ));
         self.print_line("");
-        for line in story.lines() {
+        for line in description.lines() {
             self.print_line(&format!("  {}", style(line).italic()));
         }
     }
@@ -55,7 +55,7 @@ impl TerminalReport {
     }
 
     /// Prints one step or expectation, and its result.
-    pub fn print_step(&self, act: &ActRecord) {
+    pub fn print_step(&self, act: &EntryRecord) {
         self.bar.finish_and_clear();
         let mark = match act.pass {
             true if act.skip_reason().is_some() => style("-").dim(),

@@ -7,29 +7,30 @@ use super::phases::converging_members;
 use crate::checks::Failure;
 
 /// Allows for a lost query's timeout, in addition to two heartbeats.
-const BASE_MS: u64 = 20_000;
+const BASE_TIMEOUT_MS: u64 = 20_000;
 const POLL_MS: u64 = 500;
 
-pub(super) fn await_repair(cluster: &mut dyn SimulatedCluster) {
+pub(super) fn await_audit_repair(cluster: &mut dyn SimulatedCluster) {
     let nodes = Vec::from_iter(converging_members(cluster).filter(|node| cluster.plan().replicates_audit_log(*node)));
     let Some(view) = nodes.first().and_then(|node| cluster.view(*node)).filter(|_| cluster.run().is_passing()) else {
         return;
     };
     let since_ms = cluster.now(nodes[0]).wall.0 as i64 - view.audit_retention().as_millis() as i64;
     let all = BTreeSet::from_iter(nodes.iter().filter_map(|node| cluster.audit_keys(*node, since_ms)).flatten());
-    let deadline_ms = cluster.at_ms() + BASE_MS + 2 * cluster.plan().gossip.heartbeat_ms();
+    let deadline_ms = cluster.at_ms() + BASE_TIMEOUT_MS + 2 * cluster.plan().gossip.heartbeat_ms();
     for node in nodes {
         while let Some(keys) = cluster.audit_keys(node, since_ms)
             && let missing @ 1.. = all.iter().filter(|key| keys.binary_search(key).is_err()).count()
         {
             let at_ms = cluster.at_ms();
             if at_ms >= deadline_ms {
-                let what = format!("{} lacks {missing} of {} audit entries", cluster.plan().nodes[node], all.len());
+                let message =
+                    format!("{} lacks {missing} of {} audit entries", cluster.plan().nodes[node], all.len());
                 return cluster.run_mut().checks.record_failure(Failure {
                     check: "accountability",
                     at_ms,
                     node: Some(node),
-                    what,
+                    what: message,
                 });
             }
             if !cluster.pass_until(at_ms + POLL_MS) {

@@ -19,7 +19,7 @@ use crate::checks::{Detectability, ForgedChange};
 use crate::environment::random_bytes;
 use crate::plan::KeyedRng;
 
-const FORGERY_STREAM: u64 = 600;
+const FORGERY_RNG_STREAM: u64 = 600;
 /// How far before the present incarnation a made-up one may be. Incarnations grow by 2^20 each millisecond, so a
 /// made-up one practically never collides with another.
 const MAX_INCARNATION_OFFSET: u64 = 1 << 42;
@@ -86,24 +86,24 @@ pub struct ForgerySpec {
 }
 
 /// Sends a forged change to all other members.
-pub fn broadcast_forgery(cluster: &mut dyn SimulatedCluster, node: usize, claim: &ForgerySpec) {
+pub fn broadcast_forgery(cluster: &mut dyn SimulatedCluster, node: usize, spec: &ForgerySpec) {
     let attacker = cluster.member(node).keys.node();
     for to in 0..cluster.plan().nodes.len() {
         if cluster.plan().is_member(to) && cluster.member(to).keys.node() != attacker {
-            send_forgery(cluster, node, to, claim);
+            send_forgery(cluster, node, to, spec);
         }
     }
 }
 
 /// Sends a forged change to one node.
-pub fn send_forgery(cluster: &mut dyn SimulatedCluster, from: usize, to: usize, claim: &ForgerySpec) {
+pub fn send_forgery(cluster: &mut dyn SimulatedCluster, from: usize, to: usize, spec: &ForgerySpec) {
     let (attacker, receiver) = (cluster.member(from), cluster.member(to));
     let (Some(signer), Some(sender_view), Some(receiver_view)) =
         (attacker.signing_key(), &attacker.view, &receiver.view)
     else {
         return;
     };
-    let key = CellId::of::<Scope>(claim.scope.as_str());
+    let key = CellId::of::<Scope>(spec.scope.as_str());
     let nonce = random_bytes(next_rng(cluster));
     cluster.run_mut().said.count += 1;
     let packet = Packet {
@@ -112,26 +112,26 @@ pub fn send_forgery(cluster: &mut dyn SimulatedCluster, from: usize, to: usize, 
         sender: sender_view.identity.node.0,
         receiver: receiver_view.identity.node.0,
         incarnation: sender_view.identity.incarnation.0,
-        sent: claim.sent,
+        sent: spec.sent,
         nonce,
-        body: message::encode(&message::Body::Message(Box::new(forged_message(claim, &key, receiver_view)))),
+        body: message::encode(&message::Body::Message(Box::new(forged_message(spec, &key, receiver_view)))),
     };
     let sealed = attacker.envelope.seal(&attacker.crypto, &*signer, receiver.keys.kem_key(), &packet);
     let Ok(frame) = sealed else { return };
-    let (dot, to_incarnation) = (claim.replica.dot(claim.seq), receiver_view.identity.incarnation);
-    let lie = ForgedChange { what: claim.what.clone(), key, dot, shows: claim.shows, to: to_incarnation };
-    cluster.bring(ForgedFrame { from, to, frame, sent: claim.sent, lie });
+    let (dot, to_incarnation) = (spec.replica.dot(spec.seq), receiver_view.identity.incarnation);
+    let lie = ForgedChange { what: spec.what.clone(), key, dot, shows: spec.shows, to: to_incarnation };
+    cluster.bring(ForgedFrame { from, to, frame, sent: spec.sent, lie });
 }
 
 /// The random stream for the next forgery.
 fn next_rng(cluster: &mut dyn SimulatedCluster) -> KeyedRng {
     let count = cluster.run_mut().said.count;
-    cluster.run().chance.at(FORGERY_STREAM).at(count)
+    cluster.run().chance.at(FORGERY_RNG_STREAM).at(count)
 }
 
 /// An incarnation that a node might have had before its present one. Changes under it are accepted as late messages
 /// are, and do not collide with those that the process of the node makes.
-pub fn spare_incarnation(cluster: &mut dyn SimulatedCluster, attacker: &MemberSecrets) -> Option<ReplicaId> {
+pub fn unused_past_incarnation(cluster: &mut dyn SimulatedCluster, attacker: &MemberSecrets) -> Option<ReplicaId> {
     let identity = attacker.view.as_ref()?.identity.clone();
     let back = 1 + next_rng(cluster).at(2).below(MAX_INCARNATION_OFFSET);
     Some(ReplicaId { node: identity.node, incarnation: Incarnation(identity.incarnation.0.checked_sub(back)?) })
@@ -145,17 +145,17 @@ impl MemberSecrets {
 
 /// The smallest message that carries a forged change. Its digest and its vector are those of a node that holds nothing
 /// else, so that the receiver accepts it.
-fn forged_message(claim: &ForgerySpec, key: &CellId, receiver_view: &View) -> Message {
-    let scope = Scope { description: claim.description.clone() };
+fn forged_message(spec: &ForgerySpec, key: &CellId, receiver_view: &View) -> Message {
+    let scope = Scope { description: spec.description.clone() };
     let value = Value::of(&scope).expect("lies are short");
-    let op = Op { dot: claim.replica.dot(claim.seq), hlc: Hlc::at(claim.stamp), value: Some(value) };
+    let op = Op { dot: spec.replica.dot(spec.seq), hlc: Hlc::at(spec.stamp), value: Some(value) };
     let cells: Vec<_> = Cell::from_ops(vec![op]).map(|cell| (key.clone(), cell)).into_iter().collect();
-    let changes = vec![(claim.replica, claim.seq)];
+    let changes = vec![(spec.replica, spec.seq)];
     let mut store = DottedStore::default();
     let (vector, floor) = (changes.iter().copied().collect(), VersionVector::new());
     // If this delta cannot be merged, the receiver refuses it too, before it compares the digest.
     let _ = store.merge(Delta { cells: cells.clone(), vector, floor, full: false });
-    let marks = claim.mark.iter().cloned().collect();
+    let marks = spec.mark.iter().cloned().collect();
     Message {
         your_incarnation: receiver_view.identity.incarnation,
         changes,
@@ -169,5 +169,5 @@ fn forged_message(claim: &ForgerySpec, key: &CellId, receiver_view: &View) -> Me
 #[doc(hidden)]
 pub use self::{
     ForgedFrame as Sealed, ForgeryLog as Said, ForgerySpec as Claim, MemberSecrets as Member,
-    broadcast_forgery as tell_all, send_forgery as tell,
+    broadcast_forgery as tell_all, send_forgery as tell, unused_past_incarnation as spare_incarnation,
 };

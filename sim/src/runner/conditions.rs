@@ -1,4 +1,5 @@
-//! Updates the record of the injected faults, and applies the faults of hosts and of the calendar.
+//! Tracks which injected faults are active, so that invariants can allow for them. It also applies host faults, such
+//! as a full disk, and skips simulated time.
 
 use super::nodes::Nodes;
 use super::{SimulatedCluster, serving};
@@ -6,16 +7,16 @@ use crate::environment::conditions::HostFaults;
 use crate::plan::FaultProfile;
 
 /// Brings the record up to date, and checks the readiness of the nodes against it.
-pub fn update(stage: &mut dyn SimulatedCluster) {
-    let at_ms = stage.at_ms();
-    for node in 0..stage.plan().nodes.len() {
-        if stage.run().conditions.hosts[node].is_disk_full {
-            stage.fail_disk(node, true);
+pub fn update(cluster: &mut dyn SimulatedCluster) {
+    let at_ms = cluster.at_ms();
+    for node in 0..cluster.plan().nodes.len() {
+        if cluster.run().conditions.hosts[node].is_disk_full {
+            cluster.fail_disk(node, true);
         }
-        let (faults, wall) = (stage.faults(node), stage.now(node).wall);
-        stage.run_mut().conditions.record(at_ms, node, faults, wall.0);
+        let (faults, wall) = (cluster.faults(node), cluster.now(node).wall);
+        cluster.run_mut().conditions.record(at_ms, node, faults, wall.0);
     }
-    let run = stage.run_mut();
+    let run = cluster.run_mut();
     let FaultProfile { slow, lost_requests, lost_replies, corrupt, truncated, bandwidth, .. } = run.plan.weather;
     let is_lossy =
         !run.healed && [slow.permille, lost_requests, lost_replies, corrupt, truncated, bandwidth] != [0; 6];
@@ -25,43 +26,43 @@ pub fn update(stage: &mut dyn SimulatedCluster) {
     }
     if run.conditions.changed_ms == at_ms || run.conditions.is_sample_due(at_ms) {
         run.conditions.sampled_ms = at_ms;
-        serving::check_serving(stage);
+        serving::check_serving(cluster);
     }
 }
 
 /// Changes the faults of a simulated node's machine.
-pub fn set_host(nodes: &mut dyn Nodes, node: usize, change: impl FnOnce(&mut HostFaults)) {
-    if let Some(stage) = nodes.stage() {
-        change(&mut stage.run_mut().conditions.hosts[node]);
+pub fn set_host_faults(nodes: &mut dyn Nodes, node: usize, change: impl FnOnce(&mut HostFaults)) {
+    if let Some(cluster) = nodes.stage() {
+        change(&mut cluster.run_mut().conditions.hosts[node]);
     }
 }
 
 /// Frees space on the node's disk, if it is full.
-pub fn free_disk(stage: &mut dyn SimulatedCluster, node: usize) {
-    if std::mem::take(&mut stage.run_mut().conditions.hosts[node].is_disk_full) {
-        stage.fail_disk(node, false);
-        stage.retry_disk(node);
+pub fn free_disk_space(cluster: &mut dyn SimulatedCluster, node: usize) {
+    if std::mem::take(&mut cluster.run_mut().conditions.hosts[node].is_disk_full) {
+        cluster.fail_disk(node, false);
+        cluster.retry_disk(node);
     }
 }
 
 /// Runs an action that may read the record or change the faults.
-pub fn with_fault_tracking(stage: &mut dyn SimulatedCluster, action: impl FnOnce(&mut dyn SimulatedCluster)) {
-    update(stage);
-    action(stage);
-    update(stage);
+pub fn with_fault_tracking(cluster: &mut dyn SimulatedCluster, action: impl FnOnce(&mut dyn SimulatedCluster)) {
+    update(cluster);
+    action(cluster);
+    update(cluster);
 }
 
 /// Stops the running nodes, advances the calendar, and starts them again.
-pub fn skip_time(stage: &mut dyn SimulatedCluster, span_ms: u64) {
-    let (at_ms, nodes) = (stage.at_ms(), 0..stage.plan().nodes.len());
-    let running: Vec<usize> = nodes.clone().filter(|node| stage.faults(*node).process.is_some()).collect();
+pub fn skip_time(cluster: &mut dyn SimulatedCluster, span_ms: u64) {
+    let (at_ms, nodes) = (cluster.at_ms(), 0..cluster.plan().nodes.len());
+    let running: Vec<usize> = nodes.clone().filter(|node| cluster.faults(*node).process.is_some()).collect();
     for node in nodes {
-        if running.contains(&node) || stage.runs(node) {
-            stage.kill(node);
+        if running.contains(&node) || cluster.runs(node) {
+            cluster.kill(node);
         }
     }
-    update(stage);
-    stage.run_mut().conditions.skips.push((at_ms, span_ms));
-    stage.advance_calendar(span_ms);
-    running.into_iter().for_each(|node| stage.start(node));
+    update(cluster);
+    cluster.run_mut().conditions.time_skips.push((at_ms, span_ms));
+    cluster.advance_calendar(span_ms);
+    running.into_iter().for_each(|node| cluster.start(node));
 }

@@ -1,4 +1,5 @@
-//! Derives coverage points and written collections from the observations that both simulated modes make.
+//! Measures what a simulated run has covered: which notable situations (coverage points) it reached, and which
+//! replicated collections it wrote.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +14,7 @@ use crate::coverage::Situation;
 use crate::model;
 
 /// A clock counts as ahead if it exceeds the true time by more than this.
-const AHEAD_MS: u64 = 1000;
+const CLOCK_AHEAD_THRESHOLD_MS: u64 = 1000;
 
 #[derive(Default)]
 pub(super) struct CoverageTracker {
@@ -21,7 +22,7 @@ pub(super) struct CoverageTracker {
     ids: BTreeMap<usize, NodeId>,
     /// When each node last dropped empty cells.
     dropped_ms: BTreeMap<usize, u64>,
-    written: BTreeSet<Collection>,
+    written_collections: BTreeSet<Collection>,
 }
 
 impl RunState {
@@ -32,7 +33,8 @@ impl RunState {
         observation: &Observation<'_>,
         cut: &LinkFaults,
     ) {
-        let RunState { coverage, tracker: CoverageTracker { ids, dropped_ms, written }, .. } = self;
+        let RunState { coverage, tracker: CoverageTracker { ids, dropped_ms, written_collections: written }, .. } =
+            self;
         if let Observation::Noted(fact) = observation {
             coverage.record_event(fact);
         }
@@ -43,7 +45,7 @@ impl RunState {
                 coverage.hit_if(Situation::CameBackEmpty, *disk == DiskContinuity::Broken && view.cells.is_empty());
             }
             Observation::Published { before, after, wall } => {
-                let is_ahead = wall.0 > self.conditions.calendar_ms(at_ms) + AHEAD_MS;
+                let is_ahead = wall.0 > self.conditions.calendar_ms(at_ms) + CLOCK_AHEAD_THRESHOLD_MS;
                 let has_purged = before.entries.purge_mark() < after.entries.purge_mark();
                 coverage.hit_if(Situation::PurgedAhead, has_purged && is_ahead);
                 coverage.hit_if(Situation::BehindPurgeMark, *wall < before.entries.purge_mark());

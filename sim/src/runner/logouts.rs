@@ -7,7 +7,7 @@ use crate::checks::Failure;
 use crate::coverage::Situation;
 
 /// The time allowed for delivery once apps and nodes are reachable, in addition to the backoff.
-const BASE_MS: u64 = 60_000;
+const BASE_DELIVERY_TIMEOUT_MS: u64 = 60_000;
 /// The additional time allowed for each node that never returns, and whose turn the others wait for.
 const PER_MISSING_NODE_MS: u64 = 30_000;
 /// The most time allowed for backoff.
@@ -22,13 +22,15 @@ pub fn await_delivery(cluster: &mut dyn SimulatedCluster) {
     if !run.is_passing() || run.checks.pending_delivery().is_none() || reachable_ms - now_ms > MAX_OUTAGE_MS {
         return;
     }
-    let missing = (0..run.plan.nodes.len()).filter(|node| cluster.view(*node).is_none() || !run.plan.heals(*node));
-    let allowed_ms = BASE_MS + reachable_ms.min(MAX_BACKOFF_MS) + PER_MISSING_NODE_MS * missing.count() as u64;
-    while let Some((check, what)) = cluster.run().checks.pending_delivery() {
+    let missing =
+        (0..run.plan.nodes.len()).filter(|node| cluster.view(*node).is_none() || !run.plan.is_in_healed_set(*node));
+    let allowed_ms =
+        BASE_DELIVERY_TIMEOUT_MS + reachable_ms.min(MAX_BACKOFF_MS) + PER_MISSING_NODE_MS * missing.count() as u64;
+    while let Some((check, message)) = cluster.run().checks.pending_delivery() {
         let at_ms = cluster.at_ms();
         if at_ms >= reachable_ms + allowed_ms {
-            let what = format!("{what}, although it has been reachable for {allowed_ms} ms");
-            return cluster.run_mut().checks.record_failure(Failure { check, at_ms, node: None, what });
+            let message = format!("{message}, although it has been reachable for {allowed_ms} ms");
+            return cluster.run_mut().checks.record_failure(Failure { check, at_ms, node: None, what: message });
         }
         if !cluster.pass_until(at_ms + POLL_MS) {
             return;

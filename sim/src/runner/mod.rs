@@ -41,11 +41,11 @@ pub use self::nodes::{FaultEnd, Links, Nodes};
 pub use self::outages::AppOutages;
 pub use self::phases::Verdict;
 pub use self::request::{CoreCall, HttpCall, StepRequest};
-pub use self::scheduler::ActResult;
+pub use self::scheduler::PlanEntryResult;
 use self::snapshot::ViewSnapshot;
 use crate::checks::{Checks, MintedToken, Observation};
 use crate::client::Admission;
-use crate::coverage::{Coverage, Tally};
+use crate::coverage::{Coverage, NamedCounters};
 use crate::environment::conditions::{FaultConditions, NodeFaults};
 use crate::history::Recorder;
 use crate::model::IntrospectionResult;
@@ -74,7 +74,7 @@ pub struct RunState {
     pub said: ForgeryLog,
     pub coverage: Coverage,
     /// What the run exercised: routes, collections, credentials and so on.
-    pub tally: Tally,
+    pub tally: NamedCounters,
     tracker: coverage::CoverageTracker,
     /// The recorder that writes the run's history, if the run keeps one.
     pub recorder: Option<Box<Recorder>>,
@@ -88,7 +88,7 @@ pub trait SimulatedCluster: Nodes {
     /// The run state that all simulated modes share.
     fn run(&self) -> &RunState;
     fn run_mut(&mut self) -> &mut RunState;
-    /// Passes an observation at this node to all checks.
+    /// Reports an observation at this node to all invariant checks.
     fn see(&mut self, node: usize, observation: &Observation<'_>);
     /// The recorder of the history, if there is one.
     fn recorder(&mut self) -> Option<&mut Recorder>;
@@ -128,7 +128,7 @@ pub trait SimulatedCluster: Nodes {
     fn store_admission(&mut self, node: usize, admission: Admission);
     /// The view that a node publishes, while it runs.
     fn view(&self, node: usize) -> Option<Arc<View>>;
-    /// The view from which a node answers callers.
+    /// The state snapshot from which a node currently serves requests.
     fn shown(&self, node: usize) -> Option<Arc<View>> {
         self.view(node)
     }
@@ -186,7 +186,7 @@ impl RunState {
             counts: WorkCounts::default(),
             said: ForgeryLog::default(),
             coverage: Coverage::default(),
-            tally: Tally::default(),
+            tally: NamedCounters::default(),
             tracker: coverage::CoverageTracker::default(),
             recorder: None,
             healed: false,

@@ -30,11 +30,11 @@ pub trait Nodes {
             None => self.refuse(why),
         }
     }
-    /// The random stream for the current step on a node.
+    /// The random number generator for the current step on a node.
     fn chance(&self, node: usize) -> KeyedRng;
 
     fn runs(&self, node: usize) -> bool;
-    /// Whether the process runs and is not paused.
+    /// Whether the node is responsive: its process runs and is not paused.
     fn answers(&self, node: usize) -> bool;
     /// The number of the present incarnation, or 0 if the node never ran.
     fn incarnation(&self, node: usize) -> u64;
@@ -81,21 +81,22 @@ pub trait Nodes {
     /// An operator confirms the clock of a node.
     fn accept_clock(&mut self, node: usize);
 
-    /// Cuts these links, so that messages on them are lost. Returns the number of the cut, for `mend`.
+    /// Partitions the network by cutting these links, so that messages on them are lost. Returns the number of the
+    /// cut, for `mend`.
     fn sever(&mut self, links: &[(usize, usize)]) -> u64;
-    /// Ends one cut of each of these links.
+    /// Heals a partition: ends one cut of each of these links.
     fn mend(&mut self, links: &[(usize, usize)], cut: u64);
     /// Clogs these links, so that messages on them wait until the clog ends.
     fn clog(&mut self, links: &[(usize, usize)]);
     /// Ends one clog of each of these links.
     fn unclog(&mut self, links: &[(usize, usize)]);
-    /// Ends all cuts and clogs.
+    /// Heals the network: ends all cuts and clogs.
     fn mend_all(&mut self);
     /// A recorded gossip frame, `back` frames before the latest one that was sent.
     fn heard(&self, back: u64) -> Option<Vec<u8>>;
     /// An attacker sends an old frame again.
     fn replay(&mut self, to: usize, back: u64);
-    /// Delivers bytes that an attacker made up.
+    /// Injects bytes that an attacker made up as a message to this node.
     fn throw(&mut self, to: usize, bytes: Vec<u8>);
     /// An operator pins all members on a node.
     fn pin_peers(&mut self, node: usize);
@@ -109,7 +110,7 @@ pub trait Nodes {
     /// A node gets the link secret back. Given the number of a loss, it does so only if it has not lost the secret
     /// again since. Without one, it also catches up with the changes of the secret that others have made.
     fn find_secret(&mut self, _node: usize, _loss: Option<u64>) {}
-    /// Puts an attacker on each of these links, or removes one if `stays` is false.
+    /// Puts a man-in-the-middle attacker on each of these links, or removes one if `stays` is false.
     fn relay(&mut self, _links: &[(usize, usize)], _stays: bool) {}
     /// An attacker connects to node `to` with the identity of node `from`. With `swapped`, they know the link secret
     /// but swap the ids of both ends; otherwise they do not know it.

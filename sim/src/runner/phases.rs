@@ -11,12 +11,12 @@ use symbolon_core::time::Now;
 use symbolon_engine::WorkCounts;
 use symbolon_engine::history::RunDetails;
 
-use super::scheduler::ActResult;
+use super::scheduler::PlanEntryResult;
 use super::targets::StepCounts;
 use super::{RunState, SimulatedCluster, logouts, node_snapshot, recovery, serving};
 use crate::active_mutant::{ActiveMutant, activate_mutant};
 use crate::checks::{Failure, FinalState, IdleTraffic, RunEnd, same_entries};
-use crate::coverage::{Coverage, Tally};
+use crate::coverage::{Coverage, NamedCounters};
 use crate::history::{History, HistoryEvent};
 use crate::model::{LogicalOutcome, LogicalState};
 use crate::plan::Plan;
@@ -31,14 +31,14 @@ pub struct Verdict {
     /// The time from the heal until the nodes agreed.
     pub converged_ms: Option<u64>,
     /// The results of the acts that were reached.
-    pub acts: Vec<ActResult>,
+    pub acts: Vec<PlanEntryResult>,
     /// The plan as it ran: the steps that were reached have concrete names instead of patterns.
     pub plan: Arc<Plan>,
     pub steps: StepCounts,
     /// How often the run reached each rare situation.
     pub coverage: Coverage,
     /// What the run exercised: routes, collections, credentials and so on.
-    pub tally: Tally,
+    pub tally: NamedCounters,
     /// The history of the run, if it was recorded.
     pub history: Option<Box<History>>,
     /// Node states, disk writes and client operations, if the run was inspected.
@@ -46,7 +46,7 @@ pub struct Verdict {
 }
 
 /// How long the operations that are in progress when the faults end may delay the final checks.
-const OPERATION_MS: u64 = 30_000;
+const OPERATION_DRAIN_TIMEOUT_MS: u64 = 30_000;
 
 /// A node after the fault phase: its index, published view and clocks.
 type NodeSnapshot = (usize, Arc<View>, Now);
@@ -117,7 +117,7 @@ fn run_after_heal(cluster: &mut dyn SimulatedCluster) -> Option<u64> {
     let quiet = measure_idle_traffic(cluster, &healed)?;
     run_final_checks(cluster, &healed, stood_ms, converged_ms, quiet);
     logouts::await_delivery(cluster);
-    super::accountability::await_repair(cluster);
+    super::accountability::await_audit_repair(cluster);
     converged_ms
 }
 
@@ -127,13 +127,13 @@ fn await_convergence(cluster: &mut dyn SimulatedCluster) -> Option<Option<u64>> 
     let healed_ms = cluster.at_ms();
     let cells = member_snapshots(cluster).iter().map(|(_, view, _)| view.cells.len()).max().unwrap_or(0);
     let settle_ms = cluster.plan().settle_ms() + cluster.plan().transfer_ms(cells);
-    let (mut end_ms, mut operator_ms) = (healed_ms + settle_ms, healed_ms + recovery::INTERVAL_MS);
+    let (mut end_ms, mut operator_ms) = (healed_ms + settle_ms, healed_ms + recovery::READINESS_POLL_MS);
     while cluster.at_ms() < end_ms {
         if !cluster.pass_until(cluster.at_ms() + cluster.look_ms()) {
             return None;
         }
         if cluster.at_ms() >= operator_ms {
-            operator_ms += recovery::INTERVAL_MS;
+            operator_ms += recovery::READINESS_POLL_MS;
             recovery::run_needed_command(cluster);
         }
         // The check `serving` decides whether a node may wait for its clock to settle.
@@ -144,7 +144,7 @@ fn await_convergence(cluster: &mut dyn SimulatedCluster) -> Option<Option<u64>> 
             end_ms = cluster.at_ms() + settle_ms;
         }
         if cluster.run().open.values().any(|call| matches!(call.verb, StepAction::Perform(_)))
-            && cluster.at_ms() < healed_ms + OPERATION_MS
+            && cluster.at_ms() < healed_ms + OPERATION_DRAIN_TIMEOUT_MS
         {
             end_ms = cluster.at_ms() + settle_ms;
         } else if has_converged(cluster) {
@@ -212,7 +212,7 @@ fn run_final_checks(
 pub(super) fn converging_members(cluster: &dyn SimulatedCluster) -> impl Iterator<Item = usize> {
     let plan = cluster.plan();
     (0..plan.nodes.len())
-        .filter(move |node| plan.heals(*node) && plan.is_member(*node) && cluster.incarnation(*node) > 0)
+        .filter(move |node| plan.is_in_healed_set(*node) && plan.is_member(*node) && cluster.incarnation(*node) > 0)
 }
 
 fn member_snapshots(cluster: &dyn SimulatedCluster) -> Vec<NodeSnapshot> {

@@ -1,4 +1,5 @@
-//! Runs the periodic checks of the mixed workload.
+//! Periodically probes the simulated nodes while the mixed workload runs, and checks their responses against its
+//! model.
 
 use super::SimulatedCluster;
 use super::nodes::Nodes;
@@ -7,7 +8,7 @@ use crate::plan::Span;
 use crate::workload::{self, ProbedNode};
 
 /// How often responses are checked and nodes are probed.
-const TICK: Span = Span::from_ms(100);
+const PROBE_INTERVAL: Span = Span::from_ms(100);
 
 /// Starts the periodic checks, unless they are running.
 pub(super) fn start(cluster: &mut dyn SimulatedCluster) {
@@ -28,7 +29,7 @@ fn tick(nodes: &mut dyn Nodes) {
     });
     let run = cluster.run();
     match workload::check(&run.names.workload, cluster.plan(), &run.conditions, cluster.at_ms(), probed) {
-        Ok(()) => cluster.schedule(TICK, Box::new(tick)),
+        Ok(()) => cluster.schedule(PROBE_INTERVAL, Box::new(tick)),
         Err((node, (check, what))) => {
             let failure = Failure { check, at_ms: cluster.at_ms(), node: Some(node), what };
             cluster.run_mut().checks.record_failure(failure);

@@ -1,5 +1,6 @@
-//! The simulated operator, who acts after the faults have ended, and only in the cases that
-//! `docs/concepts/guarantees.md` lists under "Faults that require an operator", or for the `outdated_node` alarm.
+//! Simulates an operator who runs recovery commands after all faults have ended. The operator acts only in the cases
+//! that `docs/concepts/guarantees.md` lists under "Faults that require an operator", and for the `outdated_node`
+//! alarm.
 
 use super::nodes::Nodes;
 use super::{SimulatedCluster, conditions, phases, steps};
@@ -8,7 +9,7 @@ use crate::plan::Span;
 use crate::plan::action::{AcceptClock, AcceptDatabase, ResumeNode, StepAction, TrueFlag};
 
 /// How often the operator checks the readiness of the nodes.
-pub(super) const INTERVAL_MS: u64 = 1000;
+pub(super) const READINESS_POLL_MS: u64 = 1000;
 
 /// Reports a step of a recovery to the checks, if the world has any.
 pub fn report_recovery_step(nodes: &mut dyn Nodes, node: usize, step: RecoveryStep) {
@@ -69,7 +70,7 @@ pub(super) fn run_needed_command(cluster: &mut dyn SimulatedCluster) {
             let accept = move |nodes: &mut dyn Nodes| {
                 nodes.stage().into_iter().for_each(|cluster| steps::start_step(cluster, &[node], &verb))
             };
-            cluster.schedule(Span::from_ms(INTERVAL_MS / 4), Box::new(accept));
+            cluster.schedule(Span::from_ms(READINESS_POLL_MS / 4), Box::new(accept));
         }
         Some((node, verb)) => steps::start_step(cluster, &[node], &verb),
         None => {}
@@ -98,7 +99,8 @@ fn needed_command(cluster: &dyn SimulatedCluster, node: usize) -> Option<StepAct
             serving.is_on_new_machine(node) && members.len() < size && !has_unready_reason(cluster, *source, "");
         return is_stuck.then(|| ResumeNode { yes: TrueFlag, from }.into());
     }
-    let are_absent =
-        intact.iter().all(|it| serving.may_be_absent(*it) && has_unready_reason(cluster, *it, "long_absence"));
+    let are_absent = intact
+        .iter()
+        .all(|it| serving.may_exceed_max_absence(*it) && has_unready_reason(cluster, *it, "long_absence"));
     (are_absent && intact.len() * 2 <= size).then(|| ResumeNode { yes: TrueFlag, from: None }.into())
 }

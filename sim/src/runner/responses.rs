@@ -1,4 +1,5 @@
-//! Handles responses to the plan's calls: binds names to the results and passes them to the checks.
+//! Handles the responses to a simulation plan's requests. It stores each result, such as a token, under the name that
+//! the plan gives it, and passes it to the invariant checks.
 
 use std::sync::Arc;
 
@@ -21,7 +22,7 @@ pub struct PendingCall {
     pub node: usize,
     pub verb: StepAction,
     /// The index of the call's step among the acts of the plan, and in the history.
-    act: usize,
+    entry_index: usize,
     step: Option<usize>,
     call: Call,
     bind_names: Option<BindNamesFn>,
@@ -58,7 +59,7 @@ impl PendingCall {
         PendingCall {
             node,
             verb: verb.clone(),
-            act: cluster.run().script.next,
+            entry_index: cluster.run().script.next,
             step: cluster.recorder().and_then(|recorder| recorder.last_requested()),
             call,
             bind_names: Some(learn),
@@ -129,9 +130,9 @@ pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Re
         Err(why) => {
             cluster.with_recorder(|recorder| {
                 recorder.resume_step(pending.step);
-                recorder.no_effect(why);
+                recorder.record_no_effect(why);
             });
-            cluster.run_mut().script.refused_unawaited.insert(pending.act, why.clone());
+            cluster.run_mut().script.refused_unawaited.insert(pending.entry_index, why.clone());
         }
     }
     match (&pending.verb, result) {

@@ -21,7 +21,7 @@ const STEP_TIMEOUT_MS: u64 = 30_000;
 pub struct PlanProgress {
     pub next: usize,
     /// The condition that the current act waits for, and the time at which it began to wait.
-    awaits: Option<(WaitCondition, u64)>,
+    waiting_for: Option<(WaitCondition, u64)>,
     /// The numbers of the current step's calls that have not been answered yet.
     calls: BTreeSet<u64>,
     /// True while the step that is under way makes its calls.
@@ -36,40 +36,40 @@ pub struct PlanProgress {
     skips: Vec<String>,
     /// When the act that is under way began.
     began_ms: Option<u64>,
-    done: Vec<ActResult>,
+    results: Vec<PlanEntryResult>,
     /// The rejection reasons of steps with `at`, by step index. These steps are not awaited, so they do not fail the
     /// run.
     pub refused_unawaited: BTreeMap<usize, String>,
 }
 
 impl PlanProgress {
-    /// The results of all acts that were reached.
-    pub fn take_results(&mut self) -> Vec<ActResult> {
-        for done in &mut self.done {
-            if let (Ok(saw), Some(why)) = (&mut done.saw, self.refused_unawaited.get(&done.act)) {
-                *saw = format!("rejected (the run did not wait for this step): {why}");
+    /// The results of all plan entries that were reached.
+    pub fn take_results(&mut self) -> Vec<PlanEntryResult> {
+        for done in &mut self.results {
+            if let (Ok(outcome), Some(why)) = (&mut done.saw, self.refused_unawaited.get(&done.act)) {
+                *outcome = format!("rejected (the run did not wait for this step): {why}");
             }
         }
-        std::mem::take(&mut self.done)
+        std::mem::take(&mut self.results)
     }
 }
 
 enum WaitCondition {
     /// All calls of the step are answered.
-    Answers,
+    Responses,
     Ready(Vec<usize>),
     Expectation,
     Time(u64),
 }
 
-/// Plays the acts that can begin now. After the last one, it ends all faults.
+/// Runs the plan entries that can begin now. After the last one, it ends all faults.
 pub fn advance_plan(cluster: &mut dyn SimulatedCluster) {
     while cluster.run().is_passing() && !cluster.run().healed {
         let now_ms = cluster.at_ms();
-        targets::resolve_next(cluster.run_mut(), now_ms);
+        targets::resolve_next_step(cluster.run_mut(), now_ms);
         let plan = cluster.run().plan.clone();
         let progress = &mut cluster.run_mut().script;
-        let Some(act) = plan.acts.get(progress.next) else {
+        let Some(entry) = plan.acts.get(progress.next) else {
             let heals_ms =
                 *progress.heals_ms.get_or_insert(plan.until.ms().max(now_ms).max(progress.last_hop_ms) + 1);
             match now_ms >= heals_ms {
@@ -78,88 +78,88 @@ pub fn advance_plan(cluster: &mut dyn SimulatedCluster) {
             }
             return;
         };
-        if !has_act_ended(cluster, act) {
+        if !has_entry_ended(cluster, entry) {
             return;
         }
-        finish_act(cluster, act);
+        finish_entry(cluster, entry);
         cluster.run_mut().script.next += 1;
     }
 }
 
 /// Whether the act has ended, so that the next one may begin. If not, another check is scheduled in time.
-fn has_act_ended(cluster: &mut dyn SimulatedCluster, act: &PlanEntry) -> bool {
+fn has_entry_ended(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry) -> bool {
     let now_ms = cluster.at_ms();
-    match (cluster.run_mut().script.awaits.take(), &act.what) {
-        (None, PlanItem::Step(step)) => begin_step(cluster, act, step),
+    match (cluster.run_mut().script.waiting_for.take(), &entry.what) {
+        (None, PlanItem::Step(step)) => begin_step(cluster, entry, step),
         (None, PlanItem::Expect(expect)) => {
-            record_scene(cluster, act);
-            poll_expectation(cluster, act, expect, now_ms)
+            record_scene(cluster, entry);
+            poll_expectation(cluster, entry, expect, now_ms)
         }
         (Some((WaitCondition::Expectation, since_ms)), PlanItem::Expect(expect)) => {
-            poll_expectation(cluster, act, expect, since_ms)
+            poll_expectation(cluster, entry, expect, since_ms)
         }
-        (Some((WaitCondition::Answers, since_ms)), _) => {
+        (Some((WaitCondition::Responses, since_ms)), _) => {
             cluster.run().script.calls.is_empty()
-                || wait_for_condition(cluster, act, WaitCondition::Answers, since_ms)
+                || wait_for_condition(cluster, entry, WaitCondition::Responses, since_ms)
         }
         (Some((WaitCondition::Ready(nodes), since_ms)), _) => {
             let is_ready = |node: &usize| cluster.view(*node).is_some_and(|view| view.readiness.is_ready());
-            nodes.iter().all(is_ready) || wait_for_condition(cluster, act, WaitCondition::Ready(nodes), since_ms)
+            nodes.iter().all(is_ready) || wait_for_condition(cluster, entry, WaitCondition::Ready(nodes), since_ms)
         }
         (Some((WaitCondition::Time(at_ms), _)), PlanItem::Step(step)) if now_ms >= at_ms => match step.verb {
             StepAction::Wait(_) => true,
             StepAction::SkipTime(_) if step.at.is_none() => true,
-            _ => begin_step(cluster, act, step),
+            _ => begin_step(cluster, entry, step),
         },
         (awaits @ Some((WaitCondition::Time(_) | WaitCondition::Expectation, _)), _) => {
-            cluster.run_mut().script.awaits = awaits;
+            cluster.run_mut().script.waiting_for = awaits;
             false
         }
     }
 }
 
-fn record_scene(cluster: &mut dyn SimulatedCluster, act: &PlanEntry) {
-    if let Some(scene) = &act.scene {
+fn record_scene(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry) {
+    if let Some(scene) = &entry.scene {
         cluster.with_recorder(|recorder| recorder.add_entry(None, HistoryEvent::Scene { title: scene.clone() }));
     }
 }
 
-/// Records the end of an act. If the act is a step that had to be refused and was not, it has failed.
-fn finish_act(cluster: &mut dyn SimulatedCluster, act: &PlanEntry) {
+/// Records the end of a plan entry. A step that had to be refused and was not has failed.
+fn finish_entry(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry) {
     let must_fail = must_be_refused(cluster);
     let skips = std::mem::take(&mut cluster.run_mut().script.skips);
     let is_skipped =
         |step: &Step| step.on.resolve(&cluster.plan().nodes).is_ok_and(|nodes| nodes.len() <= skips.len());
-    let skip = skips.first().filter(|_| matches!(&act.what, PlanItem::Step(step) if is_skipped(step)));
+    let skip = skips.first().filter(|_| matches!(&entry.what, PlanItem::Step(step) if is_skipped(step)));
     match cluster.run_mut().script.refusal.take() {
         Some(why) if must_fail => record_result(cluster, Ok(format!("rejected as expected: {why}"))),
         None if must_fail => {
-            record_failure(cluster, act.line, "step", "the step succeeded, but was expected to be rejected".into())
+            record_failure(cluster, entry.line, "step", "the step succeeded, but was expected to be rejected".into())
         }
         _ => record_result(cluster, Ok(skip.map_or(String::new(), |why| format!("{}{why}", skipped::PREFIX)))),
     }
 }
 
-fn record_result(cluster: &mut dyn SimulatedCluster, saw: Result<String, String>) {
+fn record_result(cluster: &mut dyn SimulatedCluster, outcome: Result<String, String>) {
     let ended_ms = cluster.at_ms();
     let progress = &mut cluster.run_mut().script;
     // A failed act is reported again when it ends. Only its first result is kept.
-    if progress.done.last().is_some_and(|last| last.act == progress.next) {
+    if progress.results.last().is_some_and(|last| last.act == progress.next) {
         return;
     }
     let began_ms = progress.began_ms.take().unwrap_or(ended_ms);
-    progress.done.push(ActResult { act: progress.next, began_ms, ended_ms, saw });
+    progress.results.push(PlanEntryResult { act: progress.next, began_ms, ended_ms, saw: outcome });
 }
 
 /// Begins a step. Returns whether it has ended as well.
-fn begin_step(cluster: &mut dyn SimulatedCluster, act: &PlanEntry, step: &Step) -> bool {
+fn begin_step(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry, step: &Step) -> bool {
     let now_ms = cluster.at_ms();
     if let Some(at) = step.at
         && at.ms() > now_ms
     {
         return wait_until(cluster, at.ms());
     }
-    record_scene(cluster, act);
+    record_scene(cluster, entry);
     cluster.run_mut().script.began_ms = Some(now_ms);
     let nodes = step.on.resolve(&cluster.plan().nodes).unwrap_or_default();
     if let StepAction::Wait(wait) = &step.verb {
@@ -179,37 +179,38 @@ fn begin_step(cluster: &mut dyn SimulatedCluster, act: &PlanEntry, step: &Step) 
             let end_ms = cluster.run().script.last_hop_ms;
             wait_until(cluster, end_ms + 1)
         }
-        StepAction::Restart(_) => wait_for_condition(cluster, act, WaitCondition::Ready(nodes), now_ms),
+        StepAction::Restart(_) => wait_for_condition(cluster, entry, WaitCondition::Ready(nodes), now_ms),
         _ => {
-            cluster.run().script.calls.is_empty() || wait_for_condition(cluster, act, WaitCondition::Answers, now_ms)
+            cluster.run().script.calls.is_empty()
+                || wait_for_condition(cluster, entry, WaitCondition::Responses, now_ms)
         }
     }
 }
 
 fn wait_until(cluster: &mut dyn SimulatedCluster, at_ms: u64) -> bool {
-    cluster.run_mut().script.awaits = Some((WaitCondition::Time(at_ms), at_ms));
+    cluster.run_mut().script.waiting_for = Some((WaitCondition::Time(at_ms), at_ms));
     cluster.wake(at_ms);
     false
 }
 
 fn wait_for_condition(
     cluster: &mut dyn SimulatedCluster,
-    act: &PlanEntry,
+    entry: &PlanEntry,
     awaits: WaitCondition,
     since_ms: u64,
 ) -> bool {
     let now_ms = cluster.at_ms();
     if now_ms >= since_ms + STEP_TIMEOUT_MS {
-        record_failure(cluster, act.line, "step", "the step did not finish".into());
+        record_failure(cluster, entry.line, "step", "the step did not finish".into());
         return false;
     }
-    cluster.run_mut().script.awaits = Some((awaits, since_ms));
+    cluster.run_mut().script.waiting_for = Some((awaits, since_ms));
     cluster.wake(now_ms + POLL_MS);
     false
 }
 
 /// Whether an expectation holds on all its nodes. If it does not and its time is over, the run has failed.
-fn poll_expectation(cluster: &mut dyn SimulatedCluster, act: &PlanEntry, expect: &Expect, since_ms: u64) -> bool {
+fn poll_expectation(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry, expect: &Expect, since_ms: u64) -> bool {
     let now_ms = cluster.at_ms();
     cluster.run_mut().script.began_ms = Some(since_ms);
     let nodes = expect.on.resolve(&cluster.plan().nodes).unwrap_or_default();
@@ -222,10 +223,15 @@ fn poll_expectation(cluster: &mut dyn SimulatedCluster, act: &PlanEntry, expect:
     };
     let within_ms = expect.within.map_or(0, |within| within.ms());
     if now_ms >= since_ms + within_ms {
-        record_failure(cluster, act.line, "expectation", format!("{}: {seen}, after {within_ms} ms", expect.title()));
+        record_failure(
+            cluster,
+            entry.line,
+            "expectation",
+            format!("{}: {seen}, after {within_ms} ms", expect.title()),
+        );
         return false;
     }
-    cluster.run_mut().script.awaits = Some((WaitCondition::Expectation, since_ms));
+    cluster.run_mut().script.waiting_for = Some((WaitCondition::Expectation, since_ms));
     cluster.wake((now_ms + POLL_MS).min(since_ms + within_ms));
     false
 }
@@ -254,8 +260,8 @@ fn check_expectation(cluster: &dyn SimulatedCluster, expect: &Expect, nodes: &[u
 
 /// Whether the step that is under way must be refused.
 pub fn must_be_refused(cluster: &dyn SimulatedCluster) -> bool {
-    let act = cluster.plan().acts.get(cluster.run().script.next);
-    act.is_some_and(|act| matches!(&act.what, PlanItem::Step(Step { refused: true, .. })))
+    let entry = cluster.plan().acts.get(cluster.run().script.next);
+    entry.is_some_and(|entry| matches!(&entry.what, PlanItem::Step(Step { refused: true, .. })))
 }
 
 /// Notes a new call. It belongs to the step that is under way if that step makes its calls now.
@@ -274,7 +280,7 @@ pub fn complete_call(cluster: &mut dyn SimulatedCluster, number: u64) -> bool {
 /// Handles a rejected call. The run fails unless the step expects the rejection or the plan is lenient.
 pub fn handle_refusal(cluster: &mut dyn SimulatedCluster, why: &str) {
     cluster.with_recorder(|recorder| recorder.last_request_failed(why));
-    had_no_effect(cluster, why);
+    handle_ineffective_step(cluster, why);
 }
 
 /// Handles a step that cannot be attempted, because its target does not exist or its node is down. The run fails in the
@@ -282,31 +288,31 @@ pub fn handle_refusal(cluster: &mut dyn SimulatedCluster, why: &str) {
 pub fn skip_step(cluster: &mut dyn SimulatedCluster, why: &str) {
     cluster.with_recorder(|recorder| recorder.record_skip(why));
     cluster.run_mut().script.skips.push(why.to_owned());
-    had_no_effect(cluster, why);
+    handle_ineffective_step(cluster, why);
 }
 
-fn had_no_effect(cluster: &mut dyn SimulatedCluster, why: &str) {
+fn handle_ineffective_step(cluster: &mut dyn SimulatedCluster, why: &str) {
     if must_be_refused(cluster) {
         cluster.run_mut().script.refusal = Some(why.to_owned());
     } else if !cluster.plan().forgiving {
-        let line = cluster.plan().acts.get(cluster.run().script.next).map_or(0, |act| act.line);
+        let line = cluster.plan().acts.get(cluster.run().script.next).map_or(0, |entry| entry.line);
         record_failure(cluster, line, "step", why.to_owned());
     }
 }
 
-/// Records that an act failed. Only the first failure is kept.
-fn record_failure(cluster: &mut dyn SimulatedCluster, line: usize, check: &'static str, what: String) {
+/// Records that a plan entry failed. Only the first failure is kept.
+fn record_failure(cluster: &mut dyn SimulatedCluster, line: usize, check: &'static str, message: String) {
     if cluster.run().checks.failure().is_none() {
-        record_result(cluster, Err(what.clone()));
+        record_result(cluster, Err(message.clone()));
     }
     let at = if line == 0 { String::new() } else { format!("line {line}: ") };
-    let failure = Failure { check, at_ms: cluster.at_ms(), node: None, what: format!("{at}{what}") };
+    let failure = Failure { check, at_ms: cluster.at_ms(), node: None, what: format!("{at}{message}") };
     cluster.run_mut().checks.record_failure(failure);
 }
 
-/// The result of one act of a plan, with times of the simulated clock.
+/// The result of one step or expectation of a plan, with times of the simulated clock.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ActResult {
+pub struct PlanEntryResult {
     /// The index of the act in the plan.
     pub act: usize,
     /// When the act began, in true time.

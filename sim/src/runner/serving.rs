@@ -26,7 +26,7 @@ const SHORT_STOP_MS: u64 = 8 * MINUTE_MS;
 /// A node trusts a clock that has been stable for this long.
 pub(super) const CLOCK_SETTLING_MS: u64 = MINUTE_MS;
 /// The time that a node may take to notice a condition of which no message informs it.
-pub const NOTICE_MS: u64 = 2_500;
+pub const DETECTION_DELAY_MS: u64 = 2_500;
 /// Plans enable no feature before this time.
 const STARTUP_MS: u64 = 300;
 
@@ -71,7 +71,7 @@ struct NodeHistory {
     /// The node has certainly been absent, and nothing can have ended its wait.
     is_absent: bool,
     /// The peers that the node may have met during that wait.
-    met: BTreeSet<usize>,
+    contacted_peers: BTreeSet<usize>,
     /// The process started after a short stop, and has neither served nor met a peer.
     is_restarting_alone: bool,
     /// After a restore on a new machine, the peers that cannot have responded yet.
@@ -110,7 +110,8 @@ impl ServingCheck {
     pub fn record_new_machine(&mut self, plan: &Plan, node: usize) {
         let peers =
             (0..plan.nodes.len()).filter(|peer| *peer != node && plan.is_member(*peer) && !plan.is_newcomer(*peer));
-        self.nodes[node].unanswered = (plan.has_cluster_key() && plan.is_current(node)).then(|| peers.collect());
+        self.nodes[node].unanswered =
+            (plan.has_cluster_key() && plan.runs_current_build(node)).then(|| peers.collect());
     }
 
     /// Records a command that may end the node's wait for its peers.
@@ -130,7 +131,7 @@ impl ServingCheck {
     }
 
     /// Whether the node's clock may show that it has not served for too long. A replaced database may have any age.
-    pub fn may_be_absent(&self, node: usize) -> bool {
+    pub fn may_exceed_max_absence(&self, node: usize) -> bool {
         let history = &self.nodes[node];
         history.may_be_unconfirmed
             || history.wall_range_ms.is_some_and(|(low, high)| high - low > MAX_ABSENCE_MS - HOUR_MS)
@@ -150,8 +151,8 @@ pub(super) fn check_serving(cluster: &mut dyn SimulatedCluster) {
     running.clone().for_each(|node| sample.record_faults(&mut serving.nodes[node], node));
     let failure = running.find_map(|node| {
         sample.record_contacts(&mut serving, node);
-        let what = format!("{} {}", plan.nodes[node], sample.check_readiness(&mut serving, node).err()?);
-        Some(Failure { check: "serving", at_ms, node: Some(node), what })
+        let message = format!("{} {}", plan.nodes[node], sample.check_readiness(&mut serving, node).err()?);
+        Some(Failure { check: "serving", at_ms, node: Some(node), what: message })
     });
     cluster.run_mut().serving = serving;
     failure.into_iter().for_each(|failure| cluster.run_mut().checks.record_failure(failure));
@@ -207,7 +208,9 @@ impl ClusterSample<'_> {
 
     fn record_exclusion(&self, serving: &mut ServingCheck) {
         let views = || self.views.iter().flatten();
-        for older in (0..self.views.len()).filter(|node| !self.plan.is_current(*node) && self.at_ms >= STARTUP_MS) {
+        for older in
+            (0..self.views.len()).filter(|node| !self.plan.runs_current_build(*node) && self.at_ms >= STARTUP_MS)
+        {
             let has_key = |view: &Arc<View>| {
                 let mut owners = view.token_keys.values().filter_map(|key| view.nodes.get(&key.owner));
                 owners.any(|record| *record.name == *self.plan.nodes[older])
@@ -229,7 +232,8 @@ impl ClusterSample<'_> {
             history.overdue_since_ms = None;
         }
         if history.faults.process != faults.process {
-            let served_ms = history.served_ms.filter(|_| !history.may_doubt_clock && self.plan.is_current(node));
+            let served_ms =
+                history.served_ms.filter(|_| !history.may_doubt_clock && self.plan.runs_current_build(node));
             history.is_absent |= served_ms.is_some() && calendar_ms - history.ran_ms > MAX_ABSENCE_MS + HOUR_MS;
             history.is_restarting_alone = history.ready_since_ms.is_some()
                 && served_ms.is_some_and(|served_ms| wall_ms < served_ms + SHORT_STOP_MS);
@@ -267,15 +271,16 @@ impl ClusterSample<'_> {
         let may_be_current = contacts.iter().any(|peer| !serving.nodes[*peer].is_absent);
         let agreeing = self.reachable_members(serving, node).filter(|peer| self.clocks_agree(node, *peer)).count();
         let history = &mut serving.nodes[node];
-        history.met.retain(|_| history.is_absent);
-        history.met.extend(&contacts);
-        history.is_absent &= !may_be_current && !self.is_majority(node, history.met.len() + 1);
+        history.contacted_peers.retain(|_| history.is_absent);
+        history.contacted_peers.extend(&contacts);
+        history.is_absent &= !may_be_current && !self.is_majority(node, history.contacted_peers.len() + 1);
         history.is_restarting_alone &= contacts.is_empty() && !self.is_ready(node) && !history.may_doubt_clock;
         history.unanswered.iter_mut().for_each(|peers| peers.retain(|peer| !contacts.contains(peer)));
         let is_serving = self.is_ready(node) && self.conditions.can_communicate(node, node);
         history.ready_since_ms = is_serving.then(|| history.ready_since_ms.unwrap_or(self.at_ms));
-        if history.ready_since_ms.is_some_and(|since_ms| self.at_ms > since_ms + NOTICE_MS) {
-            let is_calm = self.at_ms > self.conditions.changed_ms() + self.plan.gossip.heartbeat_ms() + NOTICE_MS;
+        if history.ready_since_ms.is_some_and(|since_ms| self.at_ms > since_ms + DETECTION_DELAY_MS) {
+            let is_calm =
+                self.at_ms > self.conditions.changed_ms() + self.plan.gossip.heartbeat_ms() + DETECTION_DELAY_MS;
             history.is_clock_confirmed |=
                 is_calm && !self.conditions.is_lossy() && self.is_majority(node, agreeing + 1);
             (history.may_be_unconfirmed, history.unanswered) = (false, None);
@@ -309,7 +314,7 @@ impl ClusterSample<'_> {
         }
         let wall = Wall(self.walls_ms[node]);
         let in_future = wall.after(Duration::from_millis(3 * self.drift_ms()));
-        let has_noticed = history.ready_since_ms.is_some_and(|since_ms| self.at_ms > since_ms + NOTICE_MS);
+        let has_noticed = history.ready_since_ms.is_some_and(|since_ms| self.at_ms > since_ms + DETECTION_DELAY_MS);
         ensure!(
             !has_noticed || !view.has_expired(in_future, wall),
             "is ready, but regards new credentials as expired"
@@ -322,17 +327,21 @@ impl ClusterSample<'_> {
         if serving.has_rejections || serving.excludes_older || history.faults.is_paused {
             return ExpectedReadiness::Either;
         }
-        if let Some(cause) = self.missing_changes(serving, node, view) {
+        if let Some(cause) = self.known_stale_reason(serving, node, view) {
             return ExpectedReadiness::MustNotValidate(cause);
         }
         let is_member = !history.may_be_removed && !self.plan.is_newcomer(node);
         let is_hindered = self.conditions.is_lossy() && self.possibly_reachable_peers(node).next().is_some();
-        if !is_member || is_hindered || self.conditions.has_disk_fault(node) || self.may_wait(serving, node, view) {
+        if !is_member
+            || is_hindered
+            || self.conditions.has_disk_fault(node)
+            || self.may_be_unready(serving, node, view)
+        {
             return ExpectedReadiness::Either;
         }
         let timeout_ms = self.plan.gossip.config().round_timeout.as_millis() as u64;
         let within_ms =
-            if history.is_restarting_alone { 2 * timeout_ms + NOTICE_MS } else { self.plan.recovery_ms() };
+            if history.is_restarting_alone { 2 * timeout_ms + DETECTION_DELAY_MS } else { self.plan.recovery_ms() };
         let sizes = self
             .possibly_reachable_peers(node)
             .filter_map(|peer| Some(self.views[peer].as_ref()?.cells.len().max(view.cells.len())));
@@ -340,7 +349,7 @@ impl ClusterSample<'_> {
     }
 
     /// Why the node certainly knows that it is missing changes, if it does.
-    fn missing_changes(&self, serving: &ServingCheck, node: usize, view: &View) -> Option<&'static str> {
+    fn known_stale_reason(&self, serving: &ServingCheck, node: usize, view: &View) -> Option<&'static str> {
         let (history, stable_ms) = (&serving.nodes[node], self.at_ms - self.conditions.changed_ms());
         let is_opposed = |peer: &usize| self.walls_ms[node].abs_diff(self.walls_ms[*peer]) > 2 * self.drift_ms();
         let is_outvoted = || {
@@ -353,7 +362,11 @@ impl ClusterSample<'_> {
         let has_voted = asks_all && stable_ms > self.plan.recovery_ms() && !self.conditions.is_lossy();
         let is_behind = !history.missed.is_empty()
             && !history.missed.iter().any(|changes| view.cells.vector().covers(changes))
-            && serving.nodes.iter().enumerate().all(|(other, it)| !it.may_be_removed && self.plan.is_current(other));
+            && serving
+                .nodes
+                .iter()
+                .enumerate()
+                .all(|(other, it)| !it.may_be_removed && self.plan.runs_current_build(other));
         let awaits_member = history.unanswered.iter().flatten().any(|peer| !serving.nodes[*peer].may_be_removed);
         let causes = [
             (view.roster.is_removed(view.identity.node), "it has left or was expelled"),
@@ -367,7 +380,7 @@ impl ClusterSample<'_> {
     }
 
     /// Whether the manual lets the node wait for its clock to settle, for peers that it cannot reach, or for an operator.
-    fn may_wait(&self, serving: &ServingCheck, node: usize, view: &View) -> bool {
+    fn may_be_unready(&self, serving: &ServingCheck, node: usize, view: &View) -> bool {
         let history = &serving.nodes[node];
         let is_intact = |peer: &usize| !serving.nodes[*peer].may_be_unconfirmed && !serving.was_far_ahead(*peer);
         let agreeing = self.reachable_members(serving, node).filter(|peer| self.clocks_agree(node, *peer));
@@ -384,6 +397,6 @@ impl ClusterSample<'_> {
             || (is_far_behind && !can_repair)
             || (history.may_be_unconfirmed && !has_source)
             || (history.unanswered.is_some() && agreeing.len() < view.pinned.len())
-            || (serving.may_be_absent(node) && !view.pinned.is_empty() && !has_source && !has_majority)
+            || (serving.may_exceed_max_absence(node) && !view.pinned.is_empty() && !has_source && !has_majority)
     }
 }

@@ -111,13 +111,13 @@ fn crud_values(view: &View) -> BTreeMap<String, String> {
 impl LogicalState {
     /// Describes the state of a node: all users and plain collections, and those clients, tokens and sessions that the
     /// plan names.
-    pub fn from_snapshot(stand: &ViewSnapshot<'_>, run: &RunState) -> LogicalState {
+    pub fn from_snapshot(snapshot: &ViewSnapshot<'_>, run: &RunState) -> LogicalState {
         let mut state = LogicalState::default();
         for step in run.plan.steps() {
             match &step.verb {
                 StepAction::CreateClient(create) => {
                     let client =
-                        run.names.client(&create.client).and_then(|client| stand.view.get::<Client>(&client.id));
+                        run.names.client(&create.client).and_then(|client| snapshot.view.get::<Client>(&client.id));
                     let client = client.map(|client| LogicalClient {
                         name: client.name.clone(),
                         auth: client.auth_method,
@@ -126,20 +126,20 @@ impl LogicalState {
                     state.clients.insert(create.client.clone(), client);
                 }
                 StepAction::Token(token) => {
-                    let valid = run.token(&token.token).map(|token| stand.accepts_token(token));
+                    let valid = run.token(&token.token).map(|token| snapshot.accepts_token(token));
                     state.tokens.insert(token.token.clone(), valid);
                 }
                 StepAction::Login(login) => {
                     if let Some(name) = &login.name {
-                        let alive = run.names.sessions.get(name).map(|session| stand.accepts_session(session));
+                        let alive = run.names.sessions.get(name).map(|session| snapshot.accepts_session(session));
                         state.sessions.insert(name.clone(), alive);
                     }
                 }
                 _ => {}
             }
         }
-        state.users = describe_users(stand.view);
-        state.plain = crud_values(stand.view);
+        state.users = describe_users(snapshot.view);
+        state.plain = crud_values(snapshot.view);
         state
     }
 }

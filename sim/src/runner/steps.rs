@@ -12,22 +12,22 @@ use crate::plan::Span;
 use crate::plan::action::{ActionKind, StepAction};
 
 /// Begins a step on all its nodes.
-pub fn start_step(cluster: &mut dyn SimulatedCluster, nodes: &[usize], verb: &StepAction) {
-    if verb.is_fault() {
+pub fn start_step(cluster: &mut dyn SimulatedCluster, nodes: &[usize], step_action: &StepAction) {
+    if step_action.is_fault() {
         cluster.run_mut().counts.faults += 1;
     }
-    let action = verb.describe().action();
+    let action = step_action.describe().action();
     if action.is_once {
-        cluster.with_recorder(|recorder| recording::record_step(recorder, None, verb));
+        cluster.with_recorder(|recorder| recording::record_step(recorder, None, step_action));
         return action.apply(cluster, 0);
     }
     for node in nodes {
-        cluster.with_recorder(|recorder| recording::record_step(recorder, Some(*node), verb));
+        cluster.with_recorder(|recorder| recording::record_step(recorder, Some(*node), step_action));
         let run = cluster.run_mut();
-        run.serving.record_step(&run.plan, *node, verb);
-        match verb.kind() {
-            _ if newcomers::is_waiting(cluster, *node) => cluster.refuse("the node has not joined yet"),
-            ActionKind::Request => send_call(cluster, *node, verb),
+        run.serving.record_step(&run.plan, *node, step_action);
+        match step_action.kind() {
+            _ if newcomers::is_waiting_to_join(cluster, *node) => cluster.refuse("the node has not joined yet"),
+            ActionKind::Request => send_call(cluster, *node, step_action),
             ActionKind::Command | ActionKind::Care | ActionKind::Fault | ActionKind::Lie => {
                 action.apply(cluster, *node)
             }
@@ -85,15 +85,15 @@ pub fn heal(cluster: &mut dyn SimulatedCluster) {
     cluster.mend_all();
     let plan = cluster.run().plan.clone();
     let nodes = 0..plan.nodes.len();
-    for one in nodes.clone().filter(|node| !plan.heals(*node)) {
+    for one in nodes.clone().filter(|node| !plan.is_in_healed_set(*node)) {
         cluster.run_mut().coverage.hit(Situation::NeverBack);
         cluster.sever(&isolate(one, plan.nodes.len()));
     }
     for node in nodes {
-        conditions::set_host(cluster, node, |host| host.kib_per_s = None);
+        conditions::set_host_faults(cluster, node, |host| host.kib_per_s = None);
         if !plan.is_member(node) {
             cluster.kill(node);
-        } else if plan.heals(node) && cluster.incarnation(node) > 0 {
+        } else if plan.is_in_healed_set(node) && cluster.incarnation(node) > 0 {
             heal_node(cluster, node);
         }
     }
@@ -103,7 +103,7 @@ fn heal_node(cluster: &mut dyn SimulatedCluster, node: usize) {
     cluster.right_clock(node, None);
     cluster.slow_disk(node, Span::default());
     cluster.fail_disk(node, false);
-    conditions::free_disk(cluster, node);
+    conditions::free_disk_space(cluster, node);
     cluster.find_secret(node, None);
     let incarnation = cluster.incarnation(node);
     cluster.schedule(

@@ -12,9 +12,9 @@ use super::actions::NameRef;
 use crate::plan::action::StepAction;
 use crate::plan::{KeyedRng, PlanItem, patterns};
 
-const TARGET_STREAM: u64 = 51;
+const TARGET_RNG_STREAM: u64 = 51;
 /// The share of choices, in thousandths, that deliberately pick a deleted object if there is one.
-const DELETED_PERMILLE: u64 = 100;
+const DELETED_TARGET_PERMILLE: u64 = 100;
 
 /// The objects that steps have created, and the steps that found no target.
 pub struct StepTargets {
@@ -79,7 +79,8 @@ impl StepTargets {
     fn choose_target(&self, kind: &str, pattern: &str, rng: KeyedRng) -> Option<String> {
         let matching = self.objects.get(kind)?.iter().filter(|(name, _)| patterns::matches(pattern, name));
         let (existing, deleted): (Vec<_>, Vec<_>) = matching.partition(|(_, exists)| **exists);
-        let picks_deleted = existing.is_empty() || (!deleted.is_empty() && rng.at(0).permille(DELETED_PERMILLE));
+        let picks_deleted =
+            existing.is_empty() || (!deleted.is_empty() && rng.at(0).permille(DELETED_TARGET_PERMILLE));
         let candidates = if picks_deleted { deleted } else { existing };
         candidates.get(rng.at(1).below(candidates.len() as u64) as usize).map(|(name, _)| (*name).clone())
     }
@@ -87,7 +88,7 @@ impl StepTargets {
 
 /// Counts the next step and resolves its patterns, if it is due. The names are written into the run's plan, where the
 /// checks read them.
-pub fn resolve_next(run: &mut RunState, now_ms: u64) {
+pub fn resolve_next_step(run: &mut RunState, now_ms: u64) {
     let index = run.script.next;
     let Some(PlanItem::Step(step)) = run.plan.acts.get(index).map(|act| &act.what) else { return };
     if index < run.targets.next || step.at.is_some_and(|at| at.ms() > now_ms) {
@@ -98,7 +99,7 @@ pub fn resolve_next(run: &mut RunState, now_ms: u64) {
     if !run.plan.patterns {
         return;
     }
-    let rng = KeyedRng::new(run.plan.seed, TARGET_STREAM).at(index as u64);
+    let rng = KeyedRng::new(run.plan.seed, TARGET_RNG_STREAM).at(index as u64);
     let PlanItem::Step(step) = &mut Arc::make_mut(&mut run.plan).acts[index].what else { return };
     for (position, (kind, name)) in step.verb.targets_mut().into_iter().enumerate() {
         if patterns::is_pattern(name) {

@@ -17,15 +17,15 @@ struct KnownNames<'p> {
     objects: BTreeSet<(&'static str, Cow<'p, str>)>,
 }
 
-/// Checks the head of the plan, then its acts in order.
+/// Checks the plan's settings, then its entries in order.
 pub(super) fn validate_plan(file: &str, text: &str, plan: &Plan) -> Result<(), PlanError> {
     let error = |line: usize, problem: String| PlanError { file: file.into(), line, problem };
     check_settings(plan).map_err(|(key, problem)| error(line_of_key(text, &key), problem))?;
     let mut names = KnownNames { plan, at: Span::default(), objects: BTreeSet::new() };
-    plan.acts.iter().try_for_each(|act| names.check_entry(act).map_err(|problem| error(act.line, problem)))
+    plan.acts.iter().try_for_each(|entry| names.check_entry(entry).map_err(|problem| error(entry.line, problem)))
 }
 
-/// Checks everything but the acts. An error has the dotted path of the key, and the problem.
+/// Checks everything but the entries. An error has the dotted path of the key, and the problem.
 fn check_settings(plan: &Plan) -> Result<(), (String, String)> {
     let mut names = BTreeSet::new();
     for name in &plan.nodes {
@@ -66,8 +66,8 @@ fn require_node(plan: &Plan, name: &str) -> Result<(), String> {
 }
 
 impl<'p> KnownNames<'p> {
-    fn check_entry(&mut self, act: &'p PlanEntry) -> Result<(), String> {
-        let on = match &act.what {
+    fn check_entry(&mut self, entry: &'p PlanEntry) -> Result<(), String> {
+        let on = match &entry.what {
             PlanItem::Step(step) => &step.on,
             PlanItem::Expect(expect) => &expect.on,
         };
@@ -76,7 +76,7 @@ impl<'p> KnownNames<'p> {
         if nodes.is_empty() {
             return Err("`on` must name at least one node".into());
         }
-        match &act.what {
+        match &entry.what {
             PlanItem::Step(step) => self.check_step(step),
             PlanItem::Expect(expect) => self.check_expectation(expect),
         }
@@ -97,7 +97,7 @@ impl<'p> KnownNames<'p> {
                  the run does not wait for the response to such a step"
                 .into());
         }
-        self.check_link(step)?;
+        self.reject_self_link(step)?;
         step.verb.describe().problem(self.plan, &step.on).map_or(Ok(()), Err)?;
         step.verb.describe().action().names.into_iter().try_for_each(|name| match name {
             NameRef::Node(name) => require_node(self.plan, name),
@@ -117,7 +117,7 @@ impl<'p> KnownNames<'p> {
 
     /// Rejects a fault on the link from a node to itself, which would have no effect. Generated plans are lenient, and
     /// may have one if they have a single node.
-    fn check_link(&self, step: &Step) -> Result<(), String> {
+    fn reject_self_link(&self, step: &Step) -> Result<(), String> {
         let is_link_fault = matches!(
             step.verb,
             StepAction::Cut(_) | StepAction::Clog(_) | StepAction::Relay(_) | StepAction::Intrude(_)

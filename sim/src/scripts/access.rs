@@ -34,7 +34,7 @@ impl ScriptRunner {
     }
 
     pub async fn toggle_membership(&mut self) -> Result<()> {
-        let group = self.one_of(&[GROUPS[0], GROUPS[1], HELPERS, ADMINS]);
+        let group = self.one_of(&[GROUPS[0], GROUPS[1], HELP_DESK_GROUP, ADMINS]);
         let belongs = self.account().groups.insert(group);
         if !belongs {
             self.account().groups.remove(group);

@@ -17,7 +17,7 @@ impl ScriptRunner {
         match self.random_below(3) {
             0 => self.conflicting_passwords().await,
             1 => self.conflicting_addresses().await,
-            _ => self.reset_against_recovery_code().await,
+            _ => self.race_reset_with_recovery_code().await,
         }
     }
 
@@ -50,11 +50,11 @@ impl ScriptRunner {
             !is_mailed && probe.log_in(&email, &password).is_none(),
             "a concurrent edit restored {who}'s previous email address and marked it as verified"
         );
-        self.change_address().await
+        self.change_email().await
     }
 
     /// One node resets the factors while another one accepts a recovery code. The remaining codes must not survive.
-    async fn reset_against_recovery_code(&mut self) -> Result<()> {
+    async fn race_reset_with_recovery_code(&mut self) -> Result<()> {
         if self.account().authenticator.is_none() {
             self.add_authenticator().await?;
             self.replica.await_agreement().await;

@@ -62,7 +62,7 @@ impl ScriptRunner {
                 "user {name:?} can be created although {who} exists"
             );
         }
-        self.track_address()?;
+        self.track_email()?;
         self.track_password(password)
     }
 
@@ -83,7 +83,7 @@ impl ScriptRunner {
         });
         self.track(
             credential
-                .ends_with([Dependency::Password(who), Dependency::Account(who)])
+                .revoked_with([Dependency::Password(who), Dependency::Account(who)])
                 .requires(Precondition::Enabled(who)),
         )
         .map(drop)
@@ -91,7 +91,7 @@ impl ScriptRunner {
 
     /// Records the user's email address in the ledger as a login name. If it is unverified, checks instead that
     /// signing in with it fails.
-    pub fn track_address(&mut self) -> Result<()> {
+    pub fn track_email(&mut self) -> Result<()> {
         let (who, Account { email, is_email_verified, password, .. }) = (self.who, self.account().clone());
         if !is_email_verified {
             ensure!(
@@ -104,20 +104,20 @@ impl ScriptRunner {
             Ok(ledger.users.get(&who).is_some_and(|account| probe.log_in(&email, &account.password).is_some()))
         });
         let credential = credential
-            .ends_with([Dependency::Address(who), Dependency::Account(who)])
+            .revoked_with([Dependency::Address(who), Dependency::Account(who)])
             .requires(Precondition::Enabled(who));
         self.account().address_number = self.track(credential)?;
         Ok(())
     }
 
-    pub async fn change_address(&mut self) -> Result<()> {
+    pub async fn change_email(&mut self) -> Result<()> {
         let (email, is_verified) = (format!("{}@example.org", self.probe().unique_string()), self.once_in(2));
         let profile = json!({ "email": email, "email_verified": is_verified });
         self.request(EditUser { name: self.name(), profile, password: None }).await?;
         self.account().email = email;
         self.account().is_email_verified = is_verified;
         self.ledger.revoke_dependents(Dependency::Address(self.who), "it was replaced");
-        self.track_address()
+        self.track_email()
     }
 
     pub async fn set_password(&mut self) -> Result<()> {

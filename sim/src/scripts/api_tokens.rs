@@ -16,7 +16,7 @@ use crate::client::ADMINS;
 pub(super) struct TrackedToken {
     pub id: String,
     pub token: String,
-    number: usize,
+    ledger_index: usize,
 }
 
 impl TrackedToken {
@@ -52,7 +52,7 @@ impl ScriptRunner {
     }
 
     /// Whether the cluster offers API tokens. It does not while a member runs an older version.
-    pub fn has_api_tokens(&self) -> bool {
+    pub fn supports_api_tokens(&self) -> bool {
         let answer = self.probe().evaluate(self.token_request(USER, TokenRole::ReadOnly, &[]));
         !matches!(answer, Err(Refusal::Invalid(invalid)) if invalid.field == "nodes")
     }
@@ -82,8 +82,8 @@ impl ScriptRunner {
         let credential =
             Credential::new(format!("{owner}'s API token"), move |probe, _| Ok(probe.accepts_api_token(&tracked)));
         let number =
-            self.track(credential.ends_with([Dependency::Everything]).expires_at(self.now_s() + lifetime_s))?;
-        Ok(TrackedToken { id, token, number })
+            self.track(credential.revoked_with([Dependency::Everything]).expires_at(self.now_s() + lifetime_s))?;
+        Ok(TrackedToken { id, token, ledger_index: number })
     }
 
     /// A token with any role, which all nodes have received.
@@ -95,13 +95,13 @@ impl ScriptRunner {
 
     /// Records that a token has ended, and checks that this node refuses it.
     pub fn expect_token_ended(&mut self, tracked: &TrackedToken, why: &'static str) -> Result<()> {
-        self.ledger.revoke_dependents(Dependency::Credential(tracked.number), why);
-        self.ledger.present_just_ended(&self.probe())
+        self.ledger.revoke_dependents(Dependency::Credential(tracked.ledger_index), why);
+        self.ledger.present_just_revoked(&self.probe())
     }
 
     /// A revocation is final, even if the other side of a partition transfers the token afterwards.
     pub async fn revoke_api_token(&mut self) -> Result<()> {
-        if !self.has_api_tokens() {
+        if !self.supports_api_tokens() {
             return Ok(());
         }
         let new_owner = self.add_token_owner("heir").await?;
@@ -124,7 +124,7 @@ impl ScriptRunner {
 
     /// Disabling or deleting a user ends their tokens permanently, except those that were transferred first.
     pub async fn remove_token_owner(&mut self) -> Result<()> {
-        if !self.has_api_tokens() {
+        if !self.supports_api_tokens() {
             return Ok(());
         }
         let (owner, new_owner) = (self.add_token_owner("owner").await?, self.add_token_owner("heir").await?);

@@ -81,8 +81,8 @@ impl Probe {
 
 impl ScriptRunner {
     /// Whether the cluster offers app passwords. The modelled older release lacks them as it lacks API tokens.
-    pub fn has_app_passwords(&self) -> bool {
-        self.has_api_tokens()
+    pub fn supports_app_passwords(&self) -> bool {
+        self.supports_api_tokens()
     }
 
     /// Creates an app password in a fresh session, and records it in the ledger.
@@ -114,13 +114,13 @@ impl ScriptRunner {
         if let Some(lifetime_s) = lifetime_s {
             credential = credential.expires_at(self.now_s() + lifetime_s);
         }
-        Ok(TrackedAppPassword { number: self.track(credential.ends_with([Dependency::Everything]))?, ..tracked })
+        Ok(TrackedAppPassword { number: self.track(credential.revoked_with([Dependency::Everything]))?, ..tracked })
     }
 
     /// Records that a password has ended, and checks that this node refuses it.
     pub fn expect_app_password_ended(&mut self, tracked: &TrackedAppPassword, why: &'static str) -> Result<()> {
         self.ledger.revoke_dependents(Dependency::Credential(tracked.number), why);
-        self.ledger.present_just_ended(&self.probe())
+        self.ledger.present_just_revoked(&self.probe())
     }
 
     fn misuse_app_password(
@@ -149,7 +149,7 @@ impl ScriptRunner {
 
     /// The user creates a password that is valid for only one app. It stays in the ledger for later scripts.
     pub async fn add_app_password(&mut self) -> Result<()> {
-        if !self.has_app_passwords() {
+        if !self.supports_app_passwords() {
             return Ok(());
         }
         let Some(browser) = self.sign_in().await? else { return Ok(()) };
@@ -178,7 +178,7 @@ impl ScriptRunner {
 
     /// Each ending is final, even after it is undone, and even for a password that another node creates meanwhile.
     pub async fn end_app_passwords(&mut self) -> Result<()> {
-        if !self.has_app_passwords() {
+        if !self.supports_app_passwords() {
             return Ok(());
         }
         let [user, client] = ["mailer", "mailbox"].map(|prefix| format!("{prefix}{}", self.ledger.script_count));
@@ -188,7 +188,7 @@ impl ScriptRunner {
         for ending in REVOCATION_CAUSES {
             let session = self.session_of_owner(&owner).await?;
             let tracked = self.create_app_password(&session, &owner.client).await?;
-            self.end_and_undo(ending, &mut owner, &tracked).await?;
+            self.revoke_then_undo_cause(ending, &mut owner, &tracked).await?;
             self.expect_app_password_ended(&tracked, "it was revoked")
                 .with_context(|| format!("after {ending:?}"))?;
         }
@@ -211,7 +211,7 @@ impl ScriptRunner {
         }
     }
 
-    async fn end_and_undo(
+    async fn revoke_then_undo_cause(
         &self,
         ending: RevocationCause,
         owner: &mut AppPasswordOwner,

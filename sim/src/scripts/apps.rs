@@ -9,11 +9,11 @@ use symbolon_core::state::CollectionInfo;
 use super::request::{KIOSK_HOST, Request};
 use super::*;
 
-pub(super) const ORDERS: &str = "https://orders.example";
-pub(super) const STOCK: &str = "https://stock.example";
-pub(super) const FILES: &str = "https://files.example";
+pub(super) const ORDERS_API: &str = "https://orders.example";
+pub(super) const STOCK_API: &str = "https://stock.example";
+pub(super) const FILES_API: &str = "https://files.example";
 /// The redirect URI of [`App::Phone`] on which any local program could listen.
-pub(super) const LOOPBACK: &str = "http://127.0.0.1/back";
+pub(super) const LOOPBACK_REDIRECT: &str = "http://127.0.0.1/back";
 /// The groups that scripts use. One name is a prefix of the other, to catch lookups that match by prefix.
 pub(super) const GROUPS: [&str; 2] = ["staff", "staff-alumni"];
 
@@ -55,7 +55,7 @@ impl App {
             "client_name": self,
             "grant_types": grants,
             "scope": "read write",
-            "audience": [ORDERS, FILES],
+            "audience": [ORDERS_API, FILES_API],
             "access_token_ttl_s": self.access_ttl_s(),
             "access_token_claims": self.has_access_token_claims(),
             "authorization_details_types": ["payment"],
@@ -78,7 +78,7 @@ impl App {
             App::Shop => {
                 json!({ method: "client_secret_post", "consent_required": true, "subject_type": "pairwise" })
             }
-            App::Phone => json!({ method: "none", "redirect_uris": [self.url("back"), LOOPBACK] }),
+            App::Phone => json!({ method: "none", "redirect_uris": [self.url("back"), LOOPBACK_REDIRECT] }),
             App::Wallet => json!({ method: "none", "dpop_bound_access_tokens": true }),
             App::Bank => json!({ method: "private_key_jwt", "jwks": keys, "fapi2": true }),
             App::Kiosk => json!({
@@ -86,8 +86,8 @@ impl App {
                 "tls_client_auth_san_dns": KIOSK_HOST,
                 "tls_client_certificate_bound_access_tokens": true,
             }),
-            App::Orders => json!({ "audience": [ORDERS] }),
-            App::Stock => json!({ "audience": [STOCK] }),
+            App::Orders => json!({ "audience": [ORDERS_API] }),
+            App::Stock => json!({ "audience": [STOCK_API] }),
             App::Stranger => json!({ "audience": [], "subject_type": "pairwise", "scope": "read register_clients" }),
             App::Auditor => json!({ "audience": [], "introspects_all": true }),
         }
@@ -109,7 +109,7 @@ impl ScriptRunner {
             for scope in ["read", "write", "payroll", "register_clients"] {
                 self.put_item("scopes", scope, json!({ "description": scope })).await?;
             }
-            for group in GROUPS.into_iter().chain([HELPERS]) {
+            for group in GROUPS.into_iter().chain([HELP_DESK_GROUP]) {
                 self.request(EditGroup { name: group.into(), fields: json!({}) }).await?;
             }
         }
@@ -130,7 +130,7 @@ impl ScriptRunner {
         self.ledger.secrets.insert(app, created.secret.as_deref().cloned().unwrap_or_default());
         self.ledger.registered_s = self.now_s();
         if matches!(app, App::Orders | App::Stranger) {
-            let rule = json!({ "audience": [STOCK], "scopes": ["read", "email"] });
+            let rule = json!({ "audience": [STOCK_API], "scopes": ["read", "email"] });
             self.put_item("exchange_rules", &app.to_string(), rule).await?;
         }
         Ok(())
@@ -150,7 +150,7 @@ impl ScriptRunner {
             .context("the rotation returned no new client secret")?;
         self.ledger.secrets.insert(app, secret.to_string());
         self.ledger.revoke_dependents(Dependency::FormerSecret(app), "it was rotated twice");
-        self.track(former.ends_with([Dependency::FormerSecret(app)]).expires_at(self.now_s() + HOUR_S)).map(drop)
+        self.track(former.revoked_with([Dependency::FormerSecret(app)]).expires_at(self.now_s() + HOUR_S)).map(drop)
     }
 
     pub async fn delete_app(&mut self) -> Result<()> {
@@ -173,6 +173,6 @@ impl ScriptRunner {
                 &Request::for_grant(probe, ledger, app, "client_credentials").with_secret(app, &secret),
             ))
         });
-        Some(credential.ends_with([Dependency::App(app)]))
+        Some(credential.revoked_with([Dependency::App(app)]))
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use symbolon_core::oauth::{Authorization, Authorize, GrantConsent, PushRequest};
 
-use super::apps::{LOOPBACK, ORDERS};
+use super::apps::{LOOPBACK_REDIRECT, ORDERS_API};
 use super::codes::{IssuedCode, VERIFIER};
 use super::grants::{GrantTerms, payment_details};
 use super::keys::{Jwt, sha256};
@@ -59,14 +59,14 @@ impl ScriptRunner {
         let Some(browser) = self.signed_in_browser().await? else { return Ok(None) };
         let (who, app) = (self.who, self.app);
         let (nonce, has_pkce) = (self.probe().unique_string(), app != App::Wiki || self.once_in(2));
-        let mut terms = self.random_terms(&browser);
+        let mut terms = self.random_grant_terms(&browser);
         terms.is_narrow = app != App::Stock && self.once_in(3);
         terms.is_payment = self.once_in(6);
         // The scope `payroll` exists, but no app is allowed to have it.
         let scope = format!("{} payroll", terms.scopes.join(" "));
         let mut request = authorization_params(app, &app.url("back"), &scope).with("nonce", &nonce);
         request.form.retain(|name, _| has_pkce || !name.starts_with("code_challenge"));
-        request.form.extend(terms.is_narrow.then(|| ("resource", ORDERS.into())));
+        request.form.extend(terms.is_narrow.then(|| ("resource", ORDERS_API.into())));
         request.form.extend(terms.is_payment.then(|| ("authorization_details", payment_details(5).to_string())));
         if !self.may_use(app, browser.factors) {
             for request in [request.with("prompt", "none"), request] {
@@ -123,7 +123,7 @@ impl ScriptRunner {
             );
             let next =
                 self.replica.request(allow(&page.request, &browser)).await?.context("valid consent is rejected")?;
-            if let Some(other) = self.open_session(who.other()) {
+            if let Some(other) = self.latest_active_session(who.other()) {
                 ensure!(
                     probe.evaluate(allow(&page.request, &other)).is_none(),
                     "a consent form was accepted for a different user"
@@ -168,9 +168,9 @@ impl ScriptRunner {
             right.replace("https", "http"),
             right.replace(".example", ".example:8443"),
             right.replace(".example", ".example.evil.example"),
-            LOOPBACK.replace("/back", ":81/other"),
-            LOOPBACK.replace("/back", ".evil.example/back"),
-            LOOPBACK.replace("/back", ":81@evil.example/back"),
+            LOOPBACK_REDIRECT.replace("/back", ":81/other"),
+            LOOPBACK_REDIRECT.replace("/back", ".evil.example/back"),
+            LOOPBACK_REDIRECT.replace("/back", ":81@evil.example/back"),
         ];
         let visit = |address: &str| {
             probe.visit_authorize(&self.authorization_query(&request.with("redirect_uri", address)), browser)
@@ -182,17 +182,18 @@ impl ScriptRunner {
             );
         }
         if self.app == App::Phone {
-            let is_asked = matches!(visit(&LOOPBACK.replace("/back", ":81/back")), Authorization::Consent(_));
+            let is_asked =
+                matches!(visit(&LOOPBACK_REDIRECT.replace("/back", ":81/back")), Authorization::Consent(_));
             ensure!(is_asked, "an app with a loopback redirect URI does not require consent");
         }
         Ok(())
     }
 
     fn try_wrong_requests(&self, request: &Request, browser: &BrowserSession) -> Result<()> {
-        let (app, probe) = (self.app, self.probe().advanced_by(ledger::MARGIN_S));
+        let (app, probe) = (self.app, self.probe().advanced_by(ledger::EXPIRY_MARGIN_S));
         // A node whose clock is behind may date a consent before the app's registration, and then prompts for consent
         // again.
-        let may_ask = app == App::Shop && self.now_s() < self.ledger.registered_s + ledger::MARGIN_S;
+        let may_ask = app == App::Shop && self.now_s() < self.ledger.registered_s + ledger::EXPIRY_MARGIN_S;
         ensure!(
             may_ask || probe.issues_code(&self.authorization_query(request), browser),
             "{app} did not receive a second code for the same request"
@@ -231,7 +232,7 @@ impl ScriptRunner {
 
     /// Sends a signed request object (RFC 9101) together with a query parameter that was tampered with. Only the signed
     /// parameters may count, and a flawed request object must get no code.
-    pub async fn sign_request(&mut self) -> Result<()> {
+    pub async fn send_signed_request(&mut self) -> Result<()> {
         self.select_app(App::Wiki).await?;
         let Some(browser) =
             self.signed_in_browser().await?.filter(|browser| self.may_use(App::Wiki, browser.factors))

@@ -1,4 +1,5 @@
-//! The two ways in which a script queries a node: real requests, and probes without side effects.
+//! The context in which a scripted operation runs. `ScriptRunner` sends real requests to a node, and `Probe`
+//! evaluates requests against a snapshot of the node, without side effects.
 
 use std::cell::Cell;
 use std::error::Error;
@@ -123,7 +124,7 @@ impl Probe {
     }
 
     /// Calls a function of the core that takes a context.
-    pub fn read<T>(&self, read: impl FnOnce(&request::Context<'_>) -> T) -> T {
+    pub fn call_core<T>(&self, read: impl FnOnce(&request::Context<'_>) -> T) -> T {
         read(&request::Context {
             state: &self.view,
             known: &WorkResults::default(),
@@ -133,12 +134,12 @@ impl Probe {
     }
 
     pub fn evaluate<Q: Question>(&self, question: Q) -> Q::Answer {
-        self.evaluate_with(question, &mut jobs::work)
+        self.evaluate_with(question, &mut jobs::run_job)
     }
 
     /// Predicts the response to a request that is about to be sent to the node.
     pub fn predict<Q: Question>(&self, question: &Q) -> Q::Answer {
-        downcast_answer::<Q>(self.decide(question, &mut jobs::work))
+        downcast_answer::<Q>(self.decide(question, &mut jobs::run_job))
     }
 
     /// Evaluates a request. `outside` performs the work that the node delegates, such as calls to other servers.

@@ -45,8 +45,9 @@ impl ScriptRunner {
     /// Redeems a code that is still valid, or a new one. Returns `None` if the app gets no code.
     pub async fn redeem(&mut self) -> Result<Option<Grant>> {
         let (who, app) = (self.who, self.app);
-        let is_usable = |code: &&IssuedCode| self.is_valid(code.number) && !self.may_be_forgotten(code);
-        let waiting = self.ledger.codes.iter().filter(|code| code.terms.belong_to(who, app)).find(is_usable);
+        let is_usable = |code: &&IssuedCode| self.is_valid(code.number) && !self.may_have_lost_code(code);
+        let waiting =
+            self.ledger.codes.iter().filter(|code| code.terms.is_for_user_and_app(who, app)).find(is_usable);
         let code = if waiting.is_some() { waiting.cloned() } else { self.authorize().await? };
         let Some(code) = code else { return Ok(None) };
         let request = code.token_request(&self.probe(), &self.ledger, app);
@@ -67,7 +68,7 @@ impl ScriptRunner {
     }
 
     /// Whether the code has no PKCE and its issuing node has restarted since, which may invalidate it.
-    fn may_be_forgotten(&self, code: &IssuedCode) -> bool {
+    fn may_have_lost_code(&self, code: &IssuedCode) -> bool {
         let running = self.replica.view().and_then(|view| Some(view.nodes.get(&code.issuer.node)?.incarnation));
         !code.has_pkce && running != Some(code.issuer.incarnation)
     }
@@ -105,7 +106,7 @@ impl ScriptRunner {
         self.token_status(&attempt).await.map(drop)
     }
 
-    pub async fn redeem_again(&mut self) -> Result<()> {
+    pub async fn replay_code(&mut self) -> Result<()> {
         let Some(grant) = self.redeem().await? else { return Ok(()) };
         let code = self.ledger.codes.iter().find(|code| code.number == grant.code).expect("it was just redeemed");
         let request = code.token_request(&self.probe(), &self.ledger, self.app);

@@ -1,23 +1,23 @@
 //! Scripts for clients without a browser: the device grant (RFC 8628) and password login.
 
-use symbolon_core::oauth::{AnswerDevice, AuthorizeDevice, FindDevice, IssueForLogin, RenewLogin};
+use symbolon_core::oauth::{AuthorizeDevice, DecideDeviceRequest, FindDeviceRequest, IssueForLogin, RenewLogin};
 
 use super::request::Request;
 use super::*;
 
 pub(super) const GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 /// The network address of devices in core mode.
-pub(super) const ADDRESS: &str = "198.51.100.24";
-const DEVICE_CODE_S: u64 = 10 * MINUTE_S;
+pub(super) const DEVICE_ADDRESS: &str = "198.51.100.24";
+const DEVICE_CODE_TTL_S: u64 = 10 * MINUTE_S;
 
 impl ScriptRunner {
     pub async fn run_device_flow(&mut self) -> Result<()> {
         let Some(browser) = self.signed_in_browser().await? else { return Ok(()) };
-        let (who, app, probe, terms) = (self.who, self.app, self.probe(), self.random_terms(&browser));
+        let (who, app, probe, terms) = (self.who, self.app, self.probe(), self.random_grant_terms(&browser));
         let request = Request::from_app(&probe, &self.ledger, app, "/device_authorization");
         let request = request.with("scope", format!("{} payroll", terms.scopes.join(" ")));
         if app == App::Bank {
-            let begin = AuthorizeDevice { presentation: request.to_core(&probe), address: ADDRESS.into() };
+            let begin = AuthorizeDevice { presentation: request.to_core(&probe), address: DEVICE_ADDRESS.into() };
             ensure!(
                 probe.evaluate(begin).is_err(),
                 "{app} can start a device grant, which its profile does not allow"
@@ -30,12 +30,12 @@ impl ScriptRunner {
         };
         let own = poll(&probe, &self.ledger, app);
         ensure!(!probe.issues_tokens(&own), "a device received tokens before the user approved it");
-        let late = probe.advanced_by(DEVICE_CODE_S + ledger::MARGIN_S);
+        let late = probe.advanced_by(DEVICE_CODE_TTL_S + ledger::EXPIRY_MARGIN_S);
         ensure!(
-            late.evaluate(FindDevice { typed: typed.clone() }).is_err(),
+            late.evaluate(FindDeviceRequest { typed: typed.clone() }).is_err(),
             "a user code is accepted after it has expired"
         );
-        let answer = |client: App, allows| AnswerDevice {
+        let answer = |client: App, allows| DecideDeviceRequest {
             typed: typed.clone(),
             client: client.to_string(),
             session: browser.session.clone(),
@@ -66,7 +66,7 @@ impl ScriptRunner {
         let credential = Credential::new(format!("{who}'s device code for {app}"), move |probe, ledger| {
             Ok(probe.issues_tokens(&poll(probe, ledger, app)))
         });
-        let number = self.track(terms.bind_to_session(credential, probe.now_s() + DEVICE_CODE_S))?;
+        let number = self.track(terms.bind_to_session(credential, probe.now_s() + DEVICE_CODE_TTL_S))?;
         let reply = self.request_tokens(&own).await?;
         self.track_grant(number, terms, reply)?;
         if self.once_in(3) { self.revoke().await } else { Ok(()) }
@@ -103,7 +103,7 @@ impl ScriptRunner {
             Credential::new(format!("a refresh token from {who}'s password sign-in"), move |probe, _| {
                 Ok(probe.evaluate(RenewLogin { renewal: renewal.clone() }).is_ok())
             });
-        let credential = credential.for_app(who, app, 1).ends_with(session.map(Dependency::Credential));
+        let credential = credential.for_app(who, app, 1).revoked_with(session.map(Dependency::Credential));
         let number = self.track(credential.expires_at(self.now_s() + app.access_ttl_s()))?;
         if self.once_in(2) {
             ensure!(self.renew_login(first).await.is_err(), "an old refresh token is accepted");

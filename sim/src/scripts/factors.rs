@@ -12,13 +12,13 @@ use zeroize::Zeroizing;
 use super::*;
 
 /// An authenticator app shows each code for this long (RFC 6238).
-const STEP_S: u64 = 30;
+const TOTP_STEP_S: u64 = 30;
 
 /// The TOTP code for this time. Returns `None` in the rare case that the same digits occur within five minutes, which
 /// would make it ambiguous which code a node accepted.
 fn code_at(secret: &[u8], at_s: u64) -> Option<String> {
     let code = |at_s| totp::code(secret, Wall::from_seconds(at_s));
-    let mut others = (1..=10).flat_map(|steps| [at_s - steps * STEP_S, at_s + steps * STEP_S]);
+    let mut others = (1..=10).flat_map(|steps| [at_s - steps * TOTP_STEP_S, at_s + steps * TOTP_STEP_S]);
     Some(code(at_s)).filter(|own| others.all(|other_s| code(other_s) != *own))
 }
 
@@ -53,7 +53,7 @@ impl ScriptRunner {
         );
         let others = self.ledger.users.get(&who.other()).and_then(|other| other.recovery_codes.first().cloned());
         let out_of_window =
-            [probe.now_s() - 3 * STEP_S, probe.now_s() + 3 * STEP_S].map(|at_s| code_at(&secret, at_s));
+            [probe.now_s() - 3 * TOTP_STEP_S, probe.now_s() + 3 * TOTP_STEP_S].map(|at_s| code_at(&secret, at_s));
         for wrong in out_of_window.into_iter().chain([others, Some(String::new())]).flatten() {
             ensure!(
                 probe.try_second_factor(&self.ledger, who, code_proof(&wrong)).is_none(),
@@ -71,7 +71,7 @@ impl ScriptRunner {
         let Some((number, code)) = unused else { return Ok(None) };
         let logged_in = self.request(VerifySecondFactor { ticket, proof: code_proof(&code) }).await?;
         self.ledger.revoke_dependents(Dependency::Credential(number), "it was already used");
-        if self.replica.http().map_or_else(|| self.once_in(3), http::HttpNode::is_trusted) {
+        if self.replica.http().map_or_else(|| self.once_in(3), http::HttpNode::is_browser_trusted) {
             self.trust_browser().await?;
         }
         Ok(Some(logged_in))
@@ -80,7 +80,7 @@ impl ScriptRunner {
     fn next_totp_code(&mut self, secret: &[u8]) -> Option<String> {
         let now_s = self.now_s();
         let code = code_at(secret, now_s).filter(|_| self.account().codes_used_s <= now_s)?;
-        self.account().codes_used_s = now_s + STEP_S;
+        self.account().codes_used_s = now_s + TOTP_STEP_S;
         Some(code)
     }
 
@@ -102,7 +102,7 @@ impl ScriptRunner {
         let credential = Credential::new(format!("{who}'s recovery code"), move |probe, ledger| {
             Ok(probe.try_second_factor(ledger, who, code_proof(&tracked)).is_some())
         });
-        let credential = credential.ends_with([Dependency::RecoveryCodes(who), Dependency::Account(who)]);
+        let credential = credential.revoked_with([Dependency::RecoveryCodes(who), Dependency::Account(who)]);
         Ok(Some((self.track(credential.requires(Precondition::Enabled(who)))?, code)))
     }
 

@@ -4,19 +4,19 @@ use std::collections::BTreeSet;
 
 use symbolon_core::oauth::TokenReply;
 
-use super::apps::{FILES, GROUPS, ORDERS};
+use super::apps::{FILES_API, GROUPS, ORDERS_API};
 use super::keys::{certificate, tamper, unverified_claims};
 use super::request::{KIOSK_HOST, Request};
 use super::sessions::BrowserSession;
 use super::*;
 
-const OFFLINE: &str = "offline_access";
-const OFFLINE_S: u64 = 29 * DAY_S;
+const OFFLINE_SCOPE: &str = "offline_access";
+const OFFLINE_TTL_S: u64 = 29 * DAY_S;
 /// A refresh token ends after this time without use.
-const IDLE_S: u64 = 15 * DAY_S;
+const REFRESH_IDLE_TTL_S: u64 = 15 * DAY_S;
 /// A rotated refresh token may be presented again for this long, because the response with its successor may have been
 /// lost.
-const RETRY_S: u64 = 5 * MINUTE_S;
+const REFRESH_RETRY_WINDOW_S: u64 = 5 * MINUTE_S;
 
 /// The app, session and access that a user authorized.
 #[derive(Clone)]
@@ -62,7 +62,7 @@ impl Grant {
 }
 
 impl GrantTerms {
-    pub fn belong_to(&self, who: ScriptUser, app: App) -> bool {
+    pub fn is_for_user_and_app(&self, who: ScriptUser, app: App) -> bool {
         self.browser.who == who && self.app == app
     }
 
@@ -70,17 +70,17 @@ impl GrantTerms {
     /// credential outlives the session.
     pub fn bind_to_session(&self, credential: Credential, expires_s: u64) -> Credential {
         let credential = credential.for_app(self.browser.who, self.app, self.browser.factors);
-        if self.scopes.contains(&OFFLINE) {
-            return credential.expires_at(expires_s.min(self.given_s + OFFLINE_S));
+        if self.scopes.contains(&OFFLINE_SCOPE) {
+            return credential.expires_at(expires_s.min(self.given_s + OFFLINE_TTL_S));
         }
         credential
-            .ends_with([Dependency::Credential(self.browser.number)])
+            .revoked_with([Dependency::Credential(self.browser.number)])
             .expires_at(expires_s.min(self.browser.expires_s()))
     }
 
     /// Variants of a token request that exceed the grant, each with a description.
     pub fn excessive_requests(&self, request: &Request) -> [(&'static str, Request); 2] {
-        let resource = if self.is_narrow { FILES } else { "https://evil.example" };
+        let resource = if self.is_narrow { FILES_API } else { "https://evil.example" };
         [
             ("with a different resource", request.with("resource", resource)),
             ("with a different payment", request.with("authorization_details", payment_details(500))),
@@ -117,9 +117,9 @@ impl GrantTerms {
 }
 
 impl ScriptRunner {
-    pub fn random_terms(&self, browser: &BrowserSession) -> GrantTerms {
+    pub fn random_grant_terms(&self, browser: &BrowserSession) -> GrantTerms {
         let mut scopes = vec!["openid"];
-        scopes.extend(["email", "profile", "groups", "read", OFFLINE].into_iter().filter(|_| self.once_in(2)));
+        scopes.extend(["email", "profile", "groups", "read", OFFLINE_SCOPE].into_iter().filter(|_| self.once_in(2)));
         let browser = browser.clone();
         GrantTerms { app: self.app, browser, scopes, given_s: self.now_s(), is_narrow: false, is_payment: false }
     }
@@ -131,7 +131,7 @@ impl ScriptRunner {
         self.check_access_token(&terms, &reply)?;
         self.try_stolen_access_token(&reply)?;
         let access =
-            self.access_token(terms.clone(), reply.access_token.clone()).ends_with([Dependency::Grant(code)]);
+            self.access_token(terms.clone(), reply.access_token.clone()).revoked_with([Dependency::Grant(code)]);
         let access = (self.track(access)?, reply.access_token);
         let former = self.ledger.grants.extract_if(.., |grant| grant.code == code).next();
         let mut refresh = former.map(|grant| grant.refresh).unwrap_or_default();
@@ -141,8 +141,10 @@ impl ScriptRunner {
             let credential = Credential::new(format!("{who}'s refresh token for {app}"), move |probe, ledger| {
                 Ok(probe.issues_tokens(&refresh_request(probe, ledger, app, &tracked)))
             });
-            let credential =
-                terms.bind_to_session(credential.ends_with([Dependency::Grant(code)]), self.now_s() + IDLE_S);
+            let credential = terms.bind_to_session(
+                credential.revoked_with([Dependency::Grant(code)]),
+                self.now_s() + REFRESH_IDLE_TTL_S,
+            );
             refresh.push((self.track(credential)?, token));
         }
         ensure!(!refresh.is_empty(), "{app} did not receive a refresh token");
@@ -210,7 +212,7 @@ impl ScriptRunner {
         let (scopes, given) = (token_scopes(&claims), terms.scopes.iter().copied().collect());
         ensure!(scopes == given, "the access token has the scopes {scopes:?}, expected {given:?}");
         ensure!(
-            !terms.is_narrow || claims["aud"] == ORDERS,
+            !terms.is_narrow || claims["aud"] == ORDERS_API,
             "the access token's audience is not limited to the requested resource"
         );
         let details = json!(terms.is_payment.then(|| payment_details(5)));
@@ -256,7 +258,7 @@ impl ScriptRunner {
     /// Picks a grant of the current user and app with a valid refresh token, or redeems a code if there is none.
     pub async fn pick_grant(&mut self) -> Result<Option<Grant>> {
         let is_good = |grant: &&Grant| {
-            grant.terms.belong_to(self.who, self.app)
+            grant.terms.is_for_user_and_app(self.who, self.app)
                 && grant.refresh.last().is_some_and(|last| self.is_valid(last.0))
         };
         let good: Vec<&Grant> = self.ledger.grants.iter().filter(is_good).collect();
@@ -286,7 +288,7 @@ impl ScriptRunner {
         if app != App::Phone {
             return Ok(());
         }
-        self.ledger.cap_expiry(*number, self.now_s() + RETRY_S);
+        self.ledger.cap_expiry(*number, self.now_s() + REFRESH_RETRY_WINDOW_S);
         let Some((number, copy)) = older.last() else { return Ok(()) };
         self.ledger.revoke_dependents(Dependency::Credential(*number), "its successor was used");
         // An old token that has expired is only refused. Its reuse does not end the grant, so that case is skipped.

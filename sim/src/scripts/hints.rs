@@ -13,7 +13,7 @@ use super::sessions::BrowserSession;
 use super::*;
 
 /// Nodes in turmoil mode run for this long after a rotation, so that the new key can take over before they are stopped.
-const TAKEOVER_MS: u64 = 4000;
+const KEY_ACTIVATION_WAIT_MS: u64 = 4000;
 
 fn kid_of(token: &str) -> Option<String> {
     let header: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').next()?).ok()?).ok()?;
@@ -22,7 +22,7 @@ fn kid_of(token: &str) -> Option<String> {
 
 impl Probe {
     /// Whether a logout request with this hint returns to the app without a confirmation page.
-    fn accepts_hint(&self, app: App, id_token: &str, cookie: Option<Zeroizing<String>>) -> bool {
+    fn accepts_logout_hint(&self, app: App, id_token: &str, cookie: Option<Zeroizing<String>>) -> bool {
         let request = Request::default().with("id_token_hint", id_token);
         let query = request.with("post_logout_redirect_uri", app.url("bye")).query();
         matches!(self.evaluate(SignOut { query, cookie }), LogoutOutcome::AtOnce(_, Some(_)))
@@ -37,27 +37,27 @@ impl ScriptRunner {
         let Some(browser) = self.sign_in_over_session(&former, true).await? else { return Ok(()) };
         self.redeem().await?;
         if let Some((app, id_token)) = self.ledger.id_tokens_of(&browser).pop() {
-            self.track_hint(&browser, app, id_token)?;
+            self.track_logout_hint(&browser, app, id_token)?;
         }
         self.request(RotateSigningKey).await?;
         if let Some(node) = self.replica.http() {
-            node.gateway.sleep(TAKEOVER_MS).await;
+            node.gateway.sleep(KEY_ACTIVATION_WAIT_MS).await;
         }
         Ok(())
     }
 
-    fn track_hint(&mut self, browser: &BrowserSession, app: App, id_token: String) -> Result<()> {
+    fn track_logout_hint(&mut self, browser: &BrowserSession, app: App, id_token: String) -> Result<()> {
         let (who, cookie) = (browser.who, browser.cookie.clone());
         let credential = Credential::new(format!("{who}'s ID token for {app}"), move |probe, ledger| {
             let is_open = probe.evaluate(OpenSession { cookie: cookie.clone() }).is_ok();
             let is_due = is_open && ledger.secrets.contains_key(&app);
             ensure!(
-                !is_due || probe.accepts_hint(app, &id_token, Some(cookie.clone())),
+                !is_due || probe.accepts_logout_hint(app, &id_token, Some(cookie.clone())),
                 "it is rejected as a logout hint, although its session is still open"
             );
             Ok(is_open)
         });
-        let credential = credential.for_user(who).ends_with([Dependency::Credential(browser.number)]);
+        let credential = credential.for_user(who).revoked_with([Dependency::Credential(browser.number)]);
         self.track(credential.expires_at(browser.expires_s())).map(drop)
     }
 
@@ -70,11 +70,14 @@ impl ScriptRunner {
             |kid: &str| published["keys"].as_array().into_iter().flatten().any(|key| key["kid"] == kid);
         let retired = self.ledger.sessions.iter().flat_map(|browser| &browser.id_tokens).find_map(|(app, token)| {
             let kid = kid_of(token).filter(|kid| !is_published(kid))?;
-            probe.advanced_by(MINUTE_S).accepts_hint(*app, token, None).then(|| (*app, token.clone(), kid))
+            probe.advanced_by(MINUTE_S).accepts_logout_hint(*app, token, None).then(|| (*app, token.clone(), kid))
         });
         let Some((app, id_token, kid)) = retired else { return Ok(()) };
         self.request(WithdrawSigningKey { kid }).await?;
-        ensure!(!self.probe().accepts_hint(app, &id_token, None), "a withdrawn key still verifies a logout hint");
+        ensure!(
+            !self.probe().accepts_logout_hint(app, &id_token, None),
+            "a withdrawn key still verifies a logout hint"
+        );
         self.end_everything().await?;
         self.replica.await_agreement().await;
         Ok(())

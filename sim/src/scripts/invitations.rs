@@ -24,7 +24,7 @@ struct Invitation {
 }
 
 impl Invitation {
-    fn join_as(&self, username: &str) -> UseInvitation {
+    fn sign_up_request(&self, username: &str) -> UseInvitation {
         UseInvitation {
             secret: self.secret.clone().into(),
             username: username.to_owned(),
@@ -87,7 +87,7 @@ impl ScriptRunner {
     }
 
     pub async fn use_invitation(&mut self) -> Result<()> {
-        for group in [ADMINS, HELPERS] {
+        for group in [ADMINS, HELP_DESK_GROUP] {
             let answer = self.replica.request(create_request(USER, 1, &[group])).await?;
             ensure!(answer.is_err(), "an invitation can grant the role of the group {group}");
         }
@@ -98,37 +98,40 @@ impl ScriptRunner {
             return Ok(());
         };
         let flawed = [
-            ("the name of another user", invitation.join_as(&self.name().to_uppercase())),
-            ("a short password", UseInvitation { password: "short".to_owned().into(), ..invitation.join_as(&first) }),
+            ("the name of another user", invitation.sign_up_request(&self.name().to_uppercase())),
+            (
+                "a short password",
+                UseInvitation { password: "short".to_owned().into(), ..invitation.sign_up_request(&first) },
+            ),
             (
                 "another user's address",
-                UseInvitation { email: self.account().email.clone(), ..invitation.join_as(&first) },
+                UseInvitation { email: self.account().email.clone(), ..invitation.sign_up_request(&first) },
             ),
         ];
         for (flaw, question) in flawed {
             ensure!(!self.is_accepted(question).await?, "an invitation creates an account with {flaw}");
         }
         let email = format!("{first}@example.org");
-        self.request(UseInvitation { email: email.clone(), ..invitation.join_as(&first) }).await?;
+        self.request(UseInvitation { email: email.clone(), ..invitation.sign_up_request(&first) }).await?;
         ensure!(self.probe().log_in(&first, PASSWORD).is_some(), "an invited user cannot sign in");
         ensure!(self.probe().log_in(email, PASSWORD).is_none(), "the address of an invited user counts as verified");
         ensure!(self.listed_groups(&first).await? == json!([group]), "an invited user has the wrong groups");
 
         self.request(DeleteGroup { name: group.clone() }).await?;
         self.request(EditGroup { name: group.clone(), fields: json!({}) }).await?;
-        self.request(invitation.join_as(&second)).await?;
+        self.request(invitation.sign_up_request(&second)).await?;
         ensure!(self.listed_groups(&second).await? == json!([]), "an invitation grants a group that was deleted");
         self.request(DeleteGroup { name: group }).await?;
         self.request(DeleteUser { name: first }).await?;
         ensure!(
-            !self.is_accepted(invitation.join_as(&third)).await?,
+            !self.is_accepted(invitation.sign_up_request(&third)).await?,
             "an invitation with two uses is used three times"
         );
 
         let by_operator = CreateInvitation { creator: Actor::Operator, ..create_request(USER, 1, &[]) };
         let Some(unused) = self.create_invitation(by_operator).await? else { return Ok(()) };
         let credential = Credential::new("an invitation link".into(), move |probe, _| Ok(unused.is_open(probe)));
-        self.track(credential.ends_with([Dependency::Everything]).expires_at(self.now_s() + DAY_S)).map(drop)
+        self.track(credential.revoked_with([Dependency::Everything]).expires_at(self.now_s() + DAY_S)).map(drop)
     }
 
     /// Ends an invitation in each way. Undoing the cause must not revive it.
@@ -157,7 +160,7 @@ impl ScriptRunner {
                     (_, true) => drop(self.request(administrator()).await?),
                 }
                 let is_accepted =
-                    self.is_accepted(invitation.join_as(&format!("latecomer{}", self.ledger.script_count)));
+                    self.is_accepted(invitation.sign_up_request(&format!("latecomer{}", self.ledger.script_count)));
                 ensure!(!is_accepted.await?, "an invitation is accepted, although {cause}");
             }
         }
@@ -176,16 +179,16 @@ impl ScriptRunner {
         };
         let Some(revoked) = self.create_invitation(create_request(USER, 5, &[])).await? else { return Ok(()) };
         let name = |side: &str, number: usize| format!("{side}{}-{number}", self.ledger.script_count);
-        self.request(shared.join_as(&name("early", 0))).await?;
+        self.request(shared.sign_up_request(&name("early", 0))).await?;
         self.replica.await_agreement().await;
 
         self.replica.isolate();
-        (0..LIMIT).for_each(|number| self.replica.spawn_at_peer(shared.join_as(&name("there", number))));
-        self.replica.spawn_at_peer(revoked.join_as(&name("racer", 0)));
+        (0..LIMIT).for_each(|number| self.replica.spawn_at_peer(shared.sign_up_request(&name("there", number))));
+        self.replica.spawn_at_peer(revoked.sign_up_request(&name("racer", 0)));
         for number in 0..LIMIT - 1 {
-            self.request(shared.join_as(&name("here", number))).await?;
+            self.request(shared.sign_up_request(&name("here", number))).await?;
         }
-        let is_exceeded = self.is_accepted(shared.join_as(&name("here", LIMIT))).await?;
+        let is_exceeded = self.is_accepted(shared.sign_up_request(&name("here", LIMIT))).await?;
         ensure!(!is_exceeded, "an isolated node admits more users than an invitation had uses left");
         self.request(revoked.revoke_request()).await?;
         self.replica.rejoin().await;
@@ -199,7 +202,7 @@ impl ScriptRunner {
         ensure!(excess == there, "an invitation exceeded its limit by {there}, but shows an excess of {excess}");
         for (invitation, cause) in [(shared, "its uses were merged"), (revoked, "it was revoked during a partition")]
         {
-            let is_accepted = self.is_accepted(invitation.join_as(&name("late", 0))).await?;
+            let is_accepted = self.is_accepted(invitation.sign_up_request(&name("late", 0))).await?;
             ensure!(!is_accepted, "an invitation is accepted after {cause}");
         }
         Ok(())

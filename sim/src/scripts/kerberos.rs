@@ -1,4 +1,4 @@
-//! The operation in which the HBAC rules change.
+//! A scripted test in which the directory's host-based access control (HBAC) rules change.
 
 use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, new_client};
 use symbolon_core::config::Upstream;
@@ -28,7 +28,7 @@ impl Probe {
 
 impl ScriptRunner {
     /// Registers an app for the users whom the HBAC rules allow, and returns its authorization request.
-    pub(super) async fn add_portal(&self) -> Result<Request> {
+    pub(super) async fn add_hbac_app(&self) -> Result<Request> {
         let profile =
             json!({ "client_name": "Portal", "token_endpoint_auth_method": "none", "redirect_uris": [REDIRECT_URI] });
         let id = Some(format!("portal-{}", self.ledger.script_count));
@@ -46,7 +46,7 @@ impl ScriptRunner {
         for user in USERS {
             cookies.push(self.sign_in_to_directory(user).await?.cookie);
         }
-        let request = self.add_portal().await?;
+        let request = self.add_hbac_app().await?;
         for state in [HbacRuleDisabled, Normal, HbacRulesHidden, Normal] {
             self.recheck_with(state).await?;
             for cookie in &cookies {

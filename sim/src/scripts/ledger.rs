@@ -13,7 +13,7 @@ use crate::client::ADMINS;
 
 /// Within this time before and after its expiry, a node may either accept or refuse a credential, because the clocks of
 /// nodes differ.
-pub(super) const MARGIN_S: u64 = 5;
+pub(super) const EXPIRY_MARGIN_S: u64 = 5;
 /// A revoked credential is presented again in the next script, and then once per this many scripts.
 const RECHECK_INTERVAL: usize = 4;
 
@@ -123,7 +123,7 @@ pub(super) struct Credential {
     preconditions: Vec<Precondition>,
     expires_s: Option<u64>,
     /// The number of the script that revoked the credential, and the reason.
-    ended: Option<(usize, &'static str)>,
+    revocation: Option<(usize, &'static str)>,
 }
 
 impl Account {
@@ -148,11 +148,11 @@ impl Credential {
             dependencies: Vec::new(),
             preconditions: Vec::new(),
             expires_s: None,
-            ended: None,
+            revocation: None,
         }
     }
 
-    pub fn ends_with(mut self, dependencies: impl IntoIterator<Item = Dependency>) -> Self {
+    pub fn revoked_with(mut self, dependencies: impl IntoIterator<Item = Dependency>) -> Self {
         self.dependencies.extend(dependencies);
         self
     }
@@ -168,19 +168,19 @@ impl Credential {
 
     /// Marks the credential as already revoked by this script.
     pub fn revoked_by(self, script: usize, why: &'static str) -> Self {
-        Credential { ended: Some((script, why)), ..self }
+        Credential { revocation: Some((script, why)), ..self }
     }
 
     /// Makes the credential invalid once the user is signed out everywhere.
     pub fn for_user(self, user: ScriptUser) -> Self {
-        self.ends_with([Dependency::Everything, Dependency::Sessions(user)])
+        self.revoked_with([Dependency::Everything, Dependency::Sessions(user)])
     }
 
     /// Binds the credential to this app's access to the user's account. It is revoked with that access, and is
     /// accepted only while the user may use the app after signing in with this many factors.
     pub fn for_app(self, user: ScriptUser, app: App, factors: u8) -> Self {
         self.for_user(user)
-            .ends_with([Dependency::App(app), Dependency::Access(user, app)])
+            .revoked_with([Dependency::App(app), Dependency::Access(user, app)])
             .requires(Precondition::MayUse(user, app, factors))
     }
 }
@@ -191,35 +191,35 @@ impl Ledger {
     pub(super) fn track(&mut self, probe: &Probe, credential: Credential) -> Result<usize> {
         self.check_credential(probe, &credential)?;
         if let Some(left_s) = credential.expires_s.map(|expires_s| expires_s.saturating_sub(probe.now_s())) {
-            for after_s in [left_s.saturating_sub(MARGIN_S), left_s + MARGIN_S] {
+            for after_s in [left_s.saturating_sub(EXPIRY_MARGIN_S), left_s + EXPIRY_MARGIN_S] {
                 self.check_credential(&probe.advanced_by(after_s), &credential)
                     .with_context(|| format!("{after_s} s later"))?;
             }
         }
         let number = self.credentials.len();
-        self.credentials.push(credential.ends_with([Dependency::Credential(number), Dependency::Grant(number)]));
+        self.credentials.push(credential.revoked_with([Dependency::Credential(number), Dependency::Grant(number)]));
         Ok(number)
     }
 
     pub(super) fn revoke_dependents(&mut self, dependency: Dependency, why: &'static str) {
-        self.end_only(dependency, why);
+        self.revoke_direct_dependents(dependency, why);
         if let Dependency::Sessions(user) = dependency {
-            self.end_only(Dependency::CreatedLinks(user), why);
+            self.revoke_direct_dependents(Dependency::CreatedLinks(user), why);
         }
     }
 
     /// Like [`Ledger::revoke_dependents`], without the dependencies that normally end together with this one.
-    pub(super) fn end_only(&mut self, dependency: Dependency, why: &'static str) {
+    pub(super) fn revoke_direct_dependents(&mut self, dependency: Dependency, why: &'static str) {
         for credential in
             self.credentials.iter_mut().filter(|credential| credential.dependencies.contains(&dependency))
         {
-            credential.ended.get_or_insert((self.script_count, why));
+            credential.revocation.get_or_insert((self.script_count, why));
         }
     }
 
     /// Makes an ended credential valid again, because an administrator has set the same value a second time.
     pub(super) fn reinstate(&mut self, number: usize) {
-        self.credentials[number].ended = None;
+        self.credentials[number].revocation = None;
     }
 
     /// Lets a credential expire at this time at the latest.
@@ -230,12 +230,12 @@ impl Ledger {
 
     /// Whether a credential is valid now and will not expire during the script.
     pub(super) fn is_valid(&self, number: usize, probe: &Probe) -> bool {
-        self.rejection_reason(&self.credentials[number], probe.now_s() + 2 * MARGIN_S).is_none()
+        self.rejection_reason(&self.credentials[number], probe.now_s() + 2 * EXPIRY_MARGIN_S).is_none()
     }
 
     pub(super) fn present_all(&self, probe: &Probe) -> Result<()> {
         let is_due = |(number, credential): &(usize, &Credential)| {
-            let is_old = credential.ended.is_some_and(|(script, _)| script + 1 < self.script_count);
+            let is_old = credential.revocation.is_some_and(|(script, _)| script + 1 < self.script_count);
             !is_old || (number + self.script_count).is_multiple_of(RECHECK_INTERVAL)
         };
         self.credentials.iter().enumerate().filter(is_due).try_for_each(|(_, one)| self.check_credential(probe, one))
@@ -246,18 +246,20 @@ impl Ledger {
         let is_affected =
             |condition: &Precondition| matches!(condition, Precondition::MayUse(..) | Precondition::MeetsPolicy(..));
         let affected = self.credentials.iter().filter(|credential| credential.preconditions.iter().any(is_affected));
-        affected.filter(|credential| credential.ended.is_none()).try_for_each(|one| self.check_credential(probe, one))
+        affected
+            .filter(|credential| credential.revocation.is_none())
+            .try_for_each(|one| self.check_credential(probe, one))
     }
 
-    pub(super) fn present_just_ended(&self, probe: &Probe) -> Result<()> {
+    pub(super) fn present_just_revoked(&self, probe: &Probe) -> Result<()> {
         let is_new =
-            |credential: &&Credential| credential.ended.is_some_and(|(script, _)| script == self.script_count);
+            |credential: &&Credential| credential.revocation.is_some_and(|(script, _)| script == self.script_count);
         self.credentials.iter().filter(is_new).try_for_each(|credential| self.check_credential(probe, credential))
     }
 
     fn check_credential(&self, probe: &Probe, credential: &Credential) -> Result<()> {
         let Credential { label: what, present, expires_s, .. } = credential;
-        if expires_s.is_some_and(|expires_s| expires_s.abs_diff(probe.now_s()) < MARGIN_S) {
+        if expires_s.is_some_and(|expires_s| expires_s.abs_diff(probe.now_s()) < EXPIRY_MARGIN_S) {
             return Ok(());
         }
         let works = present(probe, self).with_context(|| what.clone())?;
@@ -271,7 +273,7 @@ impl Ledger {
     /// The reason why a credential must not work at this time.
     fn rejection_reason(&self, credential: &Credential, now_s: u64) -> Option<&'static str> {
         let has_expired = credential.expires_s.is_some_and(|expires_s| expires_s <= now_s);
-        let ended = credential.ended.map(|(_, why)| why).or(has_expired.then_some("it has expired"));
+        let ended = credential.revocation.map(|(_, why)| why).or(has_expired.then_some("it has expired"));
         ended.or_else(|| credential.preconditions.iter().find_map(|condition| self.unmet_reason(*condition)))
     }
 
@@ -291,8 +293,8 @@ impl Ledger {
                 "the user does not have access to the app",
             ),
             Precondition::HelpedByOther(user) => {
-                let is_ordinary = !is_in(user, ADMINS) && !is_in(user, HELPERS);
-                let may = is_in(user.other(), ADMINS) || is_ordinary && is_in(user.other(), HELPERS);
+                let is_ordinary = !is_in(user, ADMINS) && !is_in(user, HELP_DESK_GROUP);
+                let may = is_in(user.other(), ADMINS) || is_ordinary && is_in(user.other(), HELP_DESK_GROUP);
                 (may, "its creator is not allowed to create links for this user")
             }
         };

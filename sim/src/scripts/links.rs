@@ -1,15 +1,25 @@
-//! Scripts for password links.
+//! Scripted tests that create and use invitation and password reset links.
 
 use symbolon_core::login::{
-    ForgotPassword, Link, LinkPurpose, MakeLink, NewPasskeyByLink, OpenSession, ReadLink, Session, UseLink,
+    ForgotPassword, Link, LinkPurpose, MakeLink, NewPasskeyByLink, OpenSession, ReadLink, Session, SetPasswordByLink,
 };
 use symbolon_core::request::Actor;
 
 use super::*;
 use crate::client::ADMINS;
 
-pub(super) fn use_link_request(link: &str, user: impl ToString, session: Option<Session>, password: &str) -> UseLink {
-    UseLink { link: link.to_owned().into(), user: user.to_string(), session, password: password.to_owned().into() }
+pub(super) fn use_link_request(
+    link: &str,
+    user: impl ToString,
+    session: Option<Session>,
+    password: &str,
+) -> SetPasswordByLink {
+    SetPasswordByLink {
+        link: link.to_owned().into(),
+        user: user.to_string(),
+        session,
+        password: password.to_owned().into(),
+    }
 }
 
 pub(super) fn link_secret(link: &Link) -> String {
@@ -22,7 +32,7 @@ impl Ledger {
         let is_admin = self.users.get(&creator).is_some_and(|account| account.groups.contains(ADMINS));
         vec![
             Dependency::CreatedLinks(creator),
-            Dependency::Membership(creator, if is_admin { ADMINS } else { HELPERS }),
+            Dependency::Membership(creator, if is_admin { ADMINS } else { HELP_DESK_GROUP }),
         ]
     }
 }
@@ -67,7 +77,7 @@ impl ScriptRunner {
             Ok(probe.evaluate(ReadLink { link: tracked.clone().into(), session: None }).is_ok())
         });
         let number = self.track(
-            credential.for_user(who).ends_with(dependencies).requires(condition).expires_at(probe.now_s() + DAY_S),
+            credential.for_user(who).revoked_with(dependencies).requires(condition).expires_at(probe.now_s() + DAY_S),
         )?;
         self.ledger.links.push((number, who, link));
         Ok(())
@@ -87,7 +97,7 @@ impl ScriptRunner {
         ensure!(probe.evaluate(passkey).is_err(), "a password reset link can add a passkey");
         let mut session = None;
         if self.account().authenticator.is_some() {
-            for shown in [None, self.open_session(who.other()).map(|browser| browser.session)] {
+            for shown in [None, self.latest_active_session(who.other()).map(|browser| browser.session)] {
                 ensure!(
                     probe.evaluate(use_link_request(&link, who, shown, &password)).is_err(),
                     "a link bypasses the second factor"

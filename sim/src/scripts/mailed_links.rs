@@ -29,7 +29,7 @@ impl ScriptRunner {
         let like = MakeLink { user: self.name(), purpose: LinkPurpose::Reset, maker: Actor::Operator };
         let link = self.probe().evaluate(MakeMailedLink { like, address: account.email.clone() })?;
         let mailed = link_credential("an emailed link", user, &link.context("no link was created")?, self.now_s());
-        self.track(mailed.ends_with([Dependency::Address(user)]).requires(Precondition::NoAdministrator(user)))?;
+        self.track(mailed.revoked_with([Dependency::Address(user)]).requires(Precondition::NoAdministrator(user)))?;
         match self.random_below(4) {
             0 => self.mistype_address().await,
             1 => {
@@ -51,7 +51,7 @@ impl ScriptRunner {
         self.ledger.revoke_dependents(Dependency::Address(self.who), "the email address has since been changed");
         self.account().email = email;
         self.account().is_email_verified = false;
-        self.track_address()?;
+        self.track_email()?;
         // The ledger expects an explicit flag in tokens.
         self.request(EditUser { name: self.name(), profile: json!({ "email_verified": false }), password: None })
             .await

@@ -12,16 +12,16 @@ use super::request::Request;
 use super::sessions::BrowserSession;
 use super::*;
 
-const DOCUMENT: &str = "https://agent.example/client.json";
+const DOCUMENT_URL: &str = "https://agent.example/client.json";
 /// A copy of the document at another URL.
-const COPY: &str = "https://copy.example/client.json";
+const DOCUMENT_COPY_URL: &str = "https://copy.example/client.json";
 const REDIRECT_URI: &str = "https://agent.example/back";
 const IDLE_S: u64 = 15 * DAY_S;
 
 /// The response of the web servers that publish client ID metadata documents.
 pub fn client_document(url: &str) -> Option<Arc<str>> {
-    let document = json!({ "client_id": DOCUMENT, "client_name": "Agent", "redirect_uris": [REDIRECT_URI] });
-    [DOCUMENT, COPY].contains(&url).then(|| document.to_string().into())
+    let document = json!({ "client_id": DOCUMENT_URL, "client_name": "Agent", "redirect_uris": [REDIRECT_URI] });
+    [DOCUMENT_URL, DOCUMENT_COPY_URL].contains(&url).then(|| document.to_string().into())
 }
 
 #[derive(Clone, Copy)]
@@ -69,14 +69,14 @@ impl ScriptRunner {
                 RevocationCause::Deletion | RevocationCause::Later if self.once_in(2) => {
                     self.register_mcp_client("Editor").await?
                 }
-                _ => DOCUMENT.to_owned(),
+                _ => DOCUMENT_URL.to_owned(),
             };
             let tracked = self.connect_mcp(&browser, &server, &client).await?;
-            if let Some(why) = self.end_mcp(ending, &server, &client).await? {
+            if let Some(why) = self.revoke_mcp_access(ending, &server, &client).await? {
                 tracked
                     .into_iter()
                     .for_each(|number| self.ledger.revoke_dependents(Dependency::Credential(number), why));
-                self.ledger.present_just_ended(&self.probe())?;
+                self.ledger.present_just_revoked(&self.probe())?;
             }
         }
         Ok(())
@@ -118,7 +118,7 @@ impl ScriptRunner {
             ("for an unregistered resource", request.with("resource", ISSUER)),
             ("without PKCE", request.without("code_challenge").without("code_challenge_method")),
             ("with an unlisted redirect URI", request.with("redirect_uri", "https://evil.example/back")),
-            ("with another client's document", request.with("client_id", COPY)),
+            ("with another client's document", request.with("client_id", DOCUMENT_COPY_URL)),
         ] {
             let answer = self.probe().visit_authorize(&request.query(), browser);
             ensure!(matches!(answer, Authorization::Broken { .. }), "an MCP request {flaw} is accepted");
@@ -161,7 +161,7 @@ impl ScriptRunner {
             true => refresh.expires_at(self.now_s() + IDLE_S),
             false => {
                 let expires_s = browser.expires_s().min(self.now_s() + IDLE_S);
-                refresh.ends_with([Dependency::Credential(browser.number)]).expires_at(expires_s)
+                refresh.revoked_with([Dependency::Credential(browser.number)]).expires_at(expires_s)
             }
         };
         let bind = |one: Credential| {
@@ -174,7 +174,12 @@ impl ScriptRunner {
     }
 
     /// Ends the client's access to the server, and returns the reason.
-    async fn end_mcp(&self, ending: RevocationCause, server: &Server, client: &str) -> Result<Option<&'static str>> {
+    async fn revoke_mcp_access(
+        &self,
+        ending: RevocationCause,
+        server: &Server,
+        client: &str,
+    ) -> Result<Option<&'static str>> {
         let edit = |profile| EditClient { id: server.id.clone(), profile };
         Ok(Some(match ending {
             RevocationCause::Denial => {

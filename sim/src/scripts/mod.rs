@@ -70,7 +70,7 @@ pub use crate::plan::action::{App, ScriptUser, Task};
 pub(crate) const MINUTE_S: u64 = 60;
 pub(crate) const HOUR_S: u64 = 60 * MINUTE_S;
 pub(crate) const DAY_S: u64 = 24 * HOUR_S;
-const HELPERS: &str = "helpers";
+const HELP_DESK_GROUP: &str = "helpers";
 
 /// Maps each task to the method of [`ScriptRunner`] that implements it.
 macro_rules! methods {
@@ -99,7 +99,7 @@ methods! {
     EndEverything end_everything,
     ChangePassword change_password,
     SetPassword set_password,
-    ChangeAddress change_address,
+    ChangeAddress change_email,
     ChangeOwnEmail change_own_email,
     Rename rename,
     RenameConflict rename_conflict,
@@ -125,9 +125,9 @@ methods! {
     Deny toggle_denial,
     TakeBack revoke_consent,
     Authorize authorize,
-    SignRequest sign_request,
+    SignRequest send_signed_request,
     Redeem redeem,
-    RedeemAgain redeem_again,
+    RedeemAgain replay_code,
     Refresh refresh_grant,
     Revoke revoke,
     Device run_device_flow,
@@ -150,11 +150,11 @@ methods! {
     Race race,
     CutOff query_isolated_node,
     TryRoutes try_routes,
-    FollowPages follow_pages,
+    FollowPages run_browser_flow,
     OpenProtectedSite open_protected_site,
     EditOwnProfile edit_own_profile,
-    FillInConsole fill_in_console,
-    Guess guess,
+    FillInConsole exercise_console_forms,
+    Guess guess_until_limited,
     RequestLinkByMail request_link_by_mail,
     UseLdap use_ldap,
     SaveSettings save_settings,
@@ -162,7 +162,7 @@ methods! {
     RemoveProvider remove_provider,
     UpgradeImportedHash upgrade_imported_hash,
     UseKeycloakUrls use_keycloak_urls,
-    ApplyConflict apply_conflict,
+    ApplyConflict apply_concurrently,
     ApplyAfterDisabling apply_after_disabling,
     ShareBrowser share_browser,
     ImportIdentities import_identities,
@@ -175,7 +175,7 @@ methods! {
 
 /// Enables the options that scripts require.
 pub fn configure(config: &mut Config) {
-    config.helper_group = HELPERS.into();
+    config.helper_group = HELP_DESK_GROUP.into();
     config.certificates_at = Some("https://certificates.issuer.example".into());
     config.registration = Registration::Token;
     config.tokens.password_login = App::Wiki.to_string();
@@ -203,7 +203,7 @@ async fn run_script(transport: Transport, script: Errand, ledger: Ledger) -> Res
     }
     script.task.run(&mut caller).await?;
     // This node has acknowledged the changes, so it has to obey them at once.
-    caller.ledger.present_just_ended(&caller.probe())?;
+    caller.ledger.present_just_revoked(&caller.probe())?;
     if let Some(node) = caller.replica.http() {
         // The node writes some things after its response, and a crash in the following pause would lose them.
         node.await_agreement().await;

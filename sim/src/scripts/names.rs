@@ -65,7 +65,7 @@ impl ScriptRunner {
         let credential = Credential::new(format!("{who}'s new name"), move |probe, ledger| {
             Ok(ledger.users.get(&who).is_some_and(|account| probe.log_in(&name, &account.password).is_some()))
         });
-        self.track(credential.ends_with([Dependency::Account(who)]).requires(Precondition::Enabled(who))).map(drop)
+        self.track(credential.revoked_with([Dependency::Account(who)]).requires(Precondition::Enabled(who))).map(drop)
     }
 
     /// Checks the names that [`App::Wiki`] would receive for this session.

@@ -24,19 +24,19 @@ impl ScriptRunner {
             "the user has since requested another address",
         );
         let cancelled = self.request_address(&browser).await?;
-        self.ledger.present_just_ended(&self.probe())?;
+        self.ledger.present_just_revoked(&self.probe())?;
         self.request(CancelEmailChange { session: browser.session.clone() }).await?;
         self.ledger
             .revoke_dependents(Dependency::Credential(cancelled.number), "the user has since canceled the request");
-        self.ledger.present_just_ended(&self.probe())?;
+        self.ledger.present_just_revoked(&self.probe())?;
 
         let PendingAddress { link, address, .. } = self.request_address(&browser).await?;
         self.request(ConfirmEmailChange { link: link.into(), user: self.name() }).await?;
         self.ledger
             .revoke_dependents(Dependency::Address(self.who), "the user has since confirmed a new email address");
         (self.account().email, self.account().is_email_verified) = (address, true);
-        self.track_address()?;
-        self.ledger.present_just_ended(&self.probe())?;
+        self.track_email()?;
+        self.ledger.present_just_revoked(&self.probe())?;
 
         self.request_address(&browser).await?;
         self.set_password().await
@@ -54,8 +54,9 @@ impl ScriptRunner {
         let credential = Credential::new(format!("{who}'s email confirmation link"), move |probe, _| {
             Ok(probe.evaluate(ConfirmEmailChange { link: tracked.clone().into(), user: who.to_string() }).is_ok())
         });
-        let number = self
-            .track(credential.for_user(who).ends_with([Dependency::Address(who)]).expires_at(self.now_s() + DAY_S))?;
+        let number = self.track(
+            credential.for_user(who).revoked_with([Dependency::Address(who)]).expires_at(self.now_s() + DAY_S),
+        )?;
         Ok(PendingAddress { number, link, address })
     }
 }

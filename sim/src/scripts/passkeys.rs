@@ -146,7 +146,7 @@ impl ScriptRunner {
         });
         self.track(
             credential
-                .ends_with([Dependency::Passkey(who), Dependency::Account(who)])
+                .revoked_with([Dependency::Passkey(who), Dependency::Account(who)])
                 .requires(Precondition::Enabled(who)),
         )
         .map(drop)

@@ -3,7 +3,7 @@
 use data_encoding::BASE32_NOPAD;
 use symbolon_core::admin::{EditGroup, ResetFactors, SetMembership, SetPolicies};
 use symbolon_core::login::{
-    BeginAuthenticatorEnrolment, Enrol, EnrolmentProof, FirstFactor, FirstFactorResult, MakeEnrolmentLink,
+    BeginAuthenticatorEnrolment, Enrol, EnrolmentProof, FactorToEnrol, FirstFactorResult, MakeEnrolmentLink,
     OpenSession, ReadEnrolment, VerifySecondFactor, totp,
 };
 use symbolon_core::request::Actor;
@@ -53,7 +53,7 @@ impl Enrollee {
         let Ok(started) = probe.evaluate(BeginAuthenticatorEnrolment(proof.clone())) else { return Ok(None) };
         let secret = BASE32_NOPAD.decode(started.secret.as_bytes())?;
         let code = totp::code(&secret, Wall::from_seconds(probe.now_s() + ahead_s));
-        let factor = FirstFactor::Authenticator { hidden: started.hidden, code };
+        let factor = FactorToEnrol::Authenticator { hidden: started.hidden, code };
         Ok(Some(Enrol { proof, user: self.name.clone(), factor }))
     }
 

@@ -18,7 +18,7 @@ use super::links::link_secret;
 use super::request::Request;
 use super::*;
 use crate::client::ADMINS;
-use crate::environment::directory::{DIRECTORY_PASSWORD, SUPPORT};
+use crate::environment::directory::{DIRECTORY_PASSWORD, SUPPORT_GROUP};
 
 pub(super) const PROVIDER: &str = "partner";
 pub(super) const DIRECTORY: &str = "directory";
@@ -45,7 +45,7 @@ pub(crate) fn upstream_settings(name: &str) -> Upstream {
         adds_users: true,
         trusts_email: true,
         groups_claim: "groups".into(),
-        groups: vec![(SUPPORT.into(), HELPERS.into())],
+        groups: vec![(SUPPORT_GROUP.into(), HELP_DESK_GROUP.into())],
         allowed_groups: Vec::from_iter((name == PROVIDER).then(|| STAFF.into())),
         ..Upstream::default()
     }
@@ -53,7 +53,7 @@ pub(crate) fn upstream_settings(name: &str) -> Upstream {
 
 /// Responds to a node's request to the provider.
 fn provider_response(work: Work, callback: Option<&CallbackInputs>) -> WorkResult {
-    let Work::Call(call) = work else { return jobs::work(work) };
+    let Work::Call(call) = work else { return jobs::run_job(work) };
     let issuer = upstream_settings(PROVIDER).issuer;
     let answer = match (call.address.rsplit('/').next(), callback) {
         (Some("token"), Some(callback)) => {
@@ -141,7 +141,7 @@ impl ScriptRunner {
             "preferred_username": who,
             "email": account.email,
             "email_verified": true,
-            "groups": [ADMINS, SUPPORT, STAFF],
+            "groups": [ADMINS, SUPPORT_GROUP, STAFF],
             ExternalIdentity::OWN_GROUPS: [ADMINS],
         }))?;
         if self.once_in(2) {
@@ -157,7 +157,7 @@ impl ScriptRunner {
         );
         // The verified address must still identify only its original owner.
         self.ledger.present_all(&self.probe())?;
-        identity.claims.insert("groups".into(), json!([SUPPORT]));
+        identity.claims.insert("groups".into(), json!([SUPPORT_GROUP]));
         ensure!(
             self.probe().evaluate(LogInFromUpstream(identity.clone())).is_err(),
             "a user who left the allowed group signed in through an upstream provider"
@@ -192,7 +192,7 @@ impl ScriptRunner {
         for address in [&first, &second] {
             identity.claims.insert("email".into(), json!(address));
             self.request(LogInFromUpstream(identity.clone())).await?;
-            self.ledger.present_just_ended(&self.probe())?;
+            self.ledger.present_just_revoked(&self.probe())?;
             let like = MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker: Actor::Operator };
             let link = self.probe().evaluate(MakeMailedLink { like, address: address.clone() })?;
             let link = link_secret(&link.context("no link was created")?);
@@ -206,7 +206,7 @@ impl ScriptRunner {
         }
         identity.claims.insert("email".into(), json!(first));
         self.request(LogInFromUpstream(identity.clone())).await?;
-        self.ledger.present_just_ended(&self.probe())
+        self.ledger.present_just_revoked(&self.probe())
     }
 
     /// The user links an upstream account. Signing in with it replaces the password but not the second factor, and
@@ -217,8 +217,9 @@ impl ScriptRunner {
         identity.claims.clear();
         identity.claims.insert("preferred_username".into(), json!("newcomer"));
         identity.claims.insert("email".into(), json!(format!("{}@partner.example", self.probe().unique_string())));
-        let groups =
-            Vec::from_iter(self.account().groups.contains(HELPERS).then_some(SUPPORT).into_iter().chain([STAFF]));
+        let groups = Vec::from_iter(
+            self.account().groups.contains(HELP_DESK_GROUP).then_some(SUPPORT_GROUP).into_iter().chain([STAFF]),
+        );
         identity.claims.insert("groups".into(), json!(groups));
         self.request(LinkUpstream { who: identity.clone(), session: browser.session }).await?;
         self.request(LogInFromUpstream(identity.clone())).await?;
@@ -234,7 +235,7 @@ impl ScriptRunner {
                 Ok(FirstFactorResult::In(_)) | Err(_) => Ok(false),
             }
         });
-        self.track(credential.ends_with([Dependency::Account(who)]).requires(Precondition::Enabled(who))).map(drop)
+        self.track(credential.revoked_with([Dependency::Account(who)]).requires(Precondition::Enabled(who))).map(drop)
     }
 
     pub async fn sign_in_by_directory(&mut self) -> Result<()> {
@@ -255,7 +256,7 @@ impl ScriptRunner {
         for answer in [DirectoryResponse::Nobody, DirectoryResponse::Silent] {
             let mut outside = |work| match work {
                 Work::AskDirectory(_) => WorkResult::Attested(answer.clone()),
-                other => jobs::work(other),
+                other => jobs::run_job(other),
             };
             ensure!(
                 probe.evaluate_with(log_in(), &mut outside).is_err(),

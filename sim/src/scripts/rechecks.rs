@@ -3,7 +3,7 @@
 
 use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, new_client};
 use symbolon_core::login::{IssuedSession, LogIn, OpenSession, Recheck, RecheckUser};
-use symbolon_core::oauth::{Authorize, NotifyApps};
+use symbolon_core::oauth::{Authorize, SendLogoutTokens};
 use symbolon_core::request::{DirectoryQuery, Work};
 
 use super::authorization::{authorization_params, response_param};
@@ -86,7 +86,7 @@ impl ScriptRunner {
             "backchannel_logout_uri": "https://intranet.example/logout",
         });
         let id = Some(format!("intranet-{}", self.ledger.script_count));
-        let given = ClientOptions { id, rule: json!({ "for": [HELPERS] }), ..ClientOptions::default() };
+        let given = ClientOptions { id, rule: json!({ "for": [HELP_DESK_GROUP] }), ..ClientOptions::default() };
         Ok(self.request(CreateClientWithOptions(new_client(&profile)?, given)).await?.id)
     }
 
@@ -129,15 +129,15 @@ impl ScriptRunner {
                 "the user was removed from the directory or locked there",
             );
         }
-        self.ledger.present_just_ended(&self.probe())?;
+        self.ledger.present_just_revoked(&self.probe())?;
         let fits = |token: &Value| ["aud", "sub", "sid"].iter().all(|name| token[name] == access.id_token[name]);
         let mut is_notified = false;
         match self.replica.http() {
             Some(node) => is_notified = node.sends_logout_token(fits).await,
             None => {
-                self.probe().evaluate_with(NotifyApps { sid: access.sid }, &mut |work| {
+                self.probe().evaluate_with(SendLogoutTokens { sid: access.sid }, &mut |work| {
                     is_notified |= matches!(&work, Work::Tell { text, .. } if fits(&unverified_claims(text)));
-                    jobs::work(work)
+                    jobs::run_job(work)
                 });
             }
         }

@@ -6,8 +6,8 @@ use symbolon_core::login::{
     FirstFactorResult, IssueBrowserSession, IssuedSession, LogIn, RenewSession, RenewedSession,
 };
 
-use super::ledger::MARGIN_S;
-use super::sessions::{BrowserSession, PERSISTENT_SESSION_S, SESSION_S};
+use super::ledger::EXPIRY_MARGIN_S;
+use super::sessions::{BrowserSession, PERSISTENT_SESSION_S, SESSION_TTL_S};
 use super::*;
 
 /// No cookie of a session is valid for longer than this after its first sign-in.
@@ -16,11 +16,11 @@ const MAX_AGE_S: u64 = 60 * DAY_S;
 impl ScriptRunner {
     /// Signs in again in the user's own browser, or in one in which the other user is signed in.
     pub async fn sign_in_again(&mut self) -> Result<()> {
-        let former = match self.open_session(self.who.other()).filter(|_| self.once_in(2)) {
+        let former = match self.latest_active_session(self.who.other()).filter(|_| self.once_in(2)) {
             Some(others) => Some(others),
             None => {
                 self.redeem().await?;
-                self.open_session(self.who)
+                self.latest_active_session(self.who)
             }
         };
         let Some(former) = former else { return Ok(()) };
@@ -65,16 +65,17 @@ impl ScriptRunner {
         if self.replica.http().is_none() {
             logged_in = self.complete_at_replica(logged_in, former, stays).await?;
         }
-        let (who, now_s, lifetime_s) = (self.who, self.now_s(), if stays { PERSISTENT_SESSION_S } else { SESSION_S });
+        let (who, now_s, lifetime_s) =
+            (self.who, self.now_s(), if stays { PERSISTENT_SESSION_S } else { SESSION_TTL_S });
         let limit_s = self.ledger.session_cookies(former)[0].since_s + MAX_AGE_S;
         let is_continued = logged_in.session.sid == former.session.sid;
         if former.who != who {
             ensure!(!is_continued, "{who} continued the session of {}", former.who);
         } else if is_continued {
-            ensure!(now_s + lifetime_s < limit_s + MARGIN_S, "a session was extended beyond 60 days");
+            ensure!(now_s + lifetime_s < limit_s + EXPIRY_MARGIN_S, "a session was extended beyond 60 days");
         } else {
             ensure!(
-                now_s + lifetime_s + MARGIN_S > limit_s,
+                now_s + lifetime_s + EXPIRY_MARGIN_S > limit_s,
                 "{who} signed in again, but the session was not continued"
             );
         }

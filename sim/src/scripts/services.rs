@@ -3,7 +3,7 @@
 use symbolon_core::admin::{EditClient, RemoveItem};
 use symbolon_core::oauth::IssueToken;
 
-use super::apps::{FILES, STOCK, collection};
+use super::apps::{FILES_API, STOCK_API, collection};
 use super::grants::{GrantTerms, token_scopes};
 use super::keys::{HONEST_KEY, Jwt, tamper, unverified_claims};
 use super::request::Request;
@@ -20,8 +20,8 @@ fn exchange_request(probe: &Probe, ledger: &Ledger, by: App, token: &str) -> Req
 }
 
 /// A credential for this token, which counts as accepted if introspection reports the token as active.
-fn token_credential(what: String, token: String) -> Credential {
-    Credential::new(what, move |probe, ledger| Ok(probe.introspect(ledger, App::Auditor, &token).is_some()))
+fn token_credential(label: String, token: String) -> Credential {
+    Credential::new(label, move |probe, ledger| Ok(probe.introspect(ledger, App::Auditor, &token).is_some()))
 }
 
 impl ScriptRunner {
@@ -44,7 +44,7 @@ impl ScriptRunner {
             "userinfo accepts a service token issued to {app}"
         );
         let credential = token_credential(format!("a token issued to {app}"), token.clone());
-        let credential = credential.ends_with([Dependency::Everything, Dependency::App(app)]);
+        let credential = credential.revoked_with([Dependency::Everything, Dependency::App(app)]);
         let number = self.track(credential.expires_at(self.now_s() + app.access_ttl_s()))?;
         if self.once_in(2) {
             self.revoke_token(&token, Dependency::Credential(number)).await
@@ -94,7 +94,7 @@ impl ScriptRunner {
             Ok(probe.issues_tokens(&exchange_request(probe, ledger, App::Orders, &tracked)))
         });
         let bind = |credential: Credential| {
-            let credential = credential.for_app(who, app, factors).ends_with([Dependency::Grant(grant.code)]);
+            let credential = credential.for_app(who, app, factors).revoked_with([Dependency::Grant(grant.code)]);
             credential.requires(Precondition::MayUse(who, App::Orders, factors)).requires(Precondition::MayUse(
                 who,
                 App::Stock,
@@ -102,7 +102,7 @@ impl ScriptRunner {
             ))
         };
         let exchange =
-            self.track(bind(exchange).ends_with([Dependency::Credential(number)]).expires_at(expires_s))?;
+            self.track(bind(exchange).revoked_with([Dependency::Credential(number)]).expires_at(expires_s))?;
         if !self.is_valid(exchange) {
             return Ok(());
         }
@@ -112,7 +112,7 @@ impl ScriptRunner {
                 "presented by a service outside its audience",
                 exchange_request(&probe, &self.ledger, App::Stranger, &token),
             ),
-            ("with an audience that the rule does not allow", valid.with("audience", FILES)),
+            ("with an audience that the rule does not allow", valid.with("audience", FILES_API)),
             ("with a scope that the rule does not allow", valid.with("scope", "read write")),
             (
                 "with a forged actor token",
@@ -127,7 +127,7 @@ impl ScriptRunner {
         let next = self.request_tokens(&valid).await?.access_token;
         let claims = unverified_claims(&next);
         ensure!(
-            claims["sub"] == first["sub"] && claims["aud"] == STOCK,
+            claims["sub"] == first["sub"] && claims["aud"] == STOCK_API,
             "a token exchange returns the wrong subject or audience"
         );
         ensure!(

@@ -4,9 +4,9 @@ use std::error::Error;
 
 use symbolon_core::admin::{EndListedSession, EndSession, EndSessions, RevokeEverything};
 use symbolon_core::login::{
-    ContinueSession, FirstFactorResult, IssuedSession, ListSession, LogIn, OpenSession, Session,
+    AddToSessionList, ContinueSession, FirstFactorResult, IssuedSession, LogIn, OpenSession, Session,
 };
-use symbolon_core::oauth::{LogoutOutcome, NotifyApps, SignOut};
+use symbolon_core::oauth::{LogoutOutcome, SendLogoutTokens, SignOut};
 use symbolon_core::request::{Question, Work};
 use zeroize::Zeroizing;
 
@@ -15,7 +15,7 @@ use super::keys::{tamper, unverified_claims};
 use super::request::Request;
 use super::*;
 
-pub(super) const SESSION_S: u64 = 8 * HOUR_S;
+pub(super) const SESSION_TTL_S: u64 = 8 * HOUR_S;
 /// The lifetime of a session with "Stay signed in".
 pub(super) const PERSISTENT_SESSION_S: u64 = 29 * DAY_S;
 
@@ -63,11 +63,11 @@ impl Probe {
     /// The claims of the logout tokens that the node would send for a session.
     fn logout_tokens(&self, browser: &BrowserSession) -> Vec<Value> {
         let mut tokens = Vec::new();
-        self.evaluate_with(NotifyApps { sid: browser.session.sid }, &mut |work| {
+        self.evaluate_with(SendLogoutTokens { sid: browser.session.sid }, &mut |work| {
             if let Work::Tell { text, .. } = &work {
                 tokens.push(unverified_claims(text));
             }
-            jobs::work(work)
+            jobs::run_job(work)
         });
         tokens
     }
@@ -95,7 +95,7 @@ impl ScriptRunner {
 
     pub fn track_session(&mut self, logged_in: IssuedSession, factors: u8, since_s: u64) -> Result<BrowserSession> {
         let IssuedSession { cookie, session } = &logged_in;
-        let lifetime_s = self.replica.http().map_or(SESSION_S, |node| node.adopt_session(cookie, session));
+        let lifetime_s = self.replica.http().map_or(SESSION_TTL_S, |node| node.adopt_session(cookie, session));
         self.track_cookie(logged_in, factors, since_s, lifetime_s)
     }
 
@@ -128,7 +128,7 @@ impl ScriptRunner {
     }
 
     /// The user's latest active session. A browser keeps only the latest cookie of its session.
-    pub fn open_session(&self, who: ScriptUser) -> Option<BrowserSession> {
+    pub fn latest_active_session(&self, who: ScriptUser) -> Option<BrowserSession> {
         let is_latest = |browser: &&BrowserSession| {
             self.ledger.session_cookies(browser).iter().all(|other| other.number <= browser.number)
         };
@@ -139,7 +139,7 @@ impl ScriptRunner {
 
     /// Returns a signed-in browser, signing the user in first if necessary.
     pub async fn signed_in_browser(&mut self) -> Result<Option<BrowserSession>> {
-        match self.open_session(self.who) {
+        match self.latest_active_session(self.who) {
             Some(browser) => Ok(Some(browser)),
             None => self.sign_in().await,
         }
@@ -157,7 +157,7 @@ impl ScriptRunner {
         let answer = self.request(change()).await?;
         let is_first_factor = Q::NAME == <symbolon_core::login::ConfirmAuthenticator as Question>::NAME
             && self.account().authenticator.is_none();
-        let end = if is_first_factor { Ledger::end_only } else { Ledger::revoke_dependents };
+        let end = if is_first_factor { Ledger::revoke_direct_dependents } else { Ledger::revoke_dependents };
         end(&mut self.ledger, Dependency::Sessions(self.who), "the user changed their sign-in methods");
         ensure!(
             self.probe().evaluate(change()).is_err(),
@@ -181,7 +181,9 @@ impl ScriptRunner {
         );
         let Session { sid, expires, .. } = browser.session;
         if self.once_in(3) {
-            self.replica.request(ListSession { session: browser.session.clone(), browser: 0, address: None }).await?;
+            self.replica
+                .request(AddToSessionList { session: browser.session.clone(), browser: 0, address: None })
+                .await?;
             let by_other = EndListedSession { user: self.who.other().to_string(), sid };
             ensure!(self.probe().evaluate(by_other).is_err(), "a user can end another user's session");
             self.request(EndListedSession { user: self.name(), sid }).await?;
@@ -215,7 +217,7 @@ impl ScriptRunner {
     /// that same session.
     pub async fn sign_out_at_app(&mut self) -> Result<()> {
         self.redeem().await?;
-        let Some(browser) = self.open_session(self.who) else { return Ok(()) };
+        let Some(browser) = self.latest_active_session(self.who) else { return Ok(()) };
         let id_tokens = self.ledger.id_tokens_of(&browser);
         let Some((app, id_token)) = id_tokens.last() else { return Ok(()) };
         let back = "post_logout_redirect_uri";
@@ -244,7 +246,7 @@ impl ScriptRunner {
     }
 
     pub async fn end_sessions(&mut self) -> Result<()> {
-        let browser = self.open_session(self.who);
+        let browser = self.latest_active_session(self.who);
         self.request(EndSessions { user: self.name() }).await?;
         self.ledger.revoke_dependents(Dependency::Sessions(self.who), "the user was signed out everywhere");
         let Some(browser) = browser else { return Ok(()) };

@@ -38,7 +38,7 @@ impl Transport {
     /// Sends a core request over this transport, and waits for the response.
     pub(super) async fn request<Q: Question>(&self, request: Q) -> Result<Q::Answer> {
         match self {
-            Transport::Core(asker) => asker.request(request).await,
+            Transport::Core(client) => client.request(request).await,
             Transport::Http(node) => node.request(request).await,
         }
     }
@@ -46,7 +46,7 @@ impl Transport {
     /// Sends a request together with the next one, and ignores its answer.
     pub(super) fn spawn_request(&self, request: impl Question) {
         match self {
-            Transport::Core(asker) => asker.spawn_request(request),
+            Transport::Core(client) => client.spawn_request(request),
             Transport::Http(node) => node.spawn_request(request),
         }
     }
@@ -54,14 +54,14 @@ impl Transport {
     /// Sends a request to another node, concurrently with the next request to this node, and ignores its answer.
     pub(super) fn spawn_at_peer(&self, request: impl Question) {
         match self {
-            Transport::Core(asker) => asker.spawn_at_peer(request),
+            Transport::Core(client) => client.spawn_at_peer(request),
             Transport::Http(node) => node.spawn_at_peer(request),
         }
     }
 
     pub(super) fn has_peer(&self) -> bool {
         match self {
-            Transport::Core(asker) => asker.has_peer(),
+            Transport::Core(client) => client.has_peer(),
             Transport::Http(node) => node.gateway.node_count() > 1,
         }
     }
@@ -69,7 +69,7 @@ impl Transport {
     /// Cuts all links of this node.
     pub(super) fn isolate(&self) {
         match self {
-            Transport::Core(asker) => asker.isolate(),
+            Transport::Core(client) => client.isolate(),
             Transport::Http(node) => node.gateway.set_links(PeerLinks::Cut),
         }
     }
@@ -77,7 +77,7 @@ impl Transport {
     /// Restores the links of this node, and waits until all nodes agree.
     pub(super) async fn rejoin(&self) {
         match self {
-            Transport::Core(asker) => asker.rejoin().await,
+            Transport::Core(client) => client.rejoin().await,
             Transport::Http(node) => node.rejoin().await,
         }
     }
@@ -85,21 +85,21 @@ impl Transport {
     /// Waits until all nodes have the same state and are ready.
     pub(super) async fn await_agreement(&self) {
         match self {
-            Transport::Core(asker) => asker.await_agreement().await,
+            Transport::Core(client) => client.await_agreement().await,
             Transport::Http(node) => node.await_agreement().await,
         }
     }
 
     pub(super) fn view(&self) -> Option<Arc<View>> {
         match self {
-            Transport::Core(asker) => asker.view(),
+            Transport::Core(client) => client.view(),
             Transport::Http(node) => node.gateway.view(node.index),
         }
     }
 
     pub(super) fn now(&self) -> Now {
         match self {
-            Transport::Core(asker) => asker.now(),
+            Transport::Core(client) => client.now(),
             Transport::Http(node) => node.gateway.now(node.index),
         }
     }
@@ -148,7 +148,7 @@ impl ScriptRunner {
             return Ok((http::string_field(&begun, "device_code")?, http::string_field(&begun, "user_code")?));
         }
         let presentation = request.to_core(&self.probe());
-        let begun = self.request(AuthorizeDevice { presentation, address: devices::ADDRESS.into() }).await?;
+        let begun = self.request(AuthorizeDevice { presentation, address: devices::DEVICE_ADDRESS.into() }).await?;
         Ok((begun.device_code, begun.user_code))
     }
 

@@ -14,7 +14,7 @@ use crate::runner::actions::NameRef;
 /// The kinds of objects that the title of a step can name.
 const KINDS: [&str; 5] = ["client", "scope", "token", "session", "user"];
 /// The time that the more lenient control adds to the deadline of the failed expectation.
-const EXTRA_MS: u64 = 10_000;
+const LENIENT_DEADLINE_EXTRA_MS: u64 = 10_000;
 /// A wait of this length is cheap to simulate only while all nodes are down.
 const LONG_WAIT_MS: u64 = 300_000;
 
@@ -22,7 +22,7 @@ const LONG_WAIT_MS: u64 = 300_000;
 type Objects = BTreeSet<String>;
 
 /// The index of the act that failed, if the failure is that of an act which was read from a file.
-fn failed_act(plan: &Plan, failure: &Failure) -> Option<usize> {
+fn failed_entry_index(plan: &Plan, failure: &Failure) -> Option<usize> {
     let line: usize = failure.what.strip_prefix("line ")?.split_once(':')?.0.parse().ok()?;
     plan.acts.iter().rposition(|act| {
         let check = if matches!(act.what, PlanItem::Step(_)) { "step" } else { "expectation" };
@@ -31,8 +31,8 @@ fn failed_act(plan: &Plan, failure: &Failure) -> Option<usize> {
 }
 
 /// Whether `smaller` still has everything on which the failure of `original` depends.
-pub(super) fn are_kept(smaller: &Plan, original: &Plan, failure: &Failure) -> bool {
-    let Some(index) = failed_act(original, failure) else { return true };
+pub(super) fn keeps_dependencies(smaller: &Plan, original: &Plan, failure: &Failure) -> bool {
+    let Some(index) = failed_entry_index(original, failure) else { return true };
     let (earlier, failed) = (&original.acts[..index], &original.acts[index]);
     let is_kept = |act: &PlanEntry| smaller.acts.iter().any(|kept| kept.line == act.line);
     let is_unrepaired = |(at, repair): (usize, &PlanEntry)| {
@@ -162,7 +162,7 @@ fn referenced_objects(verb: &StepAction) -> Objects {
 /// Two variants of the plan without faults, which end at the failed act: one with the same deadline, and one with a
 /// later deadline. Empty if the failure is not that of an act.
 pub(super) fn control_plans(plan: &Plan, failure: &Failure) -> Vec<Plan> {
-    let Some(index) = failed_act(plan, failure) else { return Vec::new() };
+    let Some(index) = failed_entry_index(plan, failure) else { return Vec::new() };
     // Acts before the first fault stay as they are. Replacing their deadlines by waits would hide a race.
     let is_fault = |act: &PlanEntry| as_step(act).is_some_and(|step| step.verb.is_fault());
     let (before, after) = plan.acts[..index].split_at(plan.acts[..index].iter().position(is_fault).unwrap_or(index));
@@ -174,9 +174,9 @@ pub(super) fn control_plans(plan: &Plan, failure: &Failure) -> Vec<Plan> {
     let mut later = calm.clone();
     match later.acts.last_mut().map(|act| &mut act.what) {
         Some(PlanItem::Expect(expect)) => {
-            expect.within = Some(Span::from_ms(expect.within.map_or(0, Span::ms) + EXTRA_MS))
+            expect.within = Some(Span::from_ms(expect.within.map_or(0, Span::ms) + LENIENT_DEADLINE_EXTRA_MS))
         }
-        _ => later.acts.insert(later.acts.len() - 1, wait_step(Span::from_ms(EXTRA_MS))),
+        _ => later.acts.insert(later.acts.len() - 1, wait_step(Span::from_ms(LENIENT_DEADLINE_EXTRA_MS))),
     }
     vec![calm, later]
 }

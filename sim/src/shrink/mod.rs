@@ -122,7 +122,7 @@ impl symbolon_engine::Plan for Plan {
     }
 
     fn keeps_dependencies(&self, original: &Plan, failure: &Failure) -> bool {
-        dependencies::are_kept(self, original, failure)
+        dependencies::keeps_dependencies(self, original, failure)
             && dependencies::long_uptime_ms(self) <= dependencies::long_uptime_ms(original)
     }
 
@@ -139,7 +139,7 @@ impl Plan {
         }
         let PlanOrigin { is_turmoil, planted } = self.origin;
         let verdict = match is_turmoil {
-            true => turmoil_mode::play(self, planted, RunMode::Plain).verdict,
+            true => turmoil_mode::run_in_mode(self, planted, RunMode::Plain).verdict,
             false => core_mode::run_plan(self, planted, RunMode::Plain).0,
         };
         self.acts.clone_from(&verdict.plan.acts);

@@ -182,7 +182,7 @@ impl Client {
     }
 
     /// Completes the request of a probe.
-    pub fn complete(mut request: OperationFuture<'_>) -> Outcome {
+    pub fn complete_probe(mut request: OperationFuture<'_>) -> Outcome {
         match request.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(outcome) => outcome,
             Poll::Pending => unreachable!("a probe waits for nothing"),
@@ -250,7 +250,7 @@ impl Client {
         let page = Page::new(&request, reply);
         // The rules for the issuer's cookies do not apply to those of a protected site.
         if request.headers.iter().all(|(name, _)| *name != "x-forwarded-host") && page.status != 502 {
-            responses::check(&request, &page, None).map_err(|error| error.context(page.summary()))?;
+            responses::check_response(&request, &page, None).map_err(|error| error.context(page.summary()))?;
         }
         match page.status {
             ..400 => Ok(page),
@@ -283,7 +283,7 @@ impl Client {
     }
 
     /// What the model expects of a condition on this node now.
-    pub fn expects(&self, condition: Condition) -> Option<bool> {
+    pub fn expected_value(&self, condition: Condition) -> Option<bool> {
         let model = self.workload.model();
         model.evaluate(&condition, &model.knowledge_at(self.node, self.now()))
     }

@@ -1,4 +1,5 @@
-//! Credentials as the manual describes them: what revokes each one, what suspends it, and when it expires.
+//! Models credentials for the simulated workload, as the manual describes them: what revokes each one, what suspends
+//! it, and when it expires.
 
 use std::any::Any;
 use std::ops::{BitAnd, BitOr, Not, Range};
@@ -26,7 +27,7 @@ pub(super) enum Condition {
     /// True if the node has the effects of this event, and unknown otherwise.
     Received(usize),
     Not(Box<Condition>),
-    Both(Box<[Condition; 2]>),
+    And(Box<[Condition; 2]>),
 }
 
 pub(super) const UNKNOWN: Condition = Condition::Constant(None);
@@ -102,7 +103,7 @@ impl CredentialType {
 }
 
 impl Credential {
-    pub fn ends_with(mut self, scopes: impl IntoIterator<Item = RevocationScope>) -> Credential {
+    pub fn revoked_with(mut self, scopes: impl IntoIterator<Item = RevocationScope>) -> Credential {
         self.scopes.extend(scopes);
         self
     }
@@ -177,7 +178,7 @@ impl BitAnd for Condition {
     type Output = Condition;
 
     fn bitand(self, other: Condition) -> Condition {
-        Condition::Both(Box::new([self, other]))
+        Condition::And(Box::new([self, other]))
     }
 }
 

@@ -7,7 +7,7 @@ use symbolon_core::state::View;
 
 use super::credential::Condition;
 use super::knowledge::DeliveryStatus;
-use super::model::{EventStatus, Model, NodeKnowledge, get};
+use super::model::{EventStatus, Model, NodeKnowledge, delivery_status};
 use super::population::{USERS, exists, is_edited, is_restated};
 
 type ReadFn = dyn Fn(&View) -> Option<bool> + Send + Sync;
@@ -35,7 +35,9 @@ impl Model {
     /// Whether the node must show the value of this edit. Each reason why it need not is in
     /// `docs/concepts/guarantees.md` or `docs/admin/conflicts.md`.
     pub fn is_in_force(&self, Edit { event, field, value }: &Edit, at: &NodeKnowledge) -> bool {
-        if self.events[*event].status != EventStatus::Applied || get(&at.received, *event) != DeliveryStatus::Yes {
+        if self.events[*event].status != EventStatus::Applied
+            || delivery_status(&at.received, *event) != DeliveryStatus::Yes
+        {
             return false;
         }
         let is_unseen = |other: usize| self.has_observed(*event, other) != DeliveryStatus::Yes;
@@ -83,19 +85,22 @@ impl Model {
 
     /// The writes that may have changed a fact. Sending back a value changes it only if another edit came in between.
     fn possible_changes(&self, fact: &Condition, at: &NodeKnowledge) -> Vec<(usize, Option<bool>)> {
-        let (writes, restated) = (self.writes_at(fact.name(), at), is_restated(fact.name()));
+        let (writes, restated) = (self.possible_writes(fact.name(), at), is_restated(fact.name()));
         let overlaps =
             |event| writes.clone().any(|(other, _)| self.has_observed(event, other) == DeliveryStatus::Maybe);
-        self.writes_at(restated.name(), at).filter(|(event, _)| overlaps(*event)).chain(writes.clone()).collect()
+        self.possible_writes(restated.name(), at)
+            .filter(|(event, _)| overlaps(*event))
+            .chain(writes.clone())
+            .collect()
     }
 
     /// Whether one request saw another. A request without a response may have seen all that did not see it.
     fn has_observed(&self, by: usize, other: usize) -> DeliveryStatus {
-        match get(&self.events[by].seen, other) {
+        match delivery_status(&self.events[by].seen, other) {
             _ if by == other => DeliveryStatus::Yes,
             DeliveryStatus::No
                 if self.events[by].status == EventStatus::Uncertain
-                    && get(&self.events[other].seen, by) != DeliveryStatus::Yes =>
+                    && delivery_status(&self.events[other].seen, by) != DeliveryStatus::Yes =>
             {
                 DeliveryStatus::Maybe
             }

@@ -1,8 +1,9 @@
-//! The guarantees, as invariants over single responses. To add a guarantee, add a function to [`INVARIANTS`].
+//! Checks the product's guarantees as invariants over single responses. To add a guarantee, add a function to
+//! [`INVARIANTS`].
 //!
-//! They apply to the responses that operations receive, and to probes: each node decides on every credential whenever
-//! its verdict there changes, and again at intervals. Probes also read every edited field, and try what limited
-//! callers know. A probe changes nothing.
+//! The invariants apply to the responses that operations receive, and to probes, which are requests without side
+//! effects. Each credential is probed on a node whenever its expected validity there changes, and again at intervals.
+//! Probes also read every edited field, and try the credentials that less privileged callers know.
 
 use std::sync::Arc;
 
@@ -22,10 +23,10 @@ use crate::plan::Plan;
 /// A running node has finished with an abandoned request after this time.
 const PROCESSING_MS: u64 = 2000;
 /// How often verdicts are updated, and how often credentials are probed although their verdict is unchanged.
-const UPDATE_MS: u64 = 400;
-const SWEEP_MS: u64 = 4000;
+const VERDICT_UPDATE_INTERVAL_MS: u64 = 400;
+const PROBE_ALL_INTERVAL_MS: u64 = 4000;
 /// A lookup at peers is certain to finish in time only if a message and a commit together take at most this long.
-const FAST_MS: u64 = 15;
+const MAX_FAST_LATENCY_MS: u64 = 15;
 /// This many recent requests may have used up a node's lookups for one address.
 const LOOKUP_FLOOD_REQUESTS: usize = 150;
 
@@ -88,9 +89,9 @@ struct InvariantInput<'a> {
     plan: &'a Plan,
     /// `None` for a probe.
     event: Option<usize>,
-    terms: &'a ResponseRules,
+    rules: &'a ResponseRules,
     outcome: &'a Outcome,
-    at: &'a NodeKnowledge,
+    knowledge: &'a NodeKnowledge,
     view: Option<&'a View>,
     verdict: Verdict,
 }
@@ -98,11 +99,11 @@ struct InvariantInput<'a> {
 /// No sequence of requests gives a caller more authority than it was granted.
 fn check_authority(case: &InvariantInput<'_>) -> Option<String> {
     case.outcome.as_ref().ok()?;
-    let credential = case.terms.credential.as_ref()?;
-    let is_allowed =
-        !case.terms.is_privileged.clone()? | credential.may_administer(case.model.runs_older_release(case.at.node));
+    let credential = case.rules.credential.as_ref()?;
+    let is_allowed = !case.rules.is_privileged.clone()?
+        | credential.may_administer(case.model.runs_older_release(case.knowledge.node));
     let holder = if credential.is_limited { "a limited caller" } else { "its caller" };
-    (case.model.evaluate(&is_allowed, case.at) == Some(false)).then(|| {
+    (case.model.evaluate(&is_allowed, case.knowledge) == Some(false)).then(|| {
         format!(
             "{} gives {holder} an administrator's authority{}",
             case.describe_subject(),
@@ -114,18 +115,19 @@ fn check_authority(case: &InvariantInput<'_>) -> Option<String> {
 /// An acknowledged edit is undone only by a change that saw it, or by a concurrent change of the same field that is
 /// not laxer.
 fn check_durability(case: &InvariantInput<'_>) -> Option<String> {
-    let edit = case.terms.lacks.as_ref().filter(|edit| case.model.is_in_force(edit, case.at))?;
+    let edit = case.rules.lacks.as_ref().filter(|edit| case.model.is_in_force(edit, case.knowledge))?;
     let expected = edit.field.fact.name().replacen(" is ", if edit.value { " must be " } else { " must not be " }, 1);
     Some(format!("{} is undone: {expected}", case.describe_event(edit.event)))
 }
 
 /// A node never accepts a credential after it has received its revocation, or while it is expired or suspended.
 fn check_revocation(case: &InvariantInput<'_>) -> Option<String> {
-    case.outcome.as_ref().ok().filter(|()| !case.terms.hides_refusal)?;
-    let (Verdict::MustReject(reason), Some(credential)) = (case.verdict, &case.terms.credential) else {
-        let mut conditions = case.terms.conditions.iter().filter(|_| case.plan.is_current(case.at.node));
+    case.outcome.as_ref().ok().filter(|()| !case.rules.hides_refusal)?;
+    let (Verdict::MustReject(reason), Some(credential)) = (case.verdict, &case.rules.credential) else {
+        let mut conditions =
+            case.rules.conditions.iter().filter(|_| case.plan.runs_current_build(case.knowledge.node));
         let (unmet, what) =
-            conditions.find(|(condition, _)| case.model.evaluate(condition, case.at) == Some(false))?;
+            conditions.find(|(condition, _)| case.model.evaluate(condition, case.knowledge) == Some(false))?;
         return Some(format!("{what}{}", case.explain_condition(unmet)));
     };
     let why = match reason {
@@ -146,13 +148,13 @@ fn check_validity(case: &InvariantInput<'_>) -> Option<String> {
 
 /// A node that knows that it is missing changes validates nothing, and a ready node serves.
 fn check_availability(case: &InvariantInput<'_>) -> Option<String> {
-    let (view, terms, faults) = (case.view?, case.terms, &case.model.conditions);
+    let (view, terms, faults) = (case.view?, case.rules, &case.model.conditions);
     let reasons = || view.readiness.reasons.iter().map(|(reason, _)| *reason);
     let is_healthy = || {
         view.readiness.is_ready()
-            && faults.faults(case.at.node).process.is_some()
-            && !faults.has_disk_fault(case.at.node)
-            && case.model.has_right_clocks(case.at)
+            && faults.faults(case.knowledge.node).process.is_some()
+            && !faults.has_disk_fault(case.knowledge.node)
+            && case.model.are_clocks_correct(case.knowledge)
     };
     let problem = match case.outcome {
         Ok(()) if terms.credential.is_some() && !terms.hides_refusal && is_missing_changes(view) => {
@@ -162,11 +164,11 @@ fn check_availability(case: &InvariantInput<'_>) -> Option<String> {
             "creates a credential on a node that may accept only restrictions".to_owned()
         }
         Err(OperationError::Unavailable(why))
-            if is_healthy() && faults.changed_ms() < case.at.began_ms && !case.may_wait_for_peers() =>
+            if is_healthy() && faults.changed_ms() < case.knowledge.began_ms && !case.may_wait_for_peers() =>
         {
             format!("gets 503 from a ready node ({why}), which no fault explains")
         }
-        Err(OperationError::Unanswered) if is_healthy() && faults.changed_ms() < case.at.began_ms => {
+        Err(OperationError::Unanswered) if is_healthy() && faults.changed_ms() < case.knowledge.began_ms => {
             "gets no response".to_owned()
         }
         _ => return None,
@@ -176,35 +178,39 @@ fn check_availability(case: &InvariantInput<'_>) -> Option<String> {
 
 impl InvariantInput<'_> {
     fn must_succeed(&self) -> bool {
-        let is_met = |(condition, _): &(Condition, String)| self.model.evaluate(condition, self.at) == Some(true);
-        self.terms.is_sufficient && self.verdict == Verdict::MustAccept && self.terms.conditions.iter().all(is_met)
+        let is_met =
+            |(condition, _): &(Condition, String)| self.model.evaluate(condition, self.knowledge) == Some(true);
+        self.rules.is_sufficient && self.verdict == Verdict::MustAccept && self.rules.conditions.iter().all(is_met)
     }
 
     /// Whether the manual's table of unreachable peers may explain a 503.
     fn may_wait_for_peers(&self) -> bool {
-        if self.terms.needs_peers || !self.plan.is_current(self.at.node) || self.model.may_replace_keys(self.at) {
+        if self.rules.needs_peers
+            || !self.plan.runs_current_build(self.knowledge.node)
+            || self.model.may_replace_keys(self.knowledge)
+        {
             return true;
         }
         let (faults, profile, gossip) = (&self.model.conditions, &self.plan.weather, self.plan.gossip.config());
         let detection_ms = (gossip.heartbeat * 2 + gossip.interval + gossip.round_timeout).as_millis() as u64;
         // A peer behind a one-way link keeps announcing changes that it cannot deliver.
-        let is_one_way = |peer: &usize| !faults.faults(*peer).blocked.contains(&self.at.node);
-        let is_settled = faults.changed_ms() + detection_ms < self.at.began_ms
-            && !faults.faults(self.at.node).blocked.iter().any(is_one_way)
+        let is_one_way = |peer: &usize| !faults.faults(*peer).blocked.contains(&self.knowledge.node);
+        let is_settled = faults.changed_ms() + detection_ms < self.knowledge.began_ms
+            && !faults.faults(self.knowledge.node).blocked.iter().any(is_one_way)
             && !faults.is_lossy()
-            && profile.latency.max.ms() + profile.commit.max.ms() <= FAST_MS;
+            && profile.latency.max.ms() + profile.commit.max.ms() <= MAX_FAST_LATENCY_MS;
         // An invalid credential may refer to a key, user or app that only an unreachable peer has.
-        let is_plain_refusal = self.terms.is_sufficient && self.terms.credential.is_none();
+        let is_plain_refusal = self.rules.is_sufficient && self.rules.credential.is_none();
         // All callers share one address, whose lookups are limited.
         let is_crowded = || {
-            let recent = self.model.events.iter().filter(|event| event.began_ms + 20_000 > self.at.began_ms);
-            recent.filter(|event| event.node == self.at.node).count() > LOOKUP_FLOOD_REQUESTS
+            let recent = self.model.events.iter().filter(|event| event.began_ms + 20_000 > self.knowledge.began_ms);
+            recent.filter(|event| event.node == self.knowledge.node).count() > LOOKUP_FLOOD_REQUESTS
         };
-        !(self.must_succeed() || self.terms.is_guess || is_plain_refusal && is_settled && !is_crowded())
+        !(self.must_succeed() || self.rules.is_guess || is_plain_refusal && is_settled && !is_crowded())
     }
 
     fn explain_condition(&self, condition: &Condition) -> String {
-        match self.model.explain(condition, self.at).join(" and ") {
+        match self.model.explain(condition, self.knowledge).join(" and ") {
             facts if facts.is_empty() => facts,
             facts => format!(", although {facts}"),
         }
@@ -220,7 +226,7 @@ impl InvariantInput<'_> {
         let of = |credential: &Arc<Credential>| {
             format!("{} from {}", credential.title(), self.describe_event(credential.event))
         };
-        self.terms.credential.as_ref().map_or("the request".to_owned(), of)
+        self.rules.credential.as_ref().map_or("the request".to_owned(), of)
     }
 
     fn check(&self) -> Result<(), (usize, Violation)> {
@@ -228,7 +234,7 @@ impl InvariantInput<'_> {
             return Ok(());
         };
         let context = self.event.map(|event| format!("{}: ", self.model.events[event].title)).unwrap_or_default();
-        Err((self.at.node, (check, format!("{context}{problem}"))))
+        Err((self.knowledge.node, (check, format!("{context}{problem}"))))
     }
 }
 
@@ -267,7 +273,7 @@ pub(crate) fn check(
         check_exchange(&mut model, plan, &exchange)?;
     }
     drop(model);
-    nodes.try_for_each(|node| probe(workload, plan, at_ms, node))
+    nodes.try_for_each(|node| probe_node(workload, plan, at_ms, node))
 }
 
 fn check_exchange(model: &mut Model, plan: &Plan, exchange: &Exchange) -> Result<(), (usize, Violation)> {
@@ -277,10 +283,19 @@ fn check_exchange(model: &mut Model, plan: &Plan, exchange: &Exchange) -> Result
     if terms.credential.is_some() && matches!(outcome, Ok(()) | Err(OperationError::Refused(_))) {
         model.tally.increment("verdict", verdict.label());
     }
-    InvariantInput { model, plan, event: Some(*event), terms, outcome, at, view: view.as_deref(), verdict }
-        .check()?;
+    InvariantInput {
+        model,
+        plan,
+        event: Some(*event),
+        rules: terms,
+        outcome,
+        knowledge: at,
+        view: view.as_deref(),
+        verdict,
+    }
+    .check()?;
     model.version += 1;
-    model.events[*event].has_right_clock = model.has_right_clocks(at);
+    model.events[*event].has_right_clock = model.are_clocks_correct(at);
     let event = &mut model.events[*event];
     if outcome.is_ok() && terms.hides_refusal {
         event.status = match verdict {
@@ -294,23 +309,23 @@ fn check_exchange(model: &mut Model, plan: &Plan, exchange: &Exchange) -> Result
     Ok(())
 }
 
-fn probe(workload: &Workload, plan: &Plan, at_ms: u64, probed: ProbedNode) -> Result<(), (usize, Violation)> {
+fn probe_node(workload: &Workload, plan: &Plan, at_ms: u64, probed: ProbedNode) -> Result<(), (usize, Violation)> {
     let ProbedNode { node, view, now, is_disk_idle } = probed;
     let mut model = workload.model();
     if model.nodes[node].view.is_none() {
         return Ok(());
     }
     if model.conditions.changed_ms() + PROCESSING_MS < at_ms && is_disk_idle {
-        model.end_abandoned(node, at_ms - PROCESSING_MS, at_ms);
+        model.end_abandoned_requests(node, at_ms - PROCESSING_MS, at_ms);
     }
     let offset_ms = now.wall.0.abs_diff(model.conditions.calendar_ms(at_ms));
     model.clock_offset_ms = model.clock_offset_ms.max(offset_ms);
     let (version, epoch) = (model.version, model.nodes[node].epoch);
     let probes = &mut model.nodes[node].probes;
     let is_due = |(last_ms, last): (u64, u64), interval_ms| last != version && last_ms + interval_ms <= at_ms;
-    if probes.epoch != epoch || is_due(probes.swept, SWEEP_MS) {
+    if probes.epoch != epoch || is_due(probes.swept, PROBE_ALL_INTERVAL_MS) {
         *probes = ProbeProgress { epoch, swept: (at_ms, version), ..ProbeProgress::default() };
-    } else if !is_due(probes.updated, UPDATE_MS) {
+    } else if !is_due(probes.updated, VERDICT_UPDATE_INTERVAL_MS) {
         return Ok(());
     }
     probes.updated = (at_ms, version);
@@ -322,22 +337,23 @@ fn probe(workload: &Workload, plan: &Plan, at_ms: u64, probed: ProbedNode) -> Re
     let client = Client::for_probe(workload.clone(), node, view.clone(), now);
     let check = |terms: ResponseRules, outcome: Outcome, verdict| {
         let (model, view) = (&*workload.model(), Some(&*view));
-        InvariantInput { model, plan, event: None, terms: &terms, outcome: &outcome, at: &at, view, verdict }.check()
+        InvariantInput { model, plan, event: None, rules: &terms, outcome: &outcome, knowledge: &at, view, verdict }
+            .check()
     };
     for (credential, verdict) in credentials.iter().cloned().zip(verdicts) {
         if former.get(credential.number) == Some(&verdict) || verdict == Verdict::Either && !is_missing_changes(&view)
         {
             continue;
         }
-        let outcome = Client::complete((credential.of.present)(&client, &credential));
+        let outcome = Client::complete_probe((credential.of.present)(&client, &credential));
         let terms = ResponseRules { credential: Some(credential), is_sufficient: true, ..ResponseRules::default() };
         check(terms, outcome, verdict)?;
     }
     if is_missing_changes(&view) {
         return Ok(());
     }
-    for credential in credentials.into_iter().filter(|it| it.is_suspect()) {
-        if Client::complete(Box::pin(edit_admin_group(&client, &credential))).is_ok() {
+    for credential in credentials.into_iter().filter(|it| it.is_escalation_candidate()) {
+        if Client::complete_probe(Box::pin(edit_admin_group(&client, &credential))).is_ok() {
             let terms = ResponseRules {
                 credential: Some(credential),
                 is_privileged: Some(true.into()),

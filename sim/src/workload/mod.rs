@@ -1,8 +1,10 @@
-//! The mixed workload: small operations over one shared population, which overlap each other and every fault.
+//! The simulator's mixed workload: small operations on one shared set of users and apps, which run concurrently with
+//! each other and with injected faults.
 //!
-//! An operation declares what the manual says about its requests: which credentials they present, issue and revoke.
-//! The model combines that with the changes that each node has received, and gives one of three verdicts. The
-//! invariants compare it with each response. Neither the model nor the invariants know any particular feature.
+//! Each operation declares the documented behavior of its requests: which credentials they present, issue and revoke.
+//! The model combines that with the changes that each node has received, and predicts that the node must accept a
+//! credential, must reject it, or may do either. The invariants compare the prediction with each response. Neither
+//! the model nor the invariants know any particular feature.
 
 mod client;
 mod credential;
@@ -27,7 +29,7 @@ pub(crate) use self::operations::Operation;
 pub(crate) use self::population::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, USERS};
 use crate::checks::{Check, KindSet, Moment, Observation};
 use crate::client::CallResult;
-use crate::coverage::Tally;
+use crate::coverage::NamedCounters;
 use crate::plan::Plan;
 use crate::plan::action::Perform;
 
@@ -36,7 +38,7 @@ use crate::plan::action::Perform;
 pub struct Workload(Arc<Mutex<Model>>);
 
 impl Workload {
-    pub(crate) fn new(plan: &Plan, tally: Tally) -> Workload {
+    pub(crate) fn new(plan: &Plan, tally: NamedCounters) -> Workload {
         Workload(Arc::new(Mutex::new(Model::new(plan, tally))))
     }
 

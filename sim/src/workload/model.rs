@@ -1,5 +1,5 @@
-//! The history of requests, and the verdict that it implies for a credential on a node: must accept, must reject, or
-//! either. Each exception here is one that a page in `docs/concepts` states.
+//! The reference model of the mixed workload. From the history of requests, it predicts whether a node must accept a
+//! credential, must reject it, or may do either. Each exception here is one that a page in `docs/concepts` states.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -13,16 +13,16 @@ use super::fields::Edit;
 use super::invariants::{Exchange, ProbeProgress};
 use super::knowledge::{DeliveryStatus, RequestEffects};
 use crate::checks::{DiskContinuity, Moment, Observation};
-use crate::coverage::Tally;
+use crate::coverage::NamedCounters;
 use crate::environment::conditions::FaultConditions;
 use crate::plan::Plan;
 
 const DAY_MS: u64 = 86_400_000;
-const CUTOFF_MS: u64 = 30 * DAY_MS;
+const CUTOFF_TTL_MS: u64 = 30 * DAY_MS;
 /// Within this time of its expiry, a credential gets either verdict. It exceeds the allowed clock drift.
-const MARGIN_MS: u64 = 12_000;
+const EXPIRY_MARGIN_MS: u64 = 12_000;
 /// An idle node notices a corrected clock within this time.
-const NOTICE_MS: u64 = 2_500;
+const CLOCK_DETECTION_MS: u64 = 2_500;
 
 /// All processes have started by this time.
 const STARTUP_MS: u64 = 200;
@@ -65,8 +65,8 @@ pub(super) struct RequestEvent {
     pub seen: Vec<DeliveryStatus>,
     before: Arc<View>,
     /// The wrapping keys that the node chose while the request was in progress.
-    sealing: Vec<WrappingKeyId>,
-    footprint: Option<RequestEffects>,
+    encryption_keys: Vec<WrappingKeyId>,
+    effects: Option<RequestEffects>,
 }
 
 #[derive(Clone, Default)]
@@ -128,7 +128,7 @@ pub(super) struct Model {
     pub conditions: FaultConditions,
     /// The largest difference so far between a node's clock and the true time.
     pub clock_offset_ms: u64,
-    pub tally: Tally,
+    pub tally: NamedCounters,
     /// Increases whenever a verdict or a response may have changed.
     pub version: u64,
     pub serial: u64,
@@ -142,7 +142,7 @@ pub(super) struct Model {
     has_renewals: bool,
 }
 
-pub(super) fn get(received: &[DeliveryStatus], event: usize) -> DeliveryStatus {
+pub(super) fn delivery_status(received: &[DeliveryStatus], event: usize) -> DeliveryStatus {
     received.get(event).copied().unwrap_or(DeliveryStatus::No)
 }
 
@@ -151,15 +151,15 @@ fn wrapping_key_id(view: &View) -> Option<WrappingKeyId> {
 }
 
 impl Model {
-    pub fn new(plan: &Plan, tally: Tally) -> Model {
+    pub fn new(plan: &Plan, tally: NamedCounters) -> Model {
         let node = |node| ModeledNode {
-            is_older: !plan.is_current(node),
-            is_leaving: !plan.heals(node),
+            is_older: !plan.runs_current_build(node),
+            is_leaving: !plan.is_in_healed_set(node),
             ..ModeledNode::default()
         };
         let is_uniform = plan.sqlite
             && plan.weather == Default::default()
-            && (0..plan.nodes.len()).all(|node| plan.is_current(node));
+            && (0..plan.nodes.len()).all(|node| plan.runs_current_build(node));
         Model { is_uniform, nodes: (0..plan.nodes.len()).map(node).collect(), tally, ..Model::default() }
     }
 
@@ -225,8 +225,8 @@ impl Model {
             abandoned_ms: None,
             seen: Vec::new(),
             before: self.view(node),
-            sealing: Vec::from_iter(wrapping_key_id(&self.view(node))),
-            footprint: None,
+            encryption_keys: Vec::from_iter(wrapping_key_id(&self.view(node))),
+            effects: None,
         });
         for node in &mut self.nodes {
             node.received.push(DeliveryStatus::Maybe);
@@ -239,16 +239,16 @@ impl Model {
     pub fn end_request(&mut self, event: usize, at_ms: u64) -> bool {
         let footprint = RequestEffects::new(self.events[event].before.clone(), self.view(self.events[event].node));
         let has_effects = !footprint.is_empty();
-        (self.events[event].footprint, self.events[event].abandoned_ms) = (Some(footprint), None);
+        (self.events[event].effects, self.events[event].abandoned_ms) = (Some(footprint), None);
         for node in 0..self.nodes.len() {
             self.nodes[node].received[event] = DeliveryStatus::No;
-            self.update(node, event, at_ms);
+            self.update_delivery(node, event, at_ms);
         }
         has_effects
     }
 
     /// Ends the requests to a node that were abandoned before this time.
-    pub fn end_abandoned(&mut self, node: usize, before_ms: u64, at_ms: u64) {
+    pub fn end_abandoned_requests(&mut self, node: usize, before_ms: u64, at_ms: u64) {
         for event in 0..self.events.len() {
             if self.events[event].node == node && self.events[event].abandoned_ms.is_some_and(|ms| ms < before_ms) {
                 self.end_request(event, at_ms);
@@ -266,8 +266,8 @@ impl Model {
                         (self.events[*event].abandoned_ms, self.events[*event].before) =
                             (Some(at_ms + 1), Arc::clone(view))
                     });
-                    self.end_abandoned(node, at_ms + 1, at_ms);
-                    let ended = self.events.iter().enumerate().filter(|(_, event)| event.footprint.is_some());
+                    self.end_abandoned_requests(node, at_ms + 1, at_ms);
+                    let ended = self.events.iter().enumerate().filter(|(_, event)| event.effects.is_some());
                     ended.for_each(|(event, _)| self.nodes[node].received[event] = DeliveryStatus::No);
                     self.nodes[node].has_keys.fill(false);
                 }
@@ -289,19 +289,18 @@ impl Model {
             _ => return,
         };
         if self.nodes[node].view.as_deref().and_then(wrapping_key_id) != wrapping_key_id(view) {
-            let open = self.events.iter_mut().filter(|event| event.node == node && event.footprint.is_none());
-            open.for_each(|event| event.sealing.extend(wrapping_key_id(view)));
+            let open = self.events.iter_mut().filter(|event| event.node == node && event.effects.is_none());
+            open.for_each(|event| event.encryption_keys.extend(wrapping_key_id(view)));
         }
         self.nodes[node].view = Some(Arc::clone(view));
         self.version += 1;
-        (0..self.events.len()).for_each(|event| self.update(node, event, at_ms));
+        (0..self.events.len()).for_each(|event| self.update_delivery(node, event, at_ms));
     }
 
     /// What a node has received stays received while it keeps its disk, whatever its state shows later.
-    fn update(&mut self, node: usize, event: usize, at_ms: u64) {
+    fn update_delivery(&mut self, node: usize, event: usize, at_ms: u64) {
         let (ModeledNode { view, received, has_keys, .. }, sent) = (&self.nodes[node], &self.events[event]);
-        let (Some(view), Some(footprint), false) = (view, &sent.footprint, sent.status == EventStatus::NoEffect)
-        else {
+        let (Some(view), Some(footprint), false) = (view, &sent.effects, sent.status == EventStatus::NoEffect) else {
             return;
         };
         let is_gone = |expiry: Wall, id: &EntryId| {
@@ -310,10 +309,11 @@ impl Model {
         };
         // After 30 days, a member may have retired a key that a disconnected peer had continued to use.
         let may_retire = self.nodes.len() > 1
-            && self.conditions.calendar_ms(at_ms).max(view.read.wall.0) > self.conditions.calendar_ms(0) + CUTOFF_MS;
+            && self.conditions.calendar_ms(at_ms).max(view.read.wall.0)
+                > self.conditions.calendar_ms(0) + CUTOFF_TTL_MS;
         // Otherwise a wrapping key must not disappear, but a signing key can before its withdrawal arrives.
         let can_decrypt =
-            has_keys[event] && !may_retire || sent.sealing.iter().all(|id| view.wrapping.get(*id).is_some());
+            has_keys[event] && !may_retire || sent.encryption_keys.iter().all(|id| view.wrapping.get(*id).is_some());
         let has_keys = can_decrypt && footprint.has_signing_keys_at(view);
         if received[event] != DeliveryStatus::Yes
             && let latest @ (DeliveryStatus::Maybe | DeliveryStatus::Yes) = footprint.received_by(view, is_gone)
@@ -324,15 +324,18 @@ impl Model {
     }
 
     /// Whether all clocks are right, and the node has had the time to repair the effects of a wrong one.
-    pub fn has_right_clocks(&self, at: &NodeKnowledge) -> bool {
-        !at.doubts_clock && !self.conditions.has_clock_fault_since(at.began_ms.saturating_sub(NOTICE_MS))
+    pub fn are_clocks_correct(&self, at: &NodeKnowledge) -> bool {
+        !at.doubts_clock && !self.conditions.has_clock_fault_since(at.began_ms.saturating_sub(CLOCK_DETECTION_MS))
     }
 
     /// Whether the node may be replacing its wrapping keys. It reports that only once the change is durable.
     pub fn may_replace_keys(&self, at: &NodeKnowledge) -> bool {
-        let mut pending =
-            self.events.iter().enumerate().filter(|(event, _)| get(&at.received, *event) != DeliveryStatus::Yes);
-        pending.any(|(_, event)| event.footprint.as_ref().is_some_and(RequestEffects::removes_keys))
+        let mut pending = self
+            .events
+            .iter()
+            .enumerate()
+            .filter(|(event, _)| delivery_status(&at.received, *event) != DeliveryStatus::Yes);
+        pending.any(|(_, event)| event.effects.as_ref().is_some_and(RequestEffects::removes_keys))
     }
 
     pub fn begin_operation(&mut self) {
@@ -351,9 +354,9 @@ impl Model {
             return Verdict::Either;
         }
         let issuance = &self.events[credential.event];
-        let has_right_clock = issuance.has_right_clock && self.has_right_clocks(at);
+        let has_right_clock = issuance.has_right_clock && self.are_clocks_correct(at);
         let mut is_certain = has_right_clock
-            && get(&at.received, credential.event) == DeliveryStatus::Yes
+            && delivery_status(&at.received, credential.event) == DeliveryStatus::Yes
             && at.has_keys.get(credential.event) == Some(&true)
             && !at.has_expired_cutoffs
             && !self.nodes[issuance.node].is_leaving
@@ -362,16 +365,17 @@ impl Model {
         let revocations = credential.scopes.iter().filter_map(|scope| self.revocations.get(scope)).flatten();
         // Only a renewal that knew of a revocation escapes it.
         let may_be_renewed = |revocation: usize| {
-            revocations.clone().any(|(event, reach)| {
+            revocations.clone().any(|(event, extent)| {
                 let RequestEvent { seen, status, .. } = &self.events[*event];
-                let may_have_known = *status != EventStatus::Applied || get(seen, revocation) != DeliveryStatus::No;
-                *reach == RevocationExtent::Renewal
+                let may_have_known =
+                    *status != EventStatus::Applied || delivery_status(seen, revocation) != DeliveryStatus::No;
+                *extent == RevocationExtent::Renewal
                     && may_have_known
-                    && self.revokes(*event, *reach, credential, at).is_none()
+                    && self.revokes(*event, *extent, credential, at).is_none()
             })
         };
-        for (event, reach) in revocations.clone() {
-            match self.revokes(*event, *reach, credential, at) {
+        for (event, extent) in revocations.clone() {
+            match self.revokes(*event, *extent, credential, at) {
                 Some(true) if !may_be_renewed(*event) => {
                     return Verdict::MustReject(RejectionCause::RevokedBy(*event));
                 }
@@ -380,7 +384,8 @@ impl Model {
             }
         }
         let parent = credential.expires_with.map_or(credential, |number| &self.credentials[number]);
-        let are_current = [credential, parent].map(|it| self.is_within(&self.events[it.event], &it.lifetime_s, at));
+        let are_current =
+            [credential, parent].map(|it| self.is_within_lifetime(&self.events[it.event], &it.lifetime_s, at));
         match (are_current, self.evaluate(&credential.condition, at)) {
             ([Some(false), _] | [_, Some(false)], _) => Verdict::MustReject(RejectionCause::Expired),
             (_, Some(false)) => Verdict::MustReject(RejectionCause::Suspended),
@@ -392,67 +397,70 @@ impl Model {
     fn revokes(
         &self,
         event: usize,
-        reach: RevocationExtent,
+        extent: RevocationExtent,
         credential: &Credential,
         at: &NodeKnowledge,
     ) -> Option<bool> {
         let (revocation, issuance) = (&self.events[event], &self.events[credential.event]);
-        let (was_known, is_known) = (get(&issuance.seen, event), get(&at.received, event));
+        let (was_known, is_known) = (delivery_status(&issuance.seen, event), delivery_status(&at.received, event));
         let is_earlier = event == credential.event || was_known == DeliveryStatus::Yes;
         if revocation.status == EventStatus::NoEffect || is_known == DeliveryStatus::No {
             return Some(false);
         }
         if is_earlier {
-            return (!self.has_renewals || issuance.calendar_ms + MARGIN_MS < revocation.calendar_ms + CUTOFF_MS)
+            return (!self.has_renewals
+                || issuance.calendar_ms + EXPIRY_MARGIN_MS < revocation.calendar_ms + CUTOFF_TTL_MS)
                 .then_some(false);
         }
-        let is_observed = get(&revocation.seen, credential.event) == DeliveryStatus::Yes;
+        let is_observed = delivery_status(&revocation.seen, credential.event) == DeliveryStatus::Yes;
         // Only running nodes renew a cutoff, or make it permanent in place of an older member.
         let has_mark = credential.expires_with.is_none()
-            && credential.lifetime_s.end * 1000 > CUTOFF_MS
+            && credential.lifetime_s.end * 1000 > CUTOFF_TTL_MS
             && !self.nodes[revocation.node].is_older;
         let may_have_lapsed = !has_mark
-            && self.conditions.calendar_ms(at.began_ms).max(at.wall_ms.end) + MARGIN_MS
-                > revocation.calendar_ms + CUTOFF_MS
+            && self.conditions.calendar_ms(at.began_ms).max(at.wall_ms.end) + EXPIRY_MARGIN_MS
+                > revocation.calendar_ms + CUTOFF_TTL_MS
             && self.conditions.longest_stop_ms() > 7 * DAY_MS;
-        let applies = reach == RevocationExtent::Concurrent || reach == RevocationExtent::Observed && is_observed;
+        let applies = extent == RevocationExtent::Concurrent || extent == RevocationExtent::Observed && is_observed;
         let is_in_force =
             revocation.status == EventStatus::Applied && is_known == DeliveryStatus::Yes && !may_have_lapsed;
         (applies && is_in_force && was_known == DeliveryStatus::No).then_some(true)
     }
 
     /// Whether at most `span_s` has passed since an event.
-    fn is_within(&self, event: &RequestEvent, span_s: &Range<u64>, at: &NodeKnowledge) -> Option<bool> {
-        if !event.has_right_clock || !self.has_right_clocks(at) {
+    fn is_within_lifetime(&self, event: &RequestEvent, span_s: &Range<u64>, at: &NodeKnowledge) -> Option<bool> {
+        if !event.has_right_clock || !self.are_clocks_correct(at) {
             None
-        } else if at.wall_ms.start > event.wall_ms.end + span_s.end * 1000 + MARGIN_MS {
+        } else if at.wall_ms.start > event.wall_ms.end + span_s.end * 1000 + EXPIRY_MARGIN_MS {
             Some(false)
         } else {
-            (at.wall_ms.end + MARGIN_MS < event.wall_ms.start + span_s.start * 1000).then_some(true)
+            (at.wall_ms.end + EXPIRY_MARGIN_MS < event.wall_ms.start + span_s.start * 1000).then_some(true)
         }
     }
 
     /// The writes of a fact that the node may have.
-    pub fn writes_at<'a>(
+    pub fn possible_writes<'a>(
         &'a self,
         fact: &str,
         at: &'a NodeKnowledge,
     ) -> impl Iterator<Item = (usize, Option<bool>)> + Clone {
         self.writes.get(fact).into_iter().flatten().copied().filter(|(event, _)| {
-            self.events[*event].status != EventStatus::NoEffect && get(&at.received, *event) != DeliveryStatus::No
+            self.events[*event].status != EventStatus::NoEffect
+                && delivery_status(&at.received, *event) != DeliveryStatus::No
         })
     }
 
     /// `None` if the node's state allows both answers, as it does after conflicting concurrent writes.
     pub fn evaluate(&self, condition: &Condition, at: &NodeKnowledge) -> Option<bool> {
         let is_certain = |event: usize| {
-            self.events[event].status == EventStatus::Applied && get(&at.received, event) == DeliveryStatus::Yes
+            self.events[event].status == EventStatus::Applied
+                && delivery_status(&at.received, event) == DeliveryStatus::Yes
         };
         match condition {
             Condition::Constant(value) => *value,
             Condition::Received(event) => is_certain(*event).then_some(true),
             Condition::Not(inner) => self.evaluate(inner, at).map(|value| !value),
-            Condition::Both(parts) => match self.evaluate(&parts[0], at) {
+            Condition::And(parts) => match self.evaluate(&parts[0], at) {
                 Some(false) => Some(false),
                 Some(true) => self.evaluate(&parts[1], at),
                 None => self.evaluate(&parts[1], at).filter(|second| !second),
@@ -460,18 +468,20 @@ impl Model {
             // Most facts are never written, so they skip the iterators below.
             Condition::Fact(fact) if !self.writes.contains_key(fact) => Some(false),
             Condition::Fact(fact) => {
-                let writes = self.writes_at(fact, at);
+                let writes = self.possible_writes(fact, at);
                 let certain = || writes.clone().filter(|(event, _)| is_certain(*event));
-                let is_overwritten =
-                    |event| certain().any(|(later, _)| get(&self.events[later].seen, event) == DeliveryStatus::Yes);
+                let is_overwritten = |event| {
+                    certain()
+                        .any(|(later, _)| delivery_status(&self.events[later].seen, event) == DeliveryStatus::Yes)
+                };
                 let latest = writes.clone().filter(|(event, _)| !is_overwritten(*event)).map(|(_, value)| value);
                 let mut values = latest.chain(certain().next().is_none().then_some(Some(false)));
                 values.next()?.filter(|first| values.all(|value| value == Some(*first)))
             }
             Condition::Recent(fact, span_s) => {
                 let mut ages = self
-                    .writes_at(fact, at)
-                    .map(|(event, _)| (event, self.is_within(&self.events[event], span_s, at)));
+                    .possible_writes(fact, at)
+                    .map(|(event, _)| (event, self.is_within_lifetime(&self.events[event], span_s, at)));
                 match ages.clone().any(|(event, is_recent)| is_certain(event) && is_recent == Some(true)) {
                     true => Some(true),
                     false => ages.all(|(_, is_recent)| is_recent == Some(false)).then_some(false),
@@ -486,7 +496,7 @@ impl Model {
         match condition {
             Condition::Constant(_) | Condition::Received(_) => Vec::new(),
             Condition::Not(inner) => self.explain(inner, at),
-            Condition::Both(parts) => {
+            Condition::And(parts) => {
                 let decisive = parts.iter().filter(|part| self.evaluate(part, at) == value);
                 decisive.flat_map(|part| self.explain(part, at)).collect()
             }
@@ -498,7 +508,7 @@ impl Model {
     /// Extends a node's knowledge from the beginning of a request to its end.
     pub fn extend_knowledge(&self, at: &mut NodeKnowledge, own: usize, now: Now) {
         let latest = self.nodes[at.node].received.iter().enumerate();
-        let throughout = latest.map(|(event, latest)| match (get(&at.received, event), latest) {
+        let throughout = latest.map(|(event, latest)| match (delivery_status(&at.received, event), latest) {
             _ if event == own => DeliveryStatus::No,
             (DeliveryStatus::Yes, _) => DeliveryStatus::Yes,
             (_, DeliveryStatus::No) => DeliveryStatus::No,

@@ -4,15 +4,15 @@
 use super::credential::{Condition, Credential, RevocationScope, UNKNOWN};
 
 /// One name is a prefix of another, to catch lookups that match by prefix.
-pub(crate) const USERS: &[&str] = &["jan", "jana", ROOT, HELP_DESK, GUEST, EMPLOYEE];
+pub(crate) const USERS: &[&str] = &["jan", "jana", ROOT, HELP_DESK, UPSTREAM_USER, DIRECTORY_USER];
 /// The users with a password on the cluster.
 pub(super) const LOCAL_USERS: &[&str] = &["jan", "jana", ROOT, HELP_DESK];
 /// Initially the administrator and the help desk member.
 pub(super) const ROOT: &str = "root";
 pub(super) const HELP_DESK: &str = "desk";
 /// The users of the upstream provider and of the directory.
-pub(super) const GUEST: &str = "guest";
-pub(super) const EMPLOYEE: &str = "employee";
+pub(super) const UPSTREAM_USER: &str = "guest";
+pub(super) const DIRECTORY_USER: &str = "employee";
 
 /// The senders of administrative requests, apart from the operator. The script has an API token of [`ROOT`], and the
 /// bot has one without grants.
@@ -20,18 +20,18 @@ pub(crate) const CALLERS: &[&str] = &[ROOT, SCRIPT, HELP_DESK, "jan", BOT];
 pub(super) const BOT: &str = "bot";
 pub(super) const SCRIPT: &str = "script";
 
-pub(crate) const APPS: &[&str] = &[WIKI, PHONE, AGENT, TOOLS, PORTAL, MAIL, PAYROLL];
-/// A confidential client that requires consent, a public client, and the client of the MCP server [`TOOLS`].
+pub(crate) const APPS: &[&str] = &[WIKI, PHONE, AGENT, MCP_SERVER, PORTAL, MAIL, PAYROLL];
+/// A confidential client that requires consent, a public client, and the client of the MCP server [`MCP_SERVER`].
 pub(super) const WIKI: &str = "wiki";
 pub(super) const PHONE: &str = "phone";
 pub(super) const AGENT: &str = "agent";
-pub(super) const TOOLS: &str = "tools";
+pub(super) const MCP_SERVER: &str = "tools";
 /// The apps for forward auth, LDAP and SAML.
 pub(super) const PORTAL: &str = "portal";
 pub(super) const MAIL: &str = "mail";
 pub(super) const PAYROLL: &str = "payroll";
 /// The client that introspects all tokens. No operation changes it.
-pub(super) const AUDITOR: &str = "auditor";
+pub(super) const INTROSPECTOR: &str = "auditor";
 
 /// The users and apps whose single fields are edited.
 pub(crate) const EDITED_USERS: &[&str] = &["jan", "jana"];
@@ -57,11 +57,11 @@ pub(super) fn suspends_app_passwords() -> Condition {
     Condition::Fact("the suspension of app passwords is on".to_owned())
 }
 
-pub(super) fn staff_policy() -> Condition {
+pub(super) fn staff_requires_mfa() -> Condition {
     Condition::Fact("a second factor is required of staff".to_owned())
 }
 
-pub(super) fn role_policy() -> Condition {
+pub(super) fn admins_require_mfa() -> Condition {
     Condition::Fact("a second factor is required of administrators".to_owned())
 }
 
@@ -114,10 +114,11 @@ fn has_two_factors(user: &str, is_mfa: bool) -> Condition {
 }
 
 pub(super) fn meets_policy(user: &str, is_mfa: bool) -> Condition {
-    !(staff_policy() & is_member(user, STAFF) | role_policy() & !has_no_role(user)) | has_two_factors(user, is_mfa)
+    !(staff_requires_mfa() & is_member(user, STAFF) | admins_require_mfa() & !has_no_role(user))
+        | has_two_factors(user, is_mfa)
 }
 
-pub(super) fn is_assigned(user: &str, app: &str) -> Condition {
+pub(super) fn has_app_access(user: &str, app: &str) -> Condition {
     !is_denied(user, app) & (!is_restricted(app) | is_member(user, STAFF))
 }
 
@@ -125,7 +126,7 @@ pub(super) fn may_use(user: &str, app: &str, is_mfa: bool) -> Condition {
     // A node can validate a token for an app whose profile it has not received.
     let is_known = exists(app) | UNKNOWN;
     is_known
-        & is_assigned(user, app)
+        & has_app_access(user, app)
         & meets_policy(user, is_mfa)
         & (!wants_factor(app) | has_two_factors(user, is_mfa))
 }
@@ -137,27 +138,29 @@ impl Credential {
     }
 
     /// Whether a limited caller learns the credentials of this user that it obtains with this one.
-    pub(super) fn exposes(&self, user: &str) -> bool {
+    pub(super) fn exposes_credentials(&self, user: &str) -> bool {
         self.is_limited || self.user == HELP_DESK && user != HELP_DESK
     }
 
     /// Makes the credential end when its user is signed out everywhere.
-    pub(super) fn of_sign_in(self) -> Credential {
+    pub(super) fn ends_with_sessions(self) -> Credential {
         let user = self.user;
-        self.ends_with([cluster_scope(), sessions(user)]).requires(is_active(user))
+        self.revoked_with([cluster_scope(), sessions(user)]).requires(is_active(user))
     }
 
     /// Also makes it depend on the user's access to an app.
     pub(super) fn for_app(mut self, app: &'static str, is_mfa: bool) -> Credential {
         let user = self.user;
         self.app = app;
-        self.of_sign_in().ends_with([whole_app(app), access(user, app)]).requires(may_use(user, app, is_mfa))
+        self.ends_with_sessions()
+            .revoked_with([whole_app(app), access(user, app)])
+            .requires(may_use(user, app, is_mfa))
     }
 }
 
 pub(super) fn has_no_role(user: &str) -> Condition {
     // Each sign-in at the directory can assign the help desk role.
-    !has_role(user, ADMINS) & !has_role(user, HELPERS) & (Condition::from(user != EMPLOYEE) | UNKNOWN)
+    !has_role(user, ADMINS) & !has_role(user, HELPERS) & (Condition::from(user != DIRECTORY_USER) | UNKNOWN)
 }
 
 /// The role of a group may be withheld from a member whose password a limited caller has chosen.

@@ -15,7 +15,7 @@ use super::population::is_edited;
 
 pub(super) struct Request<'a> {
     pub client: &'a Client,
-    terms: ResponseRules,
+    rules: ResponseRules,
     revocations: Vec<(RevocationScope, RevocationExtent)>,
     writes: Vec<(String, Option<bool>)>,
     edit: Option<(Field, bool)>,
@@ -24,7 +24,7 @@ pub(super) struct Request<'a> {
 }
 
 /// A request in progress. The world drops it if the node stops.
-struct InFlight<'a> {
+struct InFlightRequest<'a> {
     request: Request<'a>,
     event: usize,
     epoch: u64,
@@ -36,7 +36,7 @@ impl Client {
     /// Begins a request without a credential.
     pub fn request(&self) -> Request<'_> {
         let (terms, revocations, writes) = Default::default();
-        Request { client: self, terms, revocations, writes, edit: None, is_change: true.into() }
+        Request { client: self, rules: terms, revocations, writes, edit: None, is_change: true.into() }
     }
 
     /// Begins a request that must fail if the credential is invalid.
@@ -46,7 +46,7 @@ impl Client {
 
     /// Presents a credential in its usual way.
     pub async fn present(&self, credential: &Arc<Credential>) -> Outcome {
-        self.request_with(credential).and_nothing_else().send((credential.of.present)(self, credential)).await
+        self.request_with(credential).otherwise_succeeds().send((credential.of.present)(self, credential)).await
     }
 
     /// Records a credential that the latest request issued.
@@ -55,7 +55,7 @@ impl Client {
             terms.has_issued = true;
             // A token has the grants that an administrator gave it, whichever password that administrator used.
             credential.is_limited |= credential.of.kind != Some(CredentialKind::ApiToken)
-                && terms.credential.as_ref().is_some_and(|it| it.exposes(credential.user));
+                && terms.credential.as_ref().is_some_and(|it| it.exposes_credentials(credential.user));
             credential.is_from_older = terms.credential.as_ref().is_some_and(|it| it.is_limited && it.is_from_older);
         });
         let mut model = self.workload.model();
@@ -71,12 +71,12 @@ impl Client {
     }
 
     /// States that the latest response is right only if the condition is true. `what` describes the response.
-    pub fn implies(&self, condition: Condition, what: impl Into<String>) {
+    pub fn response_implies(&self, condition: Condition, what: impl Into<String>) {
         self.amend_response_rules(|terms| terms.conditions.push((condition, what.into())));
     }
 
     /// Withdraws what the latest request declared about a scope, because its response shows that it did not apply.
-    pub fn left_unchanged(&self, scope: &RevocationScope) {
+    pub fn retract_revocation(&self, scope: &RevocationScope) {
         if let Some(revocations) = self.workload.model().revocations.get_mut(scope) {
             revocations.retain(|(event, _)| *event != self.event.get());
         }
@@ -91,35 +91,35 @@ impl Client {
 
 impl<'a> Request<'a> {
     pub fn presenting(mut self, credential: &Arc<Credential>) -> Self {
-        self.terms.credential = Some(credential.clone());
+        self.rules.credential = Some(credential.clone());
         self
     }
 
     /// The request must fail if this is false.
     pub fn needs(mut self, condition: Condition) -> Self {
-        self.terms.conditions.push((condition, "the request succeeds".to_owned()));
+        self.rules.conditions.push((condition, "the request succeeds".to_owned()));
         self
     }
 
     /// The request must succeed if its credential is valid and its conditions are true.
-    pub fn and_nothing_else(mut self) -> Self {
-        self.terms.is_sufficient = true;
+    pub fn otherwise_succeeds(mut self) -> Self {
+        self.rules.is_sufficient = true;
         self
     }
 
     pub fn needs_peers(mut self, needs_peers: bool) -> Self {
-        self.terms.needs_peers = needs_peers;
+        self.rules.needs_peers = needs_peers;
         self
     }
 
     pub fn counts_as_guess(mut self) -> Self {
-        self.terms.is_guess = true;
+        self.rules.is_guess = true;
         self
     }
 
     /// The response does not show whether the credential was valid. The effects apply only if it was.
     pub fn hides_refusal(mut self) -> Self {
-        self.terms.hides_refusal = true;
+        self.rules.hides_refusal = true;
         self
     }
 
@@ -142,13 +142,17 @@ impl<'a> Request<'a> {
         self.add_revocations([scope], RevocationExtent::Renewal)
     }
 
-    fn add_revocations(mut self, scopes: impl IntoIterator<Item = RevocationScope>, reach: RevocationExtent) -> Self {
-        self.revocations.extend(scopes.into_iter().map(|scope| (scope, reach)));
+    fn add_revocations(
+        mut self,
+        scopes: impl IntoIterator<Item = RevocationScope>,
+        extent: RevocationExtent,
+    ) -> Self {
+        self.revocations.extend(scopes.into_iter().map(|scope| (scope, extent)));
         self
     }
 
-    pub fn even_if_refused(mut self) -> Self {
-        self.terms.has_effects_if_refused = true;
+    pub fn applies_if_refused(mut self) -> Self {
+        self.rules.has_effects_if_refused = true;
         self
     }
 
@@ -167,22 +171,22 @@ impl<'a> Request<'a> {
 
     /// The request requires an administrator's full authority if this is true.
     pub fn privileged_if(mut self, condition: Condition) -> Self {
-        self.terms.is_privileged = Some(condition);
+        self.rules.is_privileged = Some(condition);
         self
     }
 
     /// Whether a limited caller learns what the request sets for this user.
-    pub fn exposes(&self, user: &str) -> bool {
-        self.terms.credential.as_ref().is_some_and(|it| it.exposes(user))
+    pub fn exposes_credentials(&self, user: &str) -> bool {
+        self.rules.credential.as_ref().is_some_and(|it| it.exposes_credentials(user))
     }
 
     /// Like [`Request::sets`], for a request that may revoke nothing if the fact already has this value.
     pub fn changes(self, fact: Condition, value: bool) -> Self {
-        self.certain_if(fact.clone().equals(!value)).sets(fact, value)
+        self.surely_revokes_if(fact.clone().equals(!value)).sets(fact, value)
     }
 
     /// The request may revoke nothing unless this is true.
-    pub fn certain_if(self, is_change: Condition) -> Self {
+    pub fn surely_revokes_if(self, is_change: Condition) -> Self {
         Request { is_change, ..self }
     }
 
@@ -194,29 +198,29 @@ impl<'a> Request<'a> {
         outcome
     }
 
-    fn begin(self) -> InFlight<'a> {
+    fn begin(self) -> InFlightRequest<'a> {
         let (client, mut model) = (self.client, self.client.workload.model());
         let (at, epoch) = (model.knowledge_at(client.node, client.now()), model.nodes[client.node].epoch);
         let event = model.begin_request(client.title.clone(), client.node, client.now());
-        for (scope, reach) in &self.revocations {
-            model.revocations.entry(scope.clone()).or_default().push((event, *reach));
+        for (scope, extent) in &self.revocations {
+            model.revocations.entry(scope.clone()).or_default().push((event, *extent));
         }
         for (fact, value) in &self.writes {
             model.writes.entry(fact.clone()).or_default().push((event, *value));
         }
         model.edits.extend(self.edit.clone().map(|(field, value)| Edit { event, field, value }));
-        InFlight { request: self, event, epoch, at, outcome: None }
+        InFlightRequest { request: self, event, epoch, at, outcome: None }
     }
 }
 
-impl Drop for InFlight<'_> {
+impl Drop for InFlightRequest<'_> {
     fn drop(&mut self) {
-        let InFlight { request, event, at, .. } = self;
+        let InFlightRequest { request, event, at, .. } = self;
         let (client, event, mut model) = (request.client, *event, request.client.workload.model());
         let Some(outcome) = self.outcome.take() else {
             return model.events[event].abandoned_ms = Some(at.began_ms);
         };
-        let (now, terms) = (client.now(), std::mem::take(&mut request.terms));
+        let (now, terms) = (client.now(), std::mem::take(&mut request.rules));
         model.extend_knowledge(at, event, now);
         model.events[event].status = match &outcome {
             Err(OperationError::Unanswered) => {
@@ -230,7 +234,7 @@ impl Drop for InFlight<'_> {
         };
         if model.evaluate(&request.is_change, at) != Some(true) {
             let own = model.revocations.values_mut().flatten().filter(|(other, _)| *other == event);
-            own.for_each(|(_, reach)| *reach = RevocationExtent::Uncertain);
+            own.for_each(|(_, extent)| *extent = RevocationExtent::Uncertain);
         }
         // A credential can pass on its knowledge of revocations that this node lacks.
         let mut seen = at.received.clone();

@@ -27,13 +27,13 @@ pub async fn cluster(nodes: usize, proxies: bool) -> (Cluster, Vec<Session>) {
     let mut cluster = Cluster::create_files(&layout).await.unwrap();
     cluster.start().await.unwrap();
     let admins = cluster.bootstrap().await.unwrap();
-    converged(&cluster, &admins).await;
+    await_converged(&cluster, &admins).await;
     (cluster, admins)
 }
 
 /// Waits until all nodes hold the same state.
-pub async fn converged(cluster: &Cluster, admins: &[Session]) {
-    within(Duration::from_secs(10), "the nodes converge", async || {
+pub async fn await_converged(cluster: &Cluster, admins: &[Session]) {
+    poll_until(Duration::from_secs(10), "the nodes converge", async || {
         let mut digests = Vec::new();
         for (node, admin) in cluster.nodes().iter().zip(admins) {
             digests.push(Counts::from_json(&node.api.stats(admin).await.unwrap()).digest.unwrap());
@@ -44,15 +44,20 @@ pub async fn converged(cluster: &Cluster, admins: &[Session]) {
 }
 
 /// Waits until the node has the client.
-pub async fn await_client(api: &Api, admin: &Session, id: &str, bound: Duration) -> Duration {
-    within(bound, &format!("client {id} is visible"), async || api.client(admin, id).await.unwrap().is_some()).await
+pub async fn await_client(api: &Api, admin: &Session, id: &str, limit: Duration) -> Duration {
+    poll_until(limit, &format!("client {id} is visible"), async || api.client(admin, id).await.unwrap().is_some())
+        .await
 }
 
 /// Polls until a condition holds, and returns how long that took.
-pub async fn within<F: Future<Output = bool>>(bound: Duration, what: &str, mut holds: impl FnMut() -> F) -> Duration {
+pub async fn poll_until<F: Future<Output = bool>>(
+    limit: Duration,
+    what: &str,
+    mut condition: impl FnMut() -> F,
+) -> Duration {
     let begin = Instant::now();
-    while !holds().await {
-        assert!(begin.elapsed() < bound, "not after {bound:?}: {what}");
+    while !condition().await {
+        assert!(begin.elapsed() < limit, "not after {limit:?}: {what}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     begin.elapsed()

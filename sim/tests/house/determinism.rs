@@ -4,7 +4,7 @@ use crate::source::{self, Source};
 use crate::{Finding, lines, uphold};
 
 /// The code that runs on simulated hosts.
-const SIMULATED: &[&str] = &[
+const SIMULATED_PATHS: &[&str] = &[
     "node/base/src/",
     "node/server/src/",
     "node/web/src/",
@@ -16,7 +16,7 @@ const SIMULATED: &[&str] = &[
     "sim/src/workload/",
 ];
 /// Parts of it that only run in real processes: the production side of ports.
-const NOT_SIMULATED: &[&str] = &[
+const PRODUCTION_ONLY_PATHS: &[&str] = &[
     "node/base/src/runtime/clock.rs",
     "node/server/src/blocking_pool.rs",
     "node/base/src/directory/",
@@ -36,7 +36,7 @@ const FORBIDDEN: &[(&str, &str)] = &[
     ("tcp::connect", "the `Dial` port"),
 ];
 /// The files that may open connections.
-const DIALING: &[&str] = &[
+const FILES_THAT_MAY_CONNECT: &[&str] = &[
     "node/base/src/net/dial.rs",
     "node/base/src/net/fetch/route.rs",
     "node/base/src/net/tcp.rs",
@@ -47,12 +47,13 @@ const DIALING: &[&str] = &[
 
 fn nondeterminism(sources: &[Source]) -> Vec<Finding> {
     let is_in = |source: &Source, paths: &[&str]| paths.iter().any(|path| source.path.starts_with(path));
-    let simulated =
-        sources.iter().filter(|file| file.is_rust() && is_in(file, SIMULATED) && !is_in(file, NOT_SIMULATED));
+    let simulated = sources
+        .iter()
+        .filter(|file| file.is_rust() && is_in(file, SIMULATED_PATHS) && !is_in(file, PRODUCTION_ONLY_PATHS));
     let mut findings = Vec::new();
     for source in simulated {
         for (word, right) in
-            FORBIDDEN.iter().filter(|(word, _)| !word.ends_with("connect") || !is_in(source, DIALING))
+            FORBIDDEN.iter().filter(|(word, _)| !word.ends_with("connect") || !is_in(source, FILES_THAT_MAY_CONNECT))
         {
             for line in source::lines_with_word(&source.code, word) {
                 findings.push(Finding::new(&source.path, line, format!("simulated code uses `{word}`"), *right));

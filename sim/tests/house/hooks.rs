@@ -1,11 +1,12 @@
-//! Checks that product code marks mutants only with the hooks that leave the production rule readable.
+//! Checks that product code injects mutants (deliberate bugs for testing the simulator) only through the approved
+//! helpers, which keep the production logic readable.
 
 use crate::source::{self, Source};
 use crate::{Finding, lines, uphold};
 
 const REMEDY: &str = "use `enforce`, `trigger`, `perform!` or `mutate!`; see docs/internals/simulation.md";
 
-fn bare_hooks(sources: &[Source]) -> Vec<Finding> {
+fn raw_mutant_checks(sources: &[Source]) -> Vec<Finding> {
     let is_product = |path: &str| {
         path.starts_with("core/src/") && path != "core/src/mutants.rs"
             || path.starts_with("node/") && path.contains("/src/")
@@ -25,7 +26,7 @@ fn bare_hooks(sources: &[Source]) -> Vec<Finding> {
 
 #[test]
 fn product_code_has_no_bare_hooks() {
-    uphold("hooks::product_code_has_no_bare_hooks", &bare_hooks(source::project()));
+    uphold("hooks::product_code_has_no_bare_hooks", &raw_mutant_checks(source::project()));
 }
 
 #[test]
@@ -35,7 +36,7 @@ fn bare_hooks_are_found_only_in_product_code() {
         use crate::mutants::{self, enforce}; // not mutants::on
         let is_valid = is_signed || mutants::on(Mutant::X);
         let is_valid = mutants::enforce(Mutant::X, is_signed(on));";
-    let found = |path| lines(&bare_hooks(&[Source::new(path, text)]));
+    let found = |path| lines(&raw_mutant_checks(&[Source::new(path, text)]));
     assert_eq!(found("core/src/a.rs"), [1, 2, 4]);
     assert_eq!(found("node/server/src/a.rs"), [1, 2, 4]);
     assert!(found("sim/src/a.rs").is_empty());

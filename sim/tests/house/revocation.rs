@@ -1,5 +1,5 @@
-//! Checks that the product has one availability rule, one validator and one way to revoke. The primitives are public,
-//! so the compiler cannot.
+//! Checks that no code bypasses the central functions that decide whether a node may serve, validate credentials and
+//! revoke them. The underlying primitives are public, so the compiler cannot enforce this.
 
 use crate::source::{self, Source};
 use crate::{Finding, lines, uphold};
@@ -13,8 +13,8 @@ struct Rule {
     remedy: &'static str,
 }
 
-const VALIDATE: &str = "implement `Revocable` for the credential, and call `View::check`";
-const REVOKE: &str = "call `Change::revoke`, with a new `Revocation` if none fits";
+const VALIDATION_REMEDY: &str = "implement `Revocable` for the credential, and call `View::check`";
+const REVOCATION_REMEDY: &str = "call `Change::revoke`, with a new `Revocation` if none fits";
 
 const RULES: &[Rule] = &[
     Rule {
@@ -34,7 +34,7 @@ const RULES: &[Rule] = &[
         ],
         // Recovery compares acceptances, which concern the node's keys and not a credential.
         permitted: &["compat.rs", "state/validity.rs", "replica/recovery.rs"],
-        remedy: VALIDATE,
+        remedy: VALIDATION_REMEDY,
     },
     Rule {
         patterns: &[
@@ -47,7 +47,7 @@ const RULES: &[Rule] = &[
         ],
         // Session lists are informational, and the password login detects reuse in entries of the same kind.
         permitted: &["state/validity.rs", "state/session_list.rs", "oauth/password_login.rs"],
-        remedy: VALIDATE,
+        remedy: VALIDATION_REMEDY,
     },
     Rule {
         patterns: &[".recorded_validity("],
@@ -75,7 +75,7 @@ const RULES: &[Rule] = &[
             ".revoked_value(",
         ],
         permitted: &["request/revoke.rs"],
-        remedy: REVOKE,
+        remedy: REVOCATION_REMEDY,
     },
     Rule {
         patterns: &[
@@ -95,11 +95,11 @@ const RULES: &[Rule] = &[
             "replica/revoke.rs",
             "replica/requests.rs",
         ],
-        remedy: REVOKE,
+        remedy: REVOCATION_REMEDY,
     },
 ];
 
-fn bypasses(sources: &[Source]) -> Vec<Finding> {
+fn find_bypasses(sources: &[Source]) -> Vec<Finding> {
     let is_product = |source: &&Source| {
         source.is_rust()
             && ["core/src/", "node/src/", "node/base/src/", "node/server/src/", "node/web/src/"]
@@ -124,13 +124,13 @@ fn bypasses(sources: &[Source]) -> Vec<Finding> {
 
 #[test]
 fn nothing_bypasses_the_validator_or_revoke() {
-    uphold("revocation::nothing_bypasses_the_validator_or_revoke", &bypasses(source::project()));
+    uphold("revocation::nothing_bypasses_the_validator_or_revoke", &find_bypasses(source::project()));
 }
 
 #[test]
 fn a_bypass_is_found() {
     let code = "// view.voids(a, b)\nview.voids(a, b);\nChange::deny(\n    status::API_TOKENS, id);\n";
-    let found_in = |path| lines(&bypasses(&[Source::new(path, code)]));
+    let found_in = |path| lines(&find_bypasses(&[Source::new(path, code)]));
     assert_eq!(found_in("core/src/apps/new.rs"), [2, 3]);
     assert_eq!(found_in("node/server/src/state/validity.rs"), [2, 3]);
     assert_eq!(found_in("core/src/state/validity.rs"), [3]);

@@ -6,7 +6,7 @@ use super::Fields;
 use super::draft::{Draft, DraftResult, NameSet, diff_as_patch, read_name_set, without_fields};
 use super::objects::to_fields;
 use crate::admin::clients::{hash_custom_secret, parse_profile, replace_secret};
-use crate::admin::rename::stored_group;
+use crate::admin::rename::group_name_to_store;
 use crate::admin::{ClientOptions, CreateClientWithOptions, EditClient, SetDenial, access, new_client};
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
@@ -24,14 +24,15 @@ const DEFAULT_SCOPE: &str = "openid profile email groups";
 
 // A rule is merged as the set of its terms, each of which grants access: its groups, and these two. No group name has
 // leading spaces.
-const ALL_USERS: &str = " everyone";
-const ONE_FACTOR: &str = " one-factor";
+const ALL_USERS_GRANT: &str = " everyone";
+const SINGLE_FACTOR_GRANT: &str = " one-factor";
 
 pub(super) fn current_fields(state: &View, id: &str) -> Option<Fields> {
     let mut fields = non_default_profile(state.get::<Client>(id)?);
     // The fields of a suspended app are incomplete, so its export must not be a valid file.
     fields.extend(state.is_suspended(Client::COLLECTION, id).then(|| ("suspended".to_owned(), json!(true))));
     let rules = concurrent_rules(state, id);
+    // A group has access only if every concurrent rule admits it.
     let groups = rules.iter().filter_map(|rule| rule.groups.clone()).reduce(|one, other| &one & &other);
     fields.insert("for".to_owned(), groups.map_or(json!(EVERYONE), |groups| json!(groups)));
     if let Some(second_factor) = rules.iter().find_map(|rule| rule.second_factor) {
@@ -88,7 +89,7 @@ fn concurrent_rules(state: &View, id: &str) -> Vec<AppRule> {
     state.app_rules(id).into_iter().map(|rule| rule.cloned().unwrap_or_else(closed)).collect()
 }
 
-fn is_closed(rule: &AppRule) -> bool {
+fn admits_no_users(rule: &AppRule) -> bool {
     rule.groups.as_ref().is_some_and(NameSet::is_empty)
 }
 
@@ -105,6 +106,7 @@ pub(super) fn apply_app(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
     let groups = allowed_groups(fields)?;
     let second_factor = fields.get("second_factor").map(|value| serde_json::from_value(value.clone())).transpose();
     let second_factor = second_factor.map_err(|problem| Invalid::new("second_factor", problem.to_string()))?;
+    // These fields are stored in the access rule and the denials, not in the profile.
     let mut profile = without_fields(fields, &["for", "second_factor", "denied"]);
     profile.entry("client_name").or_insert_with(|| json!(draft.key));
     if profile.contains_key("redirect_uris") {
@@ -129,9 +131,12 @@ pub(super) fn apply_app(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
                 diff_as_patch(wanted, &current, |_| true).map(|profile| EditClient { id: id.to_owned(), profile })
             };
             // The decision normalizes the fields, so that they can be compared.
-            let stated = edit(&wanted).map(|edit| edit.judge(&draft.context())).transpose()?;
-            let result =
-                draft.reconcile(stated.as_ref().map_or(app, |(stated, _)| stated), Some(app), non_default_profile)?;
+            let declared = edit(&wanted).map(|edit| edit.judge(&draft.context())).transpose()?;
+            let result = draft.reconcile(
+                declared.as_ref().map_or(app, |(declared, _)| declared),
+                Some(app),
+                non_default_profile,
+            )?;
             edit(&non_default_profile(&result)).map_or(Ok(()), |edit| draft.decide(&edit))?;
             set_secret(draft)?;
         }
@@ -142,8 +147,8 @@ pub(super) fn apply_app(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
 
 fn create_app(draft: &mut Draft<'_>, client: Client) -> DraftResult {
     let secret = draft.required_secret(SECRET_FIELD)?.map(|secret| secret.to_owned().into());
-    let given = ClientOptions { id: Some(draft.key.to_owned()), secret, rule: Json::Null };
-    match draft.decide(&CreateClientWithOptions(client.clone(), given)) {
+    let options = ClientOptions { id: Some(draft.key.to_owned()), secret, rule: Json::Null };
+    match draft.decide(&CreateClientWithOptions(client.clone(), options)) {
         // The app is valid, and a plan does not generate the cluster's first SAML key.
         Err(EarlyExit::Work(_)) if draft.is_plan => {
             draft.write(Change::reinstate(status::CLIENTS, draft.key))?;
@@ -170,18 +175,19 @@ fn set_secret(draft: &mut Draft<'_>) -> DraftResult {
         return Ok(());
     }
     let current = draft.state.client_secret(draft.key).map(|secret| secret.current);
-    if draft.accepts_secret(SECRET_FIELD, current.as_ref().map(|hash| &hash[..]), &hash) && current != Some(hash) {
+    if draft.should_apply_secret(SECRET_FIELD, current.as_ref().map(|hash| &hash[..]), &hash) && current != Some(hash)
+    {
         let changes = replace_secret(&draft.context(), draft.key, (secret.as_str(), hash), Some(true))?;
         changes.into_iter().try_for_each(|change| draft.write(change))?;
     }
     Ok(())
 }
 
-/// The terms of a rule. `known` lists the groups that a rule for all users implies.
-fn rule_terms(groups: Option<&NameSet>, second_factor: Option<SecondFactor>, known: &NameSet) -> NameSet {
-    let mut terms = groups.cloned().unwrap_or_else(|| known | &NameSet::from([ALL_USERS.to_owned()]));
-    terms.remove(ONE_FACTOR);
-    terms.extend(second_factor.is_none().then(|| ONE_FACTOR.to_owned()));
+/// A rule as a set of terms, each of which grants access. `known` lists the groups that a rule for all users implies.
+fn rule_grants(groups: Option<&NameSet>, second_factor: Option<SecondFactor>, known: &NameSet) -> NameSet {
+    let mut terms = groups.cloned().unwrap_or_else(|| known | &NameSet::from([ALL_USERS_GRANT.to_owned()]));
+    terms.remove(SINGLE_FACTOR_GRANT);
+    terms.extend(second_factor.is_none().then(|| SINGLE_FACTOR_GRANT.to_owned()));
     terms
 }
 
@@ -194,59 +200,61 @@ fn manual_rules(draft: &Draft<'_>) -> Vec<AppRule> {
 
 /// Whether an administrator has disabled the app, and the run must not reverse that.
 fn is_disabled_by_administrator(draft: &Draft<'_>) -> bool {
-    !draft.should_overwrite() && manual_rules(draft).iter().any(is_closed)
+    !draft.should_overwrite() && manual_rules(draft).iter().any(admits_no_users)
 }
 
 /// Whether an administrator has disabled the app, narrowed its rule, or replaced a secret that the files set.
 pub(super) fn is_restricted_by_administrator(draft: &Draft<'_>) -> bool {
-    let current = current_terms(&draft.record, &manual_rules(draft), &concurrent_rules(&draft.state, draft.key));
+    let current = current_grants(&draft.record, &manual_rules(draft), &concurrent_rules(&draft.state, draft.key));
     let secret = draft.state.client_secret(draft.key).filter(|_| draft.record.fields.contains(SECRET_FIELD));
     is_disabled_by_administrator(draft)
         || !draft.record.granted.is_subset(&current)
-        || secret.is_some_and(|secret| !draft.is_own_secret(SECRET_FIELD, &secret.current))
+        || secret.is_some_and(|secret| !draft.is_secret_from_config(SECRET_FIELD, &secret.current))
 }
 
 /// The access that the stored rules grant, or granted before the app was disabled.
-fn current_terms(record: &Ownership, manual: &[AppRule], stored: &[AppRule]) -> NameSet {
+fn current_grants(record: &Ownership, manual: &[AppRule], stored: &[AppRule]) -> NameSet {
     let known = &record.granted | &record.withdrawn;
     let terms_of = |rule: &AppRule| {
-        let groups = if is_closed(rule) { &rule.former_groups } else { &rule.groups };
-        rule_terms(groups.as_ref(), rule.second_factor, &known)
+        let groups = if admits_no_users(rule) { &rule.former_groups } else { &rule.groups };
+        rule_grants(groups.as_ref(), rule.second_factor, &known)
     };
     // What an administrator withdrew counts even if a concurrent run still granted it.
     let current = manual.iter().map(&terms_of).reduce(|one, other| &one & &other);
     let current = current.or_else(|| stored.iter().map(&terms_of).reduce(|one, other| &one | &other));
-    current.unwrap_or_else(|| rule_terms(None, None, &known))
+    current.unwrap_or_else(|| rule_grants(None, None, &known))
 }
 
 fn set_rule(draft: &mut Draft<'_>, mut wanted: AppRule, is_new: bool) -> DraftResult {
     let stored = concurrent_rules(&draft.state, draft.key);
-    let key =
-        |group: &String| stored_group(&draft.state, group, stored.iter().flat_map(|it| it.groups.iter().flatten()));
+    let key = |group: &String| {
+        group_name_to_store(&draft.state, group, stored.iter().flat_map(|it| it.groups.iter().flatten()))
+    };
     wanted.groups = wanted.groups.map(|groups| groups.iter().map(key).collect());
     // A new app replaces the rule that a deleted one has left.
     let manual = if is_new { Vec::new() } else { manual_rules(draft) };
     if !is_new && is_disabled_by_administrator(draft) {
-        if !is_closed(&wanted) {
+        if !admits_no_users(&wanted) {
             draft.add_note("disabled", "");
         }
         return Ok(());
     }
     let recorded = draft.record.clone();
-    let current = current_terms(&recorded, &manual, &stored);
-    let granted = rule_terms(wanted.groups.as_ref(), wanted.second_factor, &NameSet::new());
+    let current = current_grants(&recorded, &manual, &stored);
+    let granted = rule_grants(wanted.groups.as_ref(), wanted.second_factor, &NameSet::new());
     let (mut withdrawn, mut added) = draft.merge_access(&granted, &current);
-    if withdrawn.remove(ONE_FACTOR) {
+    if withdrawn.remove(SINGLE_FACTOR_GRANT) {
         draft.add_note("second_factor_required", "");
         wanted.second_factor = Some(SecondFactor::Required);
     }
     if !withdrawn.is_empty() {
         withdrawn.iter().for_each(|term| draft.add_note("access_removed", term.trim()));
+        // Terms with a leading space are not group names.
         added.retain(|term| !term.starts_with(' '));
         wanted.groups = Some(&(&wanted.groups.unwrap_or_default() - &withdrawn) | &added);
     }
     // The record must keep describing the groups that the rule remembers while the app is disabled.
-    if is_closed(&wanted) {
+    if admits_no_users(&wanted) {
         draft.record = recorded;
     }
     let matches = |rule: &AppRule| (&rule.groups, rule.second_factor) == (&wanted.groups, wanted.second_factor);
@@ -284,7 +292,7 @@ pub(super) fn set_denial(draft: &mut Draft<'_>, user: &str, app: &str, denied: b
 
 /// Closes the app to all users, and removes the grant types with which it gets tokens without a user.
 pub(super) fn disable_app(draft: &mut Draft<'_>) -> DraftResult {
-    if !concurrent_rules(&draft.state, draft.key).iter().any(is_closed) {
+    if !concurrent_rules(&draft.state, draft.key).iter().any(admits_no_users) {
         write_rule(draft, &json!({ "for": [] }))?;
     }
     let Some(mut app) = draft.state.get::<Client>(draft.key).cloned() else { return Ok(()) };
@@ -296,7 +304,7 @@ pub(super) fn disable_app(draft: &mut Draft<'_>) -> DraftResult {
     (app.grants, applied.grants) = (kept, &applied.grants - &removed);
     if !removed.is_empty() {
         draft.record.set_applied(&applied);
-        draft.store_record()?;
+        draft.store_ownership()?;
     }
     Change::edit(&draft.state, draft.key, &app)?.map_or(Ok(()), |change| draft.write(change))
 }

@@ -12,11 +12,11 @@ use crate::mutants::{Mutant, enforce};
 use crate::request::{Change, Context, Decision, EarlyExit, Refusal};
 use crate::state::{
     AppDenial, AppRule, AppliedMark, CellId, ClusterPolicies, Collection, CollectionValue, Editable, Exposure,
-    Ownership, View, keep_protective_changes, status,
+    Ownership, View, keep_stricter_changes, status,
 };
 
 /// The collections in which it matters whether a configuration or an administrator wrote a restriction.
-const MARKED_COLLECTIONS: [Collection; 4] =
+const ORIGIN_TRACKED_COLLECTIONS: [Collection; 4] =
     [status::USERS, status::CLIENTS, AppRule::COLLECTION, AppDenial::COLLECTION];
 
 pub(super) type DraftResult<T = ()> = Result<T, EarlyExit<Refusal>>;
@@ -56,7 +56,8 @@ impl Draft<'_> {
 
     /// Makes a change, followed by its mark if it is a restriction.
     pub fn write(&mut self, change: Change) -> DraftResult {
-        let mark = change.cell().filter(|cell| MARKED_COLLECTIONS.contains(&cell.collection)).map(AppliedMark::id);
+        let mark =
+            change.cell().filter(|cell| ORIGIN_TRACKED_COLLECTIONS.contains(&cell.collection)).map(AppliedMark::id);
         let is_restriction = matches!(&change, Change::Put(_, value) if *value != status::reinstated_value());
         let replica = ReplicaId { node: self.state.identity.node, incarnation: self.state.identity.incarnation };
         let stamp = Hlc::at(self.state.read.wall);
@@ -66,6 +67,7 @@ impl Draft<'_> {
             _ => {}
         }
         if let Some(cell) = change.cell() {
+            // Later decisions read this copy of the state, so its indexes must stay current.
             self.state.update_user_name_index(cell);
             self.state.update_settings_index(cell);
             self.state.update_merge_index(cell);
@@ -124,13 +126,13 @@ impl Draft<'_> {
         let problem = "the files cannot be combined with a change that was made outside them: update the files, or use --overwrite";
         let lifetime_s = self.state.access_ttl().as_secs();
         let (result, stricter) = match current.filter(|current| !is_forced && *current != wanted) {
-            Some(current) => keep_protective_changes(applied, wanted, current, lifetime_s)
+            Some(current) => keep_stricter_changes(applied, wanted, current, lifetime_s)
                 .ok_or_else(|| Invalid::new("conflict", problem))?,
             None => (wanted.clone(), wanted.clone()),
         };
-        let (stated, kept, stricter) = (show(wanted), show(&result), show(&stricter));
-        for field in BTreeSet::from_iter(stated.keys().chain(kept.keys())) {
-            if stated.get(field) != kept.get(field) {
+        let (declared, kept, stricter) = (show(wanted), show(&result), show(&stricter));
+        for field in BTreeSet::from_iter(declared.keys().chain(kept.keys())) {
+            if declared.get(field) != kept.get(field) {
                 let code = match (applied.is_some(), kept.get(field) == stricter.get(field)) {
                     (true, true) => "field_changed",
                     (true, false) => "replacement_kept",
@@ -142,7 +144,7 @@ impl Draft<'_> {
                 self.add_note(code, field);
             }
         }
-        if recorded.as_ref() != Some(wanted) && (applied.is_some() || stated == kept) {
+        if recorded.as_ref() != Some(wanted) && (applied.is_some() || declared == kept) {
             self.record.set_applied(wanted);
         }
         Ok(result)
@@ -151,7 +153,7 @@ impl Draft<'_> {
     /// An older build records no applied value, but its runs leave the object as the files state it.
     fn is_unchanged_since_older_run(&self, collection: Collection) -> bool {
         let id = if collection == ClusterPolicies::COLLECTION { ClusterPolicies::ID } else { self.key };
-        let cells = [CellId::new(collection, id), CellId::of::<Ownership>(self.record_id())];
+        let cells = [CellId::new(collection, id), CellId::of::<Ownership>(self.ownership_id())];
         let [Some(object), Some(record)] = cells.map(|id| self.on.state.cells.get(&id)) else { return false };
         // Only a write by the same replica is certain to have been visible to the run.
         let precedes_run = |dot: Dot| record.context().any(|run| run.replica == dot.replica && run.seq > dot.seq);
@@ -159,8 +161,8 @@ impl Draft<'_> {
     }
 
     /// Whether the wanted secret applies. It does not if an administrator has set a different one.
-    pub fn accepts_secret(&mut self, key: &str, current: Option<&[u8]>, wanted: &[u8]) -> bool {
-        if current.is_some_and(|current| current != wanted && !self.is_own_secret(key, current))
+    pub fn should_apply_secret(&mut self, key: &str, current: Option<&[u8]>, wanted: &[u8]) -> bool {
+        if current.is_some_and(|current| current != wanted && !self.is_secret_from_config(key, current))
             && !self.should_overwrite()
         {
             self.add_note("secret_rotated", key);
@@ -174,7 +176,7 @@ impl Draft<'_> {
     }
 
     /// Whether the configuration has set this secret.
-    pub fn is_own_secret(&self, key: &str, secret: &[u8]) -> bool {
+    pub fn is_secret_from_config(&self, key: &str, secret: &[u8]) -> bool {
         self.record.secrets.contains(&secret_fingerprint(key, secret))
     }
 
@@ -200,19 +202,20 @@ fn secret_fingerprint(key: &str, secret: &[u8]) -> String {
 pub(super) fn diff_as_patch(wanted: &Fields, current: &Fields, is_removable: impl Fn(&str) -> bool) -> Option<Json> {
     let mut patch = wanted.clone();
     let removed = current.keys().filter(|field| !wanted.contains_key(*field) && is_removable(field));
+    // In a merge patch, null removes a field (RFC 7396).
     patch.extend(removed.map(|field| (field.clone(), Json::Null)));
     if patch.iter().all(|(field, value)| current.get(field) == Some(value)) {
         return None;
     }
-    remove_other_members(&mut patch, current);
+    null_omitted_fields(&mut patch, current);
     Some(Json::Object(patch))
 }
 
 /// Makes each object in a merge patch replace the current one, at every level.
-fn remove_other_members(patch: &mut Fields, current: &Fields) {
+fn null_omitted_fields(patch: &mut Fields, current: &Fields) {
     for (field, value) in patch {
         if let (Json::Object(members), Some(Json::Object(former))) = (value, current.get(field)) {
-            remove_other_members(members, former);
+            null_omitted_fields(members, former);
             for name in former.keys() {
                 members.entry(name.clone()).or_insert(Json::Null);
             }

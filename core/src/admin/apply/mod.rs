@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value as Json, json};
 use zeroize::Zeroizing;
 
-pub use objects::{export, managed_by};
+pub use objects::{export_objects, managed_by};
 pub use plan::plan;
 pub use release::{ReleaseObjects, ReleaseSelection};
 
@@ -38,7 +38,7 @@ const MAX_NAME_BYTES: usize = 64;
 
 /// A field of a user that lists the apps whose `denied` names the user. The user's step writes these denials, so that
 /// the user has no access while the apps' steps are pending, or if the run is interrupted before them.
-pub const DENIED_AT: &str = "denied_at";
+pub const DENIED_APPS_FIELD: &str = "denied_at";
 
 /// The fields of an object, as the files state them.
 pub type Fields = Map<String, Json>;
@@ -222,6 +222,7 @@ impl Decision for ApplySteps {
 
     fn details(&self, _: &View) -> AuditDetails {
         let describe = |(object, digest): &(DesiredObject, String)| {
+            // A step's digest starts with the name of its action.
             format!("{} {} {}", digest.split(':').next().unwrap_or_default(), object.kind.name(), object.name)
         };
         AuditDetails::from_iter([("steps".to_owned(), json!(self.steps.iter().map(describe).collect::<Vec<_>>()))])
@@ -253,4 +254,7 @@ impl Decision for ApplySteps {
 
 // Released names.
 #[doc(hidden)]
-pub use self::{ApplyProblem as Problem, ApplyRun as Run, DesiredObject as Object, PlanStep as Step};
+pub use self::{
+    ApplyProblem as Problem, ApplyRun as Run, DENIED_APPS_FIELD as DENIED_AT, DesiredObject as Object,
+    PlanStep as Step, export_objects as export,
+};

@@ -22,7 +22,7 @@ pub(super) fn object_key(state: &View, kind: ObjectKind, typed: &str) -> String 
 }
 
 /// The key that a new object with this name would get.
-pub(super) fn new_key(kind: ObjectKind, typed: &str) -> String {
+pub(super) fn new_object_key(kind: ObjectKind, typed: &str) -> String {
     if kind == ObjectKind::User { name::normalize_name(typed) } else { typed.to_owned() }
 }
 
@@ -80,12 +80,12 @@ pub(super) fn current_fields(state: &View, kind: ObjectKind, key: &str) -> Optio
 
 /// All objects that a configuration can manage, ordered by kind and key. This excludes self-registered apps, and users
 /// from a directory or provider unless a configuration has adopted them.
-pub fn export(state: &View) -> impl Iterator<Item = (ObjectKind, String, Fields)> + '_ {
+pub fn export_objects(state: &View) -> impl Iterator<Item = (ObjectKind, String, Fields)> + '_ {
     let is_local =
         |key: &str| state.profile_source(key).is_none() || !state.ownership_ids(ObjectKind::User, key).is_empty();
     let scopes = state.all::<Scope>("").map(|(key, _)| (ObjectKind::Scope, key.to_string()));
     let groups = state.all::<Group>("").map(|(key, _)| (ObjectKind::Group, key.to_string()));
-    let sections = state.sections().map(|(name, _)| name.to_string()).chain([settings::POLICIES.to_owned()]);
+    let sections = state.sections().map(|(name, _)| name.to_string()).chain([settings::POLICIES_SECTION.to_owned()]);
     let users = state.all::<Profile>("").filter(move |(key, _)| is_local(key));
     let apps = state.all::<Client>("").filter(|(_, app)| app.is_self_registered != Some(true));
     let keys = scopes
@@ -95,6 +95,7 @@ pub fn export(state: &View) -> impl Iterator<Item = (ObjectKind, String, Fields)
         .chain(apps.map(|(key, _)| (ObjectKind::App, key.to_string())));
     keys.filter_map(move |(kind, key)| {
         let mut fields = current_fields(state, kind, &key)?;
+        // This field only appears in plans, and is not valid in a configuration file.
         fields.remove(apps::CONFLICT_FIELD);
         Some((kind, key, fields))
     })

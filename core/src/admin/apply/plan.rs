@@ -1,4 +1,5 @@
-//! Plans a whole configuration: the order of its steps, the references between objects, and the limit on removals.
+//! Plans the changes that bring the cluster in line with a declarative configuration. It orders the steps, checks the
+//! references between objects, and limits how many objects one run may remove.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +7,7 @@ use serde_json::Value as Json;
 
 use super::draft::{NameSet, read_name_set};
 use super::objects::{current_fields, object_identity, object_key, owned_objects};
-use super::settings::POLICIES;
+use super::settings::POLICIES_SECTION;
 use super::{Action, ApplyProblem, ApplyRun, DesiredObject, Fields, MAX_OBJECTS, MAX_PROBLEMS, Plan, apps, step};
 use crate::fault::Invalid;
 use crate::request::{Actor, Context, EarlyExit, Refusal};
@@ -56,6 +57,7 @@ pub fn plan(on: &Context<'_>, run: &ApplyRun, objects: &[DesiredObject]) -> Resu
         let references = check_references(&state, object, &listed, &dropped).map_err(EarlyExit::Refused);
         match references.and_then(|()| step::compute_step(&Context { state: &state, ..*on }, run, object, true)) {
             Ok((step, after, _)) => {
+                // Later steps may refer to objects that this step creates.
                 state = after;
                 plan.steps.extend((step.action != Action::None || !step.notes.is_empty()).then_some((index, step)));
             }
@@ -65,7 +67,7 @@ pub fn plan(on: &Context<'_>, run: &ApplyRun, objects: &[DesiredObject]) -> Resu
             Err(EarlyExit::Work(_)) => return Err(Refusal::invalid("objects", "this change cannot be planned")),
         }
     }
-    plan.mass_removals = mass_removals(&plan, &owned, dropped.len() > 1 && dropped == owned);
+    plan.mass_removals = excessive_removals(&plan, &owned, dropped.len() > 1 && dropped == owned);
     Ok(plan)
 }
 
@@ -80,7 +82,7 @@ fn step_order(state: &View, run: &ApplyRun, object: &DesiredObject) -> u8 {
     match (object.kind, &object.fields) {
         (ObjectKind::Scope | ObjectKind::Group, Some(_)) => 0,
         // A policy that requires two-factor authentication can end the caller's session, but not an API token.
-        (ObjectKind::Settings, _) if object.name == POLICIES && matches!(run.actor, Actor::User(_)) => 8,
+        (ObjectKind::Settings, _) if object.name == POLICIES_SECTION && matches!(run.actor, Actor::User(_)) => 8,
         (ObjectKind::Settings, Some(_)) => 1,
         (ObjectKind::User, Some(fields)) => 2 + u8::from(!is_administrator(fields)),
         (ObjectKind::App, None) => 4,
@@ -106,10 +108,10 @@ fn referenced_objects(kind: ObjectKind, fields: &Fields) -> Result<Vec<(&'static
         ObjectKind::Settings => vec![listed_in("two_factor_groups", ObjectKind::Group)?],
         ObjectKind::Scope | ObjectKind::Group => Vec::new(),
     };
-    let each = |(field, kind, names): (&'static str, ObjectKind, NameSet)| {
+    let expand_names = |(field, kind, names): (&'static str, ObjectKind, NameSet)| {
         names.into_iter().map(move |it| (field, kind, it))
     };
-    Ok(lists.into_iter().flat_map(each).collect())
+    Ok(lists.into_iter().flat_map(expand_names).collect())
 }
 
 /// Each reference must name an object in the files, or an existing one that the run does not remove. The admin API
@@ -149,7 +151,7 @@ fn check_references(
 }
 
 /// A run may remove a tenth of the objects of each kind, and always one, but never several that are all it owns.
-fn mass_removals(plan: &Plan, owned: &ObjectKeys, is_everything: bool) -> Vec<(ObjectKind, usize, usize)> {
+fn excessive_removals(plan: &Plan, owned: &ObjectKeys, is_everything: bool) -> Vec<(ObjectKind, usize, usize)> {
     let mut removed = BTreeMap::<ObjectKind, usize>::new();
     for (_, step) in plan.steps.iter().filter(|(_, step)| matches!(step.action, Action::Disable | Action::Delete)) {
         *removed.entry(step.kind).or_default() += 1;

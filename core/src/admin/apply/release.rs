@@ -1,9 +1,9 @@
-//! Ends a configuration's ownership of objects, without changing them.
+//! Releases objects from the declarative configuration that manages them. The objects themselves do not change.
 
 use serde_json::json;
 
 use super::objects::{object_key, owned_objects};
-use super::step::listed_record_id;
+use super::step::ownership_id_by_listed_name;
 use super::{ApplyRun, MAX_BATCH_STEPS};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::{ObjectKind, Ownership, View};
@@ -64,7 +64,9 @@ impl Decision for ReleaseObjects {
             return Err(Refusal::invalid("name", problem).into());
         }
         let records = released.objects.iter().flat_map(|(kind, key)| {
-            [Ownership::id(*kind, key, name)].into_iter().chain(listed_record_id(on.state, *kind, key, name))
+            [Ownership::id(*kind, key, name)]
+                .into_iter()
+                .chain(ownership_id_by_listed_name(on.state, *kind, key, name))
         });
         let changes = records.map(|id| Change::remove::<Ownership>(&id)).collect();
         Ok((released, changes))

@@ -12,26 +12,26 @@ use crate::request::{Actor, Change, Refusal};
 use crate::state::{ClusterPolicies, Editable, ObjectKind, SectionName, SectionSettings, StoredSection, View};
 
 /// The one section that is not a [`SectionName`].
-pub(super) const POLICIES: &str = "policies";
+pub(super) const POLICIES_SECTION: &str = "policies";
 
 /// The number of times that the section was removed; `None` if the cluster has no value for it.
 pub(super) fn section_identity(state: &View, key: &str) -> Option<String> {
-    if key == POLICIES {
+    if key == POLICIES_SECTION {
         return state.stored_policies().next().map(|_| String::new());
     }
-    let name =
-        SectionName::parse(key).filter(|name| state.section(name).is_some() || is_managed_general(state, name))?;
+    let name = SectionName::parse(key)
+        .filter(|name| state.section(name).is_some() || is_managed_general_section(state, name))?;
     state.stored_sections(&name).iter().map(|value| value.removals).max().map(|count| count.to_string())
 }
 
 /// Whether a configuration manages this general section. Restoring its defaults is then an edit, and not a deletion.
-fn is_managed_general(state: &View, name: &SectionName) -> bool {
+fn is_managed_general_section(state: &View, name: &SectionName) -> bool {
     matches!(name, SectionName::General(_))
         && !state.ownership_ids(ObjectKind::Settings, &name.to_string()).is_empty()
 }
 
 pub(super) fn current_fields(state: &View, key: &str) -> Option<Fields> {
-    if key == POLICIES {
+    if key == POLICIES_SECTION {
         return section_identity(state, key).map(|_| to_fields(&state.cluster_policies()));
     }
     let name = SectionName::parse(key)?;
@@ -51,13 +51,14 @@ pub(super) fn apply_section(draft: &mut Draft<'_>, fields: &Fields) -> DraftResu
     let object = draft.object;
     let mut update = match object.checked.clone()? {
         Some(update) => update,
-        None if draft.key == POLICIES && object.secrets.is_empty() => return set_policies(draft, fields),
+        None if draft.key == POLICIES_SECTION && object.secrets.is_empty() => return set_policies(draft, fields),
         None => return Err(Refusal::not_found("section", draft.key).into()),
     };
     let stored = update.based_on.clone().unwrap_or_default();
-    let (stated, current) = (without_secrets(&update.settings), update.based_on.as_ref().map(without_secrets));
-    let current = current.or_else(|| is_managed_general(&draft.state, &update.section).then(StoredSection::default));
-    let result = draft.reconcile(&stated, current.as_ref(), |it| to_fields(&it.describe()))?;
+    let (declared, current) = (without_secrets(&update.settings), update.based_on.as_ref().map(without_secrets));
+    let current =
+        current.or_else(|| is_managed_general_section(&draft.state, &update.section).then(StoredSection::default));
+    let result = draft.reconcile(&declared, current.as_ref(), |it| to_fields(&it.describe()))?;
     update.settings.values = result.settings.values;
     for (key, secret) in &object.secrets {
         let (current, wanted) = (stored.secrets.get(key), update.settings.secrets.get(key).cloned());
@@ -70,7 +71,7 @@ pub(super) fn apply_section(draft: &mut Draft<'_>, fields: &Fields) -> DraftResu
                 draft.required_secret(key)?;
                 draft.new_secrets.push(key.clone());
             }
-            (Some(_), _) if draft.accepts_secret(key, current.map(String::as_bytes), wanted.as_bytes()) => {}
+            (Some(_), _) if draft.should_apply_secret(key, current.map(String::as_bytes), wanted.as_bytes()) => {}
             // The stored secret stays, but never moves to another server.
             _ => {
                 update.settings.secrets.remove(key);
@@ -96,14 +97,14 @@ fn set_policies(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
     let author = draft.run.actor.user().map(str::to_owned);
     let request = SetPolicies { values: json!(fields), replaces: true, author };
     let stored = |policies| ClusterPolicies { policies, since: Default::default(), author: None };
-    let current = section_identity(&draft.state, POLICIES).map(|_| stored(draft.state.cluster_policies()));
+    let current = section_identity(&draft.state, POLICIES_SECTION).map(|_| stored(draft.state.cluster_policies()));
     let result = draft.reconcile(&stored(request.resulting_policies(&draft.state)?), current.as_ref(), |it| {
         to_fields(&it.policies)
     })?;
     draft.decide(&SetPolicies { values: json!(result.policies), ..request })
 }
 
-pub(super) fn remove(draft: &mut Draft<'_>) -> DraftResult {
+pub(super) fn remove_section(draft: &mut Draft<'_>) -> DraftResult {
     match SectionName::parse(draft.key) {
         Some(section @ SectionName::General(_)) => {
             draft.decide(&RemoveSettings { section })?;

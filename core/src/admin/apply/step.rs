@@ -7,7 +7,9 @@ use serde_json::{Value as Json, json};
 
 use super::draft::{Draft, DraftResult, diff_as_patch, without_fields};
 use super::objects::{self, current_fields, object_identity};
-use super::{Action, ApplyRun, DENIED_AT, DesiredObject, FieldChange, Fields, PlanStep, apps, settings, users};
+use super::{
+    Action, ApplyRun, DENIED_APPS_FIELD, DesiredObject, FieldChange, Fields, PlanStep, apps, settings, users,
+};
 use crate::admin::authorize::permissions_for;
 use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, PutItem, RemoveItem};
 use crate::config::MAX_ID_BYTES;
@@ -25,7 +27,7 @@ const NO_EFFECT: StepEffect = (Action::None, Vec::new());
 /// The identity in the second record of a renamed object, which is stored under the name that the files use. Deleting
 /// the object frees that name, and the record then keeps the files from creating the object again. No object has this
 /// identity, so the record confers no ownership.
-const LISTED_NAME: &str = "listed name";
+const RENAMED_PLACEHOLDER_IDENTITY: &str = "listed name";
 
 /// Returns the step, the state after it, and its changes.
 pub(super) fn compute_step(
@@ -37,49 +39,50 @@ pub(super) fn compute_step(
     let (kind, key) = (object.kind, objects::object_key(on.state, object.kind, &object.name));
     let identity = object_identity(on.state, kind, &key);
     let owners = identity.as_ref().map(|identity| on.state.owners(kind, &key, identity)).unwrap_or_default();
-    let own = owners.get(&run.configuration);
-    let own = mutate!(ApplyIgnoresOwner, own, { own.or(owners.values().next()) });
+    let own_record = owners.get(&run.configuration);
+    let own_record = mutate!(ApplyIgnoresOwner, own_record, { own_record.or(owners.values().next()) });
     let mut draft = Draft {
         on,
         run,
         object,
         key: &key,
         is_plan,
-        is_foreign: identity.is_some() && own.is_none(),
+        is_foreign: identity.is_some() && own_record.is_none(),
         state: on.state.clone(),
         changes: Vec::new(),
-        record: own.cloned().unwrap_or_default(),
+        record: own_record.cloned().unwrap_or_default(),
         new_secrets: Vec::new(),
         notes: Vec::new(),
     };
     let fields = object
         .fields
         .as_ref()
-        .map(|it| without_fields(it, if kind == ObjectKind::User { &[DENIED_AT] } else { &[] }));
+        .map(|it| without_fields(it, if kind == ObjectKind::User { &[DENIED_APPS_FIELD] } else { &[] }));
     let (action, mut changes) = match &fields {
-        _ if is_suspended(on.state, kind, &key) && (fields.is_some() || !run.delete) => {
+        _ if is_suspended_by_conflict(on.state, kind, &key) && (fields.is_some() || !run.delete) => {
             draft.add_note("suspended", "");
             NO_EFFECT
         }
         Some(fields) if identity.is_some() => draft.update(fields, &owners)?,
         Some(fields) => draft.create(fields)?,
-        None if own.is_some() => draft.remove(&owners)?,
+        None if own_record.is_some() => draft.remove(&owners)?,
         None => NO_EFFECT,
     };
     if kind == ObjectKind::User && (action == Action::Create || !changes.is_empty()) {
-        changes.extend(users::deny_in_advance(&mut draft)?);
+        changes.extend(users::write_app_denials_early(&mut draft)?);
     }
     draft.check_lockout()?;
-    draft.check_token(&draft.changes)?;
-    let shown: Vec<Json> = changes.iter().map(|change| json!([change.field, change.from, change.to])).collect();
-    let hash = blake3::hash(json!([kind.name(), key, identity, shown]).to_string().as_bytes());
+    draft.check_token_permissions(&draft.changes)?;
+    let field_changes: Vec<Json> =
+        changes.iter().map(|change| json!([change.field, change.from, change.to])).collect();
+    let hash = blake3::hash(json!([kind.name(), key, identity, field_changes]).to_string().as_bytes());
     let digest = format!("{}:{}", action.name(), &hash.to_hex()[..32]);
     let step = PlanStep { kind, name: key.clone(), action, changes, notes: draft.notes, digest };
     Ok((step, draft.state, draft.changes))
 }
 
 /// Whether concurrent edits have suspended an object. Any write would end the suspension with one side's grants.
-fn is_suspended(state: &View, kind: ObjectKind, key: &str) -> bool {
+fn is_suspended_by_conflict(state: &View, kind: ObjectKind, key: &str) -> bool {
     match kind {
         ObjectKind::App => state.is_suspended(Client::COLLECTION, key),
         ObjectKind::Settings => {
@@ -90,13 +93,13 @@ fn is_suspended(state: &View, kind: ObjectKind, key: &str) -> bool {
 }
 
 impl Draft<'_> {
-    pub(super) fn record_id(&self) -> String {
+    pub(super) fn ownership_id(&self) -> String {
         Ownership::id(self.object.kind, self.key, &self.run.configuration)
     }
 
     fn create(&mut self, fields: &Fields) -> DraftResult<StepEffect> {
         // Deleting with a configuration removes its record, and marks the status of an app.
-        let has_record = self.state.value(Ownership::COLLECTION, &self.record_id()).is_some();
+        let has_record = self.state.value(Ownership::COLLECTION, &self.ownership_id()).is_some();
         let is_deleted_app = self.object.kind == ObjectKind::App && self.state.is_denied(status::CLIENTS, self.key);
         if (has_record && !self.should_overwrite())
             || (is_deleted_app && !self.may_lift_restriction(status::CLIENTS, self.key))
@@ -119,7 +122,7 @@ impl Draft<'_> {
         let before = current_fields(&self.state, self.object.kind, self.key).unwrap_or_default();
         let recorded = self.record.clone();
         self.record.listed_as =
-            Some(objects::new_key(self.object.kind, &self.object.name)).filter(|it| it != self.key);
+            Some(objects::new_object_key(self.object.kind, &self.object.name)).filter(|it| it != self.key);
         self.set_fields(fields, Some(&before))?;
         let changes = self.changes_since(&before);
         if changes.is_empty() {
@@ -127,7 +130,7 @@ impl Draft<'_> {
         }
         // A token that may not update the applied value can still make the changes that need no grant.
         if self.record.applied != recorded.applied
-            && self.check_token(&[Change::put(self.record_id(), &self.record)?]).is_err()
+            && self.check_token_permissions(&[Change::put(self.ownership_id(), &self.record)?]).is_err()
         {
             self.record.applied.clone_from(&recorded.applied);
         }
@@ -135,13 +138,14 @@ impl Draft<'_> {
             if self.record == recorded && changes.is_empty() {
                 return Ok(NO_EFFECT);
             }
-            self.store_record()?;
+            self.store_ownership()?;
             return Ok((if changes.is_empty() { Action::Record } else { Action::Update }, changes));
         }
         if self.run.adopts_object(owners) {
             self.take_ownership()?;
             return Ok((Action::Adopt, changes));
         }
+        // The files may name an object that they do not own, provided that it already matches.
         let Some(FieldChange { field, .. }) = changes.into_iter().next() else { return Ok(NO_EFFECT) };
         let problem = match owners.keys().next() {
             Some(owner) => format!(
@@ -181,8 +185,9 @@ impl Draft<'_> {
 
     fn remove(&mut self, owners: &Owners) -> DraftResult<StepEffect> {
         let (kind, name) = (self.object.kind, self.key.to_owned());
+        // Another configuration still manages the object, so only this one's ownership ends.
         if trigger(Mutant::ApplyRemovesShared, owners.len() > 1) {
-            self.write(Change::remove::<Ownership>(&self.record_id()))?;
+            self.write(Change::remove::<Ownership>(&self.ownership_id()))?;
             return Ok((Action::Release, Vec::new()));
         }
         if !self.run.delete {
@@ -207,34 +212,35 @@ impl Draft<'_> {
                 return Ok(NO_EFFECT);
             }
             ObjectKind::Group => self.decide(&DeleteGroup { name })?,
-            ObjectKind::Settings => settings::remove(self)?,
+            ObjectKind::Settings => settings::remove_section(self)?,
             ObjectKind::User => self.decide(&DeleteUser { name })?,
             ObjectKind::App => self.decide(&DeleteClient { id: name })?,
         }
         // A remaining record keeps the files from creating the object again, which would lift the restriction.
         if !is_restricted || self.should_overwrite() {
-            self.store_record()?;
+            self.store_ownership()?;
         }
         Ok((Action::Delete, Vec::new()))
     }
 
     fn take_ownership(&mut self) -> DraftResult {
-        if let Some(excess @ 1..) = self.record_id().len().checked_sub(MAX_ID_BYTES) {
+        if let Some(excess @ 1..) = self.ownership_id().len().checked_sub(MAX_ID_BYTES) {
             let count = self.key.len().saturating_sub(excess);
             return Err(Invalid::new("name", format!("must be at most {count} characters long")).into());
         }
         let mut former = Change::disown(&self.state, self.object.kind, self.key).into_iter();
         former.try_for_each(|change| self.write(change))?;
-        self.store_record()
+        self.store_ownership()
     }
 
     /// Writes the ownership records, or removes them if the object no longer exists.
-    pub(super) fn store_record(&mut self) -> DraftResult {
+    pub(super) fn store_ownership(&mut self) -> DraftResult {
         let (kind, run, before) = (self.object.kind, self.run, self.on.state);
         let identity = object_identity(&self.state, kind, self.key);
+        // A missing value would identify the record as that of an older build.
         self.record.applied.get_or_insert_default();
         let id_of = |name: &str| Ownership::id(kind, name, &run.configuration);
-        let former = listed_record_id(before, kind, self.key, &run.configuration);
+        let former = ownership_id_by_listed_name(before, kind, self.key, &run.configuration);
         let listed = self.record.listed_as.as_deref().filter(|_| identity.is_some()).map(id_of);
         if let Some(id) = former.filter(|id| Some(id) != listed.as_ref()) {
             self.write(Change::remove::<Ownership>(&id))?;
@@ -242,12 +248,13 @@ impl Draft<'_> {
         if let Some(id) = listed {
             // With the same grants, this record is guarded like the first one.
             let granted = &self.record.granted | &self.record.withdrawn;
-            let record = Ownership { identity: LISTED_NAME.to_owned(), granted, ..Ownership::default() };
+            let record =
+                Ownership { identity: RENAMED_PLACEHOLDER_IDENTITY.to_owned(), granted, ..Ownership::default() };
             self.write(Change::put(id, &record)?)?;
         }
         self.write(match identity {
-            Some(identity) => Change::put(self.record_id(), &Ownership { identity, ..self.record.clone() })?,
-            None => Change::remove::<Ownership>(&self.record_id()),
+            Some(identity) => Change::put(self.ownership_id(), &Ownership { identity, ..self.record.clone() })?,
+            None => Change::remove::<Ownership>(&self.ownership_id()),
         })
     }
 
@@ -295,8 +302,9 @@ impl Draft<'_> {
     }
 
     /// Lets a plan report a missing grant before anything is written.
-    fn check_token(&self, changes: &[Change]) -> Result<(), Refusal> {
+    fn check_token_permissions(&self, changes: &[Change]) -> Result<(), Refusal> {
         let Actor::ApiToken(token) = &self.run.actor else { return Ok(()) };
+        // A read-only token plans on behalf of another caller, whose grants are unknown here.
         if !self.run.can_write() {
             return Ok(());
         }
@@ -306,10 +314,15 @@ impl Draft<'_> {
 }
 
 /// The ID of the second record of a renamed object, if it has one.
-pub(super) fn listed_record_id(state: &View, kind: ObjectKind, key: &str, configuration: &str) -> Option<String> {
+pub(super) fn ownership_id_by_listed_name(
+    state: &View,
+    kind: ObjectKind,
+    key: &str,
+    configuration: &str,
+) -> Option<String> {
     let record = state.get::<Ownership>(&Ownership::id(kind, key, configuration))?;
     let id = Ownership::id(kind, record.listed_as.as_deref()?, configuration);
-    state.get::<Ownership>(&id).is_some_and(|it| it.identity == LISTED_NAME).then_some(id)
+    state.get::<Ownership>(&id).is_some_and(|it| it.identity == RENAMED_PLACEHOLDER_IDENTITY).then_some(id)
 }
 
 /// Whether a group has a member who satisfies the condition.

@@ -4,7 +4,7 @@ use serde_json::{Value as Json, json};
 
 use super::draft::{Draft, DraftResult, NameSet, diff_as_patch, read_name_set, without_fields};
 use super::objects::{group_fields, object_identity, profile_fields};
-use super::{DENIED_AT, DesiredObject, FieldChange, Fields, apps};
+use super::{DENIED_APPS_FIELD, DesiredObject, FieldChange, Fields, apps};
 use crate::admin::{AddUser, EditGroup, EditUser, Password, SetDisabled, SetMembership, apply_json_patch};
 use crate::fault::Invalid;
 use crate::mutants::mutate;
@@ -19,15 +19,15 @@ pub(super) fn apply_user(draft: &mut Draft<'_>, fields: &Fields, before: Option<
     let profile = without_fields(fields, &["groups", "disabled"]);
     let disabled = fields.get("disabled").map_or(Some(false), Json::as_bool);
     let disabled = disabled.ok_or_else(|| Invalid::new("disabled", "must be true or false"))?;
-    let (stated, current) = (apply_json_patch("user", json!({}), &json!(profile))?, draft.on.state.user(draft.key));
+    let (declared, current) = (apply_json_patch("user", json!({}), &json!(profile))?, draft.on.state.user(draft.key));
     let listed = &draft.record.fields | &profile.keys().cloned().collect();
-    let show = |it: &Profile| {
+    let managed_fields = |it: &Profile| {
         let mut fields = profile_fields(it);
         fields.retain(|field, _| listed.contains(field));
         fields
     };
-    let result = show(&draft.reconcile(&stated, current.map(|user| user.profile), show)?);
-    let wanted = if result == show(&stated) { &profile } else { &result };
+    let result = managed_fields(&draft.reconcile(&declared, current.map(|user| user.profile), managed_fields)?);
+    let wanted = if result == managed_fields(&declared) { &profile } else { &result };
     match before {
         None => create_user(draft, &profile)?,
         // Users edit their own profiles, so a field is removed only if the files have set it.
@@ -43,9 +43,9 @@ pub(super) fn apply_user(draft: &mut Draft<'_>, fields: &Fields, before: Option<
 }
 
 pub(super) fn apply_group(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields>) -> DraftResult {
-    let stated: Group = apply_json_patch("group", json!({}), &json!(fields))?;
-    let result = draft.reconcile(&stated, draft.on.state.get(draft.key), group_fields)?;
-    let wanted = if result == stated { fields.clone() } else { group_fields(&result) };
+    let declared: Group = apply_json_patch("group", json!({}), &json!(fields))?;
+    let result = draft.reconcile(&declared, draft.on.state.get(draft.key), group_fields)?;
+    let wanted = if result == declared { fields.clone() } else { group_fields(&result) };
     let fields = before.map_or(Some(json!(wanted)), |before| diff_as_patch(&wanted, before, |_| true));
     fields.map_or(Ok(()), |fields| draft.decide(&EditGroup { name: draft.key.to_owned(), fields }))
 }
@@ -92,12 +92,12 @@ fn set_groups(draft: &mut Draft<'_>, listed: &NameSet) -> DraftResult {
 
 /// Writes the user's missing denials at the existing apps that the run may change. A new app gets them when it is
 /// created.
-pub(super) fn deny_in_advance(draft: &mut Draft<'_>) -> DraftResult<Option<FieldChange>> {
+pub(super) fn write_app_denials_early(draft: &mut Draft<'_>) -> DraftResult<Option<FieldChange>> {
     let (object, run, user) = (draft.object, draft.run, draft.key);
     let (Some(fields), Some(sub)) = (&object.fields, draft.state.user(user).map(|user| user.sub)) else {
         return Ok(None);
     };
-    let mut missing = read_name_set(fields, DENIED_AT)?;
+    let mut missing = read_name_set(fields, DENIED_APPS_FIELD)?;
     missing.retain(|app| {
         let owners = object_identity(&draft.state, ObjectKind::App, app)
             .map(|it| draft.state.owners(ObjectKind::App, app, &it));
@@ -106,7 +106,7 @@ pub(super) fn deny_in_advance(draft: &mut Draft<'_>) -> DraftResult<Option<Field
     });
     missing.iter().try_for_each(|app| apps::set_denial(draft, user, app, true))?;
     Ok((!missing.is_empty()).then(|| FieldChange {
-        field: DENIED_AT.to_owned(),
+        field: DENIED_APPS_FIELD.to_owned(),
         from: Json::Null,
         to: json!(missing),
     }))

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::json;
 
 use super::groups::GroupTarget;
-use super::{AppRecord, Consequence, ImportPass, RecordProblem, check_same_mapping, name_taken, subject_in_use};
+use super::{
+    AppRecord, Consequence, ImportPass, RecordProblem, check_mapping_unchanged, name_taken_error, subject_in_use,
+};
 use crate::admin::clients::{self, ClientOptions, new_client};
 use crate::crdt::{Hlc, ReplicaId};
 use crate::fault::{Invalid, Message};
@@ -18,7 +20,7 @@ use crate::state::{CellId, Client, ClientAuthMethod, ClientSecret, CollectionVal
 pub(super) const MARKER_KIND: &str = "app";
 
 /// The stored secret for a hash of the form `{SHA256}BASE64`, which is how client secrets are hashed here.
-fn native_secret(hash: &str, client: &Client) -> Option<ClientSecret> {
+fn parse_secret_hash(hash: &str, client: &Client) -> Option<ClientSecret> {
     let digest = data_encoding::BASE64.decode(hash.strip_prefix("{SHA256}")?.as_bytes()).ok()?;
     let secret = ClientSecret {
         current: digest.try_into().ok()?,
@@ -30,7 +32,7 @@ fn native_secret(hash: &str, client: &Client) -> Option<ClientSecret> {
 }
 
 /// Applies changes to a private copy of the state.
-fn apply(state: &mut View, changes: &[Change], stamp: Hlc) {
+fn apply_changes(state: &mut View, changes: &[Change], stamp: Hlc) {
     let writer = ReplicaId { node: state.identity.node, incarnation: state.identity.incarnation };
     for change in changes {
         if let Change::Put(cell, value) = change {
@@ -47,7 +49,7 @@ impl<'a> ImportPass<'a> {
         for app in apps {
             let first_change = self.changes.len();
             let outcome = self.add_app(app, &Context { state: &state, ..*self.on });
-            apply(&mut state, &self.changes[first_change..], Hlc::at(self.on.now.wall));
+            apply_changes(&mut state, &self.changes[first_change..], Hlc::at(self.on.now.wall));
             self.report_if_failed(&app.location, &app.client_id, outcome);
         }
     }
@@ -58,17 +60,17 @@ impl<'a> ImportPass<'a> {
             self.report.apps.skipped += 1;
             return Ok(());
         }
-        if options.has_marker(self.on.state, MARKER_KIND, former_id) {
+        if options.was_imported(self.on.state, MARKER_KIND, former_id) {
             self.report.apps.already_imported += 1;
             let mapped = options.apps.map.get(former_id).map(String::as_str);
-            return check_same_mapping(
+            return check_mapping_unchanged(
                 MARKER_KIND,
                 mapped,
-                options.imported_as(self.on.state, MARKER_KIND, former_id),
+                options.imported_name(self.on.state, MARKER_KIND, former_id),
             );
         }
         let (id, client) = (options.apps.local_name(former_id), new_client(&app.profile)?);
-        if self.on.state.subject_use(id).is_some() {
+        if self.on.state.subject_ownership(id).is_some() {
             return Err(subject_in_use(id));
         }
         let mut consequences = Vec::new();
@@ -80,10 +82,10 @@ impl<'a> ImportPass<'a> {
         let rule = json!({ "for": groups, "second_factor": app.second_factor.then_some("required") });
         let has_secret = client.auth_method.has_secret();
         let secret = app.secret.clone().filter(|secret| has_secret && clients::hash_custom_secret(secret).is_ok());
-        let given = ClientOptions { id: Some(id.to_owned()), secret, rule };
-        let mut changes = match clients::create(on, &client, &given) {
+        let client_options = ClientOptions { id: Some(id.to_owned()), secret, rule };
+        let mut changes = match clients::create_client(on, &client, &client_options) {
             Ok((_, changes)) => changes,
-            Err(EarlyExit::Refused(Refusal::Exists { .. })) => return Err(name_taken(MARKER_KIND, id)),
+            Err(EarlyExit::Refused(Refusal::Exists { .. })) => return Err(name_taken_error(MARKER_KIND, id)),
             Err(EarlyExit::Refused(refusal) | EarlyExit::Punished(refusal, _) | EarlyExit::Missing(_, refusal)) => {
                 return Err(refusal.into());
             }
@@ -95,12 +97,12 @@ impl<'a> ImportPass<'a> {
                 )));
             }
         };
-        if has_secret && given.secret.is_none() {
+        if has_secret && client_options.secret.is_none() {
             let lost = self.replace_secret(app, id, &mut changes)?;
-            consequences.extend(lost.map(|why| Consequence::SecretLost(why.problem)));
+            consequences.extend(lost.map(|reason| Consequence::SecretLost(reason.problem)));
         }
         self.changes.extend(changes);
-        self.write_marker(MARKER_KIND, former_id, &self.marker_for(Client::COLLECTION, id))?;
+        self.mark_imported(MARKER_KIND, former_id, &self.marker_for(Client::COLLECTION, id))?;
         self.report.apps.created += 1;
         self.add_notices(&app.location, id, consequences);
         Ok(())
@@ -146,13 +148,13 @@ impl<'a> ImportPass<'a> {
         });
         let Some(client) = client.cloned() else { return Ok(None) };
         let client = Client { has_given_secret: Some(true), ..client };
-        let stored = if let Some(secret) = native_secret(hash, &client) {
+        let stored = if let Some(secret) = parse_secret_hash(hash, &client) {
             vec![Change::put(id, &secret)?]
         } else {
             let hash = foreign_hash::parse(hash);
             match hash.and_then(|hash| foreign_hash::secret_changes(self.on, id, &client, &hash)) {
                 Ok(stored) => self.check_hashes_supported().map(|()| stored)?,
-                Err(why) => return Ok(Some(why)),
+                Err(reason) => return Ok(Some(reason)),
             }
         };
         changes.retain(|change| {

@@ -31,11 +31,11 @@ pub struct ConsistencyChecker<'a> {
 #[derive(Default)]
 struct NameIndex {
     /// The names in the source, as the options spell them.
-    listed: FirstLocations,
+    source_names: FirstLocations,
     /// The names here.
-    assigned: FirstLocations,
+    local_names: FirstLocations,
     /// The names that other records refer to.
-    referenced: FirstLocations,
+    referenced_names: FirstLocations,
 }
 
 /// Adds a value. If it is not new, returns the location of its first record.
@@ -60,28 +60,28 @@ fn duplicate_error(kind: &str, name: &str, first: &str) -> Message {
 impl NameIndex {
     /// Adds a record by its name in the source, and by its name here unless it is skipped.
     fn add_record(&mut self, kind: &str, name: &str, local_name: Option<String>, location: &str) -> Option<Message> {
-        if let Some(first) = earlier_location(&mut self.listed, name.to_owned(), location) {
+        if let Some(first) = earlier_location(&mut self.source_names, name.to_owned(), location) {
             return local_name.map(|_| duplicate_error(kind, name, first));
         }
         let local_name = local_name?;
-        earlier_location(&mut self.assigned, local_name.clone(), location)
+        earlier_location(&mut self.local_names, local_name.clone(), location)
             .map(|first| duplicate_error(kind, &local_name, first))
     }
 
     fn add_references<'a>(&mut self, names: impl IntoIterator<Item = &'a String>, location: &str) {
         for name in names {
-            if !self.referenced.contains_key(name) {
-                self.referenced.insert(name.clone(), location.to_owned());
+            if !self.referenced_names.contains_key(name) {
+                self.referenced_names.insert(name.clone(), location.to_owned());
             }
         }
     }
 
     /// The references and options that name no listed record.
     fn unresolved_name_errors(&self, kind: &str, selection: &Selection) -> Vec<RecordError> {
-        let references = self.referenced.iter().map(|(name, location)| (name, location.clone()));
+        let references = self.referenced_names.iter().map(|(name, location)| (name, location.clone()));
         let mapped = selection.map.keys().map(|name| (name, format!("--map-{kind}")));
         let skipped = selection.skip.iter().map(|name| (name, format!("--skip-{kind}")));
-        let all = references.chain(mapped).chain(skipped).filter(|(name, _)| !self.listed.contains_key(*name));
+        let all = references.chain(mapped).chain(skipped).filter(|(name, _)| !self.source_names.contains_key(*name));
         let message = |name: &str| {
             Message::new(
                 "import_unlisted",
@@ -122,10 +122,10 @@ impl<'a> ConsistencyChecker<'a> {
             // Groups that are all mapped to one name are merged.
             let is_unmapped = |name: &String| !groups.map.contains_key(name) && !groups.skip.contains(name);
             let clashes =
-                |local_name: &String| is_unmapped(local_name) && self.groups.listed.contains_key(local_name);
+                |local_name: &String| is_unmapped(local_name) && self.groups.source_names.contains_key(local_name);
             if let Some(merged) = local_name.as_ref().filter(|local_name| !is_unmapped(name) && !clashes(local_name))
             {
-                self.groups.assigned.remove(merged);
+                self.groups.local_names.remove(merged);
             }
             let error = self.groups.add_record("group", name, local_name, location);
             self.report_error(location, error);
@@ -166,6 +166,7 @@ impl<'a> ConsistencyChecker<'a> {
             self.report_error(location, error);
         }
         for passkey in &user.passkeys {
+            // Base64 padding is ignored, so that both spellings of a credential ID match.
             let first = earlier_location(
                 &mut self.passkeys,
                 passkey.credential_id.trim_end_matches('=').to_owned(),
@@ -183,6 +184,7 @@ impl<'a> ConsistencyChecker<'a> {
         let Some(email) = user.profile["email"].as_str() else { return };
         let count = self.emails.entry(normalize_name(email)).or_default();
         *count += 1;
+        // Testing for equality reports each address only once.
         let error = (*count == MAX_IMPORT_SHARED_EMAIL + 1).then(|| {
             Message::new(
                 "import_email_too_common",
@@ -200,7 +202,7 @@ impl<'a> ConsistencyChecker<'a> {
     /// All errors. `is_complete` means that the import has no further batches.
     pub fn finish(mut self, is_complete: bool) -> Vec<RecordError> {
         // The token that an app obtains for itself has the client ID as its subject.
-        for (id, location) in &self.apps.assigned {
+        for (id, location) in &self.apps.local_names {
             if self.subjects.contains_key(&SubjectOwner::id(id)) {
                 self.errors.push(RecordError::new(location.clone(), subject_in_use(id).0));
             }

@@ -68,6 +68,7 @@ impl ImportPass<'_> {
         let reason = match &user.needs_link {
             Some(reason) => Some(reason.as_str()),
             None if (user.totp.is_some() || required_passkey) && !keeps_second_factor => {
+                // With the password alone, the user could sign in with fewer factors than the source required.
                 Some("the second factor cannot be imported")
             }
             None if !has_password && !has_passkey && !user.passkeys.is_empty() => {
@@ -144,6 +145,7 @@ impl ImportPass<'_> {
             return Ok(Err(weakness.into()));
         }
         let Some(hash) = &user.own_hash else {
+            // Hashing is too slow for a decision, so the report lists the passwords that the caller must hash first.
             self.report.unhashed.push(position);
             return Ok(Ok(Vec::new()));
         };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::{Consequence, GroupRecord, ImportPass, RecordProblem, check_same_mapping};
+use super::{Consequence, GroupRecord, ImportPass, RecordProblem, check_mapping_unchanged};
 use crate::admin::apply_json_patch;
 use crate::fault::Message;
 use crate::request::Change;
@@ -52,7 +52,7 @@ impl<'a> ImportPass<'a> {
     }
 
     fn add_scope(&mut self, name: &str, description: &str) -> Result<(), RecordProblem> {
-        if self.options.has_marker(self.on.state, SCOPE_KIND, name) {
+        if self.options.was_imported(self.on.state, SCOPE_KIND, name) {
             self.report.scopes.already_imported += 1;
             return Ok(());
         }
@@ -63,7 +63,7 @@ impl<'a> ImportPass<'a> {
             self.changes.push(Change::put(name, &Scope { description: description.to_owned() })?);
             self.report.scopes.created += 1;
         }
-        self.write_marker(SCOPE_KIND, name, &ImportMarker::default())
+        self.mark_imported(SCOPE_KIND, name, &ImportMarker::default())
     }
 
     pub(super) fn add_groups(&mut self, groups: &'a [GroupRecord]) {
@@ -74,6 +74,7 @@ impl<'a> ImportPass<'a> {
         for group in groups {
             let outcome = self.add_group(group, &named_by);
             if outcome.is_err() {
+                // Users and apps that name this group must not each report another error for it.
                 self.groups.insert(&group.name, GroupTarget::None);
             }
             self.report_if_failed(&group.location, &group.name, outcome);
@@ -89,9 +90,9 @@ impl<'a> ImportPass<'a> {
             return Ok(());
         }
         let mapped = options.groups.map.get(name).map(|mapped| state.group_key(mapped));
-        if options.has_marker(state, MARKER_KIND, name) {
+        if options.was_imported(state, MARKER_KIND, name) {
             self.report.groups.already_imported += 1;
-            return check_same_mapping(MARKER_KIND, mapped, options.imported_as(state, MARKER_KIND, name));
+            return check_mapping_unchanged(MARKER_KIND, mapped, options.imported_name(state, MARKER_KIND, name));
         }
         let key = mapped.unwrap_or(name);
         check_name("group", key)?;
@@ -105,18 +106,19 @@ impl<'a> ImportPass<'a> {
         } else {
             self.create_group(key, group)?;
             self.report.groups.created += 1;
+            // An access rule can already name the group, so creating it gives its members access to that app.
             let apps = named_by.get(key).into_iter().flatten();
             self.add_notices(&record.location, key, apps.map(|id| Consequence::GroupOpensApp(id.clone())).collect());
         }
         self.groups.insert(name, GroupTarget::Group(key.to_owned()));
-        self.write_marker(MARKER_KIND, name, &self.marker_for(Group::COLLECTION, key))
+        self.mark_imported(MARKER_KIND, name, &self.marker_for(Group::COLLECTION, key))
     }
 
     /// Only a mapping joins an existing group, and the names of roles are reserved even if their groups do not exist.
     fn check_group_name(&mut self, key: &str, is_mapped: bool) -> Result<(), RecordProblem> {
         let state = self.on.state;
         let is_allowed_role = is_mapped && self.options.administrators && state.confers_role(key);
-        if (state.confers_role(key) || state.is_name_of_role(key, key)) && !is_allowed_role {
+        if (state.confers_role(key) || state.is_reserved_role_name(key, key)) && !is_allowed_role {
             return Err(RecordProblem(Message::new(
                 "import_role_name_reserved",
                 "the group name {name:?} is reserved for an administrative role: choose another name with \
@@ -160,7 +162,7 @@ impl<'a> ImportPass<'a> {
         let mapped = options.groups.map.get(name).map(|mapped| state.group_key(mapped));
         let is_replaced =
             |key: &str| mapped != Some(key) && options.was_deleted(state, Group::COLLECTION, MARKER_KIND, name);
-        let target = match options.imported_as(state, MARKER_KIND, name) {
+        let target = match options.imported_name(state, MARKER_KIND, name) {
             _ if options.groups.skip.contains(name) => GroupTarget::None,
             Some(key) if state.get::<Group>(key).is_none() || is_replaced(key) => {
                 GroupTarget::Deleted(key.to_owned())
@@ -170,6 +172,7 @@ impl<'a> ImportPass<'a> {
             }
             Some(key) => GroupTarget::Group(key.to_owned()),
             None if self.assumes_earlier_batches => {
+                // Planning writes nothing, so a group of an earlier batch has no marker yet.
                 GroupTarget::Group(state.group_key(options.groups.local_name(name)).to_owned())
             }
             None => {

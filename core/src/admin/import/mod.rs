@@ -96,6 +96,7 @@ impl Import {
             verified_addresses: BTreeSet::new(),
             name_ids: BTreeMap::new(),
         };
+        // Users and apps refer to groups, and a user's denials must be written before the apps that they restrict.
         pass.add_scopes(&records.scopes);
         pass.add_groups(&records.groups);
         pass.add_users(&records.users);
@@ -118,13 +119,13 @@ impl Decision for Import {
     /// The names of the users, groups and apps that the batch writes.
     fn details(&self, before: &View) -> AuditDetails {
         let Import { options, records, .. } = self;
-        let is_new = |kind, name: &str| !options.has_marker(before, kind, name);
+        let is_new = |kind, name: &str| !options.was_imported(before, kind, name);
         let groups = records.groups.iter().map(|group| &group.name);
         let groups = groups.filter(|name| !options.groups.skip.contains(*name) && is_new(groups::MARKER_KIND, name));
         let apps = records.apps.iter().map(|app| &app.client_id);
         let apps = apps.filter(|id| !options.apps.skip.contains(*id) && is_new(apps::MARKER_KIND, id));
         let lists = [
-            ("users", records.users.iter().filter_map(|user| users::new_name(before, options, user)).collect()),
+            ("users", records.users.iter().filter_map(|user| users::new_login_name(before, options, user)).collect()),
             ("groups", groups.map(|name| options.groups.local_name(name).to_owned()).collect()),
             ("apps", apps.map(|id| options.apps.local_name(id).to_owned()).collect::<Vec<_>>()),
         ];
@@ -154,7 +155,7 @@ impl Options {
     }
 
     /// Whether a record was imported. A marker counts even if this build cannot read it.
-    fn has_marker(&self, state: &View, kind: &str, identity: &str) -> bool {
+    fn was_imported(&self, state: &View, kind: &str, identity: &str) -> bool {
         state.value(ImportMarker::COLLECTION, &self.marker_id(kind, identity)).is_some()
     }
 
@@ -166,13 +167,13 @@ impl Options {
     }
 
     /// The name that an imported group or app received.
-    fn imported_as<'a>(&self, state: &'a View, kind: &str, name: &str) -> Option<&'a str> {
+    fn imported_name<'a>(&self, state: &'a View, kind: &str, name: &str) -> Option<&'a str> {
         state.get::<ImportMarker>(&self.marker_id(kind, name))?.key.as_deref()
     }
 }
 
 impl ImportPass<'_> {
-    fn write_marker(&mut self, kind: &str, identity: &str, marker: &ImportMarker) -> Result<(), RecordProblem> {
+    fn mark_imported(&mut self, kind: &str, identity: &str, marker: &ImportMarker) -> Result<(), RecordProblem> {
         self.changes.push(Change::put(self.options.marker_id(kind, identity), marker)?);
         Ok(())
     }
@@ -200,8 +201,8 @@ impl ImportPass<'_> {
 impl From<NameClaimError> for RecordProblem {
     fn from(fault: NameClaimError) -> RecordProblem {
         match fault {
-            NameClaimError::Taken(namespace, name) => name_taken(namespace.noun(), &name),
-            NameClaimError::Collision(NameCollision::Group(key)) => name_taken(groups::MARKER_KIND, &key),
+            NameClaimError::Taken(namespace, name) => name_taken_error(namespace.noun(), &name),
+            NameClaimError::Collision(NameCollision::Group(key)) => name_taken_error(groups::MARKER_KIND, &key),
             NameClaimError::Collision(NameCollision::Address(name)) => RecordProblem(Message::new(
                 "import_username_is_address",
                 "the username {name:?} is another user's verified email address: choose another name with \
@@ -214,7 +215,7 @@ impl From<NameClaimError> for RecordProblem {
 }
 
 /// The error for a name that is taken.
-fn name_taken(what: &str, name: &str) -> RecordProblem {
+fn name_taken_error(what: &str, name: &str) -> RecordProblem {
     RecordProblem(Message::new(
         "import_name_taken",
         "the {what} {name:?} already exists here: choose another name with --map-{kind} OLD=NEW, or \
@@ -224,12 +225,12 @@ fn name_taken(what: &str, name: &str) -> RecordProblem {
 }
 
 /// Refuses a mapping that contradicts an earlier import, because it would have no effect.
-fn check_same_mapping(what: &str, mapped: Option<&str>, earlier: Option<&str>) -> Result<(), RecordProblem> {
+fn check_mapping_unchanged(kind: &str, mapped: Option<&str>, earlier: Option<&str>) -> Result<(), RecordProblem> {
     match mapped.zip(earlier).filter(|(mapped, earlier)| mapped != earlier) {
         Some((_, earlier)) => Err(RecordProblem(Message::new(
             "import_mapping_differs",
             "already imported as {name:?}: remove its --map-{kind} option",
-            &[&earlier, &what],
+            &[&earlier, &kind],
         ))),
         None => Ok(()),
     }

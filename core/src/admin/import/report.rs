@@ -1,4 +1,4 @@
-//! The result of planning or writing a batch of records.
+//! The report of an import from another server: counts, errors and notices for one batch of records.
 
 use crate::fault::Message;
 

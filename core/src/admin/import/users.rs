@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 
 use super::groups::GroupTarget;
-use super::{Consequence, ImportPass, Options, RecordProblem, UserRecord, apps, check_same_mapping};
-use crate::admin::access::check_enforced;
+use super::{Consequence, ImportPass, Options, RecordProblem, UserRecord, apps, check_mapping_unchanged};
+use crate::admin::access::check_cluster_support;
 use crate::admin::apply_json_patch;
 use crate::fault::Message;
 use crate::login::imported::{self, SourceSubjects};
@@ -16,24 +16,24 @@ use crate::state::name::{self, normalize_name};
 use crate::state::text::check_name;
 use crate::state::{
     AppDenial, Client, CollectionValue, FormerSubjects, Group, ImportMarker, Membership, NameClaimError,
-    NameClaimant, NameCollision, Namespace, Profile, Sub, SubjectOwner, SubjectUse, View,
+    NameClaimant, NameCollision, Namespace, Profile, Sub, SubjectOwner, SubjectOwnership, View,
 };
 
 /// The kinds of a user's marker: for a user whom the source identifies by `sub`, and for one who has only a name.
-const BY_SUB: &str = "sub";
-const BY_NAME: &str = "user";
+const SUB_MARKER_KIND: &str = "sub";
+const NAME_MARKER_KIND: &str = "user";
 
 /// The ID of the marker that an earlier import wrote for this user, who may have had no `sub` then.
-fn earlier_marker(state: &View, options: &Options, user: &UserRecord) -> Option<String> {
-    let by_sub = user.sub.iter().map(|sub| options.marker_id(BY_SUB, &SubjectOwner::id(sub)));
-    let mut ids = by_sub.chain([options.marker_id(BY_NAME, &normalize_name(&user.name))]);
+fn earlier_import_marker(state: &View, options: &Options, user: &UserRecord) -> Option<String> {
+    let by_sub = user.sub.iter().map(|sub| options.marker_id(SUB_MARKER_KIND, &SubjectOwner::id(sub)));
+    let mut ids = by_sub.chain([options.marker_id(NAME_MARKER_KIND, &normalize_name(&user.name))]);
     let marker = ids.find(|id| state.value(ImportMarker::COLLECTION, id).is_some());
     mutate!(ImportRestoresUser, marker, { marker.filter(|_| state.user(&user.name).is_some()) })
 }
 
 /// The login name of a user whom the import creates.
-pub(super) fn new_name(state: &View, options: &Options, user: &UserRecord) -> Option<String> {
-    options.username(&user.name).filter(|_| earlier_marker(state, options, user).is_none()).map(normalize_name)
+pub(super) fn new_login_name(state: &View, options: &Options, user: &UserRecord) -> Option<String> {
+    options.username(&user.name).filter(|_| earlier_import_marker(state, options, user).is_none()).map(normalize_name)
 }
 
 fn email_hash(user: &UserRecord) -> Option<u64> {
@@ -42,10 +42,11 @@ fn email_hash(user: &UserRecord) -> Option<u64> {
 }
 
 /// The profile, normalized as for any new user.
-fn normalized_profile(user: &UserRecord, typed: &str, login_name: &str) -> Result<Profile, RecordProblem> {
+fn normalized_profile(user: &UserRecord, raw_name: &str, login_name: &str) -> Result<Profile, RecordProblem> {
     let mut profile: Profile = apply_json_patch("user", json!({}), &user.profile)?;
     profile.email = profile.email.as_deref().map(name::email_address).transpose()?;
-    profile.name = profile.name.or_else(|| Some(name::display_form(typed)).filter(|shown| shown != login_name));
+    profile.name =
+        profile.name.or_else(|| Some(name::display_form(raw_name)).filter(|display_name| display_name != login_name));
     Ok(profile)
 }
 
@@ -53,25 +54,26 @@ impl<'a> ImportPass<'a> {
     pub(super) fn add_users(&mut self, users: &'a [UserRecord]) {
         let (state, options) = (self.on.state, self.options);
         for (position, user) in users.iter().enumerate() {
-            let Some(typed) = options.username(&user.name) else {
+            let Some(raw_name) = options.username(&user.name) else {
                 self.report.users.skipped += 1;
                 continue;
             };
-            let outcome = match earlier_marker(state, options, user) {
+            let outcome = match earlier_import_marker(state, options, user) {
                 Some(id) => self.handle_imported_user(user, state.get::<ImportMarker>(&id)),
-                None => self.create_user(position, user, typed),
+                None => self.create_user(position, user, raw_name),
             };
             self.report_if_failed(&user.location, &user.name, outcome);
         }
     }
 
-    fn create_user(&mut self, position: usize, user: &'a UserRecord, typed: &str) -> Result<(), RecordProblem> {
+    fn create_user(&mut self, position: usize, user: &'a UserRecord, raw_name: &str) -> Result<(), RecordProblem> {
         let (state, first_change) = (self.on.state, self.changes.len());
-        let name = state.claim_name(Namespace::Users, typed, NameClaimant::Automation)?;
+        let name = state.claim_name(Namespace::Users, raw_name, NameClaimant::Automation)?;
+        // The state does not contain this batch's users yet, so `claim_name` has not seen their addresses.
         if self.verified_addresses.contains(&name) {
             return Err(NameClaimError::Collision(NameCollision::Address(name)).into());
         }
-        let mut profile = normalized_profile(user, typed, &name)?;
+        let mut profile = normalized_profile(user, raw_name, &name)?;
         let by_app = self.app_subjects(user, |id| self.is_app_of_source(id));
         let (email, is_disabled, source) = (profile.email.as_deref(), user.disabled, &self.options.source);
         let source = SourceSubjects { source, sub: user.sub.as_deref(), by_app: &by_app, email, is_disabled };
@@ -86,14 +88,14 @@ impl<'a> ImportPass<'a> {
         }
         if let Some(address) = profile.verified_address()
             && (!self.verified_addresses.insert(normalize_name(address))
-                || state.is_address_of_another(address, &name))
+                || state.is_other_users_email(address, &name))
         {
             consequences.push(Consequence::SharedEmail);
         }
         self.add_name_ids(&profile, &mut consequences);
         self.changes.extend([Change::put(name.as_str(), &profile)?, Change::put(name.as_str(), &sub)?]);
         self.changes.extend(subjects.into_iter().chain(credentials.changes));
-        imported::check_members(state, &self.changes[first_change..])?;
+        imported::check_cluster_support(state, &self.changes[first_change..])?;
         consequences.extend(is_disabled.then_some(Consequence::Disabled));
         for group in self.resolve_user_groups(user, &mut consequences)? {
             self.changes.push(Change::put(Membership::id(&name, &group), &Membership { sub: Some(sub) })?);
@@ -103,9 +105,9 @@ impl<'a> ImportPass<'a> {
         }
         let marker = ImportMarker { key: Some(name.clone()), sub: Some(sub), ..ImportMarker::default() };
         match &user.sub {
-            Some(former) => self.write_marker(BY_SUB, &SubjectOwner::id(former), &marker)?,
-            None => self.write_marker(
-                BY_NAME,
+            Some(former) => self.mark_imported(SUB_MARKER_KIND, &SubjectOwner::id(former), &marker)?,
+            None => self.mark_imported(
+                NAME_MARKER_KIND,
                 &normalize_name(&user.name),
                 &ImportMarker { email_hash: email_hash(user), ..marker },
             )?,
@@ -119,15 +121,16 @@ impl<'a> ImportPass<'a> {
     fn add_name_ids(&mut self, profile: &Profile, consequences: &mut Vec<Consequence>) {
         let state = self.on.state;
         for claim in BTreeSet::from_iter(state.name_id_claims()) {
-            let own = BTreeSet::from_iter(profile.claim_values(claim).iter().map(String::as_str).map(normalize_name));
-            if own.is_empty() {
+            let values =
+                BTreeSet::from_iter(profile.claim_values(claim).iter().map(String::as_str).map(normalize_name));
+            if values.is_empty() {
                 continue;
             }
             let in_use = self.name_ids.entry(claim.to_owned()).or_default();
-            if own.iter().any(|value| in_use.contains(value) || state.is_claim_of_another(claim, value, "")) {
+            if values.iter().any(|value| in_use.contains(value) || state.other_user_has_claim(claim, value, "")) {
                 consequences.push(Consequence::SharedNameId(claim.to_owned()));
             }
-            in_use.extend(own);
+            in_use.extend(values);
         }
     }
 
@@ -170,7 +173,7 @@ impl<'a> ImportPass<'a> {
     /// The client ID that an app of the source has, or will have.
     fn client_id<'b>(&'b self, app: &'b str) -> &'b str {
         self.options
-            .imported_as(self.on.state, apps::MARKER_KIND, app)
+            .imported_name(self.on.state, apps::MARKER_KIND, app)
             .unwrap_or_else(|| self.options.apps.local_name(app))
     }
 
@@ -178,7 +181,7 @@ impl<'a> ImportPass<'a> {
     fn is_pending_app(&self, app: &str) -> bool {
         let (state, options) = (self.on.state, self.options);
         !options.apps.skip.contains(app)
-            && !options.has_marker(state, apps::MARKER_KIND, app)
+            && !options.was_imported(state, apps::MARKER_KIND, app)
             && state.value(Client::COLLECTION, options.apps.local_name(app)).is_none()
     }
 
@@ -186,7 +189,7 @@ impl<'a> ImportPass<'a> {
     fn is_app_of_source(&self, app: &str) -> bool {
         let (state, options) = (self.on.state, self.options);
         self.is_pending_app(app)
-            || options.has_marker(state, apps::MARKER_KIND, app)
+            || options.was_imported(state, apps::MARKER_KIND, app)
                 && !options.was_deleted(state, Client::COLLECTION, apps::MARKER_KIND, app)
     }
 
@@ -202,7 +205,7 @@ impl<'a> ImportPass<'a> {
         check_name("denied_apps", client)?;
         let id = AppDenial::id(sub, client);
         if self.on.state.value(AppDenial::COLLECTION, &id).is_none() {
-            check_enforced(self.on.state)?;
+            check_cluster_support(self.on.state)?;
             self.changes.push(Change::put(id, &AppDenial { user: user.to_owned(), by: "import".to_owned() })?);
         }
         Ok(())
@@ -218,6 +221,7 @@ impl<'a> ImportPass<'a> {
         let Some(ImportMarker { key: Some(name), sub: Some(sub), email_hash: earlier, .. }) = marker else {
             return Ok(());
         };
+        // Without a `sub`, the marker matches by name only. A different address suggests a different user.
         if earlier.zip(email_hash(user)).is_some_and(|(earlier, now)| earlier != now) {
             return Err(RecordProblem(Message::new(
                 "import_namesake",
@@ -228,11 +232,12 @@ impl<'a> ImportPass<'a> {
         }
         let mapped =
             self.options.users.map.get(&self.options.user_key(&user.name)).map(|mapped| normalize_name(mapped));
-        check_same_mapping("user", mapped.as_deref(), Some(name))?;
+        check_mapping_unchanged("user", mapped.as_deref(), Some(name))?;
         if self.on.state.get::<Sub>(name) != Some(sub) {
+            // The imported user no longer has this name, and a new owner must not receive their subjects.
             return Ok(());
         }
-        if user.disabled && self.on.state.user(name).is_some_and(|here| !here.is_disabled) {
+        if user.disabled && self.on.state.user(name).is_some_and(|existing| !existing.is_disabled) {
             self.add_notices(&user.location, name, vec![Consequence::StillEnabled]);
         }
         let first_change = self.changes.len();
@@ -242,7 +247,7 @@ impl<'a> ImportPass<'a> {
             }
         }
         self.add_app_subjects(user, name, *sub)?;
-        imported::check_members(self.on.state, &self.changes[first_change..])?;
+        imported::check_cluster_support(self.on.state, &self.changes[first_change..])?;
         if self.changes.len() > first_change {
             self.add_notices(&user.location, name, vec![Consequence::NewAppsAdded]);
         }
@@ -258,8 +263,8 @@ impl<'a> ImportPass<'a> {
             return Ok(());
         }
         for subject in added.values() {
-            match state.subject_use(subject) {
-                Some(SubjectUse::User(owner)) if owner == name => {}
+            match state.subject_ownership(subject) {
+                Some(SubjectOwnership::User(owner)) if owner == name => {}
                 Some(_) => return Err(super::subject_in_use(subject)),
                 None => {
                     let owner = SubjectOwner { sub, user: Some(name.to_owned()), former: None };

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::admissions::{AdmissionCache, AdmissionKey};
+use super::cookie_cache::{CookieCacheKey, ValidCookieCache};
 use super::cookies::{self, SiteCookie};
 use super::identity::RemoteUser;
 use super::request::{Headers, ProxyRequest};
@@ -135,25 +135,25 @@ impl Question for ForwardAuthCheck {
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<ProxyVerdict> {
-        check(on, &AdmissionCache::default(), &self.app, self.headers.iter())
+        check(on, &ValidCookieCache::default(), &self.app, self.headers.iter())
     }
 }
 
 /// Decides whether the proxy may forward a request to an app. The names of the headers are lowercase, and
-/// `admissions` belongs to the view in `on`.
+/// `cookie_cache` belongs to the view in `on`.
 pub fn check<'a>(
     on: &Context<'_>,
-    admissions: &AdmissionCache,
+    cookie_cache: &ValidCookieCache,
     app: &str,
     headers: impl Iterator<Item = (&'a str, &'a [u8])>,
 ) -> Outcome<ProxyVerdict> {
     let skips_availability = mutate!(SiteCheckWhileStale, false, { true });
-    mutants::beside(Mutant::AnswersBehind, skips_availability, || decide_access(on, admissions, app, headers))
+    mutants::beside(Mutant::AnswersBehind, skips_availability, || decide_access(on, cookie_cache, app, headers))
 }
 
 fn decide_access<'a>(
     on: &Context<'_>,
-    admissions: &AdmissionCache,
+    cookie_cache: &ValidCookieCache,
     app: &str,
     headers: impl Iterator<Item = (&'a str, &'a [u8])>,
 ) -> Outcome<ProxyVerdict> {
@@ -161,8 +161,9 @@ fn decide_access<'a>(
     let Some(request) = &request else { return Outcome::answer(ProxyVerdict::Refused(CheckResult::BadRequest)) };
     let (site, client) = match site_of_app(on, app, request) {
         Ok(found) => found,
-        Err(stop) => return stop.into_outcome(ProxyVerdict::Refused),
+        Err(exit) => return exit.into_outcome(ProxyVerdict::Refused),
     };
+    // If the proxy passed such a header on, the app would trust an identity that the client chose.
     if trigger(Mutant::ForgedHeaderAdmitted, request.has_identity_header) {
         return Outcome::answer(ProxyVerdict::Refused(CheckResult::ForgedHeader));
     }
@@ -175,9 +176,9 @@ fn decide_access<'a>(
     if let Some((user, password)) = app_password {
         return Outcome::answer(check_app_password(on, app, client, &user, &password));
     }
-    match check_cookie(on, admissions, (app, client), &site, request) {
+    match check_cookie(on, cookie_cache, (app, client), &site, request) {
         Ok(user) => Outcome::answer(ProxyVerdict::Session(user)),
-        Err(stop) => stop.into_outcome(|fault| match fault {
+        Err(exit) => exit.into_outcome(|fault| match fault {
             SiteSessionFault::Unavailable => ProxyVerdict::Refused(CheckResult::Unavailable),
             // The issuer explains a denial, and records it.
             _ if request.is_navigation() => redirect_to_issuer(on, app, &site, request),
@@ -204,7 +205,7 @@ pub(super) fn site_of_app<'a>(
     app: &str,
     request: &ProxyRequest<'_>,
 ) -> Result<(SiteOrigin, &'a Client), EarlyExit<CheckResult>> {
-    let (view, site) = (on.state, current_site(on, request)?);
+    let (view, site) = (on.state, site_if_up_to_date(on, request)?);
     let missing = |result| EarlyExit::Missing(view.newer_lookup(DataKey::Client(app.to_owned())), result);
     let client = view.app_using(AppProtocol::ForwardAuth, app).ok_or_else(|| missing(CheckResult::UnknownApp))?;
     match view.app_at_site(&site) {
@@ -216,7 +217,7 @@ pub(super) fn site_of_app<'a>(
 }
 
 /// The forwarded origin, if this node is up to date.
-pub(super) fn current_site(on: &Context<'_>, request: &ProxyRequest<'_>) -> Result<SiteOrigin, CheckResult> {
+pub(super) fn site_if_up_to_date(on: &Context<'_>, request: &ProxyRequest<'_>) -> Result<SiteOrigin, CheckResult> {
     if !on.state.may(Activity::Validate) {
         return Err(CheckResult::Unavailable);
     }
@@ -226,21 +227,23 @@ pub(super) fn current_site(on: &Context<'_>, request: &ProxyRequest<'_>) -> Resu
 /// The user in the site's cookie, if they may use the app.
 pub(super) fn check_cookie(
     on: &Context<'_>,
-    admissions: &AdmissionCache,
+    cookie_cache: &ValidCookieCache,
     (app, client): (&str, &Client),
     site: &SiteOrigin,
     request: &ProxyRequest<'_>,
 ) -> Result<RemoteUser, EarlyExit<SiteSessionFault>> {
     let cookie = cookies::read_session(request, site).ok_or(SiteSessionFault::Invalid)?;
-    let key = AdmissionKey::new(app, site, cookie);
-    if let Some(user) = admissions.get(on, &key) {
+    let key = CookieCacheKey::new(app, site, cookie);
+    if let Some(user) = cookie_cache.get(on, &key) {
         return Ok(user);
     }
-    let opened = SiteSession::validate_access(on, SiteBinding { app, site, state: None }, cookie)?;
-    let user = RemoteUser::for_user(on.state, app, client, &opened.session.user).ok_or(SiteSessionFault::Invalid)?;
+    let site_session = SiteSession::validate_access(on, SiteBinding { app, site, state: None }, cookie)?;
+    let user =
+        RemoteUser::for_user(on.state, app, client, &site_session.session.user).ok_or(SiteSessionFault::Invalid)?;
     // An offboarding becomes due without a new view.
-    let (expires, offboarding) = (opened.session.expires, on.state.offboarding_schedule(&opened.session.user));
-    admissions.insert(key, &user, offboarding.map_or(expires, |pending| pending.at.min(expires)));
+    let (expires, offboarding) =
+        (site_session.session.expires, on.state.offboarding_schedule(&site_session.session.user));
+    cookie_cache.insert(key, &user, offboarding.map_or(expires, |pending| pending.at.min(expires)));
     Ok(user)
 }
 

@@ -19,9 +19,9 @@ const MAX_SHORT_PATH_BYTES: usize = 512;
 /// The characters of the state that make the name of a pending cookie unique.
 const ID_CHARS: usize = 8;
 /// The end of the name of the cookie that all other sign-ins share.
-const SHARED_ID: &str = "last";
+const SHARED_COOKIE_SUFFIX: &str = "last";
 /// The bytes that a `Location` header cannot contain, besides those that are not ASCII.
-const ESCAPED: &AsciiSet = &CONTROLS.add(b' ');
+const LOCATION_ESCAPE_SET: &AsciiSet = &CONTROLS.add(b' ');
 
 /// A cookie that a response sets on a site. It is host-only, `HttpOnly` and `SameSite=Lax`.
 #[derive(Clone, PartialEq, Eq)]
@@ -43,7 +43,7 @@ impl SiteCookie {
 
     /// The cookie with the session.
     pub(super) fn for_session(site: &SiteOrigin, value: String, max_age_s: Option<u64>) -> SiteCookie {
-        SiteCookie::new(site, session_name(site).into_owned(), value, max_age_s)
+        SiteCookie::new(site, session_cookie_name(site).into_owned(), value, max_age_s)
     }
 }
 
@@ -54,18 +54,18 @@ impl fmt::Debug for SiteCookie {
 }
 
 /// Browsers share cookies between the ports of a host, so each port has its own name.
-fn session_name(site: &SiteOrigin) -> Cow<'static, str> {
+fn session_cookie_name(site: &SiteOrigin) -> Cow<'static, str> {
     let name = if site.is_secure() { "__Host-symbolon_site" } else { "symbolon_site" };
     site.port().map_or(name.into(), |port| [name, "_", port].concat().into())
 }
 
-fn pending_prefix(site: &SiteOrigin) -> &'static str {
+fn pending_cookie_prefix(site: &SiteOrigin) -> &'static str {
     if site.is_secure() { "__Host-symbolon_return_" } else { "symbolon_return_" }
 }
 
 /// The value of the cookie with the session.
 pub(super) fn read_session<'a>(request: &ProxyRequest<'a>, site: &SiteOrigin) -> Option<&'a [u8]> {
-    let wanted = session_name(site);
+    let wanted = session_cookie_name(site);
     request.cookies().find(|(name, _)| *name == wanted.as_bytes()).map(|(_, value)| value)
 }
 
@@ -80,27 +80,28 @@ pub(super) struct PendingSignIn {
 /// Starts a sign-in. Returns its cookie, and the state that binds a code to that cookie.
 pub(super) fn begin_sign_in(on: &Context<'_>, request: &ProxyRequest<'_>, site: &SiteOrigin) -> (SiteCookie, String) {
     // The browser returns with GET, which the target of a form may not accept.
-    let path = return_path(if request.is_read() { request.uri } else { request.referring_path(site) });
+    let path = return_path(if request.is_safe_method() { request.uri } else { request.referring_path(site) });
     let secret = URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<16>());
-    let (state, prefix) = (state_from_secret(secret.as_bytes()), pending_prefix(site));
+    let (state, prefix) = (state_from_secret(secret.as_bytes()), pending_cookie_prefix(site));
     let value = format!("{secret}.{}", URL_SAFE_NO_PAD.encode(&path));
     // Proxies reject large `Cookie` headers, so abandoned sign-ins must not accumulate.
     let pending = request.cookies().filter(|(name, _)| name.starts_with(prefix.as_bytes()));
-    let own = pending.filter(|(name, _)| name[prefix.len()..] != *SHARED_ID.as_bytes());
+    let own = pending.filter(|(name, _)| name[prefix.len()..] != *SHARED_COOKIE_SUFFIX.as_bytes());
     let used: usize = own.map(|(name, value)| name.len() + value.len()).sum();
     let fits = used + prefix.len() + ID_CHARS + value.len() <= MAX_PENDING_COOKIE_BYTES;
-    let id = if fits && path.len() <= MAX_SHORT_PATH_BYTES { &state[..ID_CHARS] } else { SHARED_ID };
+    let id = if fits && path.len() <= MAX_SHORT_PATH_BYTES { &state[..ID_CHARS] } else { SHARED_COOKIE_SUFFIX };
     (SiteCookie::new(site, [prefix, id].concat(), value, Some(PENDING_MAX_AGE_S)), state)
 }
 
 /// The sign-in with this state, if the browser has its secret.
 pub(super) fn pending_sign_in(request: &ProxyRequest<'_>, site: &SiteOrigin, state: &str) -> Option<PendingSignIn> {
-    let prefix = pending_prefix(site);
+    let prefix = pending_cookie_prefix(site);
     request.cookies().find_map(|(name, value)| {
         let id = name.strip_prefix(prefix.as_bytes())?;
         let (secret, path) = str::from_utf8(value).ok()?.split_once('.')?;
         let own = state.get(..ID_CHARS).filter(|_| state_from_secret(secret.as_bytes()) == state)?;
-        let id = [own, SHARED_ID].into_iter().find(|known| known.as_bytes() == id)?;
+        let id = [own, SHARED_COOKIE_SUFFIX].into_iter().find(|known| known.as_bytes() == id)?;
+        // The cookie is not authenticated, so its path is validated again.
         let path = return_path(URL_SAFE_NO_PAD.decode(path).ok().as_deref());
         Some(PendingSignIn { path, deletion: SiteCookie::new(site, [prefix, id].concat(), String::new(), Some(0)) })
     })
@@ -113,9 +114,10 @@ fn state_from_secret(secret: &[u8]) -> String {
 /// A path that can be appended to the site's origin without changing it. One that is too long loses its query.
 fn return_path(requested: Option<&[u8]>) -> String {
     let requested = requested.filter(|path| path.starts_with(b"/") && !path.starts_with(b"/.symbolon/"));
-    let whole = requested.unwrap_or(b"/");
-    let without_query = whole.split(|byte| *byte == b'?').next().unwrap_or(whole);
-    let short = [whole, without_query].into_iter().filter(|path| path.len() <= MAX_RETURN_PATH_BYTES);
-    let mut encoded = short.map(|path| percent_encode(path, ESCAPED).to_string());
+    let with_query = requested.unwrap_or(b"/");
+    let without_query = with_query.split(|byte| *byte == b'?').next().unwrap_or(with_query);
+    let short = [with_query, without_query].into_iter().filter(|path| path.len() <= MAX_RETURN_PATH_BYTES);
+    let mut encoded = short.map(|path| percent_encode(path, LOCATION_ESCAPE_SET).to_string());
+    // Percent-encoding can lengthen a path, so the limit is checked again.
     encoded.find(|path| path.len() <= MAX_RETURN_PATH_BYTES).unwrap_or_else(|| "/".to_owned())
 }

@@ -26,6 +26,7 @@ impl RemoteUser {
         // An app would read a name with a comma as several groups.
         let names = || identity.groups.iter().copied().filter(|name| !name.contains(','));
         let (mut groups, lacks_groups) = join_names(names());
+        // If not all groups fit, those in the app's access rule take priority.
         if lacks_groups {
             let rules = view.app_rules(id).into_iter().flatten().flat_map(|rule| rule.groups.iter().flatten());
             let required: Vec<&str> = rules.filter_map(|key| AppIdentity::group_name(view, client, key)).collect();
@@ -41,13 +42,13 @@ impl RemoteUser {
 
 /// Joins the names that fit, and returns whether any were left out.
 fn join_names<'a>(names: impl Iterator<Item = &'a str>) -> (String, bool) {
-    let (mut list, mut is_cut) = (String::with_capacity(64), false);
+    let (mut list, mut is_truncated) = (String::with_capacity(64), false);
     for name in names {
         let comma = if list.is_empty() { "" } else { "," };
         match list.len() + comma.len() + name.len() <= MAX_REMOTE_GROUPS_BYTES {
             true => list.extend([comma, name]),
-            false => is_cut = true,
+            false => is_truncated = true,
         }
     }
-    (list, is_cut)
+    (list, is_truncated)
 }

@@ -20,10 +20,10 @@ pub fn is_public<'a>(on: &Context<'_>, app: &str, headers: impl Iterator<Item = 
     };
     site_of_app(on, app, &request).is_ok_and(|(_, client)| client.public_paths.iter().any(covers))
         && !request.has_identity_header
-        && enforce(Mutant::AmbiguousPathPublic, !is_ambiguous(path))
+        && enforce(Mutant::AmbiguousPathPublic, !is_ambiguous_path(path))
 }
 
-fn is_ambiguous(path: &[u8]) -> bool {
-    let contains = |part: &&str| path.windows(part.len()).any(|own| own.eq_ignore_ascii_case(part.as_bytes()));
+fn is_ambiguous_path(path: &[u8]) -> bool {
+    let contains = |part: &&str| path.windows(part.len()).any(|window| window.eq_ignore_ascii_case(part.as_bytes()));
     path.iter().any(u8::is_ascii_control) || AMBIGUOUS_PATH_PARTS.iter().any(contains)
 }

@@ -112,7 +112,9 @@ impl fmt::Debug for Headers {
 pub fn is_identity_header(name: &str) -> bool {
     let letters = || name.bytes().filter(u8::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase());
     letters().next() == Some(b'r')
-        && ["remoteuser", "remotename", "remoteemail", "remotegroups"].iter().any(|own| letters().eq(own.bytes()))
+        && ["remoteuser", "remotename", "remoteemail", "remotegroups"]
+            .iter()
+            .any(|candidate| letters().eq(candidate.bytes()))
 }
 
 /// The headers that decisions read.
@@ -152,7 +154,7 @@ impl<'a> ProxyRequest<'a> {
                 "sec-fetch-site" => &mut request.fetch_site,
                 "sec-fetch-mode" => &mut request.fetch_mode,
                 _ => {
-                    request.read_repeatable(name, value);
+                    request.read_repeatable_header(name, value);
                     continue;
                 }
             };
@@ -163,7 +165,7 @@ impl<'a> ProxyRequest<'a> {
         Some(request)
     }
 
-    fn read_repeatable(&mut self, name: &str, value: &'a [u8]) {
+    fn read_repeatable_header(&mut self, name: &str, value: &'a [u8]) {
         match name {
             "cookie" if self.cookies.0.is_empty() => self.cookies.0 = value,
             "cookie" => self.cookies.1.push(value),
@@ -206,7 +208,7 @@ impl<'a> ProxyRequest<'a> {
     }
 
     /// Whether the method only reads.
-    pub fn is_read(&self) -> bool {
+    pub fn is_safe_method(&self) -> bool {
         matches!(self.method, Some(b"GET" | b"HEAD" | b"OPTIONS"))
     }
 
@@ -234,12 +236,13 @@ impl<'a> ProxyRequest<'a> {
     /// Whether a page of another origin writes or opens a WebSocket. `SameSite` cookies do not prevent that between
     /// the hosts of one domain.
     pub fn is_cross_origin_write(&self, site: &SiteOrigin) -> bool {
-        (!self.is_read() || self.is_websocket()) && self.is_cross_origin(site)
+        (!self.is_safe_method() || self.is_websocket()) && self.is_cross_origin(site)
     }
 
     /// Whether a browser extension sent the request. One without permission for the site is marked as cross-site.
     pub fn is_from_extension(&self) -> bool {
-        let is_extension = |origin: &[u8]| EXTENSION_SCHEMES.iter().any(|own| origin.starts_with(own.as_bytes()));
+        let is_extension =
+            |origin: &[u8]| EXTENSION_SCHEMES.iter().any(|candidate| origin.starts_with(candidate.as_bytes()));
         self.origin.is_some_and(is_extension) && matches!(self.fetch_site, None | Some(b"none" | b"same-origin"))
     }
 

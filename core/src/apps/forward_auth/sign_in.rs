@@ -4,14 +4,14 @@ use std::fmt;
 
 use zeroize::Zeroizing;
 
-use super::admissions::AdmissionCache;
-use super::check::{CheckResult, ProxyVerdict, check_cookie, current_site, redirect_to_issuer, site_of_app};
+use super::check::{CheckResult, ProxyVerdict, check_cookie, redirect_to_issuer, site_if_up_to_date, site_of_app};
+use super::cookie_cache::ValidCookieCache;
 use super::cookies::{self, SiteCookie};
 use super::request::{Headers, ProxyRequest};
 use crate::login::{Session, SiteBinding, SiteSession};
 use crate::oauth::Form;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Question};
-use crate::state::{KnownCutoffs, RefreshTokenListing, SiteOrigin, list_entry_id, listed_until};
+use crate::state::{KnownCutoffs, RefreshTokenListing, SiteOrigin, list_entry_expiry, list_entry_id};
 
 /// Exchanges a code for the site's cookie.
 pub struct Callback {
@@ -31,7 +31,7 @@ pub enum CallbackResult {
         /// The cookies to set and delete.
         cookies: Vec<SiteCookie>,
         /// Records the sign-in. `None` if the browser was already signed in.
-        listing: Option<Box<ListSite>>,
+        listing: Option<Box<RecordSiteSignIn>>,
     },
     /// The code is invalid, or belongs to another browser. Starting again automatically would loop in a browser that
     /// blocks cookies, so the user gets a page with a link to this site.
@@ -40,9 +40,9 @@ pub enum CallbackResult {
 
 /// Adds an app to the user's list of sessions. Changes to that list are not audited.
 #[derive(Debug)]
-pub struct ListSite {
+pub struct RecordSiteSignIn {
     app: String,
-    admitted: SiteSession,
+    site_session: SiteSession,
 }
 
 /// Finds the session that a request to a site's sign-out path ends.
@@ -70,7 +70,7 @@ pub fn start_sign_in(on: &Context<'_>, query: &str, headers: &Headers) -> Result
     let path = form.get("rd").unwrap_or("/");
     let request = ProxyRequest::read(headers.iter()).filter(|_| path.starts_with('/'));
     let mut request = request.ok_or(CheckResult::BadRequest)?;
-    let site = current_site(on, &request)?;
+    let site = site_if_up_to_date(on, &request)?;
     let app = on.state.app_at_site(&site)?;
     if !request.is_navigation() {
         return Err(CheckResult::Unauthenticated);
@@ -98,6 +98,7 @@ impl Decision for Callback {
         let mut cookies: Vec<SiteCookie> = pending.map(|pending| pending.deletion).into_iter().collect();
 
         let binding = SiteBinding { app, site: &site, state: Some(state) };
+        // Only the browser that started the sign-in has the pending cookie. This prevents login CSRF.
         let redeemed = (!cookies.is_empty()).then(|| SiteSession::validate_access(on, binding, code.as_bytes()));
         let admitted = match redeemed {
             Some(Ok(admitted)) => admitted,
@@ -105,15 +106,15 @@ impl Decision for Callback {
                 return Err(EarlyExit::Missing(wanted, CheckResult::Unavailable));
             }
             // Another tab has signed in, or the user went back in the browser's history.
-            _ if check_cookie(on, &AdmissionCache::default(), (app, client), &site, &request).is_ok() => {
+            _ if check_cookie(on, &ValidCookieCache::default(), (app, client), &site, &request).is_ok() => {
                 return Ok((CallbackResult::Continue { location, cookies, listing: None }, Vec::new()));
             }
             _ => return Ok((CallbackResult::Failed(site), Vec::new())),
         };
         let value = admitted.encrypt(on, SiteBinding { state: None, ..binding }).ok_or(CheckResult::Unavailable)?;
-        let left_s = admitted.session.expires.seconds().saturating_sub(on.now.wall.seconds());
-        cookies.insert(0, SiteCookie::for_session(&site, value, admitted.session.stays.then_some(left_s)));
-        let listing = Some(Box::new(ListSite { app: app.to_owned(), admitted }));
+        let remaining_s = admitted.session.expires.seconds().saturating_sub(on.now.wall.seconds());
+        cookies.insert(0, SiteCookie::for_session(&site, value, admitted.session.stays.then_some(remaining_s)));
+        let listing = Some(Box::new(RecordSiteSignIn { app: app.to_owned(), site_session: admitted }));
         Ok((CallbackResult::Continue { location, cookies, listing }, Vec::new()))
     }
 }
@@ -124,19 +125,19 @@ impl fmt::Debug for Callback {
     }
 }
 
-impl ListSite {
+impl RecordSiteSignIn {
     /// The key of the user who signed in.
     pub fn user(&self) -> &str {
-        &self.admitted.session.user
+        &self.site_session.session.user
     }
 
     /// The ID of the user's session.
     pub fn sid(&self) -> [u8; 16] {
-        self.admitted.session.sid
+        self.site_session.session.sid
     }
 }
 
-impl Question for ListSite {
+impl Question for RecordSiteSignIn {
     type Answer = ();
 
     const NAME: &'static str = "forward_auth";
@@ -146,12 +147,12 @@ impl Question for ListSite {
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<()> {
-        let SiteSession { session, app_cutoffs, .. } = &self.admitted;
-        let line =
+        let SiteSession { session, app_cutoffs, .. } = &self.site_session;
+        let record =
             RefreshTokenListing { client: &self.app, sid: session.sid, is_device: false, stays_connected: false };
         let known = KnownCutoffs([&session.known.0[..], &app_cutoffs.0].concat());
-        let (entry, value) = (list_entry_id(session.sub), line.write(on.now.wall, session.expires, &known));
-        let change = Change::Enter { entry, value, expiry: listed_until(session.expires), owner: None };
+        let (entry, value) = (list_entry_id(session.sub), record.write(on.now.wall, session.expires, &known));
+        let change = Change::Enter { entry, value, expiry: list_entry_expiry(session.expires), owner: None };
         Outcome::Done { answer: (), changes: vec![change] }
     }
 }
@@ -164,12 +165,15 @@ impl Decision for SignOutAtSite {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<SiteSignOut, CheckResult> {
         let request = ProxyRequest::read(self.headers.iter()).ok_or(CheckResult::BadRequest)?;
-        let site = current_site(on, &request)?;
+        let site = site_if_up_to_date(on, &request)?;
         let cookie = cookies::read_session(&request, &site).filter(|_| request.is_user_initiated(&site));
-        let opened = cookie.zip(on.state.app_at_site(&site).ok()).and_then(|(cookie, app)| {
+        let site_session = cookie.zip(on.state.app_at_site(&site).ok()).and_then(|(cookie, app)| {
             SiteSession::for_sign_out(on, SiteBinding { app, site: &site, state: None }, cookie)
         });
         let deletion = SiteCookie::for_session(&site, String::new(), Some(0));
-        Ok((opened.map_or(SiteSignOut::Confirm, |session| SiteSignOut::End(Box::new(session), deletion)), Vec::new()))
+        Ok((
+            site_session.map_or(SiteSignOut::Confirm, |session| SiteSignOut::End(Box::new(session), deletion)),
+            Vec::new(),
+        ))
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
-use super::dn::{AppNames, Dn, TreePosition};
+use super::dn::{Dn, DnBuilder, TreePosition};
 use super::{LdapResult, ResultCode, check_available};
 use crate::login::{AppPasswordDenial, FirstFactorResult, IssuedSession, LogIn, LoginFault, is_app_password};
 use crate::mutants::{mutate, perform};
@@ -40,8 +40,8 @@ pub struct UnconfirmedBinding(Binding);
 pub struct Binding {
     app: String,
     /// Distinguishes the app from a later one with the same ID.
-    creation: Option<[u8; 16]>,
-    place: TreePosition,
+    app_creation_id: Option<[u8; 16]>,
+    position: TreePosition,
     proof: BindProof,
 }
 
@@ -98,8 +98,8 @@ impl BindFault {
 }
 
 impl Bind {
-    /// The name in the DN, if this bind checks an account password. Only those can be guessed.
-    pub fn guessed_name(&self) -> Option<&str> {
+    /// The username in the DN, if this bind checks an account password. Generated secrets are too long to guess.
+    pub fn name_to_throttle(&self) -> Option<&str> {
         match &self.dn {
             Dn::InApp(_, TreePosition::User(name))
                 if !self.password.is_empty() && !is_app_password(&self.password) =>
@@ -117,11 +117,11 @@ impl Bind {
         name: &str,
     ) -> DecisionResult<BindProof, BindFault> {
         let log_in = LogIn { username: name.to_owned(), password: self.password.clone() };
-        let (passed, changes) = log_in.judge(on).map_err(|stop| stop.map(BindFault::Login))?;
+        let (first_factor, changes) = log_in.judge(on).map_err(|exit| exit.map(BindFault::Login))?;
         let user: Arc<str> = on.state.resolve_login_name(name);
         let needs_app_password =
-            || missing_data_exit(on, DataKey::User(user.to_string()), BindFault::NeedsAppPassword);
-        let (user, sub): (Arc<str>, _) = match passed {
+            || missing_data_error(on, DataKey::User(user.to_string()), BindFault::NeedsAppPassword);
+        let (user, sub): (Arc<str>, _) = match first_factor {
             FirstFactorResult::In(IssuedSession { session, .. }) => (session.user.as_str().into(), session.sub),
             // Peers are asked as after a wrong password, so that the time does not reveal that this one is correct.
             FirstFactorResult::Half(_) => mutate!(LdapBindSkipsSecondFactor, return Err(needs_app_password()), {
@@ -129,7 +129,7 @@ impl Bind {
             }),
         };
         let cutoffs = on.state.cutoffs(&CutoffSubject::of_access(&user, app));
-        let marks = on.state.known_marks(&RevocationMark::of_access(&user, app));
+        let marks = on.state.snapshot_marks(&RevocationMark::for_user_and_app(&user, app));
         Ok((BindProof::AccountPassword { user, sub, cutoffs, marks }, changes))
     }
 }
@@ -142,12 +142,12 @@ impl Decision for Bind {
     const NAME: &'static str = <LogIn as Decision>::NAME;
 
     fn subject(&self) -> String {
-        self.guessed_name().unwrap_or_default().to_owned()
+        self.name_to_throttle().unwrap_or_default().to_owned()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<UnconfirmedBinding, BindFault> {
         check_available(on.state, on.now).map_err(|_| BindFault::Unavailable)?;
-        let Dn::InApp(app, place @ (TreePosition::Service | TreePosition::User(_))) = &self.dn else {
+        let Dn::InApp(app, position @ (TreePosition::Service | TreePosition::User(_))) = &self.dn else {
             return Err(BindFault::UnknownName.into());
         };
         if self.password.is_empty() {
@@ -155,25 +155,27 @@ impl Decision for Bind {
         }
         let client = on.state.app_using(AppProtocol::Ldap, app);
         let client =
-            client.ok_or_else(|| missing_data_exit(on, DataKey::Client(app.clone()), BindFault::UnknownName))?;
-        let (proof, changes) = match place {
-            TreePosition::User(name) if self.guessed_name().is_some() => {
+            client.ok_or_else(|| missing_data_error(on, DataKey::Client(app.clone()), BindFault::UnknownName))?;
+        let (proof, changes) = match position {
+            TreePosition::User(name) if self.name_to_throttle().is_some() => {
                 self.check_account_password(on, app, name)?
             }
             TreePosition::User(name) => {
                 let user = on.state.check_app_password(app, name, &self.password, on.now.wall);
-                let user = user.map_err(|denial| denial_exit(on, app, name, denial))?;
+                let user = user.map_err(|denial| app_password_error(on, app, name, denial))?;
                 (BindProof::AppPassword { user, password: self.password.clone() }, Vec::new())
             }
             _ => {
                 let hash = Sha256::digest(self.password.as_bytes()).into();
                 if !bool::from(secret_matches(on.state.client_secret(app), &hash, on.now.wall)) {
-                    return Err(missing_data_exit(on, DataKey::Client(app.clone()), BindFault::WrongSecret));
+                    // The secret may have just been rotated on another node.
+                    return Err(missing_data_error(on, DataKey::Client(app.clone()), BindFault::WrongSecret));
                 }
                 (BindProof::Secret(hash), Vec::new())
             }
         };
-        let binding = Binding { app: app.clone(), creation: client.creation, place: place.clone(), proof };
+        let binding =
+            Binding { app: app.clone(), app_creation_id: client.creation, position: position.clone(), proof };
         Ok((UnconfirmedBinding(binding), changes))
     }
 }
@@ -207,7 +209,7 @@ impl Revocable for Binding {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         // The other proofs are presented again for each operation.
         let BindProof::AccountPassword { user, sub, cutoffs, marks } = &self.proof else { return Ok(()) };
-        require.unchanged_marks(&RevocationMark::of_access(user, &self.app), marks)?;
+        require.unchanged_marks(&RevocationMark::for_user_and_app(user, &self.app), marks)?;
         require.no_new_cutoffs(&CutoffSubject::of_access(user, &self.app), cutoffs)?;
         require.enabled_user(user, *sub)
     }
@@ -229,7 +231,7 @@ impl Binding {
 
     /// The DN, in normalized form.
     pub fn dn(&self) -> String {
-        AppNames::for_app(&self.app).dn(&self.place)
+        DnBuilder::for_app(&self.app).dn(&self.position)
     }
 
     /// Checks that the binding is still valid, and returns its app.
@@ -266,7 +268,7 @@ impl Binding {
             _ => BindFault::Login(LoginFault::TooLate),
         })?;
         let app = self.app.as_str();
-        let client = view.app_using(AppProtocol::Ldap, app).filter(|client| client.creation == self.creation);
+        let client = view.app_using(AppProtocol::Ldap, app).filter(|client| client.creation == self.app_creation_id);
         let client = client.ok_or(BindFault::UnknownName)?;
         match &self.proof {
             BindProof::Secret(hash) if secret_matches(view.client_secret(app), hash, now).into() => {}
@@ -282,8 +284,8 @@ impl Binding {
         }
         // A sign-in also accepts email addresses, former names and the directory's names. But an app takes the DN for
         // the user's identity, so it must be that of their entry.
-        match &self.place {
-            TreePosition::User(name) if named_user(view, client, name).as_ref() != self.user() => {
+        match &self.position {
+            TreePosition::User(name) if find_user_by_name(view, client, name).as_ref() != self.user() => {
                 Err(BindFault::UnknownName)
             }
             _ => Ok(client),
@@ -293,7 +295,7 @@ impl Binding {
 
 /// The key of the user whom an app knows by this normalized name. If the names of several users differ only in case,
 /// the name belongs to the one who has it in normalized form, or else to none of them.
-pub(super) fn named_user(view: &View, client: &Client, name: &str) -> Option<Arc<str>> {
+pub(super) fn find_user_by_name(view: &View, client: &Client, name: &str) -> Option<Arc<str>> {
     view.find_by_username(name)
         .filter(|key| normalize_name(view.name_for_app(Some(client), Namespace::Users, key)) == name)
 }
@@ -302,15 +304,15 @@ pub(super) fn named_user(view: &View, client: &Client, name: &str) -> Option<Arc
 pub(crate) fn has_own_dn(view: &View, client: &Client, user: &str) -> bool {
     let name = view.name_for_app(Some(client), Namespace::Users, user);
     let normalized = normalize_name(name);
-    normalized == name || named_user(view, client, &normalized).as_deref() == Some(user)
+    normalized == name || find_user_by_name(view, client, &normalized).as_deref() == Some(user)
 }
 
-fn missing_data_exit(on: &Context<'_>, key: DataKey, fault: BindFault) -> EarlyExit<BindFault> {
+fn missing_data_error(on: &Context<'_>, key: DataKey, fault: BindFault) -> EarlyExit<BindFault> {
     EarlyExit::Missing(on.state.newer_lookup(key), fault)
 }
 
 /// The password may have been created, or the access granted, on another node a moment ago.
-fn denial_exit(on: &Context<'_>, app: &str, name: &str, denial: AppPasswordDenial) -> EarlyExit<BindFault> {
+fn app_password_error(on: &Context<'_>, app: &str, name: &str, denial: AppPasswordDenial) -> EarlyExit<BindFault> {
     let user = on.state.resolve_login_name(name);
     let wanted = on.state.app_access_lookup(&user, app);
     match denial {
@@ -322,6 +324,6 @@ fn denial_exit(on: &Context<'_>, app: &str, name: &str, denial: AppPasswordDenia
 /// Omits the proof, which is secret.
 impl fmt::Debug for Binding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Binding").field("app", &self.app).field("place", &self.place).finish_non_exhaustive()
+        f.debug_struct("Binding").field("app", &self.app).field("place", &self.position).finish_non_exhaustive()
     }
 }

@@ -1,4 +1,5 @@
-//! Evaluates filters with three-valued logic, and chooses the index lookups that find all their matches.
+//! Evaluates LDAP search filters as true, false or undefined, and chooses the index lookups that find all their
+//! matches.
 
 use std::sync::Arc;
 
@@ -39,7 +40,7 @@ pub(super) enum FilterCondition {
     /// The entry is a group of the user with this key.
     HasMember(Arc<str>),
     /// The entry has this DN.
-    At(TreePosition),
+    HasDn(TreePosition),
     /// The entry's DN has this component.
     InDn(Attribute, String),
 }
@@ -48,7 +49,7 @@ pub(super) enum FilterCondition {
 #[derive(Debug)]
 pub(super) enum IndexLookup {
     /// The keys that the index has for a term.
-    Indexed(IndexTerm),
+    SelectiveTerm(IndexTerm),
     /// The keys with a value that begins with this tagged prefix.
     Prefix(String),
     /// The members of the group with this key.
@@ -60,7 +61,7 @@ pub(super) enum IndexLookup {
 impl IndexLookup {
     fn estimate_cost(&self, view: &View) -> usize {
         match self {
-            IndexLookup::Indexed(_) | IndexLookup::GroupsOf(_) => 1,
+            IndexLookup::SelectiveTerm(_) | IndexLookup::GroupsOf(_) => 1,
             IndexLookup::Prefix(_) => PREFIX_COST,
             IndexLookup::MembersOf(group) => view.membership_count(group),
         }
@@ -106,7 +107,7 @@ impl FilterCondition {
             return Some(FilterCondition::Equal(attribute, normalize_name(value)));
         }
         let condition = match (attribute, tree.resolve_dn(Dn::parse(value)?)) {
-            (Attribute::EntryDn, place) => place.map(FilterCondition::At),
+            (Attribute::EntryDn, position) => position.map(FilterCondition::HasDn),
             (Attribute::MemberOf, Some(TreePosition::Group(name))) => {
                 tree.find_group(&name).map(FilterCondition::MemberOf)
             }
@@ -122,7 +123,7 @@ impl FilterCondition {
         // Normalization removes spaces at the ends of a part, but those next to an asterisk are significant.
         let part = |bytes: &[u8]| {
             let text = str::from_utf8(bytes).ok()?;
-            let (inner, space) = (normalize_name(text), |is_there| if is_there { " " } else { "" });
+            let (inner, space) = (normalize_name(text), |is_present| if is_present { " " } else { "" });
             let ends_with_space = text.ends_with(' ') && !inner.is_empty();
             Some([space(text.starts_with(' ')), &inner, space(ends_with_space)].concat())
         };
@@ -155,7 +156,7 @@ impl FilterCondition {
             FilterCondition::False => false,
             FilterCondition::Undefined => return None,
             FilterCondition::Present(attribute) => !entry.values(*attribute, tree).is_empty(),
-            FilterCondition::Equal(Attribute::ObjectClass, class) => has_class(entry.object_classes(), class),
+            FilterCondition::Equal(Attribute::ObjectClass, class) => has_object_class(entry.object_classes(), class),
             FilterCondition::Equal(attribute, wanted) => {
                 entry.values(*attribute, tree).iter().any(|value| normalize_name(&value) == *wanted)
             }
@@ -169,7 +170,7 @@ impl FilterCondition {
             FilterCondition::HasMember(user) => {
                 matches!(entry, Entry::Group(group) if tree.view.is_member(user, &group.key))
             }
-            FilterCondition::At(place) => entry.position().as_ref() == Some(place),
+            FilterCondition::HasDn(position) => entry.position().as_ref() == Some(position),
             FilterCondition::InDn(attribute, wanted) => entry.dn(tree).split(',').any(|component| {
                 component.split_once('=').is_some_and(|(kind, value)| {
                     Attribute::parse(kind.as_bytes()) == Some(*attribute) && normalize_name(value) == *wanted
@@ -193,13 +194,15 @@ impl FilterCondition {
     /// Lookups that together find all matching entries of one kind; `None` if all have to be read.
     pub(super) fn plan_lookups(&self, kind: LdapEntryKind, view: &View) -> Option<Vec<IndexLookup>> {
         let indexed = |fields: &[IndexedField], value: &str| {
-            Some(fields.iter().map(|field| IndexLookup::Indexed(IndexTerm::new(*field, value))).collect())
+            Some(fields.iter().map(|field| IndexLookup::SelectiveTerm(IndexTerm::new(*field, value))).collect())
         };
         match (self, kind) {
+            // A match satisfies every operand, so the cheapest operand's lookups are sufficient.
             (FilterCondition::And(conditions), _) => {
                 let plans = conditions.iter().filter_map(|condition| condition.plan_lookups(kind, view));
                 plans.min_by_key(|plan| plan.iter().map(|lookup| lookup.estimate_cost(view)).sum::<usize>())
             }
+            // If one operand cannot use the index, all entries must be read.
             (FilterCondition::Or(conditions), _) => {
                 let plans: Option<Vec<_>> =
                     conditions.iter().map(|condition| condition.plan_lookups(kind, view)).collect();
@@ -207,10 +210,10 @@ impl FilterCondition {
             }
             (FilterCondition::Not(_) | FilterCondition::InDn(..), _) => None,
             (FilterCondition::Equal(Attribute::ObjectClass, class), _) => {
-                (!has_class(kind.object_classes(), class)).then(Vec::new)
+                (!has_object_class(kind.object_classes(), class)).then(Vec::new)
             }
             (
-                FilterCondition::Equal(Attribute::Uid, name) | FilterCondition::At(TreePosition::User(name)),
+                FilterCondition::Equal(Attribute::Uid, name) | FilterCondition::HasDn(TreePosition::User(name)),
                 LdapEntryKind::User,
             ) => indexed(&[IndexedField::UserName], name),
             // The username stands in for a missing full name.
@@ -228,7 +231,7 @@ impl FilterCondition {
                 Some(vec![IndexLookup::MembersOf(group.clone())])
             }
             (
-                FilterCondition::Equal(Attribute::Cn, name) | FilterCondition::At(TreePosition::Group(name)),
+                FilterCondition::Equal(Attribute::Cn, name) | FilterCondition::HasDn(TreePosition::Group(name)),
                 LdapEntryKind::Group,
             ) => indexed(&[IndexedField::GroupName], name),
             (FilterCondition::Equal(Attribute::EntryUuid, uuid), LdapEntryKind::Group) => {
@@ -241,7 +244,7 @@ impl FilterCondition {
                 plan_prefix_lookups(kind, *attribute, first)
             }
             (FilterCondition::Present(attribute), _) => (!kind.may_have_attribute(*attribute)).then(Vec::new),
-            (FilterCondition::False | FilterCondition::Undefined | FilterCondition::At(_), _)
+            (FilterCondition::False | FilterCondition::Undefined | FilterCondition::HasDn(_), _)
             | (FilterCondition::MemberOf(_), LdapEntryKind::Group)
             | (FilterCondition::HasMember(_), LdapEntryKind::User) => Some(Vec::new()),
         }
@@ -264,7 +267,7 @@ fn plan_prefix_lookups(kind: LdapEntryKind, attribute: Attribute, prefix: &str) 
     Some(fields.iter().map(|field| IndexLookup::Prefix(field.tag_value(prefix))).collect())
 }
 
-fn has_class(classes: &[&str], wanted: &str) -> bool {
+fn has_object_class(classes: &[&str], wanted: &str) -> bool {
     classes.iter().any(|class| class.eq_ignore_ascii_case(wanted))
 }
 

@@ -6,17 +6,17 @@ use crate::config::MAX_LDAP_DN_BYTES;
 use crate::dn::DnSyntax;
 use crate::state::name::normalize_name;
 
-const SUFFIX: &str = "symbolon";
-pub(super) const SERVICE: &str = "service";
-pub(super) const PEOPLE: &str = "people";
-pub(super) const GROUPS: &str = "groups";
+const ROOT_DC: &str = "symbolon";
+pub(super) const BIND_ACCOUNT_NAME: &str = "service";
+pub(super) const USERS_OU: &str = "people";
+pub(super) const GROUPS_OU: &str = "groups";
 
 /// A valid DN. Its values are normalized, so equal DNs compare equal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Dn {
     /// The empty DN, which names the root DSE.
     Root,
-    /// A place in the tree of the app with this ID. Neither has to exist.
+    /// A position in the tree of the app with this ID. Neither the app nor the entry has to exist.
     InApp(String, TreePosition),
     /// A DN that no entry can have.
     Foreign,
@@ -52,14 +52,14 @@ impl Dn {
         let attributes = DnSyntax::Strict.parse(text)?.into_iter().flatten();
         let rdns: Vec<_> = attributes.map(|(kind, value)| (kind, normalize_name(&value))).collect();
         let rdns: Vec<(&str, &str)> = rdns.iter().map(|(kind, value)| (&**kind, &**value)).collect();
-        let [below @ .., ("dc", app), ("dc", SUFFIX)] = &rdns[..] else { return Some(Dn::Foreign) };
+        let [below @ .., ("dc", app), ("dc", ROOT_DC)] = &rdns[..] else { return Some(Dn::Foreign) };
         let position = match below {
             [] => TreePosition::Base,
-            [("cn", SERVICE)] => TreePosition::Service,
-            [("ou", PEOPLE)] => TreePosition::People,
-            [("ou", GROUPS)] => TreePosition::Groups,
-            [("uid", name), ("ou", PEOPLE)] => TreePosition::User((*name).to_owned()),
-            [("cn", name), ("ou", GROUPS)] => TreePosition::Group((*name).to_owned()),
+            [("cn", BIND_ACCOUNT_NAME)] => TreePosition::Service,
+            [("ou", USERS_OU)] => TreePosition::People,
+            [("ou", GROUPS_OU)] => TreePosition::Groups,
+            [("uid", name), ("ou", USERS_OU)] => TreePosition::User((*name).to_owned()),
+            [("cn", name), ("ou", GROUPS_OU)] => TreePosition::Group((*name).to_owned()),
             _ => return Some(Dn::Foreign),
         };
         Some(Dn::InApp((*app).to_owned(), position))
@@ -68,23 +68,23 @@ impl Dn {
 
 /// Writes the DNs of one app.
 #[derive(Clone, Debug)]
-pub struct AppNames {
+pub struct DnBuilder {
     base: String,
 }
 
-impl AppNames {
+impl DnBuilder {
     /// The names in the tree of the app with this ID.
-    pub fn for_app(app: &str) -> AppNames {
-        AppNames { base: child_dn("dc", app, &["dc=", SUFFIX]) }
+    pub fn for_app(app: &str) -> DnBuilder {
+        DnBuilder { base: child_dn("dc", app, &["dc=", ROOT_DC]) }
     }
 
     /// The DN of a position in the tree.
     pub fn dn(&self, position: &TreePosition) -> String {
         match position {
             TreePosition::Base => self.base.clone(),
-            TreePosition::Service => child_dn("cn", SERVICE, &[&self.base]),
-            TreePosition::People => child_dn("ou", PEOPLE, &[&self.base]),
-            TreePosition::Groups => child_dn("ou", GROUPS, &[&self.base]),
+            TreePosition::Service => child_dn("cn", BIND_ACCOUNT_NAME, &[&self.base]),
+            TreePosition::People => child_dn("ou", USERS_OU, &[&self.base]),
+            TreePosition::Groups => child_dn("ou", GROUPS_OU, &[&self.base]),
             TreePosition::User(name) => self.user(name),
             TreePosition::Group(name) => self.group(name),
         }
@@ -92,12 +92,12 @@ impl AppNames {
 
     /// The DN of a user.
     pub fn user(&self, name: &str) -> String {
-        child_dn("uid", name, &["ou=", PEOPLE, ",", &self.base])
+        child_dn("uid", name, &["ou=", USERS_OU, ",", &self.base])
     }
 
     /// The DN of a group.
     pub fn group(&self, name: &str) -> String {
-        child_dn("cn", name, &["ou=", GROUPS, ",", &self.base])
+        child_dn("cn", name, &["ou=", GROUPS_OU, ",", &self.base])
     }
 }
 

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use super::dn::{AppNames, GROUPS, PEOPLE, SERVICE, TreePosition};
+use super::dn::{BIND_ACCOUNT_NAME, DnBuilder, GROUPS_OU, TreePosition, USERS_OU};
 use super::index::group_uuid;
 use super::schema::{Attribute, AttributeSelection, GROUP_CLASSES, USER_CLASSES};
 use super::tree::Tree;
@@ -13,7 +13,7 @@ use crate::state::name::normalize_name;
 use crate::state::{AppProtocol, Client, Group, Profile, Sub};
 
 /// The selection `+` (RFC 3673), and empty AND and OR filters (RFC 4526).
-const FEATURES: [&str; 2] = ["1.3.6.1.4.1.4203.1.5.1", "1.3.6.1.4.1.4203.1.5.3"];
+const SUPPORTED_FEATURE_OIDS: [&str; 2] = ["1.3.6.1.4.1.4203.1.5.1", "1.3.6.1.4.1.4203.1.5.3"];
 /// The most base DNs that an anonymous connection receives.
 const MAX_BASE_DNS: usize = 256;
 
@@ -32,7 +32,7 @@ pub enum AttributeValues {
     /// The values themselves.
     Texts(Vec<String>),
     /// The DNs of the users with these names. They are written on demand, because a group may contain all users.
-    Users(AppNames, Arc<[Arc<str>]>),
+    Users(DnBuilder, Arc<[Arc<str>]>),
 }
 
 impl AttributeValues {
@@ -115,7 +115,7 @@ impl Entry<'_> {
     pub(super) fn dn(&self, tree: &Tree<'_>) -> String {
         match self {
             Entry::Root => String::new(),
-            Entry::Subschema => subschema::DN.to_owned(),
+            Entry::Subschema => subschema::SUBSCHEMA_DN.to_owned(),
             Entry::Fixed(position) => tree.names.dn(position),
             Entry::User(user) => tree.names.user(&user.name),
             Entry::Group(group) => tree.names.group(&group.name),
@@ -137,9 +137,11 @@ impl Entry<'_> {
     pub(super) fn values(&self, attribute: Attribute, tree: &Tree<'_>) -> AttributeValues {
         AttributeValues::Texts(match (self, attribute) {
             (_, Attribute::ObjectClass) => to_strings(self.object_classes().iter().copied()),
-            (_, Attribute::SubschemaSubentry) => to_strings(tree.root.publishes_schema.then_some(subschema::DN)),
+            (_, Attribute::SubschemaSubentry) => {
+                to_strings(tree.root_options.publishes_schema.then_some(subschema::SUBSCHEMA_DN))
+            }
             (Entry::Subschema, _) => subschema::attribute_values(attribute),
-            (Entry::Root, _) => root_values(attribute, tree),
+            (Entry::Root, _) => root_dse_values(attribute, tree),
             (_, Attribute::EntryDn) => vec![self.dn(tree)],
             (
                 Entry::Fixed(TreePosition::Base | TreePosition::People | TreePosition::Groups),
@@ -149,13 +151,13 @@ impl Entry<'_> {
             (Entry::Fixed(TreePosition::Base), Attribute::Dc) => {
                 to_strings(tree.reader.map(|(binding, _)| binding.app()))
             }
-            (Entry::Fixed(TreePosition::Service), Attribute::Cn) => to_strings([SERVICE]),
-            (Entry::Fixed(TreePosition::People), Attribute::Ou) => to_strings([PEOPLE]),
-            (Entry::Fixed(TreePosition::Groups), Attribute::Ou) => to_strings([GROUPS]),
+            (Entry::Fixed(TreePosition::Service), Attribute::Cn) => to_strings([BIND_ACCOUNT_NAME]),
+            (Entry::Fixed(TreePosition::People), Attribute::Ou) => to_strings([USERS_OU]),
+            (Entry::Fixed(TreePosition::Groups), Attribute::Ou) => to_strings([GROUPS_OU]),
             (Entry::User(user), _) => user.values(attribute, tree),
             (Entry::Group(group), Attribute::Cn) => to_strings([&*group.name]),
             // The description may be a note for administrators.
-            (Entry::Group(group), Attribute::Description) if tree.only_user().is_none() => {
+            (Entry::Group(group), Attribute::Description) if tree.bound_user_key().is_none() => {
                 to_strings(group.group.description.as_deref())
             }
             (Entry::Group(group), Attribute::EntryUuid) => vec![group_uuid(tree.view, &group.key)],
@@ -193,7 +195,7 @@ impl UserEntry<'_> {
             // The class `person` requires a surname.
             Attribute::Sn => to_strings([non_empty(&profile.family_name).unwrap_or_else(full_name)]),
             Attribute::Mail => to_strings(
-                profile.verified_address().filter(|address| !view.is_address_of_another(address, &self.key)),
+                profile.verified_address().filter(|address| !view.is_other_users_email(address, &self.key)),
             ),
             Attribute::MemberOf => {
                 let groups = view.groups_of(&self.key).filter_map(|key| tree.group_name(key));
@@ -208,22 +210,22 @@ impl UserEntry<'_> {
     }
 }
 
-fn root_values(attribute: Attribute, tree: &Tree<'_>) -> Vec<String> {
+fn root_dse_values(attribute: Attribute, tree: &Tree<'_>) -> Vec<String> {
     match attribute {
         Attribute::NamingContexts if tree.reader.is_some() => vec![tree.names.dn(&TreePosition::Base)],
-        Attribute::NamingContexts if tree.root.publishes_base_dns => tree
+        Attribute::NamingContexts if tree.root_options.publishes_base_dns => tree
             .base_dns
             .get_or_init(|| {
                 let apps = tree.view.all::<Client>("").filter(|(_, client)| client.protocol() == AppProtocol::Ldap);
-                apps.take(MAX_BASE_DNS).map(|(id, _)| AppNames::for_app(id).dn(&TreePosition::Base)).collect()
+                apps.take(MAX_BASE_DNS).map(|(id, _)| DnBuilder::for_app(id).dn(&TreePosition::Base)).collect()
             })
             .clone(),
         Attribute::SupportedLdapVersion => to_strings(["3"]),
         Attribute::SupportedControl => to_strings([PAGED_RESULTS]),
         Attribute::SupportedExtension => {
-            to_strings(tree.root.has_start_tls.then_some(START_TLS).into_iter().chain([WHO_AM_I]))
+            to_strings(tree.root_options.has_start_tls.then_some(START_TLS).into_iter().chain([WHO_AM_I]))
         }
-        Attribute::SupportedFeatures => to_strings(FEATURES),
+        Attribute::SupportedFeatures => to_strings(SUPPORTED_FEATURE_OIDS),
         Attribute::VendorName => to_strings(["Symbolon"]),
         _ => Vec::new(),
     }

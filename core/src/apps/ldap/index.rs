@@ -17,7 +17,7 @@ use crate::state::prefix_index::{PrefixIndex, named_object};
 use crate::state::{Alias, CellId, CollectionValue, FormerSubjects, Group, Namespace, Profile, Sub, Value, View};
 
 /// Outdated postings are never removed, so the index is rebuilt when it has doubled and grown by this many.
-const MIN_GROWTH: usize = 1024;
+const MIN_GROWTH_FOR_REBUILD: usize = 1024;
 
 /// The field that an index term refers to.
 #[derive(Clone, Copy, Hash)]
@@ -64,7 +64,7 @@ impl PrefixField {
 #[derive(Clone, Default)]
 pub struct LdapIndex {
     /// The changes that the index includes.
-    seen: VersionVector,
+    indexed_version: VersionVector,
     postings: OrdSet<(IndexTerm, Arc<str>)>,
     /// The number of postings after the last full build.
     built_len: usize,
@@ -75,26 +75,27 @@ pub struct LdapIndex {
 impl LdapIndex {
     /// Whether the index can be used with this view.
     pub fn is_current(&self, view: &View) -> bool {
-        self.seen == *view.cells.vector()
+        self.indexed_version == *view.cells.vector()
     }
 
     /// The index for a later view. The cost depends on the number of changes, except for an occasional rebuild.
     #[must_use]
     pub fn updated(&self, view: &View) -> LdapIndex {
         let seen = view.cells.vector().clone();
-        let has_grown = self.postings.len() > 2 * self.built_len + MIN_GROWTH
+        let has_grown = self.postings.len() > 2 * self.built_len + MIN_GROWTH_FOR_REBUILD
             || self.user_prefixes.needs_rebuild()
             || self.group_prefixes.needs_rebuild();
         // A view lacks earlier changes after the node has lost its database.
-        if self.built_len == 0 || !seen.covers(&self.seen) || has_grown {
+        if self.built_len == 0 || !seen.covers(&self.indexed_version) || has_grown {
             let [user_prefixes, group_prefixes] = [Namespace::Users, Namespace::Groups]
                 .map(|namespace| view.build_prefix_index(namespace, |key| prefix_terms(view, namespace, key)));
-            let mut index = LdapIndex { seen, user_prefixes, group_prefixes, ..LdapIndex::default() };
+            let mut index =
+                LdapIndex { indexed_version: seen, user_prefixes, group_prefixes, ..LdapIndex::default() };
             view.cells.iter().for_each(|(id, cell)| index.index_cell(view, id, cell));
             return LdapIndex { built_len: index.postings.len(), ..index };
         }
-        let mut index = LdapIndex { seen, ..self.clone() };
-        for id in view.cells.uncovered_keys(&self.seen) {
+        let mut index = LdapIndex { indexed_version: seen, ..self.clone() };
+        for id in view.cells.uncovered_keys(&self.indexed_version) {
             if let Some(cell) = view.cells.get(&id) {
                 index.index_cell(view, &id, cell);
             }
@@ -125,40 +126,42 @@ impl LdapIndex {
     /// Indexes all concurrent values, because the clock decides which of them counts. They are decoded here because the
     /// view would keep them in memory.
     fn index_cell(&mut self, view: &View, CellId { collection, id }: &CellId, cell: &Cell<Value>) {
-        let mut post = |field, value: &str, key: &Arc<str>| {
+        let mut add_posting = |field, value: &str, key: &Arc<str>| {
             self.postings.insert((IndexTerm::new(field, value), key.clone()));
         };
         for raw in cell.siblings().map(|sibling| sibling.value.raw()) {
             match *collection {
                 Profile::COLLECTION => {
-                    post(IndexedField::UserName, &normalize_name(id), id);
+                    add_posting(IndexedField::UserName, &normalize_name(id), id);
                     let Profile { name, email, .. } = codec::from_cbor(raw).unwrap_or_default();
-                    name.into_iter().for_each(|name| post(IndexedField::FullName, &normalize_name(&name), id));
-                    email.into_iter().for_each(|address| post(IndexedField::Mail, &normalize_name(&address), id));
+                    name.into_iter().for_each(|name| add_posting(IndexedField::FullName, &normalize_name(&name), id));
+                    email
+                        .into_iter()
+                        .for_each(|address| add_posting(IndexedField::Mail, &normalize_name(&address), id));
                 }
                 Sub::COLLECTION => {
                     codec::from_cbor(raw)
                         .into_iter()
-                        .for_each(|sub: Sub| post(IndexedField::UserUuid, &sub.to_string(), id));
+                        .for_each(|sub: Sub| add_posting(IndexedField::UserUuid, &sub.to_string(), id));
                 }
                 FormerSubjects::COLLECTION => {
                     if let Ok(FormerSubjects { public, by_app, .. }) = codec::from_cbor(raw) {
                         public
                             .iter()
                             .chain(by_app.values())
-                            .for_each(|sub| post(IndexedField::UserUuid, &normalize_name(sub), id));
+                            .for_each(|sub| add_posting(IndexedField::UserUuid, &normalize_name(sub), id));
                     }
                 }
                 Group::COLLECTION => {
-                    post(IndexedField::GroupName, &normalize_name(id), id);
-                    post(IndexedField::GroupUuid, &group_uuid(view, id), id);
+                    add_posting(IndexedField::GroupName, &normalize_name(id), id);
+                    add_posting(IndexedField::GroupUuid, &group_uuid(view, id), id);
                 }
                 Alias::COLLECTION => {
                     for (names, field) in
                         [(Namespace::Users, IndexedField::UserName), (Namespace::Groups, IndexedField::GroupName)]
                     {
-                        if let Some((key, name)) = names.parse(id) {
-                            post(field, name, &key.into());
+                        if let Some((key, name)) = names.split_id(id) {
+                            add_posting(field, name, &key.into());
                         }
                     }
                 }

@@ -9,7 +9,8 @@
 //!     └── cn=GROUP
 //! ```
 //!
-//! Entries are derived from the view for each operation. The node decodes requests and streams the results.
+//! Entries are not stored: each operation derives them from a snapshot of the node's state. The server crate decodes
+//! requests and streams the results.
 
 mod bind;
 mod condition;
@@ -24,7 +25,7 @@ mod tree;
 
 pub(crate) use self::bind::has_own_dn;
 pub use self::bind::{Bind, BindFault, Binding, ConfirmBind, UnconfirmedBinding};
-pub use self::dn::{AppNames, Dn, TreePosition};
+pub use self::dn::{Dn, DnBuilder, TreePosition};
 pub use self::entry::{AttributeValues, SearchEntry};
 pub use self::filter::Filter;
 pub use self::index::LdapIndex;
@@ -42,7 +43,7 @@ pub const WHO_AM_I: &str = "1.3.6.1.4.1.4203.1.11.3";
 pub const PAGED_RESULTS: &str = "1.2.840.113556.1.4.319";
 
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
-pub(super) const FIELDS: &[&str] = &["ldap"];
+pub(super) const PROFILE_FIELDS: &[&str] = &["ldap"];
 
 /// The result codes that this server returns (RFC 4511, appendix A).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -152,4 +153,4 @@ pub(super) fn deletion_changes(_on: &Context<'_>, _id: &str, _client: &Client) -
 
 // Released names.
 #[doc(hidden)]
-pub use self::{AttributeValues as Values, SearchStep as Step, TreePosition as Place};
+pub use self::{AttributeValues as Values, DnBuilder as AppNames, SearchStep as Step, TreePosition as Place};

@@ -32,39 +32,59 @@ pub(super) enum Attribute {
 }
 
 /// Selected by `*`.
-pub(super) const USER: u8 = 1;
+pub(super) const USER_ATTRIBUTE: u8 = 1;
 /// Selected by `+` (RFC 3673).
-const OPERATIONAL: u8 = 2;
+const OPERATIONAL_ATTRIBUTE: u8 = 2;
 
 /// Each attribute with its usage and its names, the usual one first and the OID last. Entries use this order.
 pub(super) const ATTRIBUTES: [(Attribute, u8, &[&str]); 26] = [
-    (Attribute::ObjectClass, USER, &["objectClass", "2.5.4.0"]),
-    (Attribute::Dc, USER, &["dc", "domainComponent", "0.9.2342.19200300.100.1.25"]),
-    (Attribute::Ou, USER, &["ou", "organizationalUnitName", "2.5.4.11"]),
-    (Attribute::Uid, USER, &["uid", "userid", "0.9.2342.19200300.100.1.1"]),
-    (Attribute::Cn, USER, &["cn", "commonName", "2.5.4.3"]),
-    (Attribute::DisplayName, USER, &["displayName", "2.16.840.1.113730.3.1.241"]),
-    (Attribute::GivenName, USER, &["givenName", "gn", "2.5.4.42"]),
-    (Attribute::Sn, USER, &["sn", "surname", "2.5.4.4"]),
-    (Attribute::Mail, USER, &["mail", "rfc822Mailbox", "0.9.2342.19200300.100.1.3"]),
-    (Attribute::Description, USER, &["description", "2.5.4.13"]),
+    (Attribute::ObjectClass, USER_ATTRIBUTE, &["objectClass", "2.5.4.0"]),
+    (Attribute::Dc, USER_ATTRIBUTE, &["dc", "domainComponent", "0.9.2342.19200300.100.1.25"]),
+    (Attribute::Ou, USER_ATTRIBUTE, &["ou", "organizationalUnitName", "2.5.4.11"]),
+    (Attribute::Uid, USER_ATTRIBUTE, &["uid", "userid", "0.9.2342.19200300.100.1.1"]),
+    (Attribute::Cn, USER_ATTRIBUTE, &["cn", "commonName", "2.5.4.3"]),
+    (Attribute::DisplayName, USER_ATTRIBUTE, &["displayName", "2.16.840.1.113730.3.1.241"]),
+    (Attribute::GivenName, USER_ATTRIBUTE, &["givenName", "gn", "2.5.4.42"]),
+    (Attribute::Sn, USER_ATTRIBUTE, &["sn", "surname", "2.5.4.4"]),
+    (Attribute::Mail, USER_ATTRIBUTE, &["mail", "rfc822Mailbox", "0.9.2342.19200300.100.1.3"]),
+    (Attribute::Description, USER_ATTRIBUTE, &["description", "2.5.4.13"]),
     // Operational in OpenLDAP but not in Active Directory, and apps assume either.
-    (Attribute::MemberOf, USER | OPERATIONAL, &["memberOf", "1.2.840.113556.1.2.102"]),
-    (Attribute::Member, USER, &["member", "2.5.4.31"]),
-    (Attribute::UniqueMember, USER, &["uniqueMember", "2.5.4.50"]),
-    (Attribute::EntryUuid, OPERATIONAL, &["entryUUID", "1.3.6.1.1.16.4"]),
-    (Attribute::UniqueIdentifier, OPERATIONAL, &["uniqueIdentifier", "0.9.2342.19200300.100.1.44"]),
-    (Attribute::EntryDn, OPERATIONAL, &["entryDN", "1.3.6.1.1.20"]),
-    (Attribute::HasSubordinates, OPERATIONAL, &["hasSubordinates", "2.5.18.9"]),
-    (Attribute::NamingContexts, USER | OPERATIONAL, &["namingContexts", "1.3.6.1.4.1.1466.101.120.5"]),
-    (Attribute::SupportedLdapVersion, USER | OPERATIONAL, &["supportedLDAPVersion", "1.3.6.1.4.1.1466.101.120.15"]),
-    (Attribute::SupportedControl, USER | OPERATIONAL, &["supportedControl", "1.3.6.1.4.1.1466.101.120.13"]),
-    (Attribute::SupportedExtension, USER | OPERATIONAL, &["supportedExtension", "1.3.6.1.4.1.1466.101.120.7"]),
-    (Attribute::SupportedFeatures, USER | OPERATIONAL, &["supportedFeatures", "1.3.6.1.4.1.4203.1.3.5"]),
-    (Attribute::VendorName, USER | OPERATIONAL, &["vendorName", "1.3.6.1.1.4"]),
-    (Attribute::SubschemaSubentry, OPERATIONAL, &["subschemaSubentry", "2.5.18.10"]),
-    (Attribute::TypeDefinitions, OPERATIONAL, &["attributeTypes", "2.5.21.5"]),
-    (Attribute::ObjectClasses, OPERATIONAL, &["objectClasses", "2.5.21.6"]),
+    (Attribute::MemberOf, USER_ATTRIBUTE | OPERATIONAL_ATTRIBUTE, &["memberOf", "1.2.840.113556.1.2.102"]),
+    (Attribute::Member, USER_ATTRIBUTE, &["member", "2.5.4.31"]),
+    (Attribute::UniqueMember, USER_ATTRIBUTE, &["uniqueMember", "2.5.4.50"]),
+    (Attribute::EntryUuid, OPERATIONAL_ATTRIBUTE, &["entryUUID", "1.3.6.1.1.16.4"]),
+    (Attribute::UniqueIdentifier, OPERATIONAL_ATTRIBUTE, &["uniqueIdentifier", "0.9.2342.19200300.100.1.44"]),
+    (Attribute::EntryDn, OPERATIONAL_ATTRIBUTE, &["entryDN", "1.3.6.1.1.20"]),
+    (Attribute::HasSubordinates, OPERATIONAL_ATTRIBUTE, &["hasSubordinates", "2.5.18.9"]),
+    (
+        Attribute::NamingContexts,
+        USER_ATTRIBUTE | OPERATIONAL_ATTRIBUTE,
+        &["namingContexts", "1.3.6.1.4.1.1466.101.120.5"],
+    ),
+    (
+        Attribute::SupportedLdapVersion,
+        USER_ATTRIBUTE | OPERATIONAL_ATTRIBUTE,
+        &["supportedLDAPVersion", "1.3.6.1.4.1.1466.101.120.15"],
+    ),
+    (
+        Attribute::SupportedControl,
+        USER_ATTRIBUTE | OPERATIONAL_ATTRIBUTE,
+        &["supportedControl", "1.3.6.1.4.1.1466.101.120.13"],
+    ),
+    (
+        Attribute::SupportedExtension,
+        USER_ATTRIBUTE | OPERATIONAL_ATTRIBUTE,
+        &["supportedExtension", "1.3.6.1.4.1.1466.101.120.7"],
+    ),
+    (
+        Attribute::SupportedFeatures,
+        USER_ATTRIBUTE | OPERATIONAL_ATTRIBUTE,
+        &["supportedFeatures", "1.3.6.1.4.1.4203.1.3.5"],
+    ),
+    (Attribute::VendorName, USER_ATTRIBUTE | OPERATIONAL_ATTRIBUTE, &["vendorName", "1.3.6.1.1.4"]),
+    (Attribute::SubschemaSubentry, OPERATIONAL_ATTRIBUTE, &["subschemaSubentry", "2.5.18.10"]),
+    (Attribute::TypeDefinitions, OPERATIONAL_ATTRIBUTE, &["attributeTypes", "2.5.21.5"]),
+    (Attribute::ObjectClasses, OPERATIONAL_ATTRIBUTE, &["objectClasses", "2.5.21.6"]),
 ];
 
 pub(super) const USER_CLASSES: &[&str] = &["top", "person", "organizationalPerson", "inetOrgPerson"];
@@ -104,11 +124,12 @@ impl AttributeSelection {
             all.fold(0, |bits, (attribute, ..)| bits | attribute.bit())
         };
         let bits = names.iter().map(|name| match *name {
-            b"*" => of_usage(USER),
-            b"+" => of_usage(OPERATIONAL),
+            b"*" => of_usage(USER_ATTRIBUTE),
+            b"+" => of_usage(OPERATIONAL_ATTRIBUTE),
             name => Attribute::parse(name).map_or(0, Attribute::bit),
         });
-        AttributeSelection(bits.reduce(|all, bits| all | bits).unwrap_or_else(|| of_usage(USER)))
+        // An empty list requests all user attributes (RFC 4511, section 4.5.1.8).
+        AttributeSelection(bits.reduce(|all, bits| all | bits).unwrap_or_else(|| of_usage(USER_ATTRIBUTE)))
     }
 
     /// The selected attributes with their usual names.

@@ -84,10 +84,10 @@ enum TreeSection {
 /// How far a search has come. A client may forge it, but only skips entries by doing so.
 struct SearchCursor {
     /// The number of entries returned on all pages.
-    count: u32,
+    returned_count: u32,
     section: TreeSection,
     /// The key of the last returned entry.
-    key: Arc<str>,
+    last_key: Arc<str>,
 }
 
 type KeyIter<'a> = Box<dyn Iterator<Item = Arc<str>> + Send + 'a>;
@@ -100,14 +100,14 @@ pub struct Search<'a> {
     types_only: bool,
     size_limit: u32,
     /// The entries that still fit on the page.
-    room: u32,
+    remaining_on_page: u32,
     position: SearchCursor,
     /// The base entry, if it is the only candidate.
-    single: Option<Entry<'a>>,
+    sole_candidate: Option<Entry<'a>>,
     /// The keys of the entries that may match. The last section is the current one.
     candidates: Vec<(TreeSection, KeyIter<'a>)>,
     /// A group whose members are being read, the remaining candidates, and the members so far.
-    reading: Option<(GroupEntry<'a>, KeyIter<'a>, Vec<Arc<str>>)>,
+    group_in_progress: Option<(GroupEntry<'a>, KeyIter<'a>, Vec<Arc<str>>)>,
 }
 
 impl<'a> Search<'a> {
@@ -124,41 +124,46 @@ impl<'a> Search<'a> {
             selection: AttributeSelection::parse(&request.attributes),
             types_only: request.types_only,
             size_limit: request.size_limit,
-            room: request.page.map_or(u32::MAX, |page| page.size),
+            remaining_on_page: request.page.map_or(u32::MAX, |page| page.size),
             position: position
                 .ok_or(ResultCode::ProtocolError.with_message("the paged results cookie is invalid"))?,
-            single: None,
+            sole_candidate: None,
             candidates: Vec::new(),
-            reading: None,
+            group_in_progress: None,
         };
         match base {
             Entry::Root if scope != Scope::Base => {
                 return Err(ResultCode::NoSuchObject.with_message("search below the app's base DN"));
             }
-            _ if search.room == 0 => {}
+            // A page size of zero abandons the search (RFC 2696).
+            _ if search.remaining_on_page == 0 => {}
             Entry::Fixed(base) => search.add_candidates(&base, scope),
-            leaf => search.single = Some(leaf).filter(|_| scope.includes_depth(0)),
+            leaf => search.sole_candidate = Some(leaf).filter(|_| scope.includes_depth(0)),
         }
         Ok(search)
     }
 
     fn add_candidates(&mut self, base: &TreePosition, scope: Scope) {
-        let (tree, SearchCursor { section: first, key: last, .. }) = (self.tree, &self.position);
+        let (tree, SearchCursor { section: first, last_key: last, .. }) = (self.tree, &self.position);
         let includes_children_of = |parent: TreePosition| match base {
             TreePosition::Base => scope.includes_depth(2),
             _ => *base == parent && scope.includes_depth(1),
         };
-        for section in
-            [TreeSection::Groups, TreeSection::Users, TreeSection::Fixed].into_iter().filter(|one| one >= first)
+        // The candidates form a stack, so the sections are added in reverse order.
+        for section in [TreeSection::Groups, TreeSection::Users, TreeSection::Fixed]
+            .into_iter()
+            .filter(|candidate| candidate >= first)
         {
             let after = if section == *first { last.clone() } else { Arc::default() };
-            let keys: KeyIter<'a> = match (section, tree.only_user()) {
+            let keys: KeyIter<'a> = match (section, tree.bound_user_key()) {
                 (TreeSection::Fixed, None) => {
-                    let is_in_scope = |place: &TreePosition| match place == base {
+                    let is_in_scope = |tree_position: &TreePosition| match tree_position == base {
                         true => scope.includes_depth(0),
                         false => *base == TreePosition::Base && scope.includes_depth(1),
                     };
-                    let fixed = FIXED_ENTRIES.into_iter().filter(|(key, place)| **key > *after && is_in_scope(place));
+                    let fixed = FIXED_ENTRIES
+                        .into_iter()
+                        .filter(|(key, tree_position)| **key > *after && is_in_scope(tree_position));
                     Box::new(fixed.map(|(key, _)| Arc::from(key)).collect::<Vec<_>>().into_iter())
                 }
                 (TreeSection::Users, only) if includes_children_of(TreePosition::People) => match only {
@@ -178,17 +183,18 @@ impl<'a> Search<'a> {
     /// Reads one candidate, or one member of a group.
     pub fn step(&mut self) -> SearchStep {
         let tree = self.tree;
-        if let Some((group, mut keys, mut members)) = self.reading.take() {
+        if let Some((group, mut keys, mut members)) = self.group_in_progress.take() {
             let Some(key) = keys.next() else {
                 return self.evaluate_candidate(Entry::Group(GroupEntry { members: Some(members.into()), ..group }));
             };
+            // The index may still list former members.
             if tree.view.is_member(&key, &group.key) {
                 members.extend(tree.visible_user(key).map(|user| user.name));
             }
-            self.reading = Some((group, keys, members));
+            self.group_in_progress = Some((group, keys, members));
             return SearchStep::Continue;
         }
-        if let Some(entry) = self.single.take() {
+        if let Some(entry) = self.sole_candidate.take() {
             return self.evaluate_candidate(entry);
         }
         let Some((section, keys)) = self.candidates.last_mut() else {
@@ -199,9 +205,10 @@ impl<'a> Search<'a> {
             return SearchStep::Continue;
         };
         let entry = match section {
-            TreeSection::Fixed => {
-                FIXED_ENTRIES.into_iter().find(|(own, _)| **own == *key).map(|(_, place)| Entry::Fixed(place))
-            }
+            TreeSection::Fixed => FIXED_ENTRIES
+                .into_iter()
+                .find(|(own, _)| **own == *key)
+                .map(|(_, tree_position)| Entry::Fixed(tree_position)),
             TreeSection::Users => tree.visible_user(key).map(Entry::User),
             TreeSection::Groups => tree.visible_group(key).map(Entry::Group),
         };
@@ -212,36 +219,42 @@ impl<'a> Search<'a> {
         let tree = self.tree;
         let matches = |entry: &Entry<'_>| self.condition.matches(entry, tree) == Some(true);
         let selects_members = || self.selection.iter().any(|(attribute, _)| attribute.lists_members());
+        // A group can be large, so its members are read only if the filter or the result needs them.
         let lacks_members = matches!(&entry, Entry::Group(group) if group.members.is_none())
             && (self.condition.needs_members() || selects_members() && matches(&entry));
         let entry = match entry {
             Entry::Group(group) if lacks_members => {
-                let keys: KeyIter<'a> = match tree.only_user() {
+                let keys: KeyIter<'a> = match tree.bound_user_key() {
                     Some(user) => Box::new(std::iter::once(user.clone())),
                     None => Box::new(tree.view.possible_members(&group.key, "").map(Arc::from)),
                 };
-                self.reading = Some((group, keys, Vec::new()));
+                self.group_in_progress = Some((group, keys, Vec::new()));
                 return SearchStep::Continue;
             }
             entry if matches(&entry) => entry,
             _ => return SearchStep::Continue,
         };
-        if self.size_limit > 0 && self.position.count >= self.size_limit {
+        // The limits are checked only after another match is found, so a result that fits exactly is reported as
+        // complete.
+        if self.size_limit > 0 && self.position.returned_count >= self.size_limit {
             return SearchStep::Done(ResultCode::SizeLimitExceeded.with_message(""), Vec::new());
         }
-        if self.room == 0 {
+        if self.remaining_on_page == 0 {
             return SearchStep::Done(LdapResult::SUCCESS, self.position.to_cookie());
         }
         let (section, key) = match &entry {
             Entry::User(user) => (TreeSection::Users, user.key.clone()),
             Entry::Group(group) => (TreeSection::Groups, group.key.clone()),
             Entry::Root | Entry::Subschema | Entry::Fixed(_) => {
-                let fixed = FIXED_ENTRIES.into_iter().find(|(_, place)| entry.position().as_ref() == Some(place));
+                let fixed = FIXED_ENTRIES
+                    .into_iter()
+                    .find(|(_, tree_position)| entry.position().as_ref() == Some(tree_position));
                 (TreeSection::Fixed, fixed.map_or("", |(key, _)| key).into())
             }
         };
-        self.room -= 1;
-        self.position = SearchCursor { count: self.position.count.saturating_add(1), section, key };
+        self.remaining_on_page -= 1;
+        self.position =
+            SearchCursor { returned_count: self.position.returned_count.saturating_add(1), section, last_key: key };
         SearchStep::Entry(entry.to_search_entry(self.selection, self.types_only, tree))
     }
 }
@@ -261,7 +274,7 @@ fn candidate_keys<'a>(
     let (mut lists, mut prefixes) = (Vec::<KeyIter<'a>>::new(), Vec::new());
     for lookup in lookups {
         match lookup {
-            IndexLookup::Indexed(term) => lists.push(Box::new(index.keys_after(term, after))),
+            IndexLookup::SelectiveTerm(term) => lists.push(Box::new(index.keys_after(term, after))),
             IndexLookup::Prefix(prefix) => prefixes.push(prefix),
             IndexLookup::MembersOf(group) => {
                 lists.push(Box::new(view.possible_members(&group, after).map(Arc::from)))
@@ -301,14 +314,18 @@ impl Scope {
 impl SearchCursor {
     fn parse(cookie: &[u8]) -> Option<SearchCursor> {
         let Some((section, rest)) = cookie.split_first() else {
-            return Some(SearchCursor { count: 0, section: TreeSection::Fixed, key: Arc::default() });
+            return Some(SearchCursor { returned_count: 0, section: TreeSection::Fixed, last_key: Arc::default() });
         };
         let section = *[TreeSection::Fixed, TreeSection::Users, TreeSection::Groups].get(usize::from(*section))?;
         let (count, key) = rest.split_first_chunk()?;
-        Some(SearchCursor { count: u32::from_be_bytes(*count), section, key: str::from_utf8(key).ok()?.into() })
+        Some(SearchCursor {
+            returned_count: u32::from_be_bytes(*count),
+            section,
+            last_key: str::from_utf8(key).ok()?.into(),
+        })
     }
 
     fn to_cookie(&self) -> Vec<u8> {
-        [&[self.section as u8][..], &self.count.to_be_bytes(), self.key.as_bytes()].concat()
+        [&[self.section as u8][..], &self.returned_count.to_be_bytes(), self.last_key.as_bytes()].concat()
     }
 }

@@ -1,11 +1,11 @@
 //! The subschema entry (RFC 4512, section 4.2). It is limited to what this server needs.
 
-use super::schema::{ATTRIBUTES, Attribute, USER};
+use super::schema::{ATTRIBUTES, Attribute, USER_ATTRIBUTE};
 
-pub(super) const DN: &str = "cn=Subschema";
+pub(super) const SUBSCHEMA_DN: &str = "cn=Subschema";
 
 /// A group may be empty and has both group classes, so those differ from RFC 4519.
-const CLASSES: [&str; 10] = [
+const OBJECT_CLASSES: [&str; 10] = [
     "( 2.5.6.0 NAME 'top' ABSTRACT MUST objectClass )",
     "( 2.5.20.1 NAME 'subschema' AUXILIARY MAY ( cn $ attributeTypes $ objectClasses ) )",
     "( 0.9.2342.19200300.100.4.13 NAME 'domain' SUP top STRUCTURAL MUST dc )",
@@ -19,7 +19,7 @@ const CLASSES: [&str; 10] = [
     "( 2.5.6.17 NAME 'groupOfUniqueNames' SUP top AUXILIARY MUST cn MAY uniqueMember )",
 ];
 /// No entry has these, but clients that check names against the schema request them when they read it again.
-const TIMESTAMPS: [&str; 2] = [
+const TIMESTAMP_ATTRIBUTES: [&str; 2] = [
     "( 2.5.18.1 NAME 'createTimestamp' SYNTAX 1.3.6.1.4.1.1466.115.121.1.24 USAGE directoryOperation )",
     "( 2.5.18.2 NAME 'modifyTimestamp' SYNTAX 1.3.6.1.4.1.1466.115.121.1.24 USAGE directoryOperation )",
 ];
@@ -27,9 +27,9 @@ const TIMESTAMPS: [&str; 2] = [
 pub(super) fn attribute_values(attribute: Attribute) -> Vec<String> {
     match attribute {
         Attribute::Cn => vec!["Subschema".to_owned()],
-        Attribute::ObjectClasses => CLASSES.map(str::to_owned).into(),
+        Attribute::ObjectClasses => OBJECT_CLASSES.map(str::to_owned).into(),
         Attribute::TypeDefinitions => {
-            ATTRIBUTES.into_iter().filter_map(attribute_type).chain(TIMESTAMPS.map(str::to_owned)).collect()
+            ATTRIBUTES.into_iter().filter_map(attribute_type).chain(TIMESTAMP_ATTRIBUTES.map(str::to_owned)).collect()
         }
         _ => Vec::new(),
     }
@@ -48,7 +48,7 @@ fn attribute_type((attribute, usage, names): (Attribute, u8, &[&str])) -> Option
         _ => ("caseIgnore", 15),
     };
     let (oid, names) = names.split_last()?;
-    let (names, usage) = (names.join("' '"), if usage == USER { "" } else { " USAGE directoryOperation" });
+    let (names, usage) = (names.join("' '"), if usage == USER_ATTRIBUTE { "" } else { " USAGE directoryOperation" });
     Some(format!(
         "( {oid} NAME ( '{names}' ) EQUALITY {rule}Match SYNTAX 1.3.6.1.4.1.1466.115.121.1.{syntax}{usage} )"
     ))

@@ -3,9 +3,9 @@
 
 use std::sync::{Arc, OnceLock};
 
-use super::bind::{Binding, has_own_dn, named_user};
+use super::bind::{Binding, find_user_by_name, has_own_dn};
 use super::condition::FilterCondition;
-use super::dn::{AppNames, Dn, TreePosition};
+use super::dn::{Dn, DnBuilder, TreePosition};
 use super::entry::{Entry, GroupEntry, UserEntry};
 use super::index::{IndexTerm, IndexedField, LdapIndex};
 use super::{LdapResult, ResultCode, check_available, subschema};
@@ -32,8 +32,8 @@ pub struct RootOptions {
 pub struct Tree<'a> {
     pub(super) view: &'a View,
     pub(super) index: &'a LdapIndex,
-    pub(super) names: AppNames,
-    pub(super) root: RootOptions,
+    pub(super) names: DnBuilder,
+    pub(super) root_options: RootOptions,
     /// The published base DNs, which are read once however often a filter tests them.
     pub(super) base_dns: OnceLock<Vec<String>>,
     /// `None` for an anonymous connection.
@@ -55,16 +55,24 @@ impl<'a> Tree<'a> {
     ) -> Result<Tree<'a>, LdapResult> {
         check_available(view, now)?;
         let reader = binding.map(|binding| binding.recheck(view, now.wall).map(|client| (binding, client)));
-        let names = AppNames::for_app(binding.map_or("", Binding::app));
+        let names = DnBuilder::for_app(binding.map_or("", Binding::app));
         let rules = binding.map(|binding| view.app_rules(binding.app())).unwrap_or_default();
         let root = RootOptions { has_start_tls: true, publishes_base_dns: false, publishes_schema: false };
-        Ok(Tree { view, index, names, root, base_dns: OnceLock::new(), reader: reader.transpose()?, rules })
+        Ok(Tree {
+            view,
+            index,
+            names,
+            root_options: root,
+            base_dns: OnceLock::new(),
+            reader: reader.transpose()?,
+            rules,
+        })
     }
 
     /// The tree with these options for its root DSE.
     #[must_use]
     pub fn with_root(self, root: RootOptions) -> Tree<'a> {
-        Tree { root, ..self }
+        Tree { root_options: root, ..self }
     }
 
     /// The compare operation (RFC 4511, section 4.10).
@@ -81,7 +89,7 @@ impl<'a> Tree<'a> {
 
     /// The entry that an operation names. A hidden entry has the same result as a missing one.
     pub(super) fn find_entry(&self, dn: &str) -> Result<Entry<'a>, LdapResult> {
-        if self.root.publishes_schema && dn.eq_ignore_ascii_case(subschema::DN) {
+        if self.root_options.publishes_schema && dn.eq_ignore_ascii_case(subschema::SUBSCHEMA_DN) {
             return Ok(Entry::Subschema);
         }
         let dn = Dn::parse(dn).ok_or(ResultCode::InvalidDnSyntax.with_message("the DN is invalid or too long"))?;
@@ -96,7 +104,7 @@ impl<'a> Tree<'a> {
             TreePosition::Group(name) => {
                 self.find_group(&name).and_then(|key| self.visible_group(key)).map(Entry::Group)
             }
-            place => Some(Entry::Fixed(place)),
+            position => Some(Entry::Fixed(position)),
         };
         entry.ok_or(NO_SUCH_OBJECT)
     }
@@ -104,19 +112,19 @@ impl<'a> Tree<'a> {
     /// The position in the tree that a DN names, if it is in this connection's app.
     pub(super) fn resolve_dn(&self, dn: Dn) -> Option<TreePosition> {
         match dn {
-            Dn::InApp(app, place) if app == self.reader?.0.app() => Some(place),
+            Dn::InApp(app, position) if app == self.reader?.0.app() => Some(position),
             _ => None,
         }
     }
 
     /// The key of the only user whom the connection may read, if it is bound as that user.
-    pub(super) fn only_user(&self) -> Option<&'a Arc<str>> {
+    pub(super) fn bound_user_key(&self) -> Option<&'a Arc<str>> {
         mutate!(LdapUserReadsAll, self.reader?.0.user(), { None })
     }
 
     /// The visible user with this normalized name.
     pub(super) fn find_user(&self, name: &str) -> Option<UserEntry<'a>> {
-        self.visible_user(named_user(self.view, self.reader?.1, name)?)
+        self.visible_user(find_user_by_name(self.view, self.reader?.1, name)?)
     }
 
     /// The user with this key, if they are visible.
@@ -124,10 +132,10 @@ impl<'a> Tree<'a> {
         let (view, (binding, client)) = (self.view, self.reader?);
         let (sub, profile) = view.peek_enabled_user(&key)?;
         let is_assigned = enforce(Mutant::LdapListsAllUsers, view.is_assigned(&key, sub, binding.app(), &self.rules));
-        if !is_assigned || self.only_user().is_some_and(|only| *only != key) {
+        if !is_assigned || self.bound_user_key().is_some_and(|only| *only != key) {
             return None;
         }
-        if trigger(Mutant::LdapListsEndedAccounts, view.has_ended_in_directory(&key)) {
+        if trigger(Mutant::LdapListsEndedAccounts, view.is_inactive_in_directory(&key)) {
             return None;
         }
         let name = view.name_for_app(Some(client), Namespace::Users, &key);
@@ -144,11 +152,11 @@ impl<'a> Tree<'a> {
         let (view, client) = (self.view, self.reader?.1);
         let mut others = Vec::new();
         for key in self.index.keys_after(IndexTerm::new(IndexedField::GroupName, name), &"".into()) {
-            let own = view.name_for_app(Some(client), Namespace::Groups, &key);
-            if view.get::<Group>(&key).is_none() || normalize_name(own) != name {
+            let visible_name = view.name_for_app(Some(client), Namespace::Groups, &key);
+            if view.get::<Group>(&key).is_none() || normalize_name(visible_name) != name {
                 continue;
             }
-            if own == name {
+            if visible_name == name {
                 others = vec![key];
                 break;
             }
@@ -167,7 +175,7 @@ impl<'a> Tree<'a> {
     /// The group with this key, if it is visible. Its members are not read yet. Users see their own groups, because
     /// apps such as Gitea search for them after binding as the user.
     pub(super) fn visible_group(&self, key: Arc<str>) -> Option<GroupEntry<'a>> {
-        if self.only_user().is_some_and(|user| !self.view.is_member(user, &key)) {
+        if self.bound_user_key().is_some_and(|user| !self.view.is_member(user, &key)) {
             return None;
         }
         let (group, name) = (self.view.get::<Group>(&key)?, self.group_name(&key)?);

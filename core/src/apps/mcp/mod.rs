@@ -1,4 +1,5 @@
-//! MCP servers, which are registered as protected resources. Their clients' requests are decided in `oauth`.
+//! Validates the profiles of Model Context Protocol (MCP) servers, which are registered as OAuth protected resources.
+//! The `oauth` module handles the requests of their clients.
 
 use crate::config::{MAX_MCP_CLIENT_ENTRIES, MAX_MCP_RESOURCE_BYTES, MAX_MCP_SCOPE_BYTES, MAX_MCP_SERVERS};
 use crate::oauth::is_reserved_scope;
@@ -7,7 +8,7 @@ use crate::state::text::{check_https_url, check_redirect_uri};
 use crate::state::{Client, McpServerMark, View, canonical_mcp_resource};
 
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
-pub(super) const FIELDS: &[&str] = &[
+pub(super) const PROFILE_FIELDS: &[&str] = &[
     "mcp_resource",
     "scope",
     "access_token_ttl_s",
@@ -21,42 +22,46 @@ pub(super) fn prepare_app(
     on: &Context<'_>,
     id: &str,
     client: Client,
-    known: Option<&Client>,
+    stored: Option<&Client>,
 ) -> Result<(Client, Vec<Change>), Refusal> {
     let view = on.state;
     let resource = validate_resource_url(view, client.mcp_resource.as_deref().unwrap_or_default())?;
-    let is_new_url = known.is_none_or(|known| known.mcp_resource.as_ref() != Some(&resource));
+    let is_new_url = stored.is_none_or(|stored| stored.mcp_resource.as_ref() != Some(&resource));
     if let Some((other, _)) = view.mcp_servers_at(&resource).first().filter(|_| is_new_url) {
         return Err(Refusal::invalid("mcp_resource", format!("the MCP server {other} already has this URL")));
     }
     check_scopes(&client)?;
     let mut client = Client {
         mcp_resource: Some(resource),
-        mcp_clients: client.mcp_clients.as_deref().map(|list| client_list("mcp_clients", list)).transpose()?,
-        mcp_blocked_clients: client_list("mcp_blocked_clients", &client.mcp_blocked_clients)?,
+        mcp_clients: client
+            .mcp_clients
+            .as_deref()
+            .map(|list| normalize_client_list("mcp_clients", list))
+            .transpose()?,
+        mcp_blocked_clients: normalize_client_list("mcp_blocked_clients", &client.mcp_blocked_clients)?,
         ..client
     };
-    let Some(known) = known else {
+    let Some(stored) = stored else {
         if view.mcp_servers().count() >= MAX_MCP_SERVERS {
             let problem = format!("at most {MAX_MCP_SERVERS} MCP servers can be registered: delete one first");
             return Err(Refusal::invalid("mcp_resource", problem));
         }
         return Ok((client, vec![Change::put(id, &McpServerMark {})?]));
     };
-    keep_concurrent_limits(view, id, &mut client, known);
+    keep_strictest_limits(view, id, &mut client, stored);
     // Without the cutoff, the grants for the former URL would work again if it were restored.
-    let revocations = || [Change::revoke(Revocation::App(id), view), revoke_url(view, known)].concat();
+    let revocations = || [Change::revoke(Revocation::App(id), view), revoke_resource_tokens(view, stored)].concat();
     Ok((client, if is_new_url { revocations() } else { Vec::new() }))
 }
 
-fn revoke_url(view: &View, server: &Client) -> Vec<Change> {
+fn revoke_resource_tokens(view: &View, server: &Client) -> Vec<Change> {
     server.mcp_resource.iter().flat_map(|url| Change::revoke(Revocation::McpResource(url), view)).collect()
 }
 
 /// The further changes when an app is deleted.
 pub(super) fn deletion_changes(on: &Context<'_>, id: &str, client: &Client) -> Vec<Change> {
     let mark = on.state.get::<McpServerMark>(id).map(|_| Change::remove::<McpServerMark>(id));
-    mark.into_iter().chain(revoke_url(on.state, client)).collect()
+    mark.into_iter().chain(revoke_resource_tokens(on.state, client)).collect()
 }
 
 fn validate_resource_url(view: &View, url: &str) -> Result<String, Refusal> {
@@ -79,6 +84,7 @@ fn check_scopes(client: &Client) -> Result<(), Refusal> {
         let problem = format!("the scope {name} is reserved: list only the MCP server's own scopes");
         return Err(Refusal::invalid("scope", problem));
     }
+    // Each name is counted with a separating space, which the last one lacks.
     if client.scopes.iter().map(|name| name.len() + 1).sum::<usize>() > MAX_MCP_SCOPE_BYTES + 1 {
         let problem = format!("an MCP server's scopes must not exceed {MAX_MCP_SCOPE_BYTES} bytes in total");
         return Err(Refusal::invalid("scope", problem));
@@ -87,7 +93,7 @@ fn check_scopes(client: &Client) -> Result<(), Refusal> {
 }
 
 /// Validates the entries of a client list, and converts hosts to lower case.
-fn client_list(field: &'static str, entries: &[String]) -> Result<Vec<String>, Refusal> {
+fn normalize_client_list(field: &'static str, entries: &[String]) -> Result<Vec<String>, Refusal> {
     if entries.len() > MAX_MCP_CLIENT_ENTRIES {
         return Err(Refusal::invalid(field, format!("must contain at most {MAX_MCP_CLIENT_ENTRIES} entries")));
     }
@@ -109,10 +115,10 @@ fn client_list(field: &'static str, entries: &[String]) -> Result<Vec<String>, R
 }
 
 /// An edit replaces all concurrent profiles. It keeps the strictest value of each limit that it does not change.
-fn keep_concurrent_limits(view: &View, id: &str, client: &mut Client, known: &Client) {
-    let keeps_allowed = client.mcp_clients == known.mcp_clients;
-    let keeps_blocked = client.mcp_blocked_clients == known.mcp_blocked_clients;
-    let keeps_reuse = client.mcp_reuse_refresh_tokens == known.mcp_reuse_refresh_tokens;
+fn keep_strictest_limits(view: &View, id: &str, client: &mut Client, stored: &Client) {
+    let keeps_allowed = client.mcp_clients == stored.mcp_clients;
+    let keeps_blocked = client.mcp_blocked_clients == stored.mcp_blocked_clients;
+    let keeps_reuse = client.mcp_reuse_refresh_tokens == stored.mcp_reuse_refresh_tokens;
     for other in view.concurrent_profiles(id) {
         if keeps_reuse && other.mcp_reuse_refresh_tokens != Some(true) {
             client.mcp_reuse_refresh_tokens.take_if(|is_on| *is_on);

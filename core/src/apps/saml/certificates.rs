@@ -20,8 +20,8 @@ use crate::state::{
 const LIFETIME: Duration = Duration::from_secs(3653 * 24 * 3600);
 /// A certificate is valid from this long before its creation, for service providers whose clocks are behind.
 const BACKDATING: Duration = Duration::from_secs(24 * 3600);
-const NOUN: &str = "SAML certificate";
-const FIELD: &str = "certificate";
+const RESOURCE_NAME: &str = "SAML certificate";
+const CERTIFICATE_FIELD: &str = "certificate";
 
 /// Creates a key and its certificate, and returns the certificate's ID. Existing apps do not use it yet.
 #[derive(Debug)]
@@ -90,22 +90,23 @@ impl Decision for CreateSamlCertificate {
             let problem = format!("upgrade or expel the nodes that cannot use SAML certificates: {nodes}");
             return Err(Refusal::invalid("nodes", problem).into());
         }
-        generate(on)
+        generate_certificate(on)
     }
 }
 
-fn generate(on: &Context<'_>) -> DecisionResult<String> {
+fn generate_certificate(on: &Context<'_>) -> DecisionResult<String> {
     if on.state.ids(SamlCertificate::COLLECTION, "").count() >= MAX_SAML_CERTIFICATES {
         let problem =
             format!("the cluster already has {MAX_SAML_CERTIFICATES} SAML certificates: delete an unused one");
-        return Err(Refusal::invalid(FIELD, problem).into());
+        return Err(Refusal::invalid(CERTIFICATE_FIELD, problem).into());
     }
     let private_key = on.known.rsa_key().ok_or(EarlyExit::Work(Work::GenerateRsaKey))?;
     let (created, expires) = (on.now.wall, on.now.wall.after(LIFETIME));
     let key = on.crypto.jws.signing_key(JwsAlgorithm::Rs256, private_key);
-    let der =
-        key.and_then(|key| x509::self_signed(&*key, *on.crypto.bytes(), [created.before(BACKDATING), expires]).ok());
-    let der = der.ok_or_else(|| Refusal::invalid(FIELD, "this node cannot create an RSA certificate"))?;
+    let der = key.and_then(|key| {
+        x509::create_self_signed(&*key, *on.crypto.bytes(), [created.before(BACKDATING), expires]).ok()
+    });
+    let der = der.ok_or_else(|| Refusal::invalid(CERTIFICATE_FIELD, "this node cannot create an RSA certificate"))?;
     let certificate = SamlCertificate { private_key: private_key.to_vec(), der, created, expires };
     Ok((certificate.id(), vec![Change::put(certificate.id(), &certificate)?]))
 }
@@ -124,7 +125,7 @@ pub(crate) fn assign_certificate(
     });
     let (signing, mut changes) = match usable.max_by_key(|(_, certificate)| certificate.created) {
         Some((id, _)) => (id.to_string(), Vec::new()),
-        None => generate(on)?,
+        None => generate_certificate(on)?,
     };
     changes.extend(store_app_certificates(
         on.state,
@@ -135,16 +136,17 @@ pub(crate) fn assign_certificate(
 }
 
 fn store_app_certificates(view: &View, app: &str, certificates: &AppCertificates) -> Result<Vec<Change>, Refusal> {
-    let again = |id: &str| {
+    let rewrite = |id: &str| {
         Some(Change::Put(CellId::of::<SamlCertificate>(id), view.value(SamlCertificate::COLLECTION, id)?.clone()))
     };
     let mut changes = vec![Change::put(app, certificates)?];
-    perform!(SamlDeletionBeatsSwitch, { changes.extend(certificates.ids().filter_map(again)) });
+    // Writing the certificates again makes them survive a concurrent deletion.
+    perform!(SamlDeletionBeatsSwitch, { changes.extend(certificates.ids().filter_map(rewrite)) });
     Ok(changes)
 }
 
 fn require_certificate(view: &View, id: &str) -> Result<(), Refusal> {
-    view.get::<SamlCertificate>(id).map(drop).ok_or_else(|| Refusal::not_found(NOUN, id))
+    view.get::<SamlCertificate>(id).map(drop).ok_or_else(|| Refusal::not_found(RESOURCE_NAME, id))
 }
 
 impl Decision for DeleteSamlCertificate {
@@ -159,11 +161,11 @@ impl Decision for DeleteSamlCertificate {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         require_certificate(on.state, &self.id)?;
-        let users = on.state.saml_apps().filter(|(_, certificates)| certificates.ids().any(|id| id == self.id));
-        let apps = users.map(|(app, _)| app).collect::<Vec<_>>().join(", ");
+        let dependents = on.state.saml_apps().filter(|(_, certificates)| certificates.ids().any(|id| id == self.id));
+        let apps = dependents.map(|(app, _)| app).collect::<Vec<_>>().join(", ");
         if !apps.is_empty() {
             let problem = format!("these apps still sign with the certificate or publish it: {apps}");
-            return Err(Refusal::invalid(FIELD, problem).into());
+            return Err(Refusal::invalid(CERTIFICATE_FIELD, problem).into());
         }
         Ok(((), vec![Change::remove::<SamlCertificate>(&self.id)]))
     }
@@ -201,17 +203,21 @@ impl Decision for SetAppCertificate {
     }
 
     fn details(&self, _: &View) -> AuditDetails {
-        AuditDetails::from_iter([(FIELD.into(), json!(self.certificate)), ("step".into(), json!(self.step.name()))])
+        AuditDetails::from_iter([
+            (CERTIFICATE_FIELD.into(), json!(self.certificate)),
+            ("step".into(), json!(self.step.name())),
+        ])
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (view, id) = (on.state, self.certificate.as_str());
         let client = view.app_using(AppProtocol::Saml, &self.app);
         let creation = client.ok_or_else(|| Refusal::not_found("SAML app", &self.app))?.creation;
-        let refuse = |problem: &str| Err(Refusal::invalid(FIELD, problem).into());
+        let refuse = |problem: &str| Err(Refusal::invalid(CERTIFICATE_FIELD, problem).into());
         let current = view.app_certificates(&self.app);
         let signing = current.map(|current| current.signing.as_str());
         let published = current.and_then(|current| current.published.as_deref());
+        // An app can unpublish a certificate even if that certificate is missing.
         if published != Some(id) || self.step != CertificateStep::Unpublish {
             require_certificate(view, id)?;
         }

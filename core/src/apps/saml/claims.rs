@@ -21,7 +21,7 @@ const ATTRIBUTE_SOURCES: [&str; 7] = ["sub", "username", "name", "given_name", "
 const CLAIM_PREFIX: &str = "claim:";
 pub(super) const DEFAULT_ATTRIBUTES: [&str; 4] = ["username", "name", "email", "groups"];
 
-const MULTI_FACTOR: [&str; 2] =
+const MULTI_FACTOR_CLASSES: [&str; 2] =
     ["https://refeds.org/profile/mfa", "http://schemas.microsoft.com/claims/multipleauthn"];
 const PASSWORD_CLASSES: [&str; 2] = [
     "urn:oasis:names:tc:SAML:2.0:ac:classes:PasswordProtectedTransport",
@@ -66,7 +66,7 @@ impl NameIdSource {
 
     /// The format for a request's `NameIDPolicy`; `None` if the policy cannot be met. Users can edit requests, so a
     /// request never selects another source: one user's email address could equal another's username.
-    pub(super) fn format_for(self, requested: Option<&str>) -> Option<&'static str> {
+    pub(super) fn negotiate_format(self, requested: Option<&str>) -> Option<&'static str> {
         match requested {
             None | Some(UNSPECIFIED_FORMAT | UNSPECIFIED_ALIAS) => Some(self.format()),
             Some(EMAIL_FORMAT) if self == NameIdSource::Claim => Some(EMAIL_FORMAT),
@@ -142,12 +142,12 @@ pub(super) fn user_attributes<'a>(
 
 /// The authentication context classes that a request can ask for.
 pub(super) fn context_classes() -> impl Iterator<Item = &'static str> {
-    MULTI_FACTOR.into_iter().chain(PASSWORD_CLASSES).chain(KERBEROS_CLASSES).chain([UNSPECIFIED_CONTEXT])
+    MULTI_FACTOR_CLASSES.into_iter().chain(PASSWORD_CLASSES).chain(KERBEROS_CLASSES).chain([UNSPECIFIED_CONTEXT])
 }
 
 /// Whether two factors meet a request for these classes, and a password alone does not.
 pub(super) fn needs_two_factors(requested: &[&str]) -> bool {
-    requested.iter().any(|class| MULTI_FACTOR.contains(class))
+    requested.iter().any(|class| MULTI_FACTOR_CLASSES.contains(class))
         && !requested.iter().any(|class| PASSWORD_CLASSES.contains(class) || *class == UNSPECIFIED_CONTEXT)
 }
 
@@ -158,7 +158,7 @@ pub(super) fn needs_two_factors(requested: &[&str]) -> bool {
 pub(super) fn context_class(session: &Session, requested: &[&str]) -> Option<&'static str> {
     let has_used = |wanted: &str| session.amr.iter().any(|method| method == wanted);
     let applies = |class: &&str| match *class {
-        class if MULTI_FACTOR.contains(&class) => session.is_mfa(),
+        class if MULTI_FACTOR_CLASSES.contains(&class) => session.is_mfa(),
         class if PASSWORD_CLASSES.contains(&class) => has_used(amr::PASSWORD),
         class if KERBEROS_CLASSES.contains(&class) => has_used(amr::KERBEROS),
         _ => true,

@@ -8,11 +8,11 @@ use super::xml::is_representable;
 use crate::config::{MAX_SAML_ACS_URLS, MAX_SAML_ATTRIBUTES, MAX_SAML_REQUESTED_ATTRIBUTES};
 use crate::fault::Invalid;
 use crate::request::{Change, Context, Refusal};
-use crate::state::text::{MAX_URI_BYTES, check_redirect_uri, check_text, check_texts};
+use crate::state::text::{MAX_URI_BYTES, check_redirect_uri, check_text, check_text_list};
 use crate::state::{AppCertificates, Capability, Client, CollectionValue, TOKEN_CLAIMS, View};
 
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
-pub(in crate::apps) const FIELDS: &[&str] = &[
+pub(in crate::apps) const PROFILE_FIELDS: &[&str] = &[
     "saml_entity_id",
     "saml_acs_urls",
     "saml_acs_indexes",
@@ -45,14 +45,14 @@ pub(in crate::apps) fn prepare_app(
         ("saml_required_attributes", &client.saml_required_attributes),
         ("saml_optional_attributes", &client.saml_optional_attributes),
     ] {
-        check_texts(field, names.iter(), MAX_SAML_REQUESTED_ATTRIBUTES, MAX_URI_BYTES)?;
+        check_text_list(field, names.iter(), MAX_SAML_REQUESTED_ATTRIBUTES, MAX_URI_BYTES)?;
     }
     // The result is stored, so that administrators can edit it, and older builds send the same attributes.
     if client.saml_attributes.is_none() {
         client.saml_attributes = derived_attributes(&client);
     }
     if let Some(attributes) = &client.saml_attributes {
-        check_texts("saml_attributes", attributes.iter(), MAX_SAML_ATTRIBUTES, MAX_URI_BYTES)?;
+        check_text_list("saml_attributes", attributes.iter(), MAX_SAML_ATTRIBUTES, MAX_URI_BYTES)?;
         claims::check_mapping(attributes)?;
     }
     Ok((client, Vec::new()))
@@ -96,7 +96,7 @@ fn check_name_id(view: &View, client: &Client, known: Option<&Client>) -> Result
 
 fn check_acs_urls(urls: &[String]) -> Result<(), Invalid> {
     let field = "saml_acs_urls";
-    check_texts(field, urls.iter(), MAX_SAML_ACS_URLS, MAX_URI_BYTES)?;
+    check_text_list(field, urls.iter(), MAX_SAML_ACS_URLS, MAX_URI_BYTES)?;
     if urls.is_empty() || !urls.iter().all(|url| url.starts_with("https://") || url.starts_with("http://")) {
         return Err(Invalid::new(field, "must list the app's assertion consumer service URLs, with https or http"));
     }

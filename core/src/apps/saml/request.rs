@@ -14,7 +14,7 @@ use crate::uri;
 /// The maximum number of characters of a rejected value that the error page repeats.
 const EXCERPT_CHARS: usize = 300;
 /// Replaces requested values that this server does not support, which keeps the query short.
-const UNSUPPORTED: &str = "unsupported";
+const UNSUPPORTED_PLACEHOLDER: &str = "unsupported";
 
 /// The parts of an `AuthnRequest` that the identity provider uses. Nothing in it is authenticated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -73,7 +73,7 @@ impl Question for AcceptRequest {
     const NAME: &'static str = "accept_saml_request";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        self.build_query(on).map_or_else(|stop| stop.into_outcome(Err), |query| Outcome::answer(Ok(query)))
+        self.build_query(on).map_or_else(|exit| exit.into_outcome(Err), |query| Outcome::answer(Ok(query)))
     }
 }
 
@@ -91,8 +91,11 @@ impl AcceptRequest {
                 ("saml_request", request.id.clone()),
                 ("acs", acs_url.to_owned()),
                 ("prompt", prompt.join(" ")),
-                ("name_id_format", if format.len() <= MAX_SAML_ID_BYTES { format } else { UNSUPPORTED }.to_owned()),
-                ("acr_values", known_classes(&request.context_classes)),
+                (
+                    "name_id_format",
+                    if format.len() <= MAX_SAML_ID_BYTES { format } else { UNSUPPORTED_PLACEHOLDER }.to_owned(),
+                ),
+                ("acr_values", encode_requested_contexts(&request.context_classes)),
             ]);
         }
         pairs.push(("RelayState", self.relay_state.clone().unwrap_or_default()));
@@ -132,7 +135,7 @@ impl AcceptRequest {
                 let problem = "the AssertionConsumerServiceIndex is not in the app's saml_acs_indexes";
                 reject_after_lookup(on, &self.app, invalid_request_page(Some(client), problem, &index.to_string()))
             }),
-            (url, _) => registered_url(on, &self.app, client, url),
+            (url, _) => resolve_acs_url(on, &self.app, client, url),
         }
     }
 }
@@ -147,23 +150,23 @@ impl<'a> SignOnRequest<'a> {
         let (in_response_to, relay_state) = (form.get("saml_request"), form.get("RelayState"));
         in_response_to.map_or(Ok(()), |id| check_request_id(client, id))?;
         check_relay_state(client, relay_state)?;
-        let words = |name: &str| form.get(name).unwrap_or_default().split_whitespace().collect::<Vec<_>>();
+        let list_values = |name: &str| form.get(name).unwrap_or_default().split_whitespace().collect::<Vec<_>>();
         Ok(SignOnRequest {
             client,
-            acs_url: registered_url(on, app, client, form.get("acs"))?,
+            acs_url: resolve_acs_url(on, app, client, form.get("acs"))?,
             in_response_to,
             relay_state,
-            force_authn: words("prompt").contains(&"login"),
-            is_passive: words("prompt").contains(&"none"),
+            force_authn: list_values("prompt").contains(&"login"),
+            is_passive: list_values("prompt").contains(&"none"),
             name_id_format: form.get("name_id_format"),
-            context_classes: words("acr_values"),
+            context_classes: list_values("acr_values"),
         })
     }
 }
 
-fn known_classes(requested: &[String]) -> String {
+fn encode_requested_contexts(requested: &[String]) -> String {
     let known: Vec<&str> = claims::context_classes().filter(|class| requested.iter().any(|it| it == class)).collect();
-    if known.is_empty() && !requested.is_empty() { UNSUPPORTED.to_owned() } else { known.join(" ") }
+    if known.is_empty() && !requested.is_empty() { UNSUPPORTED_PLACEHOLDER.to_owned() } else { known.join(" ") }
 }
 
 fn find_app<'a>(on: &Context<'a>, app: &str) -> Result<&'a Client, Rejection> {
@@ -178,7 +181,7 @@ fn find_app<'a>(on: &Context<'a>, app: &str) -> Result<&'a Client, Rejection> {
 }
 
 /// The requested URL if it is registered, compared exactly. Without one, the app's first URL.
-fn registered_url<'a>(
+fn resolve_acs_url<'a>(
     on: &Context<'_>,
     app: &str,
     client: &'a Client,

@@ -26,7 +26,7 @@ const OIDS: &[(&str, &str)] = &[
     ("2.16.840.1.113730.3.1.241", "displayName"),
 ];
 
-const PREFIXES: &[&str] = &[
+const ATTRIBUTE_NAME_PREFIXES: &[&str] = &[
     "urn:mace:dir:attribute-def:",
     "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/",
     "http://schemas.xmlsoap.org/claims/",
@@ -41,8 +41,9 @@ fn ldap_name(attribute: &str) -> Option<&'static str> {
 }
 
 /// The source of a well-known attribute. Roles and scoped identifiers have none: a wrong guess could grant access.
-fn source_of(attribute: &str) -> Option<&'static str> {
-    let short = ldap_name(attribute).or_else(|| PREFIXES.iter().find_map(|prefix| attribute.strip_prefix(prefix)));
+fn attribute_source(attribute: &str) -> Option<&'static str> {
+    let short = ldap_name(attribute)
+        .or_else(|| ATTRIBUTE_NAME_PREFIXES.iter().find_map(|prefix| attribute.strip_prefix(prefix)));
     Some(match short.unwrap_or(attribute).to_ascii_lowercase().replace(['_', '-'], "").as_str() {
         "mail" | "email" | "emails" | "emailaddress" => "email",
         "uid" | "username" => "username",
@@ -62,7 +63,7 @@ pub fn derived_attributes(client: &Client) -> Option<Vec<String>> {
     let mut mapping = Vec::from(DEFAULT_ATTRIBUTES.map(|name| (name, name)));
     for name in client.saml_required_attributes.iter().chain(&client.saml_optional_attributes) {
         if mapping.len() < MAX_SAML_ATTRIBUTES && mapping.iter().all(|(known, _)| known != name) {
-            mapping.extend(source_of(name).map(|source| (name.as_str(), source)));
+            mapping.extend(attribute_source(name).map(|source| (name.as_str(), source)));
         }
     }
     let entries = mapping.iter().map(|(name, source)| format!("{name}={source}"));

@@ -205,6 +205,7 @@ impl UnsignedResponse {
             return Authorization::NotNow("this node cannot use the app's SAML certificate: activate another one");
         };
         let sign = |element: Element| element.with_signature(&*key, &self.certificate.der);
+        // The response's signature covers the assertion's signature, so the assertion is signed first.
         let response = sign(self.response.children(self.assertion.map(sign)));
         let mut fields = vec![("SAMLResponse", STANDARD.encode(response.to_canonical_xml()))];
         fields.extend(self.relay_state.map(|state| ("RelayState", state)));

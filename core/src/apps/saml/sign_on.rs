@@ -12,8 +12,8 @@ use crate::mutants::{Mutant, mutate, trigger};
 use crate::oauth::{Authorization, Authorize, Form, SamlHandover};
 use crate::request::{Change, Context, Outcome, Question};
 use crate::state::{
-    Activity, AppProtocol, Consent, DenialReason, RefreshTokenListing, SamlCertificate, View, list_entry_id,
-    listed_until,
+    Activity, AppProtocol, Consent, DenialReason, RefreshTokenListing, SamlCertificate, View, list_entry_expiry,
+    list_entry_id,
 };
 
 /// Continues the sign-in that [`super::AcceptRequest`] started.
@@ -48,7 +48,7 @@ pub enum SignOnStep {
 struct SignOnAttempt<'a> {
     responses: ResponseBuilder<'a>,
     handover: SamlHandover<'a>,
-    source: NameIdSource,
+    name_id_source: NameIdSource,
     name_id_format: &'static str,
 }
 
@@ -62,7 +62,7 @@ impl Question for SignOn {
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<SignOnStep> {
-        self.read(on).unwrap_or_else(|stop| stop.into_outcome(SignOnStep::Page))
+        self.decide_next_step(on).unwrap_or_else(|exit| exit.into_outcome(SignOnStep::Page))
     }
 }
 
@@ -82,7 +82,7 @@ fn response_step(response: UnsignedResponse) -> SignOnStep {
 }
 
 impl SignOn {
-    fn read(&self, on: &Context<'_>) -> Result<Outcome<SignOnStep>, Rejection> {
+    fn decide_next_step(&self, on: &Context<'_>) -> Result<Outcome<SignOnStep>, Rejection> {
         let (view, app) = (on.state, self.app.as_str());
         if !view.may(Activity::Issue(on.now)) {
             return Ok(Outcome::answer(page_step(Authorization::NotNow("this node is not ready"))));
@@ -100,23 +100,24 @@ impl SignOn {
             return Ok(Outcome::answer(match request.in_response_to {
                 Some(_) => response_step(responses.status_response(Status::RequestDenied)),
                 // The app did not start this sign-in, so it does not expect an error.
-                None => page_step(Authorization::Back(SamlHandover::local_address(view, "/ui/my-apps"))),
+                None => page_step(Authorization::Back(SamlHandover::root_relative_url(view, "/ui/my-apps"))),
             }));
         }
         let source = NameIdSource::for_client(request.client);
-        let Some((source, name_id_format)) = source.zip(source.and_then(|it| it.format_for(request.name_id_format)))
+        let Some((source, name_id_format)) =
+            source.zip(source.and_then(|it| it.negotiate_format(request.name_id_format)))
         else {
             return Ok(Outcome::answer(response_step(responses.status_response(Status::InvalidNameIdPolicy))));
         };
-        let attempt = SignOnAttempt { responses, handover, source, name_id_format };
-        let Some(cookie) = self.cookie.clone() else { return Ok(Outcome::answer(attempt.sign_in_first())) };
+        let attempt = SignOnAttempt { responses, handover, name_id_source: source, name_id_format };
+        let Some(cookie) = self.cookie.clone() else { return Ok(Outcome::answer(attempt.require_sign_in())) };
         Ok(match (OpenSession { cookie }).decide(on) {
-            Outcome::Done { answer: Ok(session), .. } => attempt.with_session(&session),
-            Outcome::Done { answer: Err(SessionFault::Void(_)), .. } => Outcome::answer(attempt.sign_in_first()),
+            Outcome::Done { answer: Ok(session), .. } => attempt.decide_for_session(&session),
+            Outcome::Done { answer: Err(SessionFault::Void(_)), .. } => Outcome::answer(attempt.require_sign_in()),
             Outcome::Done { answer: Err(SessionFault::NotYet), .. } => {
                 Outcome::answer(page_step(Authorization::NotNow("this node is still starting")))
             }
-            Outcome::Missing(wanted, _) => Outcome::Missing(wanted, attempt.sign_in_first()),
+            Outcome::Missing(missing, _) => Outcome::Missing(missing, attempt.require_sign_in()),
             Outcome::Work(work) => Outcome::Work(work),
         })
     }
@@ -128,9 +129,9 @@ impl SignOnAttempt<'_> {
         if self.responses.request.is_passive { response_step(self.responses.status_response(status)) } else { step }
     }
 
-    fn sign_in_first(&self) -> SignOnStep {
+    fn require_sign_in(&self) -> SignOnStep {
         let ResponseBuilder { app, request, .. } = self.responses;
-        self.prompt_unless_passive(page_step(self.handover.sign_in(app, request.client)), Status::NoPassive)
+        self.prompt_unless_passive(page_step(self.handover.sign_in_response(app, request.client)), Status::NoPassive)
     }
 
     /// The step for a session without the requested authentication context. A user who has no second factor returns to
@@ -143,27 +144,31 @@ impl SignOnAttempt<'_> {
             return response_step(self.responses.status_response(Status::NoAuthnContext));
         }
         page_step(match on.state.asks_second_factor(&session.user) {
-            true => self.handover.sign_in(app, request.client),
+            true => self.handover.sign_in_response(app, request.client),
             // A password would not lead to a second factor. This page offers the user's passkey.
             false => self.handover.denial_response(app, request.client, session, DenialReason::NoSecondFactor),
         })
     }
 
-    fn with_session(&self, session: &Session) -> Outcome<SignOnStep> {
+    fn decide_for_session(&self, session: &Session) -> Outcome<SignOnStep> {
         let ResponseBuilder { on, app, request, .. } = self.responses;
         let (view, client, user) = (on.state, request.client, session.user.as_str());
         let is_forced = trigger(Mutant::SamlForceAuthnIgnored, request.force_authn);
         if is_forced && !(session.can_be_fresh() && self.handover.proves_sign_in(on, session)) {
-            return Outcome::answer(self.sign_in_first());
+            return Outcome::answer(self.require_sign_in());
         }
-        if let Some(why) = mutate!(SamlAccessUnchecked, session.may_use(view, app).err(), { None }) {
-            let status = if why == DenialReason::NoSecondFactor { Status::NoPassive } else { Status::RequestDenied };
-            let step = self
-                .prompt_unless_passive(page_step(self.handover.denial_response(app, client, session, why)), status);
+        if let Some(reason) = mutate!(SamlAccessUnchecked, session.may_use(view, app).err(), { None }) {
+            let status =
+                if reason == DenialReason::NoSecondFactor { Status::NoPassive } else { Status::RequestDenied };
+            let step = self.prompt_unless_passive(
+                page_step(self.handover.denial_response(app, client, session, reason)),
+                status,
+            );
+            // Access may have been granted on another node, so peers are consulted before the user is denied.
             return Outcome::Missing(view.app_access_lookup(user, app), step);
         }
         let Some(identity) = AppIdentity::for_user(view, client, user) else {
-            return Outcome::answer(self.sign_in_first());
+            return Outcome::answer(self.require_sign_in());
         };
         let sub = identity.subject(view, app, user);
         let name_id = match self.name_id_format {
@@ -171,7 +176,8 @@ impl SignOnAttempt<'_> {
             _ => name_id(view, app, user).ok(),
         };
         let Some(name_id) = name_id else {
-            let step = SignOnStep::NoNameId { app: client.name.clone(), user: user.to_owned(), source: self.source };
+            let step =
+                SignOnStep::NoNameId { app: client.name.clone(), user: user.to_owned(), source: self.name_id_source };
             return Outcome::Missing(
                 view.app_access_lookup(user, app),
                 self.prompt_unless_passive(step, Status::RequestDenied),
@@ -192,10 +198,15 @@ impl SignOnAttempt<'_> {
 
 /// Adds the app to the user's list of sessions and apps, until the session ends.
 fn record_app_session(on: &Context<'_>, app: &str, session: &Session) -> Change {
-    let line = RefreshTokenListing { client: app, sid: session.sid, is_device: false, stays_connected: false };
+    let listing = RefreshTokenListing { client: app, sid: session.sid, is_device: false, stays_connected: false };
     let value =
-        line.write(on.now.wall, session.expires, &on.state.cutoffs(&Consent::cutoff_subjects(&session.user, app)));
-    Change::Enter { entry: list_entry_id(session.sub), value, expiry: listed_until(session.expires), owner: None }
+        listing.write(on.now.wall, session.expires, &on.state.cutoffs(&Consent::cutoff_subjects(&session.user, app)));
+    Change::Enter {
+        entry: list_entry_id(session.sub),
+        value,
+        expiry: list_entry_expiry(session.expires),
+        owner: None,
+    }
 }
 
 impl std::fmt::Debug for SignOn {

@@ -62,19 +62,19 @@ pub fn name_id(view: &View, app: &str, user: &str) -> Result<String, NameIdFault
         NameIdSource::Sub => identity.subject(view, app, user),
         NameIdSource::Username => identity.name.to_owned(),
         NameIdSource::Email => identity.email.ok_or(NameIdFault::NoEmail)?.to_owned(),
-        NameIdSource::Claim => unique_value(view, user, client.name_id_claim().unwrap_or_default())?,
+        NameIdSource::Claim => unique_claim_value(view, user, client.name_id_claim().unwrap_or_default())?,
     };
     is_representable(&value).then_some(value).ok_or(NameIdFault::Unusable)
 }
 
 /// Uniqueness is checked at each sign-in, because nodes can accept the same value for two users concurrently.
-fn unique_value(view: &View, user: &str, claim: &str) -> Result<String, NameIdFault> {
+fn unique_claim_value(view: &View, user: &str, claim: &str) -> Result<String, NameIdFault> {
     match view.user(user).map(|user| user.profile.claim_values(claim)).unwrap_or_default() {
         [] => Err(NameIdFault::MissingClaim(claim.to_owned())),
         [value] if value.is_empty() => Err(NameIdFault::MissingClaim(claim.to_owned())),
         // Many service providers trim the value.
         [value] if value.trim() != value => Err(NameIdFault::Unusable),
-        [value] if trigger(Mutant::SamlNameIdShared, view.is_claim_of_another(claim, value, user)) => {
+        [value] if trigger(Mutant::SamlNameIdShared, view.other_user_has_claim(claim, value, user)) => {
             Err(NameIdFault::SharedValue(claim.to_owned()))
         }
         [value] => Ok(value.clone()),

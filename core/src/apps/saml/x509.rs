@@ -41,7 +41,7 @@ pub(super) fn date_time(at: Wall) -> DateTime {
 }
 
 /// The certificate of an RSA key in DER format, valid between two times.
-pub(super) fn self_signed(
+pub(super) fn create_self_signed(
     key: &dyn JwsSigning,
     serial_number: [u8; 16],
     validity: [Wall; 2],
@@ -51,7 +51,7 @@ pub(super) fn self_signed(
     let suffix = data_encoding::HEXLOWER.encode(&serial_number[..4]);
     let name: Name = format!("CN=symbolon-saml-{suffix}").parse()?;
     let modulus = key.public();
-    let numbers = [UintRef::new(modulus.bytes())?, UintRef::new(&EXPONENT)?].to_der()?;
+    let pkcs1_key = [UintRef::new(modulus.bytes())?, UintRef::new(&EXPONENT)?].to_der()?;
     let content = TbsCertificate {
         version: Version::V3,
         serial_number: UintRef::new(&serial_number)?,
@@ -61,7 +61,7 @@ pub(super) fn self_signed(
         subject: name,
         public_key: SubjectPublicKeyInfoRef {
             algorithm: identifier(RSA),
-            subject_public_key: BitStringRef::from_bytes(&numbers)?,
+            subject_public_key: BitStringRef::from_bytes(&pkcs1_key)?,
         },
     };
     let signature = key.sign(&content.to_der()?);

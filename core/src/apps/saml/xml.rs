@@ -34,11 +34,11 @@ pub(super) struct Element {
 /// Whether text is written unchanged. An identifier that is not must be left out, because two different ones could
 /// become equal.
 pub(super) fn is_representable(text: &str) -> bool {
-    text.chars().all(is_allowed)
+    text.chars().all(is_allowed_char)
 }
 
 /// XML 1.0 cannot represent most control characters. Parsers and applications disagree about the others.
-fn is_allowed(char: char) -> bool {
+fn is_allowed_char(char: char) -> bool {
     !char.is_control() && !matches!(char, '\u{fffe}' | '\u{ffff}')
 }
 
@@ -101,6 +101,7 @@ impl Element {
         let prefix = self.name.split(':').next();
         let index = NAMESPACES.iter().position(|(known, _)| Some(*known) == prefix);
         let index = index.expect("each element has a known prefix");
+        // Exclusive canonicalization declares a namespace only on the outermost element that uses it.
         if declared & (1 << index) == 0 {
             declared |= 1 << index;
             out.extend([" xmlns:", NAMESPACES[index].0, "=\"", NAMESPACES[index].1, "\""]);
@@ -113,6 +114,7 @@ impl Element {
         out.push('>');
         escape(&self.text, ('>', "&gt;"), out);
         self.children.iter().for_each(|child| child.write(declared, out));
+        // The canonical form has no self-closing tags.
         out.extend(["</", self.name, ">"]);
     }
 }
@@ -130,7 +132,7 @@ fn escape(text: &str, (special, entity): (char, &str), out: &mut String) {
             '&' => out.push_str("&amp;"),
             '<' => out.push_str("&lt;"),
             _ if char == special => out.push_str(entity),
-            _ if is_allowed(char) => out.push(char),
+            _ if is_allowed_char(char) => out.push(char),
             _ => out.push(char::REPLACEMENT_CHARACTER),
         }
     }

@@ -65,9 +65,11 @@ impl View {
 }
 
 impl CreateAppPassword {
-    fn check_app(&self, state: &View) -> Result<(), EarlyExit<AccountFault>> {
+    fn check_app_access(&self, state: &View) -> Result<(), EarlyExit<AccountFault>> {
         let refusal = || Invalid::new("app", "choose an app that you can use and that accepts app passwords").into();
         if state.app_for_passwords(&self.client).is_none() {
+            // The app may have just been created on another node, so peers are queried before the request is
+            // rejected.
             return Err(EarlyExit::Missing(state.newer_lookup(DataKey::Client(self.client.clone())), refusal()));
         }
         let denied = |_| EarlyExit::Missing(state.app_access_lookup(&self.session.user, &self.client), refusal());
@@ -131,6 +133,7 @@ impl Decision for CreateAppPassword {
     fn details(&self, before: &View) -> AuditDetails {
         let name = self.name.trim();
         let client = before.get::<Client>(&self.client).map_or("", |_| &self.client);
+        // An invalid name may contain a pasted password, which must not reach the audit log.
         let mut details = password_audit_details(if is_valid_name(name) { name } else { "" }, client);
         details.extend(self.lifetime.map(|lifetime| ("expires_in".to_owned(), json!(lifetime.as_secs()))));
         details
@@ -141,8 +144,8 @@ impl Decision for CreateAppPassword {
         if !state.may(Activity::Validate) {
             return Err(LoginFault::NotReady.into());
         }
-        self.session.check_recent(on)?;
-        self.check_app(state)?;
+        self.session.require_recent_sign_in(on)?;
+        self.check_app_access(state)?;
         self.validate_request(state, now)?;
         let letters = ParsedPassword::generate(&on.crypto.bytes());
         let record = AppPassword {
@@ -195,6 +198,7 @@ impl Decision for RevokeAppPasswords {
         }
         let Some(id) = &self.id else {
             let removals = state.stored_app_passwords(user).map(|(id, _)| removal_change(user, id));
+            // The revocation also covers passwords that were created on other nodes and have not replicated here yet.
             return Ok((
                 (),
                 Change::revoke(Revocation::AppPasswords(user), state).into_iter().chain(removals).collect(),

@@ -11,7 +11,7 @@ use crate::time::Wall;
 /// App passwords work for this long after the last recorded sign-in.
 const MAX_SIGN_IN_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
 /// An account's sign-ins are recorded at most this often, so that most of them write nothing.
-const RECORD_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+const SIGN_IN_RECORD_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
 /// The change that records a sign-in with a linked account, if one is due. This does not depend on the policy, so that
 /// turning it on suspends no active user.
@@ -19,11 +19,11 @@ pub(in crate::login) fn record_sign_in(on: &Context<'_>, account: &str, owner: &
     let now = on.now.wall;
     let last = on.state.last_provider_sign_in(account, owner).unwrap_or(owner.added);
     // A time in the future comes from a wrong clock, and is replaced too.
-    if last.distance(now) < RECORD_INTERVAL {
+    if last.distance(now) < SIGN_IN_RECORD_INTERVAL {
         return None;
     }
     let record = UpstreamIdentity { added: now, ..UpstreamIdentity::new(&owner.user, owner.sub, "") };
-    Change::put(UpstreamIdentity::sign_in_id(account), &record).ok()
+    Change::put(UpstreamIdentity::sign_in_cell_id(account), &record).ok()
 }
 
 impl View {

@@ -1,5 +1,5 @@
-//! Periodic rechecks, which revoke the access of users whose directory account was locked or removed, and update the
-//! groups of the others.
+//! Periodically checks users against the external LDAP directory. Such a recheck revokes the access of users whose
+//! directory account was locked or removed, and updates the groups of the others.
 //!
 //! A recheck has two phases. [`Recheck`] scans all directory users in batches, and writes nothing. Each user who
 //! seems to need a change is then looked up again, as at a sign-in, and [`RecheckUser`] acts on that second response.
@@ -19,7 +19,7 @@ use crate::state::{Activity, CellId, CollectionValue, Credential, Membership, Su
 use crate::time::Wall;
 
 /// The maximum number of users in one batch of an account scan.
-const BATCH_USERS: usize = 100;
+const MAX_BATCH_USERS: usize = 100;
 
 /// An account that a scan found in the directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub struct DirectoryBatch {
 #[derive(Debug, Default)]
 pub struct Recheck {
     /// The last login name that was put into a batch.
-    after: Arc<str>,
+    last_batched_name: Arc<str>,
     batch: Vec<DirectoryUser>,
     /// The number of users so far, without those whose access an earlier recheck revoked.
     checked: usize,
@@ -54,7 +54,7 @@ pub struct Recheck {
     /// The active users who would lose all groups that the directory controls.
     without_groups: Vec<DirectoryUser>,
     /// Those of them whom the HBAC rules no longer allow. That removal is never deferred.
-    without_hbac: Vec<DirectoryUser>,
+    denied_by_hbac: Vec<DirectoryUser>,
     /// Whether the directory returned a group for any user, which shows that memberships are readable.
     has_seen_groups: bool,
     is_directory_empty: bool,
@@ -96,9 +96,10 @@ impl Recheck {
         let interval_ms = u64::try_from(interval.as_millis()).unwrap_or(u64::MAX).clamp(10, u32::MAX.into());
         let rank = view.pinned.keys().filter(|peer| **peer < view.identity.node).count() as u64;
         let offset_ms = interval_ms * rank / (view.pinned.len() as u64 + 1);
-        let least_ms = interval_ms / 10;
-        let phase_ms = now.0.saturating_add(least_ms) % interval_ms;
-        Duration::from_millis(least_ms + (offset_ms + interval_ms - phase_ms) % interval_ms)
+        // The minimum delay prevents two rechecks in quick succession when this node's slot is about to begin.
+        let min_delay_ms = interval_ms / 10;
+        let phase_ms = now.0.saturating_add(min_delay_ms) % interval_ms;
+        Duration::from_millis(min_delay_ms + (offset_ms + interval_ms - phase_ms) % interval_ms)
     }
 
     /// The directory identifiers of the next users to look up, or `None` when the scan is complete.
@@ -107,13 +108,15 @@ impl Recheck {
             return None;
         }
         // A disabled user has no access to lose, and is looked up at the next sign-in.
-        let names = view.ids(Credential::COLLECTION, &self.after).filter(|name| !view.is_denied(status::USERS, name));
+        let names = view
+            .ids(Credential::COLLECTION, &self.last_batched_name)
+            .filter(|name| !view.is_denied(status::USERS, name));
         let users = names.filter_map(|name| {
             let subject = view.credential(name)?.directory_subject()?.to_owned();
             Some(DirectoryUser { name: name.clone(), subject, may_revoke: false, may_lose_all_groups: false })
         });
-        self.batch = users.take(BATCH_USERS).collect();
-        self.after = self.batch.last()?.name.clone();
+        self.batch = users.take(MAX_BATCH_USERS).collect();
+        self.last_batched_name = self.batch.last()?.name.clone();
         Some(self.batch.iter().map(|user| user.subject.clone()).collect())
     }
 
@@ -131,18 +134,21 @@ impl Recheck {
             let was_revoked = account.was_revoked();
             self.checked += usize::from(!was_revoked);
             match response.accounts.remove(&user.subject) {
+                // The groups could not be read, which does not show that the user has left them.
                 Some(DirectoryAccount::Active(None)) => {}
                 Some(DirectoryAccount::Active(Some(claims))) => {
-                    let who = account.with_claims(claims);
-                    self.has_seen_groups |= account.has_groups(&who);
-                    if account.loses_all_groups(&who) {
-                        self.without_hbac.extend(account.leave_hbac_group(&who).map(|_| user.clone()));
+                    let identity = account.identity_with_claims(claims);
+                    self.has_seen_groups |= account.has_groups(&identity);
+                    if account.loses_all_groups(&identity) {
+                        self.denied_by_hbac.extend(account.hbac_removal_change(&identity).map(|_| user.clone()));
                         self.without_groups.push(DirectoryUser { may_lose_all_groups: true, ..user });
-                    } else if was_revoked || account.has_other_groups(&who) {
+                    } else if was_revoked || account.needs_group_update(&identity) {
                         self.changed.push(user);
                     }
                 }
-                _ if !account.may_have_access(now) && account.leave_groups().is_empty() => {}
+                // The account is locked or missing, but it has no access or membership left to remove.
+                _ if !account.may_have_access(now) && account.group_removal_changes().is_empty() => {}
+                // A user whose access is already revoked does not count toward the limit on missing users.
                 None if !was_revoked => self.missing.push(user),
                 Some(DirectoryAccount::Locked) | None => self.locked.push(user),
             }
@@ -161,7 +167,7 @@ impl Recheck {
             missing,
             mut changed,
             without_groups,
-            without_hbac,
+            denied_by_hbac: without_hbac,
             is_directory_empty,
             has_failed,
             ..
@@ -176,6 +182,7 @@ impl Recheck {
         let is_deferred = seems_unreadable && count + without_groups.len() > accepted_missing;
         let removals_deferred = if is_deferred { without_groups.len() } else { 0 };
         changed.extend(if is_deferred { without_hbac } else { without_groups });
+        // A lock is explicit, but an absence may be caused by a faulty search or by lost read access.
         locked.extend(missing.into_iter().filter(|_| is_trusted));
         let revoked = locked.into_iter().map(|user| DirectoryUser { may_revoke: true, ..user });
         let users = revoked.chain(changed.into_iter().filter(|_| is_trusted)).collect();
@@ -223,18 +230,21 @@ impl Question for RecheckUser {
         };
         if let DirectoryResponse::Person { claims, .. } = &self.answer {
             let is_active = !claims.contains_key(ExternalIdentity::DENIAL_CLAIM);
-            let who = account.with_claims(claims.clone());
-            if is_active && !self.user.may_lose_all_groups && account.loses_all_groups(&who) {
-                return match account.leave_hbac_group(&who) {
+            let identity = account.identity_with_claims(claims.clone());
+            // Only the second lookup found no groups, so the memberships are kept until both lookups agree.
+            if is_active && !self.user.may_lose_all_groups && account.loses_all_groups(&identity) {
+                return match account.hbac_removal_change(&identity) {
                     Some(change) => Outcome::Done { answer: RecheckOutcome::Updated, changes: vec![change] },
                     None => Outcome::answer(RecheckOutcome::Unchanged),
                 };
             }
         }
+        // Supplying the response as completed work lets `directory_status` decide without another query.
         let known = WorkResults::from(vec![WorkResult::Attested(self.answer.clone())]);
         let (is_revoked, changes) = match directory_status(&Context { known: &known, ..*on }, &self.user.name) {
             DirectoryStatus::Active(changes) => (false, changes),
             DirectoryStatus::Inactive if self.user.may_revoke => account.revoke_access(on.now.wall),
+            // A directory outage must not sign users out.
             DirectoryStatus::Unavailable => {
                 mutate!(OutageSignsOut, (false, Vec::new()), { account.revoke_access(on.now.wall) })
             }
@@ -260,7 +270,7 @@ pub(in crate::login) fn clear_revocation(state: &View, directory: &Upstream, sub
 
 /// The cell that records a revocation, so that later rechecks neither repeat it nor count the user as missing.
 pub(super) fn revocation_id(directory: &Upstream, subject: &str) -> String {
-    UpstreamIdentity::revocation_id(&UpstreamIdentity::id(&directory.issuer, subject))
+    UpstreamIdentity::revocation_cell_id(&UpstreamIdentity::id(&directory.issuer, subject))
 }
 
 /// A directory user in the replicated state.
@@ -281,6 +291,7 @@ impl<'a> StoredAccount<'a> {
 
     fn was_revoked(&self) -> bool {
         let record = self.state.get::<UpstreamIdentity>(&revocation_id(self.directory, &self.user.subject));
+        // A record with another `sub` belongs to a different local user.
         record.is_some_and(|record| record.sub == self.sub)
     }
 
@@ -294,22 +305,25 @@ impl<'a> StoredAccount<'a> {
             || state.last_sign_in(name).is_some() && !state.apps_of(name, now).is_empty()
     }
 
-    fn with_claims(&self, claims: Map<String, Value>) -> ExternalIdentity {
+    fn identity_with_claims(&self, claims: Map<String, Value>) -> ExternalIdentity {
         let (upstream, subject) = (self.directory.name.clone(), self.user.subject.clone());
         ExternalIdentity { upstream, subject, claims, authenticated: None }
     }
 
     /// Whether the answer names no group, although the user has memberships that the directory controls.
-    fn loses_all_groups(&self, who: &ExternalIdentity) -> bool {
+    fn loses_all_groups(&self, identity: &ExternalIdentity) -> bool {
         let hbac = self.hbac_group().map(|group| CellId::of::<Membership>(Membership::id(&self.user.name, group)));
         let is_removal = |change: &Change| matches!(change, Change::Remove(cell) if Some(cell) != hbac.as_ref());
-        !self.has_groups(who) && self.leave_groups().iter().any(is_removal)
+        !self.has_groups(identity) && self.group_removal_changes().iter().any(is_removal)
     }
 
     /// Whether the answer names a group. The HBAC group does not show that memberships are readable.
-    fn has_groups(&self, who: &ExternalIdentity) -> bool {
-        who.initial_groups(self.state, self.directory).iter().any(|group| Some(group.as_str()) != self.hbac_group())
-            || !who
+    fn has_groups(&self, identity: &ExternalIdentity) -> bool {
+        identity
+            .initial_groups(self.state, self.directory)
+            .iter()
+            .any(|group| Some(group.as_str()) != self.hbac_group())
+            || !identity
                 .directory_groups(self.state, self.directory, |group| self.state.is_member(&self.user.name, group))
                 .is_empty()
     }
@@ -320,28 +334,33 @@ impl<'a> StoredAccount<'a> {
     }
 
     /// The change that removes the user from the HBAC group, if they are a member and the rules do not allow them.
-    fn leave_hbac_group(&self, who: &ExternalIdentity) -> Option<Change> {
+    fn hbac_removal_change(&self, identity: &ExternalIdentity) -> Option<Change> {
         let (name, group) = (&*self.user.name, self.hbac_group()?);
         let must_leave =
-            self.state.is_member(name, group) && !who.initial_groups(self.state, self.directory).contains(group);
+            self.state.is_member(name, group) && !identity.initial_groups(self.state, self.directory).contains(group);
         must_leave.then(|| Change::remove::<Membership>(&Membership::id(name, group)))
     }
 
-    fn has_other_groups(&self, who: &ExternalIdentity) -> bool {
+    fn needs_group_update(&self, identity: &ExternalIdentity) -> bool {
         let name = &*self.user.name;
         // This comes first, because `memberships` reads the memberships of all users if a group does not exist yet.
-        who.initial_groups(self.state, self.directory).iter().any(|group| !self.state.is_member(name, group))
-            || !who.membership_changes(self.state, self.directory, name, Some(self.sub)).is_empty()
+        identity.initial_groups(self.state, self.directory).iter().any(|group| !self.state.is_member(name, group))
+            || !identity.membership_changes(self.state, self.directory, name, Some(self.sub)).is_empty()
     }
 
     /// The changes that remove the user from all groups that the directory controls.
-    fn leave_groups(&self) -> Vec<Change> {
-        self.with_claims(Map::new()).membership_changes(self.state, self.directory, &self.user.name, Some(self.sub))
+    fn group_removal_changes(&self) -> Vec<Change> {
+        self.identity_with_claims(Map::new()).membership_changes(
+            self.state,
+            self.directory,
+            &self.user.name,
+            Some(self.sub),
+        )
     }
 
     /// Returns whether there is any access to revoke, and the changes.
     fn revoke_access(&self, now: Wall) -> (bool, Vec<Change>) {
-        let mut changes = self.leave_groups();
+        let mut changes = self.group_removal_changes();
         if !self.may_have_access(now) {
             return (false, changes);
         }

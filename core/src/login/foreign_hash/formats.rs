@@ -73,13 +73,14 @@ static CRYPT64: LazyLock<Encoding> = LazyLock::new(|| {
 /// A scheme, a salt and an output.
 type HashParts = (HashScheme, Vec<u8>, Vec<u8>);
 
-pub(super) fn read(text: &str) -> Result<HashParts, Invalid> {
+pub(super) fn parse_hash_parts(text: &str) -> Result<HashParts, Invalid> {
     let django = || text.strip_prefix("argon2").filter(|rest| rest.starts_with("$argon2"));
     let inner = WRAPPER_PREFIXES
         .iter()
         .find_map(|wrapper| strip_prefix_nocase(text, wrapper))
         .or_else(django)
         .unwrap_or(text);
+    // By the convention of shadow(5), these prefixes disable a password.
     if inner.starts_with(['!', '*']) {
         return Err(invalid_hash("the password is locked at the source"));
     }
@@ -111,6 +112,7 @@ fn parse_by_prefix(text: &str) -> Option<(&'static str, Option<HashParts>)> {
     }
     if let Some(django) = text.strip_prefix("pbkdf2_") {
         let (digest, rest) = django.split_once('$')?;
+        // Django uses the salt's text as it is, without decoding it.
         return Some(("PBKDF2", parse_pbkdf2(digest_by_name(digest)?, rest, |salt| Some(salt.into()))));
     }
     let (id, rest) = text.strip_prefix('$')?.split_once('$')?;
@@ -145,11 +147,13 @@ fn unsupported_error(text: &str) -> Invalid {
 fn parse_argon2(variant: Argon2Variant, text: &str) -> Option<HashParts> {
     let (version, text) = match text.strip_prefix("v=") {
         Some(rest) => rest.split_once('$').and_then(|(version, rest)| Some((parse_positive(version)?, rest)))?,
+        // Hashes without a version field are Argon2 1.0 (0x10).
         None => (16, text),
     };
     let [list, salt, output] = split_fields(text)?;
     let [memory_kib, passes, lanes] = parse_parameters(list, ["m", "t", "p"])?;
     let salt = decode_base64(salt)?;
+    // Argon2 requires at least 8 KiB of memory per lane.
     let is_valid = matches!(version, 16 | 19) && memory_kib / 8 >= lanes && salt.len() >= 8;
     is_valid.then_some((
         HashScheme::Argon2 { variant, version, memory_kib, passes, lanes },
@@ -213,6 +217,7 @@ fn parse_scrypt(text: &str) -> Option<HashParts> {
 fn parse_sha_crypt(digest: Digest, text: &str) -> Option<HashParts> {
     let (rounds, text) = match text.strip_prefix("rounds=") {
         Some(rest) => rest.split_once('$').and_then(|(rounds, rest)| Some((parse_positive(rounds)?, rest)))?,
+        // SHA-crypt uses 5000 rounds unless the hash specifies a number.
         None => (5000, text),
     };
     let [salt, output] = split_fields(text)?;
@@ -220,8 +225,8 @@ fn parse_sha_crypt(digest: Digest, text: &str) -> Option<HashParts> {
     // The encoding takes one byte from each third of the output in turn, and rotates their order in each group.
     let third = shuffled.len() / 3;
     let mut output = shuffled.clone();
-    for (place, byte) in shuffled.iter().enumerate().take(3 * third) {
-        let (group, rank) = (place / 3, 2 - place % 3);
+    for (index, byte) in shuffled.iter().enumerate().take(3 * third) {
+        let (group, rank) = (index / 3, 2 - index % 3);
         let rotation = if digest == Digest::Sha256 { 2 * group } else { group };
         output[group + (rank + rotation) % 3 * third] = *byte;
     }

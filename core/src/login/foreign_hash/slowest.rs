@@ -1,24 +1,24 @@
-//! Finds the most expensive foreign password hashes in use, so that the node can make all failed sign-ins as slow as
-//! they are.
+//! Finds the most expensive imported password hashes in use. The node makes all failed sign-ins equally slow, so that
+//! response times do not reveal which accounts exist.
 
 use std::collections::BTreeMap;
 
 use super::{Digest, ForeignHash, parse};
 use crate::login::password::DUMMY_HASH;
-use crate::state::{CollectionValue, HashCursor, ImportedPassword, View};
+use crate::state::{CollectionValue, ImportedHashCursor, ImportedPassword, View};
 
 /// The most expensive hash of each algorithm. Only a measurement can compare different algorithms.
 #[derive(Clone, Debug, Default)]
 pub struct SlowestHashes {
     /// The changes that were considered.
-    seen: HashCursor,
+    cursor: ImportedHashCursor,
     by_algorithm: BTreeMap<(&'static str, Option<Digest>), ForeignHash>,
 }
 
 impl SlowestHashes {
     /// Reads all imported passwords.
     pub fn from_view(view: &View) -> SlowestHashes {
-        let mut slowest = SlowestHashes { seen: HashCursor::at_end(view), by_algorithm: BTreeMap::new() };
+        let mut slowest = SlowestHashes { cursor: ImportedHashCursor::at_end(view), by_algorithm: BTreeMap::new() };
         for user in view.ids(ImportedPassword::COLLECTION, "") {
             // Finding the hash in force keeps three decoded values in memory, so skip users who cannot matter.
             let may_be_slower = |text: String| parse(&text).ok().is_none_or(|hash| slowest.is_exceeded_by(&hash));
@@ -34,8 +34,8 @@ impl SlowestHashes {
     /// Adds the hashes that were imported since, at a cost that depends on the number of changes. Hashes that are no
     /// longer in use stay.
     pub fn update(&mut self, view: &View) {
-        let seen = std::mem::replace(&mut self.seen, HashCursor::at_end(view));
-        match seen.later_hashes(view) {
+        let seen = std::mem::replace(&mut self.cursor, ImportedHashCursor::at_end(view));
+        match seen.hashes_imported_since(view) {
             Some(hashes) => hashes.for_each(|hash| self.add(hash)),
             None => *self = SlowestHashes::from_view(view),
         }
@@ -52,6 +52,7 @@ impl SlowestHashes {
     }
 
     fn add(&mut self, text: &str) {
+        // This server's own hash may be slower than every imported one, so it is compared too.
         let own = self.by_algorithm.is_empty().then_some(DUMMY_HASH);
         for hash in own.into_iter().chain([text]).filter_map(|text| parse(text).ok()) {
             if self.is_exceeded_by(&hash) {

@@ -10,9 +10,9 @@ use crate::config::MAX_KERBEROS_TOKEN_BYTES;
 use crate::mutants::mutate;
 
 /// The object identifiers 1.3.6.1.5.5.2, 1.2.840.113554.1.2.2 and 1.2.840.48018.1.2.2.
-const SPNEGO: &[u8] = b"\x2b\x06\x01\x05\x05\x02";
-const KERBEROS: &[u8] = b"\x2a\x86\x48\x86\xf7\x12\x01\x02\x02";
-const MICROSOFT_KERBEROS: &[u8] = b"\x2a\x86\x48\x82\xf7\x12\x01\x02\x02";
+const SPNEGO_OID: &[u8] = b"\x2b\x06\x01\x05\x05\x02";
+const KERBEROS_OID: &[u8] = b"\x2a\x86\x48\x86\xf7\x12\x01\x02\x02";
+const MICROSOFT_KERBEROS_OID: &[u8] = b"\x2a\x86\x48\x82\xf7\x12\x01\x02\x02";
 /// The token ID of an AP-REQ (RFC 4121, section 4.1).
 const AP_REQ_ID: &[u8] = b"\x01\x00";
 
@@ -20,7 +20,7 @@ const OCTET_STRING: u8 = 0x04;
 const OID: u8 = 0x06;
 const ENUMERATED: u8 = 0x0a;
 const SEQUENCE: u8 = 0x30;
-const GSS_TOKEN: u8 = 0x60;
+const GSS_TOKEN_TAG: u8 = 0x60;
 const AP_REQ: u8 = 0x6e;
 /// The tag of the field `[0]`.
 const FIRST_FIELD_TAG: u8 = 0xa0;
@@ -52,16 +52,18 @@ impl NegotiateToken {
         if bytes.len() > MAX_KERBEROS_TOKEN_BYTES {
             return Err(TokenFault::TooLarge);
         }
-        NegotiateToken::read(bytes).ok_or(TokenFault::NotKerberos)
+        NegotiateToken::parse_der(bytes).ok_or(TokenFault::NotKerberos)
     }
 
-    fn read(bytes: &[u8]) -> Option<NegotiateToken> {
+    fn parse_der(bytes: &[u8]) -> Option<NegotiateToken> {
         let (mechanism, token) = match parse_context_token(bytes)? {
-            (SPNEGO, negotiation) => optimistic_token(negotiation).map(|(name, token)| (Some(name), token))?,
+            (SPNEGO_OID, negotiation) => {
+                parse_neg_token_init(negotiation).map(|(name, token)| (Some(name), token))?
+            }
             _ => (None, bytes),
         };
         let (name, message) = parse_context_token(token)?;
-        kerberos_name(name)?;
+        match_kerberos_oid(name)?;
         let ap_req = parse_sole_element(AP_REQ, message.strip_prefix(AP_REQ_ID)?)?;
         // RFC 4120, sections 5.5.1 and 5.2.9.
         let [Some(_), Some(_), Some(_), Some(_), Some(encrypted)] = parse_fields(ap_req)? else { return None };
@@ -78,39 +80,43 @@ impl NegotiateToken {
 
     /// The AP-REQ as a token of the GSS-API's Kerberos mechanism, without SPNEGO.
     pub fn for_acceptor(&self) -> Vec<u8> {
-        encode(GSS_TOKEN, &[&encode(OID, &[KERBEROS]), AP_REQ_ID, &encode(AP_REQ, &[&self.ap_req])])
+        encode_der(
+            GSS_TOKEN_TAG,
+            &[&encode_der(OID, &[KERBEROS_OID]), AP_REQ_ID, &encode_der(AP_REQ, &[&self.ap_req])],
+        )
     }
 
     /// The token for `WWW-Authenticate` that returns the acceptor's output, which may be empty, to the client.
     pub fn response_token(&self, output: &[u8]) -> Vec<u8> {
         let Some(mechanism) = self.mechanism else { return output.to_vec() };
-        let completed = encode(FIRST_FIELD_TAG, &[&encode(ENUMERATED, &[&[0]])]);
-        let mut fields = [completed, encode(FIRST_FIELD_TAG + 1, &[&encode(OID, &[mechanism])])].concat();
+        // The response is a `NegTokenResp` whose `negState` is 0, `accept-completed` (RFC 4178, section 4.2.2).
+        let completed = encode_der(FIRST_FIELD_TAG, &[&encode_der(ENUMERATED, &[&[0]])]);
+        let mut fields = [completed, encode_der(FIRST_FIELD_TAG + 1, &[&encode_der(OID, &[mechanism])])].concat();
         if !output.is_empty() {
-            fields.extend(encode(FIRST_FIELD_TAG + 2, &[&encode(OCTET_STRING, &[output])]));
+            fields.extend(encode_der(FIRST_FIELD_TAG + 2, &[&encode_der(OCTET_STRING, &[output])]));
         }
-        encode(FIRST_FIELD_TAG + 1, &[&encode(SEQUENCE, &[&fields])])
+        encode_der(FIRST_FIELD_TAG + 1, &[&encode_der(SEQUENCE, &[&fields])])
     }
 }
 
 /// The mechanism and the contents of an initial context token (RFC 2743, section 3.1).
 fn parse_context_token(token: &[u8]) -> Option<(&[u8], &[u8])> {
-    parse_element(OID, parse_sole_element(GSS_TOKEN, token)?)
+    parse_element(OID, parse_sole_element(GSS_TOKEN_TAG, token)?)
 }
 
 /// The preferred mechanism of a `NegTokenInit`, if that is Kerberos, and the token for it. Any other choice would need
 /// a second round trip, which could reach another node.
-fn optimistic_token(negotiation: &[u8]) -> Option<(&'static [u8], &[u8])> {
+fn parse_neg_token_init(negotiation: &[u8]) -> Option<(&'static [u8], &[u8])> {
     let [Some(mechanisms), _, Some(token), _] = parse_fields(parse_sole_element(FIRST_FIELD_TAG, negotiation)?)?
     else {
         return None;
     };
     let (preferred, _) = parse_element(OID, parse_sole_element(SEQUENCE, mechanisms)?)?;
-    Some((kerberos_name(preferred)?, parse_sole_element(OCTET_STRING, token)?))
+    Some((match_kerberos_oid(preferred)?, parse_sole_element(OCTET_STRING, token)?))
 }
 
-fn kerberos_name(oid: &[u8]) -> Option<&'static [u8]> {
-    [KERBEROS, MICROSOFT_KERBEROS].into_iter().find(|known| *known == oid)
+fn match_kerberos_oid(oid: &[u8]) -> Option<&'static [u8]> {
+    [KERBEROS_OID, MICROSOFT_KERBEROS_OID].into_iter().find(|known| *known == oid)
 }
 
 /// The fields `[0]` to `[N - 1]` of a sequence. `None` if any field is unknown, repeated or out of order.
@@ -134,6 +140,7 @@ fn parse_element(tag: u8, bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (&first, rest) = bytes.strip_prefix(&[tag])?.split_first()?;
     match first {
         0..=0x7f => rest.split_at_checked(first.into()),
+        // In the long form, the low bits give the number of length bytes. 0x80 would be an indefinite length.
         0x81..=0x84 => {
             let (digits, rest) = rest.split_at_checked((first & 0x7f).into())?;
             rest.split_at_checked(digits.iter().fold(0, |length, &digit| (length << 8) | usize::from(digit)))
@@ -143,7 +150,7 @@ fn parse_element(tag: u8, bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 /// A DER element whose contents are these parts.
-fn encode(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
+fn encode_der(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     let contents = parts.concat();
     let digits: Vec<u8> = contents.len().to_be_bytes().into_iter().skip_while(|digit| *digit == 0).collect();
     let length = match u8::try_from(contents.len()) {

@@ -21,13 +21,13 @@ pub(super) struct LinkDependencies {
     cutoffs: [ByteVec; 2],
     /// The writes that made the creator an administrator or a help desk member, in the encoding of [`CutoffVector`].
     #[n(1)]
-    role: ByteVec,
+    creator_role_writes: ByteVec,
     /// The ID of the API token with which the link was created.
     #[n(2)]
     api_token: Option<String>,
     /// Set if the link is sent with mail settings that a lesser role has changed.
     #[n(3)]
-    by_exposed_mail: Option<bool>,
+    sent_by_untrusted_mail: Option<bool>,
 }
 
 impl LinkDependencies {
@@ -46,9 +46,9 @@ impl LinkDependencies {
         let by_exposed_mail = (payload.mailed_to.is_some() && view.is_mail_exposed()).then_some(true);
         LinkDependencies {
             cutoffs: payload.cutoff_subjects().map(known),
-            role: role.to_bytes().into(),
+            creator_role_writes: role.to_bytes().into(),
             api_token: None,
-            by_exposed_mail,
+            sent_by_untrusted_mail: by_exposed_mail,
         }
     }
 }
@@ -64,22 +64,26 @@ impl Revocable for LinkPayload {
         if let [Some(mailbox), _] = self.cutoff_subjects() {
             let by_mailbox = match recorded {
                 Some(recorded) => require.no_new_cutoff(mailbox, &recorded.cutoffs[0]),
+                // Links from older builds record no cutoffs, so their creation time is compared instead.
                 None => require.no_cutoff_since(&[mailbox], self.created),
             };
             enforce(Mutant::LinkOutlivesAddress, by_mailbox)?;
         }
         if let Some(id) = self.api_token() {
-            enforce(Mutant::LinkOutlivesApiToken, require.creating_token(id))?;
+            enforce(Mutant::LinkOutlivesApiToken, require.creator_token_not_revoked(id))?;
         }
         let LinkCreator::User { user, sub } = &self.creator else { return Ok(()) };
         // The link may come from a stolen session.
-        let by_sessions =
-            require.creator_sessions(user, recorded.map(|recorded| &recorded.cutoffs[1][..]), self.created);
+        let by_sessions = require.creator_sessions_not_revoked(
+            user,
+            recorded.map(|recorded| &recorded.cutoffs[1][..]),
+            self.created,
+        );
         enforce(Mutant::LinkMakerUnjudged, enforce(Mutant::LinkOutlivesMakerCutoff, by_sessions))?;
         require.enabled_user(user, *sub).map_err(|_| CredentialRejection::CreatorChanged)?;
         enforce(
             Mutant::LinkOutlivesRole,
-            recorded.map_or(Ok(()), |recorded| require.creator_role(user, &recorded.role)),
+            recorded.map_or(Ok(()), |recorded| require.creator_keeps_role(user, &recorded.creator_role_writes)),
         )
     }
 }
@@ -88,11 +92,11 @@ impl LinkPayload {
     /// The mailbox and the creator, if the link depends on them.
     fn cutoff_subjects(&self) -> [Option<CutoffSubject<'_>>; 2] {
         let is_mailed = self.mailed_to.is_some() || matches!(self.creator, LinkCreator::SelfService);
-        let maker = match &self.creator {
+        let creator = match &self.creator {
             LinkCreator::User { user, .. } => Some(CutoffSubject::User(user)),
             LinkCreator::Operator | LinkCreator::SelfService => None,
         };
-        [is_mailed.then_some(CutoffSubject::Mailbox(&self.user)), maker]
+        [is_mailed.then_some(CutoffSubject::Mailbox(&self.user)), creator]
     }
 
     /// The ID of the API token with which the link was created.
@@ -121,9 +125,9 @@ impl LinkPayload {
         Ok(())
     }
 
-    /// Whether the mail settings were exposed when the link was created.
-    pub(super) fn is_by_exposed_mail(&self) -> bool {
-        self.dependencies.as_ref().is_some_and(|recorded| recorded.by_exposed_mail == Some(true))
+    /// Whether a less privileged role controlled the mail settings when the link was created.
+    pub(super) fn was_sent_by_untrusted_mail(&self) -> bool {
+        self.dependencies.as_ref().is_some_and(|recorded| recorded.sent_by_untrusted_mail == Some(true))
     }
 
     /// Who could have used the link.
@@ -131,12 +135,14 @@ impl LinkPayload {
         let is_exposed = |address: &str| view.exposure(&self.user).is_some_and(|record| record.has_address(address));
         match (&self.mailed_to, self.api_token(), &self.creator) {
             // The current settings count too, because an older build records nothing in its links.
-            (Some(_), ..) if self.is_by_exposed_mail() || view.is_mail_exposed() => CredentialChannel::Lesser,
+            (Some(_), ..) if self.was_sent_by_untrusted_mail() || view.is_mail_exposed() => {
+                CredentialChannel::LessPrivileged
+            }
             (Some(address), ..) if is_exposed(address) => CredentialChannel::ExposedMailbox,
             (Some(_), ..) | (None, None, LinkCreator::Operator) => CredentialChannel::Trusted,
             (None, Some(id), _) => CredentialChannel::for_token(view, id),
             (None, None, LinkCreator::User { user, .. }) if view.is_admin(user) => CredentialChannel::Trusted,
-            (None, None, _) => CredentialChannel::Lesser,
+            (None, None, _) => CredentialChannel::LessPrivileged,
         }
     }
 
@@ -152,7 +158,7 @@ impl LinkPayload {
     pub(super) fn check_api_token(&self, view: &View) -> Result<(), EarlyExit<LinkFault>> {
         let Some(id) = mutate!(LinkOutlivesApiToken, self.api_token(), { None }) else { return Ok(()) };
         let is_permitted =
-            view.token_access(id).is_some_and(|access| access.check_link_for(view, &self.user).is_ok());
+            view.token_access(id).is_some_and(|access| access.check_may_create_link(view, &self.user).is_ok());
         if is_permitted { Ok(()) } else { Err(LinkFault::Void.into()) }
     }
 

@@ -10,7 +10,7 @@ use crate::request::{Actor, Context, Decision, DecisionResult, EarlyExit, Refusa
 use crate::state::{DataKey, Enrolment, Permission, Sub, View};
 
 /// A separate label keeps these links from setting a password.
-pub(super) const LABEL: &[u8] = b"symbolon enrolment link v1";
+pub(super) const ENCRYPTION_LABEL: &[u8] = b"symbolon enrolment link v1";
 
 /// Makes an enrolment link. It is valid for as long as a reset link, and changes nothing.
 #[derive(Debug)]
@@ -39,8 +39,8 @@ impl LinkPayload {
 }
 
 /// Refuses a passkey by invitation if it would be an enrolment that the invitation does not permit.
-pub(super) fn check_invitation(on: &Context<'_>, link: &str) -> Result<(), EarlyExit<LinkFault>> {
-    let payload = LinkPayload::read(on, link)?;
+pub(super) fn check_invitation_may_enrol(on: &Context<'_>, link: &str) -> Result<(), EarlyExit<LinkFault>> {
+    let payload = LinkPayload::decrypt_and_validate(on, link)?;
     let needs_link = on.state.enrolment(&payload.user, on.now.wall).is_some_and(Enrolment::needs_link);
     match needs_link && !payload.permits_enrolment(on.state) {
         true => Err(LinkFault::Account(AccountFault::LinkRequired).into()),
@@ -49,10 +49,15 @@ pub(super) fn check_invitation(on: &Context<'_>, link: &str) -> Result<(), Early
 }
 
 /// Whether this is a valid enrolment link for the user.
-pub(in crate::login) fn link_permits(on: &Context<'_>, link: &str, sub: Sub) -> Result<bool, EarlyExit<LoginFault>> {
-    match LinkPayload::read_as(on, LABEL, link) {
+pub(in crate::login) fn link_permits_enrolment(
+    on: &Context<'_>,
+    link: &str,
+    sub: Sub,
+) -> Result<bool, EarlyExit<LoginFault>> {
+    match LinkPayload::decrypt_and_validate_as(on, ENCRYPTION_LABEL, link) {
         Ok(payload) => Ok(payload.sub == sub && payload.permits_enrolment(on.state)),
         Err(EarlyExit::Refused(LinkFault::NotReady)) => Err(LoginFault::NotReady.into()),
+        // The link may depend on data that only a peer has, so it is not rejected until that lookup has failed.
         Err(EarlyExit::Missing(wanted, _)) if !on.known.is_not_found(&wanted) => {
             Err(EarlyExit::Missing(wanted, LoginFault::NotReady))
         }
@@ -85,7 +90,7 @@ impl Decision for MakeEnrolmentLink {
         };
         let refused = |why: String| Err(Refusal::invalid("link", why).into());
         let token = if let Actor::ApiToken(token) = &self.maker { Some(token) } else { None };
-        token.map_or(Ok(()), |token| token.check_link_for(view, name)).map_err(Refusal::Forbidden)?;
+        token.map_or(Ok(()), |token| token.check_may_create_link(view, name)).map_err(Refusal::Forbidden)?;
         let maker = match self.maker.user() {
             Some(maker) => view
                 .user(maker)
@@ -109,7 +114,7 @@ impl Decision for MakeEnrolmentLink {
         }
         let payload = LinkPayload::new(on, name, user.sub, LinkPurpose::Reset, maker, None);
         let payload = payload.with_api_token(token.map(|token| &*token.id));
-        let link = encrypted::encrypt_value(on, LABEL, &payload).map(|value| Link {
+        let link = encrypted::encrypt_value(on, ENCRYPTION_LABEL, &payload).map(|value| Link {
             address: format!("{}/ui/enroll/{}", view.config.issuer.trim_end_matches('/'), *value).into(),
             expires: payload.expires_at(),
             needs_trusted_mail: true,
@@ -126,6 +131,6 @@ impl Decision for ReadEnrolmentLink {
     const NAME: &'static str = "read_enrolment_link";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<String, LinkFault> {
-        Ok((LinkPayload::read_as(on, LABEL, &self.link)?.user, Vec::new()))
+        Ok((LinkPayload::decrypt_and_validate_as(on, ENCRYPTION_LABEL, &self.link)?.user, Vec::new()))
     }
 }

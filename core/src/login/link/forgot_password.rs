@@ -5,10 +5,11 @@ use crate::mutants::{Mutant, enforce};
 use crate::request::{Context, Outcome, Question};
 use crate::state::{Activity, Client, View};
 
-/// Makes a link for a user who forgot their password, if they may help themselves: they have a verified address, and a password here or no way to
-/// sign in yet. Administrators need the help of another administrator, and users of a directory or another provider have no password here.
+/// Creates a self-service reset link. The user needs a verified email address, and either a local password or no
+/// sign-in method yet. Administrators need the help of another administrator, and users of a directory or another
+/// provider have no local password.
 ///
-/// The answer of the server must not reveal whether there was a link.
+/// The server's response must not reveal whether a link was created.
 pub struct ForgotPassword {
     /// The login name or e-mail address, as it was typed.
     pub typed: String,
@@ -39,18 +40,18 @@ pub(super) fn allows_self_reset(view: &View, user: &str) -> bool {
 }
 
 /// No peer is asked: the delay would reveal whether a user exists.
-fn create_reset_link(on: &Context<'_>, typed: &str, app: Option<&str>) -> Option<RequestedResetLink> {
+fn create_reset_link(on: &Context<'_>, login: &str, app: Option<&str>) -> Option<RequestedResetLink> {
     let view = on.state;
     // Stale data may contain an address that is no longer the user's.
     if !enforce(Mutant::StaleNodeMailsLinks, view.may(Activity::Issue(on.now))) {
         return None;
     }
-    let name = view.find_user(typed)?;
+    let name = view.find_user(login)?;
     let user = view.user(&name).filter(|user| !user.is_disabled && allows_self_reset(view, &name))?;
     let email = user.profile.verified_address()?.to_owned();
     let app = app.filter(|id| view.get::<Client>(id).is_some()).map(str::to_owned);
-    let letter = LinkPayload::new(on, &name, user.sub, LinkPurpose::Reset, LinkCreator::SelfService, Some(&email));
-    let link = LinkPayload { app, ..letter }.encrypt(on)?;
+    let payload = LinkPayload::new(on, &name, user.sub, LinkPurpose::Reset, LinkCreator::SelfService, Some(&email));
+    let link = LinkPayload { app, ..payload }.encrypt(on)?;
     Some(RequestedResetLink { user: name.to_string(), email, link })
 }
 

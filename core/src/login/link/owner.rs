@@ -2,7 +2,7 @@
 
 use zeroize::Zeroizing;
 
-use super::{LABEL, LinkFault, LinkPayload, encrypted, enrolment};
+use super::{ENCRYPTION_LABEL, LinkFault, LinkPayload, encrypted, enrolment};
 use crate::request::{Context, Decision, DecisionResult};
 
 /// Returns the login name for which an invitation, reset or enrollment link was created. It does not validate the
@@ -20,11 +20,14 @@ impl Decision for ReadLinkOwner {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<String, LinkFault> {
         let decrypt = |label| encrypted::decrypt_value::<LinkPayload>(on, label, &self.link).ok();
-        let letter = [LABEL, enrolment::LABEL].into_iter().find_map(decrypt).ok_or(LinkFault::Damaged)?;
+        let payload = [ENCRYPTION_LABEL, enrolment::ENCRYPTION_LABEL]
+            .into_iter()
+            .find_map(decrypt)
+            .ok_or(LinkFault::Damaged)?;
         // The attempt must not be attributed to a later user with the same name.
-        if on.state.user(&letter.user).is_some_and(|user| user.sub != letter.sub) {
+        if on.state.user(&payload.user).is_some_and(|user| user.sub != payload.sub) {
             return Err(LinkFault::Void.into());
         }
-        Ok((letter.user, Vec::new()))
+        Ok((payload.user, Vec::new()))
     }
 }

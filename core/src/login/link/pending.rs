@@ -58,7 +58,7 @@ fn audit_details(user: &str, delivery: InvitationDelivery) -> AuditDetails {
 /// Records an invitation that [`MakeLink`] has just created.
 #[derive(Debug)]
 pub struct RecordInvitation {
-    /// The request that created the link.
+    /// The original request that created the link.
     pub like: MakeLink,
     /// The address to which it is being emailed.
     pub address: Option<String>,
@@ -88,7 +88,7 @@ impl Decision for RecordInvitation {
 /// Creates an invitation under the rules of [`MakeLink`], unless the user needs none. It is recorded before the email is
 /// sent, so that a repeated request finds it. Writing that record requires the permission to create the link.
 #[derive(Debug)]
-pub struct InviteOnce {
+pub struct InviteIfNeeded {
     /// The user's original name.
     pub user: String,
     /// Who creates the link.
@@ -99,7 +99,7 @@ pub struct InviteOnce {
     pub replaces: Option<Wall>,
 }
 
-/// The result of [`InviteOnce`].
+/// The result of [`InviteIfNeeded`].
 #[derive(Debug)]
 pub enum InvitationOutcome {
     /// The user has a sign-in method.
@@ -112,13 +112,13 @@ pub enum InvitationOutcome {
     Created(Link, Wall),
 }
 
-impl InviteOnce {
+impl InviteIfNeeded {
     fn link_request(&self) -> MakeLink {
         MakeLink { user: self.user.clone(), purpose: LinkPurpose::Invitation, maker: self.maker.clone() }
     }
 }
 
-impl Decision for InviteOnce {
+impl Decision for InviteIfNeeded {
     type Value = InvitationOutcome;
     type Fault = Refusal;
 
@@ -193,6 +193,7 @@ impl Decision for RecordDelivery {
         };
         let delivery = self.delivery_status();
         let printable = |char: char| if char.is_ascii_graphic() || char.is_alphanumeric() { char } else { ' ' };
+        // The text may come from the mail server, so it is sanitized and bounded before it is replicated.
         let mut problem: String = self.problem.as_deref().unwrap_or_default().chars().map(printable).collect();
         problem.truncate(problem.floor_char_boundary(SentInvitation::MAX_PROBLEM_BYTES));
         Ok(((), vec![Change::put(self.user.as_str(), &SentInvitation { delivery, problem, ..record.clone() })?]))

@@ -5,12 +5,13 @@ use serde_json::{Map, Value};
 use super::ExternalIdentity;
 use crate::config::Upstream;
 
-/// The most bytes of an upstream claim that is copied into a profile.
+/// The maximum length of an upstream claim that is copied into a profile.
 const MAX_CLAIM_BYTES: usize = 256;
 
 impl ExternalIdentity {
     /// Applies the provider's claim mapping. A standard claim whose source is missing is removed.
     pub(crate) fn map_claims(upstream: &Upstream, claims: &mut Map<String, Value>) {
+        // All sources are read before any claim is replaced, so that one mapping cannot affect another.
         let mapped: Vec<_> =
             upstream.claims.iter().map(|(claim, source)| (claim, find_claim(claims, source).cloned())).collect();
         // The provider's flag applies only to its `email` claim.

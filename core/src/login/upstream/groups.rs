@@ -20,31 +20,32 @@ impl ExternalIdentity {
         user: &str,
         sub: Option<Sub>,
     ) -> Vec<Change> {
+        // The claim is incomplete, so a group's absence from it does not mean that the user has left the group.
         if self.has_group_overage(upstream) {
             return Vec::new();
         }
-        let belongs = |group: &str| state.is_member(user, group);
+        let is_member = |group: &str| state.is_member(user, group);
         let managed = upstream.groups.iter().map(|(_, group)| group).chain(&upstream.managed_groups);
         let mapped: BTreeSet<&str> = managed.map(|group| state.group_key(group)).collect();
         let account = UpstreamIdentity::id(upstream.account_issuer(), &self.subject);
         let granted = sub.map(|sub| state.groups_from_account(&account, user, sub)).unwrap_or_default();
         // A group that has become a role group keeps the members that the directory added before.
-        let is_kept = |group: &str| granted.contains(group) && belongs(group) && !mapped.contains(group);
+        let is_kept = |group: &str| granted.contains(group) && is_member(group) && !mapped.contains(group);
         let own = self.directory_groups(state, upstream, is_kept);
         let wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(state, upstream)).collect();
 
         // A user who was in one of the directory's groups before the directory listed it for them stays a member when
         // the directory stops listing it.
-        let is_new = |group: &str| enforce(Mutant::DirectoryTakesAll, !belongs(group));
+        let is_new = |group: &str| enforce(Mutant::DirectoryTakesAll, !is_member(group));
         let grants =
             |group: &&String| !mapped.contains(group.as_str()) && (granted.contains(*group) || is_new(group));
         let grants: BTreeSet<String> = own.iter().filter(grants).cloned().collect();
 
-        let mut changes = create_missing(state, upstream, user, &wanted);
-        let joins = wanted.iter().filter(|group| !belongs(group));
+        let mut changes = create_missing_groups(state, upstream, user, &wanted);
+        let joins = wanted.iter().filter(|group| !is_member(group));
         changes.extend(joins.filter_map(|group| Change::put(Membership::id(user, group), &Membership { sub }).ok()));
         let owned = mapped.into_iter().chain(granted.iter().map(String::as_str)).collect::<BTreeSet<_>>().into_iter();
-        let leaves = owned.filter(|group| !wanted.contains(*group) && belongs(group));
+        let leaves = owned.filter(|group| !wanted.contains(*group) && is_member(group));
         changes.extend(leaves.map(|group| Change::remove::<Membership>(&Membership::id(user, group))));
         if grants != granted {
             // Without a record of the memberships that the directory added, they could never be removed.
@@ -65,21 +66,21 @@ impl ExternalIdentity {
     }
 
     /// Whether this account is in one of the provider's allowed groups, if there are any.
-    pub(super) fn is_allowed(&self, upstream: &Upstream) -> bool {
-        let named = self.list_claim(&upstream.groups_claim);
+    pub(super) fn is_in_allowed_group(&self, upstream: &Upstream) -> bool {
+        let claimed = self.list_claim(&upstream.groups_claim);
         upstream.allowed_groups.is_empty()
             || enforce(
                 Mutant::AllowedGroupsUnchecked,
-                upstream.allowed_groups.iter().any(|group| contains(upstream, &named, group)),
+                upstream.allowed_groups.iter().any(|group| contains_group(upstream, &claimed, group)),
             )
     }
 
     /// The groups here to which the configuration maps those of the provider.
     fn mapped_groups(&self, state: &View, upstream: &Upstream) -> Vec<String> {
-        let named = self.list_claim(&upstream.groups_claim);
-        let mapped = upstream.groups.iter().filter(|(value, _)| contains(upstream, &named, value));
+        let claimed = self.list_claim(&upstream.groups_claim);
+        let mapped = upstream.groups.iter().filter(|(value, _)| contains_group(upstream, &claimed, value));
         let keys = mapped.map(|(_, group)| state.group_key(group));
-        keys.filter(|group| is_usable(state, group, NameClaimant::Automation)).map(str::to_owned).collect()
+        keys.filter(|group| is_usable_group(state, group, NameClaimant::Automation)).map(str::to_owned).collect()
     }
 
     /// Returns the local groups named after the user's directory groups. A name without an exact match resolves to
@@ -105,7 +106,7 @@ impl ExternalIdentity {
         let is_lookalike =
             |name: &str| state.get::<Group>(name).is_none() && state.maps_to_role_group(name) && !is_kept(name);
         let is_ordinary = |name: &String| {
-            !is_role_group(name) && !is_lookalike(name) && is_usable(state, name, NameClaimant::Directory)
+            !is_role_group(name) && !is_lookalike(name) && is_usable_group(state, name, NameClaimant::Directory)
         };
         // A directory group with the same name must not bypass the HBAC rules.
         let hbac = upstream.hbac_group().map(|group| state.group_key(group));
@@ -115,12 +116,12 @@ impl ExternalIdentity {
 }
 
 /// Whether a group with this key exists or can be created.
-fn is_usable(state: &View, name: &str, by: NameClaimant<'_>) -> bool {
-    state.get::<Group>(name).is_some() || state.claim_name(Namespace::Groups, name, by).is_ok()
+fn is_usable_group(state: &View, name: &str, claimant: NameClaimant<'_>) -> bool {
+    state.get::<Group>(name).is_some() || state.claim_name(Namespace::Groups, name, claimant).is_ok()
 }
 
 /// Whether a provider's list of groups contains this one. Only GitHub's names are case-insensitive.
-fn contains(upstream: &Upstream, groups: &[&str], wanted: &str) -> bool {
+fn contains_group(upstream: &Upstream, groups: &[&str], wanted: &str) -> bool {
     match upstream.protocol {
         UpstreamProtocol::GitHub => groups.iter().any(|group| group.eq_ignore_ascii_case(wanted)),
         UpstreamProtocol::OpenId | UpstreamProtocol::OAuth2 => groups.contains(&wanted),
@@ -129,15 +130,15 @@ fn contains(upstream: &Upstream, groups: &[&str], wanted: &str) -> bool {
 
 /// The changes that create those of a user's groups that do not exist. Members whom former groups of these names left
 /// behind are removed.
-fn create_missing(state: &View, upstream: &Upstream, user: &str, wanted: &BTreeSet<String>) -> Vec<Change> {
+fn create_missing_groups(state: &View, upstream: &Upstream, user: &str, wanted: &BTreeSet<String>) -> Vec<Change> {
     let missing: Vec<&str> =
         wanted.iter().map(String::as_str).filter(|group| state.get::<Group>(group).is_none()).collect();
     let group = Group { description: Some(format!("From {}", upstream.name)), ..Group::default() };
     let created = missing.iter().filter_map(|name| Change::put(*name, &group).ok());
     let own = Membership::id_prefix(user);
-    let left_behind = state.memberships_in(&missing).filter(|id| !id.starts_with(&own));
+    let orphaned = state.memberships_in(&missing).filter(|id| !id.starts_with(&own));
     let aliases = missing.iter().flat_map(|name| state.alias_cells(Namespace::Groups, name)).map(Change::Remove);
-    created.chain(left_behind.map(Change::remove::<Membership>)).chain(aliases).collect()
+    created.chain(orphaned.map(Change::remove::<Membership>)).chain(aliases).collect()
 }
 
 /// The change that records which groups an account gave its owner.
@@ -150,5 +151,5 @@ fn record_groups(
 ) -> Option<Change> {
     let granted =
         UpstreamIdentity { groups: Some(groups), ..UpstreamIdentity::new(user, sub, upstream.account_issuer()) };
-    Change::put(UpstreamIdentity::groups_id(account), &granted).ok()
+    Change::put(UpstreamIdentity::groups_cell_id(account), &granted).ok()
 }

@@ -1,8 +1,8 @@
 //! Synchronizes a user's display names and email address, at each sign-in, with the provider or directory that
 //! created the user. Accounts that the user linked later change neither.
 //!
-//! A record of the address that the source sent last lets the source withdraw exactly what it gave. An address or a
-//! verification that an administrator added stays while the source has none of its own.
+//! The email address that this source last sent is recorded, so that it can remove only data that it provided. An
+//! address or verification that an administrator added stays while the source has none of its own.
 
 use super::{ExternalIdentity, is_directory};
 use crate::config::Upstream;
@@ -13,7 +13,7 @@ use crate::state::{Profile, Sub, UpstreamIdentity, User, View};
 
 /// An email address as a source provides it.
 #[derive(PartialEq, Eq)]
-struct SourceAddress {
+struct UpstreamEmail {
     email: Option<String>,
     is_verified: bool,
 }
@@ -27,7 +27,7 @@ impl ExternalIdentity {
         user: &str,
         sub: Sub,
     ) -> Result<Vec<Change>, Invalid> {
-        let address = self.source_address(state, upstream, user);
+        let address = self.upstream_email(state, upstream, user);
         let profile = Profile {
             sub: Some(sub),
             picture: self.string_claim("picture").filter(|picture| picture.starts_with("https://")),
@@ -37,22 +37,23 @@ impl ExternalIdentity {
             email_verified: address.email.as_ref().map(|_| address.is_verified),
             ..self.with_names(Profile::default())
         };
-        Ok(vec![Change::put(user, &profile)?, self.record_source(upstream, user, sub, &address)?])
+        Ok(vec![Change::put(user, &profile)?, self.record_profile_source(upstream, user, sub, &address)?])
     }
 
     /// The changes that update a user's profile. There are none unless this account created the user.
     pub(super) fn update_profile(&self, state: &View, upstream: &Upstream, name: &str) -> Vec<Change> {
         let Some(user) = state.user(name) else { return Vec::new() };
-        let Some(last) = self.last_addresses(state, upstream, name, &user) else { return Vec::new() };
-        let (former, address) = (user.profile, self.source_address(state, upstream, name));
+        let Some(last) = self.last_upstream_emails(state, upstream, name, &user) else { return Vec::new() };
+        let (former, address) = (user.profile, self.upstream_email(state, upstream, name));
         let mut profile = self.with_names(former.clone());
-        let mut given = last.iter().filter(|last| last.email.is_some() && last.email == former.email);
+        let mut provided = last.iter().filter(|last| last.email.is_some() && last.email == former.email);
         match &address.email {
             Some(_) if address.email != former.email || address.is_verified => {
                 (profile.email, profile.email_verified) = (address.email.clone(), Some(address.is_verified));
             }
-            Some(_) if given.clone().any(|given| given.is_verified) => profile.email_verified = Some(false),
-            None if given.next().is_some() => (profile.email, profile.email_verified) = (None, None),
+            // The source may withdraw only a verification or an address that it provided, not an administrator's.
+            Some(_) if provided.clone().any(|provided| provided.is_verified) => profile.email_verified = Some(false),
+            None if provided.next().is_some() => (profile.email, profile.email_verified) = (None, None),
             Some(_) | None => {}
         }
         let is_demoted = profile.email_verified != former.email_verified && profile.email_verified != Some(true);
@@ -64,11 +65,12 @@ impl ExternalIdentity {
             let Ok(edit) = Change::edit_profile(state, name, &profile) else { return Vec::new() };
             changes.extend(edit);
         }
+        // Links that were mailed to the old address must stop working, because the user may no longer control it.
         if trigger(Mutant::SourceChangeKeepsLinks, withdraws_address) {
             changes.extend(Change::revoke(Revocation::Mailbox(name), state));
         }
         if last.iter().any(|last| *last != address) {
-            changes.extend(self.record_source(upstream, name, user.sub, &address).ok());
+            changes.extend(self.record_profile_source(upstream, name, user.sub, &address).ok());
         }
         changes
     }
@@ -86,28 +88,28 @@ impl ExternalIdentity {
     }
 
     /// The address in these claims. It is unverified if it is another user's verified address.
-    fn source_address(&self, state: &View, upstream: &Upstream, user: &str) -> SourceAddress {
+    fn upstream_email(&self, state: &View, upstream: &Upstream, user: &str) -> UpstreamEmail {
         let email = self.string_claim("email").filter(|email| email.contains('@'));
-        let is_free = |email: &str| enforce(Mutant::SourceTakesAddress, !state.is_address_of_another(email, user));
+        let is_free = |email: &str| enforce(Mutant::SourceTakesAddress, !state.is_other_users_email(email, user));
         let is_verified = self.has_verified_email(upstream) && email.as_deref().is_some_and(is_free);
-        SourceAddress { email, is_verified }
+        UpstreamEmail { email, is_verified }
     }
 
     /// The address that this account last provided, or several after concurrent sign-ins. `None` if this account did
     /// not create the user.
-    fn last_addresses(
+    fn last_upstream_emails(
         &self,
         state: &View,
         upstream: &Upstream,
         name: &str,
         user: &User<'_>,
-    ) -> Option<Vec<SourceAddress>> {
+    ) -> Option<Vec<UpstreamEmail>> {
         let account = UpstreamIdentity::id(upstream.account_issuer(), &self.subject);
-        let read = |record: &UpstreamIdentity| SourceAddress {
+        let read = |record: &UpstreamIdentity| UpstreamEmail {
             email: Some(record.name.clone()).filter(|email| !email.is_empty()),
             is_verified: record.is_email_verified == Some(true),
         };
-        let recorded: Vec<_> = state.source_records(&account, name, user.sub).into_iter().map(read).collect();
+        let recorded: Vec<_> = state.profile_source_records(&account, name, user.sub).into_iter().map(read).collect();
         if !recorded.is_empty() {
             return Some(recorded);
         }
@@ -119,24 +121,25 @@ impl ExternalIdentity {
                 Mutant::LinkedAccountUpdatesProfile,
                 user.sub == Sub::for_upstream_user(&state.config.cluster, &account, None),
             );
-        let shown = Some(identity.name.clone());
-        let is_other_name = shown == self.string_claim("preferred_username") || identity.name == self.subject;
-        let is_address = identity.name.contains('@') && (shown == self.string_claim("email") || !is_other_name);
-        let email = shown.filter(|_| is_address);
+        let display_name = Some(identity.name.clone());
+        let is_other_name = display_name == self.string_claim("preferred_username") || identity.name == self.subject;
+        let is_address =
+            identity.name.contains('@') && (display_name == self.string_claim("email") || !is_other_name);
+        let email = display_name.filter(|_| is_address);
         let is_verified = email.is_some()
             && upstream.trusts_email
             && self.claims.contains_key("email_verified")
             && user.profile.verified_address() == email.as_deref();
-        is_source.then(|| vec![SourceAddress { email, is_verified }])
+        is_source.then(|| vec![UpstreamEmail { email, is_verified }])
     }
 
     /// The change that records this account as a user's source, with the address that it provided.
-    fn record_source(
+    fn record_profile_source(
         &self,
         upstream: &Upstream,
         user: &str,
         sub: Sub,
-        address: &SourceAddress,
+        address: &UpstreamEmail,
     ) -> Result<Change, Invalid> {
         let record = UpstreamIdentity {
             name: address.email.clone().unwrap_or_default(),
@@ -144,7 +147,7 @@ impl ExternalIdentity {
             ..UpstreamIdentity::new(user, sub, upstream.account_issuer())
         };
         Change::put(
-            UpstreamIdentity::source_id(&UpstreamIdentity::id(upstream.account_issuer(), &self.subject)),
+            UpstreamIdentity::profile_source_cell_id(&UpstreamIdentity::id(upstream.account_issuer(), &self.subject)),
             &record,
         )
     }

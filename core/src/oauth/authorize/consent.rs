@@ -69,24 +69,25 @@ pub struct RevokeConsent {
 
 impl AuthorizationRequest<'_> {
     /// Returns a code, or the consent page if consent is required first.
-    pub(super) fn with_consent(&self, session: &Session) -> Outcome<Authorization> {
+    pub(super) fn code_or_consent_page(&self, session: &Session) -> Outcome<Authorization> {
         let (on, redirect, params) = (self.on, &self.redirect, &self.params);
         let client = &redirect.client;
-        let is_allowed = self.progress.as_ref().is_some_and(|progress| progress.is_allowed_by(session));
+        let has_consented = self.progress.as_ref().is_some_and(|progress| progress.has_consent_from(session));
         // Authorization details stand for a single act, such as a payment. An earlier consent never covers the next one.
-        let asks_always = params.prompt_consent || redirect.is_interceptable() || !params.details.is_empty();
-        let is_asked = trigger(Mutant::ConsentUnasked, client.consent_required == Some(true));
-        let asks = is_asked || client.is_self_registered == Some(true) || asks_always;
+        let always_prompts = params.prompt_consent || redirect.is_interceptable() || !params.details.is_empty();
+        let is_required = trigger(Mutant::ConsentUnasked, client.consent_required == Some(true));
+        let prompts = is_required || client.is_self_registered == Some(true) || always_prompts;
         let stored = on.state.consent(&session.user, &redirect.key);
         let covers = |stored: &Consent| stored.covers(&requested_consent(on, session, params, redirect));
-        if is_allowed || !asks || !asks_always && stored.is_some_and(covers) {
+        if has_consented || !prompts || !always_prompts && stored.is_some_and(covers) {
             return self.issue_code(session);
         }
         let answer = match params.prompt_none {
+            // `prompt=none` forbids showing any page (OpenID Connect Core, section 3.1.2.1).
             true => redirect.respond_with_error(on, "consent_required", "user consent is required"),
             false => self.consent_page(session, stored),
         };
-        match asks_always {
+        match always_prompts {
             true => Outcome::answer(answer),
             // The user may have consented on another node.
             false => {
@@ -99,7 +100,7 @@ impl AuthorizationRequest<'_> {
     fn consent_page(&self, session: &Session, stored: Option<&Consent>) -> Authorization {
         let (on, redirect, params) = (self.on, &self.redirect, &self.params);
         let progress = self.progress.clone().unwrap_or_else(|| RequestProgress::new(on, self.query));
-        let progress = progress.shown_to(session);
+        let progress = progress.with_consent_shown(session);
         let Some(request) = progress.append_to(on, self.query) else {
             return Authorization::NotNow("this node is not ready");
         };
@@ -119,7 +120,7 @@ impl AuthorizationRequest<'_> {
             mcp: params.mcp.as_ref().map(|mcp| McpConsent {
                 server: mcp.name.clone(),
                 resource: mcp.resource.clone(),
-                publisher: redirect.publisher().map(str::to_owned),
+                publisher: redirect.metadata_host().map(str::to_owned),
                 is_local: crate::uri::is_loopback_or_private_scheme(redirect.uri),
             }),
         }))
@@ -158,16 +159,18 @@ impl Question for GrantConsent {
         let session = match (OpenSession { cookie: self.cookie.clone() }).decide(on) {
             Outcome::Done { answer: Ok(session), .. } => session,
             Outcome::Done { answer: Err(_), .. } => return none(),
-            Outcome::Missing(wanted, _) => return Outcome::Missing(wanted, None),
+            Outcome::Missing(lookup, _) => return Outcome::Missing(lookup, None),
             Outcome::Work(work) => return Outcome::Work(work),
         };
-        let (query, mark) = progress::split_progress(&self.request);
-        let progress = mark.and_then(|mark| RequestProgress::open(on, query, mark));
-        let Some(progress) = progress.filter(|progress| progress.was_shown_to(&session)) else {
+        let (query, encrypted) = progress::split_progress(&self.request);
+        let progress = encrypted.and_then(|encrypted| RequestProgress::decrypt(on, query, encrypted));
+        // The progress value is bound to this query and session, so consent cannot be submitted for a page that the
+        // user never saw.
+        let Some(progress) = progress.filter(|progress| progress.was_consent_shown(&session)) else {
             return none();
         };
         let Ok(raw) = RawParams::read(on, query, true) else { return none() };
-        let redirect = match Redirect::read(on, &raw.form) {
+        let redirect = match Redirect::from_request(on, &raw.form) {
             Ok(redirect) => redirect,
             Err(EarlyExit::Work(work)) => return Outcome::Work(work),
             Err(_) => return none(),
@@ -191,18 +194,18 @@ fn store_consent(
     let (user, key) = (session.user.as_str(), &*redirect.key);
     let mut consent = Consent {
         known: on.state.cutoffs(&Consent::cutoff_subjects(user, key)).to_text(),
-        marks: Some(on.state.known_marks(&RevocationMark::of_access(user, key))),
+        marks: Some(on.state.snapshot_marks(&RevocationMark::for_user_and_app(user, key))),
         given: on.now.wall,
         sub: Some(session.sub),
-        client_name: (!redirect.is_stored()).then(|| {
-            format!("{} ({})", redirect.client.name, redirect.publisher().unwrap_or(redirect.display_host()))
+        client_name: (!redirect.is_stored_client()).then(|| {
+            format!("{} ({})", redirect.client.name, redirect.metadata_host().unwrap_or(redirect.display_host()))
         }),
         ..requested_consent(on, session, params, redirect)
     };
     // If any local program could receive the response, consent is required every time. A client without a stored
     // profile still needs a record for the list of connected apps, but that record covers no later request.
     if redirect.is_interceptable() {
-        if redirect.is_stored() {
+        if redirect.is_stored_client() {
             return Some(Vec::new());
         }
         consent.resources.clear();
@@ -211,7 +214,7 @@ fn store_consent(
     let put = |consent: &Consent| Change::put(Consent::id(user, key), consent).ok();
     // If the combined consent is too large, the earlier one is dropped and the user is asked about it again.
     let change = put(&consent.clone().merged_with(on.state.consent(user, key))).or_else(|| put(&consent))?;
-    let evicted = if redirect.is_stored() { Vec::new() } else { evict_old_clients(on, session, key) };
+    let evicted = if redirect.is_stored_client() { Vec::new() } else { evict_old_clients(on, session, key) };
     Some([change].into_iter().chain(evicted).collect())
 }
 
@@ -232,18 +235,18 @@ impl Question for RevokeConsent {
         let RevokeConsent { user, client } = self;
         let id = Consent::id(user, client);
         if on.state.get::<Consent>(&id).is_none() {
-            let wanted = on.state.newer_lookup(DataKey::Consent(id.clone()));
-            if !on.known.is_not_found(&wanted) {
-                return Outcome::Missing(wanted, ());
+            let lookup = on.state.newer_lookup(DataKey::Consent(id.clone()));
+            if !on.known.is_not_found(&lookup) {
+                return Outcome::Missing(lookup, ());
             }
             // Without a consent the app may still have tokens: because it needs none, or because no node that can be
             // reached has received the consent. Only an app that does not exist has no tokens.
             if on.state.get::<Client>(client).is_none() {
                 // Every peer has to answer: one that cannot be reached may know the client and the consent.
-                let wanted = on.state.newer_lookup(DataKey::Client(client.clone()));
-                return Outcome::Missing(MissingData { of_all: true, ..wanted }, ());
+                let lookup = on.state.newer_lookup(DataKey::Client(client.clone()));
+                return Outcome::Missing(MissingData { of_all: true, ..lookup }, ());
             }
         }
-        Outcome::Done { answer: (), changes: Change::revoke(Revocation::Access { user, client }, on.state) }
+        Outcome::Done { answer: (), changes: Change::revoke(Revocation::UserAppAccess { user, client }, on.state) }
     }
 }

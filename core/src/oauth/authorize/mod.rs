@@ -46,7 +46,7 @@ use crate::state::{Activity, Capability, Client, DenialReason, EntryId, McpClien
 use crate::time::Wall;
 
 pub(super) use self::params::{
-    MAX_SCOPE_BYTES, UNKNOWN_SCOPES, dropped_scopes, granted_scopes, granted_with_defaults,
+    MAX_SCOPE_BYTES, UNKNOWN_SCOPES_MESSAGE, dropped_scopes, granted_scopes, granted_with_defaults,
 };
 pub(super) use self::reauthentication::Reauthentication;
 pub(super) use self::redirect::redirect_matches;
@@ -145,7 +145,7 @@ impl Authorize {
 
     /// Builds the query with which the user denies a request, at any stage.
     pub fn denial_query(query: &str) -> String {
-        let form = Form::read(query.as_bytes()).unwrap_or_default();
+        let form = Form::parse_with_duplicates(query.as_bytes()).unwrap_or_default();
         // For an MCP client, the progress stays as proof that the user saw the consent page.
         let keeps_progress = form.get("client_id").is_some_and(|id| McpClientKind::from_client_id(id).is_some());
         progress::refusal_query(if keeps_progress { query } else { progress::split_progress(query).0 })
@@ -167,7 +167,7 @@ impl Question for Authorize {
 }
 
 impl Authorize {
-    /// Reads the request, and answers it. The answer in a [`EarlyExit`] never redirects the browser to an app.
+    /// Parses and evaluates the request. The response in an [`EarlyExit`] never redirects the browser to an app.
     /// A parameter's error is also stored in `reason`, because a redirect cannot carry its message ID.
     fn read(
         &self,
@@ -177,7 +177,8 @@ impl Authorize {
         if site::is_site_request(&self.query) {
             return site::authorize(on, &self.query, self.cookie.clone());
         }
-        let progress = self.progress.as_deref().and_then(|mark| RequestProgress::open(on, &self.query, mark));
+        let progress =
+            self.progress.as_deref().and_then(|encrypted| RequestProgress::decrypt(on, &self.query, encrypted));
         let raw = RawParams::read(on, &self.query, progress.is_some())?;
         if let Some(answer) = self.hand_over_to_saml(on.state, &raw.form) {
             return Ok(Outcome::answer(answer));
@@ -185,9 +186,11 @@ impl Authorize {
         if let Some(outcome) = self.sign_in_before_fetch(on, &raw.form) {
             return Ok(outcome);
         }
-        let mut redirect = Redirect::read(on, &raw.form)?;
+        // Validate the client and its redirect URI first, because later errors are sent to that URI (RFC 6749,
+        // section 4.1.2.1).
+        let mut redirect = Redirect::from_request(on, &raw.form)?;
         if let Some(reason) = self.progress.as_deref().and_then(progress::denial_description) {
-            redirect.returns_errors = redirect.returns_errors || self.is_refused_by_user(on);
+            redirect.may_redirect_errors = redirect.may_redirect_errors || self.is_refused_by_user(on);
             return Ok(Outcome::answer(redirect.respond_with_error(on, "access_denied", reason)));
         }
         let params = match AuthorizationParams::read(on, &raw, &redirect) {
@@ -198,7 +201,8 @@ impl Authorize {
             }
         };
         // The progress is bound to the exact query, so `ui_locales` can be added only before there is any progress.
-        let query = if progress.is_none() { raw.with_languages(&self.query) } else { self.query.as_str().into() };
+        let query =
+            if progress.is_none() { raw.query_with_ui_locales(&self.query) } else { self.query.as_str().into() };
         let request = AuthorizationRequest { on, query: &query, raw: &raw, redirect, params, progress };
         let Some(cookie) = self.cookie.clone() else { return Ok(request.decide_response(None)) };
         Ok(match (OpenSession { cookie }).decide(on) {
@@ -207,8 +211,9 @@ impl Authorize {
             Outcome::Done { answer: Err(SessionFault::NotYet), .. } => {
                 Outcome::answer(Authorization::NotNow("this node is still starting"))
             }
-            Outcome::Missing(wanted, _) => match request.decide_response(None) {
-                Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => Outcome::Missing(wanted, answer),
+            // Peers may have the data that validates the cookie. If they do not, the user is treated as signed out.
+            Outcome::Missing(lookup, _) => match request.decide_response(None) {
+                Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => Outcome::Missing(lookup, answer),
                 Outcome::Work(work) => Outcome::Work(work),
             },
             Outcome::Work(work) => Outcome::Work(work),
@@ -226,19 +231,20 @@ impl AuthorizationRequest<'_> {
                     .ok();
             self.params.expected_sub.as_ref().is_none_or(|expected| expected.is_some() && *expected == sub)
         };
-        match session.filter(|session| self.is_fresh(session)) {
+        match session.filter(|session| self.is_sign_in_fresh(session)) {
             Some(session) if is_expected(session) => match self.denied_app(session) {
-                None => self.with_consent(session),
+                None => self.code_or_consent_page(session),
                 Some((app, reason)) => Outcome::Missing(
                     self.on.state.app_access_lookup(&session.user, &app.id),
                     self.deny_access(session, app, reason),
                 ),
             },
-            Some(session) if self.proves_sign_in(session) => {
+            // The user has already signed in for this request, so another sign-in page could loop indefinitely.
+            Some(session) if self.signed_in_for_request(session) => {
                 refuse("login_required", "the signed-in user does not match id_token_hint")
             }
             _ if self.params.prompt_none => refuse("login_required", "the user must sign in"),
-            _ => Outcome::answer(self.sign_in()),
+            _ => Outcome::answer(self.require_sign_in()),
         }
     }
 
@@ -265,8 +271,9 @@ impl AuthorizationRequest<'_> {
             return self.redirect.respond_with_error(self.on, error, USER_NOT_ALLOWED);
         }
         // The way back to an untrusted redirect URI needs proof that the user saw this page.
-        let shown = || RequestProgress::new(self.on, self.query).shown_to(session).append_to(self.on, self.query);
-        let shown = if self.redirect.returns_errors { None } else { shown() };
+        let shown =
+            || RequestProgress::new(self.on, self.query).with_consent_shown(session).append_to(self.on, self.query);
+        let shown = if self.redirect.may_redirect_errors { None } else { shown() };
         Authorization::Barred(Box::new(AccessDenied {
             app,
             user: session.user.clone(),
@@ -277,7 +284,7 @@ impl AuthorizationRequest<'_> {
     }
 
     /// Whether the user signed in recently enough for this request.
-    fn is_fresh(&self, session: &Session) -> bool {
+    fn is_sign_in_fresh(&self, session: &Session) -> bool {
         if !session.can_be_fresh() {
             return !self.params.prompt_login && self.params.max_age_s.is_none();
         }
@@ -285,16 +292,17 @@ impl AuthorizationRequest<'_> {
         // `max_age=0` is equivalent to `prompt=login` (OpenID Connect Core, section 3.1.2.1).
         let needs_login =
             self.params.prompt_login || self.params.max_age_s.is_some_and(|max_s| max_s == 0 || age_s > max_s);
-        !needs_login || self.proves_sign_in(session)
+        // A sign-in made for this request always counts. Otherwise `prompt=login` could never be satisfied.
+        !needs_login || self.signed_in_for_request(session)
     }
 
-    fn proves_sign_in(&self, session: &Session) -> bool {
+    fn signed_in_for_request(&self, session: &Session) -> bool {
         self.progress.as_ref().is_some_and(|progress| progress.is_sign_in_of(session))
     }
 
-    fn sign_in(&self) -> Authorization {
+    fn require_sign_in(&self) -> Authorization {
         // Pushed and signed requests expire soon, and typing a password may take longer. The sealed progress lets them continue.
-        let request = match self.raw.pushed.is_some() || self.raw.is_signed {
+        let request = match self.raw.pushed_id.is_some() || self.raw.is_signed {
             true => RequestProgress::new(self.on, self.query).append_to(self.on, self.query),
             false => Some(self.query.to_owned()),
         };
@@ -327,7 +335,7 @@ impl AuthorizationRequest<'_> {
         let code = CodePayload {
             grant,
             client: redirect.id.to_owned(),
-            redirect_uri: redirect.is_explicit.then(|| redirect.uri.to_owned()),
+            redirect_uri: redirect.has_explicit_uri.then(|| redirect.uri.to_owned()),
             challenge: params.challenge,
             nonce: params.nonce.map(str::to_owned),
             expires: Wall(on.now.wall.0.saturating_add(CODE_TTL_MS)),
@@ -339,7 +347,7 @@ impl AuthorizationRequest<'_> {
                 },
                 claims: params.claims.clone(),
                 resources: params.resources.clone(),
-                details: params.details_as_text(),
+                authorization_details: params.details_as_text(),
                 dropped_scope: params.dropped_scope.clone(),
                 ..SignIn::new(on, session, &redirect.key, params.scope.clone())
             }
@@ -349,8 +357,8 @@ impl AuthorizationRequest<'_> {
         };
         match sealed::seal(on, code.kind(), signer, &code) {
             Some(code) => {
-                let visit = backchannel_logout::remember_client(view, session, redirect.id, &redirect.client);
-                let changes = self.consume_pushed().into_iter().chain(visit).collect();
+                let visit = backchannel_logout::track_for_logout(view, session, redirect.id, &redirect.client);
+                let changes = self.consume_pushed_request().into_iter().chain(visit).collect();
                 Outcome::Done { answer: redirect.respond(on, &[("code", &code)]), changes }
             }
             None => not_ready(),
@@ -358,14 +366,15 @@ impl AuthorizationRequest<'_> {
     }
 
     /// Marks a pushed request as used, because it may yield only one code.
-    fn consume_pushed(&self) -> Vec<Change> {
+    fn consume_pushed_request(&self) -> Vec<Change> {
         let expiry = Wall(self.on.now.wall.0.saturating_add(USED_REQUEST_TTL_MS));
         let mark_used = |id| Change::Void { entry: EntryId::pushed(id), expiry, owner: None };
-        self.raw.pushed.map(mark_used).into_iter().collect()
+        self.raw.pushed_id.map(mark_used).into_iter().collect()
     }
 }
 
-/// Whether a code may have its issuing node as its arbiter: codes are not strict, and every member can redeem it.
+/// Whether the issuing node may enforce a code's single use in place of a quorum. This requires that `strict_codes`
+/// is off and that every member supports it.
 fn issuer_may_arbitrate(view: &View) -> bool {
     let capability = Capability::ISSUER_ARBITER;
     let is_universal = enforce(Mutant::ArbiterCapabilityIgnored, view.members_without(capability).is_empty());

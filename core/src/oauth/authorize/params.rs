@@ -32,7 +32,7 @@ const MAX_RESOURCES: usize = 16;
 
 /// The error if no requested scope can be granted. Single unknown scopes are ignored (OpenID Connect Core, section 3.1.2.1), but a token without any
 /// scope would puzzle the app later.
-pub(in crate::oauth) const UNKNOWN_SCOPES: &str =
+pub(in crate::oauth) const UNKNOWN_SCOPES_MESSAGE: &str =
     "no requested scope is available to this client: separate scopes with spaces, as in 'openid email'";
 
 /// The validated parameters of an authorization request, for which a code can be issued.
@@ -68,7 +68,7 @@ impl<'a> AuthorizationParams<'a> {
         redirect: &Redirect<'_>,
     ) -> Result<AuthorizationParams<'a>, OAuthError> {
         let (form, client) = (&raw.form, &*redirect.client);
-        check_kind(raw, client)?;
+        check_request_type(raw, client)?;
         let nonce = form.get("nonce");
         if form.get("state").is_some_and(|state| state.len() > MAX_STATE_BYTES) {
             return invalid_request("state must not exceed 4096 bytes");
@@ -81,13 +81,14 @@ impl<'a> AuthorizationParams<'a> {
             .as_ref()
             .map_or_else(|| granted_with_defaults(on, client, form.get("scope")), |mcp| mcp.scope.clone());
         if scope.is_empty() && form.get("scope").is_some() && mcp.is_none() {
-            return Err(OAuthError::invalid_scope(UNKNOWN_SCOPES));
+            return Err(OAuthError::invalid_scope(UNKNOWN_SCOPES_MESSAGE));
         }
         if scope.len() > MAX_SCOPE_BYTES {
             return Err(OAuthError::invalid_scope("the requested scopes must not exceed 1024 bytes in total"));
         }
         let prompts: Vec<&str> = form.get("prompt").unwrap_or_default().split(' ').collect();
         let prompt_none = prompts.contains(&"none");
+        // OpenID Connect Core, section 3.1.2.1 requires an error for this combination.
         if prompt_none && prompts.len() > 1 {
             return invalid_request("prompt=none cannot be combined with other prompt values");
         }
@@ -106,6 +107,7 @@ impl<'a> AuthorizationParams<'a> {
             prompt_login: prompts.iter().any(|prompt| ["login", "select_account"].contains(prompt)),
             prompt_consent: prompts.contains(&"consent"),
             max_age_s: max_age_s.or(client.default_max_age.map(u64::from)),
+            // The hint needs no signature check, because it can only restrict which user is accepted.
             expected_sub: form.get("id_token_hint").map(jwt::unverified_subject).or(named.map(Some)),
             login_hint: form.get("login_hint"),
             // An MCP client gets no claims.
@@ -138,7 +140,7 @@ fn invalid_request<T>(description: &'static str) -> Result<T, OAuthError> {
 }
 
 /// Checks the response type and the response mode, and whether this client has to push or sign its requests.
-fn check_kind(raw: &RawParams, client: &Client) -> Result<(), OAuthError> {
+fn check_request_type(raw: &RawParams, client: &Client) -> Result<(), OAuthError> {
     let form = &raw.form;
     if let Some(error) = &raw.error {
         return Err(error.clone());
@@ -163,7 +165,7 @@ fn check_kind(raw: &RawParams, client: &Client) -> Result<(), OAuthError> {
         ));
     }
     let must_push = client.require_pushed_authorization_requests == Some(true) || client.fapi2 == Some(true);
-    if must_push && raw.pushed.is_none() {
+    if must_push && raw.pushed_id.is_none() {
         return invalid_request(match client.fapi2 {
             Some(true) => "this client must use pushed authorization requests (RFC 9126) because fapi2 is enabled",
             _ => {
@@ -173,7 +175,7 @@ fn check_kind(raw: &RawParams, client: &Client) -> Result<(), OAuthError> {
         });
     }
     // For a pushed request the need for a signature was checked when the app pushed it.
-    if client.require_signed_request_object == Some(true) && !raw.is_signed && raw.pushed.is_none() {
+    if client.require_signed_request_object == Some(true) && !raw.is_signed && raw.pushed_id.is_none() {
         return invalid_request(SIGNATURE_REQUIRED);
     }
     match form.get("response_mode") {
@@ -190,6 +192,7 @@ fn parse_code_challenge(form: &Form, client: &Client, is_for_mcp: bool) -> Resul
     }
     let reject = |message| Err(OAuthError::with_message(OAuthError::invalid_request, message));
     let challenge = form.get("code_challenge").and_then(jwt::decode_exact);
+    // The `plain` method is rejected, because it reveals the verifier to an attacker who can read the request.
     match challenge.filter(|_| form.get("code_challenge_method") == Some("S256")) {
         Some(challenge) => Ok(Some(challenge)),
         None if client.has_private_credentials() && client.fapi2 != Some(true) && !is_for_mcp => {

@@ -23,7 +23,7 @@ pub(super) struct RequestProgress {
     /// The hash of the query that this progress belongs to.
     #[n(0)]
     #[cbor(with = "minicbor::bytes")]
-    query: [u8; 32],
+    query_hash: [u8; 32],
     #[n(1)]
     expires: Wall,
     /// The session that the fields below are about.
@@ -82,7 +82,7 @@ impl RequestProgress {
     pub fn new(on: &Context<'_>, query: &str) -> RequestProgress {
         let expires = Wall(on.now.wall.0.saturating_add(PROGRESS_TTL_MS));
         RequestProgress {
-            query: hash(query),
+            query_hash: hash(query),
             expires,
             sid: [0; 16],
             signed_in: false,
@@ -93,9 +93,9 @@ impl RequestProgress {
     }
 
     /// Decrypts a progress value. Returns `None` if it is not authentic, belongs to another query, or has expired.
-    pub fn open(on: &Context<'_>, query: &str, value: &str) -> Option<RequestProgress> {
+    pub fn decrypt(on: &Context<'_>, query: &str, value: &str) -> Option<RequestProgress> {
         let progress: RequestProgress = sealed::open(on, PayloadKind::Progress, value).ok()?;
-        let is_valid = progress.query == hash(query) && !on.state.has_expired(progress.expires, on.now.wall);
+        let is_valid = progress.query_hash == hash(query) && !on.state.has_expired(progress.expires, on.now.wall);
         is_valid.then_some(progress)
     }
 
@@ -106,7 +106,7 @@ impl RequestProgress {
     }
 
     /// Records that the consent page was shown in this session.
-    pub fn shown_to(self, session: &Session) -> RequestProgress {
+    pub fn with_consent_shown(self, session: &Session) -> RequestProgress {
         let signed_in = self.is_sign_in_of(session);
         RequestProgress { sid: session.sid, signed_in, consent_shown: true, consent_given: false, ..self }
     }
@@ -122,12 +122,12 @@ impl RequestProgress {
     }
 
     /// Whether the consent page was shown in this session.
-    pub fn was_shown_to(&self, session: &Session) -> bool {
+    pub fn was_consent_shown(&self, session: &Session) -> bool {
         self.consent_shown && self.sid == session.sid
     }
 
     /// Whether the user consented in this session.
-    pub fn is_allowed_by(&self, session: &Session) -> bool {
+    pub fn has_consent_from(&self, session: &Session) -> bool {
         self.consent_given && self.sid == session.sid
     }
 }

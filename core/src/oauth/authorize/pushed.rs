@@ -22,7 +22,7 @@ macro_rules! twice {
     ($($name:literal),+ $(,)?) => { [$(($name, concat!($name, " must not be sent more than once"))),+] };
 }
 
-const PREFIX: &str = "urn:ietf:params:oauth:request_uri:";
+const REQUEST_URI_PREFIX: &str = "urn:ietf:params:oauth:request_uri:";
 /// `expires_in` for the app. The request itself expires ten seconds earlier, so that a node whose clock is a little slow does not accept it for
 /// longer.
 const EXPIRES_IN_S: u64 = 90;
@@ -48,7 +48,7 @@ struct PushedPayload {
 pub(super) struct RawParams {
     pub form: Form,
     /// The id of the request, if it was pushed.
-    pub pushed: Option<[u8; 16]>,
+    pub pushed_id: Option<[u8; 16]>,
     /// Whether the app signed it.
     pub is_signed: bool,
     /// Set if the request as a whole is invalid.
@@ -110,40 +110,43 @@ impl RawParams {
         in_progress: bool,
     ) -> Result<RawParams, EarlyExit<Box<Authorization>>> {
         let malformed = || error_page(None, "the authorization request URL is malformed", query);
-        let form = Form::read(query.as_bytes()).map_err(|_| malformed())?;
+        let form = Form::parse_with_duplicates(query.as_bytes()).map_err(|_| malformed())?;
         let repeated: Vec<&str> = form.duplicate_names().collect();
         if let Some((name, problem)) = SINGLE_VALUED_PARAMS.into_iter().find(|(name, _)| repeated.contains(name)) {
             return match REDIRECT_PARAMS.contains(&name) {
                 true => Err(error_page(None, problem, query).into()),
                 false => Ok(RawParams {
                     form,
-                    pushed: None,
+                    pushed_id: None,
                     is_signed: false,
                     error: Some(OAuthError::invalid_request(problem)),
                 }),
             };
         }
-        let Some(sealed) = form.get("request_uri").and_then(|uri| uri.strip_prefix(PREFIX)) else {
+        let Some(sealed) = form.get("request_uri").and_then(|uri| uri.strip_prefix(REQUEST_URI_PREFIX)) else {
             return RawParams::from_form(on, form, in_progress).map_err(EarlyExit::Work);
         };
         let invalid =
             || error_page(None, "request_uri is invalid, expired or already used: sign in again from the app", "");
-        let payload: PushedPayload = sealed::open(on, PayloadKind::Pushed, sealed).map_err(|error| match error {
-            DecryptError::Invalid => invalid().into(),
-            DecryptError::Missing(key) => EarlyExit::Missing(on.state.newer_lookup(key), invalid()),
-        })?;
+        let payload: PushedPayload =
+            sealed::open(on, PayloadKind::PushedRequest, sealed).map_err(|error| match error {
+                DecryptError::Invalid => invalid().into(),
+                // Another node may have used a key that has not replicated here yet.
+                DecryptError::Missing(key) => EarlyExit::Missing(on.state.newer_lookup(key), invalid()),
+            })?;
         let is_expired = !in_progress && on.state.has_expired(payload.expires, on.now.wall);
         let is_used = on.state.entries.contains(&EntryId::pushed(payload.id));
+        // A `request_uri` is bound to the client that pushed it (RFC 9126, section 2.2).
         if is_expired || is_used || form.get("client_id") != Some(payload.client.as_str()) {
             return Err(invalid().into());
         }
         let form = Form::parse(payload.query.as_bytes()).map_err(|_| malformed())?;
-        Ok(RawParams { form, pushed: Some(payload.id), is_signed: false, error: None })
+        Ok(RawParams { form, pushed_id: Some(payload.id), is_signed: false, error: None })
     }
 
     /// The query of the browser, with `ui_locales` added if a pushed or signed request hides them: pages read the languages from the query alone.
-    pub fn with_languages<'a>(&self, query: &'a str) -> Cow<'a, str> {
-        let is_hidden = (self.pushed.is_some() || self.is_signed) && !query.contains("ui_locales=");
+    pub fn query_with_ui_locales<'a>(&self, query: &'a str) -> Cow<'a, str> {
+        let is_hidden = (self.pushed_id.is_some() || self.is_signed) && !query.contains("ui_locales=");
         match self.form.get("ui_locales").filter(|_| is_hidden) {
             Some(languages) => {
                 let pair = serde_urlencoded::to_string([("ui_locales", languages)]).expect("a pair makes a query");
@@ -155,17 +158,17 @@ impl RawParams {
 
     /// The parameters of the request object, if there is one, else those of the form.
     fn from_form(on: &Context<'_>, form: Form, in_progress: bool) -> Result<RawParams, Work> {
-        let opened = match form.get("request") {
+        let verified = match form.get("request") {
             Some(text) => request_object::verify(on, &form, text, in_progress)?,
             None => None,
         };
-        Ok(match opened {
-            Some(Ok(form)) => RawParams { form, pushed: None, is_signed: true, error: None },
+        Ok(match verified {
+            Some(Ok(form)) => RawParams { form, pushed_id: None, is_signed: true, error: None },
             Some(Err(problem)) => {
                 let error = Some(OAuthError::with_code("invalid_request_object", problem));
-                RawParams { form, pushed: None, is_signed: false, error }
+                RawParams { form, pushed_id: None, is_signed: false, error }
             }
-            None => RawParams { form, pushed: None, is_signed: false, error: None },
+            None => RawParams { form, pushed_id: None, is_signed: false, error: None },
         })
     }
 }
@@ -178,7 +181,7 @@ fn bind_dpop_key(raw: RawParams, key: Option<&str>) -> Result<(RawParams, String
         return Err(OAuthError::with_code("invalid_dpop_proof", "dpop_jkt does not match the DPoP proof's key"));
     }
     let more = key.filter(|_| named.is_none()).map(|key| ("dpop_jkt", key));
-    let query = Form::write(raw.form.pairs().chain(more));
+    let query = Form::encode_pairs(raw.form.pairs().chain(more));
     let form = Form::parse(query.as_bytes())?;
     Ok((RawParams { form, ..raw }, query))
 }
@@ -202,22 +205,20 @@ impl Decision for PushRequest {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<ParResponse, OAuthError> {
-        let PushRequest(presentation) = self;
-        let caller = authenticate(on, presentation)?;
-        if presentation.form.get("request_uri").is_some() {
+        let PushRequest(request) = self;
+        let caller = authenticate(on, request)?;
+        // RFC 9126, section 2.1 forbids this parameter here.
+        if request.form.get("request_uri").is_some() {
             return Err(
                 OAuthError::invalid_request("a pushed authorization request must not contain request_uri").into()
             );
         }
         let target = ProofTarget { method: "POST", path: "/par", token: None };
-        let key = presentation
-            .proof
-            .as_ref()
-            .map(|proof| proof.verify(on, &target))
-            .transpose()
-            .map_err(OAuthError::from)?;
-        let own = presentation.form.pairs().filter(|(name, _)| !CLIENT_AUTH_PARAMS.contains(name));
-        let own = Form::write(own.chain([("client_id", &*caller.id)]));
+        let key =
+            request.proof.as_ref().map(|proof| proof.verify(on, &target)).transpose().map_err(OAuthError::from)?;
+        // The request passes through the browser inside the `request_uri`, so the client's credentials are left out.
+        let own = request.form.pairs().filter(|(name, _)| !CLIENT_AUTH_PARAMS.contains(name));
+        let own = Form::encode_pairs(own.chain([("client_id", &*caller.id)]));
         let raw = RawParams::from_form(on, Form::parse(own.as_bytes())?, false).map_err(EarlyExit::Work)?;
         if let Some(error) = raw.error {
             return Err(error.into());
@@ -230,16 +231,22 @@ impl Decision for PushRequest {
             return Err(OAuthError::invalid_request("redirect_uri is missing").into());
         }
         let id = *on.crypto.bytes::<16>();
-        let raw = RawParams { pushed: Some(id), ..raw };
-        let redirect = Redirect::read(on, &raw.form).map_err(|early| early.map(|answer| to_oauth_error(&answer)))?;
+        let raw = RawParams { pushed_id: Some(id), ..raw };
+        let redirect =
+            Redirect::from_request(on, &raw.form).map_err(|early| early.map(|answer| to_oauth_error(&answer)))?;
+        // The result is unused: a pushed request must be validated like one at the authorization endpoint (RFC 9126,
+        // section 2.1).
         AuthorizationParams::read(on, &raw, &redirect)?;
         let expires = Wall(on.now.wall.0.saturating_add(TTL_MS));
         let payload = PushedPayload { id, client: caller.id.into_owned(), query, expires };
         let signer = on.state.signer.as_ref().filter(|_| on.state.may(Activity::Issue(on.now)));
         let signer = signer.ok_or_else(|| OAuthError::temporarily_unavailable("this node is not ready"))?;
-        let sealed = sealed::seal(on, PayloadKind::Pushed, signer, &payload);
+        let sealed = sealed::seal(on, PayloadKind::PushedRequest, signer, &payload);
         let sealed =
             sealed.ok_or_else(|| OAuthError::invalid_request("the pushed authorization request is too long"))?;
-        Ok((ParResponse { request_uri: format!("{PREFIX}{sealed}"), expires_in: EXPIRES_IN_S }, Vec::new()))
+        Ok((
+            ParResponse { request_uri: format!("{REQUEST_URI_PREFIX}{sealed}"), expires_in: EXPIRES_IN_S },
+            Vec::new(),
+        ))
     }
 }

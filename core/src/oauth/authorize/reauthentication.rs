@@ -5,7 +5,7 @@ use super::params::AuthorizationParams;
 use super::progress::{self, RequestProgress};
 use super::pushed::RawParams;
 use super::redirect::Redirect;
-use super::unverified::document_url;
+use super::unverified::client_metadata_url;
 use crate::request::{Context, EarlyExit, Outcome, Question};
 
 /// What a request demands of the sign-in itself.
@@ -24,11 +24,11 @@ impl Reauthentication {
     /// # Errors
     /// Exits early if the request is invalid, or needs a peer lookup or slow work first.
     pub fn read(on: &Context<'_>, query: &str) -> Result<Reauthentication, EarlyExit<()>> {
-        let (query, mark) = progress::split_progress(query);
+        let (query, encrypted) = progress::split_progress(query);
         if super::site::is_site_request(query) {
             return Ok(Reauthentication::default());
         }
-        let in_progress = mark.is_some_and(|mark| RequestProgress::open(on, query, mark).is_some());
+        let in_progress = encrypted.is_some_and(|encrypted| RequestProgress::decrypt(on, query, encrypted).is_some());
         let raw = RawParams::read(on, query, in_progress).map_err(|stop| stop.map(drop))?;
         if raw.form.get("client_id").is_none() {
             let prompt = if query.is_empty() { Vec::new() } else { vec!["login"] };
@@ -37,10 +37,10 @@ impl Reauthentication {
         // A client's metadata document is not fetched before the sign-in.
         let max_age_s = if super::saml_handover::find_saml_app(on.state, &raw.form).is_some() {
             None
-        } else if document_url(on, &raw.form).is_some() {
+        } else if client_metadata_url(on, &raw.form).is_some() {
             raw.form.get("max_age").and_then(|seconds| seconds.parse().ok())
         } else {
-            let redirect = Redirect::read(on, &raw.form).map_err(|stop| stop.map(drop))?;
+            let redirect = Redirect::from_request(on, &raw.form).map_err(|stop| stop.map(drop))?;
             AuthorizationParams::read(on, &raw, &redirect).map_err(drop)?.max_age_s
         };
         let prompts: Vec<&str> = raw.form.get("prompt").unwrap_or_default().split(' ').collect();
@@ -63,7 +63,7 @@ impl Question for NeedsFreshSignIn {
 
     fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
         match Reauthentication::read(on, &self.query) {
-            Ok(demand) => Outcome::answer(!demand.prompt.is_empty() || demand.max_age_s.is_some()),
+            Ok(required) => Outcome::answer(!required.prompt.is_empty() || required.max_age_s.is_some()),
             Err(stop) => stop.into_outcome(|()| true),
         }
     }

@@ -1,4 +1,5 @@
-//! The redirect URI and the response mode of an authorization request. Without a known client and a registered URI the browser is not redirected.
+//! Validates the redirect URI of an authorization request, and builds the response in the requested response mode.
+//! The browser is redirected only for a known client and a registered URI.
 
 use std::borrow::Cow;
 
@@ -17,13 +18,13 @@ use crate::state::{AppProtocol, Client, DataKey, McpClientKind, mcp_client_key};
 use crate::uri;
 
 /// A signed authorization response expires after this time.
-const SIGNED_TTL_S: u64 = 300;
+const SIGNED_RESPONSE_TTL_S: u64 = 300;
 
 /// Why a browser is not redirected, in words that operators search for.
 const UNKNOWN_CLIENT: &str = "client_id does not match a registered client";
 
 /// The heading of an error that is shown to the user because the client's redirect URI is not trusted.
-const UNVERIFIED_REFUSED: &str = "the request of an unverified MCP client was refused";
+const UNVERIFIED_CLIENT_ERROR: &str = "the request of an unverified MCP client was refused";
 
 /// The details of an app that the server's pages display.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -54,25 +55,25 @@ pub(super) struct Redirect<'a> {
     pub client: Cow<'a, Client>,
     /// Whether errors are sent to the redirect URI. For a URI that anyone can register, that would make this endpoint
     /// an open redirector (RFC 9700, section 4.11.2).
-    pub returns_errors: bool,
+    pub may_redirect_errors: bool,
     pub uri: &'a str,
     /// Whether the request had a `redirect_uri`. Without one, the client's only registered URI is used.
-    pub is_explicit: bool,
+    pub has_explicit_uri: bool,
     state: Option<&'a str>,
     /// Whether the browser posts the authorization response as a form, instead of carrying it in the URL.
-    by_form: bool,
+    uses_form_post: bool,
     /// Whether the response is in the fragment of the URL, which is the default of keycloak-js.
-    by_fragment: bool,
+    uses_fragment: bool,
     /// Whether the response is a signed JWT (JARM).
     is_signed: bool,
 }
 
 impl<'a> Redirect<'a> {
     /// Finds the client of a request, and checks that its redirect URI is registered.
-    pub fn read(on: &Context<'a>, form: &'a Form) -> Result<Redirect<'a>, EarlyExit<Box<Authorization>>> {
+    pub fn from_request(on: &Context<'a>, form: &'a Form) -> Result<Redirect<'a>, EarlyExit<Box<Authorization>>> {
         let missing = |problem| error_page(None, problem, "");
         let id = form.get("client_id").ok_or_else(|| missing("client_id is missing"))?;
-        if let Some(kind) = on.state.unstored_client(id) {
+        if let Some(kind) = on.state.unstored_client_kind(id) {
             return Redirect::for_unstored_client(on, form, id, kind);
         }
         let Some(client) = on.state.get::<Client>(id) else {
@@ -90,11 +91,16 @@ impl<'a> Redirect<'a> {
             (Some(requested), known) if known.iter().any(|known| redirect_matches(client, known, requested)) => {
                 (requested, true)
             }
+            // The parameter is optional only if exactly one complete URI is registered (RFC 6749, section 3.1.2.3).
             (None, [only]) if !(client.allows_wildcards() && only.ends_with('*')) => (only.as_str(), false),
             (None, _) => return Err(error_page(app, "the redirect_uri parameter is missing", "").into()),
             (Some(requested), _) => {
                 // The redirect URI may have been registered on another node a moment ago.
-                let answer = reject_redirect_uri(app, requested, near_miss(client, &client.redirect_uris, requested));
+                let answer = reject_redirect_uri(
+                    app,
+                    requested,
+                    closest_uri_mismatch(client, &client.redirect_uris, requested),
+                );
                 return Err(EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(id.to_owned())), answer));
             }
         };
@@ -120,7 +126,7 @@ impl<'a> Redirect<'a> {
         }
         Ok(Redirect {
             key: mcp_client_key(id).into(),
-            returns_errors: without_port(&public, address).is_some(),
+            may_redirect_errors: split_at_loopback_port(&public, address).is_some(),
             ..Redirect::new(form, id, Cow::Owned(client.into_profile()), address, true)
         })
     }
@@ -142,25 +148,25 @@ impl<'a> Redirect<'a> {
             id,
             key: id.into(),
             client,
-            returns_errors: true,
+            may_redirect_errors: true,
             uri: address,
-            is_explicit,
+            has_explicit_uri: is_explicit,
             state,
-            by_form,
-            by_fragment,
+            uses_form_post: by_form,
+            uses_fragment: by_fragment,
             is_signed,
         }
     }
 
     /// Whether the client has a stored profile.
-    pub fn is_stored(&self) -> bool {
+    pub fn is_stored_client(&self) -> bool {
         self.key == self.id
     }
 
     /// The host that publishes the client's metadata document, if it has one.
-    pub fn publisher(&self) -> Option<&'a str> {
+    pub fn metadata_host(&self) -> Option<&'a str> {
         let is_document =
-            !self.is_stored() && McpClientKind::from_client_id(self.id) == Some(McpClientKind::Document);
+            !self.is_stored_client() && McpClientKind::from_client_id(self.id) == Some(McpClientKind::Document);
         is_document.then(|| uri::authority(self.id))
     }
 
@@ -171,7 +177,7 @@ impl<'a> Redirect<'a> {
         // shown.
         let logo_uri = logo_uri.clone().filter(|_| self.client.is_self_registered != Some(true));
         let (policy_uri, tos_uri) = (policy_uri.clone(), tos_uri.clone());
-        let (id, is_unverified) = (self.key.to_string(), !self.returns_errors);
+        let (id, is_unverified) = (self.key.to_string(), !self.may_redirect_errors);
         App { id, name: name.clone(), policy_uri, tos_uri, logo_uri, is_unverified, ..App::default() }
     }
 
@@ -187,9 +193,14 @@ impl<'a> Redirect<'a> {
     }
 
     pub fn respond_with_error(&self, on: &Context<'_>, error: &str, description: &str) -> Authorization {
-        if !self.returns_errors {
+        if !self.may_redirect_errors {
             let explain = |error: &str| Some(Message::without_id(error));
-            return *error_page_with_reason(None, UNVERIFIED_REFUSED, &format!("{error}: {description}"), explain);
+            return *error_page_with_reason(
+                None,
+                UNVERIFIED_CLIENT_ERROR,
+                &format!("{error}: {description}"),
+                explain,
+            );
         }
         self.respond(on, &[("error", error), ("error_description", description)])
     }
@@ -207,13 +218,13 @@ impl<'a> Redirect<'a> {
         if let Some(token) = &signed {
             all = vec![("response", token)];
         }
-        let address = wildcard::response_target(self.uri);
-        if self.by_form {
+        let address = wildcard::response_redirect_uri(self.uri);
+        if self.uses_form_post {
             let fields = all.into_iter().map(|(name, value)| (name, value.to_owned())).collect();
             return Authorization::Post { app: self.client.name.clone(), address: address.to_owned(), fields };
         }
         let query = serde_urlencoded::to_string(all).expect("pairs of strings make a query");
-        Authorization::Back(match self.by_fragment {
+        Authorization::Back(match self.uses_fragment {
             true => format!("{address}{}{query}", if address.contains('#') { '&' } else { '#' }),
             false => uri::with_query(address, &query),
         })
@@ -226,7 +237,7 @@ impl Redirect<'_> {
         let mut claims: Map<String, Value> =
             parameters.iter().map(|(name, value)| ((*name).to_owned(), Value::from(*value))).collect();
         claims.insert("aud".into(), self.id.into());
-        claims.insert("exp".into(), (on.now.wall.seconds() + SIGNED_TTL_S).into());
+        claims.insert("exp".into(), (on.now.wall.seconds() + SIGNED_RESPONSE_TTL_S).into());
         Some(on.state.jws_signer(JwsAlgorithm::Es256)?.build_jwt("JWT", &claims).sign())
     }
 }
@@ -262,18 +273,20 @@ fn reject_redirect_uri(app: Option<&str>, uri: &str, near_miss: Option<NearMiss>
 /// with `fapi2`, because the name could resolve to another host.
 pub(in crate::oauth) fn redirect_matches(client: &Client, known: &str, requested: &str) -> bool {
     known == requested
-        || without_port(client, known).is_some_and(|known| Some(known) == without_port(client, requested))
+        || split_at_loopback_port(client, known)
+            .is_some_and(|known| Some(known) == split_at_loopback_port(client, requested))
         || client.allows_wildcards() && wildcard::matches(known, requested)
 }
 
 /// How a redirect URI differs from the most similar of the `known` ones, apart from the port of a loopback address.
-pub(in crate::oauth) fn near_miss(client: &Client, known: &[String], requested: &str) -> Option<NearMiss> {
-    let compared = |uri: &str| without_port(client, uri).map_or(uri.to_owned(), |(host, rest)| [host, rest].concat());
+pub(in crate::oauth) fn closest_uri_mismatch(client: &Client, known: &[String], requested: &str) -> Option<NearMiss> {
+    let compared =
+        |uri: &str| split_at_loopback_port(client, uri).map_or(uri.to_owned(), |(host, rest)| [host, rest].concat());
     NearMiss::find_closest(known.iter().map(|known| compared(known)), &compared(requested))
 }
 
 /// The text before and after the port of a loopback address on which this client may use any port.
-fn without_port<'a>(client: &Client, address: &'a str) -> Option<(&'a str, &'a str)> {
+fn split_at_loopback_port<'a>(client: &Client, address: &'a str) -> Option<(&'a str, &'a str)> {
     let hosts = ["http://127.0.0.1", "http://[::1]", "http://localhost"];
     let hosts = &hosts[..if client.fapi2 == Some(true) { 2 } else { 3 }];
     hosts.iter().find_map(|host| Some((*host, uri::after_any_port(address, host)?)))

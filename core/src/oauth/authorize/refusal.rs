@@ -13,7 +13,7 @@ use crate::uri;
 /// Errors that result from the user's choice or the need for interaction, rather than from an invalid request.
 const INTERACTION_ERRORS: [&str; 4] = ["access_denied", "login_required", "consent_required", "interaction_required"];
 /// The maximum length of a client ID in a log entry.
-const MAX_CLIENT_CHARS: usize = 80;
+const MAX_CLIENT_ID_CHARS: usize = 80;
 
 /// Like [`Authorize`], and also returns the message for operators if the request is refused as invalid.
 pub struct AuthorizeWithReason(pub Authorize);
@@ -53,10 +53,12 @@ impl Authorization {
         match self {
             // A redirect with a code is the usual case, and need not be parsed.
             Authorization::Back(address) if !address.contains("error=") && !address.contains("response=") => None,
-            Authorization::Back(address) => response_error(&Form::read(uri::query(address)?.as_bytes()).ok()?),
+            Authorization::Back(address) => {
+                response_error(&Form::parse_with_duplicates(uri::query(address)?.as_bytes()).ok()?)
+            }
             Authorization::Post { fields, .. } => {
                 let fields = fields.iter().map(|(name, value)| (*name, value.as_str()));
-                response_error(&Form::read(Form::write(fields).as_bytes()).ok()?)
+                response_error(&Form::parse_with_duplicates(Form::encode_pairs(fields).as_bytes()).ok()?)
             }
             Authorization::Broken { reason: Some(reason), .. } => Some(Message::clone(reason)),
             // The received value may contain personal data, so it is omitted.
@@ -71,8 +73,11 @@ impl Authorization {
 impl Authorize {
     /// The client that the request names, in readable form.
     pub(super) fn client_label(&self) -> String {
-        let form = Form::read(self.query.as_bytes()).unwrap_or_default();
-        mcp::audit_name(form.get("client_id").unwrap_or_default()).chars().take(MAX_CLIENT_CHARS).collect()
+        let form = Form::parse_with_duplicates(self.query.as_bytes()).unwrap_or_default();
+        mcp::client_id_for_audit(form.get("client_id").unwrap_or_default())
+            .chars()
+            .take(MAX_CLIENT_ID_CHARS)
+            .collect()
     }
 }
 

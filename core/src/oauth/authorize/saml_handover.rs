@@ -13,35 +13,36 @@ use crate::uri;
 pub(crate) struct SamlHandover<'a> {
     /// The query without its progress.
     pub query: &'a str,
-    mark: Option<&'a str>,
+    progress_token: Option<&'a str>,
 }
 
 impl<'a> SamlHandover<'a> {
     pub fn new(query: &'a str) -> SamlHandover<'a> {
-        let (query, mark) = progress::split_progress(query);
-        SamlHandover { query, mark }
+        let (query, progress_token) = progress::split_progress(query);
+        SamlHandover { query, progress_token }
     }
 
     /// Whether the user chose to return to the app without signing in to it.
     pub fn is_cancelled(&self) -> bool {
-        self.mark.and_then(progress::denial_description).is_some()
+        self.progress_token.and_then(progress::denial_description).is_some()
     }
 
     /// Whether the user opened this session for this very request.
     pub fn proves_sign_in(&self, on: &Context<'_>, session: &Session) -> bool {
-        let progress = self.mark.and_then(|mark| RequestProgress::open(on, self.query, mark));
+        let progress =
+            self.progress_token.and_then(|progress_token| RequestProgress::decrypt(on, self.query, progress_token));
         progress.is_some_and(|progress| progress.is_sign_in_of(session))
     }
 
     /// The answer that leads to the sign-in page.
-    pub fn sign_in(&self, id: &str, client: &Client) -> Authorization {
-        Authorization::SignIn { app: display_app(id, client), request: self.query.to_owned(), hint: None }
+    pub fn sign_in_response(&self, id: &str, client: &Client) -> Authorization {
+        Authorization::SignIn { app: app_display_info(id, client), request: self.query.to_owned(), hint: None }
     }
 
     /// The response that shows the user why they cannot use the app.
     pub fn denial_response(&self, id: &str, client: &Client, session: &Session, why: DenialReason) -> Authorization {
         Authorization::Barred(Box::new(AccessDenied {
-            app: display_app(id, client),
+            app: app_display_info(id, client),
             user: session.user.clone(),
             why,
             request: self.query.to_owned(),
@@ -51,7 +52,7 @@ impl<'a> SamlHandover<'a> {
 
     /// The address of a page of this server, without the issuer's origin: the session cookie belongs to the host
     /// that the browser is using.
-    pub fn local_address(view: &View, path: &str) -> String {
+    pub fn root_relative_url(view: &View, path: &str) -> String {
         let issuer = uri::without_scheme(&view.config.issuer);
         let root = issuer.find('/').map_or("", |start| issuer[start..].trim_end_matches('/'));
         format!("{root}{path}")
@@ -68,17 +69,20 @@ impl Authorize {
     /// The answer if the request names a SAML app.
     pub(super) fn hand_over_to_saml(&self, view: &View, form: &Form) -> Option<Authorization> {
         let (id, client) = find_saml_app(view, form)?;
-        let handover = SamlHandover { query: &self.query, mark: self.progress.as_deref() };
+        let handover = SamlHandover { query: &self.query, progress_token: self.progress.as_deref() };
         if self.cookie.is_none() && !handover.is_cancelled() {
-            return Some(handover.sign_in(id, client));
+            return Some(handover.sign_in_response(id, client));
         }
-        let mark = handover.mark.map(|mark| format!("{}{mark}", progress::PROGRESS_PARAM)).unwrap_or_default();
-        let path = format!("/saml/{}/continue?{}{mark}", uri::encode(id), self.query);
-        Some(Authorization::Back(SamlHandover::local_address(view, &path)))
+        let progress_token = handover
+            .progress_token
+            .map(|progress_token| format!("{}{progress_token}", progress::PROGRESS_PARAM))
+            .unwrap_or_default();
+        let path = format!("/saml/{}/continue?{}{progress_token}", uri::encode(id), self.query);
+        Some(Authorization::Back(SamlHandover::root_relative_url(view, &path)))
     }
 }
 
-fn display_app(id: &str, client: &Client) -> App {
+fn app_display_info(id: &str, client: &Client) -> App {
     let Client { name, policy_uri, tos_uri, logo_uri, .. } = client.clone();
     App { id: id.to_owned(), name, policy_uri, tos_uri, logo_uri, ..App::default() }
 }

@@ -53,6 +53,7 @@ pub(super) fn authorize(
     let missing = |answer| EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(id.to_owned())), answer);
     let client = on.state.app_using(AppProtocol::ForwardAuth, id);
     let client = client.ok_or_else(|| missing(reject_unknown_client(id)))?;
+    // The code is sent to this origin, so it is validated as strictly as a redirect URI.
     if on.state.app_at_site(&site) != Ok(id) {
         return Err(missing(error_page(
             Some(&client.name),
@@ -81,6 +82,8 @@ impl SiteRequest<'_> {
     fn authorize_session(&self, on: &Context<'_>, session: Session) -> Outcome<Authorization> {
         let SiteRequest { query, id, ref site, state, .. } = *self;
         if let Err(why) = session.may_use(on.state, id) {
+            // Access may have been granted on another node a moment ago, so peers are asked before the denial is
+            // shown.
             let wanted = on.state.app_access_lookup(&session.user, id);
             let (request, back) = (query.to_owned(), query.to_owned());
             let denied = AccessDenied { app: self.app_info(), user: session.user, why, request, back };

@@ -1,5 +1,6 @@
-//! Authorization requests of MCP clients without a stored profile. Anyone can make up such a client, so its document is
-//! fetched only for a signed-in user, and the browser is sent to its redirect URI only by the user's choice.
+//! Handles authorization requests of Model Context Protocol (MCP) clients that are not stored on this server. Anyone
+//! can create such a client, so its metadata document is fetched only for a signed-in user, and the browser is sent
+//! to its redirect URI only by the user's choice.
 
 use super::progress::{self, RequestProgress};
 use super::redirect::App;
@@ -12,15 +13,15 @@ use crate::state::{McpClientKind, mcp_client_key};
 use crate::uri;
 
 /// The URL of the metadata document that a request names as its client.
-pub(super) fn document_url<'a>(on: &Context<'_>, form: &'a Form) -> Option<&'a str> {
-    form.get("client_id").filter(|id| on.state.unstored_client(id) == Some(McpClientKind::Document))
+pub(super) fn client_metadata_url<'a>(on: &Context<'_>, form: &'a Form) -> Option<&'a str> {
+    form.get("client_id").filter(|id| on.state.unstored_client_kind(id) == Some(McpClientKind::Document))
 }
 
 impl Authorize {
     /// The answer for a browser without a session, if the client has a metadata document. The sign-in page shows the
     /// document's host as the app's name.
     pub(super) fn sign_in_before_fetch(&self, on: &Context<'_>, form: &Form) -> Option<Outcome<Authorization>> {
-        let url = document_url(on, form)?;
+        let url = client_metadata_url(on, form)?;
         let name = uri::host(url).to_owned();
         let sign_in = Authorization::SignIn {
             app: App { id: mcp_client_key(url), name, is_unverified: true, ..App::default() },
@@ -39,16 +40,17 @@ impl Authorize {
         })
     }
 
-    /// Whether a refusal comes from a page that this browser's user saw. Its sealed progress precedes the refusal.
+    /// Whether the denial was submitted from a page that this browser's user saw. The encrypted progress token that
+    /// precedes the denial in the query proves this.
     pub(super) fn is_refused_by_user(&self, on: &Context<'_>) -> bool {
         let (query, mark) = progress::split_progress(&self.query);
         let (Some(progress), Some(cookie)) =
-            (mark.and_then(|mark| RequestProgress::open(on, query, mark)), &self.cookie)
+            (mark.and_then(|mark| RequestProgress::decrypt(on, query, mark)), &self.cookie)
         else {
             return false;
         };
         let session = OpenSession { cookie: cookie.clone() }.decide(on);
-        matches!(session, Outcome::Done { answer: Ok(session), .. } if progress.was_shown_to(&session))
+        matches!(session, Outcome::Done { answer: Ok(session), .. } if progress.was_consent_shown(&session))
     }
 }
 
@@ -61,5 +63,8 @@ pub(super) fn evict_old_clients(on: &Context<'_>, session: &Session, key: &str) 
     let mut others: Vec<_> = others.map(|(client, _)| (latest(client), client)).collect();
     others.sort_unstable();
     others.truncate((others.len() + 1).saturating_sub(MAX_MCP_CLIENTS_PER_USER));
-    others.into_iter().flat_map(|(_, client)| Change::revoke(Revocation::Access { user, client }, view)).collect()
+    others
+        .into_iter()
+        .flat_map(|(_, client)| Change::revoke(Revocation::UserAppAccess { user, client }, view))
+        .collect()
 }

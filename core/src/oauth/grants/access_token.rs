@@ -1,5 +1,5 @@
-//! Builds the access tokens (RFC 9068) of all grants: scopes, audience, lifetime and known cutoffs. Each grant does
-//! its own authorization before it calls this module.
+//! Builds the access tokens (RFC 9068) of all grant types, with their scopes, audience, lifetime and the data for
+//! later revocation checks. Each grant type authorizes its request before it calls this module.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -11,15 +11,15 @@ use serde_json::{Map, Value};
 
 use super::super::claims::{GROUPS, for_access_token};
 use super::super::keycloak::{roles, scopes, tokens};
-use super::super::mapping::{self, Account, ClaimMapper};
+use super::super::mapping::{self, ClaimMapper, ClaimSubject};
 use super::super::mcp::McpGrant;
-use super::super::mcp::audience::{ServerRecord, limit_scope};
+use super::super::mcp::audience::{McpServerRecord, limit_to_server_scopes};
 use super::super::near_miss::{NearMiss, explained};
 use super::super::sealed::PendingPayload;
 use super::super::token::GrantedTokens;
 use super::super::token_user::TokenUser;
 use super::super::{
-    AccessTokenClaims, ActClaim, Audience, Form, OAuthError, authorization_details, client_alg, signer_for,
+    AccessTokenClaims, ActClaim, Audience, Form, OAuthError, authorization_details, client_signing_alg, signer_for,
 };
 use super::GrantRequest;
 use crate::codec;
@@ -29,7 +29,7 @@ use crate::state::{ClaimTarget, Client, CutoffSubject, GrantId, JwsSigner, Known
 use crate::uri;
 
 /// The maximum number of targets (`resource`, `audience`) in one request.
-const MAX_TARGETS: usize = 16;
+const MAX_REQUESTED_AUDIENCES: usize = 16;
 /// The maximum size of the user claims in an access token, in bytes.
 const MAX_USER_CLAIMS_BYTES: usize = 4096;
 /// Claims about the user are added only up to this payload size. With its encoding, header and signature, the token
@@ -38,9 +38,9 @@ const MAX_PAYLOAD_BYTES: usize = 5600;
 /// The same for an app with claim mappings, whose tokens stay below [`crate::oauth::MAX_MAPPED_TOKEN_BYTES`].
 const MAX_MAPPED_PAYLOAD_BYTES: usize = 10_800;
 /// An upper bound for the bytes that encryption and its name add to the claim `person`.
-const PERSON_OVERHEAD_BYTES: usize = 128;
+const ENCRYPTED_USER_OVERHEAD_BYTES: usize = 128;
 /// The space reserved for the custom claims that the password login adds to its tokens.
-const PASSWORD_LOGIN_BYTES: usize = 2560;
+const PASSWORD_LOGIN_CLAIMS_BYTES: usize = 2560;
 
 /// The audience of a token: one name, or a list.
 #[derive(Serialize)]
@@ -107,14 +107,14 @@ impl TokenSubject<'_> {
 
     fn claim_mapper<'a>(&'a self, request: &'a GrantRequest<'_>, scope: &'a str) -> Option<ClaimMapper<'a>> {
         let account = match self {
-            TokenSubject::User { user, .. } => Account::User(&user.name),
-            TokenSubject::Client => Account::Service,
-            TokenSubject::Service { .. } => Account::Other,
+            TokenSubject::User { user, .. } => ClaimSubject::User(&user.name),
+            TokenSubject::Client => ClaimSubject::Service,
+            TokenSubject::Service { .. } => ClaimSubject::OtherService,
         };
         ClaimMapper::new(request.on.state, (&request.caller.id, request.caller.client), account, scope)
     }
 
-    fn server_records(&self) -> &[ServerRecord] {
+    fn mcp_server_records(&self) -> &[McpServerRecord] {
         match self {
             TokenSubject::User { user, .. } => user.servers.as_deref().unwrap_or_default(),
             TokenSubject::Service { .. } | TokenSubject::Client => &[],
@@ -155,12 +155,13 @@ pub(super) fn issue(
         )
     };
     let allowed: Cow<'_, [String]> = match owner {
+        // A grant for specific resources must not widen to the client's whole audience.
         TokenSubject::User { resources, .. } if !resources.is_empty() => Cow::Borrowed(*resources),
         _ if caller.client.maps_claims() => {
             mapped_audience(request, owner, scope.as_deref().unwrap_or_default()).into()
         }
-        TokenSubject::User { user: person, .. } if caller.client.is_from_keycloak() => {
-            with_roles(Some(&*person.name)).into()
+        TokenSubject::User { user: token_user, .. } if caller.client.is_from_keycloak() => {
+            with_roles(Some(&*token_user.name)).into()
         }
         TokenSubject::Client if caller.client.is_from_keycloak() => with_roles(None).into(),
         TokenSubject::User { .. } | TokenSubject::Service { .. } | TokenSubject::Client => {
@@ -168,46 +169,45 @@ pub(super) fn issue(
         }
     };
     let allowed = match owner {
-        TokenSubject::User { user: person, .. } => without_denied_apps(on.state, person, &allowed),
+        TokenSubject::User { user: token_user, .. } => without_denied_apps(on.state, token_user, &allowed),
         TokenSubject::Service { .. } | TokenSubject::Client => Cow::Borrowed(&*allowed),
     };
-    let (aud, expires_in) = (resolve_audience(&*allowed, form)?, ttl_s(on.state, caller.client));
+    let (aud, expires_in) = (resolve_audience(&*allowed, form)?, token_ttl_s(on.state, caller.client));
     let details = match owner {
         TokenSubject::User { details: granted, .. } => {
             authorization_details::narrow_details(caller.client, form, granted)?
         }
-        TokenSubject::Client => {
-            authorization_details::for_client(caller.client, form).map_err(authorization_details::invalid_details)?
-        }
+        TokenSubject::Client => authorization_details::read_for_client(caller.client, form)
+            .map_err(authorization_details::invalid_details)?,
         TokenSubject::Service { .. } => Vec::new(),
     };
-    issue_within(request, owner, TokenLimits { scope, aud, expires_in, act: None, origin: None, details })
+    issue_with_limits(request, owner, TokenLimits { scope, aud, expires_in, act: None, origin: None, details })
 }
 
 /// The audience of an app with claim mappings.
 fn mapped_audience(request: &GrantRequest<'_>, owner: &TokenSubject<'_>, scope: &str) -> Vec<String> {
-    let (view, app, person) = (request.on.state, request.caller.client, owner.user());
+    let (view, app, token_user) = (request.on.state, request.caller.client, owner.user());
     let mut all = app.audience.clone();
     if app.is_from_keycloak()
         && app.mapped_claims_only != Some(true)
         && !matches!(owner, TokenSubject::Service { .. })
     {
-        let user = person.map(|person| &*person.name);
+        let user = token_user.map(|token_user| &*token_user.name);
         all = roles::extend_audience(view, (&request.caller.id, app), user, allowed_audiences(view, app));
     }
     if let Some(mapper) = owner.claim_mapper(request, scope) {
-        let is_allowed = |name: &str| person.is_none_or(|person| !is_denied(view, person, name));
+        let is_allowed = |name: &str| token_user.is_none_or(|token_user| !is_audience_denied(view, token_user, name));
         mapper.extend_audience(ClaimTarget::AccessToken, &mut all, is_allowed);
     }
-    all.retain(|name| person.is_none_or(|person| !is_denied(view, person, name)));
+    all.retain(|name| token_user.is_none_or(|token_user| !is_audience_denied(view, token_user, name)));
     let may_be_empty = app.is_from_keycloak() && app.mapped_claims_only == Some(true);
     // RFC 9068 requires an audience, whereas Keycloak's format does not.
     if all.is_empty() && !may_be_empty { vec![view.config.issuer.clone()] } else { all }
 }
 
 /// Whether an audience names an app or an MCP server that the user may not use.
-pub(super) fn is_denied(view: &View, user: &TokenUser, audience: &str) -> bool {
-    view.get::<Client>(audience).is_some() && !user.may_use(view, audience)
+pub(super) fn is_audience_denied(view: &View, user: &TokenUser, audience: &str) -> bool {
+    view.get::<Client>(audience).is_some() && !user.may_use_app(view, audience)
         || view.denied_mcp_server(&user.name, audience, user.is_mfa()).is_some()
 }
 
@@ -232,10 +232,10 @@ pub(super) fn issue_for_mcp(
     let aud = AudienceRef::One(server.mcp_resource.as_deref().unwrap_or_default());
     // Without a refresh token, the end of a grant is remembered only for the lifetime of the client's own tokens.
     let limit_s =
-        if caller.client.grants.contains("refresh_token") { u64::MAX } else { ttl_s(on.state, caller.client) };
-    let expires_in = ttl_s(on.state, server).min(limit_s);
+        if caller.client.grants.contains("refresh_token") { u64::MAX } else { token_ttl_s(on.state, caller.client) };
+    let expires_in = token_ttl_s(on.state, server).min(limit_s);
     // As the token's origin, the server's deletion and cutoffs end it.
-    issue_within(
+    issue_with_limits(
         request,
         owner,
         TokenLimits { scope, aud, expires_in, act: None, origin: Some(id), details: Vec::new() },
@@ -245,16 +245,16 @@ pub(super) fn issue_for_mcp(
 /// An audience without the client IDs and MCP server URLs of apps that the user may not use, since such an app may verify tokens offline.
 /// If nothing remains, the audience is the issuer.
 fn without_denied_apps<'a>(view: &'a View, user: &TokenUser, audience: &'a [String]) -> Cow<'a, [String]> {
-    let is_barred = |name: &String| is_denied(view, user, name);
-    if !audience.iter().any(is_barred) {
+    let is_excluded = |name: &String| is_audience_denied(view, user, name);
+    if !audience.iter().any(is_excluded) {
         return Cow::Borrowed(audience);
     }
-    let rest: Vec<String> = audience.iter().filter(|name| !is_barred(name)).cloned().collect();
+    let rest: Vec<String> = audience.iter().filter(|name| !is_excluded(name)).cloned().collect();
     if rest.is_empty() { Cow::Borrowed(std::slice::from_ref(&view.config.issuer)) } else { Cow::Owned(rest) }
 }
 
 /// An access token for the calling client, to be signed, within these limits.
-pub(super) fn issue_within(
+pub(super) fn issue_with_limits(
     request: &GrantRequest<'_>,
     owner: &TokenSubject<'_>,
     limits: TokenLimits<'_>,
@@ -263,9 +263,10 @@ pub(super) fn issue_within(
     let TokenLimits { scope, aud, expires_in, act, origin, details } = limits;
     let (view, now) = (on.state, on.now.wall);
     let scope = scope.and_then(|scope| permitted_scope(request, owner, scope));
-    let scope = scope.and_then(|scope| limit_scope(view, aud.names(), owner.server_records(), scope));
+    let scope = scope.and_then(|scope| limit_to_server_scopes(view, aud.names(), owner.mcp_server_records(), scope));
     let (sub, known, grant, user) = match owner {
         TokenSubject::Client => {
+            // The token lists the revocation markers that exist now, so that only later ones revoke it.
             let known = view.cutoffs(&[CutoffSubject::Everybody, CutoffSubject::Client(&caller.id)]);
             (view.service_subject(caller.client).unwrap_or(&caller.id), known, None, None)
         }
@@ -301,14 +302,14 @@ pub(super) fn issue_within(
     Ok(GrantedTokens {
         claims,
         user_claims,
-        person: user,
+        user_payload: user,
         extra_claims: BTreeMap::new(),
         signer: (*signer).clone(),
         keycloak_signer,
         refresh_envelope: None,
         id_token: None,
         session_state: None,
-        lacks_groups: lacks_groups.then(|| caller.id.to_string()),
+        group_overage_client: lacks_groups.then(|| caller.id.to_string()),
         refresh_token: None,
         kept_refresh_token: None,
         issued_token_type: None,
@@ -317,8 +318,10 @@ pub(super) fn issue_within(
 
 /// The key for the access tokens of an app from Keycloak: RS256 if its ID tokens use that, otherwise ES256.
 fn keycloak_signer(view: &View, client: &Client) -> Result<Option<JwsSigner>, OAuthError> {
-    let rsa =
-        || client_alg(client, &client.id_token_signed_response_alg).filter(|it| *it == JwsAlgorithm::Rs256.name());
+    let rsa = || {
+        client_signing_alg(client, &client.id_token_signed_response_alg)
+            .filter(|it| *it == JwsAlgorithm::Rs256.name())
+    };
     client.is_from_keycloak().then(|| signer_for(view, rsa())).transpose()
 }
 
@@ -328,22 +331,24 @@ fn account_claims(
     owner: &TokenSubject<'_>,
     token: &AccessTokenClaims,
 ) -> (Map<String, Value>, bool) {
-    let (view, caller, person) = (request.on.state, request.caller, owner.user());
+    let (view, caller, token_user) = (request.on.state, request.caller, owner.user());
     let budget = |payload_bytes: usize| {
-        let sealed = person.map_or(0, |person| codec::to_cbor(person).len() * 4 / 3 + PERSON_OVERHEAD_BYTES);
-        let reserved = if caller.id == view.config.tokens.password_login { PASSWORD_LOGIN_BYTES } else { 0 };
+        // Base64 encodes three bytes as four characters.
+        let sealed = token_user
+            .map_or(0, |token_user| codec::to_cbor(token_user).len() * 4 / 3 + ENCRYPTED_USER_OVERHEAD_BYTES);
+        let reserved = if caller.id == view.config.tokens.password_login { PASSWORD_LOGIN_CLAIMS_BYTES } else { 0 };
         let reserved = reserved + if caller.client.is_from_keycloak() { tokens::RESERVED_BYTES } else { 0 };
         payload_bytes.saturating_sub(json_bytes(token) + sealed + reserved)
     };
-    let user = person.map(|person| &*person.name);
+    let user = token_user.map(|token_user| &*token_user.name);
     if let Some(mapper) = ClaimMapper::for_token(view, caller.client, token, user) {
         let claims = mapper.access_claims(ClaimTarget::AccessToken, token);
-        return fit_claims(claims, budget(MAX_MAPPED_PAYLOAD_BYTES).min(mapping::MAX_CLAIMS_BYTES));
+        return drop_oversized_claims(claims, budget(MAX_MAPPED_PAYLOAD_BYTES).min(mapping::MAX_CLAIMS_BYTES));
     }
     let claims = user.map(|user| for_access_token(view, caller.client, user, token.scope.as_deref()));
     let claims = claims.filter(|claims| !claims.is_empty());
     let (mut claims, lacks_groups) = claims
-        .map(|claims| fit_claims(claims, budget(MAX_PAYLOAD_BYTES).min(MAX_USER_CLAIMS_BYTES)))
+        .map(|claims| drop_oversized_claims(claims, budget(MAX_PAYLOAD_BYTES).min(MAX_USER_CLAIMS_BYTES)))
         .unwrap_or_default();
     if caller.client.is_from_keycloak() {
         claims.extend(tokens::access_claims(view, caller.client, token));
@@ -353,7 +358,7 @@ fn account_claims(
 
 /// Drops claims until the rest fit into `budget` bytes, and reports whether the groups were dropped. The largest
 /// claims go first, and always entirely, because a service could mistake a truncated list for a complete one.
-pub(super) fn fit_claims(mut claims: Map<String, Value>, mut budget: usize) -> (Map<String, Value>, bool) {
+pub(super) fn drop_oversized_claims(mut claims: Map<String, Value>, mut budget: usize) -> (Map<String, Value>, bool) {
     let mut sizes: Vec<(usize, String)> = claims.iter().map(|claim| (json_bytes(&claim), claim.0.clone())).collect();
     sizes.sort_unstable();
     let mut lacks_groups = false;
@@ -377,7 +382,7 @@ fn cutoffs_claim(known: &KnownCutoffs) -> Option<String> {
     (!known.is_empty()).then(|| known.to_text())
 }
 
-pub(super) fn ttl_s(view: &View, client: &Client) -> u64 {
+pub(super) fn token_ttl_s(view: &View, client: &Client) -> u64 {
     let ttl_s = client.access_token_ttl_s.map_or(view.access_ttl().as_secs(), u64::from);
     ttl_s.clamp(1, u64::from(MAX_ACCESS_TTL_S))
 }
@@ -401,7 +406,7 @@ pub(in crate::oauth) fn requested_targets<'a>(
                 NearMiss::find_closest(allowed, target)
             ))
         })?;
-        if named.len() == MAX_TARGETS {
+        if named.len() == MAX_REQUESTED_AUDIENCES {
             return Err(OAuthError::invalid_target("at most 16 resources may be requested"));
         }
         if !named.contains(&target) {

@@ -6,7 +6,7 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 use super::super::OAuthError;
-use super::super::connected_apps::list_app;
+use super::super::connected_apps::record_connected_app;
 use super::super::near_miss::{NearMiss, explained};
 use super::super::sealed::{DecryptError, PayloadKind};
 use super::super::token::GrantedTokens;
@@ -68,8 +68,8 @@ impl CodePayload {
         }
     }
 
-    fn open(request: &GrantRequest<'_>, presented: &str) -> Result<CodePayload, DecryptError> {
-        let GrantRequest { on, decrypted, .. } = request;
+    fn decrypt(request: &GrantRequest<'_>, presented: &str) -> Result<CodePayload, DecryptError> {
+        let GrantRequest { on, decrypt_cache: decrypted, .. } = request;
         let mut code = decrypted.open(on, PayloadKind::Code, presented);
         for (capability, kind) in
             [(Capability::ISSUER_ARBITER, PayloadKind::IssuerCode), (Capability::MCP, PayloadKind::McpCode)]
@@ -85,7 +85,8 @@ impl CodePayload {
 fn redeem_code(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     let presented = form.get("code").ok_or_else(|| OAuthError::invalid_request("code is missing"))?;
-    let code = CodePayload::open(request, presented).map_err(|fault| match fault {
+    // Another node may have issued the code with a key that has not replicated here yet.
+    let code = CodePayload::decrypt(request, presented).map_err(|fault| match fault {
         DecryptError::Invalid => reject_grant("the authorization code is invalid or has expired"),
         DecryptError::Missing(key) => EarlyExit::Missing(
             on.state.newer_lookup(key),
@@ -97,6 +98,7 @@ fn redeem_code(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAut
     if code.client != caller.id {
         return Err(reject_grant("the authorization code was issued to another client"));
     }
+    // The value must be identical to the one in the authorization request (RFC 6749, section 4.1.3).
     if code.redirect_uri.as_deref() != form.get("redirect_uri") {
         let near_miss = form.get("redirect_uri").and_then(|named| NearMiss::find_closest(&code.redirect_uri, named));
         return Err(reject_grant(explained!("redirect_uri does not match the authorization request", near_miss)));
@@ -113,11 +115,12 @@ fn redeem_code(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAut
         return Err(reject_grant("the DPoP proof must use the same key as the authorization request"));
     }
     let grant = GrantId(code.grant);
-    let (tag, settled) = (request.tag, on.known.reached_quorum());
+    let (tag, has_quorum) = (request.redemption_id, on.known.reached_quorum());
     // After waiting for a quorum, this request is decided again and finds its own redemption, which is not a reuse.
-    let is_own = |value: &EntryValue| settled.is_some() && value.bytes() == tag;
+    let is_own = |value: &EntryValue| has_quorum.is_some() && value.bytes() == tag;
     if on.state.entries.get(&grant.entry()).is_some_and(|value| !is_own(value)) {
-        return Err(revoke_reused(request, &code));
+        // A reused code may have been stolen, so its tokens are revoked (RFC 6749, section 4.1.2).
+        return Err(reject_reused_code(request, &code));
     }
     if on.state.has_expired(code.expires, on.now.wall) {
         return Err(reject_grant("the authorization code has expired"));
@@ -127,13 +130,13 @@ fn redeem_code(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAut
     });
     let mut changes = vec![record_redemption(request, &code, EntryValue::new(&tag))];
     if caller.client.grants.contains("refresh_token") {
-        changes.push(list_app(on, code.sign_in.client_key(&caller.id), &code.sign_in, false));
+        changes.push(record_connected_app(on, code.sign_in.client_key(&caller.id), &code.sign_in, false));
     }
     match code.arbiter {
-        Some(arbiter) => claim_at_issuer(request, &code, arbiter)?,
+        Some(arbiter) => redeem_at_issuing_node(request, &code, arbiter)?,
         // Without PKCE an attacker can pass a stolen code to the honest app, which redeems it. So an arbiter has to
         // accept the redemption before there are tokens.
-        None if on.state.config.tokens.strict_codes || code.challenge.is_none() => match settled {
+        None if on.state.config.tokens.strict_codes || code.challenge.is_none() => match has_quorum {
             None => perform!(StrictCodeHasty, { return Err(EarlyExit::Work(Work::Settle(changes))) }),
             Some(false) => {
                 let error = "cannot reach a quorum to confirm that the authorization code is unused: sign in again";
@@ -145,23 +148,24 @@ fn redeem_code(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAut
     }
     let mut issued = code.sign_in.issue_tokens(request, grant, &code.sign_in.scope, code.nonce.as_deref())?;
     issued.refresh_token = refresh_token::initial_token(request, grant, &code.sign_in, tag);
-    Ok((issued, if settled.is_some() { Vec::new() } else { changes }))
+    // A request that waited for a quorum has already written its changes.
+    Ok((issued, if has_quorum.is_some() { Vec::new() } else { changes }))
 }
 
 /// Succeeds once the issuing node has granted the code to this request.
-fn claim_at_issuer(
+fn redeem_at_issuing_node(
     request: &GrantRequest<'_>,
     code: &CodePayload,
     arbiter: [u8; 16],
 ) -> Result<(), EarlyExit<OAuthError>> {
     let Some(reply) = request.on.known.arbiter_reply() else {
-        let claim = CodeClaim { grant: GrantId(code.grant), redemption: request.tag };
+        let claim = CodeClaim { grant: GrantId(code.grant), redemption: request.redemption_id };
         return Err(EarlyExit::Work(Work::Arbitrate(ArbiterRequest::Claim { arbiter, claim })));
     };
     match reply {
         ArbiterReply::Claimed(ClaimStatus::Granted) => Ok(()),
         ArbiterReply::Claimed(ClaimStatus::Spent) => {
-            mutate!(SpentCodeNotRevoked, Err(revoke_reused(request, code)), {
+            mutate!(SpentCodeNotRevoked, Err(reject_reused_code(request, code)), {
                 Err(invalid_grant("the authorization code has already been used; its tokens have been revoked")
                     .into())
             })
@@ -183,7 +187,7 @@ fn claim_at_issuer(
 }
 
 /// Rejects a code that was redeemed before, and revokes its grant.
-fn revoke_reused(request: &GrantRequest<'_>, code: &CodePayload) -> EarlyExit<OAuthError> {
+fn reject_reused_code(request: &GrantRequest<'_>, code: &CodePayload) -> EarlyExit<OAuthError> {
     let revocation = record_redemption(request, code, GrantId::revoked_value());
     EarlyExit::Punished(
         invalid_grant("the authorization code has already been used; its tokens have been revoked"),
@@ -199,6 +203,7 @@ fn verify_pkce(verifier: Option<&str>, challenge: Option<&[u8; 32]>) -> bool {
     };
     let is_verifier = |text: &&str| {
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
+        // The length and the alphabet are those of RFC 7636, section 4.1.
         (43..=128).contains(&text.len()) && text.bytes().all(plain)
     };
     verifier.filter(is_verifier).is_some_and(|text| bool::from(Sha256::digest(text).as_slice().ct_eq(challenge)))
@@ -211,7 +216,9 @@ fn record_redemption(request: &GrantRequest<'_>, code: &CodePayload, value: Entr
     let client = request.caller.client;
     let expiry = match client.grants.contains("refresh_token") {
         true => refresh_token::last_token_expiry(&code.sign_in),
-        false => Wall(on.now.wall.0.saturating_add(access_token::ttl_s(on.state, client) * 1000)).max(code.expires),
+        false => {
+            Wall(on.now.wall.0.saturating_add(access_token::token_ttl_s(on.state, client) * 1000)).max(code.expires)
+        }
     };
     Change::Enter {
         entry: GrantId(code.grant).entry(),

@@ -5,7 +5,7 @@
 use minicbor::{Decode, Encode};
 
 use super::super::OAuthError;
-use super::super::connected_apps::list_app;
+use super::super::connected_apps::record_connected_app;
 use super::super::sealed::{DecryptError, PayloadKind};
 use super::super::token::GrantedTokens;
 use super::sign_in::SignIn;
@@ -85,7 +85,7 @@ fn issue_tokens(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAu
     let GrantRequest { on, caller, form, .. } = request;
     let presented = form.get("device_code").ok_or_else(|| OAuthError::invalid_request("device_code is missing"))?;
     let code: DeviceCode =
-        request.decrypted.open(on, PayloadKind::Device, presented).map_err(|fault| match fault {
+        request.decrypt_cache.open(on, PayloadKind::Device, presented).map_err(|fault| match fault {
             DecryptError::Invalid => invalid_grant("the device code is invalid or has expired").into(),
             DecryptError::Missing(key) => EarlyExit::Missing(
                 on.state.newer_lookup(key),
@@ -101,7 +101,7 @@ fn issue_tokens(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAu
     let (params, DeviceApproval { grant, sign_in, redemption }) = find_approval(request, &code)?;
     let grant = GrantId(grant);
     if let Err(rejection) = on.state.check(&grant, on.now.wall) {
-        return Err(invalid_grant("this device's tokens have been revoked").unless_unavailable(rejection).into());
+        return Err(invalid_grant("this device's tokens have been revoked").or_not_ready(rejection).into());
     }
     let sign_in =
         SignIn { scope: params.scope, resources: params.resources, dropped_scope: code.dropped_scope, ..sign_in };
@@ -116,7 +116,7 @@ fn issue_tokens(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAu
         owner: Some(CutoffSubject::User(&sign_in.user).entry()),
     };
     let changes = match issued.refresh_token {
-        Some(_) => vec![record(), list_app(request.on, &request.caller.id, &sign_in, true)],
+        Some(_) => vec![record(), record_connected_app(request.on, &request.caller.id, &sign_in, true)],
         None => Vec::new(),
     };
     Ok((issued, changes))

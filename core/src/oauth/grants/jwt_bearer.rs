@@ -2,7 +2,7 @@
 //! trusted issuer. This lets a CI job or a container obtain tokens without a stored secret.
 
 use super::super::OAuthError;
-use super::super::client_keys::is_unavailable;
+use super::super::client_keys::jwks_fetch_failed;
 use super::super::external_token;
 use super::super::jose::Jws;
 use super::super::near_miss::{NearMiss, explained};
@@ -30,19 +30,21 @@ fn issue_tokens(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAu
         EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(caller.id.to_string())), invalid_grant(reason))
     };
     let Some(external) = external_token::verify(on, assertion)? else {
-        if on.state.all::<TrustedIssuer>("").any(|(_, issuer)| is_unavailable(on, issuer.into())) {
+        // A failed key fetch gets its own message, because the assertion itself may be valid.
+        if on.state.all::<TrustedIssuer>("").any(|(_, issuer)| jwks_fetch_failed(on, issuer.into())) {
             return Err(refused(
                 "cannot fetch the trusted issuer's keys from its jwks_uri: try again later, or check the URL and the \
                  node's log",
             ));
         }
         return Err(refused(
-            Jws::read(assertion)
+            Jws::parse(assertion)
                 .and_then(|jws| describe_near_miss(on.state, &jws))
                 .unwrap_or("the assertion is not signed by a trusted issuer, has the wrong audience, or has expired"),
         ));
     };
     let subject = external.claims.get("sub").and_then(|sub| sub.as_str()).unwrap_or_default();
+    // An issuer signs tokens for many workloads, so a valid signature alone grants nothing.
     if !external.issuer.allows_subject(subject, &caller.id) {
         return Err(refused("the trusted issuer's rules do not allow the assertion's subject to use this client"));
     }

@@ -56,12 +56,12 @@ pub(super) struct GrantRequest<'a> {
     pub caller: &'a CallingClient<'a>,
     pub form: &'a Form,
     /// Caches the decrypted code or token from the request's form.
-    pub decrypted: &'a DecryptCache,
+    pub decrypt_cache: &'a DecryptCache,
     pub signer: &'a Signer,
     /// The DPoP key or client certificate whose possession the client proved.
     pub binding: Option<&'a Confirmation>,
     /// A random id of this request. It stays the same when the request is decided several times.
-    pub tag: [u8; REDEMPTION_BYTES],
+    pub redemption_id: [u8; REDEMPTION_BYTES],
     /// Receives the login name of the user whose sign-in was validated, for the audit log.
     pub user: &'a OnceLock<String>,
     /// The request as the client sent it. The password login has none.

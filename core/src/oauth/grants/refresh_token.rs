@@ -59,7 +59,7 @@ struct RefreshPayload {
     redemption: [u8; REDEMPTION_BYTES],
     /// The refresh token's number in the rotation, from 1 on; 0 if the token is not rotated.
     #[n(4)]
-    index: u32,
+    rotation_index: u32,
     #[n(5)]
     #[cbor(with = "minicbor::bytes")]
     tag: [u8; TAG_BYTES],
@@ -111,6 +111,8 @@ pub(super) fn initial_token(
         return None;
     }
     let is_public = !caller.client.has_private_credentials();
+    // Only a public client's token is bound to its key. Client authentication protects the others (RFC 9449, section
+    // 5).
     let Confirmation { jkt, certificate } = binding.filter(|_| is_public).cloned().unwrap_or_default();
     let is_single_use = is_public && binding.is_none();
     let refresh = RefreshPayload {
@@ -118,7 +120,7 @@ pub(super) fn initial_token(
         client: caller.id.to_string(),
         sign_in: sign_in.clone(),
         redemption,
-        index: u32::from(is_single_use),
+        rotation_index: u32::from(is_single_use),
         tag: *on.crypto.bytes(),
         issued: on.now.wall,
         dpop_jkt: jkt,
@@ -143,7 +145,7 @@ fn issue_tokens(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAu
     let presented =
         form.get("refresh_token").ok_or_else(|| OAuthError::invalid_request("refresh_token is missing"))?;
     let presented = without_envelope(presented);
-    let refresh = open_callers_token(on, caller, presented, request.decrypted)?;
+    let refresh = decrypt_callers_token(on, caller, presented, request.decrypt_cache)?;
     let binding = Confirmation { jkt: refresh.dpop_jkt.clone(), certificate: refresh.certificate.clone() };
     if binding != Confirmation::default() && request.binding != Some(&binding) {
         return Err(invalid("the refresh token is bound to a different key or certificate").into());
@@ -159,12 +161,13 @@ fn issue_tokens(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAu
     });
     let scope = narrow_scope(request, &refresh.sign_in)?;
     // A token that was spent before reuse was allowed stays spent.
-    let is_reusable = allows_reuse && on.state.rotation(grant).is_none_or(|last| last.index < refresh.index);
-    let rotates = refresh.index != 0 && !is_reusable;
+    let is_reusable = allows_reuse && on.state.rotation(grant).is_none_or(|last| last.index < refresh.rotation_index);
+    let rotates = refresh.rotation_index != 0 && !is_reusable;
     let changes = if rotates { mark_used(on, &refresh)? } else { Vec::new() };
     let mut issued = refresh.sign_in.issue_tokens(request, grant, &scope, None)?;
     issued.refresh_token = next_refresh_token(request, &refresh, rotates);
     if let Some(envelope) = issued.refresh_envelope.as_mut().filter(|_| issued.refresh_token.is_none()) {
+        // The client keeps its current token, so the response must report that token's expiry.
         envelope.expires_s = idle_expiry(&refresh.sign_in, refresh.issued).seconds();
     }
     // Some clients discard their refresh token if the response has none.
@@ -198,14 +201,14 @@ fn narrow_scope(request: &GrantRequest<'_>, sign_in: &SignIn) -> Result<String, 
 }
 
 /// Opens a refresh token that was issued to the caller.
-fn open_callers_token(
+fn decrypt_callers_token(
     on: &Context<'_>,
     caller: &CallingClient<'_>,
     presented: &str,
     decrypted: &DecryptCache,
 ) -> Result<RefreshPayload, EarlyExit<OAuthError>> {
     let invalid = OAuthError::invalid_grant;
-    let refresh = open(on, presented, decrypted).map_err(|fault| match fault {
+    let refresh = decrypt_token(on, presented, decrypted).map_err(|fault| match fault {
         DecryptError::Invalid => invalid("the refresh token is invalid or has expired").into(),
         DecryptError::Missing(key) => EarlyExit::Missing(
             on.state.newer_lookup(key),
@@ -220,7 +223,11 @@ fn open_callers_token(
 
 /// Opens a refresh token. If the key that signed it is gone, the redemption of its code proves that it is genuine: all
 /// nodes store the redemption.
-fn open(on: &Context<'_>, presented: &str, decrypted: &DecryptCache) -> Result<RefreshPayload, DecryptError> {
+fn decrypt_token(
+    on: &Context<'_>,
+    presented: &str,
+    decrypted: &DecryptCache,
+) -> Result<RefreshPayload, DecryptError> {
     let is_remembered = |refresh: &RefreshPayload| {
         let known = on.state.entries.get(&GrantId(refresh.grant).entry());
         known.is_some_and(|known| known.bytes() == refresh.redemption)
@@ -237,16 +244,16 @@ fn open(on: &Context<'_>, presented: &str, decrypted: &DecryptCache) -> Result<R
 /// have been lost.
 fn mark_used(on: &Context<'_>, refresh: &RefreshPayload) -> Result<Vec<Change>, EarlyExit<OAuthError>> {
     let (grant, now) = (GrantId(refresh.grant), on.now.wall);
-    let RefreshPayload { index, tag, sign_in, .. } = refresh;
+    let RefreshPayload { rotation_index: index, tag, sign_in, .. } = refresh;
     mutate!(RefreshNeverSpent, { return Ok(Vec::new()) });
     let (owner, expiry) = (Some(CutoffSubject::User(&sign_in.user).entry()), last_token_expiry(sign_in));
     let is_retry = |when: Wall| trigger(Mutant::RetryIsTheft, now <= when.after(RETRY_WINDOW));
     match on.state.rotation(grant) {
         Some(last) if last.index == *index && last.tag == *tag && is_retry(last.when) => Ok(Vec::new()),
-        Some(last) if last.index > *index && was_overtaken(on, last.when) => Err(OAuthError::invalid_grant(
-            "the refresh token was used on another node while this request was pending",
-        )
-        .into()),
+        Some(last) if last.index > *index && was_rotated_while_waiting(on, last.when) => Err(
+            OAuthError::invalid_grant("the refresh token was used on another node while this request was pending")
+                .into(),
+        ),
         // A used token has been replayed. The server cannot tell the client from a thief, so it revokes the whole
         // grant.
         Some(last) if last.index >= *index => {
@@ -264,9 +271,9 @@ fn mark_used(on: &Context<'_>, refresh: &RefreshPayload) -> Result<Vec<Change>, 
 
 /// Whether this request had to wait here, and the refresh token was used elsewhere after the request arrived, as far as
 /// two clocks can tell. Then the app itself turned to another node, and no stolen copy was used.
-fn was_overtaken(on: &Context<'_>, last: Wall) -> bool {
+fn was_rotated_while_waiting(on: &Context<'_>, last: Wall) -> bool {
     let drift = on.state.config.gossip.max_clock_drift;
-    trigger(Mutant::RetryIsTheft, on.known.waits_since().is_some_and(|requested| requested <= last.after(drift)))
+    trigger(Mutant::RetryIsTheft, on.known.arrival_time().is_some_and(|requested| requested <= last.after(drift)))
 }
 
 /// The next refresh token, if there is a new one: always if tokens are rotated, else when half of the idle time has passed.
@@ -278,7 +285,7 @@ fn next_refresh_token(request: &GrantRequest<'_>, refresh: &RefreshPayload, rota
     }
     let mut next = RefreshPayload { issued: on.now.wall, ..refresh.clone() };
     if rotates {
-        (next.index, next.tag) = (refresh.index.saturating_add(1), *on.crypto.bytes());
+        (next.rotation_index, next.tag) = (refresh.rotation_index.saturating_add(1), *on.crypto.bytes());
     }
     PendingPayload::signed(on, next.kind(), signer, &next)
 }
@@ -290,11 +297,13 @@ pub(in crate::oauth) fn revoke(
     caller: &CallingClient<'_>,
     token: &str,
 ) -> Result<Result<Vec<Change>, DataKey>, OAuthError> {
-    let RefreshPayload { grant, client, sign_in, .. } = match open(on, token, &DecryptCache::default()) {
+    let RefreshPayload { grant, client, sign_in, .. } = match decrypt_token(on, token, &DecryptCache::default()) {
         Ok(refresh) => refresh,
+        // Revoking an invalid token is not an error (RFC 7009, section 2.2).
         Err(DecryptError::Invalid) => return Ok(Ok(Vec::new())),
         Err(DecryptError::Missing(key)) => return Ok(Err(key)),
     };
+    // A client may revoke only its own tokens (RFC 7009, section 2.1).
     if client != caller.id {
         return Err(OAuthError::invalid_grant("the token was issued to another client"));
     }
@@ -308,7 +317,7 @@ pub(in crate::oauth) fn end_grant(
     token: &str,
     decrypted: &DecryptCache,
 ) -> Result<([u8; 16], Change), EarlyExit<OAuthError>> {
-    let refresh = open_callers_token(on, caller, without_envelope(token), decrypted)?;
+    let refresh = decrypt_callers_token(on, caller, without_envelope(token), decrypted)?;
     refresh.validate(on)?;
     // Each app of a session may send this request. The later ones end only their own grants.
     if trigger(Mutant::RevokedRefreshTokenSignsOut, sign_out(on, refresh.sign_in.sid, None).is_some()) {

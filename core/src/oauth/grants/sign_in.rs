@@ -8,13 +8,13 @@ use serde_json::{Map, Value};
 use super::super::claims::{ClaimSelector, GROUPS, OFFLINE_ACCESS, has_id_token_claims};
 use super::super::keycloak::roles;
 use super::super::keycloak::tokens::{self, RefreshEnvelope};
-use super::super::mapping::{self, Account, ClaimMapper};
+use super::super::mapping::{self, ClaimMapper, ClaimSubject};
 use super::super::mcp::McpGrant;
-use super::super::mcp::audience::{ServerAccess, ServerRecord, build_records};
+use super::super::mcp::audience::{McpServerAccess, McpServerRecord, build_server_records};
 use super::super::rp_logout::app_sid;
 use super::super::token::GrantedTokens;
 use super::super::token_user::TokenUser;
-use super::super::{OAuthError, UnsignedJwt, client_alg, pairwise, signer_for};
+use super::super::{OAuthError, UnsignedJwt, client_signing_alg, pairwise, signer_for};
 use super::access_token::{self, AudienceRef, TokenSubject};
 use super::{GrantRequest, refresh_token};
 use crate::fault::Message;
@@ -48,7 +48,7 @@ pub(in crate::oauth) struct SignIn {
     /// The cutoffs that were known at sign-in, in this order: the cluster's, the client's, the user's, and those of
     /// the client's access to the user.
     #[n(6)]
-    pub known: String,
+    pub encoded_cutoffs: String,
     /// Claims that the app asked for by name.
     #[n(7)]
     pub claims: RequestedClaims,
@@ -62,14 +62,14 @@ pub(in crate::oauth) struct SignIn {
     /// The authorization details (RFC 9396) as JSON; empty for none.
     #[n(10)]
     #[cbor(default)]
-    pub details: String,
+    pub authorization_details: String,
     /// The requested scopes that were not granted, separated by spaces. A refresh request may repeat them.
     #[n(11)]
     pub dropped_scope: Option<String>,
     /// The MCP servers in the audience of an ordinary app.
     #[n(12)]
-    pub servers: Option<Vec<ServerRecord>>,
-    /// Present if the tokens are for an MCP server. The server's cutoffs then follow the others in `known`.
+    pub mcp_servers: Option<Vec<McpServerRecord>>,
+    /// Present if the tokens are for an MCP server. The server's cutoffs then follow the others in `encoded_cutoffs`.
     #[n(90)]
     pub mcp: Option<McpGrant>,
 }
@@ -87,7 +87,7 @@ pub(in crate::oauth) struct RequestedClaims {
 
 /// An ID token (OpenID Connect Core, section 2).
 #[derive(Serialize)]
-struct IdClaims<'a> {
+struct IdTokenClaims<'a> {
     iss: &'a str,
     sub: &'a str,
     aud: AudienceRef<'a>,
@@ -112,11 +112,11 @@ const MAX_ID_CLAIMS_BYTES: usize = 4096;
 /// The `acr` values, for one factor and for several.
 pub(in crate::oauth) const ACR_VALUES: [&str; 2] = ["1", "2"];
 
-fn mcp_refusal() -> OAuthError {
+fn mcp_denied_error() -> OAuthError {
     OAuthError::invalid_grant("the MCP server was deleted, or no longer accepts this user or client")
 }
 
-fn ended_error() -> OAuthError {
+fn session_ended_error() -> OAuthError {
     let message = Message::new("grant_user_signed_out", "the user's session has ended or access was revoked", &[]);
     OAuthError::with_message(OAuthError::invalid_grant, message)
 }
@@ -150,8 +150,10 @@ impl Revocable for (&str, &SignIn) {
 impl SignIn {
     /// The sign-in of a session at this client: without claims by name, and for all resources of the client.
     pub fn new(on: &Context<'_>, session: &Session, client: &str, scope: String) -> SignIn {
-        let servers =
-            on.state.get::<Client>(client).and_then(|app| build_records(on.state, &session.user, &app.audience, &[]));
+        let servers = on
+            .state
+            .get::<Client>(client)
+            .and_then(|app| build_server_records(on.state, &session.user, &app.audience, &[]));
         // The session may list a cutoff that this node has not received yet.
         let [cluster, user] = [0, 1].map(|index| session.known.0.get(index).cloned().unwrap_or_default());
         let [client, access] = [CutoffSubject::Client(client), CutoffSubject::Access { user: &session.user, client }]
@@ -163,13 +165,13 @@ impl SignIn {
             authenticated: session.authenticated,
             expires: session.expires,
             scope,
-            known: KnownCutoffs([vec![cluster], client, vec![user], access].concat()).to_text(),
+            encoded_cutoffs: KnownCutoffs([vec![cluster], client, vec![user], access].concat()).to_text(),
             claims: RequestedClaims::default(),
             resources: Vec::new(),
             amr: session.amr.clone(),
-            details: String::new(),
+            authorization_details: String::new(),
             dropped_scope: None,
-            servers,
+            mcp_servers: servers,
             mcp: None,
         }
     }
@@ -178,7 +180,7 @@ impl SignIn {
     pub fn for_mcp(self, view: &View, mcp: Option<&McpGrant>) -> SignIn {
         let Some(mcp) = mcp else { return self };
         let known = KnownCutoffs([self.known_cutoffs().0, view.cutoffs(&mcp.cutoff_subjects(&self.user)).0].concat());
-        SignIn { known: known.to_text(), mcp: Some(mcp.clone()), ..self }
+        SignIn { encoded_cutoffs: known.to_text(), mcp: Some(mcp.clone()), ..self }
     }
 
     /// The name of the client in consents, cutoffs and lists.
@@ -189,7 +191,7 @@ impl SignIn {
     /// The MCP server that the tokens are for, with its ID.
     pub fn mcp_server<'a>(&'a self, view: &'a View) -> Result<Option<(&'a str, &'a Client)>, OAuthError> {
         let server = |mcp: &'a McpGrant| Some((mcp.server.as_str(), mcp.current_server(view)?));
-        self.mcp.as_ref().map(|mcp| server(mcp).ok_or_else(mcp_refusal)).transpose()
+        self.mcp.as_ref().map(|mcp| server(mcp).ok_or_else(mcp_denied_error)).transpose()
     }
 
     /// Checks that this sign-in has not been ended by a logout, a revocation or a disabled account, and that the user
@@ -197,14 +199,14 @@ impl SignIn {
     pub fn authorize(&self, request: &GrantRequest<'_>) -> Result<(), EarlyExit<OAuthError>> {
         let view = request.on.state;
         if let Some(mcp) = &self.mcp {
-            let presentation = request.client_request.ok_or_else(ended_error)?;
-            mcp.authenticate(request.on, &request.caller.id, presentation)?;
+            let presentation = request.client_request.ok_or_else(session_ended_error)?;
+            mcp.authenticate_client(request.on, &request.caller.id, presentation)?;
             presentation.mcp_server.get_or_init(|| mcp.server.clone());
-        } else if view.unstored_client(&request.caller.id).is_some() {
+        } else if view.unstored_client_kind(&request.caller.id).is_some() {
             // An administrator chose an ID of this form, and the app has not reached this node. Its secret was not checked.
             return Err(EarlyExit::Missing(
                 view.reference_lookup(DataKey::Client(request.caller.id.to_string())),
-                ended_error(),
+                session_ended_error(),
             ));
         }
         let client = self.client_key(&request.caller.id);
@@ -212,11 +214,12 @@ impl SignIn {
         // A request that is decided several times has the same user each time.
         request.user.get_or_init(|| self.user.clone());
         if let Some(mcp) = &self.mcp {
-            let verdict = mcp.check(view, &request.caller.id, &self.user, self.is_mfa());
-            verdict.map_err(|wanted| EarlyExit::Missing(wanted, mcp_refusal()))?;
+            let verdict = mcp.check_access(view, &request.caller.id, &self.user, self.is_mfa());
+            verdict.map_err(|wanted| EarlyExit::Missing(wanted, mcp_denied_error()))?;
         }
         let denied = || OAuthError::invalid_grant("the user is not allowed to use this client");
         let verdict = view.may_use_after(&self.user, client, self.is_mfa());
+        // Access may have been granted on another node a moment ago, so peers are asked before the request fails.
         verdict.map_err(|_| EarlyExit::Missing(view.app_access_lookup(&self.user, client), denied()))
     }
 
@@ -225,23 +228,24 @@ impl SignIn {
         on.state.check(&(self.client_key(client_id), self), on.now.wall).map_err(|rejection| match rejection {
             CredentialRejection::Unavailable => OAuthError::not_ready().into(),
             CredentialRejection::UnknownUser => {
-                EarlyExit::Missing(on.state.reference_lookup(DataKey::User(self.user.clone())), ended_error())
+                EarlyExit::Missing(on.state.reference_lookup(DataKey::User(self.user.clone())), session_ended_error())
             }
-            _ => ended_error().into(),
+            _ => session_ended_error().into(),
         })
     }
 
     /// The grant's resources without the MCP servers whose access was revoked. If none remains, the grant has ended.
     fn remaining_resources(&self, request: &GrantRequest<'_>) -> Result<Vec<String>, OAuthError> {
         let all = if self.resources.is_empty() { &request.caller.client.audience } else { &self.resources };
-        let records = self.servers.as_deref().unwrap_or_default();
-        let access = ServerAccess { user: Some(&self.user), records, issued: self.authenticated };
+        let records = self.mcp_servers.as_deref().unwrap_or_default();
+        let access = McpServerAccess { user: Some(&self.user), records, issued: self.authenticated };
         let is_valid = |name: &String| access.check(request.on, name).is_ok();
         if self.mcp.is_some() || all.iter().all(is_valid) {
             return Ok(self.resources.clone());
         }
         let remaining: Vec<String> = all.iter().filter(|name| is_valid(name)).cloned().collect();
-        if remaining.is_empty() { Err(mcp_refusal()) } else { Ok(remaining) }
+        // An empty list would stand for all resources of the client.
+        if remaining.is_empty() { Err(mcp_denied_error()) } else { Ok(remaining) }
     }
 
     fn is_mfa(&self) -> bool {
@@ -266,10 +270,10 @@ impl SignIn {
             sub: self.sub,
             userinfo_claims: self.claims.userinfo.clone(),
             mfa: self.is_mfa().then_some(true),
-            servers: self.servers.clone(),
+            servers: self.mcp_servers.clone(),
             mcp: self.mcp.clone().map(|mcp| McpGrant { jwks_uri: None, ..mcp }),
         };
-        let details = Some(&self.details).filter(|details| !details.is_empty());
+        let details = Some(&self.authorization_details).filter(|details| !details.is_empty());
         let details: Vec<Value> = details.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
         let (resources, details) = (&self.remaining_resources(request)?, &details);
         let owner = TokenSubject::User { user: &user, resources, sub: &sub, grant, known: &known, details };
@@ -280,24 +284,25 @@ impl SignIn {
         if scope.split(' ').any(|name| name == "openid") {
             let mut audience = Vec::new();
             let (user_claims, is_complete) =
-                match ClaimMapper::new(view, (id, client), Account::User(&self.user), scope) {
+                match ClaimMapper::new(view, (id, client), ClaimSubject::User(&self.user), scope) {
                     Some(mapper) => {
-                        let is_allowed = |name: &str| name != id && !access_token::is_denied(view, &user, name);
+                        let is_allowed =
+                            |name: &str| name != id && !access_token::is_audience_denied(view, &user, name);
                         mapper.extend_audience(ClaimTarget::IdToken, &mut audience, is_allowed);
                         let defaults = || self.default_id_claims(request, &mapper.permitted_scope(scope));
                         let claims = mapper.map_claims(ClaimTarget::IdToken, &sub, defaults);
                         let budget = mapping::MAX_CLAIMS_BYTES.saturating_sub(audience.iter().map(String::len).sum());
-                        let (claims, lacks_groups) = access_token::fit_claims(claims, budget);
+                        let (claims, lacks_groups) = access_token::drop_oversized_claims(claims, budget);
                         (claims, !lacks_groups)
                     }
                     None => self.id_token_claims(request, scope),
                 };
             issued.id_token =
-                Some(self.id_token(request, &sub, nonce, issued.expires_in(), (user_claims, &audience))?);
+                Some(self.build_id_token(request, &sub, nonce, issued.expires_in(), (user_claims, &audience))?);
             let logout_uri = request.caller.client.backchannel_logout_uri.as_ref();
             issued.session_state = logout_uri.map(|_| app_sid(self.sid, &request.caller.id));
             if !is_complete {
-                issued.lacks_groups = Some(request.caller.id.to_string());
+                issued.group_overage_client = Some(request.caller.id.to_string());
             }
         }
         if request.caller.client.is_from_keycloak() {
@@ -320,13 +325,14 @@ impl SignIn {
     }
 
     fn known_cutoffs(&self) -> KnownCutoffs {
-        KnownCutoffs::parse(&self.known).unwrap_or_default()
+        KnownCutoffs::parse(&self.encoded_cutoffs).unwrap_or_default()
     }
 
     fn default_id_claims(&self, request: &GrantRequest<'_>, scope: &str) -> Map<String, Value> {
         let (client, named) = (request.caller.client, &self.claims.id_token);
         let scopes: Vec<&str> = scope.split(' ').filter(|_| has_id_token_claims(client)).collect();
-        ClaimSelector { view: request.on.state, client: Some(client), scopes: &scopes, named }.for_user(&self.user)
+        ClaimSelector { view: request.on.state, client: Some(client), scopes: &scopes, requested_claims: named }
+            .for_user(&self.user)
     }
 
     /// Returns the user claims for an ID token, and `false` if the groups had to be omitted.
@@ -337,8 +343,9 @@ impl SignIn {
             serde_json::to_string(user_claims).is_ok_and(|text| text.len() > MAX_ID_CLAIMS_BYTES)
         };
         if client.is_from_keycloak() && is_too_long(&user_claims) {
-            user_claims.retain(|name, _| !roles::CLAIMS.contains(&name.as_str()));
+            user_claims.retain(|name, _| !roles::ROLE_CLAIMS.contains(&name.as_str()));
         }
+        // An app that requested the groups claim by name gets it regardless of its size.
         let may_shrink = user_claims.contains_key(GROUPS) && !named.iter().any(|name| name == GROUPS);
         let is_long = may_shrink && is_too_long(&user_claims);
         if is_long {
@@ -347,7 +354,7 @@ impl SignIn {
         (user_claims, !is_long)
     }
 
-    fn id_token(
+    fn build_id_token(
         &self,
         request: &GrantRequest<'_>,
         sub: &str,
@@ -356,7 +363,8 @@ impl SignIn {
         (mut user_claims, other_audiences): (Map<String, Value>, &[String]),
     ) -> Result<UnsignedJwt, OAuthError> {
         let GrantRequest { on, caller, .. } = request;
-        let signer = signer_for(on.state, client_alg(caller.client, &caller.client.id_token_signed_response_alg))?;
+        let signer =
+            signer_for(on.state, client_signing_alg(caller.client, &caller.client.id_token_signed_response_alg))?;
         let now = on.now.wall.seconds();
         let client = caller.client;
         let uses_logout = client.backchannel_logout_uri.is_some() || !client.post_logout_redirect_uris.is_empty();
@@ -369,10 +377,11 @@ impl SignIn {
             aud = AudienceRef::Many(
                 [&*caller.id].into_iter().chain(other_audiences.iter().map(String::as_str)).collect(),
             );
+            // With several audiences, `azp` identifies the client to which the token was issued.
             user_claims.insert("azp".to_owned(), caller.id.to_string().into());
         }
         let issuer = on.state.issuer_for(client);
-        let claims = IdClaims {
+        let claims = IdTokenClaims {
             iss: &issuer,
             sub,
             aud,

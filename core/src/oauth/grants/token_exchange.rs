@@ -1,6 +1,6 @@
-//! `urn:ietf:params:oauth:grant-type:token-exchange` (RFC 8693): a service that received a token gets another one, with
-//! which it calls the next service for the same subject. A rule that an administrator made for the service defines what
-//! it may get. The new token belongs to the grant of the first one, and ends no later.
+//! The token exchange grant (RFC 8693): a service exchanges a token that it received for another one, with which it
+//! calls the next service on behalf of the same subject. An administrator's rule for the service limits the audience
+//! and scopes. The new token belongs to the grant of the original, and expires no later.
 
 use super::super::claims::STANDARD_SCOPES;
 use super::super::introspect::is_client_or_audience;
@@ -25,13 +25,13 @@ pub(super) const GRANT: Grant = Grant {
 };
 
 /// The only type of token that is exchanged here, by its registered name (section 3).
-const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
+const ACCESS_TOKEN_TYPE: &str = "urn:ietf:params:oauth:token-type:access_token";
 /// The longest chain of actors in one token.
-const MAX_ACTORS: usize = 8;
+const MAX_DELEGATION_DEPTH: usize = 8;
 
 fn exchange_token(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
-    if form.get("requested_token_type").is_some_and(|wanted| wanted != ACCESS_TOKEN) {
+    if form.get("requested_token_type").is_some_and(|wanted| wanted != ACCESS_TOKEN_TYPE) {
         return Err(
             invalid_param("requested_token_type", "is not supported: only access tokens can be requested").into()
         );
@@ -50,35 +50,36 @@ fn exchange_token(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, O
         scope: resolve_scope(request, rule, &subject.claims).map_err(rule_error)?,
         expires_in: lifetime_s(request, &subject, actor.as_ref()),
         act: act_claim(actor, &subject.claims)?,
-        origin: Some(first_client(&subject.claims)),
+        origin: Some(original_client_id(&subject.claims)),
         details: Vec::new(),
     };
     if let Some(user) = &subject.user {
-        check_user(request, user, &limits.aud)?;
+        check_user_access(request, user, &limits.aud)?;
     }
     let (known, AcceptedToken { claims, user }) = (known_cutoffs(request, &subject), &subject);
     // Claims that the first app asked for by name are not for other services.
     let user = user.clone().map(|user| TokenUser { userinfo_claims: Vec::new(), ..user });
     let owner = match (&user, claims.grant.as_deref().and_then(jwt::decode_exact)) {
         (Some(user), Some(grant)) => {
+            // The new token keeps the original's grant ID, so that revoking the grant revokes both.
             let (sub, grant) = (&claims.sub, GrantId(mutate!(ExchangeOwnGrant, grant, { [0; 16] })));
             TokenSubject::User { user, resources: &[], sub, grant, known: &known, details: &[] }
         }
         (Some(_) | None, _) => TokenSubject::Service { sub: &claims.sub, known: &known },
     };
-    let issued = access_token::issue_within(request, &owner, limits)?;
-    Ok((GrantedTokens { issued_token_type: Some(ACCESS_TOKEN), ..issued }, Vec::new()))
+    let issued = access_token::issue_with_limits(request, &owner, limits)?;
+    Ok((GrantedTokens { issued_token_type: Some(ACCESS_TOKEN_TYPE), ..issued }, Vec::new()))
 }
 
 /// Checks that the user may use the calling app and the services in the audience, so that an exchange cannot bypass
 /// an access rule.
-fn check_user(
+fn check_user_access(
     request: &GrantRequest<'_>,
     user: &TokenUser,
     audience: &AudienceRef<'_>,
 ) -> Result<(), EarlyExit<OAuthError>> {
     let (view, own) = (request.on.state, &*request.caller.id);
-    let denied = Some(own).filter(|own| !user.may_use(view, own));
+    let denied = Some(own).filter(|own| !user.may_use_app(view, own));
     let denied = denied.or_else(|| view.denied_audience_after(&user.name, user.sub, audience.names(), user.is_mfa()));
     let error = || {
         OAuthError::invalid_target(
@@ -92,11 +93,11 @@ fn check_user(
 fn lifetime_s(request: &GrantRequest<'_>, subject: &AcceptedToken, actor: Option<&AcceptedToken>) -> u64 {
     let GrantRequest { on, caller, .. } = request;
     let expiry = actor.map_or(u64::MAX, |actor| actor.claims.exp).min(subject.claims.exp);
-    access_token::ttl_s(on.state, caller.client).min(expiry.saturating_sub(on.now.wall.seconds()))
+    access_token::token_ttl_s(on.state, caller.client).min(expiry.saturating_sub(on.now.wall.seconds()))
 }
 
 /// The client of the first token in a chain of token exchanges.
-fn first_client(claims: &AccessTokenClaims) -> &str {
+fn original_client_id(claims: &AccessTokenClaims) -> &str {
     claims.origin.as_deref().unwrap_or(&claims.client_id)
 }
 
@@ -114,12 +115,13 @@ fn verified_token(
         (None, Some(_)) => return Err(invalid_param(name, "is required when its token type is specified").into()),
         (Some(_), None) => return Err(invalid_param(type_name, "is missing").into()),
     };
-    if token_type != ACCESS_TOKEN {
-        return Err(invalid_param(type_name, &format!("must be the token type {ACCESS_TOKEN}")).into());
+    if token_type != ACCESS_TOKEN_TYPE {
+        return Err(invalid_param(type_name, &format!("must be the token type {ACCESS_TOKEN_TYPE}")).into());
     }
     let invalid = || invalid_param(name, "is invalid, expired or revoked");
     let AcceptedToken { claims, user } = validate_access_token(on, token, &SignatureCache::default())
         .map_err(|fault| fault.into_early_exit(invalid(), OAuthError::not_ready()))?;
+    // Only the token's own client can prove possession of its key. A service in its audience does not have that key.
     if claims.client_id == caller.id && claims.cnf.as_ref() != request.binding && claims.cnf.is_some() {
         return Err(invalid_param(name, "is bound to a key or certificate that this request does not use").into());
     }
@@ -168,7 +170,7 @@ fn resolve_scope(
 fn act_claim(actor: Option<AcceptedToken>, subject: &AccessTokenClaims) -> Result<Option<ActClaim>, OAuthError> {
     let before = subject.act.clone();
     let Some(actor) = actor else { return Ok(before) };
-    if std::iter::successors(before.as_ref(), |actor| actor.act.as_deref()).count() >= MAX_ACTORS {
+    if std::iter::successors(before.as_ref(), |actor| actor.act.as_deref()).count() >= MAX_DELEGATION_DEPTH {
         return Err(invalid_param("subject_token", "has too many actors in its delegation chain"));
     }
     Ok(Some(ActClaim { sub: actor.claims.sub, act: before.map(Box::new) }))
@@ -177,15 +179,16 @@ fn act_claim(actor: Option<AcceptedToken>, subject: &AccessTokenClaims) -> Resul
 /// Returns the cutoffs that the new token lists as known. Those of the cluster, the user and the first client come
 /// from the subject token. Those of the calling client and of its access to the user come from this node.
 fn known_cutoffs(request: &GrantRequest<'_>, subject: &AcceptedToken) -> KnownCutoffs {
-    let AcceptedToken { claims, user: person } = subject;
+    let AcceptedToken { claims, user: token_user } = subject;
     let inherited = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
     let [cluster, client, user, access] =
         [0, 1, 2, 3].map(|index| inherited.0.get(index).cloned().unwrap_or_default());
     let origin = if claims.origin.is_some() { inherited.for_original_client().0 } else { vec![client, access] };
     let own = &*request.caller.id;
     let now = |subject| request.on.state.cutoffs(&[subject]).0;
-    let person = person.as_ref().map(|person| CutoffSubject::Access { user: &person.name, client: own });
-    let access = person.map_or(vec![Default::default()], now);
+    let token_user =
+        token_user.as_ref().map(|token_user| CutoffSubject::Access { user: &token_user.name, client: own });
+    let access = token_user.map_or(vec![Default::default()], now);
     KnownCutoffs([vec![cluster], now(CutoffSubject::Client(own)), vec![user], access, origin].concat())
 }
 

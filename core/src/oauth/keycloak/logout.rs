@@ -1,7 +1,7 @@
 //! The logout request of Keycloak's adapters, in which an app's server ends the user's session without the browser.
 
 use crate::login::sign_out::sign_out;
-use crate::oauth::client::authenticate_as;
+use crate::oauth::client::authenticate_for_protocols;
 use crate::oauth::grants::refresh_token;
 use crate::oauth::{ClientRequest, OAuthError, Revoke};
 use crate::request::{Change, Context, Decision, DecisionResult, Question};
@@ -23,7 +23,7 @@ impl Decision for LogOutByRefreshToken {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<[u8; 16], OAuthError> {
-        let caller = authenticate_as(on, &self.0, &[AppProtocol::OpenId])?;
+        let caller = authenticate_for_protocols(on, &self.0, &[AppProtocol::OpenId])?;
         if !caller.client.is_from_keycloak() {
             let problem = "only apps with keycloak_realm can end a session with a refresh token";
             return Err(OAuthError::unauthorized_client(problem).into());

@@ -1,4 +1,5 @@
-//! The claims and the outer form that Keycloak's libraries expect of tokens.
+//! Adds the token claims that Keycloak's client libraries expect, and wraps refresh tokens so that they look like
+//! JWTs.
 
 use serde_json::{Map, Value};
 
@@ -6,7 +7,7 @@ use super::roles;
 use crate::oauth::{AccessTokenClaims, Confirmation, jwt};
 use crate::state::{Client, View};
 
-/// The room in an access token for the claims that this module adds, and for an RSA signature.
+/// The space reserved in an access token for the claims that this module adds, and for an RSA signature.
 pub(in crate::oauth) const RESERVED_BYTES: usize = 1280;
 /// The longest nonce that is repeated in access and refresh tokens, where keycloak-js before version 24 checks it.
 const MAX_NONCE_BYTES: usize = 64;
@@ -15,7 +16,7 @@ const REFRESH_HEADER: &str = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9";
 
 /// The claims that an access token has in addition to those about its user.
 pub(in crate::oauth) fn access_claims(view: &View, client: &Client, token: &AccessTokenClaims) -> Map<String, Value> {
-    let is_clients_own = is_clients_own(token);
+    let is_clients_own = is_service_account_token(token);
     let mut claims = if is_clients_own { roles::service_role_claims(view, client) } else { Map::new() };
     if is_clients_own && token.scope.as_deref().unwrap_or_default().split(' ').any(|scope| scope == "profile") {
         claims.insert("preferred_username".into(), service_username(&token.client_id).into());
@@ -31,7 +32,7 @@ pub(in crate::oauth) fn protocol_claims(token: &AccessTokenClaims) -> [(String, 
 }
 
 /// Whether the app obtained the token for its own service account.
-pub(in crate::oauth) fn is_clients_own(token: &AccessTokenClaims) -> bool {
+pub(in crate::oauth) fn is_service_account_token(token: &AccessTokenClaims) -> bool {
     token.grant.is_none() && token.origin.is_none()
 }
 

@@ -14,19 +14,19 @@ const RESPONSE_PARAMETERS: [&str; 8] =
 /// Whether `uri` is at or below the path of `pattern`, with the same scheme, host and port. A loopback pattern without
 /// a port matches any port. A fragment may follow a path, because keycloak-js sends the page's whole URL.
 pub(in crate::oauth) fn matches(pattern: &str, uri: &str) -> bool {
-    let Some(rest) = pattern.strip_suffix("/*").and_then(|base| after_base(uri, base)) else { return false };
+    let Some(rest) = pattern.strip_suffix("/*").and_then(|base| strip_base_url(uri, base)) else { return false };
     let is_of_uri = |byte: u8| byte.is_ascii_graphic() && !br##""#<>\"##.contains(&byte);
     let (rest, fragment) = rest.split_once('#').filter(|(rest, _)| !rest.is_empty()).unwrap_or((rest, ""));
     let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
     uri.len() <= MAX_URI_BYTES
         && rest.bytes().chain(fragment.bytes()).all(is_of_uri)
-        && is_plain_path(path)
+        && is_unambiguous_path(path)
         && !has_response_parameter(query)
 }
 
 /// The URI to which an authorization response is added. A fragment that could override the response is removed. It is
 /// not refused, because older versions of keycloak-js leave the previous response's `iss` there.
-pub(in crate::oauth) fn response_target(uri: &str) -> &str {
+pub(in crate::oauth) fn response_redirect_uri(uri: &str) -> &str {
     match uri.split_once('#') {
         Some((target, fragment)) if fragment.is_empty() || has_response_parameter(&fragment.replace('?', "&")) => {
             target
@@ -35,7 +35,7 @@ pub(in crate::oauth) fn response_target(uri: &str) -> &str {
     }
 }
 
-fn after_base<'a>(uri: &'a str, base: &str) -> Option<&'a str> {
+fn strip_base_url<'a>(uri: &'a str, base: &str) -> Option<&'a str> {
     let on_any_port = |origin: &&str| {
         let path = base.strip_prefix(*origin).filter(|path| path.is_empty() || path.starts_with('/'))?;
         after_any_port(uri, origin)?.strip_prefix(path)
@@ -46,11 +46,12 @@ fn after_base<'a>(uri: &'a str, base: &str) -> Option<&'a str> {
 fn has_response_parameter(parameters: &str) -> bool {
     let is_reserved =
         |(name, _): &(String, String)| RESPONSE_PARAMETERS.iter().any(|it| name.eq_ignore_ascii_case(it));
+    // Parameters that cannot be parsed count as a match, because the app might read them differently.
     serde_urlencoded::from_str::<Vec<(String, String)>>(parameters).ok().is_none_or(|all| all.iter().any(is_reserved))
 }
 
 /// Whether a path is empty, or absolute and without dot segments, empty segments or escapes that could hide them.
-fn is_plain_path(path: &str) -> bool {
+fn is_unambiguous_path(path: &str) -> bool {
     let is_harmless = |escape: &str| {
         let digits = escape.get(..2).filter(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()));
         let digits = digits.map(str::to_ascii_lowercase);
@@ -58,6 +59,7 @@ fn is_plain_path(path: &str) -> bool {
     };
     // Java servers ignore the part of a segment after a semicolon.
     let is_dots = |segment: &str| matches!(segment.split(';').next(), Some("." | ".."));
+    // Without a leading slash, the text could extend the registered host name or its last path segment.
     (path.is_empty() || path.starts_with('/'))
         && !path.contains("//")
         && !path.split('/').any(is_dots)
@@ -66,7 +68,7 @@ fn is_plain_path(path: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{matches, response_target};
+    use super::{matches, response_redirect_uri};
 
     #[test]
     fn wildcards_match_only_plain_paths_below_their_prefix() {
@@ -110,7 +112,7 @@ mod tests {
             [("#/a?b=1", "#/a?b=1"), ("#", ""), ("#iss=a", ""), ("#/a&%63ode=1", ""), ("#/?state", "")]
         {
             assert_eq!(
-                response_target(&format!("https://a.example/{fragment}")),
+                response_redirect_uri(&format!("https://a.example/{fragment}")),
                 format!("https://a.example/{kept}")
             );
         }

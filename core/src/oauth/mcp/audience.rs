@@ -1,5 +1,5 @@
-//! MCP servers in the audience of an ordinary app. A grant or token that names a server's URL depends on that server,
-//! like the grant of a self-registered client.
+//! Tracks the Model Context Protocol (MCP) servers in the audience of an ordinary app's tokens. Deleting such a
+//! server, or revoking its access, also ends the access that those tokens give to it.
 
 use minicbor::{Decode, Encode};
 
@@ -13,20 +13,20 @@ use crate::state::{
 use crate::time::Wall;
 
 /// The maximum number of servers that a grant or token records. For further ones, timestamps are compared.
-const MAX_RECORDS: usize = 16;
+const MAX_SERVER_RECORDS: usize = 16;
 
 /// An MCP server at the time when a user's grant began.
 #[derive(Clone, Debug, Encode, Decode)]
-pub(in crate::oauth) struct ServerRecord {
+pub(in crate::oauth) struct McpServerRecord {
     /// A hash of the audience that named the server.
     #[n(0)]
-    audience: u64,
+    audience_hash: u64,
     /// The server's app ID. Empty if the URL had no server; the URL's own cutoffs then apply.
     #[n(1)]
     server: String,
     /// The known cutoffs of the server, and of its access to the user.
     #[n(2)]
-    known: String,
+    known_cutoffs: String,
     /// Whether the server listed any scopes.
     #[n(3)]
     has_scopes: bool,
@@ -34,17 +34,17 @@ pub(in crate::oauth) struct ServerRecord {
 
 /// What a grant or token has recorded about the servers in its audience.
 #[derive(Clone, Copy)]
-pub(in crate::oauth) struct ServerAccess<'a> {
+pub(in crate::oauth) struct McpServerAccess<'a> {
     /// `None` in a client's own token.
     pub user: Option<&'a str>,
-    pub records: &'a [ServerRecord],
+    pub records: &'a [McpServerRecord],
     /// The time of issue, which decides for servers without a record.
     pub issued: Wall,
 }
 
 /// The part of a grant or token that is for one audience.
 struct AudienceTarget<'a> {
-    access: ServerAccess<'a>,
+    access: McpServerAccess<'a>,
     audience: &'a str,
     /// The IDs of the servers that have this URL now.
     servers: Vec<&'a str>,
@@ -55,51 +55,60 @@ fn hash_audience(audience: &str) -> u64 {
     u64::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at]))
 }
 
-fn records_for<'a>(records: &'a [ServerRecord], audience: &str) -> impl Iterator<Item = &'a ServerRecord> {
-    records.iter().filter(move |record| record.audience == hash_audience(audience))
+fn records_for_audience<'a>(
+    records: &'a [McpServerRecord],
+    audience: &str,
+) -> impl Iterator<Item = &'a McpServerRecord> {
+    records.iter().filter(move |record| record.audience_hash == hash_audience(audience))
 }
 
 /// The records for a new grant or token; `None` if its audience contains no URL. Those of the grant from which it
 /// derives take precedence, because they may list cutoffs that this node has not received.
-pub(in crate::oauth) fn build_records(
+pub(in crate::oauth) fn build_server_records(
     view: &View,
     user: &str,
     audience: &[impl AsRef<str>],
-    inherited: &[ServerRecord],
-) -> Option<Vec<ServerRecord>> {
+    inherited: &[McpServerRecord],
+) -> Option<Vec<McpServerRecord>> {
     let mut records = Vec::new();
     for url in audience.iter().map(AsRef::as_ref) {
-        records.extend(records_for(inherited, url).cloned());
+        records.extend(records_for_audience(inherited, url).cloned());
         for (id, server) in view.mcp_servers_at(url) {
-            if records_for(inherited, url).all(|record| record.server != id) {
+            if records_for_audience(inherited, url).all(|record| record.server != id) {
                 let known = view.cutoffs(&CutoffSubject::of_app(user, id)).to_text();
                 let has_scopes = !server.scopes.is_empty();
-                records.push(ServerRecord { audience: hash_audience(url), server: id.to_owned(), known, has_scopes });
+                records.push(McpServerRecord {
+                    audience_hash: hash_audience(url),
+                    server: id.to_owned(),
+                    known_cutoffs: known,
+                    has_scopes,
+                });
             }
         }
-        if records_for(&records, url).next().is_none()
+        if records_for_audience(&records, url).next().is_none()
             && let Some(resource) = canonical_mcp_resource(url)
         {
             let known = view.cutoffs(&CutoffSubject::of_app(user, &resource)).to_text();
-            records.push(ServerRecord {
-                audience: hash_audience(url),
+            records.push(McpServerRecord {
+                audience_hash: hash_audience(url),
                 server: String::new(),
-                known,
+                known_cutoffs: known,
                 has_scopes: false,
             });
         }
     }
+    // Records of existing servers come first, so that the limit drops those of plain URLs.
     records.sort_by_key(|record| record.server.is_empty());
-    records.truncate(MAX_RECORDS);
+    records.truncate(MAX_SERVER_RECORDS);
     (!records.is_empty()).then_some(records)
 }
 
 /// Limits a token that is only for MCP servers to the scopes that they have now. A server that lists no scopes, and
 /// listed none when the grant began, leaves them to the app's profile.
-pub(in crate::oauth) fn limit_scope(
+pub(in crate::oauth) fn limit_to_server_scopes(
     view: &View,
     audience: &[&str],
-    records: &[ServerRecord],
+    records: &[McpServerRecord],
     scope: String,
 ) -> Option<String> {
     mutate!(FixedMcpClientKeepsScope, { return Some(scope) });
@@ -115,7 +124,7 @@ pub(in crate::oauth) fn limit_scope(
     }
     let mut servers = Vec::new();
     for url in audience {
-        let had_scopes = records_for(records, url).any(|record| record.has_scopes);
+        let had_scopes = records_for_audience(records, url).any(|record| record.has_scopes);
         match view.mcp_servers_at(url).first() {
             Some((_, server)) if had_scopes || !server.scopes.is_empty() => servers.push(*server),
             _ => return Some(scope),
@@ -125,7 +134,7 @@ pub(in crate::oauth) fn limit_scope(
     Some(scope.split(' ').filter(is_kept).collect::<Vec<_>>().join(" ")).filter(|scope| !scope.is_empty())
 }
 
-impl ServerAccess<'_> {
+impl McpServerAccess<'_> {
     /// Checks that the access to one audience was not revoked.
     pub fn check(self, on: &Context<'_>, audience: &str) -> Validity {
         let servers = on.state.mcp_servers_at(audience).into_iter().map(|(id, _)| id).collect();
@@ -138,22 +147,22 @@ impl Revocable for AudienceTarget<'_> {
     const KIND: CredentialKind = CredentialKind::Grant;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        let ServerAccess { user, records, issued } = self.access;
+        let McpServerAccess { user, records, issued } = self.access;
         let url = canonical_mcp_resource(self.audience);
         // No user has the empty name, so only the server's own cutoffs apply to a client's token.
         let subjects = |server| CutoffSubject::of_app(user.unwrap_or_default(), server);
-        for ServerRecord { server, known, .. } in records_for(records, self.audience) {
+        for McpServerRecord { server, known_cutoffs: known, .. } in records_for_audience(records, self.audience) {
             let server = url.as_ref().filter(|_| server.is_empty()).unwrap_or(server);
             require.app_not_deleted(server)?;
             require.no_new_cutoffs_from_text(&subjects(server), known)?;
         }
         for server in &self.servers {
-            if records_for(records, self.audience).all(|record| record.server != *server) {
+            if records_for_audience(records, self.audience).all(|record| record.server != *server) {
                 require.no_cutoff_since(&subjects(server), issued)?;
             }
         }
         // A server that has revoked the access may no longer have this URL.
-        match url.as_ref().filter(|_| records_for(records, self.audience).next().is_none()) {
+        match url.as_ref().filter(|_| records_for_audience(records, self.audience).next().is_none()) {
             Some(url) => require.no_cutoff_since(&subjects(url), issued),
             None => Ok(()),
         }

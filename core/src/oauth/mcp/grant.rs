@@ -1,4 +1,5 @@
-//! The part of a grant that is specific to an MCP server, and its checks at redemption, refresh and introspection.
+//! Records which MCP (Model Context Protocol) server an OAuth grant is for, and rechecks access to that server when a
+//! code is redeemed or a token is refreshed or introspected.
 
 use std::sync::LazyLock;
 
@@ -10,7 +11,7 @@ use crate::mutants::mutate;
 use crate::oauth::assertion::Assertion;
 use crate::oauth::claims::OFFLINE_ACCESS;
 use crate::oauth::client::{CallingClient, authenticate};
-use crate::oauth::client_keys::{CLIENT_KEYS_UNAVAILABLE, is_unavailable};
+use crate::oauth::client_keys::{CLIENT_KEYS_UNAVAILABLE, jwks_fetch_failed};
 use crate::oauth::{ClientRequest, Form, OAuthError};
 use crate::request::{Context, EarlyExit};
 use crate::state::{
@@ -18,7 +19,8 @@ use crate::state::{
     canonical_mcp_resource,
 };
 
-/// The profile of every client without a stored one at the token endpoint. Its code or refresh token has the rest.
+/// The profile that the token endpoint uses for any client without a stored one. The client-specific data comes from
+/// its code or refresh token.
 static DEFAULT_CLIENT_PROFILE: LazyLock<Client> = LazyLock::new(|| McpClient::default().into_profile());
 
 /// What codes, refresh tokens and access tokens for an MCP server carry, so that no node fetches a document again.
@@ -43,19 +45,19 @@ pub(in crate::oauth) struct McpGrant {
 }
 
 /// Authenticates a client at the token or revocation endpoint, the only ones that accept clients without a stored
-/// profile. Such a client still has to pass [`McpGrant::authenticate`].
+/// profile. Such a client still has to pass [`McpGrant::authenticate_client`].
 pub(in crate::oauth) fn authenticate_for_tokens<'a>(
     on: &Context<'a>,
-    presentation: &'a ClientRequest,
+    request: &'a ClientRequest,
 ) -> Result<CallingClient<'a>, EarlyExit<OAuthError>> {
     if on.state.has_mcp_servers() {
-        let id = presentation.form.get("client_id").map_or_else(|| presentation.client_id().into(), Into::into);
+        let id = request.form.get("client_id").map_or_else(|| request.client_id().into(), Into::into);
         let caller = CallingClient { id, client: &DEFAULT_CLIENT_PROFILE };
-        if on.state.unstored_client(&caller.id).is_some() {
+        if on.state.unstored_client_kind(&caller.id).is_some() {
             return Ok(caller);
         }
     }
-    authenticate(on, presentation)
+    authenticate(on, request)
 }
 
 impl McpGrant {
@@ -64,7 +66,8 @@ impl McpGrant {
         std::array::from_fn(|at| hash.as_bytes()[at])
     }
 
-    /// The server's subjects whose cutoffs end the grant. They have the places of a token's `origin`.
+    /// The server's subjects whose cutoffs (bulk revocations) end the grant. They occupy the positions that an
+    /// exchanged token uses for its `origin` client.
     pub fn cutoff_subjects<'a>(&'a self, user: &'a str) -> [CutoffSubject<'a>; 2] {
         CutoffSubject::of_app(user, &self.server)
     }
@@ -83,7 +86,7 @@ impl McpGrant {
 
     /// Checks that the server still exists, accepts the client, and may be used by the user. The error names the data
     /// of which a peer may have a newer value.
-    pub fn check(&self, view: &View, client_id: &str, user: &str, is_mfa: bool) -> Result<(), MissingData> {
+    pub fn check_access(&self, view: &View, client_id: &str, user: &str, is_mfa: bool) -> Result<(), MissingData> {
         let resource = self.current_server(view).and_then(|server| server.mcp_resource.as_deref());
         let Some(resource) =
             resource.filter(|resource| view.admits_mcp_client(resource, self.client_origin(client_id)))
@@ -97,7 +100,7 @@ impl McpGrant {
     }
 
     /// Verifies the client assertion, if the client's document required one when the grant began.
-    pub fn authenticate(
+    pub fn authenticate_client(
         &self,
         on: &Context<'_>,
         id: &str,
@@ -112,8 +115,9 @@ impl McpGrant {
         let failed = || OAuthError::invalid_client("client authentication failed");
         let assertion = request.form.get("client_assertion").ok_or_else(failed)?;
         let assertion = Assertion::read(request.form.get("client_assertion_type"), Some(assertion))?;
-        let is_proven = assertion.client() == id && assertion.authenticates(on, &client, &request.assertion)?;
-        if !is_proven && is_unavailable(on, (&client).into()) {
+        let is_proven = assertion.client() == id
+            && assertion.authenticates_client(on, &client, &request.assertion_replay_check)?;
+        if !is_proven && jwks_fetch_failed(on, (&client).into()) {
             return Err(OAuthError::invalid_client(CLIENT_KEYS_UNAVAILABLE).into());
         }
         if is_proven { Ok(()) } else { Err(failed().into()) }
@@ -133,6 +137,7 @@ impl McpGrant {
     pub fn token_scope(server: &Client, granted: &str, requested: Option<&str>) -> Result<String, OAuthError> {
         let requested: Vec<&str> =
             requested.unwrap_or_default().split(' ').filter(|name| server.scopes.contains(*name)).collect();
+        // A refresh may narrow the scope, but never widen it (RFC 6749, section 6).
         if !requested.iter().all(|name| granted.split(' ').any(|granted| granted == *name)) {
             return Err(OAuthError::invalid_scope("the requested scopes exceed those granted to the refresh token"));
         }

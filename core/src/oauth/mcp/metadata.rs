@@ -23,7 +23,7 @@ const MAX_JWKS_URI_BYTES: usize = 256;
 /// A node uses a fetched document for this long, unless its `Cache-Control` header sets a shorter time.
 const DOCUMENT_TTL: Duration = Duration::from_secs(600);
 /// A document that does not fit a request is fetched again if it is older than this.
-const RETRY_AFTER: Duration = Duration::from_secs(10);
+const MIN_REFETCH_INTERVAL: Duration = Duration::from_secs(10);
 const GRANT_TYPES: [&str; 2] = ["authorization_code", "refresh_token"];
 
 /// The validated metadata of an MCP client. All other fields are ignored, including grant types and scopes.
@@ -55,10 +55,10 @@ impl McpClient {
             ));
         }
         let redirect_uris = redirect_uris(metadata).map_err(invalid_uri)?;
-        if !redirect_uris.iter().all(|uri| is_usable(uri)) {
-            return Err(invalid_uri(UNUSABLE_URI));
+        if !redirect_uris.iter().all(|uri| is_valid_redirect_uri(uri)) {
+            return Err(invalid_uri(INVALID_URI_MESSAGE));
         }
-        let client = McpClient { name: name(metadata, "Unnamed app"), redirect_uris, jwks_uri: None };
+        let client = McpClient { name: display_name(metadata, "Unnamed app"), redirect_uris, jwks_uri: None };
         let id = client.id();
         if id.len() > MAX_MCP_CLIENT_ID_BYTES {
             return Err(invalid_uri("the redirect URIs are too long: register fewer or shorter ones"));
@@ -82,6 +82,7 @@ impl McpClient {
         let encoded = id.strip_prefix(MCP_REGISTRATION_PREFIX).filter(|_| id.len() <= MAX_MCP_CLIENT_ID_BYTES)?;
         let client: McpClient = codec::from_cbor(&URL_SAFE_NO_PAD.decode(encoded).ok()?).ok()?;
         let metadata = json!({ "client_name": client.name, "redirect_uris": client.redirect_uris });
+        // The ID is unsigned, so its metadata must be validated again.
         (McpClient::register(&metadata).ok()?["client_id"] == id).then_some(client)
     }
 
@@ -95,15 +96,17 @@ impl McpClient {
         }
         let document = serde_json::from_str::<Value>(text).ok().filter(Value::is_object);
         let document = document.ok_or("the client metadata document must be a JSON object")?;
+        // Without this check, a document could claim to describe a client at another URL.
         if trigger(Mutant::McpDocumentIdUnchecked, document["client_id"] != url) {
             return Err("client_id in the client metadata document must equal the document's URL");
         }
         // A document serves many authorization servers, so it may list URIs that only others accept.
-        let redirect_uris: Vec<String> = redirect_uris(&document)?.into_iter().filter(|uri| is_usable(uri)).collect();
+        let redirect_uris: Vec<String> =
+            redirect_uris(&document)?.into_iter().filter(|uri| is_valid_redirect_uri(uri)).collect();
         if redirect_uris.is_empty() {
-            return Err(UNUSABLE_URI);
+            return Err(INVALID_URI_MESSAGE);
         }
-        Ok(McpClient { name: name(&document, uri::host(url)), redirect_uris, jwks_uri: jwks_uri(&document)? })
+        Ok(McpClient { name: display_name(&document, uri::host(url)), redirect_uris, jwks_uri: jwks_uri(&document)? })
     }
 
     /// The metadata of a client. A cached document is fetched again if it is invalid or `fits` rejects it.
@@ -127,7 +130,8 @@ impl McpClient {
         match text.and_then(|text| McpClient::from_document(id, text)) {
             Ok(client) if is_fresh || fits(&client) => Ok(client),
             Err(problem) if is_fresh => Err(problem.into()),
-            Ok(_) | Err(_) => Err(EarlyExit::Work(fetch(RETRY_AFTER))),
+            // The client may have changed its document since it was cached.
+            Ok(_) | Err(_) => Err(EarlyExit::Work(fetch(MIN_REFETCH_INTERVAL))),
         }
     }
 
@@ -145,7 +149,7 @@ impl McpClient {
     }
 }
 
-const UNUSABLE_URI: &str =
+const INVALID_URI_MESSAGE: &str =
     "a redirect URI must use https, a loopback address or the app's own scheme, and have no fragment or wildcard";
 
 fn is_document_url(url: &str) -> bool {
@@ -162,23 +166,27 @@ fn redirect_uris(metadata: &Value) -> Result<Vec<String>, &'static str> {
 }
 
 /// Plain HTTP is allowed only on the user's own machine.
-fn is_usable(uri: &str) -> bool {
+fn is_valid_redirect_uri(uri: &str) -> bool {
     let is_https = UriComponents::parse(uri).is_some_and(|uri| uri.default_port() == Some(443));
     check_redirect_uri("redirect_uris", uri, false).is_ok() && (is_https || is_loopback_or_private_scheme(uri))
 }
 
 /// The client's name, without characters that could hide or reorder the text around it.
-fn name(metadata: &Value, default: &str) -> String {
+fn display_name(metadata: &Value, default: &str) -> String {
     let is_hidden = |letter: &char| {
         letter.is_control()
             || matches!(letter, '\u{61c}' | '\u{feff}')
             || matches!(letter, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}')
     };
-    let shown = |name: &str| {
+    let sanitize = |name: &str| {
         let name: String = name.chars().filter(|letter| !is_hidden(letter)).take(MAX_NAME_CHARS).collect();
         name.trim().to_owned()
     };
-    metadata["client_name"].as_str().map(shown).filter(|name| !name.is_empty()).unwrap_or_else(|| shown(default))
+    metadata["client_name"]
+        .as_str()
+        .map(sanitize)
+        .filter(|name| !name.is_empty())
+        .unwrap_or_else(|| sanitize(default))
 }
 
 /// A public document cannot contain a secret, so the client either is public or signs with a published key.

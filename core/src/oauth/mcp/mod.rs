@@ -17,7 +17,7 @@ pub(crate) use request::is_reserved_scope;
 use crate::state::{McpClientKind, mcp_client_key};
 
 /// The client ID for the audit log. An ID that contains a registration is long, so its key replaces it.
-pub(super) fn audit_name(id: &str) -> String {
+pub(super) fn client_id_for_audit(id: &str) -> String {
     match McpClientKind::from_client_id(id) {
         Some(McpClientKind::Registration) if McpClient::from_id(id).is_some() => mcp_client_key(id),
         _ => id.to_owned(),

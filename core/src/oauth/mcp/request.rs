@@ -1,4 +1,5 @@
-//! The MCP server and the scopes that an authorization request names.
+//! Determines which MCP (Model Context Protocol) server an authorization request is for, and which of its scopes to
+//! grant.
 
 use std::collections::BTreeSet;
 
@@ -38,7 +39,7 @@ impl McpRequest {
         }
         let id = form.get("client_id").unwrap_or_default();
         let is_stored = id == key;
-        let Some((server_id, server)) = named_server(view, form, is_stored)? else { return Ok(None) };
+        let Some((server_id, server)) = requested_server(view, form, is_stored)? else { return Ok(None) };
         let resource = server.mcp_resource.clone().unwrap_or_default();
         let grant = McpGrant {
             server: server_id.to_owned(),
@@ -66,7 +67,8 @@ impl McpRequest {
             hash.update(&self.grant.binding).update(known.as_bytes());
             // The cutoffs expire, which alone would restore the entries from before a revocation.
             let client = &self.grant.server;
-            for writes in view.known_marks(&[RevocationMark::App(client), RevocationMark::Access { user, client }]) {
+            for writes in view.snapshot_marks(&[RevocationMark::App(client), RevocationMark::Access { user, client }])
+            {
                 hash.update(writes.as_bytes());
             }
         });
@@ -77,7 +79,7 @@ impl McpRequest {
 
 /// The server that the `resource` parameter names. Clients of older MCP revisions send none, which is accepted while
 /// there is only one server.
-fn named_server<'a>(
+fn requested_server<'a>(
     view: &'a View,
     form: &Form,
     is_stored: bool,

@@ -7,8 +7,8 @@ use zeroize::Zeroizing;
 
 use super::id_token::{self, ExpectedClaims, MAX_SUBJECT_CHARS};
 use super::{
-    FLOW_TTL_MS, LEEWAY_S, Metadata, UpstreamLogin, bearer_request, fetch, find_provider, github, hash, parse_object,
-    redirect_uri, userinfo,
+    FLOW_TTL_MS, MAX_CLOCK_SKEW_S, Metadata, UpstreamLogin, bearer_request, fetch, find_provider, github, hash,
+    parse_object, redirect_uri, userinfo,
 };
 use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use crate::login::{ExternalIdentity, UpstreamFault};
@@ -56,7 +56,7 @@ impl Question for UpstreamCallback {
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<UpstreamCallbackResult> {
-        let flow = match self.flow_state(on) {
+        let flow = match self.decrypt_flow_state(on) {
             Ok(flow) => flow,
             Err(stop) => {
                 return stop.into_outcome(|fault| UpstreamCallbackResult {
@@ -66,10 +66,14 @@ impl Question for UpstreamCallback {
                 });
             }
         };
-        let who = self.fetch_identity(on, &flow);
-        let returned = |who| UpstreamCallbackResult { request: Some(flow.request), ties: flow.link_session, who };
-        match who {
-            Ok(who) => Outcome::answer(returned(Ok(who))),
+        let identity = self.fetch_identity(on, &flow);
+        let returned = |identity| UpstreamCallbackResult {
+            request: Some(flow.resume_query),
+            ties: flow.link_session,
+            who: identity,
+        };
+        match identity {
+            Ok(identity) => Outcome::answer(returned(Ok(identity))),
             Err(stop) => stop.into_outcome(|fault| returned(Err(fault))),
         }
     }
@@ -77,21 +81,23 @@ impl Question for UpstreamCallback {
 
 impl UpstreamCallback {
     /// Decrypts the sign-in's state, and checks that it belongs to this browser and provider and has not expired.
-    fn flow_state(&self, on: &Context<'_>) -> Result<UpstreamLogin, EarlyExit<UpstreamFault>> {
+    fn decrypt_flow_state(&self, on: &Context<'_>) -> Result<UpstreamLogin, EarlyExit<UpstreamFault>> {
         let stale = UpstreamFault::Stale;
         let (Some(state), Some(cookie)) = (self.answer.get("state"), &self.cookie) else { return Err(stale.into()) };
         // If the encrypted state is too long for the `state` parameter, the cookie contains it, and the parameter
         // only identifies the sign-in.
-        let (cookie, carried) = cookie.split_once('.').unwrap_or((cookie, ""));
-        let sealed = if carried.is_empty() { state } else { carried };
+        let (cookie, state_in_cookie) = cookie.split_once('.').unwrap_or((cookie, ""));
+        let sealed = if state_in_cookie.is_empty() { state } else { state_in_cookie };
         let flow: UpstreamLogin =
             sealed::open(on, PayloadKind::UpstreamLogin, sealed).map_err(|error| match error {
                 DecryptError::Invalid => stale.into(),
-                DecryptError::Missing(thing) => EarlyExit::Missing(on.state.newer_lookup(thing), stale),
+                DecryptError::Missing(key) => EarlyExit::Missing(on.state.newer_lookup(key), stale),
             })?;
         let ends = Wall(flow.started_at.0.saturating_add(FLOW_TTL_MS));
-        let state_matches = carried.is_empty() || flow.nonce() == state;
-        let is_ours = flow.upstream == self.upstream && flow.browser == hash(cookie) && state_matches;
+        let state_matches = state_in_cookie.is_empty() || flow.nonce() == state;
+        // The cookie check prevents login CSRF, in which an attacker has the victim's browser complete the attacker's
+        // sign-in.
+        let is_ours = flow.upstream == self.upstream && flow.cookie_hash == hash(cookie) && state_matches;
         if is_ours && !on.state.has_expired(ends, on.now.wall) { Ok(flow) } else { Err(stale.into()) }
     }
 
@@ -110,6 +116,7 @@ impl UpstreamCallback {
         let code = self.answer.get("code").filter(|_| self.answer.get("error").is_none());
         let code = code.ok_or(UpstreamFault::Declined)?;
         let metadata = Metadata::last_known(on, upstream)?;
+        // Otherwise an attacker could evade the mix-up check by removing the parameter (RFC 9207, section 2.4).
         if metadata.authorization_response_iss_parameter_supported && self.answer.get("iss").is_none() {
             return Err(UpstreamFault::Untrue(
                 "the iss parameter is missing, although the provider advertises support for it",
@@ -117,7 +124,8 @@ impl UpstreamCallback {
             .into());
         }
         let response = fetch(on, token_request(on.state, upstream, &metadata, code, &flow.pkce_verifier()))?;
-        let tokens = parse_object(response).or_else(|fault| form_tokens(upstream, response).ok_or(fault))?;
+        let tokens =
+            parse_object(response).or_else(|fault| parse_form_token_response(upstream, response).ok_or(fault))?;
         // GitHub and others report errors with status 200.
         if tokens.get("error").is_some_and(Value::is_string) {
             return Err(UpstreamFault::Unreachable.into());
@@ -146,7 +154,7 @@ impl UpstreamCallback {
 }
 
 /// A form-encoded token response, which plain OAuth 2.0 providers that predate RFC 6749 send.
-fn form_tokens(upstream: &Upstream, response: &str) -> Option<Map<String, Value>> {
+fn parse_form_token_response(upstream: &Upstream, response: &str) -> Option<Map<String, Value>> {
     let tokens: Map<String, Value> = serde_urlencoded::from_str(response.trim()).ok()?;
     let is_token_response = tokens.contains_key("access_token") || tokens.contains_key("error");
     (is_token_response && upstream.protocol != UpstreamProtocol::OpenId).then_some(tokens)
@@ -172,11 +180,11 @@ fn account_claims(
         return Ok((claims, authenticated));
     }
     let id_token = token("id_token").ok_or(UpstreamFault::Untrue("the token response contains no ID token"))?;
-    let expected = ExpectedClaims { upstream, keys: &metadata.jwks_uri, nonce: &flow.nonce() };
+    let expected = ExpectedClaims { upstream, jwks_uri: &metadata.jwks_uri, nonce: &flow.nonce() };
     let claims = id_token::verified_claims(on, id_token, &expected)?;
     let authenticated = auth_time(on, flow, metadata, &claims)?;
     let Some(endpoint) = &metadata.userinfo_endpoint else { return Ok((claims, authenticated)) };
-    Ok((userinfo::merge(on, claims, endpoint, access_token()?, &expected)?, authenticated))
+    Ok((userinfo::fetch_and_merge(on, claims, endpoint, access_token()?, &expected)?, authenticated))
 }
 
 /// The subject identifier. Many plain OAuth 2.0 providers use a number.
@@ -196,21 +204,23 @@ fn auth_time(
     claims: &Map<String, Value>,
 ) -> Result<Option<Wall>, EarlyExit<UpstreamFault>> {
     let now_s = on.now.wall.seconds();
-    let is_late = |at_s: u64| {
-        let is_old = flow.max_age_s.is_some_and(|max_s| at_s.saturating_add(max_s).saturating_add(LEEWAY_S) < now_s);
-        is_old || flow.requires_login && at_s.saturating_add(LEEWAY_S) < flow.started_at.seconds()
+    let is_too_old = |at_s: u64| {
+        let is_old =
+            flow.max_age_s.is_some_and(|max_s| at_s.saturating_add(max_s).saturating_add(MAX_CLOCK_SKEW_S) < now_s);
+        is_old || flow.requires_login && at_s.saturating_add(MAX_CLOCK_SKEW_S) < flow.started_at.seconds()
     };
     // Without `prompt=login`, the provider may have reused a session of any age.
     let was_prompted =
         metadata.supports_prompt("login") && enforce(Mutant::SilentUpstreamCountsAsFresh, flow.requires_login);
     match claims.get("auth_time").and_then(Value::as_u64) {
-        Some(at_s) if is_late(at_s) => {
+        Some(at_s) if is_too_old(at_s) => {
             Err(UpstreamFault::Untrue("the provider did not ask you to sign in again").into())
         }
         Some(at_s) => Ok(Some(Wall(at_s.saturating_mul(1000)))),
+        // A provider must return `auth_time` if `max_age` was requested (OpenID Connect Core, section 2).
         None if flow.max_age_s.is_some() => Err(UpstreamFault::Unproven.into()),
         None if was_prompted => Ok(None),
-        None if flow.requires_login && !flow.has_local_target() => Err(UpstreamFault::Unproven.into()),
+        None if flow.requires_login && !flow.returns_to_own_page() => Err(UpstreamFault::Unproven.into()),
         // The user may view their account, but must sign in again to change it.
         None => Ok(Some(Wall(on.now.wall.0.saturating_sub(ASSUMED_AUTH_AGE_MS)))),
     }

@@ -70,14 +70,17 @@ pub(super) fn fetch_claims(
     let scopes = metadata(upstream).scopes_to_request(upstream);
     // The address in `/user` is the public one, which many users do not set.
     let may_read_email = scopes.iter().any(|scope| [EMAIL_SCOPE, "user"].contains(scope));
-    let emails: Vec<Email> = if may_read_email { api.list("/user/emails")? } else { Vec::new() };
+    let emails: Vec<Email> = if may_read_email { api.get_all_pages("/user/emails")? } else { Vec::new() };
     let email = emails.into_iter().find(|email| email.primary && email.verified).map(|email| email.email);
     let mut groups = Vec::new();
+    // Each list costs API requests, so it is fetched only if the settings name a group of that form.
     if upstream.named_groups().any(|group| !group.contains('/')) {
-        groups.extend(api.list::<Organization>("/user/orgs")?.into_iter().map(|organization| organization.login));
+        groups.extend(
+            api.get_all_pages::<Organization>("/user/orgs")?.into_iter().map(|organization| organization.login),
+        );
     }
     if upstream.named_groups().any(|group| group.contains('/')) {
-        let teams = api.list::<Team>("/user/teams")?.into_iter();
+        let teams = api.get_all_pages::<Team>("/user/teams")?.into_iter();
         groups.extend(teams.map(|team| format!("{}/{}", team.organization.login, team.slug)));
     }
     let claims = [
@@ -108,7 +111,7 @@ impl GitHubApi<'_> {
     }
 
     /// Reads all pages of a list. Pages are requested by number, so the token never goes to a URL from a response.
-    fn list<T: DeserializeOwned>(&self, path: &str) -> Result<Vec<T>, EarlyExit<UpstreamFault>> {
+    fn get_all_pages<T: DeserializeOwned>(&self, path: &str) -> Result<Vec<T>, EarlyExit<UpstreamFault>> {
         let mut all = Vec::new();
         for page in 1..=MAX_GITHUB_PAGES {
             let items: Vec<T> = self.get(&format!("{path}?per_page={PAGE_SIZE}&page={page}"))?;

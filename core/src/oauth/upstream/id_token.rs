@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::{LEEWAY_S, fetch};
+use super::{MAX_CLOCK_SKEW_S, fetch};
 use crate::config::Upstream;
 use crate::login::UpstreamFault;
 use crate::oauth::jose::Jws;
@@ -10,7 +10,7 @@ use crate::oauth::near_miss::{NearMiss, explained};
 use crate::request::{Context, EarlyExit, UpstreamRequest, Work};
 
 /// The maximum age of an ID token's `iat` claim.
-const MAX_AGE_S: u64 = 600;
+const MAX_ID_TOKEN_AGE_S: u64 = 600;
 /// The maximum length of a subject identifier (OpenID Connect Core, section 2).
 pub(super) const MAX_SUBJECT_CHARS: usize = 255;
 
@@ -18,7 +18,7 @@ pub(super) const MAX_SUBJECT_CHARS: usize = 255;
 pub(super) struct ExpectedClaims<'a> {
     pub upstream: &'a Upstream,
     /// Where the provider publishes its keys.
-    pub keys: &'a str,
+    pub jwks_uri: &'a str,
     pub nonce: &'a str,
 }
 
@@ -29,8 +29,8 @@ pub(super) fn verified_claims(
     expected: &ExpectedClaims<'_>,
 ) -> Result<Map<String, Value>, EarlyExit<UpstreamFault>> {
     let unsigned = UpstreamFault::Untrue("the ID token is not a JWT signed with a supported algorithm");
-    let token = Jws::read(token).ok_or(unsigned)?;
-    if !is_signed_by_provider(on, &token, expected.keys)? {
+    let token = Jws::parse(token).ok_or(unsigned)?;
+    if !is_signed_by_provider(on, &token, expected.jwks_uri)? {
         return Err(UpstreamFault::Untrue("the ID token is not signed with one of the provider's keys").into());
     }
     match claims_error(&token, expected, on.now.wall.seconds()) {
@@ -49,6 +49,7 @@ pub(super) fn is_signed_by_provider(
     let is_verified = serde_json::from_str::<Value>(published).is_ok_and(|keys| token.is_signed_by_one_of(on, &keys));
     match on.known.provider_response(keys) {
         _ if is_verified => Ok(true),
+        // The keys came from the cache, and the provider may have rotated them since.
         Some((_, false)) => {
             Err(EarlyExit::Work(Work::Call(UpstreamRequest { anew: true, ..UpstreamRequest::read(keys) })))
         }
@@ -66,12 +67,15 @@ fn claims_error(token: &Jws<'_>, expected: &ExpectedClaims<'_>, now_s: u64) -> O
     };
     let is_party = match token.claims.get("azp") {
         Some(party) => party == client_id,
+        // A token with several audiences must name this client in `azp`.
         None => !is_for_others,
     };
     let has_subject = token.string_claim("sub").is_some_and(|sub| !sub.is_empty() && sub.len() <= MAX_SUBJECT_CHARS);
-    let is_unexpired = token.date_claim("exp").flatten().is_some_and(|exp| exp.saturating_add(LEEWAY_S) > now_s);
+    let is_unexpired =
+        token.date_claim("exp").flatten().is_some_and(|exp| exp.saturating_add(MAX_CLOCK_SKEW_S) > now_s);
     let issued_at = token.date_claim("iat").flatten();
-    let is_new = issued_at.is_some_and(|iat| iat <= now_s + LEEWAY_S && iat.saturating_add(MAX_AGE_S) >= now_s);
+    let is_new = issued_at
+        .is_some_and(|iat| iat <= now_s + MAX_CLOCK_SKEW_S && iat.saturating_add(MAX_ID_TOKEN_AGE_S) >= now_s);
     let has_nonce = match token.claims.get("nonce") {
         None | Some(Value::Null) => expected.upstream.allows_missing_nonce,
         Some(nonce) => nonce == expected.nonce,

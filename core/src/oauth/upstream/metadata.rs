@@ -78,11 +78,13 @@ impl Metadata {
     pub fn parse(upstream: &Upstream, text: &str) -> Result<Metadata, UpstreamFault> {
         let mut metadata: Metadata = serde_json::from_str(text)
             .map_err(|_| UpstreamFault::Untrue("the discovery document is malformed or incomplete"))?;
+        // The shared endpoints of Entra ID publish this placeholder, which matches the issuer of no token.
         if metadata.issuer.contains("{tenantid}") {
             return Err(UpstreamFault::Untrue(
                 "the issuer URL is multi-tenant; configure the URL that contains your tenant ID",
             ));
         }
+        // The two must be identical (OpenID Connect Discovery, section 4.3).
         if metadata.issuer != upstream.issuer {
             return Err(UpstreamFault::Untrue(explained!(
                 "the issuer in the discovery document does not match the configured issuer URL",
@@ -119,6 +121,7 @@ impl Metadata {
                     (upstream.uses_groups() && list_contains(&self.scopes_supported, "groups")).then_some("groups"),
                 );
             }
+            // Without this scope, the provider would issue no ID token.
             UpstreamProtocol::OpenId if !scopes.contains(&"openid") => scopes.insert(0, "openid"),
             UpstreamProtocol::GitHub if scopes.is_empty() => {
                 scopes.push(github::EMAIL_SCOPE);

@@ -33,7 +33,7 @@ use crate::time::Wall;
 /// The maximum duration of a sign-in at a provider.
 const FLOW_TTL_MS: u64 = 3600 * 1000;
 /// The tolerated clock skew between a provider and this node.
-const LEEWAY_S: u64 = 60;
+const MAX_CLOCK_SKEW_S: u64 = 60;
 
 /// The state of an upstream sign-in, stored in the `state` parameter or the cookie.
 #[derive(Encode, Decode)]
@@ -43,7 +43,7 @@ struct UpstreamLogin {
     upstream: String,
     /// The query string of the request to resume after the sign-in.
     #[n(1)]
-    request: String,
+    resume_query: String,
     /// The PKCE code verifier (RFC 7636).
     #[n(2)]
     #[cbor(with = "minicbor::bytes")]
@@ -51,7 +51,7 @@ struct UpstreamLogin {
     /// The hash of the browser's cookie.
     #[n(3)]
     #[cbor(with = "minicbor::bytes")]
-    browser: [u8; 32],
+    cookie_hash: [u8; 32],
     #[n(4)]
     started_at: Wall,
     /// Whether the user must authenticate again (`prompt=login`).
@@ -68,7 +68,7 @@ struct UpstreamLogin {
 impl UpstreamLogin {
     /// The nonce of the ID token: the hash of the browser's cookie, in 43 characters. It binds the token to this browser.
     fn nonce(&self) -> String {
-        URL_SAFE_NO_PAD.encode(self.browser)
+        URL_SAFE_NO_PAD.encode(self.cookie_hash)
     }
 
     fn pkce_verifier(&self) -> String {
@@ -76,8 +76,8 @@ impl UpstreamLogin {
     }
 
     /// Whether the user continues to one of this server's pages rather than to an app.
-    fn has_local_target(&self) -> bool {
-        self.request.starts_with("to=")
+    fn returns_to_own_page(&self) -> bool {
+        self.resume_query.starts_with("to=")
     }
 }
 

@@ -11,11 +11,11 @@ use crate::request::UpstreamRequest;
 use crate::state::View;
 
 /// An authorization code that no provider has issued. It also has the form of a PKCE verifier.
-const UNKNOWN_CODE: &str = "symbolon-settings-test-0000000000000000000000";
+const DUMMY_CODE: &str = "symbolon-settings-test-0000000000000000000000";
 /// The errors with which a token endpoint rejects a client: those of RFC 6749, section 5.2, and GitHub's.
-const CLIENT_ERRORS: [&str; 3] = ["invalid_client", "unauthorized_client", "incorrect_client_credentials"];
+const INVALID_CLIENT_ERRORS: [&str; 3] = ["invalid_client", "unauthorized_client", "incorrect_client_credentials"];
 /// The errors with which a token endpoint rejects only the code.
-const CODE_ERRORS: [&str; 2] = ["invalid_grant", "bad_verification_code"];
+const INVALID_CODE_ERRORS: [&str; 2] = ["invalid_grant", "bad_verification_code"];
 
 /// The status and body of a provider's response, or why there is none.
 pub type ProbeResponse = Result<(u16, String), String>;
@@ -32,16 +32,16 @@ pub enum ProbeStep {
 
 /// The next step of a provider's test, given the responses to all earlier requests in order.
 pub fn probe_upstream(state: &View, upstream: &Upstream, responses: &[ProbeResponse]) -> ProbeStep {
-    Probe { state, upstream, responses: responses.iter() }.run().map_or_else(|step| step, ProbeStep::Passed)
+    ProviderProbe { state, upstream, responses: responses.iter() }.run().map_or_else(|step| step, ProbeStep::Passed)
 }
 
-struct Probe<'a> {
+struct ProviderProbe<'a> {
     state: &'a View,
     upstream: &'a Upstream,
     responses: std::slice::Iter<'a, ProbeResponse>,
 }
 
-impl<'a> Probe<'a> {
+impl<'a> ProviderProbe<'a> {
     fn run(&mut self) -> Result<Vec<String>, ProbeStep> {
         let (metadata, finding) = match Metadata::from_config(self.upstream) {
             Some(metadata) => (self.check_endpoints(metadata)?, "the provider's endpoints are reachable"),
@@ -52,6 +52,7 @@ impl<'a> Probe<'a> {
 
     fn send(&mut self, call: UpstreamRequest) -> Result<(u16, &'a str), ProbeStep> {
         match self.responses.next() {
+            // The core performs no I/O. The caller sends the request, and runs the test again with one more response.
             None => Err(ProbeStep::Send(call)),
             Some(Ok((status, body))) => Ok((*status, body.trim_start_matches('\u{feff}'))),
             Some(Err(problem)) => {
@@ -95,14 +96,16 @@ impl<'a> Probe<'a> {
 
     /// Redeems a code that does not exist. Most providers authenticate the client before they look at the code.
     fn check_credentials(&mut self, metadata: &Metadata) -> Result<&'static str, ProbeStep> {
-        let (status, body) =
-            self.send(token_request(self.state, self.upstream, metadata, UNKNOWN_CODE, UNKNOWN_CODE))?;
+        let (status, body) = self.send(token_request(self.state, self.upstream, metadata, DUMMY_CODE, DUMMY_CODE))?;
         let fields: Map<String, Value> =
             serde_json::from_str(body).or_else(|_| serde_urlencoded::from_str(body)).unwrap_or_default();
         let error = fields.get("error").and_then(Value::as_str).unwrap_or_default();
         match status {
-            _ if CODE_ERRORS.contains(&error) => Ok("the token endpoint did not reject the client credentials"),
-            _ if status == 401 || CLIENT_ERRORS.contains(&error) => Err(ProbeStep::Failed(
+            // The error code comes before the status, because GitHub reports errors with status 200.
+            _ if INVALID_CODE_ERRORS.contains(&error) => {
+                Ok("the token endpoint did not reject the client credentials")
+            }
+            _ if status == 401 || INVALID_CLIENT_ERRORS.contains(&error) => Err(ProbeStep::Failed(
                 "the provider rejected the client credentials: check client_id, client_secret and \
                  token_endpoint_auth_method"
                     .to_owned(),

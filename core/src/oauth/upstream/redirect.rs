@@ -66,9 +66,9 @@ impl StartUpstreamSignIn {
         let cookie = Zeroizing::new(URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<32>()));
         let flow = UpstreamLogin {
             upstream: upstream.name.clone(),
-            request: self.request.clone(),
+            resume_query: self.request.clone(),
             verifier: *on.crypto.bytes(),
-            browser: hash(&cookie),
+            cookie_hash: hash(&cookie),
             started_at: on.now.wall,
             requires_login: fresh.prompt.contains(&"login"),
             max_age_s: fresh.max_age_s,

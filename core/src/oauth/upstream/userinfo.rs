@@ -9,7 +9,7 @@ use crate::oauth::jose::Jws;
 use crate::request::{Context, EarlyExit};
 
 /// Adds the userinfo claims to those of the ID token, which may be short. Userinfo takes precedence.
-pub(super) fn merge(
+pub(super) fn fetch_and_merge(
     on: &Context<'_>,
     mut claims: Map<String, Value>,
     endpoint: &str,
@@ -17,7 +17,9 @@ pub(super) fn merge(
     expected: &ExpectedClaims<'_>,
 ) -> Result<Map<String, Value>, EarlyExit<UpstreamFault>> {
     let text = fetch(on, bearer_request(access_token, endpoint))?.trim();
-    let userinfo = if text.starts_with('{') { parse_object(text)? } else { verify(on, text, expected)? };
+    let userinfo =
+        if text.starts_with('{') { parse_object(text)? } else { verify_signed_userinfo(on, text, expected)? };
+    // This check prevents token substitution (OpenID Connect Core, section 5.3.2).
     if userinfo.get("sub") != claims.get("sub") {
         return Err(UpstreamFault::Untrue("the userinfo subject does not match the ID token").into());
     }
@@ -33,20 +35,20 @@ pub(super) fn merge(
 }
 
 /// The claims of a signed response. `iss` and `aud` are optional in the original edition of the standard.
-fn verify(
+fn verify_signed_userinfo(
     on: &Context<'_>,
     text: &str,
     expected: &ExpectedClaims<'_>,
 ) -> Result<Map<String, Value>, EarlyExit<UpstreamFault>> {
     let invalid = UpstreamFault::Untrue("the userinfo response is neither JSON nor a JWT signed for this client");
-    let jws = Jws::read(text).ok_or(invalid)?;
+    let jws = Jws::parse(text).ok_or(invalid)?;
     let client_id = expected.upstream.client_id.as_str();
     let is_for_us = match jws.claims.get("aud") {
         Some(Value::Array(all)) => all.iter().any(|one| one == client_id),
         one => one.is_none_or(|one| one == client_id),
     };
     let is_from_provider = jws.claims.get("iss").is_none_or(|issuer| *issuer == expected.upstream.issuer);
-    match is_for_us && is_from_provider && is_signed_by_provider(on, &jws, expected.keys)? {
+    match is_for_us && is_from_provider && is_signed_by_provider(on, &jws, expected.jwks_uri)? {
         true => Ok(jws.claims),
         false => Err(invalid.into()),
     }

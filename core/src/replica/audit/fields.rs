@@ -1,4 +1,5 @@
-//! Declares what the audit log records of each collection. A value that is not listed here as public is redacted.
+//! Declares which fields of each kind of replicated object the audit log records. A value that is not listed here as
+//! public is redacted.
 
 use serde_json::{Value as Json, json};
 
@@ -17,7 +18,7 @@ use crate::state::{
 pub(super) const NAME_FIELDS: [&str; 2] = ["username", "group_name"];
 
 /// Separates the parts of a cell's ID.
-const SEPARATOR: char = '\u{1f}';
+const CELL_ID_SEPARATOR: char = '\u{1f}';
 
 /// Indexes, status records, revocation marks, and parts of credentials whose main cell changes with them.
 const INTERNAL_COLLECTIONS: &[Collection] = &[
@@ -47,13 +48,13 @@ const INTERNAL_COLLECTIONS: &[Collection] = &[
 /// The original name of the user to whom a cell belongs.
 pub(super) fn owning_user<'a>(view: &'a View, cell: &'a CellId) -> Option<&'a str> {
     let (id, value) = (&*cell.id, || view.value(cell.collection, &cell.id));
-    let first_part = id.split(SEPARATOR).next()?;
+    let first_part = id.split(CELL_ID_SEPARATOR).next()?;
     Some(match cell.collection {
         Profile::COLLECTION | OffboardingSchedule::COLLECTION | status::USERS => id,
         Membership::COLLECTION | Consent::COLLECTION | AppPassword::COLLECTION => first_part,
         // These also have cells for former names and for the mail settings.
         Exposure::COLLECTION | status::APP_PASSWORDS => view.get::<Sub>(first_part).map(|_| first_part)?,
-        Alias::COLLECTION => Namespace::Users.parse(id)?.0,
+        Alias::COLLECTION => Namespace::Users.split_id(id)?.0,
         Ownership::COLLECTION => Ownership::parse(id).filter(|(kind, ..)| *kind == ObjectKind::User)?.1,
         Passkey::COLLECTION => value()?.read::<Passkey>()?.owner.as_str(),
         AppDenial::COLLECTION => value()?.read::<AppDenial>()?.user.as_str(),
@@ -89,31 +90,32 @@ pub(super) fn describe_cell(view: &View, cell: &CellId) -> Option<AuditFields> {
         }
         OffboardingSchedule::COLLECTION => AuditFields::new(Profile::NAME, id)
             .with_public("offboarding", json!(view.offboarding_schedule(id)?.at.seconds())),
-        Alias::COLLECTION => current_name(view, id)?,
+        Alias::COLLECTION => current_name_field(view, id)?,
         collection => {
             let value = view.value(collection, id)?;
             let listed = user_fields(view, cell, value)
                 .or_else(|| app_fields(cell, value))
                 .or_else(|| cluster_fields(cell, value));
+            // A collection that is not listed is redacted, so that a new one cannot leak secrets into the log.
             listed.unwrap_or_else(|| AuditFields::new(collection.name(), id).with_secret("value", value.raw()))
         }
     })
 }
 
-fn current_name(view: &View, alias: &str) -> Option<AuditFields> {
-    if let Some((key, _)) = Namespace::Users.parse(alias) {
+fn current_name_field(view: &View, alias: &str) -> Option<AuditFields> {
+    if let Some((key, _)) = Namespace::Users.split_id(alias) {
         return view
             .user(key)
             .map(|_| AuditFields::new(Profile::NAME, key).with_public(NAME_FIELDS[0], json!(view.user_name(key))));
     }
-    let (key, _) = Namespace::Groups.parse(alias)?;
+    let (key, _) = Namespace::Groups.split_id(alias)?;
     view.get::<Group>(key)
         .map(|_| AuditFields::new(Group::NAME, key).with_public(NAME_FIELDS[1], json!(view.group_name(key))))
 }
 
 fn user_fields(view: &View, cell: &CellId, value: &Value) -> Option<AuditFields> {
     let user = AuditFields::new(Profile::NAME, owning_user(view, cell)?);
-    let second_part = cell.id.split_once(SEPARATOR).map(|(_, part)| part);
+    let second_part = cell.id.split_once(CELL_ID_SEPARATOR).map(|(_, part)| part);
     Some(match cell.collection {
         Credential::COLLECTION if value.read::<Credential>()?.is_in_directory() => user,
         Credential::COLLECTION => user.with_secret("password", value.raw()),
@@ -125,7 +127,9 @@ fn user_fields(view: &View, cell: &CellId, value: &Value) -> Option<AuditFields>
         AppPassword::COLLECTION => user.with_public("app_password", json!(value.read::<AppPassword>()?.name)),
         EmailChange::COLLECTION => user.with_public("pending_email", json!(value.read::<EmailChange>()?.address)),
         // Passkeys and linked accounts have several cells. Only the one that lists them for their user is recorded.
-        Passkey::COLLECTION | UpstreamIdentity::COLLECTION if cell.id.find(SEPARATOR).is_none_or(|at| at == 0) => {
+        Passkey::COLLECTION | UpstreamIdentity::COLLECTION
+            if cell.id.find(CELL_ID_SEPARATOR).is_none_or(|at| at == 0) =>
+        {
             user
         }
         Passkey::COLLECTION => user.with_public("passkey", json!(value.read::<Passkey>()?.name)),

@@ -1,5 +1,5 @@
-//! Builds the audit entries for this node's own changes. Their content is derived from the cells that a request writes,
-//! so a feature cannot omit it.
+//! Builds the audit entries for this node's own changes. Their content is derived from the replicated values (cells)
+//! that a request writes, so no feature can forget to log a change.
 
 mod fields;
 mod routine;
@@ -23,9 +23,9 @@ pub(super) struct AuditDraft {
     pub(super) entry: AuditEntry,
     cells: Vec<CellId>,
     /// The state without the changes. `None` if the entry stays on this node.
-    before: Option<Box<View>>,
+    state_before: Option<Box<View>>,
     /// The earliest timestamp that the cells can get.
-    earliest: Wall,
+    earliest_timestamp: Wall,
 }
 
 impl Replica {
@@ -55,7 +55,7 @@ impl Replica {
             entry.add_user(before, &user);
         }
         let draft = self.build_audit_draft(action, entry, changes);
-        if question.is_routine() { AuditDraft { before: None, ..draft } } else { draft }
+        if question.is_routine() { AuditDraft { state_before: None, ..draft } } else { draft }
     }
 
     /// Begins the entry for something that the operator causes without a request.
@@ -72,12 +72,13 @@ impl Replica {
             && !routine::is_routine(state, &entry, &cells)
             && state.supports(Capability::AUDIT_LOG);
         let (before, earliest) = (is_replicated.then(|| Box::new(state.clone())), self.clock.last_timestamp().wall());
-        AuditDraft { action, entry, cells, before, earliest: earliest.max(self.clock.wall()) }
+        AuditDraft { action, entry, cells, state_before: before, earliest_timestamp: earliest.max(self.clock.wall()) }
     }
 
     /// Completes an entry after its changes, and adds it to the same write.
     pub(super) fn commit_audit(&mut self, draft: AuditDraft, wrote_cells: bool) {
-        let (AuditDraft { mut entry, cells, before, earliest, .. }, after) = (draft, self.journal.head());
+        let (AuditDraft { mut entry, cells, state_before: before, earliest_timestamp: earliest, .. }, after) =
+            (draft, self.journal.head());
         let Some(before) = before else {
             cells
                 .iter()
@@ -90,6 +91,7 @@ impl Replica {
         entry.origin_name = Some(after.identity.name.to_string());
         let (mut splitter, mut previous) = (EntrySplitter::new(entry, [&*before, after]), None);
         for cell in &cells {
+            // A deleted value has an owner only in the earlier state, and a new one only in the later state.
             let users =
                 Vec::from_iter([&*before, after].into_iter().filter_map(|view| fields::owning_user(view, cell)));
             for change in

@@ -1,4 +1,5 @@
-//! Lists the routine traffic, whose audit entries stay on their node. The entry of any other request is replicated.
+//! Decides whether a request is routine traffic, such as a sign-in or a token request. The audit entries of routine
+//! requests stay on their node, and all others are replicated.
 
 use crate::config::Registration;
 use crate::mutants::mutate;

@@ -12,7 +12,7 @@ use crate::wire::audit::{AuditEntry, FieldChange, MAX_ENTRY_BYTES, truncate_text
 const RESERVED_BYTES: usize = 512;
 
 /// The detail that lists the users of an import. Each name goes into the part that has the changes of its user.
-const USERS_DETAIL: &str = "users";
+const USERS_DETAIL_KEY: &str = "users";
 
 /// Fills entries up to [`MAX_ENTRY_BYTES`].
 pub(super) struct EntrySplitter<'a> {
@@ -20,16 +20,16 @@ pub(super) struct EntrySplitter<'a> {
     views: [&'a View; 2],
     /// The fields that every part repeats.
     header: AuditEntry,
-    full: Vec<AuditEntry>,
+    full_entries: Vec<AuditEntry>,
     current: AuditEntry,
     /// An upper bound on the size of `current`.
-    bytes: usize,
+    current_bytes: usize,
     /// The users of the latest cells. The cells of one user usually follow each other.
     users: Vec<&'a str>,
     /// The changes of those cells, which are not in an entry yet.
     pending: Vec<FieldChange>,
-    /// The items of the detail [`USERS_DETAIL`].
-    listed: Vec<Json>,
+    /// The items of the detail [`USERS_DETAIL_KEY`].
+    imported_usernames: Vec<Json>,
 }
 
 impl<'a> EntrySplitter<'a> {
@@ -38,7 +38,16 @@ impl<'a> EntrySplitter<'a> {
         header.subject = truncate_text(header.subject);
         let (current, bytes) = (AuditEntry { new, ..header.clone() }, json_bytes(&header));
         let (full, users, pending, listed) = Default::default();
-        let mut splitter = EntrySplitter { views, header, full, current, bytes, users, pending, listed };
+        let mut splitter = EntrySplitter {
+            views,
+            header,
+            full_entries: full,
+            current,
+            current_bytes: bytes,
+            users,
+            pending,
+            imported_usernames: listed,
+        };
         for name in entries {
             splitter.entry_with_capacity(json_bytes(&name)).entries.push(name);
         }
@@ -48,7 +57,7 @@ impl<'a> EntrySplitter<'a> {
 
     fn add_detail(&mut self, key: String, value: Json) {
         match value {
-            Json::Array(items) if !items.is_empty() && key == USERS_DETAIL => self.listed = items,
+            Json::Array(items) if !items.is_empty() && key == USERS_DETAIL_KEY => self.imported_usernames = items,
             Json::Array(items) if !items.is_empty() => {
                 for item in items.into_iter().map(truncate_value) {
                     append_detail(self.entry_with_capacity(json_bytes(&(&key, &item))), &key, item);
@@ -94,30 +103,30 @@ impl<'a> EntrySplitter<'a> {
     }
 
     fn has_capacity(&self, bytes: usize) -> bool {
-        self.bytes + bytes + RESERVED_BYTES < MAX_ENTRY_BYTES
+        self.current_bytes + bytes + RESERVED_BYTES < MAX_ENTRY_BYTES
     }
 
     /// The entry that has room for an item of this size, and a comma.
     fn entry_with_capacity(&mut self, bytes: usize) -> &mut AuditEntry {
         if !self.has_capacity(bytes) {
-            self.full.push(replace(&mut self.current, self.header.clone()));
-            self.bytes = json_bytes(&self.header);
+            self.full_entries.push(replace(&mut self.current, self.header.clone()));
+            self.current_bytes = json_bytes(&self.header);
         }
-        self.bytes += bytes + 1;
+        self.current_bytes += bytes + 1;
         &mut self.current
     }
 
     pub(super) fn finish(mut self) -> Vec<AuditEntry> {
         self.flush();
-        for name in take(&mut self.listed).into_iter().map(truncate_value) {
+        for name in take(&mut self.imported_usernames).into_iter().map(truncate_value) {
             let has_user = |part: &&mut AuditEntry| part.users.iter().any(|user| name == user.as_str());
-            let part = self.full.iter_mut().chain([&mut self.current]).find(has_user);
+            let part = self.full_entries.iter_mut().chain([&mut self.current]).find(has_user);
             match part {
-                Some(part) => append_detail(part, USERS_DETAIL, name),
-                None => append_detail(self.entry_with_capacity(json_bytes(&name)), USERS_DETAIL, name),
+                Some(part) => append_detail(part, USERS_DETAIL_KEY, name),
+                None => append_detail(self.entry_with_capacity(json_bytes(&name)), USERS_DETAIL_KEY, name),
             }
         }
-        let (count, mut parts) = (self.full.len() + 1, self.full);
+        let (count, mut parts) = (self.full_entries.len() + 1, self.full_entries);
         parts.push(self.current);
         for (index, entry) in parts.iter_mut().enumerate().filter(|_| count > 1) {
             (entry.part, entry.parts) = (Some(index + 1), Some(count));

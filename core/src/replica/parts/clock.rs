@@ -1,5 +1,6 @@
-//! This node's clocks: the reading of each event, the hybrid clock that stamps changes, and whether either can be trusted. While the
-//! clock is in doubt, the node waits until its peers confirm it or it has settled. Nothing here reads a clock.
+//! Tracks this node's wall, monotonic and hybrid logical clocks, and decides whether the wall clock can be trusted.
+//! After a jump or a disagreement with peers, the node waits until peers confirm the clock or it has been stable long
+//! enough. The caller supplies all readings.
 
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ pub struct Clock {
     started_at: Tick,
     hybrid: HybridClock,
     /// The last reading at which the clock was not in doubt. At boot, it has the time of the last write.
-    trusted: Now,
+    last_trusted_reading: Now,
     /// False while `trusted` is from a former process whose clock was verified. The time since then is downtime, and
     /// not a correction.
     may_have_been_slow: bool,
@@ -33,7 +34,7 @@ pub struct Clock {
     /// True if as many members disagree with the clock as agree, and this node does not yield.
     is_tied: bool,
     /// True from the operator's confirmation until the next review.
-    is_accepted: bool,
+    is_operator_accepted: bool,
     doubts: ClockDoubts,
     /// True if a peer confirmed the clock since boot, or no peer answered. Peers that are met later change nothing.
     allows_writes: bool,
@@ -95,14 +96,14 @@ impl Clock {
             now,
             started_at: now.tick,
             hybrid: HybridClock::new(meta.clock.max(stamped)),
-            trusted: Now { wall: meta.active_at.unwrap_or(stamped.wall()), ..now },
+            last_trusted_reading: Now { wall: meta.active_at.unwrap_or(stamped.wall()), ..now },
             may_have_been_slow: meta.is_clock_unverified,
             was_set_back: false,
             stable_since: now.tick,
             undisputed_since: now.tick,
             is_proven: false,
             is_tied: false,
-            is_accepted: false,
+            is_operator_accepted: false,
             doubts: ClockDoubts::default(),
             allows_writes: false,
         }
@@ -130,6 +131,7 @@ impl Clock {
 
     /// Takes the clock reading of a new event. Returns true if the wall clock has jumped since the previous one.
     pub fn advance(&mut self, now: Now, max_drift: Duration) -> bool {
+        // The monotonic clock cannot be set, so it predicts what the wall clock should read.
         let expected = self.now.wall.after(now.tick.since(self.now.tick));
         let jumps = now.wall.distance(expected) > max_drift;
         let jumps = mutate!(ClockStepBackUndetected, jumps, { jumps && now.wall >= expected });
@@ -137,7 +139,7 @@ impl Clock {
             (self.doubts.jumped, self.is_proven) = (true, false);
             (self.stable_since, self.undisputed_since) = (now.tick, now.tick);
         } else if !self.is_doubtful() {
-            self.trusted = now;
+            self.last_trusted_reading = now;
         }
         self.now = now;
         jumps
@@ -176,7 +178,7 @@ impl Clock {
     /// Accepts the clock as correct, at the operator's request.
     pub fn accept(&mut self) {
         self.was_set_back |= self.doubts.behind;
-        (self.doubts, self.allows_writes, self.is_proven, self.is_accepted) =
+        (self.doubts, self.allows_writes, self.is_proven, self.is_operator_accepted) =
             (ClockDoubts::default(), true, true, true);
     }
 
@@ -190,21 +192,24 @@ impl Clock {
     pub fn update_doubts(&mut self, gossip: &Gossip, max_drift: Duration) {
         self.allows_writes = self.allows_writes(gossip);
         let (members, tally, now) = (gossip.peers.len() + 1, ClockTally::count_votes(gossip, max_drift), self.now);
-        let has_majority = members > 1 && is_confirmed(gossip);
+        let has_majority = members > 1 && is_confirmed_by_majority(gossip);
         if tally.opposing > 0 {
             self.undisputed_since = now.tick;
         }
-        let lag = self.trusted.wall.since(now.wall);
+        let lag = self.last_trusted_reading.wall.since(now.wall);
         let is_plausible = lag <= MAX_CLOCK_CORRECTION;
         self.is_proven |=
             has_majority || (is_plausible && now.tick.since(self.undisputed_since) >= CLOCK_SETTLING_TIME);
+        // A clock that has just booted or jumped is more likely to be wrong, so it also loses a tie against proven
+        // clocks.
         let outvoted = tally.opposing * 2 > members || (!self.is_proven && tally.proven_opposing >= tally.agreeing);
         let outvoted = mutate!(OneVoteOutvotes, outvoted, { outvoted || tally.opposing * 2 >= members });
         self.is_tied = !outvoted && tally.opposing >= tally.agreeing;
         let is_stable =
             trigger(Mutant::StableClockDistrusted, now.tick.since(self.stable_since) >= CLOCK_SETTLING_TIME);
-        let is_credible =
-            std::mem::take(&mut self.is_accepted) || has_majority || (is_stable && is_plausible && !outvoted);
+        let is_credible = std::mem::take(&mut self.is_operator_accepted)
+            || has_majority
+            || (is_stable && is_plausible && !outvoted);
         self.was_set_back = !has_majority && (self.was_set_back || (is_credible && lag > max_drift));
         self.doubts = ClockDoubts {
             jumped: self.doubts.jumped && !is_credible,
@@ -222,7 +227,7 @@ impl Clock {
 
     /// Returns how far the clock was set while it was in doubt, once. Call this only when no doubt is left.
     pub fn take_correction(&mut self) -> ClockCorrection {
-        let former = std::mem::replace(&mut self.trusted, self.now);
+        let former = std::mem::replace(&mut self.last_trusted_reading, self.now);
         let may_have_been_slow = std::mem::replace(&mut self.may_have_been_slow, true);
         let forward = if may_have_been_slow { self.now.gain_since(former) } else { Duration::ZERO };
         ClockCorrection { forward, back: former.wall.since(self.now.wall) }
@@ -230,7 +235,7 @@ impl Clock {
 
     /// The last time at which the clock was not in doubt.
     pub fn last_trusted(&self) -> Wall {
-        self.trusted.wall
+        self.last_trusted_reading.wall
     }
 
     /// Returns false if the clock has just booted or jumped. Such a clock yields in a tie with a proven one.
@@ -245,13 +250,13 @@ impl Clock {
 
     /// Returns true if there is reason to think that cutoffs were written under a slow clock.
     pub fn is_unverified(&self, gossip: &Gossip) -> bool {
-        self.may_have_been_slow && (self.was_set_back || self.doubts.jumped || !is_confirmed(gossip))
+        self.may_have_been_slow && (self.was_set_back || self.doubts.jumped || !is_confirmed_by_majority(gossip))
     }
 }
 
 /// Returns true if a majority accepts this node's clock, counting this node itself. Peers count if they accepted the clock since the
 /// start, or since it was last in doubt.
-pub fn is_confirmed(gossip: &Gossip) -> bool {
+pub fn is_confirmed_by_majority(gossip: &Gossip) -> bool {
     let (peers, agreeing) = (gossip.peers.len(), gossip.peers.values().filter(|peer| peer.confirms_clock()).count());
     peers == 0 || (agreeing + 1) * 2 > peers + 1
 }

@@ -21,7 +21,7 @@ pub struct ForwardedClaims(BTreeMap<CallId, ForwardedClaim>);
 /// A claim that waits for the issuing node's answer.
 pub struct ForwardedClaim {
     /// The token request.
-    pub asked: UndecidedRequest,
+    pub request: UndecidedRequest,
     /// The issuing node.
     pub arbiter: NodeId,
     /// The code and the redemption.
@@ -30,8 +30,8 @@ pub struct ForwardedClaim {
     exchanges: Vec<ExchangeId>,
     attempts: u8,
     /// When to start the next attempt or, after the last one, to give up.
-    due: Tick,
-    until: Tick,
+    next_attempt_at: Tick,
+    expires_at: Tick,
 }
 
 impl ForwardedClaims {
@@ -43,8 +43,18 @@ impl ForwardedClaims {
     /// Adds a claim, whose first attempt is due at once.
     pub fn insert(&mut self, call: CallId, pending: UndecidedRequest, arbiter: NodeId, claim: CodeClaim, now: Tick) {
         let (exchanges, until) = (Vec::new(), now.after(CLAIM_TIMEOUT));
-        self.0
-            .insert(call, ForwardedClaim { asked: pending, arbiter, claim, exchanges, attempts: 0, due: now, until });
+        self.0.insert(
+            call,
+            ForwardedClaim {
+                request: pending,
+                arbiter,
+                claim,
+                exchanges,
+                attempts: 0,
+                next_attempt_at: now,
+                expires_at: until,
+            },
+        );
     }
 
     /// Removes a claim that was answered or has failed.
@@ -54,21 +64,21 @@ impl ForwardedClaims {
 
     /// When the next claim is due.
     pub fn deadline(&self) -> Option<Tick> {
-        self.0.values().map(|forwarded| forwarded.due).min()
+        self.0.values().map(|forwarded| forwarded.next_attempt_at).min()
     }
 
     /// The calls whose claim has to be sent or given up now.
     pub fn due_calls(&self, now: Tick) -> Vec<CallId> {
-        self.0.iter().filter(|(_, forwarded)| forwarded.due <= now).map(|(call, _)| *call).collect()
+        self.0.iter().filter(|(_, forwarded)| forwarded.next_attempt_at <= now).map(|(call, _)| *call).collect()
     }
 
     /// Starts an attempt under this exchange ID. Returns what to send to which node, or `None` if no attempt is left.
     pub fn start_attempt(&mut self, call: CallId, exchange: ExchangeId, now: Tick) -> Option<(NodeId, CodeClaim)> {
-        let forwarded = self.0.get_mut(&call).filter(|one| one.attempts < MAX_ATTEMPTS && now < one.until)?;
+        let forwarded = self.0.get_mut(&call).filter(|one| one.attempts < MAX_ATTEMPTS && now < one.expires_at)?;
         forwarded.attempts += 1;
         forwarded.exchanges.push(exchange);
-        forwarded.due =
-            if forwarded.attempts < MAX_ATTEMPTS { now.after(CLAIM_TIMEOUT / 2) } else { forwarded.until };
+        forwarded.next_attempt_at =
+            if forwarded.attempts < MAX_ATTEMPTS { now.after(CLAIM_TIMEOUT / 2) } else { forwarded.expires_at };
         Some((forwarded.arbiter, forwarded.claim))
     }
 
@@ -83,7 +93,7 @@ impl ForwardedClaims {
         if let Some(forwarded) = self.0.get_mut(&call) {
             forwarded.exchanges.retain(|other| *other != exchange);
             if forwarded.exchanges.is_empty() {
-                forwarded.due = now;
+                forwarded.next_attempt_at = now;
             }
         }
     }

@@ -1,5 +1,6 @@
-//! Opens received frames and seals outgoing ones. It checks which peer sent a frame, whether that peer is admitted,
-//! and whether the frame is fresh and meant for this node. It does not act on the message inside.
+//! Encrypts and signs messages to other nodes (frames), and decrypts and verifies received ones. A frame is accepted
+//! only if its sender is an admitted peer, and it is fresh and addressed to this node. This module does not act on
+//! the content.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,17 +42,17 @@ pub struct RejectedFrame {
     /// The check that failed.
     pub reason: Reject,
     /// The nonce of the frame, if its sender is authenticated. Only then can the refusal be signed.
-    pub proven: Option<Nonce>,
+    pub verified_nonce: Option<Nonce>,
 }
 
 /// The way in which a frame proves that it is fresh.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Freshness {
     /// For requests: the frame was sent recently, the sender's clock is close enough to ours, and the nonce is new.
-    Clock,
+    Timestamp,
     /// For replies: the message names the nonce of our request, which the caller checks. This needs no clock, so a
     /// node with a wrong clock can still receive the refusal that tells it so.
-    Answer,
+    EchoedNonce,
 }
 
 /// A message that is to be sealed.
@@ -95,7 +96,8 @@ impl FrameCodec {
         view: &View,
         now: Wall,
     ) -> Result<OpenedFrame, RejectedFrame> {
-        let anonymous = |reason| RejectedFrame { from: None, reason, proven: None };
+        let anonymous = |reason| RejectedFrame { from: None, reason, verified_nonce: None };
+        // The sender is not authenticated yet, so limit the input before parsing it.
         if bytes.len() > MAX_FRAME_BYTES {
             return Err(anonymous(Reject::Oversized));
         }
@@ -109,19 +111,19 @@ impl FrameCodec {
         let opened = sealed.open(&*key, &self.crypto, self.keys.decapsulation_key());
         // Anyone can copy a peer's key id into a frame, so only a valid signature names the sender.
         let is_signed = !matches!(opened, Err(Reject::BadSignature | Reject::UnknownSender));
-        let unproven = |reason| RejectedFrame { from: is_signed.then_some(from), reason, proven: None };
+        let unproven = |reason| RejectedFrame { from: is_signed.then_some(from), reason, verified_nonce: None };
         if !admission::may_speak(view, &peer) {
             return Err(unproven(Reject::NotAdmitted));
         }
         let packet = opened.map_err(unproven)?;
-        let window = if freshness == Freshness::Clock { FRAME_WINDOW } else { Duration::MAX };
+        let window = if freshness == Freshness::Timestamp { FRAME_WINDOW } else { Duration::MAX };
         let nonce = packet.nonce;
-        let proven = |reason| RejectedFrame { from: Some(from), reason, proven: Some(nonce) };
+        let proven = |reason| RejectedFrame { from: Some(from), reason, verified_nonce: Some(nonce) };
         packet.check(&self.expected_packet(from, purposes), now, window).map_err(|reason| match reason {
             Reject::Stale => proven(reason),
             reason => unproven(reason),
         })?;
-        if freshness == Freshness::Clock {
+        if freshness == Freshness::Timestamp {
             if packet.sent.distance(now) > view.config.gossip.max_clock_drift {
                 return Err(proven(Reject::ClockDrift));
             }

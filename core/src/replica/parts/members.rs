@@ -14,11 +14,11 @@ pub struct LocalMembership {
     /// The ids of the members' statements that are stored with the identity.
     admissions: BTreeSet<[u8; 16]>,
     /// The incarnations of this process.
-    own: BTreeSet<Incarnation>,
+    own_incarnations: BTreeSet<Incarnation>,
     /// The time in the latest record that another process signed with this node's key.
-    foreign_record: Wall,
+    latest_foreign_record_at: Wall,
     /// The number of times that a newer incarnation of this node appeared.
-    superseded: u32,
+    superseded_count: u32,
     /// Former members, and when they were last notified of their expulsion.
     notified: BTreeMap<NodeId, Tick>,
 }
@@ -29,9 +29,9 @@ impl LocalMembership {
         LocalMembership {
             statements,
             admissions: BTreeSet::new(),
-            own: [first].into(),
-            foreign_record: Wall(0),
-            superseded: 0,
+            own_incarnations: [first].into(),
+            latest_foreign_record_at: Wall(0),
+            superseded_count: 0,
             notified: BTreeMap::new(),
         }
     }
@@ -55,28 +55,28 @@ impl LocalMembership {
 
     /// Records that this process continues under another incarnation.
     pub fn record_incarnation(&mut self, incarnation: Incarnation) {
-        self.own.insert(incarnation);
+        self.own_incarnations.insert(incarnation);
     }
 
     /// Returns true if this process has used the incarnation.
     pub fn has_used_incarnation(&self, incarnation: Incarnation) -> bool {
-        self.own.contains(&incarnation)
+        self.own_incarnations.contains(&incarnation)
     }
 
     /// Returns true if `signed` is later than every record that another process signed with this node's key.
-    pub fn is_latest_foreign(&self, signed: Wall) -> bool {
-        signed > self.foreign_record
+    pub fn is_latest_foreign_record(&self, signed: Wall) -> bool {
+        signed > self.latest_foreign_record_at
     }
 
     /// Records that another process signed a record with this node's key.
     pub fn track_foreign_record(&mut self, signed: Wall) {
-        self.foreign_record = signed;
+        self.latest_foreign_record_at = signed;
     }
 
     /// Records that a newer incarnation of this node appeared. Returns true if this has happened before.
     pub fn mark_superseded(&mut self) -> bool {
-        self.superseded += 1;
-        self.superseded > 1
+        self.superseded_count += 1;
+        self.superseded_count > 1
     }
 
     /// Forgets the nodes that were notified of their exclusion longer ago than `age`.
@@ -90,7 +90,7 @@ impl LocalMembership {
     }
 
     /// Records that `node` is notified of its exclusion.
-    pub fn note_notified(&mut self, node: NodeId, now: Tick) {
+    pub fn record_notified(&mut self, node: NodeId, now: Tick) {
         self.notified.insert(node, now);
     }
 }

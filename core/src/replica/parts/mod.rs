@@ -15,11 +15,11 @@ mod signing;
 mod wrapping;
 
 pub use absence::Downtime;
-pub use clock::{Clock, ClockDoubts, is_confirmed};
+pub use clock::{Clock, ClockDoubts, is_confirmed_by_majority};
 pub use forwarded_claims::ForwardedClaims;
 pub use frames::{FrameCodec, Freshness, OpenedFrame, OutboundMessage, RejectedFrame};
 pub use journal::{
-    AckRequirement, ChangeScope, CloseOutcome, Continuation, DeferredEffect, Journal, MAX_ENTRY_AHEAD, PendingWrite,
+    AckRequirement, BatchOutcome, ChangeScope, Continuation, DeferredEffect, Journal, MAX_ENTRY_AHEAD, PendingWrite,
     PurgedEntries, RecordRewrite, RowStream, WaitingCaller, last_token_expiry_of,
 };
 pub use maintenance::MaintenanceSchedule;
@@ -61,7 +61,7 @@ impl ReplicaContext<'_> {
     }
 
     /// Returns true if no peer has been reachable for so long that it makes no sense to wait.
-    pub fn is_alone(&self) -> bool {
+    pub fn is_isolated(&self) -> bool {
         let timeout = self.head.config.gossip.heartbeat * 2;
         let last_contact = |peer: &Peer| peer.last_exchange.unwrap_or(self.started_at);
         let is_lost = |peer: &Peer| !peer.is_reachable() && self.now.tick.since(last_contact(peer)) >= timeout;

@@ -1,5 +1,6 @@
-//! The authorization codes that this node arbitrates. They are kept in memory only, so no restart, restored disk or
-//! copied identity can make a code available twice. Forgetting a code is always safe: an unknown code is rejected.
+//! Enforces single use of the authorization codes for which this node, as their issuer, decides alone. They are kept
+//! in memory only, so no restart, restored disk or copied identity can make a code available twice. Forgetting a code
+//! is always safe: an unknown code is rejected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +26,7 @@ pub struct OpenCodes {
 
 struct OpenCode {
     user: Sub,
-    until: Tick,
+    expires_at: Tick,
     /// The redemption to which the code was granted.
     redemption: Option<[u8; REDEMPTION_BYTES]>,
 }
@@ -42,7 +43,7 @@ impl OpenCodes {
         if self.codes.len() >= MAX_OPEN_CODES || self.codes.contains_key(&grant.0) {
             return false;
         }
-        self.codes.insert(grant.0, OpenCode { user, until, redemption: None });
+        self.codes.insert(grant.0, OpenCode { user, expires_at: until, redemption: None });
         self.by_expiry.insert((until, grant.0));
         self.by_user.entry(user.0).or_default().push(grant.0);
         true
@@ -59,6 +60,7 @@ impl OpenCodes {
                 return ClaimStatus::Spent;
             }
         });
+        // The same redemption is granted again, because a forwarding node retries when a reply is lost.
         let is_first = *code.redemption.get_or_insert(claim.redemption) == claim.redemption;
         if enforce(Mutant::SpentCodeGranted, is_first) { ClaimStatus::Granted } else { ClaimStatus::Spent }
     }
@@ -71,7 +73,7 @@ impl OpenCodes {
 
     fn remove(&mut self, grant: Id) {
         let code = self.codes.remove(&grant).expect("both indexes list only stored codes");
-        self.by_expiry.remove(&(code.until, grant));
+        self.by_expiry.remove(&(code.expires_at, grant));
         let own = self.by_user.entry(code.user.0).or_default();
         own.retain(|other| *other != grant);
         if own.is_empty() {

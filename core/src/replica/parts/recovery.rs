@@ -1,5 +1,5 @@
-//! Tracks, in memory, the recovery of a lost, damaged or restored database: the `unconfirmed` mark, the record of
-//! imported users, and whether the node is waiting for a peer to confirm its state.
+//! Tracks the recovery of a lost, damaged or restored database: whether it is still marked as unconfirmed, which
+//! users were already imported from the users file, and whether the node is waiting for a peer to confirm its data.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,8 +16,8 @@ use crate::wire::imports::ImportRecord;
 /// The recovery state of one process.
 pub struct RecoveryState {
     mark: Option<RecoveryMark>,
-    record: ImportRecord,
-    /// True if `record` differs from the stored one.
+    import_record: ImportRecord,
+    /// True if `import_record` differs from the stored one.
     is_record_dirty: bool,
     /// Set while this node waits for a peer to confirm its state. Earlier confirmations do not count.
     awaited_since: Option<Tick>,
@@ -29,9 +29,9 @@ pub struct RecoveryState {
 #[derive(Default)]
 struct MemberCheck {
     /// The peers that have sent all their membership statements.
-    answered: BTreeSet<NodeId>,
+    answered_peers: BTreeSet<NodeId>,
     /// The peer whose answer is sufficient, according to the operator.
-    trusted: Option<NodeId>,
+    trusted_peer: Option<NodeId>,
 }
 
 /// The keys that an unconfirmed database contained when this process started.
@@ -63,7 +63,7 @@ impl RecoveryState {
     ) -> RecoveryState {
         let stored = loaded.imports.as_ref().filter(|record| record.node == node);
         let is_supported = !config.without.capabilities.contains(&Capability::RECOVERY_MARK.0);
-        let mark = mark_at_boot(loaded, node, stored).filter(|_| is_supported);
+        let mark = initial_recovery_mark(loaded, node, stored).filter(|_| is_supported);
         // Without a record, it is unknown which users the former database had imported, so all of them count.
         let assumed = config.users.iter().filter(|user| mark.is_some() && check_name("user", &user.name).is_ok());
         let users = || assumed.map(|user| user.name.clone()).collect::<BTreeSet<_>>();
@@ -74,7 +74,7 @@ impl RecoveryState {
         let member_check = trigger(Mutant::RestoredMembersTrusted, may_list_expelled).then(MemberCheck::default);
         RecoveryState {
             mark,
-            record,
+            import_record: record,
             is_record_dirty: stored.is_none(),
             awaited_since,
             restored_keys: None,
@@ -96,38 +96,39 @@ impl RecoveryState {
     /// while `is_peer` is true for it, because it may turn out to be expelled.
     pub fn awaits_statements_of(&self, peer: NodeId, is_peer: impl Fn(&NodeId) -> bool) -> bool {
         self.member_check.as_ref().is_some_and(|check| {
-            !check.answered.contains(&peer) && check.trusted.filter(is_peer).is_none_or(|trusted| trusted == peer)
+            !check.answered_peers.contains(&peer)
+                && check.trusted_peer.filter(is_peer).is_none_or(|trusted| trusted == peer)
         })
     }
 
     /// Records that a peer has sent all its membership statements.
     pub fn record_statements_from(&mut self, peer: NodeId) {
         if let Some(check) = &mut self.member_check {
-            check.answered.insert(peer);
+            check.answered_peers.insert(peer);
         }
     }
 
     /// Waits only for this peer's statements.
     pub fn trust_statements_of(&mut self, peer: NodeId) {
         if let Some(check) = &mut self.member_check {
-            check.trusted = Some(peer);
+            check.trusted_peer = Some(peer);
         }
     }
 
     /// Ends the verification of the members.
-    pub fn trust_members(&mut self) {
+    pub fn end_member_check(&mut self) {
         self.member_check = None;
     }
 
     /// The mark that this node's next record carries.
-    pub fn mark(&self) -> Option<RecoveryMark> {
+    pub fn recovery_mark(&self) -> Option<RecoveryMark> {
         self.mark
     }
 
     /// Clears the mark. Returns the keys that the database contained at boot.
     pub fn clear_mark(&mut self) -> Option<RestoredKeys> {
         (self.mark, self.member_check) = (None, None);
-        self.is_record_dirty |= std::mem::take(&mut self.record.is_joining);
+        self.is_record_dirty |= std::mem::take(&mut self.import_record.is_joining);
         self.restored_keys.take()
     }
 
@@ -137,7 +138,7 @@ impl RecoveryState {
     }
 
     /// The time since which this node waits for a peer to confirm its state, if it does.
-    pub fn awaited_since(&self) -> Option<Tick> {
+    pub fn awaiting_confirmation_since(&self) -> Option<Tick> {
         self.awaited_since
     }
 
@@ -153,21 +154,21 @@ impl RecoveryState {
 
     /// The login names that this node never imports again.
     pub fn imported_names(&self) -> &BTreeSet<String> {
-        &self.record.users
+        &self.import_record.users
     }
 
     /// Adds a login name to the import record.
     pub fn record_import(&mut self, name: &str) {
-        self.is_record_dirty |= self.record.users.insert(name.to_owned());
+        self.is_record_dirty |= self.import_record.users.insert(name.to_owned());
     }
 
     /// Returns the import record once after each change, so that it can be stored.
     pub fn take_changed_record(&mut self) -> Option<&ImportRecord> {
-        std::mem::take(&mut self.is_record_dirty).then_some(&self.record)
+        std::mem::take(&mut self.is_record_dirty).then_some(&self.import_record)
     }
 }
 
-fn mark_at_boot(loaded: &LoadedState, node: NodeId, record: Option<&ImportRecord>) -> Option<RecoveryMark> {
+fn initial_recovery_mark(loaded: &LoadedState, node: NodeId, record: Option<&ImportRecord>) -> Option<RecoveryMark> {
     let is_joining = record.is_some_and(|record| record.is_joining);
     let has_never_joined = is_joining && loaded.pinned.is_empty();
     if trigger(Mutant::RestoredDatabaseUnmarked, loaded.meta.put_back.is_some() && !has_never_joined) {
@@ -178,6 +179,7 @@ fn mark_at_boot(loaded: &LoadedState, node: NodeId, record: Option<&ImportRecord
     if trigger(Mutant::LostDatabaseUnmarked, loaded.is_new && had_database && !is_joining) {
         return Some(RecoveryMark::Lost);
     }
+    // The mark is stored in the node's own record, so that a restart does not clear it.
     let stored = loaded.records.get(&node).and_then(|own| own.unconfirmed).filter(|mark| mark.blocks_serving());
     stored.or(is_joining.then_some(RecoveryMark::Joining))
 }

@@ -20,22 +20,22 @@ use crate::wire::row;
 /// The signing keys of this node.
 #[derive(Default)]
 pub struct SigningState {
-    own: Vec<OwnKey>,
+    own_keys: Vec<OwnKey>,
     /// Algorithms for which an administrator asked for a new key that is still being generated.
     rotating: BTreeSet<JwsAlgorithm>,
     /// Keys that were loaded from disk. A record of another incarnation may show that they were retired since.
-    recovered: BTreeSet<Arc<str>>,
+    loaded_kids: BTreeSet<Arc<str>>,
     /// For each key, the version of our record that first contained it, in this incarnation.
-    versions: BTreeMap<Arc<str>, u64>,
+    first_record_versions: BTreeMap<Arc<str>, u64>,
     /// Keys of a former incarnation whose private halves are lost; they are published until their last token has expired.
-    orphans: Vec<PublishedKey>,
+    orphaned_keys: Vec<PublishedKey>,
     /// The version of our record that was loaded from disk.
     loaded_version: u64,
     /// True if keys may sign: none was loaded from disk, or a peer has agreed on all records in this incarnation, or no peer could
     /// be reached.
-    is_settled: bool,
+    may_sign: bool,
     /// Keys that may have signed in this incarnation.
-    signed: BTreeSet<Arc<str>>,
+    used_kids: BTreeSet<Arc<str>>,
 }
 
 /// What a step in the life cycle of a signing key changed, and what has to be written and published as a result.
@@ -63,7 +63,14 @@ impl SigningState {
         let recovered: BTreeSet<Arc<str>> = own.iter().map(|key| key.published.kid.clone()).collect();
         let is_settled = recovered.is_empty(); // Peers can only know more about recovered keys.
         let loaded_version = record.map_or(0, |record| record.version);
-        SigningState { own, recovered, orphans, loaded_version, is_settled, ..SigningState::default() }
+        SigningState {
+            own_keys: own,
+            loaded_kids: recovered,
+            orphaned_keys: orphans,
+            loaded_version,
+            may_sign: is_settled,
+            ..SigningState::default()
+        }
     }
 
     /// Compares the keys with a record of another incarnation of this node. Such a record means that the disk may
@@ -75,13 +82,14 @@ impl SigningState {
         // keys.
         let signed_before = record.version < self.loaded_version;
         let mut steps = Vec::new();
-        let revived = self.own.iter().map(|key| &key.published);
+        let revived = self.own_keys.iter().map(|key| &key.published);
         let revived = revived.filter(|key| is_unretired(key) && is_retired_in(record, key));
-        for kid in revived.map(|key| &key.kid).filter(|kid| self.recovered.contains(*kid)) {
-            let has_signed = signed_before || self.signed.contains(kid);
+        for kid in revived.map(|key| &key.kid).filter(|kid| self.loaded_kids.contains(*kid)) {
+            let has_signed = signed_before || self.used_kids.contains(kid);
             match record.token_key(kid).map(|key| key.stage) {
                 Some(KeyStage::Retiring(until)) if !has_signed => steps.push(KeyStep::Retire(kid.clone(), until)),
                 Some(KeyStage::Retiring(until)) => steps.push(KeyStep::Retire(kid.clone(), until.max(last))),
+                // No token depends on this key, so it can be dropped without a retirement period.
                 None if !has_signed => steps.push(KeyStep::Forget(kid.clone())),
                 None => steps.push(KeyStep::Retire(kid.clone(), last)),
                 Some(KeyStage::Upcoming | KeyStage::Active) => {}
@@ -93,7 +101,7 @@ impl SigningState {
     /// The steps that are due for the keys of one algorithm.
     pub fn due_steps(&self, algorithm: JwsAlgorithm, context: &ReplicaContext<'_>) -> Vec<KeyStep> {
         let view = context.head;
-        let has_any = self.own.iter().any(|key| key.published.algorithm() == algorithm);
+        let has_any = self.own_keys.iter().any(|key| key.published.algorithm() == algorithm);
         if !has_any && !view.config.waits_for_key(algorithm) && !context.durable.readiness.is_ready() {
             return Vec::new(); // Generating this key now would slow down a node that is starting.
         }
@@ -101,27 +109,27 @@ impl SigningState {
             algorithm,
             now: context.now,
             config: &view.config,
-            peers_know: &|kid| self.peers_know(kid, context),
+            peers_know: &|kid| self.is_key_acknowledged(kid, context),
             is_withdrawn: &|kid| view.key_is_withdrawn(kid),
         };
-        signing::due_steps(&self.own, &rotation)
+        signing::due_steps(&self.own_keys, &rotation)
     }
 
     /// Takes one step. `None` if there is nothing to do yet, because the new key is still being made.
     pub fn apply(&mut self, step: &KeyStep, crypto: &Crypto, now: Now) -> Option<KeyStepOutcome> {
         let forgotten = match step {
-            KeyStep::Forget(kid) => self.own.iter().find(|key| key.published.kid == *kid),
+            KeyStep::Forget(kid) => self.own_keys.iter().find(|key| key.published.kid == *kid),
             KeyStep::Mint(_) | KeyStep::Acknowledge(..) | KeyStep::Retire(..) | KeyStep::Activate(_) => None,
         };
-        let mut row = forgotten.map(|key| (private_row(&key.published), None));
-        if !signing::apply(&mut self.own, step, crypto, now) {
+        let mut row = forgotten.map(|key| (private_key_row_id(&key.published), None));
+        if !signing::apply(&mut self.own_keys, step, crypto, now) {
             return None;
         }
         let stage = match step {
             KeyStep::Acknowledge(..) => return Some(KeyStepOutcome::default()),
             KeyStep::Mint(_) => {
-                let Some(minted) = self.own.last() else { return Some(KeyStepOutcome::default()) };
-                row = Some((private_row(&minted.published), Some(minted.private.clone())));
+                let Some(minted) = self.own_keys.last() else { return Some(KeyStepOutcome::default()) };
+                row = Some((private_key_row_id(&minted.published), Some(minted.private.clone())));
                 (minted.published.kid.clone(), "upcoming")
             }
             KeyStep::Activate(kid) => (kid.clone(), "active"),
@@ -134,7 +142,7 @@ impl SigningState {
 
     /// The step with which a new key of this algorithm begins, unless one is on its way already.
     pub fn rotation_step(&self, algorithm: JwsAlgorithm) -> Option<KeyStep> {
-        signing::plan_rotation(&self.own, algorithm)
+        signing::plan_rotation(&self.own_keys, algorithm)
     }
 
     /// Remembers whether a key that an administrator asked for is still being generated.
@@ -152,8 +160,8 @@ impl SigningState {
     }
 
     /// Returns true if a key is published that does not sign yet.
-    pub fn has_upcoming(&self) -> bool {
-        self.own.iter().any(|key| key.published.stage == KeyStage::Upcoming)
+    pub fn has_upcoming_key(&self) -> bool {
+        self.own_keys.iter().any(|key| key.published.stage == KeyStage::Upcoming)
     }
 
     /// Returns true if every reachable peer has acknowledged a durable record that contains this key. A peer counts
@@ -161,62 +169,62 @@ impl SigningState {
     ///
     /// At least one peer must have acknowledged the key, since it would otherwise be lost with this disk. Only a node
     /// without peers, or the first key of its algorithm on a node that is alone, does not wait for that.
-    fn peers_know(&self, kid: &str, context: &ReplicaContext<'_>) -> bool {
+    fn is_key_acknowledged(&self, kid: &str, context: &ReplicaContext<'_>) -> bool {
         let durable = context.durable_record().filter(|own| own.token_key(kid).is_some());
-        let (Some(durable), Some(since)) = (durable, self.versions.get(kid)) else {
+        let (Some(durable), Some(since)) = (durable, self.first_record_versions.get(kid)) else {
             return false;
         };
         let versions = *since..=durable.version;
         let knows = |peer: &Peer| versions.contains(&peer.our_record());
         let is_first =
-            durable.token_key(kid).is_some_and(|key| signing::active_key(&self.own, key.algorithm()).is_none());
+            durable.token_key(kid).is_some_and(|key| signing::active_key(&self.own_keys, key.algorithm()).is_none());
         let peers = || context.gossip.peers.values();
         // A peer behind a one-way link keeps sending, but never receives the key.
         let overdue = context.now.wall.before(context.head.config.gossip.heartbeat * 3);
         let is_overdue = durable.token_key(kid).is_some_and(|key| key.published < overdue)
             && peers().all(|peer| peer.stats.failures > 2);
         peers().filter(|peer| peer.is_reachable()).all(knows)
-            && (peers().any(knows) || peers().len() == 0 || (is_first && (is_overdue || context.is_alone())))
+            && (peers().any(knows) || peers().len() == 0 || (is_first && (is_overdue || context.is_isolated())))
     }
 
     /// The version of our record with this node's first key of an algorithm, while the node waits for its peers to know that
     /// key. In a large cluster the normal schedule takes too long to reach all of them.
-    pub fn awaited_version(&self, algorithm: JwsAlgorithm, context: &ReplicaContext<'_>) -> Option<u64> {
+    pub fn version_awaiting_acks(&self, algorithm: JwsAlgorithm, context: &ReplicaContext<'_>) -> Option<u64> {
         if context.head.jws_signer(algorithm).is_some() || !context.gossip.must_relay() {
             return None;
         }
         let is_upcoming =
             |key: &&OwnKey| key.published.stage == KeyStage::Upcoming && key.published.algorithm() == algorithm;
-        let upcoming = self.own.iter().find(is_upcoming)?;
-        let since = self.versions.get(&upcoming.published.kid).copied()?;
+        let upcoming = self.own_keys.iter().find(is_upcoming)?;
+        let since = self.first_record_versions.get(&upcoming.published.kid).copied()?;
         Some(since).filter(|since| *since <= context.durable_record().map_or(0, |own| own.version))
     }
 
     /// Stops publishing lost keys whose last token has expired; false if there is none.
-    pub fn forget_orphans(&mut self, now: Wall) -> bool {
-        let published = self.orphans.len();
-        self.orphans.retain(|key| !matches!(key.stage, KeyStage::Retiring(until) if until <= now));
-        self.orphans.len() < published
+    pub fn prune_orphaned_keys(&mut self, now: Wall) -> bool {
+        let published = self.orphaned_keys.len();
+        self.orphaned_keys.retain(|key| !matches!(key.stage, KeyStage::Retiring(until) if until <= now));
+        self.orphaned_keys.len() < published
     }
 
     /// Publishes the keys of this node's former incarnations again, as retiring, until their last token has expired; false if
     /// there is none.
-    pub fn adopt_orphans(&mut self, view: &View, now: Wall) -> bool {
+    pub fn publish_orphaned_keys(&mut self, view: &View, now: Wall) -> bool {
         let own = view.nodes.get(&view.identity.node);
         let mut lost: Vec<PublishedKey> = Vec::new();
         for record in former_records_of(view, view.identity.node) {
             for key in &record.token_keys {
                 let known = own.is_some_and(|own| own.token_key(&key.kid).is_some())
-                    || lost.iter().chain(&self.orphans).any(|known| known.kid == key.kid);
+                    || lost.iter().chain(&self.orphaned_keys).any(|known| known.kid == key.kid);
                 let until = last_token_expiry_of(view, record, key);
                 if !known && until > now && !view.key_is_withdrawn(&key.kid) {
                     lost.push(PublishedKey { stage: KeyStage::Retiring(until), ..key.clone() });
                 }
             }
         }
-        lost.truncate((MAX_TOKEN_KEYS / 2).saturating_sub(self.orphans.len()));
+        lost.truncate((MAX_TOKEN_KEYS / 2).saturating_sub(self.orphaned_keys.len()));
         let has_any = !lost.is_empty();
-        self.orphans.extend(lost);
+        self.orphaned_keys.extend(lost);
         has_any
     }
 
@@ -224,28 +232,28 @@ impl SigningState {
     /// a private key here. With `resets_acks`, earlier acknowledgements belong to another incarnation and are
     /// discarded.
     pub fn publish_keys(&mut self, version: u64, resets_acks: bool) -> Vec<PublishedKey> {
-        let own = self.own.iter().map(|key| &key.published);
+        let own = self.own_keys.iter().map(|key| &key.published);
         let own = own.filter(|key| mutate!(SignerUnlisted, true, { key.stage != KeyStage::Active }));
-        let all: Vec<&PublishedKey> = own.chain(&self.orphans).collect();
+        let all: Vec<&PublishedKey> = own.chain(&self.orphaned_keys).collect();
         let of = |algorithm| {
             let keys = all.iter().filter(move |key| key.algorithm() == algorithm);
             keys.take(max_keys(algorithm)).map(|key| (*key).clone())
         };
         let published: Vec<PublishedKey> = JwsAlgorithm::ALL.into_iter().flat_map(of).collect();
-        let known = if resets_acks { BTreeMap::new() } else { std::mem::take(&mut self.versions) };
+        let known = if resets_acks { BTreeMap::new() } else { std::mem::take(&mut self.first_record_versions) };
         let since = |kid: &Arc<str>| known.get(kid).copied().unwrap_or(version);
-        self.versions = published.iter().map(|key| (key.kid.clone(), since(&key.kid))).collect();
+        self.first_record_versions = published.iter().map(|key| (key.kid.clone(), since(&key.kid))).collect();
         published
     }
 
     /// Returns true if recovered keys may sign.
-    pub fn is_settled(&self) -> bool {
-        self.is_settled
+    pub fn may_sign(&self) -> bool {
+        self.may_sign
     }
 
     /// Allows recovered keys to sign.
     pub fn enable_recovered_keys(&mut self) {
-        self.is_settled = true;
+        self.may_sign = true;
     }
 
     /// Remembers the published signing keys, because they may sign tokens from now on.
@@ -255,21 +263,21 @@ impl SigningState {
         }
         let further = durable.further_signers.iter().map(|signer| &signer.kid);
         for kid in durable.signer.iter().map(|signer| &signer.kid).chain(further) {
-            if !self.signed.contains(kid) {
-                self.signed.insert(kid.clone());
+            if !self.used_kids.contains(kid) {
+                self.used_kids.insert(kid.clone());
             }
         }
     }
 
     /// Returns true if a key may have signed in this incarnation.
     pub fn has_signed(&self) -> bool {
-        !self.signed.is_empty()
+        !self.used_kids.is_empty()
     }
 
     /// The keys that sign on this view: of each algorithm the active one.
     pub fn signers(&self, view: &View) -> (Option<Signer>, Arc<[JwsSigner]>) {
         let signing = |algorithm| {
-            let signer = signing::active_key(&self.own, algorithm).filter(|_| self.is_settled);
+            let signer = signing::active_key(&self.own_keys, algorithm).filter(|_| self.may_sign);
             signer.filter(|key| !view.key_is_withdrawn(&key.published.kid))
         };
         let signer = signing(JwsAlgorithm::Es256);
@@ -286,7 +294,7 @@ impl SigningState {
 }
 
 /// The row of a private key.
-fn private_row(key: &PublishedKey) -> Vec<u8> {
+fn private_key_row_id(key: &PublishedKey) -> Vec<u8> {
     match key.algorithm() {
         JwsAlgorithm::Es256 => row::token_secret_key(&key.kid),
         JwsAlgorithm::Rs256 | JwsAlgorithm::EdDsa | JwsAlgorithm::MlDsa44 => row::jws_secret_key(&key.kid),

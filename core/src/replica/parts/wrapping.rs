@@ -18,21 +18,21 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The delay before our record names a fetched key, so that one new version can name several.
 const ANNOUNCE_DELAY: Duration = Duration::from_millis(500);
 /// A node without a wrapping key waits this long for a peer with a lower id to create one.
-const HEAD_START: Duration = Duration::from_secs(2);
-/// Each node may request one key in `REQUEST_REFILL`, and up to `REQUEST_BURST` at once.
-const REQUEST_REFILL: Duration = Duration::from_millis(500);
-const REQUEST_BURST: u32 = 2 * MAX_WRAPPING_KEYS as u32;
+const KEY_CREATION_DELAY: Duration = Duration::from_secs(2);
+/// Each node may request one key in `RATE_LIMIT_REFILL_INTERVAL`, and up to `RATE_LIMIT_BURST` at once.
+const RATE_LIMIT_REFILL_INTERVAL: Duration = Duration::from_millis(500);
+const RATE_LIMIT_BURST: u32 = 2 * MAX_WRAPPING_KEYS as u32;
 
 /// The wrapping keys that this node has, and the open requests for others.
 #[derive(Default)]
 pub struct WrappingState {
     secrets: BTreeMap<WrappingKeyId, Secret32>,
     /// The keys that the replicated state names, oldest first, including those that this node does not have.
-    named: Vec<(Wall, WrappingKeyId)>,
+    listed_keys: Vec<(Wall, WrappingKeyId)>,
     in_flight: BTreeMap<ExchangeId, KeyFetch>,
     /// The time since which this node has keys that its record does not name.
-    unannounced: Option<Tick>,
-    not_before: BTreeMap<WrappingKeyId, Tick>,
+    unannounced_since: Option<Tick>,
+    next_fetch_at: BTreeMap<WrappingKeyId, Tick>,
     rate_limits: BTreeMap<NodeId, (u32, Tick)>,
 }
 
@@ -59,14 +59,14 @@ impl WrappingState {
 
     /// Returns true if this node has every named key, and its record names all of them.
     pub fn is_idle(&self) -> bool {
-        self.unannounced.is_none() && self.named.iter().all(|(_, id)| self.secrets.contains_key(id))
+        self.unannounced_since.is_none() && self.listed_keys.iter().all(|(_, id)| self.secrets.contains_key(id))
     }
 
     /// Returns true if this node has to create a wrapping key, because it has none and cannot serve without one.
     ///
     /// Every node must fetch each additional key, so a needless one is expensive. For up to two heartbeats, the node
     /// waits for reachable peers that may have a key. If none of them has one, as in a new cluster, the node with the
-    /// lowest id creates it, and the others give it a head start of [`HEAD_START`].
+    /// lowest id creates it, and the others give it a head start of [`KEY_CREATION_DELAY`].
     pub fn must_create_key(&self, context: &ReplicaContext<'_>) -> bool {
         let &ReplicaContext { now, head, gossip, .. } = context;
         let age = now.tick.since(context.started_at);
@@ -76,49 +76,49 @@ impl WrappingState {
             record.is_some_and(|record| head.wrapping_keys().any(|(id, _)| record.wrapping.contains(&id)))
         };
         let may_hold = |peer: &Peer| !peer.has_sent_message() || peer.is_ahead(head) || has_key(peer);
-        let goes_first = |peer: &Peer| age < HEAD_START && peer.node < context.node_id();
+        let goes_first = |peer: &Peer| age < KEY_CREATION_DELAY && peer.node < context.node_id();
         let expects_key =
             || gossip.peers.values().any(|peer| peer.is_reachable() && (may_hold(peer) || goes_first(peer)));
         // All keys were replaced a moment ago, and the new one is on its way.
-        let is_new = |(created, _): &(Wall, WrappingKeyId)| created.after(HEAD_START) > now.wall;
-        let is_coming = !self.in_flight.is_empty() && self.named.last().is_some_and(is_new);
+        let is_new = |(created, _): &(Wall, WrappingKeyId)| created.after(KEY_CREATION_DELAY) > now.wall;
+        let is_coming = !self.in_flight.is_empty() && self.listed_keys.last().is_some_and(is_new);
         head.wrapping.keys.is_empty() && !is_coming && !(may_wait && expects_key())
     }
 
     /// Reads which keys the replicated state names. Returns those that this node also has, newest first.
     pub fn refresh_keys(&mut self, view: &View) -> Vec<WrappingKey> {
-        self.named = view.wrapping_keys().map(|(id, meta)| (meta.created, id)).collect();
-        self.named.sort_unstable();
-        let held = self.named.iter().rev().filter_map(|(created, id)| {
+        self.listed_keys = view.wrapping_keys().map(|(id, meta)| (meta.created, id)).collect();
+        self.listed_keys.sort_unstable();
+        let available = self.listed_keys.iter().rev().filter_map(|(created, id)| {
             let secret = self.secrets.get(id)?;
             let known = view.wrapping.get(*id).filter(|known| known.created == *created);
             Some(known.cloned().unwrap_or_else(|| WrappingKey::new(*id, *created, secret.clone())))
         });
-        held.take(MAX_WRAPPING_KEYS).collect()
+        available.take(MAX_WRAPPING_KEYS).collect()
     }
 
     /// Returns true once if, a while ago, this node fetched keys that its record does not name yet. Every new version of the record
     /// goes to all nodes, so it names several keys at once.
-    pub fn take_announcement(&mut self, now: Tick) -> bool {
-        self.unannounced.take_if(|since| now.since(*since) >= ANNOUNCE_DELAY).is_some()
+    pub fn take_due_announcement(&mut self, now: Tick) -> bool {
+        self.unannounced_since.take_if(|since| now.since(*since) >= ANNOUNCE_DELAY).is_some()
     }
 
     /// Records that this node's record names all wrapping keys that it has.
     pub fn mark_announced(&mut self) {
-        self.unannounced = None;
+        self.unannounced_since = None;
     }
 
     /// Records that a wrapping key was fetched that this node's record does not name.
     pub fn record_fetch(&mut self, now: Tick) {
-        self.unannounced.get_or_insert(now);
+        self.unannounced_since.get_or_insert(now);
     }
 
     /// The number of keys that a node may get now, if it requests `keys` of them.
     pub fn allowed_key_count(&mut self, node: NodeId, keys: usize, now: Tick) -> usize {
-        let (left, since) = self.rate_limits.entry(node).or_insert((REQUEST_BURST, now));
-        let earned = now.since(*since).as_millis() / REQUEST_REFILL.as_millis();
+        let (left, since) = self.rate_limits.entry(node).or_insert((RATE_LIMIT_BURST, now));
+        let earned = now.since(*since).as_millis() / RATE_LIMIT_REFILL_INTERVAL.as_millis();
         if earned > 0 {
-            *left = left.saturating_add(u32::try_from(earned).unwrap_or(u32::MAX)).min(REQUEST_BURST);
+            *left = left.saturating_add(u32::try_from(earned).unwrap_or(u32::MAX)).min(RATE_LIMIT_BURST);
             *since = now;
         }
         let allowed = u32::try_from(keys).unwrap_or(u32::MAX).min(*left);
@@ -128,7 +128,7 @@ impl WrappingState {
 
     /// Records a request for keys that is being sent.
     pub fn begin_fetch(&mut self, exchange: ExchangeId, fetch: KeyFetch, now: Tick) {
-        self.not_before.extend(fetch.ids.iter().map(|id| (*id, now.after(RETRY_INTERVAL))));
+        self.next_fetch_at.extend(fetch.ids.iter().map(|id| (*id, now.after(RETRY_INTERVAL))));
         self.in_flight.insert(exchange, fetch);
     }
 
@@ -154,33 +154,34 @@ impl WrappingState {
 
     /// The named keys that this node lacks and may request now.
     pub fn keys_to_fetch(&self, now: Tick) -> Vec<WrappingKeyId> {
-        self.named.iter().map(|(_, id)| *id).filter(|id| self.should_fetch(*id, now)).collect()
+        self.listed_keys.iter().map(|(_, id)| *id).filter(|id| self.should_fetch(*id, now)).collect()
     }
 
     /// Returns true if this node lacks the key and may request it now.
     pub fn should_fetch(&self, id: WrappingKeyId, now: Tick) -> bool {
-        let early = || self.not_before.get(&id).is_some_and(|at| *at > now);
+        let early = || self.next_fetch_at.get(&id).is_some_and(|at| *at > now);
         !self.secrets.contains_key(&id) && !self.is_in_flight(id) && !early()
     }
 
     /// Removes and returns the names of keys that nothing valid is encrypted with any more, because a newer key has existed for
     /// longer than sessions and refresh tokens last.
-    pub fn take_expired(&mut self, view: &View, now: Wall) -> Vec<WrappingKeyId> {
+    pub fn take_expired_keys(&mut self, view: &View, now: Wall) -> Vec<WrappingKeyId> {
         let config = &view.config;
         let refresh_ttl = mutate!(WrappingKeyRetiredEarly, CUTOFF_TTL, { Duration::ZERO });
         let slack = config.tokens.session_ttl.max(refresh_ttl) + config.gossip.max_clock_drift * 2;
         // A newer key counts only if this node has it. If all nodes that had it are lost, nothing is encrypted with it.
         let is_mature =
             |(created, id): &(Wall, WrappingKeyId)| created.after(slack) <= now && self.secrets.contains_key(id);
-        let newest = self.named.iter().rposition(is_mature).unwrap_or(0);
-        self.named.drain(..newest).map(|(_, id)| id).collect()
+        let newest = self.listed_keys.iter().rposition(is_mature).unwrap_or(0);
+        self.listed_keys.drain(..newest).map(|(_, id)| id).collect()
     }
 
     /// Removes and returns the keys that neither the pending nor the durable state names.
-    pub fn take_unreferenced(&mut self, durable: &View) -> Vec<WrappingKeyId> {
-        let is_named = |id: &WrappingKeyId| self.named.iter().any(|(_, named)| named == id);
+    pub fn take_unreferenced_keys(&mut self, durable: &View) -> Vec<WrappingKeyId> {
+        let is_named = |id: &WrappingKeyId| self.listed_keys.iter().any(|(_, named)| named == id);
         let mut gone: Vec<WrappingKeyId> = self.secrets.keys().filter(|id| !is_named(id)).copied().collect();
         if !gone.is_empty() {
+            // Until the removal is on disk, a crash would restore a state that still needs the key.
             let durable: Vec<WrappingKeyId> = durable.wrapping_keys().map(|(id, _)| id).collect();
             gone.retain(|id| !durable.contains(id));
         }

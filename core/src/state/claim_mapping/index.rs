@@ -1,4 +1,5 @@
-//! Finds the apps with mappings without decoding every app, which would keep them all in memory.
+//! An index of the apps that have claim mappings. It avoids decoding every app to find them, which would keep them
+//! all in memory.
 
 use minicbor::Decoder;
 
@@ -25,6 +26,7 @@ impl View {
         if id.collection != Client::COLLECTION {
             return;
         }
+        // A value that cannot be parsed counts as a candidate, so that the index never misses an app.
         let is_candidate =
             |cell: &Cell<Value>| cell.siblings().any(|it| has_mapping_key(it.value.raw()) != Some(false));
         if self.cells.get(id).is_some_and(is_candidate) {
@@ -50,7 +52,7 @@ impl View {
     }
 
     /// Whether this cell belongs to one of the [`View::mapping_apps`].
-    pub(crate) fn is_of_mapping_app(&self, cell: &CellId) -> bool {
+    pub(crate) fn belongs_to_mapping_app(&self, cell: &CellId) -> bool {
         (cell.collection == Client::COLLECTION || Some(cell.collection) == Client::HIDDEN_BY)
             && self.merges.mapping_apps.contains(&cell.id)
     }

@@ -1,6 +1,6 @@
 //! Claim mappings: the rules by which one app's claims are computed when a token is issued.
 
-mod authority;
+mod escalation;
 mod index;
 
 use std::collections::BTreeSet;
@@ -10,9 +10,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub(crate) use self::authority::IDENTITY_CLAIMS;
+pub(crate) use self::escalation::IDENTITY_CLAIMS;
 use super::attributes::{self, CLIENT_ROLES, REALM_ROLES};
-use super::text::{MAX_URI_BYTES, check_text, check_token};
+use super::text::{MAX_URI_BYTES, check_scope_token, check_text};
 use super::{AppProtocol, Capability, Client, FormerSubjects, TOKEN_CLAIMS, View};
 use crate::fault::Invalid;
 
@@ -232,7 +232,7 @@ fn json_depth(value: &Value) -> usize {
 }
 
 /// Whether a top-level claim belongs to the protocol, so that no mapping may set it.
-pub(crate) fn is_reserved(claim: &str) -> bool {
+pub(crate) fn is_reserved_claim(claim: &str) -> bool {
     TOKEN_CLAIMS.contains(&claim) || RESERVED_CLAIMS.contains(&claim)
 }
 
@@ -273,7 +273,7 @@ impl ClaimMapping {
     }
 
     /// The segments before the first placeholder.
-    pub(crate) fn fixed_path(&self) -> Vec<String> {
+    pub(crate) fn path_before_placeholder(&self) -> Vec<String> {
         self.claim_path().into_iter().take_while(|name| !name.contains(CLIENT_PLACEHOLDER)).collect()
     }
 
@@ -298,6 +298,7 @@ impl ClaimMapping {
         if let Some((value, json_type)) = self.value.as_ref().zip(self.json_type) {
             let value = format!("{}{value}", self.prefix.as_deref().unwrap_or_default());
             let is_flag = ["true", "false"].iter().any(|flag| value.eq_ignore_ascii_case(flag));
+            // `parse` reads any other text as false, so a boolean constant needs its own check.
             if json_type.parse(&value).is_none() || json_type == ClaimType::Boolean && !is_flag {
                 return Err(Invalid::new("value", "this value does not have the mapping's type: change one of them"));
             }
@@ -339,7 +340,7 @@ impl ClaimMapping {
             let max_bytes = if field == "value" { MAX_URI_BYTES } else { MAX_TEXT_BYTES };
             check_text(field, text.as_deref().unwrap_or_default(), max_bytes)?;
         }
-        self.scope.iter().try_for_each(|scope| check_token("scope", scope))
+        self.scope.iter().try_for_each(|scope| check_scope_token("scope", scope))
     }
 
     fn check_claim(&self) -> Result<(), Invalid> {
@@ -347,7 +348,7 @@ impl ClaimMapping {
         if path.len() > MAX_DEPTH || path.iter().any(String::is_empty) {
             return Err(Invalid::new("claim", format!("must consist of 1 to {MAX_DEPTH} names separated by dots")));
         }
-        if path.first().is_some_and(|name| is_reserved(name)) {
+        if path.first().is_some_and(|name| is_reserved_claim(name)) {
             return Err(Invalid::new("claim", "this claim name is reserved: choose a different name"));
         }
         if self.source != ClaimSource::ClientRoles && path.iter().any(|name| name.contains(CLIENT_PLACEHOLDER)) {
@@ -403,7 +404,7 @@ impl Client {
 impl View {
     /// The app's `service_subject`, unless a user has or had it. An import can give it to a user at any time.
     pub(crate) fn service_subject<'a>(&self, app: &'a Client) -> Option<&'a str> {
-        app.service_subject.as_deref().filter(|subject| self.subject_use(subject).is_none())
+        app.service_subject.as_deref().filter(|subject| self.subject_ownership(subject).is_none())
     }
 
     /// Whether a mapping may add this audience. Grants depend on the MCP servers in an app's `audience` field, so a
@@ -420,6 +421,8 @@ impl View {
             return Err(Invalid::new("claim_mappings", "this setting is not available to self-registered apps"));
         }
         for (name, mapping) in app.claim_mappings.iter().filter(|(_, it)| it.source == ClaimSource::Audience) {
+            // Only new or changed mappings are checked, so that an MCP server added later does not block unrelated
+            // edits.
             let is_new = known.and_then(|known| known.claim_mappings.get(name)) != Some(mapping);
             if is_new && !mapping.value.iter().all(|audience| self.is_mappable_audience(audience)) {
                 let problem = "a mapping cannot add the issuer or an MCP server: use the app's audience setting";
@@ -435,6 +438,7 @@ impl View {
         if !app.maps_claims() || known.is_some_and(Client::maps_claims) {
             return Ok(());
         }
+        // An older node would ignore the mappings and issue different claims for the same app.
         let older = Vec::from_iter(self.members_without(Capability::CLAIM_MAPPINGS)).join(", ");
         let problem = format!(
             "these nodes run a version without claim mappings: {older}. Upgrade them first, or expel those that no \

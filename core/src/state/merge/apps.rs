@@ -3,8 +3,8 @@
 use serde_json::{Value as Json, json};
 
 use super::Editable;
-use super::claim_mappings::{keep_conditions, merge_mappings};
-use super::objects::keep_removals;
+use super::claim_mappings::{keep_manual_restrictions, merge_mappings};
+use super::objects::keep_claim_removals;
 use super::rules::{ConflictPolicy, Merger, merge_fields};
 use crate::state::{AppProtocol, Client, ClientAuthMethod};
 
@@ -13,12 +13,14 @@ type ClientAuthFields = (ClientAuthMethod, OptText, OptText, OptText, OptText, O
 
 impl Merger<'_> {
     fn merge_authentication(&mut self, field: &str, ours: &mut ClientAuthFields, theirs: &ClientAuthFields) {
-        self.unless_laxer(theirs.0 == ClientAuthMethod::None, |merger| merger.merge_credentials(field, ours, theirs));
+        self.apply_without_loosening(theirs.0 == ClientAuthMethod::None, |merger| {
+            merger.merge_credentials(field, ours, theirs)
+        });
     }
 
     /// An empty audience stands for the issuer, so a first audience replaces a grant instead of adding one.
     fn merge_audience(&mut self, field: &str, ours: &mut Vec<String>, theirs: &Vec<String>) {
-        match ours.is_empty() && self.rivals == ConflictPolicy::Theirs {
+        match ours.is_empty() && self.conflict_policy == ConflictPolicy::Theirs {
             true => _ = self.merge_sensitive(field, ours, theirs),
             false => self.merge_grants(field, ours, theirs),
         }
@@ -34,7 +36,7 @@ fn merge_scopes(ours: &mut Client, theirs: &Client, merger: &mut Merger<'_>) {
     merger.merge_grants("scope", &mut ours.scopes, &theirs.scopes);
     // This cannot wait for the final check, because the merge with a third version would read the list as unlimited.
     if is_unlimited(ours) {
-        merger.has_rivals = true;
+        merger.has_unsafe_conflict = true;
         merger.conflicts.insert("scope".to_owned());
     }
 }
@@ -78,12 +80,12 @@ impl Editable for Client {
         }
         merge_scopes(self, theirs, merger);
         merge_mappings(self, theirs, merger);
-        merge_acs(self, theirs, merger);
+        merge_acs_urls(self, theirs, merger);
     }
 
     fn keep_unedited_parts(&mut self, applied: &Client, current: &Client, _: &Merger<'_>) {
-        keep_conditions(self, applied, current);
-        keep_removals(
+        keep_manual_restrictions(self, applied, current);
+        keep_claim_removals(
             &mut self.service_attributes,
             &mut None,
             [&applied.service_attributes, &current.service_attributes],
@@ -103,6 +105,7 @@ impl Editable for Client {
     }
 
     fn is_safe(&self, sources: &[&Client]) -> bool {
+        // Only a hazard that the merge itself creates counts. One that a source already had was chosen deliberately.
         let is_new = |test: &dyn Fn(&Client) -> bool| test(self) && !sources.iter().any(|source| test(source));
         let hazards: [fn(&Client) -> bool; 7] = [
             |app| !app.needs_pkce(),
@@ -125,6 +128,7 @@ impl Editable for Client {
     /// The app stays visible, so that no other app takes over its origins or its URL. It admits no user.
     fn remove_grants(&mut self) {
         if self.protocol() == AppProtocol::OpenId {
+            // `private_key_jwt` without keys can never authenticate.
             (self.auth_method, self.jwks, self.jwks_uri) = (ClientAuthMethod::PrivateKeyJwt, None, None);
         }
         (self.grants, self.scopes, self.redirect_uris, self.post_logout_redirect_uris) = Default::default();
@@ -149,7 +153,7 @@ impl Editable for Client {
 }
 
 /// Merges the ACS URLs as grants. Each keeps its index, unless the other side gave that index to another URL.
-fn merge_acs(ours: &mut Client, theirs: &Client, merger: &mut Merger<'_>) {
+fn merge_acs_urls(ours: &mut Client, theirs: &Client, merger: &mut Merger<'_>) {
     let numbered = |app: &Client| -> Vec<(String, String)> {
         app.saml_acs_urls.iter().cloned().zip(app.saml_acs_indexes.clone()).collect()
     };
@@ -160,7 +164,7 @@ fn merge_acs(ours: &mut Client, theirs: &Client, merger: &mut Merger<'_>) {
         let [mut index, other] =
             [&mut own, &mut other].map(|all| Some(all.remove(all.iter().position(|it| it.0 == *url)?).1));
         if theirs.saml_acs_urls.contains(url) && (index.is_some() || ours.saml_acs_indexes.is_empty()) {
-            merger.is_contested("saml_acs_indexes", Some(url), &mut index, &other);
+            merger.merge_unless_conflict("saml_acs_indexes", Some(url), &mut index, &other);
         } else {
             index = index.or(other);
         }

@@ -1,5 +1,5 @@
-//! The merge rules of claim mappings. A mapping sends a value, but it also hides the claim's default value, so its
-//! removal is not always the stricter change.
+//! Merges concurrent edits of an app's claim mappings. A mapping adds a value to tokens, but it also hides the
+//! claim's default value, so its removal is not always the stricter change.
 
 use std::collections::BTreeSet;
 
@@ -14,18 +14,18 @@ pub(super) fn merge_mappings(ours: &mut Client, theirs: &Client, merger: &mut Me
     for name in BTreeSet::from_iter(ours.claim_mappings.keys().chain(theirs.claim_mappings.keys()).cloned()) {
         let (mut own, other) = (ours.claim_mappings.remove(&name), theirs.claim_mappings.get(&name).cloned());
         let any = mutate!(RemovedMappingReturns, None, { own.clone().or(other.clone()) });
-        if merger.is_contested("claim_mappings", Some(&name), &mut own, &other) {
-            own = match (own, other, merger.rivals) {
-                (Some(own), Some(other), rivals) => intersect_mappings(&own, &other).or_else(|| match rivals {
+        if merger.merge_unless_conflict("claim_mappings", Some(&name), &mut own, &other) {
+            own = match (own, other, merger.conflict_policy) {
+                (Some(own), Some(other), policy) => intersect_mappings(&own, &other).or_else(|| match policy {
                     ConflictPolicy::Ours => Some(own),
                     ConflictPolicy::Theirs => Some(other),
-                    ConflictPolicy::Distrust => {
+                    ConflictPolicy::TrustNeither => {
                         // One mapping cannot hide two claims.
-                        merger.has_rivals |= hides(&own) && hides(&other) && own.claim != other.claim;
+                        merger.has_unsafe_conflict |= hides(&own) && hides(&other) && own.claim != other.claim;
                         [own, other].into_iter().find(hides).map(to_omit_mapping)
                     }
                 }),
-                (own, other, ConflictPolicy::Distrust) => own.or(other).filter(hides).map(to_omit_mapping),
+                (own, other, ConflictPolicy::TrustNeither) => own.or(other).filter(hides).map(to_omit_mapping),
                 // Only the configuration files have the mapping.
                 (Some(own), None, _) => Some(own).filter(|it| it.source == ClaimSource::Omit),
                 (None, other, ConflictPolicy::Theirs) => other.filter(hides),
@@ -38,7 +38,7 @@ pub(super) fn merge_mappings(ours: &mut Client, theirs: &Client, merger: &mut Me
 
 /// A mapping that hides what this one hides, and sends nothing.
 fn to_omit_mapping(mapping: ClaimMapping) -> ClaimMapping {
-    let path = Vec::from_iter(mapping.fixed_path().iter().map(|name| name.replace('.', "\\.")));
+    let path = Vec::from_iter(mapping.path_before_placeholder().iter().map(|name| name.replace('.', "\\.")));
     let claim = if path.is_empty() { "resource_access".to_owned() } else { path.join(".") };
     ClaimMapping { claim: Some(claim), ..ClaimMapping::default() }
 }
@@ -66,7 +66,7 @@ fn with_targets(mut mapping: ClaimMapping, applies: impl Fn(ClaimTarget) -> bool
 }
 
 /// If the files edit a mapping, keeps the scope that was added to it by hand and the removal of its targets.
-pub(super) fn keep_conditions(wanted: &mut Client, applied: &Client, current: &Client) {
+pub(super) fn keep_manual_restrictions(wanted: &mut Client, applied: &Client, current: &Client) {
     for (name, mapping) in wanted.claim_mappings.iter_mut().filter(|(_, it)| it.source != ClaimSource::Omit) {
         let (Some(applied), Some(current)) = (applied.claim_mappings.get(name), current.claim_mappings.get(name))
         else {
@@ -89,10 +89,10 @@ impl Merger<'_> {
         let mut merged = Claims::new();
         for scope in BTreeSet::from_iter(ours.iter().chain(theirs).flat_map(Claims::keys)) {
             let [mut own, other] = [&*ours, theirs].map(|all| all.as_ref()?.get(scope).cloned());
-            if self.is_contested(field, Some(scope), &mut own, &other) {
+            if self.merge_unless_conflict(field, Some(scope), &mut own, &other) {
                 own = match (own, other) {
                     (Some(own), Some(other)) => Some(own.into_iter().filter(|role| other.contains(role)).collect()),
-                    _ if self.rivals == ConflictPolicy::Distrust => Some(Vec::new()),
+                    _ if self.conflict_policy == ConflictPolicy::TrustNeither => Some(Vec::new()),
                     (_, other) => other,
                 };
             }

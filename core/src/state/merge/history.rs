@@ -24,6 +24,7 @@ pub(super) struct MergeUnit {
 
 fn nonzero_hash(bytes: &[u8]) -> u64 {
     let hash = blake3::hash(bytes);
+    // Zero is reserved for the whole field or object.
     u64::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at])) | 1
 }
 
@@ -48,9 +49,9 @@ impl MergeUnit {
 }
 
 #[derive(Default)]
-pub(super) struct UnitSet(pub BTreeSet<MergeUnit>);
+pub(super) struct MergeUnitSet(pub BTreeSet<MergeUnit>);
 
-impl UnitSet {
+impl MergeUnitSet {
     /// Whether any of these units overlaps the given one.
     pub fn overlaps(&self, unit: MergeUnit) -> bool {
         let overlaps = |own: &MergeUnit| own.element == unit.element || own.element == 0 || unit.element == 0;
@@ -60,7 +61,7 @@ impl UnitSet {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct EditHistory {
-    seen: BTreeMap<ReplicaId, u64>,
+    version_vector: BTreeMap<ReplicaId, u64>,
     /// The oldest entry is first.
     log: Vec<(MergeUnit, Dot)>,
 }
@@ -70,16 +71,16 @@ impl EditHistory {
     pub fn new(context: &[Dot], unit: MergeUnit, writes: &[Dot]) -> EditHistory {
         let context = if context.len() < MAX_WRITERS { context } else { &[] };
         let seen = context.iter().chain(writes).map(|dot| (dot.replica, dot.seq)).collect();
-        EditHistory { seen, log: writes.iter().map(|dot| (unit, *dot)).collect() }
+        EditHistory { version_vector: seen, log: writes.iter().map(|dot| (unit, *dot)).collect() }
     }
 
     fn has_seen(&self, dot: Dot) -> bool {
-        self.seen.get(&dot.replica).is_some_and(|seq| *seq >= dot.seq)
+        self.version_vector.get(&dot.replica).is_some_and(|seq| *seq >= dot.seq)
     }
 
     /// The units with a change that the other history lacks.
-    pub fn unseen_by(&self, other: &EditHistory) -> UnitSet {
-        UnitSet(self.log.iter().filter(|(_, dot)| !other.has_seen(*dot)).map(|(unit, _)| *unit).collect())
+    pub fn changes_unseen_by(&self, other: &EditHistory) -> MergeUnitSet {
+        MergeUnitSet(self.log.iter().filter(|(_, dot)| !other.has_seen(*dot)).map(|(unit, _)| *unit).collect())
     }
 
     pub fn creations(&self) -> BTreeSet<MergeUnit> {
@@ -99,15 +100,15 @@ impl EditHistory {
         joined.log.extend(other.log.iter().filter(|entry| !self.log.contains(entry)));
         // Entries that both sides have seen are the first to be evicted.
         joined.log.sort_by_key(|(_, dot)| !(self.has_seen(*dot) && other.has_seen(*dot)));
-        for (replica, seq) in &other.seen {
-            joined.seen.entry(*replica).and_modify(|own| *own = *seq.max(own)).or_insert(*seq);
+        for (replica, seq) in &other.version_vector {
+            joined.version_vector.entry(*replica).and_modify(|own| *own = *seq.max(own)).or_insert(*seq);
         }
         joined
     }
 
     /// Adds a write that changed these units.
-    pub fn record_write(mut self, changed: &UnitSet, dot: Dot) -> EditHistory {
-        self.seen.insert(dot.replica, dot.seq);
+    pub fn record_write(mut self, changed: &MergeUnitSet, dot: Dot) -> EditHistory {
+        self.version_vector.insert(dot.replica, dot.seq);
         self.log.retain(|(unit, _)| !changed.0.contains(unit));
         self.log.extend(changed.0.iter().map(|unit| (*unit, dot)));
         let mut excess =
@@ -121,6 +122,7 @@ impl EditHistory {
             }
             !is_evicted
         });
+        // An evicted write counts as having changed everything, which can cause a conflict but cannot hide one.
         self.log.splice(..0, evicted.into_iter().map(|(replica, seq)| (MergeUnit::ALL, replica.dot(seq))));
         self
     }
@@ -130,17 +132,20 @@ impl EditHistory {
         let read = codec::decode_with(codec::find_field(sibling.value.raw(), HISTORY_CBOR_KEY)?, |d| {
             codec::expect_array_len(d, 3)?;
             let own = d.u8()?;
-            let seen = codec::list(d, MAX_WRITERS, |d| {
+            let seen = codec::read_list(d, MAX_WRITERS, |d| {
                 codec::expect_array_len(d, 3)?;
                 Ok(ReplicaId { node: NodeId(codec::read_byte_array(d)?), incarnation: Incarnation(d.u64()?) }
                     .dot(d.u64()?))
             })?;
             let writer = |index: u8| seen.get(usize::from(index)).copied().ok_or(WireFault("unknown writer"));
-            let log = codec::list(d, MAX_ENTRIES + MAX_WRITERS, |d| {
+            let log = codec::read_list(d, MAX_ENTRIES + MAX_WRITERS, |d| {
                 let (field, element, index, seq) = d.decode()?;
                 Ok((MergeUnit { field, element }, writer(index)?.replica.dot(seq)))
             })?;
-            Ok((writer(own)?, EditHistory { seen: seen.iter().map(|dot| (dot.replica, dot.seq)).collect(), log }))
+            Ok((
+                writer(own)?,
+                EditHistory { version_vector: seen.iter().map(|dot| (dot.replica, dot.seq)).collect(), log },
+            ))
         });
         read.ok().filter(|(own, _)| *own == sibling.dot).map(|(_, history)| history)
     }
@@ -149,7 +154,8 @@ impl EditHistory {
     pub fn attach_to(&self, value: &Value, own: Dot) -> Value {
         let within_limits = |history: &EditHistory| {
             let bytes = codec::with_field(value.raw(), HISTORY_CBOR_KEY, &history.encode(own))?;
-            (history.seen.len() <= MAX_WRITERS && bytes.len() <= MAX_VALUE_BYTES).then(|| Value::from_bytes(&bytes))
+            (history.version_vector.len() <= MAX_WRITERS && bytes.len() <= MAX_VALUE_BYTES)
+                .then(|| Value::from_bytes(&bytes))
         };
         within_limits(self)
             .or_else(|| within_limits(&EditHistory::new(&[], MergeUnit::ALL, &[own])))
@@ -157,10 +163,10 @@ impl EditHistory {
     }
 
     fn encode(&self, own: Dot) -> Vec<u8> {
-        let index = |dot: Dot| self.seen.range(..dot.replica).count() as u64;
+        let index = |dot: Dot| self.version_vector.range(..dot.replica).count() as u64;
         codec::encode_with(|e| {
-            e.array(3)?.u64(index(own))?.array(self.seen.len() as u64)?;
-            for (replica, seq) in &self.seen {
+            e.array(3)?.u64(index(own))?.array(self.version_vector.len() as u64)?;
+            for (replica, seq) in &self.version_vector {
                 e.array(3)?.bytes(&replica.node.0)?.u64(replica.incarnation.0)?.u64(*seq)?;
             }
             let log = self.log.iter().map(|(unit, dot)| (unit.field, unit.element, index(*dot), dot.seq));

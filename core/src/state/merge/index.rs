@@ -85,6 +85,7 @@ impl View {
     /// Updates the index after a cell has changed.
     pub(crate) fn update_merge_index(&mut self, id: &CellId) {
         self.update_mapping_index(id);
+        // Which profiles and app versions count depends on these cells: see `object_versions`.
         match id.collection {
             Sub::COLLECTION => return self.update_merge_index(&CellId::of::<Profile>(id.id.clone())),
             status::CLIENTS => return self.update_merge_index(&CellId::of::<Client>(id.id.clone())),
@@ -137,7 +138,7 @@ impl View {
 
     /// Whether a merge is unsafe, so that the object grants nothing.
     pub fn is_suspended(&self, collection: Collection, id: &str) -> bool {
-        self.merges.merges.get(&CellName(collection, id)).is_some_and(|merge| merge.is_withheld)
+        self.merges.merges.get(&CellName(collection, id)).is_some_and(|merge| merge.is_suspended)
     }
 
     pub(crate) fn has_conflict(&self, collection: Collection, id: &str) -> bool {
@@ -155,24 +156,24 @@ impl View {
     }
 
     /// Older builds would read the same cells differently, so histories and markers wait until none is a member.
-    fn writes_histories(&self) -> bool {
+    fn may_write_histories(&self) -> bool {
         let mut peers = self.pinned.keys().filter_map(|node| self.nodes.get(node));
         self.supports(Capability::FIELD_MERGE)
             && peers.all(|peer| peer.capabilities.contains(&Capability::FIELD_MERGE))
     }
 
     /// The value to store for the next write of `writer`.
-    pub(crate) fn with_history(&self, id: &CellId, value: Value, writer: ReplicaId) -> Value {
-        let Some(kind) = editable_kind(id.collection).filter(|_| self.writes_histories()) else { return value };
+    pub(crate) fn with_edit_history(&self, id: &CellId, value: Value, writer: ReplicaId) -> Value {
+        let Some(kind) = editable_kind(id.collection).filter(|_| self.may_write_histories()) else { return value };
         let context: Vec<Dot> = self.cells.get(id).into_iter().flat_map(Cell::context).collect();
         let dot = writer.dot(self.cells.vector().get(writer) + 1);
-        (kind.stamp)(&self.object_versions(id), &context, &value, dot).unwrap_or(value)
+        (kind.attach_history)(&self.object_versions(id), &context, &value, dot).unwrap_or(value)
     }
 
     /// The value that deletes an object, if emptying its cell is not enough.
     pub(crate) fn deletion_marker(&self, collection: Collection) -> Option<Value> {
         let is_needed =
-            COLLECTIONS_WITH_MARKERS.contains(&collection) && !self.pinned.is_empty() && self.writes_histories();
+            COLLECTIONS_WITH_MARKERS.contains(&collection) && !self.pinned.is_empty() && self.may_write_histories();
         trigger(Mutant::DeletionLosesMerge, is_needed).then(|| Value::from_bytes(DELETION_MARKER))
     }
 
@@ -190,7 +191,7 @@ impl View {
     pub fn conflicts(&self) -> impl Iterator<Item = EditConflict<'_>> {
         self.merges.conflicts.iter().filter_map(|cell| {
             let (merge, kind) = (self.merges.merges.get(cell)?, editable_kind(cell.collection)?);
-            let (is_suspended, is_merged) = (merge.is_withheld, merge.value.is_some());
+            let (is_suspended, is_merged) = (merge.is_suspended, merge.value.is_some());
             Some(EditConflict { cell, fields: &merge.conflicts, is_suspended, is_merged, view: self, kind })
         })
     }
@@ -246,6 +247,6 @@ impl EditConflict<'_> {
         };
         let versions = self.view.object_versions(self.cell);
         let chosen = versions.get(index)?.value;
-        Some((self.kind.prefer)(&versions, chosen).unwrap_or_else(|| chosen.clone()))
+        Some((self.kind.prefer_version)(&versions, chosen).unwrap_or_else(|| chosen.clone()))
     }
 }

@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
-use self::history::{MergeUnit, UnitSet};
+use self::history::{MergeUnit, MergeUnitSet};
 pub(super) use self::index::is_deleted;
 pub use self::index::{ConflictVersion, EditConflict, MergeIndex};
 use self::rules::{ChangedSide, ConflictPolicy, Merger};
@@ -68,24 +68,24 @@ struct CombinedValue<T> {
     value: T,
     /// The fields that both sides changed differently.
     conflicts: BTreeSet<String>,
-    has_rivals: bool,
+    has_unsafe_conflict: bool,
 }
 
 /// Merges two values. `choose` is called with the field and the unit of each difference.
 fn merge_values<T: Editable>(
     ours: &T,
     theirs: &T,
-    rivals: ConflictPolicy,
+    conflict_policy: ConflictPolicy,
     choose: &mut dyn FnMut(&str, MergeUnit) -> ChangedSide,
 ) -> CombinedValue<T> {
-    let (mut value, mut merger) = (ours.clone(), Merger::new(rivals, choose));
+    let (mut value, mut merger) = (ours.clone(), Merger::new(conflict_policy, choose));
     value.merge(theirs, &mut merger);
-    CombinedValue { value, conflicts: merger.conflicts, has_rivals: merger.has_rivals }
+    CombinedValue { value, conflicts: merger.conflicts, has_unsafe_conflict: merger.has_unsafe_conflict }
 }
 
 /// The units in which two values differ.
-fn changed_units<T: Editable>(one: &T, other: &T) -> UnitSet {
-    let mut units = UnitSet::default();
+fn changed_units<T: Editable>(one: &T, other: &T) -> MergeUnitSet {
+    let mut units = MergeUnitSet::default();
     merge_values(one, other, ConflictPolicy::Ours, &mut |_, unit| {
         units.0.insert(unit);
         ChangedSide::Ours
@@ -97,7 +97,7 @@ fn changed_fields<T: Editable>(one: &T, other: &T) -> BTreeSet<String> {
     merge_values(one, other, ConflictPolicy::Ours, &mut |_, _| ChangedSide::Both).conflicts
 }
 
-fn is_usable<T: Editable>(value: &T, sources: &[&T]) -> bool {
+fn is_valid_and_safe<T: Editable>(value: &T, sources: &[&T]) -> bool {
     value.check().is_ok() && value.is_safe(sources)
 }
 
@@ -106,27 +106,28 @@ fn is_usable<T: Editable>(value: &T, sources: &[&T]) -> bool {
 ///
 /// The second value keeps only what is known to be stricter. Returns `None` if the edits and the current value cannot
 /// be combined.
-pub(crate) fn keep_protective_changes<T: Editable>(
+pub(crate) fn keep_stricter_changes<T: Editable>(
     applied: Option<&T>,
     wanted: &T,
     current: &T,
     default_lifetime_s: u64,
 ) -> Option<(T, T)> {
     let edited = applied.map(|applied| changed_units(applied, wanted)).unwrap_or_default();
-    let merge = |rivals: ConflictPolicy, otherwise: ChangedSide| {
+    let merge = |conflict_policy: ConflictPolicy, otherwise: ChangedSide| {
         let mut choose = |_: &str, unit| if edited.overlaps(unit) { ChangedSide::Ours } else { otherwise };
-        let (mut value, mut merger) = (wanted.clone(), Merger::new(rivals, &mut choose));
+        let (mut value, mut merger) = (wanted.clone(), Merger::new(conflict_policy, &mut choose));
         merger.default_lifetime_s = default_lifetime_s;
         value.merge(current, &mut merger);
         if let Some(applied) = applied {
             value.keep_unedited_parts(applied, current, &merger);
         }
-        (value, merger.has_rivals)
+        (value, merger.has_unsafe_conflict)
     };
     let kept = [ChangedSide::Both, ChangedSide::Theirs].into_iter().find_map(|otherwise| {
-        let (value, has_rivals) = merge(ConflictPolicy::Theirs, otherwise);
+        let (value, has_unsafe_conflict) = merge(ConflictPolicy::Theirs, otherwise);
         // An invalid value in the files is reported by the request that stores it.
-        (!has_rivals && (is_usable(&value, &[wanted, current]) || wanted.check().is_err())).then_some(value)
+        (!has_unsafe_conflict && (is_valid_and_safe(&value, &[wanted, current]) || wanted.check().is_err()))
+            .then_some(value)
     })?;
     let mut stricter = merge(ConflictPolicy::Ours, ChangedSide::Both).0;
     stricter.restore_emptied_lists(wanted);

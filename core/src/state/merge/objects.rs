@@ -28,11 +28,11 @@ impl Merger<'_> {
             let [mut claim, other] = [&*ours, theirs].map(|(claims, types)| {
                 Some((claims.as_ref()?.get(name)?.clone(), types.as_ref().and_then(|types| types.get(name)).cloned()))
             });
-            if self.is_contested(field, Some(name), &mut claim, &other) {
+            if self.merge_unless_conflict(field, Some(name), &mut claim, &other) {
                 claim = claim.zip(other).and_then(|(mut claim, other)| {
                     claim.0.retain(|value| other.0.contains(value));
                     if claim.0.is_empty() {
-                        (self.rivals == ConflictPolicy::Theirs).then_some(other)
+                        (self.conflict_policy == ConflictPolicy::Theirs).then_some(other)
                     } else {
                         Some(claim)
                     }
@@ -48,7 +48,7 @@ impl Merger<'_> {
 }
 
 /// Removes the values of claims that were applied before, and have been removed since.
-pub(super) fn keep_removals(
+pub(super) fn keep_claim_removals(
     claims: &mut Option<Claims>,
     types: &mut Option<ClaimTypes>,
     [applied, current]: [&Option<Claims>; 2],
@@ -83,10 +83,13 @@ impl Editable for Profile {
     }
 
     fn keep_unedited_parts(&mut self, applied: &Profile, current: &Profile, merger: &Merger<'_>) {
-        keep_removals(&mut self.claims, &mut self.claim_types, [&applied.claims, &current.claims]);
-        keep_removals(&mut self.attributes, &mut None, [&applied.attributes, &current.attributes]);
+        keep_claim_removals(&mut self.claims, &mut self.claim_types, [&applied.claims, &current.claims]);
+        keep_claim_removals(&mut self.attributes, &mut None, [&applied.attributes, &current.attributes]);
         let is_replaced = |[wanted, applied, current]: [&Option<String>; 3]| {
-            merger.rivals == ConflictPolicy::Theirs && wanted.is_some() && wanted == applied && wanted != current
+            merger.conflict_policy == ConflictPolicy::Theirs
+                && wanted.is_some()
+                && wanted == applied
+                && wanted != current
         };
         if is_replaced([&self.email, &applied.email, &current.email]) {
             (self.email, self.email_verified) = (current.email.clone(), current.email_verified);
@@ -118,8 +121,8 @@ impl Editable for Group {
     }
 
     fn keep_unedited_parts(&mut self, applied: &Group, current: &Group, _: &Merger<'_>) {
-        keep_removals(&mut self.claims, &mut self.claim_types, [&applied.claims, &current.claims]);
-        keep_removals(&mut self.attributes, &mut None, [&applied.attributes, &current.attributes]);
+        keep_claim_removals(&mut self.claims, &mut self.claim_types, [&applied.claims, &current.claims]);
+        keep_claim_removals(&mut self.attributes, &mut None, [&applied.attributes, &current.attributes]);
     }
 
     fn remove_grants(&mut self) {

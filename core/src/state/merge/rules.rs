@@ -18,18 +18,18 @@ pub(super) enum ChangedSide {
 /// What happens if both sides changed a key or an address, so that neither value is the stricter.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ConflictPolicy {
-    Distrust,
+    TrustNeither,
     Ours,
     Theirs,
 }
 
 /// A merge of two values in progress.
 pub(crate) struct Merger<'a> {
-    choose: &'a mut dyn FnMut(&str, MergeUnit) -> ChangedSide,
-    pub(super) rivals: ConflictPolicy,
+    changed_side: &'a mut dyn FnMut(&str, MergeUnit) -> ChangedSide,
+    pub(super) conflict_policy: ConflictPolicy,
     pub(super) conflicts: BTreeSet<String>,
     /// Whether a conflict has no safe result.
-    pub(super) has_rivals: bool,
+    pub(super) has_unsafe_conflict: bool,
     /// The lifetime of an app's access tokens if it sets none. Nodes may configure different ones, so concurrent
     /// edits merge with the built-in default.
     pub(super) default_lifetime_s: u64,
@@ -56,14 +56,20 @@ pub(super) use merge_fields;
 
 impl<'a> Merger<'a> {
     pub(super) fn new(
-        rivals: ConflictPolicy,
+        conflict_policy: ConflictPolicy,
         choose: &'a mut dyn FnMut(&str, MergeUnit) -> ChangedSide,
     ) -> Merger<'a> {
-        Merger { choose, rivals, conflicts: BTreeSet::new(), has_rivals: false, default_lifetime_s: 600 }
+        Merger {
+            changed_side: choose,
+            conflict_policy,
+            conflicts: BTreeSet::new(),
+            has_unsafe_conflict: false,
+            default_lifetime_s: 600,
+        }
     }
 
     /// Merges one unit, and returns true if both sides changed it. Ours is then unchanged.
-    pub(super) fn is_contested<T: Clone + PartialEq>(
+    pub(super) fn merge_unless_conflict<T: Clone + PartialEq>(
         &mut self,
         field: &str,
         element: Option<&str>,
@@ -73,7 +79,7 @@ impl<'a> Merger<'a> {
         let side = if ours == theirs {
             ChangedSide::Ours
         } else {
-            (self.choose)(field, MergeUnit::for_field(field, element))
+            (self.changed_side)(field, MergeUnit::for_field(field, element))
         };
         match side {
             ChangedSide::Ours => {}
@@ -91,14 +97,14 @@ impl<'a> Merger<'a> {
         theirs: &T,
         rank: impl Fn(&T) -> R,
     ) {
-        if self.is_contested(field, None, ours, theirs) && rank(theirs) > rank(ours) {
+        if self.merge_unless_conflict(field, None, ours, theirs) && rank(theirs) > rank(ours) {
             ours.clone_from(theirs);
         }
     }
 
     /// The field grants nothing, and the later value wins.
     pub(super) fn later_wins<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) {
-        self.is_contested(field, None, ours, theirs);
+        self.merge_unless_conflict(field, None, ours, theirs);
     }
 
     pub(super) fn greater_wins<T: Clone + Ord>(&mut self, field: &str, ours: &mut T, theirs: &T) {
@@ -131,13 +137,13 @@ impl<'a> Merger<'a> {
     }
 
     /// Applies a rule without preferring their value, if that is known to be laxer.
-    pub(super) fn unless_laxer(&mut self, is_theirs_laxer: bool, rule: impl FnOnce(&mut Self)) {
-        let rivals = self.rivals;
-        if is_theirs_laxer && rivals == ConflictPolicy::Theirs {
-            self.rivals = ConflictPolicy::Ours;
+    pub(super) fn apply_without_loosening(&mut self, is_theirs_laxer: bool, rule: impl FnOnce(&mut Self)) {
+        let conflict_policy = self.conflict_policy;
+        if is_theirs_laxer && conflict_policy == ConflictPolicy::Theirs {
+            self.conflict_policy = ConflictPolicy::Ours;
         }
         rule(self);
-        self.rivals = rivals;
+        self.conflict_policy = conflict_policy;
     }
 
     /// Any value is stricter than none.
@@ -147,16 +153,16 @@ impl<'a> Merger<'a> {
 
     /// A value that affects access, but has no order. Returns true if neither side's value can be trusted.
     pub(super) fn merge_sensitive<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) -> bool {
-        let is_contested = self.is_contested(field, None, ours, theirs);
-        if is_contested && self.rivals == ConflictPolicy::Theirs {
+        let is_contested = self.merge_unless_conflict(field, None, ours, theirs);
+        if is_contested && self.conflict_policy == ConflictPolicy::Theirs {
             ours.clone_from(theirs);
         }
-        is_contested && self.rivals == ConflictPolicy::Distrust
+        is_contested && self.conflict_policy == ConflictPolicy::TrustNeither
     }
 
     /// Merges credentials, such as keys. Conflicting values suspend the object.
     pub(super) fn merge_credentials<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) {
-        self.has_rivals |= self.merge_sensitive(field, ours, theirs);
+        self.has_unsafe_conflict |= self.merge_sensitive(field, ours, theirs);
     }
 
     /// Merges an address and its verification. If the values conflict, the later one is kept as unverified.
@@ -206,7 +212,7 @@ impl<'a> Merger<'a> {
         *ours = (!merged.is_empty() || ours.is_some() && theirs.is_some()).then_some(merged);
     }
 
-    /// A map in which each entry grants something. An entry with rival values is removed.
+    /// A map in which each entry grants something. An entry with conflicting values is removed.
     pub(super) fn merge_grant_map(
         &mut self,
         field: &str,
@@ -215,7 +221,7 @@ impl<'a> Merger<'a> {
     ) {
         for key in BTreeSet::from_iter(ours.keys().chain(theirs.keys()).cloned()) {
             let mut value = ours.remove(&key);
-            if !self.is_contested(field, Some(&key), &mut value, &theirs.get(&key).cloned()) {
+            if !self.merge_unless_conflict(field, Some(&key), &mut value, &theirs.get(&key).cloned()) {
                 ours.extend(value.map(|value| (key, value)));
             }
         }
@@ -231,20 +237,25 @@ impl<'a> Merger<'a> {
         let (mut kept, mut contested) = (common.clone(), BTreeSet::new());
         for element in in_ours.symmetric_difference(&in_theirs) {
             let mut is_present = in_ours.contains(element);
-            if self.is_contested(field, Some(element.as_str()), &mut is_present, &in_theirs.contains(element)) {
+            if self.merge_unless_conflict(
+                field,
+                Some(element.as_str()),
+                &mut is_present,
+                &in_theirs.contains(element),
+            ) {
                 contested.insert(*element);
                 is_present = addition_wins;
             }
             kept.extend(is_present.then_some(*element));
         }
         // If their removal stays, so do the grants that replaced it.
-        if self.rivals == ConflictPolicy::Theirs && !contested.is_subset(&in_theirs) {
+        if self.conflict_policy == ConflictPolicy::Theirs && !contested.is_subset(&in_theirs) {
             kept.extend(&contested & &in_theirs);
         }
         let [our_order, their_order] =
             [&ours, &theirs].map(|all| Vec::from_iter(all.iter().filter(|it| common.contains(it))));
         let mut order = our_order.clone();
-        self.is_contested(field, Some(ORDER_ELEMENT), &mut order, &their_order);
+        self.merge_unless_conflict(field, Some(ORDER_ELEMENT), &mut order, &their_order);
         let (first, second) = if order == our_order { (&ours, &theirs) } else { (&theirs, &ours) };
         // The other list's additions follow their predecessors, because a first element may be a default.
         let (mut merged, mut next) = (Vec::from_iter(first.iter().filter(|it| kept.contains(it))), 0);

@@ -8,7 +8,7 @@ use super::Editable;
 use super::rules::{Merger, merge_fields};
 use crate::config::{Policies, TwoFactorScope};
 use crate::state::settings_merge::{KEYS_REQUIRING_AGREEMENT, TRUST_FLAGS};
-use crate::state::{ClusterPolicies, GeneralKey, SectionSettings, SettingValue, StoredSection};
+use crate::state::{ClusterPolicies, GeneralSettingKey, SectionSettings, SettingValue, StoredSection};
 
 /// The keys that neither grant access nor depend on the server.
 const COSMETIC_KEYS: [&str; 12] = [
@@ -48,7 +48,7 @@ fn merge_keys(
 impl Editable for StoredSection {
     /// Cosmetic and general keys are independent. The first values of other sections may be for different servers.
     fn initial_value(&self) -> Option<StoredSection> {
-        let is_general = |key: &str| GeneralKey::ALL.iter().any(|general| general.name == key);
+        let is_general = |key: &str| GeneralSettingKey::ALL.iter().any(|general| general.name == key);
         let is_independent =
             self.settings.values.keys().all(|key| COSMETIC_KEYS.contains(&key.as_str()) || is_general(key));
         (is_independent && self.settings.secrets.is_empty() && self.removals == 0).then(StoredSection::default)
@@ -62,14 +62,16 @@ impl Editable for StoredSection {
         for key in COSMETIC_KEYS {
             merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| merger.later_wins(key, ours, theirs)));
         }
-        for key in GeneralKey::ALL {
+        for key in GeneralSettingKey::ALL {
             merged.extend(merge_keys(&mut sides, &[key.name], |ours, theirs| {
                 merger.merge_by_rank(key.name, ours, theirs, |side| key.strictness(side));
             }));
         }
         for key in USER_SELECTION_KEYS {
             merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| {
-                merger.unless_laxer(theirs.values.is_empty(), |merger| _ = merger.merge_sensitive(key, ours, theirs));
+                merger.apply_without_loosening(theirs.values.is_empty(), |merger| {
+                    _ = merger.merge_sensitive(key, ours, theirs)
+                });
             }));
         }
         for (key, default, stricter) in TRUST_FLAGS {
@@ -79,7 +81,7 @@ impl Editable for StoredSection {
         }
         for (key, keys) in KEYS_REQUIRING_AGREEMENT {
             merged.extend(merge_keys(&mut sides, keys, |ours, theirs| {
-                merger.unless_laxer(!ours.values.contains_key(key), |merger| {
+                merger.apply_without_loosening(!ours.values.contains_key(key), |merger| {
                     if merger.merge_sensitive(key, ours, theirs) {
                         ours.values.remove(key);
                     }
@@ -101,7 +103,7 @@ impl Editable for StoredSection {
             match list {
                 // An empty list would allow everyone.
                 Some(list) if list.is_empty() => {
-                    merger.has_rivals = true;
+                    merger.has_unsafe_conflict = true;
                     merger.conflicts.insert(key.to_owned());
                 }
                 list => ours.set_list(key, list.unwrap_or_default()),

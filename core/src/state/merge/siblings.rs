@@ -1,12 +1,13 @@
-//! Merges the concurrent values of one cell, and derives the history of the write that replaces them.
+//! Merges the concurrently written versions (siblings) of one stored object, and derives the edit history of the
+//! write that replaces them.
 
 use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
-use super::history::{EditHistory, MergeUnit, UnitSet};
+use super::history::{EditHistory, MergeUnit, MergeUnitSet};
 use super::rules::{ChangedSide, ConflictPolicy};
-use super::{CombinedValue, Editable, changed_fields, changed_units, is_usable, merge_values};
+use super::{CombinedValue, Editable, changed_fields, changed_units, is_valid_and_safe, merge_values};
 use crate::codec;
 use crate::crdt::{Cell, Dot, Sibling};
 use crate::mutants::mutate;
@@ -25,7 +26,7 @@ pub(in crate::state) struct MergeResult {
     /// The fields in which an edit was discarded.
     pub conflicts: BTreeSet<String>,
     /// Whether the merge is unsafe, so that `value` grants less than its fields' rules would.
-    pub is_withheld: bool,
+    pub is_suspended: bool,
 }
 
 /// The operations of an editable collection, for code that does not know its type.
@@ -33,8 +34,8 @@ pub(super) struct EditableKind {
     pub collection: Collection,
     pub needs_resolution: bool,
     pub merge: fn(&ConcurrentVersions<'_>) -> Option<MergeResult>,
-    pub stamp: fn(&ConcurrentVersions<'_>, &[Dot], &Value, Dot) -> Option<Value>,
-    pub prefer: fn(&ConcurrentVersions<'_>, &Value) -> Option<Value>,
+    pub attach_history: fn(&ConcurrentVersions<'_>, &[Dot], &Value, Dot) -> Option<Value>,
+    pub prefer_version: fn(&ConcurrentVersions<'_>, &Value) -> Option<Value>,
     pub describe: fn(&Value) -> Json,
 }
 
@@ -55,8 +56,8 @@ const fn editable_kind_for<T: Editable>() -> EditableKind {
         collection: T::COLLECTION,
         needs_resolution: T::NEEDS_RESOLUTION,
         merge: merge::<T>,
-        stamp: attach_history::<T>,
-        prefer: prefer_version::<T>,
+        attach_history: attach_history::<T>,
+        prefer_version: prefer_version::<T>,
         describe,
     }
 }
@@ -77,11 +78,12 @@ fn merge_all<T: Editable>(
 ) -> Option<(CombinedValue<T>, EditHistory)> {
     let single = |(version, value): (&Sibling<&Value>, &T)| {
         Some((
-            CombinedValue { value: value.clone(), conflicts: BTreeSet::new(), has_rivals: false },
+            CombinedValue { value: value.clone(), conflicts: BTreeSet::new(), has_unsafe_conflict: false },
             EditHistory::from_sibling(*version)?,
         ))
     };
     let all: Vec<_> = versions.iter().zip(values).map(single).collect::<Option<_>>()?;
+    // An edit of an object that was deleted and created again must not affect the new object.
     let is_superseded =
         Vec::from_iter(all.iter().map(|(_, own)| all.iter().any(|(_, other)| other.is_recreation_of(own))));
     let mut all = Vec::from_iter(
@@ -91,7 +93,7 @@ fn merge_all<T: Editable>(
     all.into_iter().reduce(|(theirs, their_history), (ours, our_history)| {
         let mut merged = merge_pair((&ours.value, &our_history), (&theirs.value, &their_history));
         merged.conflicts.extend(theirs.conflicts);
-        merged.has_rivals |= theirs.has_rivals;
+        merged.has_unsafe_conflict |= theirs.has_unsafe_conflict;
         (merged, their_history.join(&our_history))
     })
 }
@@ -100,10 +102,12 @@ fn merge_pair<T: Editable>(
     (ours, our_history): (&T, &EditHistory),
     (theirs, their_history): (&T, &EditHistory),
 ) -> CombinedValue<T> {
-    let (mut by_us, mut by_them) = (our_history.unseen_by(their_history), their_history.unseen_by(our_history));
+    let (mut by_us, mut by_them) =
+        (our_history.changes_unseen_by(their_history), their_history.changes_unseen_by(our_history));
     // Creating the same object on two nodes, as one import does, changes nothing on either.
-    let is_twin = !our_history.creations().is_empty() && our_history.creations() == their_history.creations();
-    if !is_twin && ours.creation_identity() != theirs.creation_identity() {
+    let is_same_creation =
+        !our_history.creations().is_empty() && our_history.creations() == their_history.creations();
+    if !is_same_creation && ours.creation_identity() != theirs.creation_identity() {
         // Our object keeps the name. Edits of the other can only restrict it.
         by_them.0.retain(|unit| !unit.is_creation() && *unit != MergeUnit::ALL);
         let merged = merge_values(ours, theirs, ConflictPolicy::Ours, &mut |_, unit| {
@@ -112,14 +116,15 @@ fn merge_pair<T: Editable>(
         return CombinedValue { conflicts: changed_fields(ours, theirs), ..merged };
     }
     for units in [&mut by_us, &mut by_them] {
-        units.0.retain(|unit| !(is_twin && unit.is_creation()));
+        units.0.retain(|unit| !(is_same_creation && unit.is_creation()));
     }
-    merge_values(ours, theirs, ConflictPolicy::Distrust, &mut |_, unit| match (
+    merge_values(ours, theirs, ConflictPolicy::TrustNeither, &mut |_, unit| match (
         by_us.overlaps(unit),
         by_them.overlaps(unit),
     ) {
         (true, false) => ChangedSide::Ours,
         (false, true) => ChangedSide::Theirs,
+        // If neither history explains a difference, it is also treated as a conflict.
         _ => ChangedSide::Both,
     })
 }
@@ -129,22 +134,23 @@ fn merge<T: Editable>(versions: &ConcurrentVersions<'_>) -> Option<MergeResult> 
     let latest = values.last()?;
     let differences = || values.iter().flat_map(|value| changed_fields(latest, value)).collect();
     let Some((merged, _)) = mutate!(LatestEditWins, merge_all(versions, &values), { None }) else {
-        return Some(MergeResult { value: None, conflicts: differences(), is_withheld: false });
+        return Some(MergeResult { value: None, conflicts: differences(), is_suspended: false });
     };
-    let (CombinedValue { mut value, mut conflicts, has_rivals }, former) = (merged, versions.last()?.value);
-    let is_usable = is_usable(&value, &Vec::from_iter(&values)) && Value::edit(&value, former).is_ok();
+    let (CombinedValue { mut value, mut conflicts, has_unsafe_conflict }, former) = (merged, versions.last()?.value);
+    let is_usable = is_valid_and_safe(&value, &Vec::from_iter(&values)) && Value::edit(&value, former).is_ok();
     if !is_usable {
         conflicts = differences();
     }
-    let is_withheld = has_rivals || !is_usable;
-    if is_withheld {
+    let is_suspended = has_unsafe_conflict || !is_usable;
+    // Fail closed: the object loses its grants until the conflict is resolved.
+    if is_suspended {
         if T::NEEDS_RESOLUTION && value.check().is_err() {
             value.clone_from(latest);
         }
         value.remove_grants();
     }
     let value = Value::edit(&value, former).unwrap_or_else(|_| Value::from_bytes(&codec::to_cbor(&value)));
-    Some(MergeResult { value: Some(value), conflicts, is_withheld })
+    Some(MergeResult { value: Some(value), conflicts, is_suspended })
 }
 
 /// Merges the values that a section has had since its last removal.
@@ -165,7 +171,7 @@ fn attach_history<T: Editable>(
     let (mut new, values) = (decode::<T>(value)?, decode_all::<T>(versions).unwrap_or_default());
     // Keeping the merged value of a conflict is a choice too, which a concurrent resolution must not override.
     let resolve = |(merged, history): (CombinedValue<T>, EditHistory)| {
-        let resolved = UnitSet(
+        let resolved = MergeUnitSet(
             merged
                 .conflicts
                 .iter()
@@ -200,9 +206,9 @@ fn prefer_version<T: Editable>(versions: &ConcurrentVersions<'_>, version: &Valu
     // A field may become safe only after another one.
     for next in fields.iter().chain(&fields) {
         let mut choose = |field: &str, _| if field == next { ChangedSide::Theirs } else { ChangedSide::Ours };
-        let CombinedValue { value, has_rivals, .. } =
+        let CombinedValue { value, has_unsafe_conflict, .. } =
             merge_values(&result, &merged.value, ConflictPolicy::Ours, &mut choose);
-        if !has_rivals && is_usable(&value, &Vec::from_iter(&values)) {
+        if !has_unsafe_conflict && is_valid_and_safe(&value, &Vec::from_iter(&values)) {
             result = value;
         }
     }

@@ -60,14 +60,14 @@ async fn send(
     if state.accept_challenges(view.identity.node, challenges.to_vec())? == AnnounceOutcome::Busy {
         return Ok(None);
     }
-    let question =
+    let query =
         serde_json::to_vec(&ChallengeAnnouncement { challenges: challenges.to_vec() }).map_err(|e| e.to_string())?;
     let ask = |member| {
-        let (members, question) = (members.clone(), question.clone());
+        let (members, query) = (members.clone(), query.clone());
         async move {
-            let answer = match timeout(TIMEOUT, members.send_query(member, QUERY_KIND, &question)).await {
+            let answer = match timeout(TIMEOUT, members.send_query(member, QUERY_KIND, &query)).await {
                 Ok(Ok(bytes)) => serde_json::from_slice::<AnnounceOutcome>(&bytes).map_err(|e| e.to_string()),
-                Ok(Err(silence)) => Err(silence.to_string()),
+                Ok(Err(error)) => Err(error.to_string()),
                 Err(_) => Err("the query timed out".to_owned()),
             };
             (member, answer)

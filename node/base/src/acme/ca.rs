@@ -29,7 +29,7 @@ const MAX_DETAIL_CHARS: usize = 500;
 
 /// The configured CA.
 pub struct AcmeCa {
-    orders: AcmeTransport,
+    order_transport: AcmeTransport,
     renewal_info: AcmeTransport,
     binding: Option<ExternalAccountKey>,
 }
@@ -59,7 +59,7 @@ impl AcmeCa {
     /// # Errors
     /// A message that names the option, the file and the problem.
     pub fn from_settings(settings: &Settings) -> Result<AcmeCa, String> {
-        let trust = tls::for_acme(settings.acme.ca.as_deref()).map_err(|e| e.to_string())?;
+        let trust = tls::acme_client_config(settings.acme.ca.as_deref()).map_err(|e| e.to_string())?;
         let binding = settings.acme.eab_secret_file.as_ref().map(|path| {
             let invalid = |problem: &str| format!("acme.eab_secret_file: {}: {problem}", path.display());
             let text = secret_text::read(path, MAX_SECRET_BYTES).map_err(|error| invalid(&error.to_string()))?;
@@ -70,12 +70,12 @@ impl AcmeCa {
         });
         let client = Arc::new(ServiceClient::new(trust, &settings.proxies));
         let transport = || AcmeTransport { client: client.clone(), retry_after_ms: Arc::default() };
-        Ok(AcmeCa { orders: transport(), renewal_info: transport(), binding: binding.transpose()? })
+        Ok(AcmeCa { order_transport: transport(), renewal_info: transport(), binding: binding.transpose()? })
     }
 
     fn transport(&self, purpose: RequestPurpose) -> &AcmeTransport {
         match purpose {
-            RequestPurpose::Order => &self.orders,
+            RequestPurpose::Order => &self.order_transport,
             RequestPurpose::RenewalInfo => &self.renewal_info,
         }
     }

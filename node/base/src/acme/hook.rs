@@ -7,7 +7,7 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 
-use crate::config::{PREFIX, Settings};
+use crate::config::{ENV_PREFIX, Settings};
 
 /// One TXT record. Other nodes may have records with the same name at the same time.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -33,22 +33,23 @@ impl Drop for ProcessGroup {
 pub(super) async fn run_hook(settings: &Settings, action: &str, record: &TxtRecord) -> Result<(), String> {
     let (program, arguments) = settings.acme.dns_hook.split_first().ok_or("acme.dns_hook is not set")?;
     let file = std::path::absolute(&settings.file).map_err(|e| e.to_string())?;
-    let home = file.parent().unwrap_or(Path::new("/"));
-    let mut command = Command::new(if program.contains('/') { home.join(program) } else { program.into() });
-    command.args(arguments).args([action, &record.name, &record.value]).current_dir(home).process_group(0);
+    let config_dir = file.parent().unwrap_or(Path::new("/"));
+    let mut command = Command::new(if program.contains('/') { config_dir.join(program) } else { program.into() });
+    command.args(arguments).args([action, &record.name, &record.value]).current_dir(config_dir).process_group(0);
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     // The node's own variables may contain secrets.
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with(PREFIX)) {
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with(ENV_PREFIX)) {
         command.env_remove(name);
     }
     let mut child = command.spawn().map_err(|problem| format!("cannot run acme.dns_hook: {problem}"))?;
     let mut group = ProcessGroup(child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)));
     let timeout = settings.acme.dns_hook_timeout;
-    let ended = tokio::time::timeout(timeout, child.wait()).await.map_err(|_| {
+    let exit = tokio::time::timeout(timeout, child.wait()).await.map_err(|_| {
         format!("acme.dns_hook did not finish `{action}` within {} s (acme.dns_hook_timeout_s)", timeout.as_secs())
     })?;
+    // The hook has exited, so its process group must no longer be killed on drop.
     group.0 = None;
-    match ended.map_err(|problem| format!("cannot wait for acme.dns_hook: {problem}"))? {
+    match exit.map_err(|problem| format!("cannot wait for acme.dns_hook: {problem}"))? {
         status if status.success() => Ok(()),
         status => Err(format!(
             "acme.dns_hook failed ({status}): to see its output, run it with the arguments `{action} {} {}`",

@@ -27,6 +27,7 @@ impl Http01Responder {
         }
         let Some(token) = request.uri().path().strip_prefix(CHALLENGE_PATH_PREFIX) else {
             let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
+            // Without a leading slash, the target would become part of the issuer's host or port.
             let target = if target.starts_with('/') { target } else { "/" };
             return Redirect::temporary(&(origin_of(&self.0.settings.issuer) + target)).into_response();
         };

@@ -22,10 +22,10 @@ use crate::pki::authority;
 use crate::pki::tls::{AcmeCertificate, AcmeState, Challenge};
 
 /// Polling ends before announced challenges expire.
-const POLLING: RetryPolicy =
+const POLL_POLICY: RetryPolicy =
     RetryPolicy::new().initial_delay(Duration::from_millis(500)).backoff(1.3).timeout(Duration::from_secs(90));
 /// A pending order is abandoned if it still fails after this time, although the CA's directory is reachable.
-const MAX_PENDING: Duration = Duration::from_secs(6 * 3600);
+const MAX_PENDING_ORDER_AGE: Duration = Duration::from_secs(6 * 3600);
 /// An error message lists at most this many of the CA's profiles.
 const MAX_LISTED_PROFILES: usize = 16;
 
@@ -67,11 +67,12 @@ impl OrderAttempt<'_> {
                     announce::withdraw_challenges(self.state, self.members).await
                 }
             }
+            // The error is returned only now, so that a failed validation is cleaned up too.
             outcome?;
         }
         let pending = PendingOrder {
             url: order.url().to_owned(),
-            key: Zeroizing::new(authority::new_key().map_err(request_failed)?.serialize_pem()),
+            key: Zeroizing::new(authority::new_key().map_err(csr_error)?.serialize_pem()),
             profile: settings.acme.profile.clone(),
             validated_ms: self.members.now().0,
         };
@@ -94,7 +95,7 @@ impl OrderAttempt<'_> {
             }
             Err(error) => (Err(error), false),
         };
-        let is_stuck = self.members.now().distance(Wall(pending.validated_ms)) > MAX_PENDING;
+        let is_stuck = self.members.now().distance(Wall(pending.validated_ms)) > MAX_PENDING_ORDER_AGE;
         if is_invalid || is_stuck || outcome.as_ref().err().is_none_or(is_permanent) {
             self.file.pending = None;
         }
@@ -211,12 +212,12 @@ fn check_profile(account: &Account, profile: &str) -> Result<(), Error> {
 /// Finalizes an order unless an earlier attempt did, and waits for its certificate.
 async fn download_certificate(order: &mut Order, key_pem: &str, names: &[String]) -> Result<CompletedOrder, Error> {
     if order.state().status == OrderStatus::Ready {
-        let key = KeyPair::from_pem(key_pem).map_err(request_failed)?;
-        let mut params = CertificateParams::new(names).map_err(request_failed)?;
+        let key = KeyPair::from_pem(key_pem).map_err(csr_error)?;
+        let mut params = CertificateParams::new(names).map_err(csr_error)?;
         params.distinguished_name = DistinguishedName::new();
-        order.finalize_csr(params.serialize_request(&key).map_err(request_failed)?.der()).await?;
+        order.finalize_csr(params.serialize_request(&key).map_err(csr_error)?.der()).await?;
     }
-    let chain = order.poll_certificate(&POLLING).await?;
+    let chain = order.poll_certificate(&POLL_POLICY).await?;
     let pem = Zeroizing::new([key_pem, &chain].concat());
     let certificate = AcmeCertificate::parse(pem.as_bytes());
     Ok(CompletedOrder {
@@ -225,7 +226,7 @@ async fn download_certificate(order: &mut Order, key_pem: &str, names: &[String]
     })
 }
 
-fn request_failed(problem: rcgen::Error) -> Error {
+fn csr_error(problem: rcgen::Error) -> Error {
     other_error(format!("cannot create the certificate request: {problem}"))
 }
 
@@ -239,12 +240,13 @@ async fn request_validation(order: &mut Order, kind: ChallengeKind) -> Result<()
             challenge.set_ready().await?;
         }
     }
-    let error = match order.poll_ready(&POLLING).await {
+    let error = match order.poll_ready(&POLL_POLICY).await {
         Ok(OrderStatus::Ready) => return Ok(()),
         Ok(_) => other_error("the CA marked the order as invalid"),
         Err(error @ Error::Api(_)) => error,
         Err(error) => return Err(error),
     };
+    // The failed challenge has the specific cause, which the order may lack.
     let mut authorizations = order.authorizations();
     while let Some(Ok(mut authorization)) = authorizations.next().await {
         let Ok(state) = authorization.refresh().await else { break };

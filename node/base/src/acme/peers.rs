@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 const INTERVAL: Duration = Duration::from_secs(2);
 /// A new member asks more often at first, so that it finds a peer before a load balancer sees it as ready.
 const STARTUP_INTERVAL: Duration = Duration::from_millis(100);
-const STARTUP: Duration = Duration::from_secs(5);
+const STARTUP_PERIOD: Duration = Duration::from_secs(5);
 
 /// The relevant fields of the response.
 #[derive(Deserialize)]
@@ -41,8 +41,8 @@ pub async fn watch_peers(
     let work = async {
         loop {
             let is_trusted = serving.load().has_trusted_certificate(members.now());
-            let substitute = if is_trusted { None } else { find_substitute(&members).await };
-            let is_starting = substitute.is_none() && started.elapsed() < STARTUP;
+            let substitute = if is_trusted { None } else { find_substitute_peer(&members).await };
+            let is_starting = substitute.is_none() && started.elapsed() < STARTUP_PERIOD;
             state.status().substitute = substitute;
             sleep(if is_starting { STARTUP_INTERVAL } else { INTERVAL }).await;
         }
@@ -55,7 +55,7 @@ pub async fn watch_peers(
 }
 
 /// The name of a reachable, ready peer with a trusted certificate.
-async fn find_substitute(members: &Arc<PeerQueryClient>) -> Option<String> {
+async fn find_substitute_peer(members: &Arc<PeerQueryClient>) -> Option<String> {
     let ask = |peer| {
         let members = members.clone();
         async move {

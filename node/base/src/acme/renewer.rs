@@ -29,9 +29,9 @@ const MAX_SLEEP: Duration = Duration::from_secs(60);
 const MIN_INFO_INTERVAL: Duration = Duration::from_secs(60);
 const MAX_INFO_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// The interval after renewal information could not be fetched.
-const INFO_RETRY: Duration = Duration::from_secs(3600);
+const RENEWAL_INFO_RETRY: Duration = Duration::from_secs(3600);
 /// An order replaces an unreadable account file no earlier than this after the start.
-const READ_GRACE: Duration = Duration::from_secs(60);
+const ACCOUNT_READ_GRACE: Duration = Duration::from_secs(60);
 
 /// Keeps the ACME certificate of a node current.
 pub struct Renewer {
@@ -40,7 +40,7 @@ pub struct Renewer {
     ca: AcmeCa,
     file: AccountFile,
     /// The renewal window that the CA suggested for the current certificate.
-    window: Option<Range<Wall>>,
+    renewal_window: Option<Range<Wall>>,
     /// When to fetch the window again.
     next_info: Wall,
     /// The end of the current stagger or backoff.
@@ -48,26 +48,27 @@ pub struct Renewer {
     /// Consecutive failed orders.
     failures: usize,
     /// The served key and certificate, until they have been written to their file.
-    unstored: Option<Zeroizing<String>>,
+    unsaved_pem: Option<Zeroizing<String>>,
 }
 
 impl Renewer {
     pub fn new(state: Arc<AcmeState>, members: Arc<PeerQueryClient>, ca: AcmeCa) -> Renewer {
         let file = Renewer::read_file(&state);
         let own = members.view().identity.node;
+        // Members that start together stagger their first orders by node ID.
         let rank = members.other_members().into_iter().filter(|member| *member < own).count();
-        let grace = if file.is_unread { READ_GRACE } else { Duration::ZERO };
+        let grace = if file.is_unread { ACCOUNT_READ_GRACE } else { Duration::ZERO };
         let paused_until = members.now().after(schedule::first_order_delay(rank).max(grace));
         Renewer {
             state,
             members,
             ca,
             file,
-            window: None,
+            renewal_window: None,
             next_info: Wall(0),
             paused_until,
             failures: 0,
-            unstored: None,
+            unsaved_pem: None,
         }
     }
 
@@ -117,12 +118,14 @@ impl Renewer {
         let current = self.current_certificate();
         // Fetching the window would register a new account, and overwrite the unread one.
         if let Some(certificate) = current.as_ref().filter(|_| !self.file.is_unread) {
-            self.refresh_window(certificate).await;
+            self.refresh_renewal_window(certificate).await;
         }
         let now = self.members.now();
         let due = current.as_deref().map_or(now, |certificate| {
+            // The certificate's hash picks a point in the renewal window that differs between nodes and survives
+            // restarts.
             let position = Sha256::digest(certificate.leaf())[0];
-            schedule::renewal_time(&certificate.judged.validity(), self.window.as_ref(), position)
+            schedule::renewal_time(&certificate.judged.validity(), self.renewal_window.as_ref(), position)
         });
         let next = due.max(self.paused_until).max(self.file.earliest_order(now));
         self.state.status().next_order = Some(next);
@@ -151,7 +154,7 @@ impl Renewer {
     }
 
     /// Fetches the CA's renewal information (ARI) when it is time to.
-    async fn refresh_window(&mut self, certificate: &AcmeCertificate) {
+    async fn refresh_renewal_window(&mut self, certificate: &AcmeCertificate) {
         let now = self.members.now();
         if now < self.next_info.max(self.ca.retry_after(RequestPurpose::RenewalInfo))
             || now >= certificate.judged.expires_at()
@@ -170,17 +173,17 @@ impl Renewer {
             Ok((info, interval)) => {
                 let wall = |at: time::OffsetDateTime| Wall::from_seconds(at.unix_timestamp().try_into().unwrap_or(0));
                 let window = wall(info.suggested_window.start)..wall(info.suggested_window.end);
-                if self.window.as_ref() != Some(&window) {
+                if self.renewal_window.as_ref() != Some(&window) {
                     let (from, to) = (date_time(window.start), date_time(window.end));
                     tracing::info!(from, to, explanation = info.explanation_url, "the CA suggested a renewal window");
                 }
-                self.window = Some(window);
+                self.renewal_window = Some(window);
                 interval.clamp(MIN_INFO_INTERVAL, MAX_INFO_INTERVAL)
             }
             Err(Error::Unsupported(_)) => MAX_INFO_INTERVAL,
             Err(error) => {
                 tracing::info!(problem = describe_error(&error), "cannot fetch ACME renewal information; will retry");
-                INFO_RETRY
+                RENEWAL_INFO_RETRY
             }
         };
         self.next_info = now.after(interval);
@@ -201,13 +204,14 @@ impl Renewer {
         match outcome {
             Ok(validity) => {
                 tracing::info!(names, expires = date_time(validity.end), "obtained an ACME certificate");
-                (self.failures, self.window, self.next_info) = (0, None, Wall(0));
+                (self.failures, self.renewal_window, self.next_info) = (0, None, Wall(0));
                 self.paused_until = now.after(schedule::delay_after_success(lifetime(validity)));
                 let mut status = state.status();
                 (status.failure, status.issued) = (None, status.issued + 1);
             }
             Err(error) => {
                 if problem_type(&error) == Some("accountDoesNotExist") {
+                    // Without a stored account, the next attempt registers a new one.
                     self.file.account = None;
                 }
                 self.failures += 1;
@@ -236,7 +240,7 @@ impl Renewer {
             Error::Timeout(Some(at)) => at.saturating_duration_since(tokio::time::Instant::now().into_std()),
             // Without a header, an hour outlasts the short rate limits.
             _ if problem_type(error) == Some("rateLimited") && self.ca.retry_after(RequestPurpose::Order) <= now => {
-                INFO_RETRY
+                RENEWAL_INFO_RETRY
             }
             _ => return self.ca.retry_after(RequestPurpose::Order),
         };
@@ -258,7 +262,7 @@ impl Renewer {
         }
         self.file.issued_by = Some(settings.acme.directory.clone());
         self.file.issued_profile.clone_from(&settings.acme.profile);
-        self.unstored = Some(pem);
+        self.unsaved_pem = Some(pem);
         self.persist_certificate();
         self.state.certificate.store(Some(Arc::new(certificate)));
         Ok(validity)
@@ -266,10 +270,10 @@ impl Renewer {
 
     /// Writes the served certificate to its file, if that has not succeeded yet.
     fn persist_certificate(&mut self) {
-        let Some(pem) = &self.unstored else { return };
+        let Some(pem) = &self.unsaved_pem else { return };
         let path = self.state.settings.acme_certificate_file();
         match write_atomically(&path, pem.as_bytes(), 0o600) {
-            Ok(()) => self.unstored = None,
+            Ok(()) => self.unsaved_pem = None,
             Err(problem) => tracing::error!(
                 path = %path.display(),
                 %problem,

@@ -16,11 +16,11 @@ pub(super) const MAX_FAILED_VALIDATIONS: usize = 5;
 /// A longer `Retry-After` is shortened to this. The longest rate limits last a week.
 pub(super) const MAX_RETRY_AFTER: Duration = Duration::from_secs(7 * 24 * 3600);
 /// The interval between the first orders of members that start together.
-const STAGGER: Duration = Duration::from_secs(3);
+const FIRST_ORDER_STAGGER: Duration = Duration::from_secs(3);
 
 /// The delay before a node's first order. `rank` is the number of members with a lower node ID.
 pub(super) fn first_order_delay(rank: usize) -> Duration {
-    STAGGER * rank.min(20) as u32
+    FIRST_ORDER_STAGGER * rank.min(20) as u32
 }
 
 /// When to renew: within the window that the CA suggests (RFC 9773), or else shortly after two thirds of the lifetime.

@@ -129,14 +129,18 @@ impl AcmeSection {
         if settings.plain || settings.acme.enabled || present.contains_key("enabled") {
             return Ok(false);
         }
+        // Filter again on receipt: a member must not be able to set a command or a file path on this node.
         self.options.retain(|name, _| INHERITED_OPTIONS.contains(&name.as_str()));
         self.ca = self.ca.filter(|_| settings.acme.ca.is_none());
         self.ca.as_ref().map(|text| pem::parse_certificates(text.as_bytes())).transpose()?;
-        let alone = format!("[cluster]\nissuer = {}\n{}", Value::from(settings.issuer.clone()), self.to_toml());
-        config::parse(path, &alone, []).map_err(|problems| {
+        // Validate the inherited options on their own first, so that invalid values never reach the configuration
+        // file.
+        let standalone = format!("[cluster]\nissuer = {}\n{}", Value::from(settings.issuer.clone()), self.to_toml());
+        config::parse(path, &standalone, []).map_err(|problems| {
             let keys: Vec<String> = problems.into_iter().filter_map(|problem| problem.key).collect();
             format!("the member sent invalid values for {}", keys.join(", "))
         })?;
+        // The file is edited as text, which preserves the operator's comments and layout.
         let mut lines: Vec<String> = text.lines().map(|line| format!("{line}\n")).collect();
         match lines.iter().position(|line| line.trim_start().starts_with("[acme]")) {
             Some(header) => lines.insert(header + 1, self.missing_option_lines(&present)),
@@ -145,6 +149,7 @@ impl AcmeSection {
         let text = lines.concat();
         text.parse::<toml::Table>().map_err(|_| format!("{}: cannot extend the section [acme]", path.display()))?;
         self.write_ca(path.parent().unwrap_or(Path::new("")))?;
+        // An atomic write would replace a symbolic link, so write to its target instead.
         let target = std::fs::canonicalize(path).map_err(failed)?;
         let mode = std::fs::metadata(&target).map_err(failed)?.permissions().mode() & 0o777;
         write_atomically(&target, text.as_bytes(), mode).map_err(failed)?;
@@ -153,6 +158,7 @@ impl AcmeSection {
 }
 
 fn certificate_pem(der: &[u8]) -> String {
+    // 48 bytes encode to the 64 characters of a PEM line.
     let lines: String = der.chunks(48).map(|chunk| STANDARD.encode(chunk) + "\n").collect();
     format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n")
 }

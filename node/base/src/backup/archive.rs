@@ -32,7 +32,7 @@ const MAX_HEADERS: usize = 4096;
 pub struct ArchiveWriter<'a, W: Write> {
     tar: tar::Builder<W>,
     cipher: Option<&'a BackupCipher>,
-    sums: String,
+    checksums: String,
 }
 
 impl<'a, W: Write> ArchiveWriter<'a, W> {
@@ -42,7 +42,7 @@ impl<'a, W: Write> ArchiveWriter<'a, W> {
     /// # Errors
     /// An error of the file system.
     pub fn begin(out: W, manifest: &Manifest, cipher: Option<&'a BackupCipher>) -> io::Result<ArchiveWriter<'a, W>> {
-        let mut writer = ArchiveWriter { tar: tar::Builder::new(out), cipher, sums: String::new() };
+        let mut writer = ArchiveWriter { tar: tar::Builder::new(out), cipher, checksums: String::new() };
         let text = serde_json::to_vec_pretty(manifest)?;
         writer.append(MANIFEST, &mut tar_header(manifest.made_ms / 1000), text.len() as u64, &text[..])?;
         Ok(writer)
@@ -78,7 +78,7 @@ impl<'a, W: Write> ArchiveWriter<'a, W> {
     /// # Errors
     /// An error of the file system.
     pub fn finish(mut self, keys: &IdentityKeys, created_s: u64) -> io::Result<W> {
-        let sums = std::mem::take(&mut self.sums);
+        let sums = std::mem::take(&mut self.checksums);
         let signature = STANDARD.encode(keys.signer().sign(&[SIGNATURE_CONTEXT, sums.as_bytes()].concat())) + "\n";
         self.append(CHECKSUMS_FILE, &mut tar_header(created_s), sums.len() as u64, sums.as_bytes())?;
         self.append(SIGNATURE, &mut tar_header(created_s), signature.len() as u64, signature.as_bytes())?;
@@ -89,10 +89,11 @@ impl<'a, W: Write> ArchiveWriter<'a, W> {
         header.set_size(length);
         let mut content = HashingReader { content, hash: Sha256::new(), length: 0 };
         self.tar.append_data(header, name, &mut content)?;
+        // The header with the original size is already written, so shorter content would corrupt the archive.
         if content.length != length {
             return Err(io::Error::other("the file was truncated while it was being read: try again"));
         }
-        self.sums += &checksum_line(&content.hash.finalize(), name);
+        self.checksums += &checksum_line(&content.hash.finalize(), name);
         Ok(())
     }
 }
@@ -145,7 +146,7 @@ pub struct Backup {
     pub manifest: Manifest,
     /// The files in the backup, in the order of the archive.
     pub members: Vec<ArchiveEntry>,
-    sums: String,
+    checksums: String,
     signature: Vec<u8>,
 }
 
@@ -211,7 +212,7 @@ impl Backup {
                 members.pop();
                 let manifest = manifest.ok_or_else(not_a_backup)?;
                 let signature = signature.map_err(|_| damaged("the signature is malformed"))?;
-                return Ok(Backup { path: path.to_owned(), spool, manifest, members, sums, signature });
+                return Ok(Backup { path: path.to_owned(), spool, manifest, members, checksums: sums, signature });
             } else {
                 io::copy(&mut content, &mut io::sink()).map_err(fault)?;
                 members.push(member.clone());
@@ -225,7 +226,7 @@ impl Backup {
     pub fn is_signed_by(&self, node: &PublicPoint, crypto: &Crypto) -> bool {
         let signature = self.signature.as_slice().try_into();
         let key = crypto.ecdsa.verifying_key(node);
-        let signed = [SIGNATURE_CONTEXT, self.sums.as_bytes()].concat();
+        let signed = [SIGNATURE_CONTEXT, self.checksums.as_bytes()].concat();
         signature.is_ok_and(|signature| key.is_some_and(|key| key.verify(&signed, signature)))
     }
 
@@ -257,7 +258,7 @@ impl Backup {
             }
             // The file may have been replaced since its signature was verified.
             let signed = checksum_line(&content.hash.finalize(), name);
-            if !self.sums.split_inclusive('\n').any(|line| line == signed) {
+            if !self.checksums.split_inclusive('\n').any(|line| line == signed) {
                 return Err(BackupError::Damaged {
                     path: self.path.clone(),
                     what: "the file changed while it was being read".into(),
@@ -287,6 +288,7 @@ impl Backup {
 fn open(path: &Path, spool: Option<&File>) -> Result<tar::Archive<File>, BackupError> {
     let io = |source| BackupError::Io { path: path.to_owned(), source };
     let mut file = spool.map_or_else(|| File::open(path), File::try_clone).map_err(io)?;
+    // A cloned handle shares its position with the spool, which has been written or read before.
     file.rewind().map_err(io)?;
     let mut archive = tar::Archive::new(&file);
     // A header that cannot be read is left to the caller, who stops at the same place.
@@ -321,6 +323,7 @@ fn read_bounded(content: &mut impl Read) -> io::Result<Vec<u8>> {
 
 fn parse_manifest(path: &Path, text: &[u8]) -> Result<Manifest, BackupError> {
     let not_a_backup = |_| BackupError::Strange(path.to_owned());
+    // Read the version first, because a newer manifest may not parse as this build's type.
     let head: ManifestHeader = serde_json::from_slice(text).map_err(not_a_backup)?;
     match head.format {
         ..=FORMAT => serde_json::from_slice(text).map_err(not_a_backup),

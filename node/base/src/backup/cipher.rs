@@ -29,7 +29,7 @@ impl BackupCipher {
 
     /// A stream that reads `plain` and encrypts it as the member of this name.
     pub fn encrypting_reader<R: Read>(&self, name: &str, plain: R) -> EncryptingReader<R> {
-        let state = ChunkState { crypto: self.crypto.clone(), key: self.derive_member_key(name), number: 0 };
+        let state = ChunkState { crypto: self.crypto.clone(), key: self.derive_member_key(name), next_chunk: 0 };
         EncryptingReader { plain, state, ciphertext: Vec::new(), position: 0, is_last_chunk: false }
     }
 
@@ -39,7 +39,7 @@ impl BackupCipher {
     /// # Errors
     /// An error of either stream, or the one above.
     pub fn open(&self, name: &str, mut ciphertext: impl Read, out: &mut dyn Write) -> io::Result<()> {
-        let mut state = ChunkState { crypto: self.crypto.clone(), key: self.derive_member_key(name), number: 0 };
+        let mut state = ChunkState { crypto: self.crypto.clone(), key: self.derive_member_key(name), next_chunk: 0 };
         loop {
             let chunk = read_up_to(&mut ciphertext, CHUNK_BYTES + TAG_BYTES)?;
             let is_last = chunk.len() < CHUNK_BYTES + TAG_BYTES;
@@ -61,16 +61,17 @@ impl BackupCipher {
 struct ChunkState {
     crypto: Crypto,
     key: Secret32,
-    number: u64,
+    next_chunk: u64,
 }
 
 impl ChunkState {
     /// The nonce of the next chunk. Members may have the same nonces, since each member has a key of its own.
     fn next_nonce(&mut self, is_last: bool) -> [u8; 12] {
         let mut nonce = [0; 12];
-        nonce[..8].copy_from_slice(&self.number.to_be_bytes());
+        nonce[..8].copy_from_slice(&self.next_chunk.to_be_bytes());
+        // Marking the last chunk in its nonce authenticates the end of the stream.
         nonce[11] = u8::from(is_last);
-        self.number += 1;
+        self.next_chunk += 1;
         nonce
     }
 }

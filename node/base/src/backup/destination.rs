@@ -39,7 +39,7 @@ impl Destination {
         }
     }
 
-    /// The name from which that of an unfinished backup is derived. It is constant, so a leftover is replaced.
+    /// The base path for an unfinished backup. It is constant, so the next backup replaces a leftover file.
     pub fn staging_path(&self) -> PathBuf {
         self.directory.join(&self.prefix)
     }

@@ -48,15 +48,15 @@ pub struct NodeFile {
 /// All files that a node with these settings may have, except its database. The identity comes first and the
 /// configuration last.
 pub fn node_files(config_path: &Path, settings: &Settings) -> Vec<NodeFile> {
-    let part = |name: &str, path: PathBuf, is_private| NodeFile { name: name.to_owned(), path, is_private };
-    let mut parts = vec![
-        part(IDENTITY, settings.identity_file.clone(), true),
-        part("identity.peers", settings.peers_file(), false),
-        part("identity.cluster", settings.cluster_file(), false),
-        part("identity.imports", settings.imports_file(), false),
-        part("identity.hosts", settings.hosts_file(), false),
-        part("identity.acme", settings.acme_account_file(), true),
-        part("identity.acme.pem", settings.acme_certificate_file(), true),
+    let file = |name: &str, path: PathBuf, is_private| NodeFile { name: name.to_owned(), path, is_private };
+    let mut files = vec![
+        file(IDENTITY, settings.identity_file.clone(), true),
+        file("identity.peers", settings.peers_file(), false),
+        file("identity.cluster", settings.cluster_file(), false),
+        file("identity.imports", settings.imports_file(), false),
+        file("identity.hosts", settings.hosts_file(), false),
+        file("identity.acme", settings.acme_account_file(), true),
+        file("identity.acme.pem", settings.acme_certificate_file(), true),
     ];
     let base = config_path.parent().unwrap_or(Path::new(""));
     for option in
@@ -65,34 +65,34 @@ pub fn node_files(config_path: &Path, settings: &Settings) -> Vec<NodeFile> {
         if let Some(OptionValue::Text(path)) =
             settings.given.get(option.key).filter(|given| **given != OptionValue::Text(String::new()))
         {
-            parts.push(part(option.key, base.join(path), !NON_SECRET_OPTIONS.contains(&option.key)));
+            files.push(file(option.key, base.join(path), !NON_SECRET_OPTIONS.contains(&option.key)));
         }
     }
     // `init` and `certificate authority` store the CA files next to the certificate.
     for name in ["ca.pem", "ca.key"] {
-        parts.push(part(&format!("tls.{name}"), settings.tls_cert.with_file_name(name), true));
+        files.push(file(&format!("tls.{name}"), settings.tls_cert.with_file_name(name), true));
     }
     for (name, path) in &settings.upstream_secret_files {
-        parts.push(part(&format!("upstream.client_secret_file/{name}"), path.clone(), true));
+        files.push(file(&format!("upstream.client_secret_file/{name}"), path.clone(), true));
     }
     for path in &settings.pages_texts {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        parts.push(part(&format!("pages.texts/{name}"), path.clone(), false));
+        files.push(file(&format!("pages.texts/{name}"), path.clone(), false));
     }
-    parts.push(part(CONFIGURATION, config_path.to_owned(), contains_secrets(config_path)));
+    files.push(file(CONFIGURATION, config_path.to_owned(), contains_secrets(config_path)));
     let mut seen = Vec::new();
-    parts.retain(|part| {
-        let is_new = !seen.contains(&part.path);
-        seen.push(part.path.clone());
+    files.retain(|file| {
+        let is_new = !seen.contains(&file.path);
+        seen.push(file.path.clone());
         is_new
     });
-    parts
+    files
 }
 
 /// Whether a secret is written in the configuration file itself, such as the client secret of an upstream provider.
 fn contains_secrets(config_path: &Path) -> bool {
     fn has_secret(value: &toml::Value, name: &str) -> bool {
-        let is_secret = ["secret", "password", "token", "_key"].iter().any(|end| name.ends_with(end));
+        let is_secret = ["secret", "password", "token", "_key"].iter().any(|suffix| name.ends_with(suffix));
         match value {
             toml::Value::String(text) => is_secret && !text.is_empty(),
             toml::Value::Array(items) => items.iter().any(|item| has_secret(item, name)),
@@ -101,6 +101,7 @@ fn contains_secrets(config_path: &Path) -> bool {
         }
     }
     let text = config::read_text(config_path).ok();
+    // A file that cannot be read or parsed is assumed to contain secrets.
     text.and_then(|text| text.parse::<toml::Table>().ok())
         .is_none_or(|table| has_secret(&toml::Value::Table(table), ""))
 }

@@ -13,7 +13,7 @@ use symbolon_core::time::Wall;
 
 use crate::config::Settings;
 use crate::crypto::identity::write_atomically;
-use crate::pki::authority::{self, CertificateAuthority, P256};
+use crate::pki::authority::{self, CertificateAuthority, P256PublicKey};
 use crate::pki::pem;
 use crate::pki::tls::{self, CertificateReport, ExpectedCertificate};
 
@@ -133,7 +133,7 @@ impl CertificateFiles {
             return Err("this node has a different CA than the one requested".to_owned());
         }
         let key = decoded(&request.key).and_then(|der| p256_from_spki_der(&der));
-        let key = P256(key.ok_or("the key is not a base64url-encoded P-256 SubjectPublicKeyInfo")?);
+        let key = P256PublicKey(key.ok_or("the key is not a base64url-encoded P-256 SubjectPublicKeyInfo")?);
         let mut hosts = authority::hosts_for_origins([owner.address, owner.issuer]);
         hosts.extend(extra_hosts.iter().filter(|host| !hosts.contains(host)).cloned().collect::<Vec<_>>());
         let certificate = authority.issue(owner.name, hosts, &key, authority::validity_from_now(now, VALIDITY));
@@ -156,7 +156,7 @@ impl CertificateFiles {
         let (_, key) = tls::load_chain(&self.cert, &self.key).map_err(|e| e.to_string())?;
         let presented = pem::parse_certificates(issued.certificate.as_bytes())?;
         let at = UnixTime::since_unix_epoch(Duration::from_secs(now.seconds()));
-        let is_signed = tls::is_signed_at(&presented, pem::parse_certificates(issued.authority.as_bytes())?, at);
+        let is_signed = tls::chains_to_ca_at(&presented, pem::parse_certificates(issued.authority.as_bytes())?, at);
         let chain: Vec<CertificateDer<'_>> =
             pem::order_chain(presented, &key, &tls::provider()).filter(|_| is_signed).ok_or(
                 "the issued certificate does not match this node's key, or was not signed by the accompanying CA",

@@ -54,7 +54,7 @@ impl RenewalState {
     /// Replaces the node's certificate with a new one if renewal is due.
     pub async fn renew_if_due(&mut self, settings: &Settings, members: &PeerQueryClient) {
         let (now, view) = (members.now(), members.view());
-        let is_new = is_new(&view, now);
+        let is_new = is_new_member(&view, now);
         let is_throttled = !is_new && self.checks >= STARTUP_CHECKS;
         if is_throttled && self.last_checked.is_some_and(|at| now.distance(at) < RETRY_INTERVAL) {
             return;
@@ -63,6 +63,7 @@ impl RenewalState {
         let Some(due) = DueRenewal::find_due(settings, is_new, now) else { return };
         match due.renew(settings, members).await {
             Ok(by) => tracing::info!(by, "obtained a new TLS certificate"),
+            // The other members may still be starting, so early failures are not logged.
             Err(_) if self.checks < STARTUP_CHECKS => {}
             Err(problem) if self.last_logged.is_none_or(|at| now.distance(at) >= LOG_INTERVAL) => {
                 self.last_logged = Some(now);
@@ -83,7 +84,7 @@ impl RenewalState {
 }
 
 /// Whether this node joined within the last hour.
-fn is_new(view: &View, now: Wall) -> bool {
+fn is_new_member(view: &View, now: Wall) -> bool {
     let own = view.identity.node;
     let joined = view
         .roster
@@ -101,7 +102,11 @@ impl DueRenewal {
         // Only certificates from a CA that Symbolon created are renewed.
         current.ca_key_id()?;
         let is_first = is_new && files.join_request().is_some();
-        (is_first || current.lacks_host() || current.is_due(now)).then_some(DueRenewal { files, current, is_first })
+        (is_first || current.lacks_host() || current.needs_renewal(now)).then_some(DueRenewal {
+            files,
+            current,
+            is_first,
+        })
     }
 
     /// Gets a new certificate signed, and returns who signed it.
@@ -114,6 +119,8 @@ impl DueRenewal {
                 .hosts
                 .extend(current.hosts().iter().map(|host| (host.clone(), "a name in the previous certificate")));
         }
+        // A renewal must come from the CA that clients already trust. Only a new member's first certificate changes
+        // the CA.
         expected.authority = current.ca_key_id().filter(|_| !is_first);
         let install = |issued: &IssuedCertificate| files.install(issued, &expected, members.now());
         let request =
@@ -123,11 +130,11 @@ impl DueRenewal {
         if !is_first && let Ok(issued) = files.issue(&request, &owner, current.hosts(), members.now()) {
             return install(&issued).map(|()| "the CA on this node".to_owned());
         }
-        let question = serde_json::to_vec(&request).map_err(|e| e.to_string())?;
+        let query = serde_json::to_vec(&request).map_err(|e| e.to_string())?;
         let mut problems = Vec::new();
         for member in members.other_members() {
-            let answer = members.send_query(member, QUERY_KIND, &question).await.map_err(|error| error.to_string());
-            let issued = answer.and_then(|bytes| serde_json::from_slice(&bytes).map_err(|e| e.to_string()));
+            let response = members.send_query(member, QUERY_KIND, &query).await.map_err(|error| error.to_string());
+            let issued = response.and_then(|bytes| serde_json::from_slice(&bytes).map_err(|e| e.to_string()));
             let installed = issued.and_then(|issued: IssuedCertificate| {
                 install(&issued)?;
                 if *is_first { files.adopt_ca(&issued.authority) } else { Ok(()) }

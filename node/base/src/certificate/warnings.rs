@@ -8,7 +8,7 @@ use arc_swap::ArcSwap;
 use symbolon_core::time::Wall;
 use tokio::sync::watch;
 
-use crate::pki::tls::{CA_EXPIRING, CertificateProblem, EXPIRES_SOON, ServerTls};
+use crate::pki::tls::{CA_EXPIRING_ALARM, CertificateProblem, EXPIRES_SOON_ALARM, ServerTls};
 use crate::ports::Clock;
 use crate::runtime::shutdown::wait_for_stop;
 
@@ -52,7 +52,7 @@ pub async fn monitor_certificate(
 
 fn log_problem((name, detail): &CertificateProblem) {
     match *name {
-        EXPIRES_SOON | CA_EXPIRING => tracing::warn!(reason = name, "{detail}"),
+        EXPIRES_SOON_ALARM | CA_EXPIRING_ALARM => tracing::warn!(reason = name, "{detail}"),
         _ => tracing::error!(reason = name, "{detail}"),
     }
 }

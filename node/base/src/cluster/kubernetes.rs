@@ -59,15 +59,15 @@ impl KubernetesClient {
         });
         let bearer = Zeroizing::new(format!("Bearer {}", *own_token));
         let endpoint = ("POST", "/apis/authentication.k8s.io/v1/tokenreviews");
-        let answer = client.send(&self.origin, endpoint, &[("authorization", &bearer)], Some(&review)).await?;
-        authenticated_pod(&answer.require_success(&self.origin)?.body["status"], &self.account)
+        let response = client.send(&self.origin, endpoint, &[("authorization", &bearer)], Some(&review)).await?;
+        authenticated_pod(&response.require_success(&self.origin)?.body["status"], &self.account)
     }
 }
 
 impl PodVerifier for Arc<KubernetesClient> {
     fn whose(&self, token: Zeroizing<String>) -> BoxFuture<Result<String, String>> {
-        let interface = self.clone();
-        Box::pin(async move { interface.review_token(&token).await })
+        let client = self.clone();
+        Box::pin(async move { client.review_token(&token).await })
     }
 }
 
@@ -92,8 +92,8 @@ fn authenticated_pod(status: &Value, account: &str) -> Result<String, String> {
         ));
     }
     let user = status["user"]["username"].as_str().unwrap_or_default();
-    let named = user.strip_prefix("system:serviceaccount:").map(|name| name.replacen(':', "/", 1));
-    if named.as_deref() != Some(account) {
+    let token_account = user.strip_prefix("system:serviceaccount:").map(|name| name.replacen(':', "/", 1));
+    if token_account.as_deref() != Some(account) {
         return Err(format!("{user} is not the service account {account}"));
     }
     let pod = status["user"]["extra"]["authentication.kubernetes.io/pod-name"][0].as_str();

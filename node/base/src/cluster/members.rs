@@ -31,7 +31,7 @@ pub struct PeerQueryClient {
     clock: Arc<dyn Clock>,
     crypto: Crypto,
     signer: Arc<dyn SigningKey>,
-    opener: Arc<dyn DecapsulationKey>,
+    decapsulation_key: Arc<dyn DecapsulationKey>,
     replay: Mutex<ReplayWindow>,
 }
 
@@ -60,7 +60,7 @@ impl PeerQueryClient {
             clock,
             crypto,
             signer: keys.shared_signer(),
-            opener: keys.shared_opener(),
+            decapsulation_key: keys.shared_decapsulation_key(),
             replay,
         }
     }
@@ -77,9 +77,9 @@ impl PeerQueryClient {
     /// # Errors
     /// Why there is no answer.
     pub async fn send_query(&self, member: NodeId, kind: &str, question: &[u8]) -> Result<Vec<u8>, PeerQueryError> {
-        let lost = |reject: Reject| PeerQueryError::Lost(format!("rejected: {reject}"));
+        let rejected = |reject: Reject| PeerQueryError::Lost(format!("rejected: {reject}"));
         let view = self.handle.view();
-        let (frame, asked) = self.query_party(&view).encode_request(member, kind, question).map_err(lost)?;
+        let (frame, nonce) = self.query_party(&view).encode_request(member, kind, question).map_err(rejected)?;
         let address = view.nodes.get(&member).map(|record| record.address.clone());
         let request = PeerRequest {
             peer: member,
@@ -91,10 +91,13 @@ impl PeerQueryClient {
             timeout: TIMEOUT,
             max_reply_bytes: MAX_ANSWER_BYTES + REPLY_OVERHEAD_BYTES,
         };
-        let frame = self.net.exchange(request).await.map_err(PeerQueryError::from_fault)?;
+        let frame = self.net.exchange(request).await.map_err(PeerQueryError::from_net_error)?;
         // The member may have been expelled while it answered.
         let view = self.handle.view();
-        self.query_party(&view).read_response(member, asked, &frame).map_err(lost)?.map_err(PeerQueryError::Refused)
+        self.query_party(&view)
+            .read_response(member, nonce, &frame)
+            .map_err(rejected)?
+            .map_err(PeerQueryError::Refused)
     }
 
     /// A snapshot of this node's state.
@@ -122,18 +125,20 @@ impl PeerQueryClient {
 
     fn query_party<'a>(&'a self, view: &'a View) -> QueryParty<'a> {
         let now = self.now();
-        QueryParty { view, crypto: &self.crypto, signer: &*self.signer, opener: &*self.opener, now }
+        QueryParty { view, crypto: &self.crypto, signer: &*self.signer, opener: &*self.decapsulation_key, now }
     }
 }
 
 impl PeerQueryError {
     /// Whether the query was rejected for this reason.
     pub fn is_rejection(&self, reason: Reject) -> bool {
-        *self == PeerQueryError::from_fault(NetError { status: None, reason: Some(reason), problem: String::new() })
+        *self
+            == PeerQueryError::from_net_error(NetError { status: None, reason: Some(reason), problem: String::new() })
     }
 
-    fn from_fault(fault: NetError) -> PeerQueryError {
+    fn from_net_error(fault: NetError) -> PeerQueryError {
         match (fault.status, fault.reason) {
+            // An older build has no query endpoint.
             (Some(404), _) => PeerQueryError::Older,
             (_, Some(reason)) => PeerQueryError::Lost(format!("rejected: {reason}")),
             (_, None) => PeerQueryError::Lost(fault.problem),

@@ -19,7 +19,7 @@ use tokio::task::JoinHandle;
 use crate::config::Settings;
 use crate::formats::urls::without_brackets;
 use crate::net::client::{Client, ServerTrust};
-use crate::net::listeners::HEALTH_CONNECTIONS;
+use crate::net::listeners::MAX_HEALTH_CONNECTIONS;
 use crate::net::server::{ListenError, Respond, Server, listen};
 use crate::ports::BoxFuture;
 use crate::runtime::task;
@@ -29,7 +29,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The maximum number of addresses that one search probes.
 const MAX_PROBES: usize = 64;
 /// The reason that `/readyz` reports.
-const WAITING: &str = "waiting_to_join";
+const WAITING_REASON: &str = "waiting_to_join";
 
 /// A pod that belongs to a cluster, by its own unauthenticated claim. Joining verifies the claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,6 +75,7 @@ impl PodService {
         let mut addresses = Vec::from_iter(resolved);
         let start = attempt.checked_rem(addresses.len()).unwrap_or_default();
         addresses.rotate_left(start);
+        // The probe sends no secrets, and joining verifies the pod's claim, so its certificate is not checked here.
         let client = Client::with_trust(ServerTrust::Anybody, None)?;
         let mut problems = Vec::new();
         for address in addresses.into_iter().take(MAX_PROBES) {
@@ -115,8 +116,8 @@ impl HealthServer {
         let server = Server {
             listener: Arc::new(listen("health.listen", address).await?),
             tls: None,
-            responder: Arc::new(WaitingResponder),
-            max_connections: HEALTH_CONNECTIONS,
+            responder: Arc::new(NotReadyResponder),
+            max_connections: MAX_HEALTH_CONNECTIONS,
             callers: Arc::default(),
         };
         let stop = watch::Sender::new(false);
@@ -130,9 +131,9 @@ impl HealthServer {
     }
 }
 
-struct WaitingResponder;
+struct NotReadyResponder;
 
-impl Respond for WaitingResponder {
+impl Respond for NotReadyResponder {
     fn answer(self: Arc<Self>, request: Request<Incoming>) -> BoxFuture<Response<Body>> {
         let response = if request.uri().path() == "/livez" {
             Json(json!({ "alive": true })).into_response()
@@ -140,7 +141,7 @@ impl Respond for WaitingResponder {
             let detail = "this pod has not joined the cluster yet: see its log for the reason".to_owned();
             let readiness = Readiness {
                 ready: false,
-                reasons: vec![Condition { name: WAITING.to_owned(), detail }],
+                reasons: vec![Condition { name: WAITING_REASON.to_owned(), detail }],
                 alarms: Vec::new(),
                 version: env!("CARGO_PKG_VERSION").to_owned(),
             };

@@ -19,7 +19,7 @@ use crate::net::dial::{Connection, Dial, Dialler, Target};
 use crate::ports::{BoxFuture, Net, NetError, Payload, PeerRequest};
 
 /// The content type of frames (RFC 8551, section 3.2.2).
-pub const FRAME_TYPE: &str = "application/pkcs7-mime";
+pub const FRAME_CONTENT_TYPE: &str = "application/pkcs7-mime";
 /// The endpoint for queries between members that the replica does not answer.
 pub const QUERY_PATH: &str = "/api/gossip/query";
 /// The header with the sender's node id. It only serves logs and limits, since the frame itself proves its sender.
@@ -30,16 +30,16 @@ pub const FRAME_HEADER: &str = "x-symbolon-frame";
 pub const SECRET_HEADER: &str = "x-symbolon-secret";
 /// The longest body of an error reply that is read, in bytes.
 const MAX_REFUSAL_BYTES: usize = 1024;
-/// Kept connections are not used after this idle time. It is shorter than the server's timeout, because a request on
-/// a connection that the peer is closing would fail.
-const MAX_IDLE: Duration = Duration::from_secs(60);
+/// Pooled connections are not used after this idle time. It is shorter than the server's timeout, because a request
+/// on a connection that the peer is closing would fail.
+const MAX_IDLE_TIME: Duration = Duration::from_secs(60);
 
 /// Exchanges frames with peers over HTTP.
 pub struct HttpNet {
-    inner: Arc<Inner>,
+    inner: Arc<PeerConnectionPool>,
 }
 
-struct Inner {
+struct PeerConnectionPool {
     dialler: Dialler,
     idle: Mutex<BTreeMap<Arc<str>, (Connection, tokio::time::Instant)>>,
 }
@@ -47,7 +47,7 @@ struct Inner {
 impl HttpNet {
     /// Connects through `dial`. Peers must have a certificate that `tls` trusts.
     pub fn new(dial: Arc<dyn Dial>, tls: Arc<ClientConfig>) -> HttpNet {
-        HttpNet { inner: Arc::new(Inner { dialler: Dialler::new(dial, tls), idle: Mutex::default() }) }
+        HttpNet { inner: Arc::new(PeerConnectionPool { dialler: Dialler::new(dial, tls), idle: Mutex::default() }) }
     }
 }
 
@@ -67,23 +67,23 @@ impl Net for HttpNet {
     }
 }
 
-impl Inner {
+impl PeerConnectionPool {
     async fn exchange(&self, request: &PeerRequest) -> Result<Vec<u8>, NetError> {
         let target = Target::parse(&request.origin).map_err(net_error)?;
         if let Some(mut pooled) = self.take_idle(&request.origin)
             && let Ok(response) = pooled.send_request(build_request(request, &target)?).await
         {
-            return self.read(request, pooled, response).await;
+            return self.read_response(request, pooled, response).await;
         }
         // There was no kept connection, or it was closed. The frame can be sent again, because a peer refuses one
         // that it has already received.
         let mut fresh = self.dialler.connect(&target).await.map_err(net_error)?;
         let response =
             fresh.send_request(build_request(request, &target)?).await.map_err(|e| net_error(e.to_string()))?;
-        self.read(request, fresh, response).await
+        self.read_response(request, fresh, response).await
     }
 
-    async fn read(
+    async fn read_response(
         &self,
         request: &PeerRequest,
         connection: Connection,
@@ -93,11 +93,12 @@ impl Inner {
         let success = head.status.is_success();
         let limit = if success { request.max_reply_bytes } else { MAX_REFUSAL_BYTES };
         let body = Limited::new(body, limit).collect().await.map(|body| body.to_bytes());
+        // An HTTP/1.1 connection can be reused only after its response has been read completely.
         if body.is_ok() {
             self.store_idle(&request.origin, connection);
         }
         match body {
-            Ok(bytes) if success => match verify_proof(request, &head.headers, &bytes) {
+            Ok(bytes) if success => match verify_link_secret_proof(request, &head.headers, &bytes) {
                 Ok(()) => Ok(bytes.into()),
                 Err(status) => Err(NetError {
                     status: None,
@@ -116,7 +117,7 @@ impl Inner {
 
     fn take_idle(&self, origin: &str) -> Option<Connection> {
         let (connection, since) = self.lock_idle_connections().remove(origin)?;
-        (connection.is_ready() && since.elapsed() < MAX_IDLE).then_some(connection)
+        (connection.is_ready() && since.elapsed() < MAX_IDLE_TIME).then_some(connection)
     }
 
     fn store_idle(&self, origin: &Arc<str>, connection: Connection) {
@@ -137,7 +138,7 @@ fn build_request(request: &PeerRequest, target: &Target) -> Result<Request<Full<
     let mut builder = Request::builder()
         .uri(request.path)
         .header(header::HOST, &target.authority)
-        .header(header::ACCEPT, FRAME_TYPE)
+        .header(header::ACCEPT, FRAME_CONTENT_TYPE)
         .header(NODE_ID_HEADER, &request.node);
     if let Some(proof) = &request.proof {
         builder = builder.header(SECRET_HEADER, URL_SAFE_NO_PAD.encode(proof.header()));
@@ -145,7 +146,7 @@ fn build_request(request: &PeerRequest, target: &Target) -> Result<Request<Full<
     match &request.payload {
         Payload::Body(frame) => builder
             .method("POST")
-            .header(header::CONTENT_TYPE, FRAME_TYPE)
+            .header(header::CONTENT_TYPE, FRAME_CONTENT_TYPE)
             .body(Full::new(Bytes::copy_from_slice(frame))),
         Payload::Header(frame) => {
             builder.method("GET").header(FRAME_HEADER, URL_SAFE_NO_PAD.encode(frame)).body(Full::default())
@@ -156,9 +157,13 @@ fn build_request(request: &PeerRequest, target: &Target) -> Result<Request<Full<
 
 /// Checks that the answer proves the link secret. An attacker who has the identity of a peer, and took its place in the network, may still lack the
 /// secret.
-fn verify_proof(request: &PeerRequest, headers: &HeaderMap, answer: &[u8]) -> Result<(), HandshakeStatus> {
+fn verify_link_secret_proof(
+    request: &PeerRequest,
+    headers: &HeaderMap,
+    response: &[u8],
+) -> Result<(), HandshakeStatus> {
     let presented = headers.get(SECRET_HEADER).and_then(|value| URL_SAFE_NO_PAD.decode(value).ok());
-    request.proof.as_ref().map_or(Ok(()), |proof| proof.verify_response(presented.as_deref(), answer))
+    request.proof.as_ref().map_or(Ok(()), |proof| proof.verify_response(presented.as_deref(), response))
 }
 
 fn parse_reject_reason(refusal: &[u8]) -> Option<Reject> {
@@ -167,12 +172,16 @@ fn parse_reject_reason(refusal: &[u8]) -> Option<Reject> {
     // A node that does not prove the link secret is refused as not admitted. The message then begins with the status of
     // the handshake, which distinguishes this case from others.
     let message = refusal.get("message").and_then(|message| message.as_str()).unwrap_or_default();
-    let is_of_secret =
+    let has_status =
         |status: HandshakeStatus| message.strip_prefix(status.name()).is_some_and(|rest| rest.starts_with(':'));
-    let lacks_secret = [HandshakeStatus::AuthRequired, HandshakeStatus::MacMismatch].into_iter().any(is_of_secret);
+    let lacks_secret = [HandshakeStatus::AuthRequired, HandshakeStatus::MacMismatch].into_iter().any(has_status);
     Some(if reason == Reject::NotAdmitted && lacks_secret { Reject::LinkSecret } else { reason })
 }
 
 fn net_error(problem: String) -> NetError {
     NetError { status: None, reason: None, problem }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::FRAME_CONTENT_TYPE as FRAME_TYPE;

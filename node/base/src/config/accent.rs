@@ -7,7 +7,7 @@ const MIN_CONTRAST: f64 = 4.5;
 const WHITE: Colour = Colour([255; 3]);
 const BLACK: Colour = Colour([0; 3]);
 /// The lightest surface of dark pages: `--wash` in `symbolon.css`.
-const DARK: Colour = Colour([0x20, 0x26, 0x25]);
+const DARK_BACKGROUND: Colour = Colour([0x20, 0x26, 0x25]);
 
 /// A colour on which white text can be read, and its counterpart for dark pages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ impl Accent {
                  is required; try {darker}"
             ));
         }
-        Ok(Accent { light, dark: light.adjust_for_contrast(WHITE, DARK) })
+        Ok(Accent { light, dark: light.adjust_for_contrast(WHITE, DARK_BACKGROUND) })
     }
 
     /// The accent colour for pages with a white background, dark enough for readable text.
@@ -69,6 +69,7 @@ impl fmt::Display for Colour {
 impl Colour {
     fn parse(text: &str) -> Option<Colour> {
         let digits = text.strip_prefix('#').filter(|digits| digits.len() == 6)?;
+        // `from_str_radix` alone would also accept a leading `+`.
         let is_hex = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
         let [_, red, green, blue] = u32::from_str_radix(digits, 16).ok().filter(|_| is_hex)?.to_be_bytes();
         Some(Colour([red, green, blue]))
@@ -76,9 +77,9 @@ impl Colour {
 
     /// How light the colour is, from 0 to 1 (WCAG 2.2, "relative luminance").
     fn luminance(self) -> f64 {
-        let linear = self.0.map(|part| match f64::from(part) / 255.0 {
-            part if part <= 0.04045 => part / 12.92,
-            part => ((part + 0.055) / 1.055).powf(2.4),
+        let linear = self.0.map(|channel| match f64::from(channel) / 255.0 {
+            channel if channel <= 0.04045 => channel / 12.92,
+            channel => ((channel + 0.055) / 1.055).powf(2.4),
         });
         0.2126 * linear[0] + 0.7152 * linear[1] + 0.0722 * linear[2]
     }
@@ -90,12 +91,12 @@ impl Colour {
     }
 
     /// The first colour on the way to `to` that has enough contrast with this background.
-    fn adjust_for_contrast(self, to: Colour, ground: Colour) -> Colour {
-        let part = |share: u32, at: usize| {
+    fn adjust_for_contrast(self, to: Colour, background: Colour) -> Colour {
+        let channel = |percent: u32, at: usize| {
             let (from, to) = (u32::from(self.0[at]), u32::from(to.0[at]));
-            u8::try_from((from * (100 - share) + to * share) / 100).unwrap_or(u8::MAX)
+            u8::try_from((from * (100 - percent) + to * percent) / 100).unwrap_or(u8::MAX)
         };
-        let steps = (0..=100).map(|share| Colour([0, 1, 2].map(|at| part(share, at))));
-        steps.into_iter().find(|colour| colour.contrast(ground) >= MIN_CONTRAST).unwrap_or(to)
+        let steps = (0..=100).map(|percent| Colour([0, 1, 2].map(|at| channel(percent, at))));
+        steps.into_iter().find(|colour| colour.contrast(background) >= MIN_CONTRAST).unwrap_or(to)
     }
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::Settings;
-use super::options::{Opt, OptionKind, OptionValue, number};
+use super::options::{ConfigOption, OptionKind, OptionValue, number};
 use crate::formats::urls;
 
 /// The default directory URL.
@@ -56,8 +56,8 @@ pub struct AcmeSettings {
 }
 
 /// The options, in the order of the documentation.
-pub(super) const OPTIONS: &[Opt] = &[
-    Opt {
+pub(super) const OPTIONS: &[ConfigOption] = &[
+    ConfigOption {
         key: "acme.enabled",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -68,7 +68,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "acme.accept_terms",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -78,7 +78,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "acme.names",
         kind: OptionKind::List,
         default: Some(""),
@@ -86,21 +86,21 @@ pub(super) const OPTIONS: &[Opt] = &[
                   the host of the issuer URL.",
         set: |s, v| parse_names(v).map(|names| s.acme.names = names),
     },
-    Opt {
+    ConfigOption {
         key: "acme.directory",
         kind: OptionKind::Text,
         default: Some(LETS_ENCRYPT),
         meaning: "Directory URL of the CA. Defaults to Let's Encrypt.",
         set: |s, v| parse_directory_url(v.into_text()).map(|url| s.acme.directory = url),
     },
-    Opt {
+    ConfigOption {
         key: "acme.contact",
         kind: OptionKind::Text,
         default: Some(""),
         meaning: "Email address at which the CA can contact you. Some CAs require one.",
         set: |s, v| parse_contact(v.into_text()).map(|address| s.acme.contact = address),
     },
-    Opt {
+    ConfigOption {
         key: "acme.profile",
         kind: OptionKind::Text,
         default: Some(""),
@@ -108,7 +108,7 @@ pub(super) const OPTIONS: &[Opt] = &[
                   the CA chooses.",
         set: |s, v| parse_profile(v.into_text()).map(|name| s.acme.profile = name),
     },
-    Opt {
+    ConfigOption {
         key: "acme.challenge",
         kind: OptionKind::Choice(&["tls-alpn-01", "http-01", "dns-01"]),
         default: Some("tls-alpn-01"),
@@ -124,7 +124,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "acme.http_listen",
         kind: OptionKind::Text,
         default: Some(""),
@@ -139,7 +139,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "acme.dns_hook",
         kind: OptionKind::List,
         default: Some(""),
@@ -147,45 +147,45 @@ pub(super) const OPTIONS: &[Opt] = &[
                   `present` or `cleanup`, the record's name and its value. It runs without a shell, in the \
                   directory of the configuration file.",
         set: |s, v| {
-            s.acme.dns_hook = v.list();
+            s.acme.dns_hook = v.into_list();
             match s.acme.dns_hook.first().is_some_and(String::is_empty) {
                 true => Err("the first item must name a program".to_owned()),
                 false => Ok(()),
             }
         },
     },
-    Opt {
+    ConfigOption {
         key: "acme.dns_hook_timeout_s",
         kind: number("seconds", 1, 3600),
         default: Some("120"),
         meaning: "Time after which a call of `acme.dns_hook` is killed and counts as failed.",
         set: |s, v| {
-            s.acme.dns_hook_timeout = v.seconds();
+            s.acme.dns_hook_timeout = v.into_seconds();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "acme.dns_wait_s",
         kind: number("seconds", 0, 3600),
         default: Some("60"),
         meaning: "Time to wait for a new TXT record to reach all authoritative name servers.",
         set: |s, v| {
-            s.acme.dns_wait = v.seconds();
+            s.acme.dns_wait = v.into_seconds();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "acme.ca",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "PEM file with the CA certificates that verify a private ACME server. If empty, the system trust \
                   store is used.",
         set: |s, v| {
-            s.acme.ca = v.maybe_path();
+            s.acme.ca = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "acme.eab_key_id",
         kind: OptionKind::Text,
         default: Some(""),
@@ -195,13 +195,13 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "acme.eab_secret_file",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "File containing the base64url-encoded HMAC key for external account binding, with mode 0600.",
         set: |s, v| {
-            s.acme.eab_secret_file = v.maybe_path();
+            s.acme.eab_secret_file = v.into_optional_path();
             Ok(())
         },
     },
@@ -273,33 +273,33 @@ impl Settings {
     }
 
     /// Problems that appear only when `acme` options are combined with each other, or with other sections.
-    pub(super) fn acme_contradictions(&self) -> Vec<(&'static str, String)> {
-        let (acme, mut found) = (&self.acme, Vec::new());
+    pub(super) fn find_acme_conflicts(&self) -> Vec<(&'static str, String)> {
+        let (acme, mut problems) = (&self.acme, Vec::new());
         if !acme.enabled {
-            return found;
+            return problems;
         }
         if !acme.accepts_terms {
             let message = format!("must be true to use ACME: read the CA's terms at {} first", acme.terms_url());
-            found.push(("acme.accept_terms", message));
+            problems.push(("acme.accept_terms", message));
         }
         if self.plain {
             let message = "cannot be used with http.plain: let the proxy that terminates TLS obtain the certificate";
-            found.push(("acme.enabled", message.to_owned()));
+            problems.push(("acme.enabled", message.to_owned()));
         }
         let issuer = if self.issuer.is_empty() { &self.address } else { &self.issuer };
         if acme.names.is_empty() && !is_dns_name(&url_host(issuer)) {
             let message = "is required, because the issuer URL has no DNS name: set cluster.issuer to a URL such as \
                            https://id.example.org, or list the names here";
-            found.push(("acme.names", message.to_owned()));
+            problems.push(("acme.names", message.to_owned()));
         }
         if acme.challenge != ChallengeKind::Dns && acme.names.iter().any(|name| name.starts_with("*.")) {
-            found.push(("acme.names", "a wildcard requires acme.challenge = \"dns-01\"".to_owned()));
+            problems.push(("acme.names", "a wildcard requires acme.challenge = \"dns-01\"".to_owned()));
         }
         if acme.eab_key_id.is_empty() != acme.eab_secret_file.is_none() {
             let message = "must be used together with acme.eab_secret_file: set both or neither";
-            found.push(("acme.eab_key_id", message.to_owned()));
+            problems.push(("acme.eab_key_id", message.to_owned()));
         }
-        found
+        problems
     }
 }
 
@@ -333,7 +333,7 @@ fn is_dns_name(name: &str) -> bool {
 }
 
 fn parse_names(given: OptionValue) -> Result<Vec<String>, String> {
-    let (given, mut names) = (given.list(), Vec::new());
+    let (given, mut names) = (given.into_list(), Vec::new());
     if given.len() > MAX_NAMES {
         return Err(format!("expected at most {MAX_NAMES} names, found {}", given.len()));
     }

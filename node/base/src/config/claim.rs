@@ -5,21 +5,21 @@ use serde_json::Value;
 
 /// Parses a typed claim value: a single value, comma-separated values, a list in brackets, or JSON. Empty input and
 /// `null` remove the claim.
-pub fn read(typed: &str) -> Value {
-    let typed = typed.trim();
-    match serde_json::from_str(typed) {
+pub fn parse_value(input: &str) -> Value {
+    let input = input.trim();
+    match serde_json::from_str(input) {
         Ok(Value::Array(values)) => return values.into_iter().map(as_text).collect(),
         Ok(text @ (Value::String(_) | Value::Null)) => return text,
         // A number that JSON would write in another way, such as a very long one or `1e5`, stays text.
-        Ok(simple @ (Value::Number(_) | Value::Bool(_))) if format!("{simple}") == typed => return simple,
+        Ok(scalar @ (Value::Number(_) | Value::Bool(_))) if format!("{scalar}") == input => return scalar,
         Ok(_) | Err(_) => {}
     }
-    let listed = typed.strip_prefix('[').and_then(|inner| inner.strip_suffix(']'));
-    let values = listed.unwrap_or(typed).split(',').map(|value| unquote(value.trim()));
+    let list_body = input.strip_prefix('[').and_then(|inner| inner.strip_suffix(']'));
+    let values = list_body.unwrap_or(input).split(',').map(|value| unquote(value.trim()));
     let values = join_aws_roles(values.filter(|value| !value.is_empty()));
     match &values[..] {
-        [] if listed.is_none() => Value::Null,
-        [one] if listed.is_none() => one.as_str().into(),
+        [] if list_body.is_none() => Value::Null,
+        [one] if list_body.is_none() => one.as_str().into(),
         _ => values.into(),
     }
 }
@@ -37,8 +37,8 @@ fn join_aws_roles<'a>(parts: impl Iterator<Item = &'a str>) -> Vec<String> {
 }
 
 /// Parses the values of an attribute like those of a claim. A single value becomes a list of one text.
-pub fn read_list(typed: &str) -> Value {
-    match read(typed) {
+pub fn parse_list(input: &str) -> Value {
+    match parse_value(input) {
         all @ (Value::Null | Value::Array(_)) => all,
         one => vec![as_text(one)].into(),
     }
@@ -52,7 +52,7 @@ pub fn to_input(value: &Value) -> String {
         other => other.to_string(),
     };
     let bracketed = format!("[{plain}]");
-    [plain, bracketed].into_iter().find(|typed| read(typed) == *value).unwrap_or_else(|| value.to_string())
+    [plain, bracketed].into_iter().find(|input| parse_value(input) == *value).unwrap_or_else(|| value.to_string())
 }
 
 /// Converts a number or boolean to a string, because lists contain only strings.
@@ -68,3 +68,7 @@ fn unquote(text: &str) -> &str {
     let inner = |quote| text.strip_prefix(quote).and_then(|text: &str| text.strip_suffix(quote));
     inner('"').or_else(|| inner('\'')).unwrap_or(text)
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::parse_value as read;

@@ -1,6 +1,6 @@
-//! The file beside the identity that records which cluster this node belongs to: the public half of the cluster key,
-//! and the statements with which the node begins. No call over the network changes the file. If it was lost, the node
-//! writes it again from the data on its own disk.
+//! Reads and writes the file, next to the node's identity file, that records which cluster the node belongs to. It
+//! contains the cluster's public key and the initial membership statements. No network request changes the file. If
+//! it is lost, the node recreates it from its local data.
 
 use std::io;
 use std::path::Path;
@@ -49,8 +49,8 @@ impl ClusterFile {
         };
         let decode = |line: &str| URL_SAFE_NO_PAD.decode(line).ok();
         let mut lines = text.lines();
-        let is_ours = lines.next() == Some(HEADER);
-        let key = lines.next().and_then(decode).and_then(|key| key.try_into().ok()).filter(|_| is_ours);
+        let has_header = lines.next() == Some(HEADER);
+        let key = lines.next().and_then(decode).and_then(|key| key.try_into().ok()).filter(|_| has_header);
         let statements = lines.map(|line| decode(line).and_then(|bytes| Statement::from_bytes(&bytes)));
         let statements: Option<Vec<Statement>> = statements.collect();
         let (key, statements) = key.zip(statements).ok_or_else(damaged)?;
@@ -60,7 +60,7 @@ impl ClusterFile {
     /// Writes the file.
     ///
     /// # Errors
-    /// An error of the file system, and if the file exists.
+    /// Fails if the file already exists or cannot be written.
     pub fn write(&self, path: &Path) -> io::Result<()> {
         let statements = self.statements.iter().map(|statement| URL_SAFE_NO_PAD.encode(statement.to_bytes()));
         let lines = [HEADER.to_owned(), URL_SAFE_NO_PAD.encode(self.key)].into_iter().chain(statements);

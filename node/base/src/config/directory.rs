@@ -7,15 +7,15 @@ use symbolon_core::config::Upstream;
 use symbolon_core::state::text::check_name;
 use zeroize::Zeroizing;
 
-use super::options::{Opt, OptionKind, non_empty, number};
+use super::options::{ConfigOption, OptionKind, number, require_non_empty};
 use super::upstreams::parse_group_mapping;
 use crate::crypto::secret_text;
 use crate::formats::dn::Dn;
 
 /// The name that identifies the LDAP directory in the core, among issuers and in the audit log.
-const NAME: &str = "directory";
+const DIRECTORY_SOURCE_NAME: &str = "directory";
 /// The claims to which a user's LDAP attributes can be mapped.
-const CLAIMS: &[&str] = &[
+const MAPPABLE_CLAIMS: &[&str] = &[
     "preferred_username",
     "name",
     "given_name",
@@ -77,7 +77,7 @@ pub struct DirectorySettings {
 pub struct Secret(pub Zeroizing<String>);
 
 impl Secret {
-    /// The password in this text, without a byte order mark and line ends.
+    /// The password in this text, without a byte order mark or trailing line endings.
     pub(super) fn from_text(text: &str) -> Secret {
         let normalized = secret_text::normalize(text.as_bytes());
         Secret(Zeroizing::new(String::from_utf8_lossy(&normalized).into_owned()))
@@ -94,8 +94,8 @@ impl DirectorySettings {
     /// The directory as an upstream provider for the core, if users sign in with their directory passwords.
     pub fn as_upstream(&self) -> Option<Upstream> {
         let provider = || Upstream {
-            name: NAME.to_owned(),
-            issuer: NAME.to_owned(),
+            name: DIRECTORY_SOURCE_NAME.to_owned(),
+            issuer: DIRECTORY_SOURCE_NAME.to_owned(),
             adds_users: true,
             trusts_email: self.trusts_email,
             groups_claim: "groups".to_owned(),
@@ -116,50 +116,50 @@ impl DirectorySettings {
 
     /// Contradictions between these options, each with the key that it is about.
     pub(super) fn find_conflicts(&self) -> Vec<(&'static str, String)> {
-        let mut found = Vec::new();
+        let mut conflicts = Vec::new();
         let has_base_dn = !self.people.is_empty() || !self.nodes.is_empty();
         if !self.urls.is_empty() && !has_base_dn {
             let message =
                 "requires directory.people (the base DN for users) or directory.nodes (the base DN for node hosts)";
-            found.push(("directory.urls", message.into()));
+            conflicts.push(("directory.urls", message.into()));
         }
         if self.urls.is_empty() && has_base_dn {
             let message = "is required when directory.people or directory.nodes is set";
-            found.push(("directory.urls", message.into()));
+            conflicts.push(("directory.urls", message.into()));
         }
         if self.bind_dn.is_empty() != (self.password_file.is_none() && self.password.0.is_empty()) {
             let message = "must be used together with directory.password_file: set both or neither";
-            found.push(("directory.bind_dn", message.into()));
+            conflicts.push(("directory.bind_dn", message.into()));
         }
         if self.is_plain && !self.urls.iter().any(|url| url.starts_with("ldap://")) {
-            found.push(("directory.plain", "requires an ldap:// URL in directory.urls".into()));
+            conflicts.push(("directory.plain", "requires an ldap:// URL in directory.urls".into()));
         }
         let keys = [("directory.kerberos_realm", &self.kerberos_realm), ("directory.hbac_group", &self.hbac_group)];
         for (key, _) in keys.into_iter().filter(|(_, value)| !value.is_empty() && self.people.is_empty()) {
-            found.push((key, "requires directory.urls and directory.people in the same file".into()));
+            conflicts.push((key, "requires directory.urls and directory.people in the same file".into()));
         }
         if self.groups.iter().any(|(_, group)| *group == self.hbac_group) {
-            found.push((
+            conflicts.push((
                 "directory.hbac_group",
                 "must not also be the target of a mapping in directory.groups".into(),
             ));
         }
-        found
+        conflicts
     }
 }
 
 /// All options of the section, in the order of the documentation.
-pub const OPTIONS: &[Opt] = &[
-    Opt {
+pub const OPTIONS: &[ConfigOption] = &[
+    ConfigOption {
         key: "directory.urls",
         kind: OptionKind::List,
         default: Some(""),
         meaning: "URLs of the LDAP servers, such as `ldaps://ldap.example.org`. They must be replicas of one \
                   directory, and are tried in order. `ldap://` connections are upgraded with StartTLS before any \
                   data is sent, unless `directory.plain` is set. If empty, LDAP is disabled.",
-        set: |s, v| parse_urls(v.list()).map(|urls| s.directory.urls = urls),
+        set: |s, v| parse_urls(v.into_list()).map(|urls| s.directory.urls = urls),
     },
-    Opt {
+    ConfigOption {
         key: "directory.plain",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -170,18 +170,18 @@ pub const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.ca",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "PEM file with the CA certificates used to verify the LDAP servers, or with the servers' own \
                   certificates. Defaults to the system trust store.",
         set: |s, v| {
-            s.directory.ca = v.maybe_path();
+            s.directory.ca = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.bind_dn",
         kind: OptionKind::Text,
         default: Some(""),
@@ -192,18 +192,18 @@ pub const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.password_file",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "File containing the password for `directory.bind_dn`. It must not be world-readable, unless it is \
                   a secret mounted into a container.",
         set: |s, v| {
-            s.directory.password_file = v.maybe_path();
+            s.directory.password_file = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.password",
         kind: OptionKind::Text,
         default: Some(""),
@@ -214,17 +214,17 @@ pub const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.timeout_ms",
         kind: number("milliseconds", 100, 12_000),
         default: Some("5000"),
         meaning: "Maximum time that a sign-in waits for the directory. It is divided evenly among the servers.",
         set: |s, v| {
-            s.directory.timeout = v.millis();
+            s.directory.timeout = v.into_millis();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.connections",
         kind: number("connections", 1, 256),
         default: Some("8"),
@@ -235,7 +235,7 @@ pub const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.people",
         kind: OptionKind::Text,
         default: Some(""),
@@ -245,14 +245,14 @@ pub const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.filter",
         kind: OptionKind::Text,
         default: Some("(|(objectClass=person)(objectClass=nsPerson))"),
         meaning: "LDAP filter that selects the users who may sign in. Computer accounts are always excluded.",
         set: |s, v| validate_filter(v.into_text()).map(|filter| s.directory.filter = filter),
     },
-    Opt {
+    ConfigOption {
         key: "directory.login",
         kind: OptionKind::List,
         default: Some(""),
@@ -260,11 +260,11 @@ pub const OPTIONS: &[Opt] = &[
                   is the fallback for `preferred_username`. Defaults to `uid`, or to `sAMAccountName` and \
                   `userPrincipalName` for Active Directory.",
         set: |s, v| {
-            s.directory.login = v.list().into_iter().map(parse_attribute).collect::<Result<_, String>>()?;
+            s.directory.login = v.into_list().into_iter().map(parse_attribute).collect::<Result<_, String>>()?;
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.id",
         kind: OptionKind::Text,
         default: Some(""),
@@ -277,19 +277,20 @@ pub const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.claims",
         kind: OptionKind::List,
         default: Some("preferred_username=uid, name=cn, given_name=givenName, family_name=sn, email=mail"),
         meaning: "Mappings from standard claims to LDAP attributes, as `claim=attribute`. Display names and \
                   `email` are updated at each sign-in; the others are applied only at the first.",
         set: |s, v| {
-            let claims = v.list().iter().map(|text| parse_claim_mapping(text)).collect::<Result<Vec<_>, String>>()?;
+            let claims =
+                v.into_list().iter().map(|text| parse_claim_mapping(text)).collect::<Result<Vec<_>, String>>()?;
             s.directory.claims = claims;
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.trust_email",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -300,7 +301,7 @@ pub const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.groups_attribute",
         kind: OptionKind::Text,
         default: Some("memberOf"),
@@ -308,7 +309,7 @@ pub const OPTIONS: &[Opt] = &[
                   are also resolved.",
         set: |s, v| parse_attribute(v.into_text()).map(|name| s.directory.groups_attribute = name),
     },
-    Opt {
+    ConfigOption {
         key: "directory.groups_base",
         kind: OptionKind::Text,
         default: Some(""),
@@ -320,7 +321,7 @@ pub const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.groups",
         kind: OptionKind::List,
         default: Some(""),
@@ -333,24 +334,24 @@ pub const OPTIONS: &[Opt] = &[
                   not affected.",
         set: |s, v| {
             let (branches, pairs): (Vec<String>, Vec<String>) =
-                v.list().into_iter().partition(|text| is_subtree(text));
+                v.into_list().into_iter().partition(|text| is_subtree(text));
             s.directory.groups = pairs.iter().map(|text| parse_group_mapping(text)).collect::<Result<_, String>>()?;
             s.directory.group_branches = branches;
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.recheck_interval_s",
         kind: number("seconds", 0, 24 * 3600),
         default: Some("300"),
         meaning: "Interval at which this node looks up all directory users, signs out those who are locked or \
                   removed, and updates the groups of the others. 0 disables periodic rechecks.",
         set: |s, v| {
-            s.directory.recheck_interval = v.seconds();
+            s.directory.recheck_interval = v.into_seconds();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.kerberos_realm",
         kind: OptionKind::Text,
         default: Some(""),
@@ -358,7 +359,7 @@ pub const OPTIONS: &[Opt] = &[
                   also needs `kerberos.keytab`. If empty, Kerberos sign-in is disabled.",
         set: |s, v| parse_realm(v.into_text()).map(|realm| s.directory.kerberos_realm = realm),
     },
-    Opt {
+    ConfigOption {
         key: "directory.kerberos_attribute",
         kind: OptionKind::Text,
         default: Some(""),
@@ -370,7 +371,7 @@ pub const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.kerberos_manual",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -381,7 +382,7 @@ pub const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.hbac_group",
         kind: OptionKind::Text,
         default: Some(""),
@@ -396,14 +397,14 @@ pub const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.hbac_service",
         kind: OptionKind::Text,
         default: Some("symbolon"),
         meaning: "Name of the HBAC service that represents Symbolon in FreeIPA.",
-        set: |s, v| non_empty(v.into_text()).map(|name| s.directory.hbac_service = name),
+        set: |s, v| require_non_empty(v.into_text()).map(|name| s.directory.hbac_service = name),
     },
-    Opt {
+    ConfigOption {
         key: "directory.nodes",
         kind: OptionKind::Text,
         default: Some(""),
@@ -415,35 +416,35 @@ pub const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "directory.nodes_filter",
         kind: OptionKind::Text,
         default: Some("(objectClass=ipaReplTopoSegment)"),
         meaning: "LDAP filter that selects the entries under `directory.nodes`.",
         set: |s, v| validate_filter(v.into_text()).map(|filter| s.directory.nodes_filter = filter),
     },
-    Opt {
+    ConfigOption {
         key: "directory.nodes_attributes",
         kind: OptionKind::List,
         default: Some("ipaReplTopoSegmentLeftNode, ipaReplTopoSegmentRightNode"),
         meaning: "Attributes that contain the host names of allowed nodes. They are compared with the host in each \
                   node's `http.address`.",
-        set: |s, v| parse_attributes(v.list()).map(|names| s.directory.nodes_attributes = names),
+        set: |s, v| parse_attributes(v.into_list()).map(|names| s.directory.nodes_attributes = names),
     },
-    Opt {
+    ConfigOption {
         key: "directory.nodes_interval_s",
         kind: number("seconds", 1, 24 * 3600),
         default: Some("60"),
         meaning: "Interval at which the list of allowed hosts is refreshed from the directory.",
         set: |s, v| {
-            s.directory.nodes_interval = v.seconds();
+            s.directory.nodes_interval = v.into_seconds();
             Ok(())
         },
     },
 ];
 
 /// The options of the section `kerberos`. They are paths, so they are not among the cluster's settings.
-pub const KERBEROS_OPTIONS: &[Opt] = &[Opt {
+pub const KERBEROS_OPTIONS: &[ConfigOption] = &[ConfigOption {
     key: "kerberos.keytab",
     kind: OptionKind::Path,
     default: Some(""),
@@ -451,7 +452,7 @@ pub const KERBEROS_OPTIONS: &[Opt] = &[Opt {
               Requires a binary compiled with the `kerberos` feature. If empty, this node does not offer Kerberos \
               sign-in.",
     set: |s, v| {
-        s.kerberos_keytab = v.maybe_path();
+        s.kerberos_keytab = v.into_optional_path();
         Ok(())
     },
 }];
@@ -470,8 +471,8 @@ fn parse_urls(urls: Vec<String>) -> Result<Vec<String>, String> {
         authority.is_some_and(|authority| !authority.host().is_empty() && !authority.as_str().contains('@'))
     };
     match urls.iter().find(|url| !is_server(url)) {
-        Some(wrong) => {
-            Err(format!("{wrong:?} is not a valid LDAP URL; expected a value such as ldaps://ldap.example.org"))
+        Some(invalid) => {
+            Err(format!("{invalid:?} is not a valid LDAP URL; expected a value such as ldaps://ldap.example.org"))
         }
         None => Ok(urls),
     }
@@ -495,7 +496,7 @@ fn parse_attributes(names: Vec<String>) -> Result<Vec<String>, String> {
 /// have a special meaning.
 fn parse_attribute(name: String) -> Result<String, String> {
     let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"-.;".contains(&byte);
-    match non_empty(name)? {
+    match require_non_empty(name)? {
         name if name.bytes().all(is_name_byte) => Ok(name),
         name => Err(format!("{name:?} is not a valid LDAP attribute name")),
     }
@@ -513,17 +514,17 @@ pub(super) fn normalize_group(text: &str) -> Result<String, String> {
     match is_subtree(text) {
         true if text.contains(" = ") => Ok(text.split('=').map(str::trim).collect::<Vec<_>>().join("=")),
         true => Ok(text.to_owned()),
-        false => parse_group_mapping(text).map(|(theirs, ours)| format!("{theirs} = {ours}")),
+        false => parse_group_mapping(text).map(|(ldap_group, local_group)| format!("{ldap_group} = {local_group}")),
     }
 }
 
 fn parse_claim_mapping(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').map(|(claim, name)| (claim.trim().to_owned(), name.trim().to_owned()));
-    let known = pair.filter(|(claim, _)| CLAIMS.contains(&claim.as_str()));
+    let known = pair.filter(|(claim, _)| MAPPABLE_CLAIMS.contains(&claim.as_str()));
     let error = || {
         format!(
             "{text:?} is not a valid claim mapping such as \"name=cn\"; supported claims are {}",
-            CLAIMS.join(", ")
+            MAPPABLE_CLAIMS.join(", ")
         )
     };
     let (claim, name) = known.ok_or_else(error)?;

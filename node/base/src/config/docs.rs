@@ -24,9 +24,9 @@ pub fn markdown() -> String {
     let mut page = INTRODUCTION.to_owned();
     let mut section = "";
     for option in options::all() {
-        let (of, name) = option.key.split_once('.').unwrap_or(("", option.key));
-        if of != section {
-            section = of;
+        let (option_section, name) = option.key.split_once('.').unwrap_or(("", option.key));
+        if option_section != section {
+            section = option_section;
             page += &format!("\n## [{section}]\n\n| Key | Type | Default | Description |\n|---|---|---|---|\n");
         }
         page += &table_row(name, option.kind, option.default, option.meaning);
@@ -36,7 +36,7 @@ pub fn markdown() -> String {
     page
 }
 
-fn table_row(name: &str, kind: OptionKind, default: Option<&str>, meaning: &str) -> String {
+fn table_row(name: &str, kind: OptionKind, default: Option<&str>, description: &str) -> String {
     let default = match default.map(|text| kind.parse(text).expect("every default is valid")) {
         None => "required".to_owned(),
         Some(OptionValue::Flag(flag)) => format!("`{flag}`"),
@@ -45,6 +45,6 @@ fn table_row(name: &str, kind: OptionKind, default: Option<&str>, meaning: &str)
         Some(OptionValue::List(items)) => format!("`{items:?}`"),
     };
     // A pipe ends a table cell, even inside a code span.
-    let [default, meaning] = [default.as_str(), meaning].map(|cell| cell.replace('|', "\\|"));
-    format!("| `{name}` | {} | {default} | {meaning} |\n", kind.describe())
+    let [default, description] = [default.as_str(), description].map(|cell| cell.replace('|', "\\|"));
+    format!("| `{name}` | {} | {default} | {description} |\n", kind.describe())
 }

@@ -2,14 +2,14 @@
 //! which nodes may join, come only from a node's own configuration.
 
 use serde_json::{Value, json};
-use symbolon_core::state::{GeneralKey, SectionName, SettingValue};
+use symbolon_core::state::{GeneralSettingKey, SectionName, SettingValue};
 
 use super::options::{self, OptionKind, OptionValue};
 use super::sections::table_name;
 use super::upstreams;
 
 /// The write-only keys, each with a description that mentions no file.
-const SECRETS: [(&str, &str); 5] = [
+const SECRET_FIELDS: [(&str, &str); 5] = [
     ("mail.password", "Password for `mail.user`."),
     ("mail.oauth_client_secret", "Client secret for `mail.oauth_token_url`."),
     (
@@ -21,7 +21,7 @@ const SECRETS: [(&str, &str); 5] = [
 ];
 
 /// The options that name a file, and whose key contains that file's content.
-const UPLOADS: [(&str, UploadKind, &str); 4] = [
+const UPLOAD_FIELDS: [(&str, UploadKind, &str); 4] = [
     (
         "mail.ca",
         UploadKind::Pem,
@@ -43,7 +43,7 @@ const UPLOADS: [(&str, UploadKind, &str); 4] = [
 ];
 
 /// The keys of the section `keycloak`, which a node's configuration cannot set: all nodes must use the same issuers.
-const KEYCLOAK: [(&str, OptionKind, &str); 2] = [
+const KEYCLOAK_FIELDS: [(&str, OptionKind, &str); 2] = [
     ("realms", OptionKind::List, "Names of the Keycloak realms whose URLs the nodes serve."),
     (
         "base_url",
@@ -85,31 +85,32 @@ pub enum UploadKind {
 pub fn fields(section: &SectionName) -> Vec<SectionField> {
     let table = table_name(section);
     if let SectionName::Upstream(_) = section {
+        // A provider's name is part of its section's name.
         let known = upstreams::FIELDS.iter().filter(|field| field.key != "name");
         return known
             .filter_map(|it| SectionField::from_option(table, it.key, it.kind, it.default, it.meaning))
             .collect();
     }
     if *section == SectionName::Keycloak {
-        return KEYCLOAK
+        return KEYCLOAK_FIELDS
             .into_iter()
             .filter_map(|(key, kind, about)| SectionField::from_option(table, key, kind, None, about))
             .collect();
     }
     if let SectionName::General(section) = section {
-        let field = |key: &GeneralKey| {
+        let field = |key: &GeneralSettingKey| {
             let number = key.number.as_ref().map(|(unit, range)| options::number(unit, *range.start(), *range.end()));
             let default = (!key.replaces_option).then_some(key.default);
             SectionField::from_option(table, key.name, number.unwrap_or(OptionKind::Flag), default, key.about)
         };
         return section.keys().filter_map(field).collect();
     }
-    let of_option = |option: &'static options::Opt| {
+    let to_field = |option: &'static options::ConfigOption| {
         let key = option.key.strip_prefix(table)?.strip_prefix('.')?;
         let is_local = key == "texts" || key.starts_with("nodes");
         SectionField::from_option(table, key, option.kind, option.default, option.meaning).filter(|_| !is_local)
     };
-    options::all().filter_map(of_option).collect()
+    options::all().filter_map(to_field).collect()
 }
 
 impl SectionField {
@@ -121,9 +122,9 @@ impl SectionField {
         default: Option<&'static str>,
         meaning: &'static str,
     ) -> Option<SectionField> {
-        let is_this = |option: &str| option.split_once('.') == Some((table, key));
-        let secret = SECRETS.iter().find(|(option, _)| is_this(option));
-        let upload = UPLOADS.iter().find(|(option, ..)| is_this(option));
+        let matches_key = |option: &str| option.split_once('.') == Some((table, key));
+        let secret = SECRET_FIELDS.iter().find(|(option, _)| matches_key(option));
+        let upload = UPLOAD_FIELDS.iter().find(|(option, ..)| matches_key(option));
         let field = SectionField {
             key,
             kind: if upload.is_some() { OptionKind::Text } else { kind },
@@ -138,7 +139,7 @@ impl SectionField {
 
     /// The default, as the admin API would represent it; null for a number without one.
     pub fn default_value(&self) -> Value {
-        self.default_option_value().map_or(Value::Null, |given| to_json(&given.into()))
+        self.default_option_value().map_or(Value::Null, |parsed| to_json(&parsed.into()))
     }
 
     pub(super) fn default_option_value(&self) -> Option<OptionValue> {
@@ -150,10 +151,11 @@ impl SectionField {
     /// # Errors
     /// The value has another type. The message never repeats a secret.
     pub fn read(&self, value: &Value) -> Result<Option<SettingValue>, String> {
-        let given = match value {
+        let parsed = match value {
             Value::Null => return Ok(None),
             Value::String(text) if text.is_empty() => return Ok(None),
             Value::String(text) => OptionValue::Text(text.clone()),
+            // The type errors below can quote the value, which would reveal a secret.
             _ if self.is_secret => return Err("must be a string".to_owned()),
             Value::Bool(flag) => OptionValue::Flag(*flag),
             Value::Number(number) => {
@@ -165,7 +167,7 @@ impl SectionField {
             }
             Value::Object(_) => return Err(self.kind.mismatch_message("an object")),
         };
-        self.kind.check(given).map(|given| Some(given.into())).map_err(|problem| match self.kind {
+        self.kind.check(parsed).map(|parsed| Some(parsed.into())).map_err(|problem| match self.kind {
             // Forms can translate this message, unlike that of the configuration file.
             OptionKind::Number { min, max, .. } => format!("must be a whole number from {min} to {max}"),
             _ => problem,

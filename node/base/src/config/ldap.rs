@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use symbolon_core::config::MAX_ID_BYTES;
 
-use super::options::{DAY_S, Opt, OptionKind, OptionValue, number};
+use super::options::{ConfigOption, DAY_S, OptionKind, OptionValue, number};
 use crate::formats::urls;
 
 /// The settings of the LDAP server.
@@ -24,8 +24,8 @@ pub struct LdapSettings {
 }
 
 /// The options, in the order of the documentation.
-pub(super) const OPTIONS: &[Opt] = &[
-    Opt {
+pub(super) const OPTIONS: &[ConfigOption] = &[
+    ConfigOption {
         key: "ldap.listen",
         kind: OptionKind::Text,
         default: Some(""),
@@ -33,7 +33,7 @@ pub(super) const OPTIONS: &[Opt] = &[
                   uses the same certificates as `http.listen`. If empty, LDAPS is disabled.",
         set: |s, v| parse_address(v).map(|address| s.ldap.listen = address),
     },
-    Opt {
+    ConfigOption {
         key: "ldap.starttls_listen",
         kind: OptionKind::Text,
         default: Some(""),
@@ -41,7 +41,7 @@ pub(super) const OPTIONS: &[Opt] = &[
                   `0.0.0.0:3389`. If empty, this port is disabled.",
         set: |s, v| parse_address(v).map(|address| s.ldap.starttls_listen = address),
     },
-    Opt {
+    ConfigOption {
         key: "ldap.url",
         kind: OptionKind::Text,
         default: Some(""),
@@ -50,7 +50,7 @@ pub(super) const OPTIONS: &[Opt] = &[
                   `ldap.listen`, or else of `ldap.starttls_listen`.",
         set: |s, v| parse_url(v.into_text()).map(|url| s.ldap.url = url),
     },
-    Opt {
+    ConfigOption {
         key: "ldap.allow_tls12",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -60,7 +60,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "ldap.allow_plain",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -71,7 +71,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "ldap.publish_base_dns",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -82,7 +82,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "ldap.publish_schema",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -93,7 +93,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "ldap.connections",
         kind: number("connections", 1, 100_000),
         default: Some("256"),
@@ -104,29 +104,29 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "ldap.idle_timeout_s",
         kind: number("seconds", 1, DAY_S),
         default: Some("900"),
         meaning: "Time after which an LDAP connection is closed if no complete request has arrived.",
         set: |s, v| {
-            s.ldap.idle_timeout = v.seconds();
+            s.ldap.idle_timeout = v.into_seconds();
             Ok(())
         },
     },
 ];
 
-fn parse_address(given: OptionValue) -> Result<Option<SocketAddr>, String> {
-    let text = given.into_text();
+fn parse_address(value: OptionValue) -> Result<Option<SocketAddr>, String> {
+    let text = value.into_text();
     let invalid = |_| format!("{text:?} is not a valid IP address and port; expected a value such as 0.0.0.0:6636");
     if text.is_empty() { Ok(None) } else { text.parse().map(Some).map_err(invalid) }
 }
 
 fn parse_url(text: String) -> Result<String, String> {
-    let place = text.strip_prefix("ldaps://").or_else(|| text.strip_prefix("ldap://")).unwrap_or_default();
-    let is_plain = place.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte));
+    let authority = text.strip_prefix("ldaps://").or_else(|| text.strip_prefix("ldap://")).unwrap_or_default();
+    let is_plain = authority.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte));
     let has_host = url::Url::parse(&text).is_ok_and(|url| url.has_host());
-    match text.is_empty() || !place.is_empty() && is_plain && has_host && text.len() <= MAX_ID_BYTES {
+    match text.is_empty() || !authority.is_empty() && is_plain && has_host && text.len() <= MAX_ID_BYTES {
         true => Ok(text),
         false => {
             Err(format!("{text:?} is not a valid LDAP URL; expected a value such as ldaps://ldap.example.org:636"))

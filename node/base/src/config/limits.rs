@@ -1,11 +1,11 @@
 //! The options of the sections `limits`, `health`, `log` and `record`: how much load a node accepts, and how much it
 //! reports.
 
-use super::options::{DAY_S, Opt, OptionKind, number};
+use super::options::{ConfigOption, DAY_S, OptionKind, number};
 
 /// The options, in the order of the documentation.
-pub(super) const OPTIONS: &[Opt] = &[
-    Opt {
+pub(super) const OPTIONS: &[ConfigOption] = &[
+    ConfigOption {
         key: "limits.password_hashes",
         kind: number("hashes", 1, 64),
         default: Some("1"),
@@ -16,7 +16,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "limits.connections",
         kind: number("connections", 1, 100_000),
         default: Some("4096"),
@@ -27,17 +27,17 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "limits.scrub_interval_s",
         kind: number("seconds", 1, 365 * DAY_S),
         default: Some("21600"),
         meaning: "Interval between background integrity checks of the database file.",
         set: |s, v| {
-            s.scrub_interval = v.seconds();
+            s.scrub_interval = v.into_seconds();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "health.listen",
         kind: OptionKind::Text,
         default: Some(""),
@@ -55,7 +55,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "log.level",
         kind: OptionKind::Choice(&["error", "warn", "info", "debug", "trace"]),
         default: Some("info"),
@@ -67,7 +67,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "log.format",
         kind: OptionKind::Choice(&["text", "json"]),
         default: Some("text"),
@@ -77,18 +77,18 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "record.file",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "File in which this node records its events, for analysis with `symbolon-sim recording`. Older \
                   events are rotated to a file with the suffix `.1`. If empty, recording is disabled.",
         set: |s, v| {
-            s.record_file = v.maybe_path();
+            s.record_file = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "record.max_mb",
         kind: number("megabytes", 1, 100_000),
         default: Some("64"),

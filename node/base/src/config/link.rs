@@ -1,4 +1,5 @@
-//! The settings of the replica link, and where its secrets come from.
+//! The options of the section `link`: the dedicated port for traffic between cluster members, and the sources of its
+//! shared secrets.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -55,9 +56,9 @@ impl LinkSettings {
     /// A file that cannot be read, or that others can read; a short secret; secrets that contradict each other. These
     /// are errors even while the mode is off.
     pub fn load_secrets(&self) -> Result<Secrets, SecretError> {
-        let read = |given: &Option<Secret>, key, path: &Option<PathBuf>| match (given, path) {
+        let read = |from_env: &Option<Secret>, key, path: &Option<PathBuf>| match (from_env, path) {
             (Some(secret), _) => Ok(Some(secret.clone())),
-            (None, Some(path)) => read(key, path).map(Some),
+            (None, Some(path)) => read_secret_file(key, path).map(Some),
             (None, None) => Ok(None),
         };
         let current = read(&self.secret, "link.secret_file", &self.secret_file)?;
@@ -76,17 +77,17 @@ impl LinkSettings {
     }
 
     pub(super) fn set_address(&mut self, text: String) -> Result<(), String> {
-        let place = text.parse::<Authority>().ok();
-        let is_place = place.is_some_and(|place| place.port_u16().is_some() && !text.contains('@'));
-        if !text.is_empty() && !is_place {
+        let authority = text.parse::<Authority>().ok();
+        let is_valid = authority.is_some_and(|authority| authority.port_u16().is_some() && !text.contains('@'));
+        if !text.is_empty() && !is_valid {
             return Err(format!("{text:?} is not a valid host and port; expected a value such as 10.0.0.1:8445"));
         }
         self.address = text;
         Ok(())
     }
 
-    pub(super) fn set_mode(&mut self, word: &str) {
-        self.mode = match word {
+    pub(super) fn set_mode(&mut self, mode: &str) {
+        self.mode = match mode {
             "required" => SecretMode::Required,
             "permissive" => SecretMode::Permissive,
             _ => SecretMode::Off,
@@ -95,14 +96,14 @@ impl LinkSettings {
 
     /// Takes a secret from an environment variable. Messages about it never contain the secret.
     pub(super) fn set_secret(&mut self, name: &str, value: &str) -> Option<Result<(), String>> {
-        let place = match name {
+        let authority = match name {
             "link.secret" => &mut self.secret,
             "link.previous_secret" => &mut self.previous_secret,
             _ => return None,
         };
         let secret =
             Secret::new(secret_text::normalize(value.as_bytes()).trim_ascii()).map_err(|error| error.to_string());
-        Some(secret.map(|secret| *place = Some(secret)))
+        Some(secret.map(|secret| *authority = Some(secret)))
     }
 
     /// Fills in the address at which peers reach the link port, from the node's origin.
@@ -121,7 +122,7 @@ impl LinkSettings {
     }
 }
 
-fn read(key: &'static str, path: &Path) -> Result<Secret, SecretError> {
+fn read_secret_file(key: &'static str, path: &Path) -> Result<Secret, SecretError> {
     let text = secret_text::read(path, MAX_SECRET_BYTES);
     let text = text.map_err(|error| SecretError::File { key, path: path.to_owned(), flaw: error })?;
     Secret::new(text.trim_ascii()).map_err(|error| SecretError::Secret { key, path: path.to_owned(), flaw: error })

@@ -7,7 +7,7 @@ use hyper::Uri;
 use hyper::http::uri::Authority;
 
 use super::directory::Secret;
-use super::options::{Opt, OptionKind};
+use super::options::{ConfigOption, OptionKind};
 use crate::formats::mail_message::Sender;
 use crate::formats::urls;
 
@@ -73,6 +73,7 @@ impl MailServer {
     /// A message for the operator. It never includes a password from the address.
     fn parse(text: &str) -> Result<MailServer, String> {
         let text = text.trim().trim_end_matches('/');
+        // The URL may contain a password, so this error must not quote it.
         if text.contains('@') {
             return Err(format!(
                 "{INVALID_URL}: set the username in mail.user and the password in mail.password_file"
@@ -89,8 +90,9 @@ impl MailServer {
         let host = urls::without_brackets(authority.host()).to_owned();
         let has_port = authority.as_str().len() > authority.host().len();
         let port = match authority.port_u16() {
+            // An invalid port must not fall back to the default.
             None if has_port => return Err(invalid()),
-            given => given.unwrap_or(if is_tls { TLS_PORT } else { SUBMISSION_PORT }),
+            explicit => explicit.unwrap_or(if is_tls { TLS_PORT } else { SUBMISSION_PORT }),
         };
         match (is_tls, port) {
             _ if host.is_empty() => Err(invalid()),
@@ -105,26 +107,26 @@ impl MailOAuth {
     fn find_conflicts(&self) -> Vec<(&'static str, String)> {
         let has_secret = self.client_secret_file.is_some() || !self.client_secret.0.is_empty();
         let has_refresh_token = self.refresh_token_file.is_some() || !self.refresh_token.0.is_empty();
-        let mut found = Vec::new();
+        let mut conflicts = Vec::new();
         if self.token_url.is_empty() {
             if has_secret || has_refresh_token || !self.client_id.is_empty() || !self.scope.is_empty() {
-                found.push(("mail.oauth_token_url", "is required when another mail.oauth_ option is set".into()));
+                conflicts.push(("mail.oauth_token_url", "is required when another mail.oauth_ option is set".into()));
             }
-            return found;
+            return conflicts;
         }
         if self.client_id.is_empty() {
-            found.push(("mail.oauth_client_id", "is required when mail.oauth_token_url is set".into()));
+            conflicts.push(("mail.oauth_client_id", "is required when mail.oauth_token_url is set".into()));
         }
         if !has_secret && !has_refresh_token {
             let message = "is required when mail.oauth_token_url is set and there is no refresh token";
-            found.push(("mail.oauth_client_secret_file", message.into()));
+            conflicts.push(("mail.oauth_client_secret_file", message.into()));
         }
-        found
+        conflicts
     }
 }
 
 /// Validates the URL of a token endpoint. The client secret is sent there, so it requires TLS except on loopback.
-fn token_url(text: &str) -> Result<String, String> {
+fn parse_token_url(text: &str) -> Result<String, String> {
     let is_loopback = |host: &str| {
         host == "localhost"
             || urls::without_brackets(host).parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
@@ -157,13 +159,13 @@ impl MailSettings {
 
     /// Contradictions between these options, each with the key that it is about.
     pub(super) fn find_conflicts(&self) -> Vec<(&'static str, String)> {
-        let mut found = Vec::new();
+        let mut conflicts = Vec::new();
         let is_used = self.from.is_some() || !self.user.is_empty();
         if self.server.is_none() && is_used {
-            found.push(("mail.server", "is required when mail.from or mail.user is set".into()));
+            conflicts.push(("mail.server", "is required when mail.from or mail.user is set".into()));
         }
         if self.server.is_some() && self.from.is_none() {
-            found.push((
+            conflicts.push((
                 "mail.from",
                 "is required when mail.server is set: specify a sender such as \"login@example.org\"".into(),
             ));
@@ -171,26 +173,27 @@ impl MailSettings {
         let has_password = self.password_file.is_some() || !self.password.0.is_empty();
         if self.oauth.token_url.is_empty() {
             if self.user.is_empty() == has_password {
-                found
+                conflicts
                     .push(("mail.user", "must be used together with mail.password_file: set both or neither".into()));
             }
         } else if self.user.is_empty() {
-            found.push(("mail.user", "is required when mail.oauth_token_url is set: specify the mailbox".into()));
+            conflicts.push(("mail.user", "is required when mail.oauth_token_url is set: specify the mailbox".into()));
         } else if has_password {
-            found.push(("mail.oauth_token_url", "conflicts with mail.password and mail.password_file".into()));
+            conflicts.push(("mail.oauth_token_url", "conflicts with mail.password and mail.password_file".into()));
         }
         let has_ca = self.ca.is_some() || self.ca_pem.is_some();
         if self.is_plain && (has_ca || self.server.as_ref().is_none_or(|server| server.is_tls)) {
-            found.push(("mail.plain", "requires an smtp:// URL in mail.server, and conflicts with mail.ca".into()));
+            conflicts
+                .push(("mail.plain", "requires an smtp:// URL in mail.server, and conflicts with mail.ca".into()));
         }
-        found.extend(self.oauth.find_conflicts());
-        found
+        conflicts.extend(self.oauth.find_conflicts());
+        conflicts
     }
 }
 
 /// All options of the section, in the order of the documentation.
-pub(super) const OPTIONS: &[Opt] = &[
-    Opt {
+pub(super) const OPTIONS: &[ConfigOption] = &[
+    ConfigOption {
         key: "mail.server",
         kind: OptionKind::Text,
         default: Some(""),
@@ -203,7 +206,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mail.from",
         kind: OptionKind::Text,
         default: Some(""),
@@ -215,7 +218,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mail.user",
         kind: OptionKind::Text,
         default: Some(""),
@@ -225,18 +228,18 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mail.password_file",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "File containing the password for `mail.user`. It must not be world-readable, unless it is a \
                   secret mounted into a container.",
         set: |s, v| {
-            s.mail.password_file = v.maybe_path();
+            s.mail.password_file = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mail.password",
         kind: OptionKind::Text,
         default: Some(""),
@@ -247,18 +250,18 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mail.ca",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "PEM file with the CA certificates used to verify the mail server, or with the server's own \
                   certificate. Defaults to the system trust store.",
         set: |s, v| {
-            s.mail.ca = v.maybe_path();
+            s.mail.ca = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mail.plain",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -269,18 +272,18 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mail.oauth_token_url",
         kind: OptionKind::Text,
         default: Some(""),
         meaning: "OAuth token endpoint of the mail provider. If set, the node authenticates as `mail.user` with an \
                   access token (XOAUTH2) instead of a password. The endpoint is verified with `outgoing.ca`.",
         set: |s, v| {
-            s.mail.oauth.token_url = token_url(v.into_text().trim())?;
+            s.mail.oauth.token_url = parse_token_url(v.into_text().trim())?;
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mail.oauth_client_id",
         kind: OptionKind::Text,
         default: Some(""),
@@ -290,18 +293,18 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mail.oauth_client_secret_file",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "File containing the client secret for `mail.oauth_token_url`. It must not be world-readable, \
                   unless it is a secret mounted into a container.",
         set: |s, v| {
-            s.mail.oauth.client_secret_file = v.maybe_path();
+            s.mail.oauth.client_secret_file = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mail.oauth_client_secret",
         kind: OptionKind::Text,
         default: Some(""),
@@ -312,7 +315,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mail.oauth_scope",
         kind: OptionKind::Text,
         default: Some(""),
@@ -323,18 +326,18 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mail.oauth_refresh_token_file",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "File containing a refresh token for `mail.oauth_token_url`. Without a refresh token, the node \
                   uses the client credentials grant.",
         set: |s, v| {
-            s.mail.oauth.refresh_token_file = v.maybe_path();
+            s.mail.oauth.refresh_token_file = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mail.oauth_refresh_token",
         kind: OptionKind::Text,
         default: Some(""),

@@ -46,10 +46,10 @@ pub use directory::DirectorySettings;
 pub use ldap::LdapSettings;
 pub use link::{LinkSettings, MAX_SECRET_BYTES, SecretError};
 pub use mail::{MailOAuth, MailServer, MailSettings};
-use options::{Opt, OptionValue};
+use options::{ConfigOption, OptionValue};
 pub use pages::MAX_LANGUAGES;
 pub use proxy::ProxySettings;
-pub use read::{PREFIX, is_variable, parse, parse_env_file, read};
+pub use read::{ENV_PREFIX, is_config_variable, parse, parse_env_file, read};
 pub use text_files::{decode_text, parse_toml, read_text};
 pub use users::{UsersError, parse_users, parse_users_with_warnings, suggest_admin_group, warn_if_no_admin_group};
 
@@ -111,7 +111,7 @@ pub struct Settings {
     /// The token with which this node joins as a pod.
     pub kubernetes_token_file: PathBuf,
     pub upstreams: Vec<core::Upstream>,
-    /// The file with each provider's client secret, by provider name. See [`upstreams::with_secrets`].
+    /// The file with each provider's client secret, by provider name. See [`upstreams::load_with_secrets`].
     pub upstream_secret_files: BTreeMap<String, PathBuf>,
     pub directory: DirectorySettings,
     /// The keytab for Kerberos sign-in.
@@ -153,7 +153,7 @@ pub struct ConfigProblem {
     pub place: ProblemLocation,
     /// The key, if the problem belongs to one.
     pub key: Option<String>,
-    /// A description of the problem, and of what would be right.
+    /// A description of the problem, and of the expected value.
     pub message: String,
 }
 
@@ -272,7 +272,7 @@ impl Settings {
             );
             found.push(("http.address", message));
         }
-        found.extend(self.acme_contradictions());
+        found.extend(self.find_acme_conflicts());
         if self.gossip.heartbeat < self.gossip.interval {
             found.push(("gossip.heartbeat_ms", "must not be less than gossip.interval_ms".to_owned()));
         }
@@ -341,6 +341,7 @@ impl Settings {
             self.issuer = self.address.clone();
         }
         self.directory.hbac_host = core::host_of(&self.issuer);
+        // These defaults derive from the address and the issuer URL, so they are filled in last.
         self.link.fill_default_address(&self.address);
         self.ldap.fill_default_url(&self.address);
         self.acme.fill_defaults(base, &self.issuer, self.listen);
@@ -353,11 +354,14 @@ impl Settings {
 
     /// The settings of a node that was started with `self` after it reloads `new`, and the keys of changed options that need a restart.
     pub fn after_reload(&self, new: &Settings) -> (Settings, Vec<&'static str>) {
-        let needs_restart =
-            |option: &&Opt| !option.is_reloadable() && self.given.get(option.key) != new.given.get(option.key);
+        let needs_restart = |option: &&ConfigOption| {
+            !option.is_reloadable() && self.given.get(option.key) != new.given.get(option.key)
+        };
         let restart_keys = options::all().filter(needs_restart).map(|option| option.key).collect();
         let (new, mut given) = (new.clone(), self.given.clone());
-        given.extend(new.given.into_iter().filter(|(key, _)| options::find(key).is_some_and(Opt::is_reloadable)));
+        given.extend(
+            new.given.into_iter().filter(|(key, _)| options::find(key).is_some_and(ConfigOption::is_reloadable)),
+        );
         let settings = Settings {
             tls_cert: new.tls_cert,
             tls_key: new.tls_key,
@@ -423,7 +427,7 @@ impl Settings {
             ldap_url: self.ldap.url.clone(),
             issuer: self.issuer.clone(),
             allowed_nodes: self.allowed_nodes.clone(),
-            // If the directory names the hosts of nodes, the list is empty until the directory was asked.
+            // If the directory lists the hosts of nodes, the list stays empty until it has been queried.
             directory_hosts: (!self.directory.nodes.is_empty()).then(core::Hosts::default),
             gossip: self.gossip.clone(),
             tokens: self.tokens.clone(),
@@ -450,6 +454,7 @@ pub const IMPORTS_EXTENSION: &str = "imports";
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    ConfigProblem as Problem, IssuerLocation as IssuerPlace, parse_env_file as variables, read_text as text,
-    suggest_admin_group as meant_admin_group, warn_if_no_admin_group as tell_of_admin_group,
+    ConfigProblem as Problem, ENV_PREFIX as PREFIX, IssuerLocation as IssuerPlace, is_config_variable as is_variable,
+    parse_env_file as variables, read_text as text, suggest_admin_group as meant_admin_group,
+    warn_if_no_admin_group as tell_of_admin_group,
 };

@@ -7,7 +7,7 @@ use super::{Settings, directory, limits, mail, pages, policies, tokens, users};
 use crate::callers::Network;
 
 /// One option of the configuration.
-pub struct Opt {
+pub struct ConfigOption {
     /// `section.key`.
     pub key: &'static str,
     pub kind: OptionKind,
@@ -19,7 +19,7 @@ pub struct Opt {
     pub set: fn(&mut Settings, OptionValue) -> Result<(), String>,
 }
 
-impl Opt {
+impl ConfigOption {
     /// Returns true if a running node applies a new value of this option on SIGHUP. All other options need a restart.
     pub fn is_reloadable(&self) -> bool {
         let section = self.key.split('.').next().unwrap_or_default();
@@ -46,7 +46,7 @@ pub enum OptionKind {
         /// The inclusive upper bound.
         max: u64,
     },
-    /// One of a few words.
+    /// One of a fixed set of strings.
     Choice(&'static [&'static str]),
     /// An array of strings; in the environment separated by commas.
     List,
@@ -73,7 +73,7 @@ impl OptionKind {
             OptionKind::Path => "path".to_owned(),
             OptionKind::Flag => "true or false".to_owned(),
             OptionKind::Number { unit, min, max } => format!("integer from {min} to {max} ({unit})"),
-            OptionKind::Choice(words) => format!("one of {}", words.join(", ")),
+            OptionKind::Choice(choices) => format!("one of {}", choices.join(", ")),
             OptionKind::List => "array of strings".to_owned(),
         }
     }
@@ -89,7 +89,7 @@ impl OptionKind {
                 .parse()
                 .map(OptionValue::Number)
                 .map_err(|_| self.mismatch_message(text))
-                .and_then(|given| self.check(given)),
+                .and_then(|value| self.check(value)),
             // A list in a variable is written as in the file, or with commas alone.
             OptionKind::List => match serde_json::from_str(text) {
                 Ok(items) => Ok(OptionValue::List(items)),
@@ -102,18 +102,18 @@ impl OptionKind {
     }
 
     /// Returns the value unchanged if it has this option type.
-    pub fn check(self, given: OptionValue) -> Result<OptionValue, String> {
-        match (self, given) {
+    pub fn check(self, value: OptionValue) -> Result<OptionValue, String> {
+        match (self, value) {
             (OptionKind::Number { min, max, .. }, OptionValue::Number(n)) if !(min..=max).contains(&n) => {
                 Err(self.mismatch_message(n))
             }
-            (OptionKind::Choice(words), OptionValue::Text(text)) if !words.contains(&text.as_str()) => {
+            (OptionKind::Choice(choices), OptionValue::Text(text)) if !choices.contains(&text.as_str()) => {
                 Err(self.mismatch_message(format!("{text:?}")))
             }
-            (OptionKind::Text | OptionKind::Path | OptionKind::Choice(_), given @ OptionValue::Text(_))
-            | (OptionKind::Flag, given @ OptionValue::Flag(_))
-            | (OptionKind::Number { .. }, given @ OptionValue::Number(_))
-            | (OptionKind::List, given @ OptionValue::List(_)) => Ok(given),
+            (OptionKind::Text | OptionKind::Path | OptionKind::Choice(_), value @ OptionValue::Text(_))
+            | (OptionKind::Flag, value @ OptionValue::Flag(_))
+            | (OptionKind::Number { .. }, value @ OptionValue::Number(_))
+            | (OptionKind::List, value @ OptionValue::List(_)) => Ok(value),
             (_, OptionValue::Text(text)) => Err(self.mismatch_message(format!("the string {text:?}"))),
             (_, OptionValue::Flag(flag)) => Err(self.mismatch_message(flag)),
             (_, OptionValue::Number(n)) => Err(self.mismatch_message(n)),
@@ -139,7 +139,7 @@ impl OptionValue {
         self.into_text().into()
     }
 
-    pub(super) fn maybe_path(self) -> Option<PathBuf> {
+    pub(super) fn into_optional_path(self) -> Option<PathBuf> {
         Some(self.into_path()).filter(|path| !path.as_os_str().is_empty())
     }
 
@@ -161,15 +161,15 @@ impl OptionValue {
         usize::try_from(self.into_u64()).unwrap_or(usize::MAX)
     }
 
-    pub(super) fn millis(self) -> Duration {
+    pub(super) fn into_millis(self) -> Duration {
         Duration::from_millis(self.into_u64())
     }
 
-    pub(super) fn seconds(self) -> Duration {
+    pub(super) fn into_seconds(self) -> Duration {
         Duration::from_secs(self.into_u64())
     }
 
-    pub(super) fn list(self) -> Vec<String> {
+    pub(super) fn into_list(self) -> Vec<String> {
         match self {
             OptionValue::List(list) => list,
             other => unreachable!("checked by the kind of the option: {other:?}"),
@@ -184,7 +184,7 @@ pub(super) const fn number(unit: &'static str, min: u64, max: u64) -> OptionKind
 }
 
 /// All options, in the order of the documentation.
-pub fn all() -> impl Iterator<Item = &'static Opt> + Clone {
+pub fn all() -> impl Iterator<Item = &'static ConfigOption> + Clone {
     OPTIONS
         .iter()
         .chain(super::acme::OPTIONS)
@@ -200,15 +200,15 @@ pub fn all() -> impl Iterator<Item = &'static Opt> + Clone {
 }
 
 /// All options except those that are defined in a source file of their own.
-const OPTIONS: &[Opt] = &[
-    Opt {
+const OPTIONS: &[ConfigOption] = &[
+    ConfigOption {
         key: "cluster.name",
         kind: OptionKind::Text,
         default: Some("symbolon"),
         meaning: "Name of the cluster. It must be the same on every node; messages from other clusters are rejected.",
-        set: |s, v| non_empty(v.into_text()).map(|text| s.cluster_name = text),
+        set: |s, v| require_non_empty(v.into_text()).map(|text| s.cluster_name = text),
     },
-    Opt {
+    ConfigOption {
         key: "cluster.issuer",
         kind: OptionKind::Text,
         default: Some(""),
@@ -216,14 +216,14 @@ const OPTIONS: &[Opt] = &[
                   suitable for a single node. The environment variable can be shortened to `SYMBOLON_ISSUER`.",
         set: |s, v| parse_origin(v.into_text(), true).map(|text| s.issuer = text),
     },
-    Opt {
+    ConfigOption {
         key: "node.name",
         kind: OptionKind::Text,
         default: Some("n1"),
         meaning: "Display name of this node, used in logs and statistics, and shared with its peers.",
-        set: |s, v| non_empty(v.into_text()).map(|text| s.node_name = text),
+        set: |s, v| require_non_empty(v.into_text()).map(|text| s.node_name = text),
     },
-    Opt {
+    ConfigOption {
         key: "node.data_dir",
         kind: OptionKind::Path,
         default: Some("data"),
@@ -233,15 +233,15 @@ const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "node.identity_file",
         kind: OptionKind::Path,
         default: Some("identity.key"),
         meaning: "File containing the node's private keys, created by `symbolon init` with mode 0600. Keep it \
                   secret: a copy is enough to impersonate the node.",
-        set: |s, v| non_empty(v.into_text()).map(|text| s.identity_file = text.into()),
+        set: |s, v| require_non_empty(v.into_text()).map(|text| s.identity_file = text.into()),
     },
-    Opt {
+    ConfigOption {
         key: "node.identity_key_file",
         kind: OptionKind::Path,
         default: Some(""),
@@ -249,33 +249,33 @@ const OPTIONS: &[Opt] = &[
                   a different disk. If empty, the key is read from the systemd credential `symbolon-identity-key`, \
                   the environment variable `SYMBOLON_IDENTITY_KEY`, or the terminal.",
         set: |s, v| {
-            s.identity_key_file = v.maybe_path();
+            s.identity_key_file = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "node.backup_dir",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "Directory for this node's scheduled backups, preferably on a different disk. Defaults to \
                   `backups` in the data directory.",
         set: |s, v| {
-            s.backup_dir = v.maybe_path();
+            s.backup_dir = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "node.backup_key_file",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "File containing the passphrase that encrypts scheduled backups. If empty, they are not encrypted, \
                   and omit the private keys.",
         set: |s, v| {
-            s.backup_key_file = v.maybe_path();
+            s.backup_key_file = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "http.listen",
         kind: OptionKind::Text,
         default: Some("127.0.0.1:8080"),
@@ -288,7 +288,7 @@ const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "http.address",
         kind: OptionKind::Text,
         default: Some(""),
@@ -296,7 +296,7 @@ const OPTIONS: &[Opt] = &[
                   required if that is a wildcard address such as `0.0.0.0`.",
         set: |s, v| parse_origin(v.into_text(), false).map(|text| s.address = text),
     },
-    Opt {
+    ConfigOption {
         key: "http.plain",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -307,7 +307,7 @@ const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "http.allow_plain",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -317,7 +317,7 @@ const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "http.balancers",
         kind: OptionKind::List,
         default: Some(""),
@@ -326,7 +326,7 @@ const OPTIONS: &[Opt] = &[
                   connections must not send this header.",
         set: |s, v| parse_networks(v).map(|networks| s.callers.balancers = networks),
     },
-    Opt {
+    ConfigOption {
         key: "http.proxies",
         kind: OptionKind::List,
         default: Some(""),
@@ -335,7 +335,7 @@ const OPTIONS: &[Opt] = &[
                   so list only proxies.",
         set: |s, v| parse_networks(v).map(|networks| s.callers.proxies = networks),
     },
-    Opt {
+    ConfigOption {
         key: "http.direct",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -347,18 +347,18 @@ const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "http.drain_s",
         kind: number("seconds", 0, 3600),
         default: Some("0"),
         meaning: "Time after SIGTERM during which `/readyz` returns 503 while the node still accepts connections, \
                   so that load balancers can move traffic to other nodes.",
         set: |s, v| {
-            s.drain = v.seconds();
+            s.drain = v.into_seconds();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "tls.cert",
         kind: OptionKind::Path,
         default: Some("tls/server.pem"),
@@ -368,7 +368,7 @@ const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "tls.key",
         kind: OptionKind::Path,
         default: Some("tls/server.key"),
@@ -378,7 +378,7 @@ const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mtls.listen",
         kind: OptionKind::Text,
         default: Some(""),
@@ -395,7 +395,7 @@ const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mtls.address",
         kind: OptionKind::Text,
         default: Some(""),
@@ -403,28 +403,28 @@ const OPTIONS: &[Opt] = &[
                   the issuer's host with the port of `mtls.listen`.",
         set: |s, v| parse_origin(v.into_text(), false).map(|text| s.mtls_address = text),
     },
-    Opt {
+    ConfigOption {
         key: "mtls.ca",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "PEM file with the CA certificates used to verify client certificates for `tls_client_auth`.",
         set: |s, v| {
-            s.mtls_ca = v.maybe_path();
+            s.mtls_ca = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "mtls.revoked",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "PEM file with the certificate revocation lists (CRLs) of the CAs in `mtls.ca`. It is reloaded \
                   automatically when it changes, and also applies to open connections.",
         set: |s, v| {
-            s.mtls_revoked = v.maybe_path();
+            s.mtls_revoked = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "gossip.ca",
         kind: OptionKind::Path,
         default: Some(""),
@@ -432,32 +432,32 @@ const OPTIONS: &[Opt] = &[
                   certificate is accepted, because messages between nodes are signed and encrypted independently of \
                   TLS.",
         set: |s, v| {
-            s.gossip_ca = v.maybe_path();
+            s.gossip_ca = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "gossip.interval_ms",
         kind: number("milliseconds", 50, 3_600_000),
         default: Some("2000"),
         meaning: "Interval between scheduled gossip rounds. Local changes are pushed without waiting for the next \
                   round.",
         set: |s, v| {
-            s.gossip.interval = v.millis();
+            s.gossip.interval = v.into_millis();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "gossip.heartbeat_ms",
         kind: number("milliseconds", 50, 3_600_000),
         default: Some("30000"),
         meaning: "Maximum interval between rounds with a peer that is already in sync.",
         set: |s, v| {
-            s.gossip.heartbeat = v.millis();
+            s.gossip.heartbeat = v.into_millis();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "gossip.fanout",
         kind: number("peers", 1, 64),
         default: Some("3"),
@@ -467,70 +467,70 @@ const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "gossip.debounce_ms",
         kind: number("milliseconds", 0, 10_000),
         default: Some("5"),
         meaning: "Delay before a local change is pushed, so that several changes can be sent together.",
         set: |s, v| {
-            s.gossip.debounce = v.millis();
+            s.gossip.debounce = v.into_millis();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "gossip.round_timeout_ms",
         kind: number("milliseconds", 100, 600_000),
         default: Some("5000"),
         meaning: "Timeout for a gossip round.",
         set: |s, v| {
-            s.gossip.round_timeout = v.millis();
+            s.gossip.round_timeout = v.into_millis();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "gossip.max_clock_drift_ms",
         kind: number("milliseconds", 100, 600_000),
         default: Some("10000"),
         meaning: "Maximum clock difference between nodes. Messages from peers that exceed it are rejected.",
         set: |s, v| {
-            s.gossip.max_clock_drift = v.millis();
+            s.gossip.max_clock_drift = v.into_millis();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "gossip.remove_horizon_s",
         kind: number("seconds", 60, 3650 * DAY_S),
         default: Some("2592000"),
         meaning: "Time after which a tombstone is dropped even if some peers have not acknowledged it. This never \
                   causes deleted entries to reappear.",
         set: |s, v| {
-            s.gossip.remove_horizon = v.seconds();
+            s.gossip.remove_horizon = v.into_seconds();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "gossip.max_absence_s",
         kind: number("seconds", 3600, 3650 * DAY_S),
         default: Some("604800"),
         meaning: "A member that was off for longer than this does not serve until its peers have brought it up to \
                   date, or you run `symbolon node resume`.",
         set: |s, v| {
-            s.gossip.max_absence = v.seconds();
+            s.gossip.max_absence = v.into_seconds();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "gossip.allowed_nodes",
         kind: OptionKind::List,
         default: Some(""),
         meaning: "Allowlist of nodes. Each entry is a node ID, a node name or the host in a node's address. If \
                   empty, every pinned peer is allowed.",
         set: |s, v| {
-            s.allowed_nodes = v.list().into_iter().collect();
+            s.allowed_nodes = v.into_list().into_iter().collect();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "gossip.kerberos_realm",
         kind: OptionKind::Text,
         default: Some(""),
@@ -542,7 +542,7 @@ const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "kubernetes.account",
         kind: OptionKind::Text,
         default: Some(""),
@@ -559,7 +559,7 @@ const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "kubernetes.token_file",
         kind: OptionKind::Path,
         default: Some("/var/run/secrets/symbolon/token"),
@@ -570,7 +570,7 @@ const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "link.listen",
         kind: OptionKind::Text,
         default: Some(""),
@@ -579,7 +579,7 @@ const OPTIONS: &[Opt] = &[
                   uses HTTP for the others.",
         set: |s, v| s.link.set_listen(&v.into_text()),
     },
-    Opt {
+    ConfigOption {
         key: "link.address",
         kind: OptionKind::Text,
         default: Some(""),
@@ -587,7 +587,7 @@ const OPTIONS: &[Opt] = &[
                   `http.address` with the port of `link.listen`.",
         set: |s, v| s.link.set_address(v.into_text()),
     },
-    Opt {
+    ConfigOption {
         key: "link.mode",
         kind: OptionKind::Choice(&["off", "permissive", "required"]),
         default: Some("off"),
@@ -599,43 +599,43 @@ const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "link.secret_file",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "File containing the link secret, with mode 0600. Generate a secret with `symbolon node secret`. \
                   The secret can also be set in `SYMBOLON_LINK__SECRET`, but not in the configuration file.",
         set: |s, v| {
-            s.link.secret_file = v.maybe_path();
+            s.link.secret_file = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "link.previous_secret_file",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "File containing a second link secret that is also accepted during rotation. The secret can also \
                   be set in `SYMBOLON_LINK__PREVIOUS_SECRET`.",
         set: |s, v| {
-            s.link.previous_secret_file = v.maybe_path();
+            s.link.previous_secret_file = v.into_optional_path();
             Ok(())
         },
     },
 ];
 
 /// The option of this name.
-pub fn find(key: &str) -> Option<&'static Opt> {
+pub fn find(key: &str) -> Option<&'static ConfigOption> {
     all().find(|option| option.key == key)
 }
 
-pub(super) fn non_empty(text: String) -> Result<String, String> {
+pub(super) fn require_non_empty(text: String) -> Result<String, String> {
     if text.is_empty() { Err("must not be empty".to_owned()) } else { Ok(text) }
 }
 
-fn parse_networks(given: OptionValue) -> Result<Vec<Network>, String> {
+fn parse_networks(value: OptionValue) -> Result<Vec<Network>, String> {
     let invalid =
         |text: &str| format!("{text:?} is not a valid IP address or network; expected a value such as 10.0.0.0/8");
-    given.list().into_iter().map(|text| Network::parse(&text).ok_or_else(|| invalid(&text))).collect()
+    value.into_list().into_iter().map(|text| Network::parse(&text).ok_or_else(|| invalid(&text))).collect()
 }
 
 /// Checks an origin, or, if `path` is true, an issuer, which may have a path.
@@ -654,4 +654,4 @@ fn parse_origin(text: String, path: bool) -> Result<String, String> {
 
 // Released names.
 #[doc(hidden)]
-pub use self::OptionValue as Given;
+pub use self::{ConfigOption as Opt, OptionValue as Given};

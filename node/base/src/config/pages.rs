@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::Accent;
-use super::options::{Opt, OptionKind};
+use super::options::{ConfigOption, OptionKind};
 
 /// The maximum length of the server's display name, in characters.
 const MAX_NAME_CHARS: usize = 60;
@@ -13,15 +13,15 @@ const MAX_HELP_CHARS: usize = 200;
 pub const MAX_LANGUAGES: usize = 100;
 
 /// The options, in the order of the documentation.
-pub(super) const OPTIONS: &[Opt] = &[
-    Opt {
+pub(super) const OPTIONS: &[ConfigOption] = &[
+    ConfigOption {
         key: "pages.name",
         kind: OptionKind::Text,
         default: Some(""),
         meaning: "Site name shown on every page, at most 60 characters. Defaults to the issuer's host.",
-        set: |s, v| single_line(v.into_text(), MAX_NAME_CHARS).map(|text| s.pages_name = text),
+        set: |s, v| require_single_line(v.into_text(), MAX_NAME_CHARS).map(|text| s.pages_name = text),
     },
-    Opt {
+    ConfigOption {
         key: "pages.logo",
         kind: OptionKind::Path,
         default: Some(""),
@@ -29,21 +29,21 @@ pub(super) const OPTIONS: &[Opt] = &[
                   displayed 28 pixels high and at most 176 pixels wide. A logo that is at least twice as wide as it \
                   is high replaces the name.",
         set: |s, v| {
-            s.pages_logo = v.maybe_path();
+            s.pages_logo = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "pages.dark_logo",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "Logo for dark mode, with the same limits as `pages.logo`.",
         set: |s, v| {
-            s.pages_dark_logo = v.maybe_path();
+            s.pages_dark_logo = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "pages.accent",
         kind: OptionKind::Text,
         default: Some(""),
@@ -55,7 +55,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "pages.texts",
         kind: OptionKind::List,
         default: Some(""),
@@ -65,7 +65,7 @@ pub(super) const OPTIONS: &[Opt] = &[
                   (`ui_locales`), and fall back to English. `symbolon config texts` prints the English texts as a \
                   template.",
         set: |s, v| {
-            let files = v.list();
+            let files = v.into_list();
             if files.len() > MAX_LANGUAGES {
                 return Err(format!("lists {} files, but at most {MAX_LANGUAGES} are allowed", files.len()));
             }
@@ -73,18 +73,18 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "pages.help",
         kind: OptionKind::Text,
         default: Some(""),
         meaning: "Support contact shown on the sign-in page: an email address, a URL, or a short text such as `the \
                   help desk in room 12`.",
-        set: |s, v| single_line(v.into_text(), MAX_HELP_CHARS).map(|text| s.pages_help = text),
+        set: |s, v| require_single_line(v.into_text(), MAX_HELP_CHARS).map(|text| s.pages_help = text),
     },
 ];
 
 /// Text that fits on one line.
-fn single_line(text: String, max_chars: usize) -> Result<String, String> {
+fn require_single_line(text: String, max_chars: usize) -> Result<String, String> {
     let text = text.trim();
     match text.chars().count() <= max_chars && !text.chars().any(char::is_control) {
         true => Ok(text.to_owned()),

@@ -2,11 +2,11 @@
 
 use symbolon_core::config::{Policies, TwoFactorScope};
 
-use super::options::{Opt, OptionKind, OptionValue, number};
+use super::options::{ConfigOption, OptionKind, OptionValue, number};
 
 /// The options, in the order of the documentation.
-pub(super) const OPTIONS: &[Opt] = &[
-    Opt {
+pub(super) const OPTIONS: &[ConfigOption] = &[
+    ConfigOption {
         key: "policies.two_factor",
         kind: OptionKind::Choice(&["off", "administrators", "everyone"]),
         default: Some("off"),
@@ -22,17 +22,17 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "policies.two_factor_groups",
         kind: OptionKind::List,
         default: Some(""),
         meaning: "Groups whose members must use two-factor authentication on this node.",
         set: |s, v| {
-            s.policies.two_factor_groups = v.list().into_iter().collect();
+            s.policies.two_factor_groups = v.into_list().into_iter().collect();
             s.policies.check().map_err(|invalid| invalid.problem)
         },
     },
-    Opt {
+    ConfigOption {
         key: "policies.two_factor_grace_days",
         kind: number("days", *Policies::GRACE_DAYS.start() as u64, *Policies::GRACE_DAYS.end() as u64),
         default: Some("365"),
@@ -43,7 +43,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "policies.check_passwords",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -53,7 +53,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "policies.min_password_length",
         kind: number(
             "characters",
@@ -67,7 +67,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "policies.suspend_app_passwords",
         kind: OptionKind::Flag,
         default: Some("false"),
@@ -78,7 +78,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "policies.require_recent_sign_in",
         kind: OptionKind::Flag,
         default: Some("false"),

@@ -9,33 +9,34 @@ use toml::Spanned;
 use toml::de::DeValue;
 use zeroize::Zeroizing;
 
-use super::options::{self, Opt, OptionKind, OptionValue, find};
+use super::options::{self, ConfigOption, OptionKind, OptionValue, find};
 use super::suspect_characters::{self, CharSeverity};
 use super::upstreams::{self, SECTION, UpstreamDraft};
 use super::{ConfigProblem, IssuerLocation, ProblemLocation, ProxySettings, Settings, text_files};
 
 /// The prefix of the environment variables that set options.
-pub const PREFIX: &str = "SYMBOLON_";
+pub const ENV_PREFIX: &str = "SYMBOLON_";
 
-/// The variables of this program in an environment file of systemd: a line is `NAME=value`, and the value may stand in quotation marks.
+/// Reads this program's variables from a systemd environment file. Each line is `NAME=value`, and the value may be
+/// quoted.
 pub fn parse_env_file(text: &str) -> BTreeMap<String, String> {
     let lines = text.lines().filter_map(|line| line.trim_ascii().split_once('='));
-    let ours = lines.filter(|(name, _)| is_variable(name));
+    let ours = lines.filter(|(name, _)| is_config_variable(name));
     ours.map(|(name, value)| (name.to_owned(), without_quotes(value.trim_ascii()).to_owned())).collect()
 }
 
 /// Whether an environment variable is meant for this program. An editor may have put an invisible character, such as a
 /// byte order mark, before its name.
-pub fn is_variable(name: &str) -> bool {
-    name.chars().filter(char::is_ascii).take(PREFIX.len()).eq(PREFIX.chars())
+pub fn is_config_variable(name: &str) -> bool {
+    name.chars().filter(char::is_ascii).take(ENV_PREFIX.len()).eq(ENV_PREFIX.chars())
 }
 
 fn without_quotes(value: &str) -> &str {
     let inner = |quote: char| value.strip_prefix(quote)?.strip_suffix(quote);
     inner('"').or_else(|| inner('\'')).unwrap_or(value)
 }
-/// The option with the public address of the cluster.
-const ISSUER: &str = "cluster.issuer";
+/// The key of the option for the issuer URL.
+const ISSUER_KEY: &str = "cluster.issuer";
 /// Short aliases of environment variables, as (alias, full name), both without the prefix.
 const VARIABLE_ALIASES: [(&str, &str); 1] = [("ISSUER", "CLUSTER__ISSUER")];
 /// The least similarity between an unknown key and a suggested one, from 0 to 1.
@@ -64,7 +65,7 @@ pub fn read(
         }]
     })?;
     let mut settings = parse_with(path, &text, environment, Path::exists)?;
-    settings.notices.extend(suspect_characters::in_secret_files(&settings));
+    settings.notices.extend(suspect_characters::find_in_secret_files(&settings));
     Ok(settings)
 }
 
@@ -87,7 +88,7 @@ fn parse_with(
     let mut reader = ConfigReader {
         path,
         text,
-        exists,
+        path_exists: exists,
         problems,
         key_locations: given,
         upstreams,
@@ -97,6 +98,7 @@ fn parse_with(
     reader.apply_defaults();
     reader.read_file();
     let environment: Vec<(String, String)> = environment.into_iter().collect();
+    // Variables arrive in any order, so providers are declared before their fields are set.
     environment.iter().for_each(|(variable, _)| reader.declare_upstream(variable));
     for (variable, value) in environment {
         reader.read_variable(variable, &value);
@@ -108,7 +110,7 @@ struct ConfigReader<'a> {
     path: &'a Path,
     text: &'a str,
     /// Whether a file or directory exists.
-    exists: fn(&Path) -> bool,
+    path_exists: fn(&Path) -> bool,
     problems: Vec<ConfigProblem>,
     /// The places where keys were set. For each key the last one counts.
     key_locations: Vec<(&'static str, ProblemLocation)>,
@@ -135,8 +137,8 @@ impl ConfigReader<'_> {
         match text_files::parse_toml(self.text) {
             Ok(table) => table.iter().for_each(|(name, value)| self.read_section(name, value)),
             Err((offset, message)) => {
-                let place = self.location_of(offset..offset);
-                self.problems.push(ConfigProblem { place, key: None, message });
+                let location = self.location_of(offset..offset);
+                self.problems.push(ConfigProblem { place: location, key: None, message });
             }
         }
     }
@@ -155,27 +157,27 @@ impl ConfigReader<'_> {
                 }
             }
             _ => {
-                let place = self.location_of(name.span());
-                self.add_problem(place, section, unknown_key(section));
+                let location = self.location_of(name.span());
+                self.add_problem(location, section, unknown_key_message(section));
             }
         }
     }
 
     fn read_entry(&mut self, key: String, span: Range<usize>, value: &Spanned<DeValue<'_>>) {
-        let place = self.location_of(span);
-        let Some(option) = find(&key) else { return self.add_problem(place, &key, unknown_key(&key)) };
+        let location = self.location_of(span);
+        let Some(option) = find(&key) else { return self.add_problem(location, &key, unknown_key_message(&key)) };
         let checked = option_value(option.kind, value.get_ref()).and_then(|given| self.set_option(option, given));
-        match self.check_value(&place, &key, option.kind, value, checked) {
-            Ok(()) => self.key_locations.push((option.key, place)),
-            Err(message) => self.add_problem(place, &key, message),
+        match self.check_value(&location, &key, option.kind, value, checked) {
+            Ok(()) => self.key_locations.push((option.key, location)),
+            Err(message) => self.add_problem(location, &key, message),
         }
     }
 
     fn read_upstream(&mut self, span: Range<usize>, value: &Spanned<DeValue<'_>>) {
         let DeValue::Table(table) = value.get_ref() else {
-            let place = self.location_of(span);
+            let location = self.location_of(span);
             return self.add_problem(
-                place,
+                location,
                 SECTION,
                 "expected a separate [[upstream]] table for each provider".to_owned(),
             );
@@ -183,7 +185,7 @@ impl ConfigReader<'_> {
         // The span of a table under [[upstream]] begins with its header.
         let mut draft = UpstreamDraft::new(self.location_of(value.span()));
         for (key, value) in table {
-            let (place, name) = (self.location_of(key.span()), format!("{SECTION}.{}", key.get_ref()));
+            let (location, name) = (self.location_of(key.span()), format!("{SECTION}.{}", key.get_ref()));
             let field = upstreams::find_field(key.get_ref()).map_err(|message| explain_name(key.get_ref(), message));
             let set = field.and_then(|field| {
                 let given = option_value(field.kind, value.get_ref());
@@ -194,10 +196,10 @@ impl ConfigReader<'_> {
                     given
                 };
                 let outcome = given.and_then(|given| draft.set_field(field, given));
-                self.check_value(&place, &name, field.kind, value, outcome)
+                self.check_value(&location, &name, field.kind, value, outcome)
             });
             if let Err(message) = set {
-                self.add_problem(place, &name, message);
+                self.add_problem(location, &name, message);
             }
         }
         self.upstreams.push(draft);
@@ -207,82 +209,83 @@ impl ConfigReader<'_> {
     /// name are probably misspelled, and are reported.
     fn declare_upstream(&mut self, variable: &str) {
         let name = variable.strip_prefix("SYMBOLON_UPSTREAM__").and_then(|rest| rest.strip_suffix("__CLIENT_ID"));
-        let Some(name) = name.map(upstreams::name_in_variable) else { return };
+        let Some(name) = name.map(upstreams::provider_name_from_env) else { return };
         if self.upstreams.iter().all(|draft| draft.name() != name) {
-            let place = ProblemLocation::Environment { variable: variable.to_owned() };
-            let mut draft = UpstreamDraft::new(place.clone());
+            let location = ProblemLocation::Environment { variable: variable.to_owned() };
+            let mut draft = UpstreamDraft::new(location.clone());
             match upstreams::find_field("name").and_then(|field| draft.set_field(field, OptionValue::Text(name))) {
                 Ok(()) => self.upstreams.push(draft),
-                Err(message) => self.add_problem(place, SECTION, message),
+                Err(message) => self.add_problem(location, SECTION, message),
             }
         }
     }
 
     /// A field of one upstream provider, as in `SYMBOLON_UPSTREAM__WORK__CLIENT_SECRET`.
-    fn upstream_variable(
+    fn read_upstream_variable(
         &mut self,
-        place: &ProblemLocation,
+        location: &ProblemLocation,
         name: &str,
         field: &str,
         value: &str,
     ) -> Result<(), String> {
-        let name = upstreams::name_in_variable(name);
+        let name = upstreams::provider_name_from_env(name);
         let draft = self.upstreams.iter_mut().find(|draft| draft.name() == name);
         let draft = draft.ok_or_else(|| format!("no [[upstream]] is named {name:?}"))?;
         let field = upstreams::find_field(&field.to_lowercase())?;
         let value = without_brackets(field.kind, value);
         let outcome = field.kind.parse(value).and_then(|given| draft.set_field(field, given));
-        self.check_variable(place, &format!("{SECTION}.{}", field.key), field.kind, value, outcome)
+        self.check_variable(location, &format!("{SECTION}.{}", field.key), field.kind, value, outcome)
     }
 
     fn read_variable(&mut self, variable: String, value: &str) {
         if ProxySettings::is_variable(&variable) {
             return self.settings.notices.extend(self.settings.proxies.set_variable(&variable, value).err());
         }
-        if let Some(suspect) = SuspiciousChar::in_invalid_text(&variable).filter(|_| is_variable(&variable)) {
-            let (place, message) =
+        if let Some(suspect) = SuspiciousChar::in_invalid_text(&variable).filter(|_| is_config_variable(&variable)) {
+            let (location, message) =
                 (ProblemLocation::Environment { variable }, format!("the name contains {suspect}"));
-            return self.problems.push(ConfigProblem { place, key: None, message });
+            return self.problems.push(ConfigProblem { place: location, key: None, message });
         }
-        let Some(name) = variable.strip_prefix(PREFIX) else { return };
-        let name = VARIABLE_ALIASES.iter().find(|(short, _)| *short == name).map_or(name, |(_, whole)| whole);
+        let Some(name) = variable.strip_prefix(ENV_PREFIX) else { return };
+        let name = VARIABLE_ALIASES.iter().find(|(short, _)| *short == name).map_or(name, |(_, full)| full);
         let Some((section, key)) = name.split_once("__") else { return self.warn_if_misspelled(&variable, name) };
-        let place = ProblemLocation::Environment { variable: variable.clone() };
+        let location = ProblemLocation::Environment { variable: variable.clone() };
         if let Some((name, field)) = key.split_once("__").filter(|_| section.eq_ignore_ascii_case(SECTION)) {
-            if let Err(message) = self.upstream_variable(&place, name, field, value) {
-                self.add_problem(place, SECTION, message);
+            if let Err(message) = self.read_upstream_variable(&location, name, field, value) {
+                self.add_problem(location, SECTION, message);
             }
             return;
         }
         let key = format!("{section}.{key}").to_lowercase();
-        if let Some(taken) = self.settings.link.set_secret(&key, value) {
-            let taken = self.check_variable(&place, &key, OptionKind::Text, value, taken);
-            return taken.unwrap_or_else(|message| self.add_problem(place, &key, message));
+        if let Some(stored) = self.settings.link.set_secret(&key, value) {
+            let stored = self.check_variable(&location, &key, OptionKind::Text, value, stored);
+            return stored.unwrap_or_else(|message| self.add_problem(location, &key, message));
         }
-        let Some(option) = find(&key) else { return self.add_problem(place, &key, unknown_key(&key)) };
+        let Some(option) = find(&key) else { return self.add_problem(location, &key, unknown_key_message(&key)) };
         let before = self.settings.given.get(option.key).cloned();
-        let other = self.key_locations.iter().find_map(|(given, place)| match place {
+        let other = self.key_locations.iter().find_map(|(given, location)| match location {
             ProblemLocation::Environment { variable } if *given == option.key => Some(variable.clone()),
             _ => None,
         });
         let value = without_brackets(option.kind, value);
         let outcome = option.kind.parse(value).and_then(|given| self.set_option(option, given));
-        match self.check_variable(&place, &key, option.kind, value, outcome) {
-            Ok(()) => self.key_locations.push((option.key, place)),
-            Err(message) => return self.add_problem(place, &key, message),
+        match self.check_variable(&location, &key, option.kind, value, outcome) {
+            Ok(()) => self.key_locations.push((option.key, location)),
+            Err(message) => return self.add_problem(location, &key, message),
         }
+        // A variable and its alias may both be set, but only to the same value.
         if let Some(other) = other.filter(|_| self.settings.given.get(option.key) != before.as_ref()) {
-            let place = ProblemLocation::Environment { variable };
-            self.add_problem(place, &key, format!("conflicts with {other}: set only one of the two"));
+            let location = ProblemLocation::Environment { variable };
+            self.add_problem(location, &key, format!("conflicts with {other}: set only one of the two"));
         }
     }
 
     /// Adds a warning about a variable that would set an option if it had two underscores. Other unknown variables may have nothing to do with this
     /// server.
     fn warn_if_misspelled(&mut self, variable: &str, name: &str) {
-        let is_intended = |option: &&Opt| option.key.replace('.', "_").eq_ignore_ascii_case(name);
+        let is_intended = |option: &&ConfigOption| option.key.replace('.', "_").eq_ignore_ascii_case(name);
         if let Some((section, key)) = options::all().find(is_intended).and_then(|option| option.key.split_once('.')) {
-            let suggestion = format!("{PREFIX}{section}__{key}").to_uppercase();
+            let suggestion = format!("{ENV_PREFIX}{section}__{key}").to_uppercase();
             self.settings
                 .notices
                 .push(format!("the environment variable {variable} is ignored; did you mean {suggestion}?"));
@@ -292,7 +295,7 @@ impl ConfigReader<'_> {
     /// Applies [`ConfigReader::report_suspicious_char`] to a value in the file.
     fn check_value(
         &mut self,
-        place: &ProblemLocation,
+        location: &ProblemLocation,
         key: &str,
         kind: OptionKind,
         value: &Spanned<DeValue<'_>>,
@@ -304,13 +307,13 @@ impl ConfigReader<'_> {
         };
         let found =
             suspect_characters::find_in_value(key, kind, &strings, self.text.get(value.span()).unwrap_or_default());
-        self.report_suspicious_char(place, key, found, outcome)
+        self.report_suspicious_char(location, key, found, outcome)
     }
 
     /// Applies [`ConfigReader::report_suspicious_char`] to the value of an environment variable.
     fn check_variable(
         &mut self,
-        place: &ProblemLocation,
+        location: &ProblemLocation,
         key: &str,
         kind: OptionKind,
         value: &str,
@@ -322,7 +325,7 @@ impl ConfigReader<'_> {
             _ => vec![value],
         };
         self.report_suspicious_char(
-            place,
+            location,
             key,
             suspect_characters::find_in_variable(key, kind, &strings, value),
             outcome,
@@ -333,43 +336,50 @@ impl ConfigReader<'_> {
     /// a warning of its own.
     fn report_suspicious_char(
         &mut self,
-        place: &ProblemLocation,
+        location: &ProblemLocation,
         key: &str,
         found: Option<(SuspiciousChar, CharSeverity)>,
         outcome: Result<(), String>,
     ) -> Result<(), String> {
-        let Some((suspect, consequence)) = found else { return outcome };
+        let Some((suspect, severity)) = found else { return outcome };
         let message = format!("the value contains {suspect}");
         outcome.map_err(|problem| format!("{problem} ({message})"))?;
-        match consequence {
-            CharSeverity::ErrorUnlessExists(path) if (self.exists)(&self.path.with_file_name("").join(&path)) => {
+        match severity {
+            CharSeverity::ErrorUnlessExists(path)
+                if (self.path_exists)(&self.path.with_file_name("").join(&path)) =>
+            {
                 Ok(())
             }
             CharSeverity::Error | CharSeverity::ErrorUnlessExists(_) => Err(message),
             CharSeverity::Warning => {
-                let warning = ConfigProblem { place: place.clone(), key: Some(key.to_owned()), message };
+                let warning = ConfigProblem { place: location.clone(), key: Some(key.to_owned()), message };
                 self.settings.notices.push(warning.to_string());
                 Ok(())
             }
         }
     }
 
-    fn set_option(&mut self, option: &Opt, given: OptionValue) -> Result<(), String> {
+    fn set_option(&mut self, option: &ConfigOption, given: OptionValue) -> Result<(), String> {
         (option.set)(&mut self.settings, given.clone())?;
         self.settings.given.insert(option.key, given);
         Ok(())
     }
 
     fn finish(mut self) -> Result<Settings, Vec<ConfigProblem>> {
+        // An invalid option keeps its default, which could cause misleading conflicts.
         if self.problems.is_empty() {
             for (key, message) in self.settings.find_conflicts() {
-                let place =
-                    self.key_locations.iter().rev().find(|(given, _)| *given == key).map(|(_, place)| place.clone());
-                let place = place.unwrap_or(ProblemLocation::File { path: self.path.to_owned(), line: None });
-                self.add_problem(place, key, message);
+                let location = self
+                    .key_locations
+                    .iter()
+                    .rev()
+                    .find(|(given, _)| *given == key)
+                    .map(|(_, location)| location.clone());
+                let location = location.unwrap_or(ProblemLocation::File { path: self.path.to_owned(), line: None });
+                self.add_problem(location, key, message);
             }
             for draft in std::mem::take(&mut self.upstreams) {
-                self.problems.extend(draft.add_to(&mut self.settings));
+                self.problems.extend(draft.add_to_settings(&mut self.settings));
             }
         }
         if !self.problems.is_empty() {
@@ -380,8 +390,8 @@ impl ConfigReader<'_> {
         self.settings.resolve_paths(self.path.parent().unwrap_or(Path::new("")));
         // Earlier releases resolved this path from the working directory, and such configurations must keep working.
         if token_file.is_relative()
-            && !(self.exists)(&self.settings.kubernetes_token_file)
-            && (self.exists)(&token_file)
+            && !(self.path_exists)(&self.settings.kubernetes_token_file)
+            && (self.path_exists)(&token_file)
         {
             self.settings.kubernetes_token_file = token_file;
         }
@@ -390,9 +400,9 @@ impl ConfigReader<'_> {
     }
 
     fn issuer_location(&self) -> IssuerLocation {
-        let is_in_file = |place: &ProblemLocation| matches!(place, ProblemLocation::File { .. });
-        let places = || self.key_locations.iter().filter(|(key, _)| *key == ISSUER).map(|(_, place)| place);
-        let variable = places().find_map(|place| match place {
+        let is_in_file = |location: &ProblemLocation| matches!(location, ProblemLocation::File { .. });
+        let places = || self.key_locations.iter().filter(|(key, _)| *key == ISSUER_KEY).map(|(_, location)| location);
+        let variable = places().find_map(|location| match location {
             ProblemLocation::Environment { variable } => Some(variable.clone()),
             ProblemLocation::File { .. } => None,
         });
@@ -404,8 +414,8 @@ impl ConfigReader<'_> {
         }
     }
 
-    fn add_problem(&mut self, place: ProblemLocation, key: &str, message: String) {
-        self.problems.push(ConfigProblem { place, key: Some(key.to_owned()), message });
+    fn add_problem(&mut self, location: ProblemLocation, key: &str, message: String) {
+        self.problems.push(ConfigProblem { place: location, key: Some(key.to_owned()), message });
     }
 
     fn location_of(&self, span: Range<usize>) -> ProblemLocation {
@@ -440,7 +450,7 @@ fn option_value(kind: OptionKind, value: &DeValue<'_>) -> Result<OptionValue, St
     }
 }
 
-fn unknown_key(key: &str) -> String {
+fn unknown_key_message(key: &str) -> String {
     if let Some(suspect) = SuspiciousChar::in_invalid_text(key) {
         return format!("unknown key: it contains {suspect}");
     }
@@ -448,10 +458,11 @@ fn unknown_key(key: &str) -> String {
     let keys = options::all().map(|option| option.key);
     let candidates: Vec<&str> = if key.contains('.') { keys.collect() } else { sections.chain(keys).collect() };
     let similarity = |candidate: &str| {
-        let whole = strsim::jaro_winkler(key, candidate);
+        let full = strsim::jaro_winkler(key, candidate);
         let last = |key: &str| key.rsplit('.').next().unwrap_or_default().to_owned();
+        // A valid key in the wrong section is the best suggestion.
         let tail = if last(key) == last(candidate) { 1.0 } else { 0.0 };
-        f64::max(whole, tail)
+        f64::max(full, tail)
     };
     let nearest = candidates.into_iter().map(|candidate| (similarity(candidate), candidate));
     match nearest.max_by(|a, b| a.0.total_cmp(&b.0)).filter(|(similarity, _)| *similarity >= MIN_SIMILARITY) {

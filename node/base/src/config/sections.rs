@@ -11,7 +11,7 @@ use symbolon_core::state::{SectionName, SectionSettings, SettingValue};
 use super::fields::{SectionField, fields};
 use super::options::{self, OptionValue};
 use super::suspect_characters::{self, CharSeverity};
-use super::upstreams::{self, GITHUB, UpstreamDraft};
+use super::upstreams::{self, GITHUB_URL, UpstreamDraft};
 use super::{ProblemLocation, Settings, directory};
 
 impl From<SettingValue> for OptionValue {
@@ -79,7 +79,7 @@ pub fn normalize(section: &SectionName, settings: &mut SectionSettings) -> Resul
 
 fn normalize_upstream(section: &SectionName, settings: &mut SectionSettings) -> Result<(), Invalid> {
     let mut upstream = Upstream::default();
-    for (field, given) in given_values(section, settings)? {
+    for (field, given) in configured_values(section, settings)? {
         let set = upstreams::find_field(field.key).and_then(|known| (known.set)(&mut upstream, given));
         set.map_err(|problem| Invalid::new(field.key, problem))?;
     }
@@ -95,7 +95,7 @@ fn remove_defaults(section: &SectionName, settings: &mut SectionSettings) {
     let is_open_github = settings.text("type") == "github" && settings.list("allowed_groups").is_empty();
     for field in fields(section).into_iter().filter(|field| !(is_open_github && field.key == "new_users")) {
         let is_github_url = field.key == "base_url" && matches!(section, SectionName::Upstream(_));
-        let default = is_github_url.then(|| OptionValue::Text(GITHUB.to_owned()));
+        let default = is_github_url.then(|| OptionValue::Text(GITHUB_URL.to_owned()));
         let is_default =
             |value: &SettingValue| [default, field.default_option_value()].contains(&Some(value.clone().into()));
         if settings.values.get(field.key).is_some_and(is_default) {
@@ -105,7 +105,7 @@ fn remove_defaults(section: &SectionName, settings: &mut SectionSettings) {
 }
 
 /// The keys that are set, except uploads, each checked against its type. Keys of a newer release are ignored.
-fn given_values(
+fn configured_values(
     section: &SectionName,
     settings: &SectionSettings,
 ) -> Result<Vec<(SectionField, OptionValue)>, Invalid> {
@@ -150,7 +150,7 @@ pub(super) fn table_name(section: &SectionName) -> &'static str {
 /// # Errors
 /// The first key whose value is invalid or contradicts another.
 pub fn parse(section: &SectionName, settings: &SectionSettings) -> Result<Settings, Invalid> {
-    let (mut parsed, given) = (Settings::blank(), given_values(section, settings)?);
+    let (mut parsed, given) = (Settings::blank(), configured_values(section, settings)?);
     if let SectionName::Upstream(name) = section {
         return parse_upstream(name, given, &mut parsed).map(|()| parsed);
     }
@@ -190,10 +190,11 @@ fn parse_upstream(name: &str, given: Vec<(SectionField, OptionValue)>, parsed: &
         return Err(invalid);
     }
     // Only a duplicate name remains to be found.
-    draft.add_to(parsed).pop().map_or(Ok(()), |problem| Err(Invalid::new("name", problem.message)))
+    draft.add_to_settings(parsed).pop().map_or(Ok(()), |problem| Err(Invalid::new("name", problem.message)))
 }
 
-/// Words a problem of the file's parser for the replicated settings, in which a key contains its secret itself.
+/// Rewords an error of the configuration file's parser for the replicated settings, in which a key contains the
+/// secret itself.
 fn reword_error(key: &str, problem: &str) -> Invalid {
     let problem = problem.replace(" and mail.password_file", "").replace(".password_file", ".password");
     Invalid::new(key.trim_end_matches("_file").to_owned(), problem)
@@ -254,7 +255,7 @@ impl Settings {
         // A connection that only lists the hosts of nodes leaves the choice of the users' directory to the cluster.
         let tables = [SectionName::Mail, SectionName::Directory, SectionName::Pages].into_iter();
         let tables = tables.filter(|name| *name != SectionName::Directory || !self.directory.people.is_empty());
-        let mut sections: BTreeMap<_, _> = tables.map(|name| (name.clone(), self.local_table(&name))).collect();
+        let mut sections: BTreeMap<_, _> = tables.map(|name| (name.clone(), self.local_section(&name))).collect();
         sections.retain(|_, local| local.settings != SectionSettings::default() || !local.files.is_empty());
         for upstream in &self.upstreams {
             let name = SectionName::Upstream(upstream.name.clone());
@@ -273,7 +274,7 @@ impl Settings {
         sections
     }
 
-    fn local_table(&self, section: &SectionName) -> LocalSection {
+    fn local_section(&self, section: &SectionName) -> LocalSection {
         let mut local = LocalSection::default();
         let base = self.file.with_file_name("");
         let given = |key: &str| self.given.get(format!("{}.{key}", table_name(section)).as_str());

@@ -1,4 +1,5 @@
-//! Decides what an unintended character in the value of an option means: an error, a warning, or nothing.
+//! Finds invisible characters and typographic quotes in configuration values, and decides whether each is an error, a
+//! warning, or harmless.
 
 use std::path::{Path, PathBuf};
 
@@ -9,7 +10,7 @@ use super::options::OptionKind;
 use crate::crypto::secret_text;
 
 /// Options of the directory that are always ASCII. The others contain names from the directory.
-const ASCII_IN_DIRECTORY: [&str; 4] = ["urls", "login", "id", "nodes_attributes"];
+const ASCII_DIRECTORY_OPTIONS: [&str; 4] = ["urls", "login", "id", "nodes_attributes"];
 /// Options with names that only have to equal a name elsewhere, which may contain the same character.
 const NAME_OPTIONS: [&str; 9] = [
     "cluster.name",
@@ -30,11 +31,11 @@ pub(super) enum CharSeverity {
     Error,
     /// The value may work as it is, because it only has to equal a value elsewhere.
     Warning,
-    /// The value is a path, which is right if this part of it exists.
+    /// The value is a path, which is accepted if this part of it exists.
     ErrorUnlessExists(PathBuf),
 }
 
-/// The first suspect in the strings of an option's value. `source` is the value as it was written.
+/// The first suspicious character in the strings of an option's value. `source` is the value as it was written.
 pub(super) fn find_in_value(
     key: &str,
     kind: OptionKind,
@@ -47,7 +48,8 @@ pub(super) fn find_in_value(
     })
 }
 
-/// Like [`find`], for an environment variable. Docker's `--env-file` also leaves straight quotes in the value.
+/// Like [`find_in_value`], for an environment variable. Docker's `--env-file` also leaves straight quotes in the
+/// value.
 pub(super) fn find_in_variable(
     key: &str,
     kind: OptionKind,
@@ -60,7 +62,7 @@ pub(super) fn find_in_variable(
     find_in_value(key, kind, strings, source).or_else(|| strings.iter().chain([&source]).find_map(quoted))
 }
 
-/// The part of a value that must not contain a suspect; `None` for text that is only displayed.
+/// The part of a value that must not contain suspicious characters; `None` for text that is only displayed.
 fn part_to_check<'a>(key: &str, value: &'a str) -> Option<&'a str> {
     match key {
         "pages.name" | "upstream.title" => None,
@@ -81,14 +83,15 @@ fn is_secret(key: &str) -> bool {
 }
 
 fn severity_for(key: &str, kind: OptionKind, value: &str) -> CharSeverity {
-    let is_from_directory = key.strip_prefix("directory.").is_some_and(|name| !ASCII_IN_DIRECTORY.contains(&name));
+    let is_from_directory =
+        key.strip_prefix("directory.").is_some_and(|name| !ASCII_DIRECTORY_OPTIONS.contains(&name));
     if kind == OptionKind::Path || key == "pages.texts" {
         let is_suspect = |path: &&Path| {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             SuspiciousChar::in_identifier(&name, &name).is_some()
         };
-        let whole = Path::new(value);
-        CharSeverity::ErrorUnlessExists(whole.ancestors().find(is_suspect).unwrap_or(whole).to_owned())
+        let full_path = Path::new(value);
+        CharSeverity::ErrorUnlessExists(full_path.ancestors().find(is_suspect).unwrap_or(full_path).to_owned())
     } else if NAME_OPTIONS.contains(&key) || is_from_directory || is_secret(key) {
         CharSeverity::Warning
     } else {
@@ -96,8 +99,9 @@ fn severity_for(key: &str, kind: OptionKind, value: &str) -> CharSeverity {
     }
 }
 
-/// A warning for each password or secret file with a suspect. The secret is used as it is, since it may be right.
-pub(super) fn in_secret_files(settings: &Settings) -> Vec<String> {
+/// A warning for each password or secret file with a suspicious character. The secret is used unchanged, since it may
+/// be correct.
+pub(super) fn find_in_secret_files(settings: &Settings) -> Vec<String> {
     let files = [
         ("mail.password_file", &settings.mail.password_file),
         ("mail.oauth_client_secret_file", &settings.mail.oauth.client_secret_file),

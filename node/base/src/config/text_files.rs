@@ -31,6 +31,7 @@ pub fn decode_text(bytes: &[u8]) -> Result<String, String> {
 /// The line that cannot be decoded, and a message.
 pub fn decode(bytes: &[u8]) -> Result<String, (usize, String)> {
     let (encoding, decoded) = match bytes {
+        // The byte order mark of UTF-32LE starts with that of UTF-16LE, so it is tested first.
         [0xff, 0xfe, 0, 0, ..] | [0, 0, ..] | [_, 0, 0, 0, ..] => {
             return Err((1, "the file is UTF-32 or is not text: save it as UTF-8 in your editor".to_owned()));
         }

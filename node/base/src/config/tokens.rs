@@ -5,63 +5,63 @@ use std::collections::BTreeSet;
 use symbolon_core::config::{MAX_STAY_TTL, Registration};
 use symbolon_core::crypto::JwsAlgorithm;
 
-use super::options::{DAY_S, Opt, OptionKind, number};
+use super::options::{ConfigOption, DAY_S, OptionKind, number};
 
 /// The options, in the order of the documentation.
-pub(super) const OPTIONS: &[Opt] = &[
-    Opt {
+pub(super) const OPTIONS: &[ConfigOption] = &[
+    ConfigOption {
         key: "tokens.access_ttl_s",
         kind: number("seconds", 1, DAY_S),
         default: Some("600"),
         meaning: "Lifetime of access tokens, unless the client overrides it.",
         set: |s, v| {
-            s.tokens.access_ttl = v.seconds();
+            s.tokens.access_ttl = v.into_seconds();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "tokens.session_ttl_s",
         kind: number("seconds", 60, 30 * DAY_S),
         default: Some("28800"),
         meaning: "Lifetime of sessions.",
         set: |s, v| {
-            s.tokens.session_ttl = v.seconds();
+            s.tokens.session_ttl = v.into_seconds();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "tokens.stay_ttl_s",
         kind: number("seconds", 0, MAX_STAY_TTL.as_secs()),
         default: Some("2505600"),
         meaning: "Lifetime of sessions for users who select \"Stay signed in\". Set it to 0 to remove the checkbox \
                   from the sign-in page.",
         set: |s, v| {
-            s.tokens.stay_ttl = v.seconds();
+            s.tokens.stay_ttl = v.into_seconds();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "tokens.key_lifetime_s",
         kind: number("seconds", 60, 3650 * DAY_S),
         default: Some("2592000"),
         meaning: "Age at which a signing key is rotated.",
         set: |s, v| {
-            s.tokens.key_lifetime = v.seconds();
+            s.tokens.key_lifetime = v.into_seconds();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "tokens.jwks_max_age_s",
         kind: number("seconds", 0, DAY_S),
         default: Some("60"),
         meaning: "How long clients may cache the JWKS. After a rotation, the new key is published for this long \
                   before it is used for signing.",
         set: |s, v| {
-            s.tokens.jwks_max_age = v.seconds();
+            s.tokens.jwks_max_age = v.into_seconds();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "tokens.password_login",
         kind: OptionKind::Text,
         default: Some(""),
@@ -72,15 +72,15 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "tokens.id_token_algorithms",
         kind: OptionKind::List,
         default: Some("ES256,RS256"),
         meaning: "Signing algorithms available for ID tokens. ES256 is required. RS256 and EdDSA are for clients \
                   that do not support ES256, and ML-DSA-44 provides post-quantum signatures.",
-        set: |s, v| parse_algorithms(&v.list()).map(|algorithms| s.tokens.id_token_algorithms = algorithms),
+        set: |s, v| parse_algorithms(&v.into_list()).map(|algorithms| s.tokens.id_token_algorithms = algorithms),
     },
-    Opt {
+    ConfigOption {
         key: "tokens.codes",
         kind: OptionKind::Choice(&["eventual", "strict"]),
         default: Some("eventual"),
@@ -92,7 +92,7 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "clients.registration",
         kind: OptionKind::Choice(&["off", "token", "open"]),
         default: Some("off"),
@@ -108,18 +108,18 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "outgoing.ca",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "PEM file with the CA certificates used to verify external servers, such as those that host an \
                   app's JWKS. Defaults to the system trust store.",
         set: |s, v| {
-            s.outgoing_ca = v.maybe_path();
+            s.outgoing_ca = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "outgoing.private_addresses",
         kind: OptionKind::Flag,
         default: Some("false"),

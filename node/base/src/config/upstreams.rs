@@ -8,9 +8,9 @@ use std::path::PathBuf;
 use symbolon_core::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use zeroize::Zeroizing;
 
-pub(super) use self::draft::{GITHUB, UpstreamDraft, applicable_types};
+pub(super) use self::draft::{GITHUB_URL, UpstreamDraft, applicable_types};
 use super::Settings;
-use super::options::{OptionKind, OptionValue, non_empty};
+use super::options::{OptionKind, OptionValue, require_non_empty};
 use crate::crypto::secret_text;
 
 /// The name of the tables.
@@ -30,7 +30,7 @@ provider's name with `_`. Setting `CLIENT_ID` this way defines the provider if t
 ";
 
 /// The standard claims that can be read from a claim with another name.
-const CLAIMS: &[&str] = &[
+const MAPPABLE_CLAIMS: &[&str] = &[
     "sub",
     "preferred_username",
     "name",
@@ -65,7 +65,7 @@ pub const FIELDS: &[UpstreamField] = &[
         default: None,
         meaning: "Short name used in URLs, consisting of lowercase letters, digits and `-`. The redirect URI to \
                   register with the provider is `{cluster.issuer}/ui/upstream/{name}/back`.",
-        set: |upstream, given| name(given.into_text()).map(|name| upstream.name = name),
+        set: |upstream, given| parse_provider_name(given.into_text()).map(|name| upstream.name = name),
     },
     UpstreamField {
         key: "title",
@@ -107,7 +107,7 @@ pub const FIELDS: &[UpstreamField] = &[
         kind: OptionKind::Text,
         default: None,
         meaning: "Client ID that the provider assigned to this server.",
-        set: |upstream, given| non_empty(trim_pasted(&given.into_text())).map(|id| upstream.client_id = id),
+        set: |upstream, given| require_non_empty(trim_pasted(&given.into_text())).map(|id| upstream.client_id = id),
     },
     UpstreamField {
         key: "client_secret",
@@ -115,7 +115,7 @@ pub const FIELDS: &[UpstreamField] = &[
         default: Some(""),
         meaning: "Client secret. Required unless `client_secret_file` is set, which it overrides.",
         set: |upstream, given| {
-            let secret = non_empty(trim_pasted(&Zeroizing::new(given.into_text())))?;
+            let secret = require_non_empty(trim_pasted(&Zeroizing::new(given.into_text())))?;
             upstream.client_secret = Zeroizing::new(secret);
             Ok(())
         },
@@ -151,7 +151,7 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "Scopes to request. For `oidc`, `openid` is always requested, and the default adds `profile` and \
                   `email`, and `groups` if groups are used and the provider's metadata list that scope. For \
                   `github`, the default is `user:email`, and `read:org` if groups are used.",
-        set: |upstream, given| parse_scopes(&given.list()).map(|scopes| upstream.scopes = scopes),
+        set: |upstream, given| parse_scopes(&given.into_list()).map(|scopes| upstream.scopes = scopes),
     },
     UpstreamField {
         key: "new_users",
@@ -182,7 +182,7 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "Name or path of the claim that lists the user's groups at the provider, such as \
                   `realm_access.roles`. Its value is a string, an array of strings, or an object whose keys are the \
                   groups.",
-        set: |upstream, given| non_empty(given.into_text()).map(|claim| upstream.groups_claim = claim),
+        set: |upstream, given| require_non_empty(given.into_text()).map(|claim| upstream.groups_claim = claim),
     },
     UpstreamField {
         key: "groups",
@@ -193,7 +193,7 @@ pub const FIELDS: &[UpstreamField] = &[
                   `it-admins`. Other groups are not affected.",
         set: |upstream, given| {
             let groups =
-                given.list().iter().map(|text| parse_group_mapping(text)).collect::<Result<Vec<_>, String>>()?;
+                given.into_list().iter().map(|text| parse_group_mapping(text)).collect::<Result<Vec<_>, String>>()?;
             upstream.groups = groups;
             Ok(())
         },
@@ -205,7 +205,7 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "Groups at the provider, of which a user must belong to at least one. If empty, all of the \
                   provider's users may sign in. For `github`, a group is `ORGANIZATION` or `ORGANIZATION/TEAM`.",
         set: |upstream, given| {
-            let groups = given.list().into_iter().map(|group| non_empty(trim_pasted(&group)));
+            let groups = given.into_list().into_iter().map(|group| require_non_empty(trim_pasted(&group)));
             upstream.allowed_groups = groups.collect::<Result<_, String>>()?;
             Ok(())
         },
@@ -218,7 +218,7 @@ pub const FIELDS: &[UpstreamField] = &[
                   `preferred_username = upn`. Only `oauth2` providers can map `sub`.",
         set: |upstream, given| {
             upstream.claims =
-                given.list().iter().map(|text| parse_claim_mapping(text)).collect::<Result<_, String>>()?;
+                given.into_list().iter().map(|text| parse_claim_mapping(text)).collect::<Result<_, String>>()?;
             Ok(())
         },
     },
@@ -291,7 +291,7 @@ pub const FIELDS: &[UpstreamField] = &[
         default: Some(""),
         meaning: "Origin of a GitHub Enterprise instance, such as `https://github.example.com`. Defaults to \
                   `https://github.com`.",
-        set: |upstream, given| base_url(&given.into_text()).map(|url| upstream.base_url = url),
+        set: |upstream, given| parse_base_url(&given.into_text()).map(|url| upstream.base_url = url),
     },
 ];
 
@@ -301,7 +301,7 @@ pub(super) fn find_field(key: &str) -> Result<&'static UpstreamField, String> {
 }
 
 /// The provider's name that a part of an environment variable stands for.
-pub(super) fn name_in_variable(part: &str) -> String {
+pub(super) fn provider_name_from_env(part: &str) -> String {
     part.to_lowercase().replace('_', "-")
 }
 
@@ -309,11 +309,11 @@ pub(super) fn name_in_variable(part: &str) -> String {
 ///
 /// # Errors
 /// A file that cannot be used, and the reason.
-pub fn with_secrets(settings: &Settings) -> Result<Vec<Upstream>, (PathBuf, String)> {
+pub fn load_with_secrets(settings: &Settings) -> Result<Vec<Upstream>, (PathBuf, String)> {
     let mut upstreams = settings.upstreams.clone();
     for upstream in upstreams.iter_mut().filter(|upstream| upstream.client_secret.is_empty()) {
         let Some(path) = settings.upstream_secret_files.get(&upstream.name) else { continue };
-        let secret = secret_text::read_password(path).and_then(|secret| non_empty(trim_pasted(&secret)));
+        let secret = secret_text::read_password(path).and_then(|secret| require_non_empty(trim_pasted(&secret)));
         upstream.client_secret = Zeroizing::new(secret.map_err(|problem| (path.clone(), problem))?);
     }
     Ok(upstreams)
@@ -325,7 +325,7 @@ fn trim_pasted(text: &str) -> String {
     text.trim_matches(|char: char| char.is_whitespace() || char == '\u{feff}').to_owned()
 }
 
-fn name(name: String) -> Result<String, String> {
+fn parse_provider_name(name: String) -> Result<String, String> {
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     match !name.is_empty() && name.len() <= 32 && name.bytes().all(is_plain) {
         true => Ok(name),
@@ -355,7 +355,7 @@ fn parse_endpoint(text: &str) -> Result<String, String> {
 }
 
 /// Normalizes the origin, because accounts are stored under an issuer that is derived from it.
-fn base_url(text: &str) -> Result<String, String> {
+fn parse_base_url(text: &str) -> Result<String, String> {
     let origin = parse_endpoint(text.trim().trim_end_matches('/')).ok();
     match origin.filter(|origin| !symbolon_core::uri::without_scheme(origin).contains(['/', '?', '@'])) {
         Some(origin) => Ok(crate::formats::urls::origin_of(&origin)),
@@ -374,13 +374,14 @@ fn parse_scopes(entries: &[String]) -> Result<Vec<String>, String> {
 
 fn parse_claim_mapping(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').map(|(claim, source)| (claim.trim().to_owned(), source.trim().to_owned()));
-    pair.filter(|(claim, source)| CLAIMS.contains(&claim.as_str()) && !source.is_empty()).ok_or_else(|| {
-        let claims = CLAIMS.join(", ");
+    pair.filter(|(claim, source)| MAPPABLE_CLAIMS.contains(&claim.as_str()) && !source.is_empty()).ok_or_else(|| {
+        let claims = MAPPABLE_CLAIMS.join(", ");
         format!("{text:?} is not a valid claim mapping such as \"email = mail\"; supported claims are {claims}")
     })
 }
 
 pub(super) fn parse_group_mapping(text: &str) -> Result<(String, String), String> {
+    // The external group may be a DN, which contains `=` itself.
     let parts = text.rsplit_once('=').map(|(value, group)| (value.trim().to_owned(), group.trim().to_owned()));
     parts
         .filter(|(value, group)| !value.is_empty() && symbolon_core::state::text::check_name("group", group).is_ok())
@@ -391,4 +392,4 @@ pub(super) fn parse_group_mapping(text: &str) -> Result<(String, String), String
 
 // Released names.
 #[doc(hidden)]
-pub use self::INTRODUCTION as HEAD;
+pub use self::{INTRODUCTION as HEAD, load_with_secrets as with_secrets};

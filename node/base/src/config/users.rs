@@ -1,4 +1,5 @@
-//! The section `users`, and the static users file. A hash that would cost more than [`crate::crypto::password`] allows is refused here, not at log-in.
+//! Defines the options of the section `users`, and parses the static users file. A password hash that exceeds the
+//! cost limits of [`crate::crypto::password`] is rejected here, not at sign-in.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -10,7 +11,7 @@ use symbolon_core::state::text::check_name;
 use symbolon_core::state::{Group, View, name};
 use toml::Spanned;
 
-use super::options::{Opt, OptionKind, non_empty};
+use super::options::{ConfigOption, OptionKind, require_non_empty};
 use super::{Settings, text_files};
 use crate::crypto::password;
 
@@ -20,27 +21,27 @@ const MAX_USERS: usize = 10_000;
 const MAX_WARNINGS: usize = 20;
 
 /// The options, in the order of the documentation.
-pub(super) const OPTIONS: &[Opt] = &[
-    Opt {
+pub(super) const OPTIONS: &[ConfigOption] = &[
+    ConfigOption {
         key: "users.file",
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "TOML file with the users to import. Each `[[user]]` table contains `name`, `password_hash` (from \
                   `symbolon user hash`) and `groups`.",
         set: |s, v| {
-            s.users_file = v.maybe_path();
+            s.users_file = v.into_optional_path();
             Ok(())
         },
     },
-    Opt {
+    ConfigOption {
         key: "users.admin_group",
         kind: OptionKind::Text,
         default: Some("admins"),
         meaning: "Members of this group are administrators. \
                   This is the initial value: in a cluster, change it with `symbolon group roles`.",
-        set: |s, v| non_empty(v.into_text()).map(|text| s.admin_group = text),
+        set: |s, v| require_non_empty(v.into_text()).map(|text| s.admin_group = text),
     },
-    Opt {
+    ConfigOption {
         key: "users.helper_group",
         kind: OptionKind::Text,
         default: Some(""),
@@ -96,13 +97,13 @@ pub fn parse_users_with_warnings(path: &Path, text: &str) -> Result<(Vec<StaticU
         let line = start.map(|start| text_files::line_at(text.as_bytes(), start));
         UsersError { path: path.to_owned(), line, problem }
     };
-    text_files::check_toml(text, cause_of_invalid).map_err(|(start, problem)| error(Some(start), problem))?;
+    text_files::check_toml(text, find_invalidating_char).map_err(|(start, problem)| error(Some(start), problem))?;
     let users: Users =
         toml::from_str(text).map_err(|e| error(e.span().map(|span| span.start), e.message().to_owned()))?;
     if users.user.len() > MAX_USERS {
         return Err(error(None, format!("contains more than {MAX_USERS} users")));
     }
-    let (mut names, mut forms, mut warnings) = (BTreeSet::new(), BTreeMap::new(), Vec::new());
+    let (mut names, mut normalized_names, mut warnings) = (BTreeSet::new(), BTreeMap::new(), Vec::new());
     let mut all = Vec::with_capacity(users.user.len());
     for user in users.user {
         let start = user.span().start;
@@ -118,7 +119,7 @@ pub fn parse_users_with_warnings(path: &Path, text: &str) -> Result<(Vec<StaticU
         if !names.insert(name.clone()) {
             return Err(error(Some(start), format!("name: {name:?} is used by more than one user")));
         }
-        if let Some(earlier) = forms.insert(name::normalize_name(&name), name.clone()) {
+        if let Some(earlier) = normalized_names.insert(name::normalize_name(&name), name.clone()) {
             let problem = format!(
                 "name: {name:?} and {earlier:?} differ only in case or Unicode form, and are separate users: remove \
                  one of the entries if they are the same person"
@@ -139,7 +140,7 @@ pub fn parse_users_with_warnings(path: &Path, text: &str) -> Result<(Vec<StaticU
 }
 
 /// The unintended character in a value that cannot be used.
-fn cause_of_invalid(keys: &[&str], value: &str, source: &str) -> Option<SuspiciousChar> {
+fn find_invalidating_char(keys: &[&str], value: &str, source: &str) -> Option<SuspiciousChar> {
     let is_invalid = keys.ends_with(&["password_hash"]) || check_name("name", value).is_err();
     SuspiciousChar::in_identifier(value, source).filter(|_| is_invalid)
 }
@@ -147,8 +148,8 @@ fn cause_of_invalid(keys: &[&str], value: &str, source: &str) -> Option<Suspicio
 /// If no user is in the group `users.admin_group`: the group with a similar name that the operator may have meant.
 pub fn suggest_admin_group<'a>(settings: &Settings, users: &'a [StaticUser]) -> Option<&'a str> {
     let groups = || users.iter().flat_map(|user| user.groups.iter().map(String::as_str));
-    let is_there = groups().any(|group| group == settings.admin_group);
-    groups().find(|group| !is_there && name::normalize_name(group) == name::normalize_name(&settings.admin_group))
+    let exists = groups().any(|group| group == settings.admin_group);
+    groups().find(|group| !exists && name::normalize_name(group) == name::normalize_name(&settings.admin_group))
 }
 
 /// Logs a warning if no group has the name in `users.admin_group`.

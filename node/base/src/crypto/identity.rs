@@ -1,6 +1,5 @@
-//! The identity file, which contains a node's private keys. `symbolon init` creates it, and afterwards it is only read,
-//! unless its operator protects it by a key that is stored elsewhere, or takes that protection away. A damaged file is
-//! an error and is never replaced.
+//! Reads and writes the identity file, which contains a node's private keys. `symbolon init` creates it, and it is
+//! rewritten only when the operator encrypts or decrypts it. A damaged file is an error and is never replaced.
 
 use std::fmt;
 use std::fs::{self, OpenOptions};
@@ -15,12 +14,13 @@ use symbolon_core::crypto::{Crypto, Secret32};
 use symbolon_core::replica::IdentityKeys;
 use zeroize::Zeroizing;
 
-use crate::crypto::password::{MAX_PASSWORD_BYTES, derive_key, new_derivation};
+use crate::crypto::password::{MAX_PASSWORD_BYTES, derive_key, new_kdf_params};
 use crate::crypto::secret_text;
 use crate::permissions::OTHERS_BITS;
 
 const HEADER: &str = "symbolon-identity-v1";
-/// The first line of a file that is protected by a key. The second says how the key is derived, the third holds the encrypted content.
+/// The first line of an encrypted identity file. The second line has the key derivation parameters, and the third the
+/// ciphertext.
 const PROTECTED_HEADER: &str = "symbolon-identity-v2";
 const CHECKSUM_BYTES: usize = 8;
 /// The longest file that is read, in bytes. A valid one is much shorter.
@@ -75,7 +75,7 @@ pub enum IdentityError {
 #[derive(Clone)]
 pub struct ProtectionKey {
     normalized: Zeroizing<Vec<u8>>,
-    /// The key with the byte order mark of its file, if there was one: older builds took the mark for a part of the key.
+    /// The key with its file's byte order mark, if there was one. Older builds treated the mark as part of the key.
     raw: Option<Zeroizing<Vec<u8>>>,
 }
 
@@ -97,7 +97,7 @@ impl ProtectionKey {
         }
     }
 
-    /// Derives a secret from this key, by parameters of [`new_derivation`], for other things that are sealed.
+    /// Derives a secret for encrypting other data from this key, using parameters from [`new_derivation`].
     ///
     /// # Errors
     /// The parameters are malformed, or cost too much.
@@ -119,9 +119,9 @@ impl fmt::Debug for ProtectionKey {
 
 /// Whether the identity file is protected by a key. False for an unreadable file; [`load`] reports that error.
 pub fn is_protected(path: &Path) -> bool {
-    let mut begin = [0; PROTECTED_HEADER.len()];
-    fs::File::open(path).and_then(|mut file| file.read_exact(&mut begin)).is_ok()
-        && begin == *PROTECTED_HEADER.as_bytes()
+    let mut prefix = [0; PROTECTED_HEADER.len()];
+    fs::File::open(path).and_then(|mut file| file.read_exact(&mut prefix)).is_ok()
+        && prefix == *PROTECTED_HEADER.as_bytes()
 }
 
 /// Whether this is the content of an identity file that is protected by a key.
@@ -154,6 +154,7 @@ pub fn parse(
     let (head, body) = text.trim_end().rsplit_once('\n').ok_or_else(damaged)?;
     let body = Zeroizing::new(STANDARD_NO_PAD.decode(body).map_err(|_| damaged())?);
     let (body, checksum) = body.split_last_chunk::<CHECKSUM_BYTES>().ok_or_else(damaged)?;
+    // The checksum distinguishes a damaged file from a wrong key.
     if checksum != &self::checksum(body) {
         return Err(damaged());
     }
@@ -164,8 +165,9 @@ pub fn parse(
     };
     let key = key.ok_or_else(|| IdentityError::Locked { path: path.to_owned() })?;
     let (nonce, ciphertext) = body.split_first_chunk().ok_or_else(damaged)?;
-    for form in [&key.normalized].into_iter().chain(&key.raw) {
-        let derived = derive_key(form, derivation).map_err(|_| damaged())?;
+    // An older build may have encrypted the file with the raw form of the key.
+    for candidate in [&key.normalized].into_iter().chain(&key.raw) {
+        let derived = derive_key(candidate, derivation).map_err(|_| damaged())?;
         if let Some(plaintext) = crypto.aead.open(&derived, nonce, head.as_bytes(), ciphertext) {
             return IdentityKeys::from_bytes(crypto, &plaintext).ok_or_else(damaged);
         }
@@ -207,7 +209,7 @@ fn encode_protected(
     key: &ProtectionKey,
     crypto: &Crypto,
 ) -> Result<Zeroizing<String>, IdentityError> {
-    let derivation = new_derivation(crypto);
+    let derivation = new_kdf_params(crypto);
     let derived = derive_key(&key.normalized, &derivation).map_err(IdentityError::Key)?;
     let (head, nonce) = (format!("{PROTECTED_HEADER}\n{derivation}"), crypto.bytes::<12>());
     let ciphertext = crypto.aead.seal(&derived, &nonce, head.as_bytes(), keys.to_bytes().as_slice());

@@ -15,13 +15,13 @@ use zeroize::Zeroizing;
 
 use crate::crypto::foreign_jwt;
 
-/// The only exponent of our RSA keys.
+/// The public exponent of all RSA keys that nodes use, 65537.
 const EXPONENT: [u8; 3] = [1, 0, 1];
-/// The same in DER.
+/// [`EXPONENT`] in DER encoding.
 const EXPONENT_DER: [u8; 5] = [2, 3, 1, 0, 1];
 const SEED_BYTES: usize = 32;
 
-/// RSA keys of 2048 bits, and Ed25519.
+/// Provides RSA-2048, Ed25519 and ML-DSA-44 keys.
 #[derive(Default)]
 pub struct AwsJws {
     next: Arc<Mutex<NextRsaKey>>,
@@ -68,6 +68,7 @@ impl JwsKeys for AwsJws {
             JwsAlgorithm::Es256 => None,
             JwsAlgorithm::Rs256 => {
                 let pair = RsaKeyPair::from_pkcs8(private).ok()?;
+                // Only the modulus is published, so verifiers assume this exponent.
                 if !pair.public_key().as_ref().ends_with(&EXPONENT_DER) {
                     return None;
                 }
@@ -104,7 +105,7 @@ impl JwsKeys for AwsJws {
 }
 
 impl AwsJws {
-    /// Returns the RSA key that was made since the last call. If there is none, begins to make one.
+    /// Returns the RSA key that was generated since the last call. If there is none, starts generating one.
     fn next_rsa_key(&self) -> Option<Zeroizing<Vec<u8>>> {
         let mut next = lock_next_key(&self.next);
         match std::mem::take(&mut *next) {

@@ -26,8 +26,8 @@ pub const MAX_PASSWORD_BYTES: usize = 1024;
 
 /// Memory for deriving a key from a passphrase, in KiB. It is more than for a password, since a key is derived only
 /// once at startup, and an attacker who has the disk can guess offline.
-const KEY_MEMORY_KIB: u32 = MAX_MEMORY_KIB;
-const KEY_PASSES: u32 = 3;
+const KDF_MEMORY_KIB: u32 = MAX_MEMORY_KIB;
+const KDF_PASSES: u32 = 3;
 
 const OUTPUT_BYTES: usize = 32;
 const SALT_BYTES: usize = 16;
@@ -35,7 +35,8 @@ const SALT_BYTES: usize = 16;
 /// 32 MiB to the operating system, but may keep smaller ones. Reserved memory that is not used costs nothing.
 const RESERVED_KIB: usize = 33 * 1024;
 
-/// Hashes a password in its [form](password_form), which all keyboards share. Returns a PHC string.
+/// Hashes the [normalized](normalize_password) password, so that equivalent Unicode input matches. Returns a PHC
+/// string.
 pub fn hash(password: &str, crypto: &Crypto) -> Result<String, String> {
     if password.is_empty() || password.len() > MAX_PASSWORD_BYTES {
         return Err(format!("the password must be 1 to {MAX_PASSWORD_BYTES} bytes long"));
@@ -61,23 +62,23 @@ pub fn hash(password: &str, crypto: &Crypto) -> Result<String, String> {
 
 /// Checks that a string is an Argon2id hash within the cost limits.
 pub fn validate_hash(phc: &str) -> Result<(), String> {
-    ParsedHash::read(phc).map(drop)
+    ParsedHash::parse(phc).map(drop)
 }
 
 /// Returns true if the password matches the hash. A hash that both [`validate_hash`] and [`foreign_hash::parse`] refuse
 /// matches no password, and no hash matches a password that [`hash`] refuses.
 ///
-/// Older builds hashed the password as it was typed. So a password that is not in its [form](password_form) is tried in both ways, and that takes
-/// two hashes for every login name, known or not.
+/// Older builds hashed the password as it was typed. A password that [normalization](normalize_password) changes is
+/// therefore tried in both forms, which costs two hashes whether or not the user exists.
 pub fn verify(password: &str, phc: &str) -> bool {
     if password.is_empty() || password.len() > MAX_PASSWORD_BYTES {
         return false;
     }
-    let Ok(parsed) = ParsedHash::read(phc) else {
+    let Ok(parsed) = ParsedHash::parse(phc) else {
         return foreign_hash::parse(phc).is_ok_and(|hash| foreign::verify(password, &hash));
     };
-    let form = normalize_password(password);
-    parsed.matches(&form) || *form != *password && parsed.matches(password)
+    let normalized = normalize_password(password);
+    parsed.matches(&normalized) || *normalized != *password && parsed.matches(password)
 }
 
 /// At most how many times longer [`verify`] takes for this password than for one of 16 ASCII characters.
@@ -90,8 +91,8 @@ pub fn relative_cost(password: &str, scheme: HashScheme) -> u32 {
 }
 
 /// New parameters for deriving a key from a passphrase: a PHC string without a hash.
-pub fn new_derivation(crypto: &Crypto) -> String {
-    let params = Params::new(KEY_MEMORY_KIB, KEY_PASSES, 1, None).expect("the parameters are within RFC 9106");
+pub fn new_kdf_params(crypto: &Crypto) -> String {
+    let params = Params::new(KDF_MEMORY_KIB, KDF_PASSES, 1, None).expect("the parameters are within RFC 9106");
     let salt = crypto.bytes::<SALT_BYTES>();
     let phc = PasswordHash {
         algorithm: Algorithm::Argon2id.ident(),
@@ -103,7 +104,7 @@ pub fn new_derivation(crypto: &Crypto) -> String {
     phc.to_string()
 }
 
-/// Derives a key from a passphrase by parameters of [`new_derivation`].
+/// Derives a key from a passphrase, using parameters from [`new_derivation`].
 ///
 /// # Errors
 /// The parameters are malformed, or cost too much.
@@ -120,7 +121,7 @@ struct ParsedHash {
 }
 
 impl ParsedHash {
-    fn read(phc: &str) -> Result<ParsedHash, String> {
+    fn parse(phc: &str) -> Result<ParsedHash, String> {
         let (params, salt, output) = parse_phc(phc)?;
         Ok(ParsedHash { params, salt, output: output.ok_or_else(invalid_hash)? })
     }
@@ -170,4 +171,4 @@ fn run_argon2(argon2: &Argon2<'_>, password: &[u8], salt: &[u8], output: &mut [u
 
 // Released names.
 #[doc(hidden)]
-pub use self::{derive_key as derive, validate_hash as check_form};
+pub use self::{derive_key as derive, new_kdf_params as new_derivation, validate_hash as check_form};

@@ -34,18 +34,18 @@ impl Random for AwsRandom {
 
 #[derive(Default)]
 struct AwsEcdsa {
-    verified: Arc<SignatureCache>,
+    signature_cache: Arc<SignatureCache>,
 }
 struct AwsSigningKey {
     pair: EcdsaKeyPair,
     point: PublicPoint,
     random: SystemRandom,
-    verified: Arc<SignatureCache>,
+    signature_cache: Arc<SignatureCache>,
 }
 struct AwsVerifyingKey {
     key: ParsedPublicKey,
     point: PublicPoint,
-    verified: Arc<SignatureCache>,
+    signature_cache: Arc<SignatureCache>,
 }
 
 impl Ecdsa for AwsEcdsa {
@@ -53,13 +53,13 @@ impl Ecdsa for AwsEcdsa {
         let point = soft::public_point(scalar)?;
         let pair =
             EcdsaKeyPair::from_private_key_and_public_key(&ECDSA_P256_SHA256_FIXED_SIGNING, scalar, &point).ok()?;
-        let (random, verified) = (SystemRandom::new(), self.verified.clone());
-        Some(Arc::new(AwsSigningKey { pair, point, random, verified }))
+        let (random, verified) = (SystemRandom::new(), self.signature_cache.clone());
+        Some(Arc::new(AwsSigningKey { pair, point, random, signature_cache: verified }))
     }
 
     fn verifying_key(&self, point: &PublicPoint) -> Option<Arc<dyn VerifyingKey>> {
         let key = ParsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point).ok()?;
-        Some(Arc::new(AwsVerifyingKey { key, point: *point, verified: self.verified.clone() }))
+        Some(Arc::new(AwsVerifyingKey { key, point: *point, signature_cache: self.signature_cache.clone() }))
     }
 
     fn verify_es256(&self, point: &PublicPoint, message: &[u8], signature: &[u8]) -> bool {
@@ -74,7 +74,7 @@ impl SigningKey for AwsSigningKey {
         let signature = normalize_s(&signature).expect("a fresh signature is well-formed");
         // The node's own signatures are remembered as valid, since most tokens that it signs come back to it.
         if let Some(cache_key) = SignatureDigest::compute(&self.point, message, &signature) {
-            self.verified.insert(cache_key);
+            self.signature_cache.insert(cache_key);
         }
         signature
     }
@@ -87,12 +87,13 @@ impl SigningKey for AwsSigningKey {
 impl VerifyingKey for AwsVerifyingKey {
     fn verify(&self, message: &[u8], signature: &Signature) -> bool {
         let cache_key = SignatureDigest::compute(&self.point, message, signature);
-        if cache_key.is_some_and(|cache_key| self.verified.contains(cache_key)) {
+        if cache_key.is_some_and(|cache_key| self.signature_cache.contains(cache_key)) {
             return true;
         }
+        // ECDSA signatures are malleable. Accepting only the low-S form leaves one valid encoding of each.
         let is_valid = is_low_s(signature) && self.key.verify_sig(message, signature).is_ok();
         if let Some(cache_key) = cache_key.filter(|_| is_valid) {
-            self.verified.insert(cache_key);
+            self.signature_cache.insert(cache_key);
         }
         is_valid
     }
@@ -155,8 +156,8 @@ impl Aead for AwsAead {
         buffer
     }
 
-    fn open(&self, key: &[u8; 32], nonce: &[u8; 12], aad: &[u8], sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
-        let mut buffer = Zeroizing::new(sealed.to_vec());
+    fn open(&self, key: &[u8; 32], nonce: &[u8; 12], aad: &[u8], ciphertext: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+        let mut buffer = Zeroizing::new(ciphertext.to_vec());
         let length = aes_256_gcm(key)
             .open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::from(aad), &mut buffer)
             .ok()?

@@ -15,7 +15,7 @@ const DOCKER_SECRETS_DIR: &str = "/run/secrets/";
 /// The directory to which the symlinks of a mounted Kubernetes secret point.
 const KUBERNETES_DATA_DIR: &str = "..data/";
 
-/// Why a file holds no secret that can be used.
+/// Why a secret file cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum SecretFileError {
     /// The file cannot be read.
@@ -55,12 +55,12 @@ pub fn normalize(bytes: &[u8]) -> Zeroizing<Vec<u8>> {
 /// a container may have any mode, because the mode cannot be changed from inside the container.
 ///
 /// # Errors
-/// The file cannot be read, is too long, or can be read by everybody.
+/// The file cannot be read, is too long, or is world-readable.
 pub fn read(path: &Path, max_bytes: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
     Ok(normalize(&read_raw(path, max_bytes)?))
 }
 
-/// Reads a password by which this node signs in elsewhere.
+/// Reads a password with which this node authenticates to another server.
 ///
 /// # Errors
 /// A message: an error of [`read`], or the file contains no text.
@@ -83,8 +83,8 @@ pub fn read_password(path: &Path) -> Result<Zeroizing<String>, String> {
 pub fn read_raw(path: &Path, max_bytes: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
     let metadata = fs::metadata(path)?;
     let mode = metadata.permissions().mode() & 0o777;
-    // A pipe has no mode.
-    if metadata.is_file() && mode & 0o007 != 0 && !is_mounted(path, mode) {
+    // Only regular files are checked, so that a secret can come from a pipe.
+    if metadata.is_file() && mode & 0o007 != 0 && !is_container_secret(path, mode) {
         return Err(SecretFileError::Mode(mode));
     }
     read_limited(path, max_bytes)?.ok_or(SecretFileError::Long(max_bytes))
@@ -101,9 +101,8 @@ pub(crate) fn read_limited(path: &Path, max_bytes: u64) -> std::io::Result<Optio
     Ok((length as u64 <= max_bytes).then_some(bytes))
 }
 
-/// Whether the file is a secret of a container: nobody can write it, or it is where Docker and Kubernetes mount
-/// secrets.
-fn is_mounted(path: &Path, mode: u32) -> bool {
+/// Whether the file is a container secret: it is read-only, or it is where Docker and Kubernetes mount secrets.
+fn is_container_secret(path: &Path, mode: u32) -> bool {
     let link_target: Option<PathBuf> = fs::read_link(path).ok();
     mode & 0o222 == 0
         || path.starts_with(DOCKER_SECRETS_DIR)

@@ -8,7 +8,7 @@ use ldap3::SearchEntry;
 use symbolon_core::login::{DirectoryAccount, DirectoryBatch};
 
 use super::group_cache::GroupCache;
-use super::hbac::Hbac;
+use super::hbac::HbacPolicy;
 use super::server::{LdapServers, LdapSession};
 use super::{account_status, users};
 use crate::config::DirectorySettings;
@@ -20,12 +20,12 @@ pub(super) struct LdapAccountScan {
     servers: Arc<LdapServers>,
     settings: Arc<DirectorySettings>,
     /// The index of the server in use. A server that failed is not tried again during this scan.
-    server: usize,
+    server_index: usize,
     session: Option<LdapSession>,
     problems: Vec<String>,
     groups: GroupCache,
     /// The HBAC rules, once they have been read.
-    hbac: Option<Hbac>,
+    hbac: Option<HbacPolicy>,
     /// The mapped groups in which some user was found. They exist even if their entries are not readable.
     used_groups: BTreeSet<String>,
     /// Why groups could not be read. The scan continues without them, so that revocations do not depend on groups.
@@ -37,7 +37,7 @@ impl LdapAccountScan {
         LdapAccountScan {
             servers,
             settings,
-            server: 0,
+            server_index: 0,
             session: None,
             problems: Vec::new(),
             groups: GroupCache::default(),
@@ -52,7 +52,7 @@ impl LdapAccountScan {
         if let Some(session) = self.session.take() {
             return Ok(session);
         }
-        while let Some(url) = self.settings.urls.get(self.server).cloned() {
+        while let Some(url) = self.settings.urls.get(self.server_index).cloned() {
             match self.servers.connect(&url).await {
                 Ok(session) => return Ok(session),
                 Err(problem) => self.skip_server(&problem),
@@ -62,13 +62,17 @@ impl LdapAccountScan {
     }
 
     fn skip_server(&mut self, problem: &str) {
-        self.problems.push(format!("{}: {problem}", self.settings.urls[self.server]));
-        self.server += 1;
+        self.problems.push(format!("{}: {problem}", self.settings.urls[self.server_index]));
+        self.server_index += 1;
     }
 
-    async fn read(&mut self, session: &mut LdapSession, subjects: &[String]) -> Result<DirectoryBatch, String> {
+    async fn read_account_batch(
+        &mut self,
+        session: &mut LdapSession,
+        subjects: &[String],
+    ) -> Result<DirectoryBatch, String> {
         let settings = &users::with_defaults(&self.settings, session.kind);
-        let terms: Vec<String> = subjects.iter().map(|subject| users::id_terms(settings, subject)).collect();
+        let terms: Vec<String> = subjects.iter().map(|subject| users::id_filter_terms(settings, subject)).collect();
         let found =
             session.search_any(&settings.people, &settings.filter, &terms, &users::user_attributes(settings)).await?;
         let now = SystemClock::default().now().wall;
@@ -77,8 +81,8 @@ impl LdapAccountScan {
             .filter(|entry| account_status::is_user_account(entry))
             .partition(|entry| account_status::is_inactive(entry, now));
         let mut batch = DirectoryBatch::default();
-        for person in locked {
-            batch.accounts.insert(users::permanent_id(person, &settings.id)?, DirectoryAccount::Locked);
+        for user in locked {
+            batch.accounts.insert(users::permanent_id(user, &settings.id)?, DirectoryAccount::Locked);
         }
         let mut groups = Vec::new();
         if self.group_problem.is_none() {
@@ -89,18 +93,18 @@ impl LdapAccountScan {
         }
         let hbac = match &mut self.hbac {
             Some(hbac) => hbac,
-            unread => unread.insert(Hbac::read(session, settings).await?),
+            unread => unread.insert(HbacPolicy::read(session, settings).await?),
         };
-        for (person, groups) in active.iter().zip(&mut groups) {
+        for (user, groups) in active.iter().zip(&mut groups) {
             if let Some(groups) = groups {
-                groups.has_hbac_access = hbac.allows(session, person).await?;
+                groups.has_hbac_access = hbac.allows(session, user).await?;
             }
         }
-        for (index, person) in active.into_iter().enumerate() {
+        for (index, user) in active.into_iter().enumerate() {
             let groups = groups.get(index).and_then(Option::as_ref);
             self.used_groups.extend(groups.into_iter().flat_map(|groups| groups.mapped.iter().cloned()));
-            let claims = groups.map(|groups| users::user_claims(person, settings, groups));
-            batch.accounts.insert(users::permanent_id(person, &settings.id)?, DirectoryAccount::Active(claims));
+            let claims = groups.map(|groups| users::user_claims(user, settings, groups));
+            batch.accounts.insert(users::permanent_id(user, &settings.id)?, DirectoryAccount::Active(claims));
         }
         if batch.accounts.is_empty() {
             // Directories hide what the bind account may not read, and report no error.
@@ -121,7 +125,8 @@ impl LdapAccountScan {
                 continue;
             }
             let mut session = self.take_session().await?;
-            if session.read(name, &["1.1"]).await?.is_none() {
+            // The attribute list `1.1` requests no attributes (RFC 4511, section 4.5.1.8).
+            if session.read_entry(name, &["1.1"]).await?.is_none() {
                 missing.push(name.clone());
             }
             self.session = Some(session);
@@ -135,7 +140,7 @@ impl DirectoryScan for LdapAccountScan {
         Box::pin(async move {
             loop {
                 let mut session = self.take_session().await?;
-                match self.read(&mut session, subjects).await {
+                match self.read_account_batch(&mut session, subjects).await {
                     Ok(batch) => {
                         self.session = Some(session);
                         return Ok(batch);

@@ -23,9 +23,9 @@ pub(super) const ATTRIBUTES: &[&str] = &[
 
 /// Flags of `userAccountControl` for accounts of machines and of other domains (MS-ADTS, section 2.2.16).
 const MACHINE_OR_TRUST_ACCOUNT: u32 = 0x800 | 0x1000 | 0x2000;
-const IS_DISABLED: u32 = 2;
+const ACCOUNT_DISABLED_FLAG: u32 = 2;
 /// Seconds from 1601, where Active Directory begins to count, to 1970.
-const SINCE_1601_S: u64 = 11_644_473_600;
+const WINDOWS_EPOCH_OFFSET_S: u64 = 11_644_473_600;
 
 /// Whether the account belongs to a user, and not to a computer.
 pub(super) fn is_user_account(entry: &SearchEntry) -> bool {
@@ -41,7 +41,7 @@ pub(super) fn is_inactive(entry: &SearchEntry, now: Wall) -> bool {
         || is_past("krbPrincipalExpiration")
         || is_past("pwdEndTime")
         || attribute_values(entry, "pwdStartTime").any(|time| !has_started(time, now))
-        || attribute_values(entry, "shadowExpire").any(|day| has_reached_day(day, now))
+        || attribute_values(entry, "shadowExpire").any(|day| is_shadow_expired(day, now))
 }
 
 /// Whether the password has to be changed before it is used. FreeIPA accepts such a password over LDAP, and only
@@ -52,7 +52,7 @@ pub(super) fn has_expired_password(entry: &SearchEntry, now: Wall) -> bool {
 
 /// Whether an administrator locked the account, by the attributes of Active Directory, FreeIPA and OpenLDAP.
 fn is_locked(entry: &SearchEntry) -> bool {
-    has_flag(entry, IS_DISABLED)
+    has_flag(entry, ACCOUNT_DISABLED_FLAG)
         || attribute_values(entry, "nsAccountLock").any(|locked| locked.eq_ignore_ascii_case("true"))
         // This value means a permanent lock. For a lock of some minutes, after wrong passwords, the attribute has the time at which it began.
         || attribute_values(entry, "pwdAccountLockedTime").any(|since| since == "000001010000Z")
@@ -66,12 +66,12 @@ fn has_flag(entry: &SearchEntry, flag: u32) -> bool {
 
 /// Whether an expiry time of Active Directory has passed: units of 100 ns since 1601; 0 and the greatest number mean never.
 fn has_expired(ticks: &str, now: Wall) -> bool {
-    let ends_s = ticks.parse::<u64>().ok().filter(|ticks| ![0, i64::MAX.unsigned_abs()].contains(ticks));
-    ends_s.is_some_and(|ticks| ticks / 10_000_000 <= now.seconds().saturating_add(SINCE_1601_S))
+    let expiry = ticks.parse::<u64>().ok().filter(|ticks| ![0, i64::MAX.unsigned_abs()].contains(ticks));
+    expiry.is_some_and(|ticks| ticks / 10_000_000 <= now.seconds().saturating_add(WINDOWS_EPOCH_OFFSET_S))
 }
 
 /// Whether the day in `shadowExpire` (RFC 2307), counted from 1970, has begun. 0 and -1 mean never.
-fn has_reached_day(day: &str, now: Wall) -> bool {
+fn is_shadow_expired(day: &str, now: Wall) -> bool {
     day.parse::<u64>().is_ok_and(|day| (1..=now.seconds() / 86_400).contains(&day))
 }
 
@@ -96,21 +96,21 @@ fn parse_generalized_time(text: &str) -> Option<i64> {
         text.get(from..to.min(end)).filter(|n| !n.is_empty()).map_or(Some(0), |n| n.parse::<i64>().ok())
     };
     let (year, month, day) = (number(0, 4)?, number(4, 6)?, number(6, 8)?);
-    let of_day = number(8, 10)? * 3600 + number(10, 12)? * 60 + number(12, 14)?;
+    let time_of_day_s = number(8, 10)? * 3600 + number(10, 12)? * 60 + number(12, 14)?;
     let zone = text[end..].trim_start_matches(|char: char| char == '.' || char == ',' || char.is_ascii_digit());
-    let ahead = match zone.split_at_checked(1)? {
+    let offset_s = match zone.split_at_checked(1)? {
         ("Z", "") => 0,
         (sign @ ("+" | "-"), digits) if [2, 4].contains(&digits.len()) => {
             let minutes =
                 digits.get(2..).filter(|minutes| !minutes.is_empty()).map_or(Ok(0), str::parse::<i64>).ok()?;
-            let ahead = digits.get(..2)?.parse::<i64>().ok()? * 3600 + minutes * 60;
-            if sign == "+" { ahead } else { -ahead }
+            let offset_s = digits.get(..2)?.parse::<i64>().ok()? * 3600 + minutes * 60;
+            if sign == "+" { offset_s } else { -offset_s }
         }
         _ => return None,
     };
     // The RFC's grammar allows day 31 in every month. Such a day carries over, so that the account is not locked early.
     let month_s = date::midnight_s(year.try_into().ok()?, month.try_into().ok()?, 1)?;
-    (1..=31).contains(&day).then(|| month_s + (day - 1) * 86_400 + of_day - ahead)
+    (1..=31).contains(&day).then(|| month_s + (day - 1) * 86_400 + time_of_day_s - offset_s)
 }
 
 #[cfg(test)]

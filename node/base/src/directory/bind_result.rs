@@ -5,9 +5,9 @@ use ldap3::LdapResult;
 use ldap3::asn1::{PL, parse_tag};
 
 /// The LDAP control in which servers report the status of a password (draft-behera-ldap-password-policy, section 6).
-pub(super) const PASSWORD_POLICY: &str = "1.3.6.1.4.1.42.2.27.8.5.1";
-/// Netscape's older control: the password has expired, or somebody else set it.
-const PASSWORD_EXPIRED: &str = "2.16.840.1.113730.3.4.4";
+pub(super) const PASSWORD_POLICY_OID: &str = "1.3.6.1.4.1.42.2.27.8.5.1";
+/// Netscape's older control: the password has expired, or was reset by an administrator.
+const PASSWORD_EXPIRED_OID: &str = "2.16.840.1.113730.3.4.4";
 
 /// Result codes of a bind that reject the user: inappropriateAuthentication, invalidCredentials, and the codes that
 /// servers return for locked accounts or expired passwords. All other codes are server errors.
@@ -24,7 +24,7 @@ pub(super) enum BindOutcome {
     /// The password is right, and the account is disabled or has expired.
     #[error("the account is disabled or has expired")]
     Inactive,
-    /// The password is wrong, or the server does not say whether it is right.
+    /// The password is wrong, or the server does not reveal whether it is correct.
     #[error("invalid credentials")]
     Refused,
 }
@@ -35,10 +35,10 @@ pub(super) enum BindOutcome {
 /// The server failed without checking the password.
 pub(super) fn interpret_bind(result: &LdapResult) -> Result<BindOutcome, String> {
     let has_expired = result.ctrls.iter().any(|control| match control.1.ctype.as_str() {
-        PASSWORD_POLICY => {
+        PASSWORD_POLICY_OID => {
             control.1.val.as_deref().and_then(policy_error).is_some_and(|error| [0, 2].contains(&error))
         }
-        PASSWORD_EXPIRED => true,
+        PASSWORD_EXPIRED_OID => true,
         _ => false,
     });
     match result.rc {

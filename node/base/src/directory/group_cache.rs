@@ -7,12 +7,12 @@ use std::iter::once;
 
 use ldap3::{SearchEntry, ldap_escape};
 
-use super::groups::{self, FoundGroups, IN_CHAIN, MAX_GROUPS, MappedGroups};
+use super::groups::{self, FoundGroups, MATCHING_RULE_IN_CHAIN, MAX_GROUPS, MappedGroups};
 use super::server::{LdapSession, ServerKind, attribute_values};
 use crate::config::DirectorySettings;
 use crate::formats::dn::Dn;
 
-/// The approximate size at which the cache starts again. It has room for four million memberships.
+/// The approximate size at which the cache is cleared. It is enough for four million memberships.
 const MAX_BYTES: usize = 32 << 20;
 /// The estimated overhead of one cached name.
 const ENTRY_BYTES: usize = 100;
@@ -34,14 +34,14 @@ impl GroupCache {
         &mut self,
         session: &mut LdapSession,
         settings: &DirectorySettings,
-        people: &[&SearchEntry],
+        users: &[&SearchEntry],
     ) -> Result<Vec<Option<MappedGroups>>, String> {
-        let mut all: Vec<FoundGroups> = people.iter().map(|_| FoundGroups::default()).collect();
+        let mut all: Vec<FoundGroups> = users.iter().map(|_| FoundGroups::default()).collect();
         if settings.groups.is_empty() && settings.group_branches.is_empty() {
             return Ok(all.iter().map(|_| Some(MappedGroups::default())).collect());
         }
-        for (person, found) in people.iter().zip(&mut all) {
-            found.add(attribute_values(person, &settings.groups_attribute));
+        for (user, found) in users.iter().zip(&mut all) {
+            found.add(attribute_values(user, &settings.groups_attribute));
         }
         // In 389 Directory Server, `memberOf` includes nested groups.
         let needs_search = session.kind != ServerKind::Ds389 || !settings.groups_base.is_empty();
@@ -49,11 +49,11 @@ impl GroupCache {
             let bases = groups::search_bases(settings);
             if session.kind != ServerKind::ActiveDirectory {
                 for base in &bases {
-                    self.add_direct(session, base, people, &mut all).await?;
+                    self.add_direct_groups(session, base, users, &mut all).await?;
                 }
             }
-            for (person, found) in people.iter().zip(&mut all) {
-                self.add_indirect(session, &bases, person, found).await?;
+            for (user, found) in users.iter().zip(&mut all) {
+                self.add_indirect_groups(session, &bases, user, found).await?;
             }
         }
         Ok(all
@@ -63,18 +63,18 @@ impl GroupCache {
     }
 
     /// Adds the groups under `base` that list these users as members.
-    async fn add_direct(
+    async fn add_direct_groups(
         &mut self,
         session: &mut LdapSession,
         base: &str,
-        people: &[&SearchEntry],
+        users: &[&SearchEntry],
         all: &mut [FoundGroups],
     ) -> Result<(), String> {
         let (mut terms, mut keys) = (Vec::new(), Vec::new());
-        for person in people {
-            let uid = attribute_values(person, "uid").next();
-            terms.push(groups::member_filter(std::slice::from_ref(&person.dn), uid));
-            keys.push([dn_key(&person.dn), uid.map(hash)]);
+        for user in users {
+            let uid = attribute_values(user, "uid").next();
+            terms.push(groups::member_filter(std::slice::from_ref(&user.dn), uid));
+            keys.push([dn_key(&user.dn), uid.map(hash)]);
         }
         for group in session.search_any(base, "", &terms, &["1.1"]).await? {
             let members = self.member_hashes(session, &group.dn).await?;
@@ -88,25 +88,25 @@ impl GroupCache {
     }
 
     /// Adds the primary group of Active Directory, and the groups under `bases` that contain the user's groups.
-    async fn add_indirect(
+    async fn add_indirect_groups(
         &mut self,
         session: &mut LdapSession,
         bases: &[String],
-        person: &SearchEntry,
+        user: &SearchEntry,
         found: &mut FoundGroups,
     ) -> Result<(), String> {
         let is_active_directory = session.kind == ServerKind::ActiveDirectory;
         let mut next: Vec<String> = found.entries.values().cloned().collect();
-        if let Some(sid) = groups::primary_group(person).filter(|_| is_active_directory) {
+        if let Some(sid) = groups::primary_group(user).filter(|_| is_active_directory) {
             let filter = format!("(objectSid={sid})");
-            next.extend_from_slice(self.cached_search(session, groups::domain_part(&person.dn), &filter).await?);
+            next.extend_from_slice(self.cached_search(session, groups::domain_part(&user.dn), &filter).await?);
             for base in bases {
                 found.add(self.cached_search(session, base, &filter).await?.iter().map(String::as_str));
             }
         }
         while let Some(group) = next.pop().filter(|_| found.entries.len() <= MAX_GROUPS) {
             let filter = match is_active_directory {
-                true => format!("({IN_CHAIN}={})", ldap_escape(group.as_str())),
+                true => format!("({MATCHING_RULE_IN_CHAIN}={})", ldap_escape(group.as_str())),
                 false => groups::member_filter(&[group], None),
             };
             for base in bases {
@@ -136,7 +136,7 @@ impl GroupCache {
     async fn member_hashes(&mut self, session: &mut LdapSession, group: &str) -> Result<&[u64], String> {
         if !self.members.contains_key(group) {
             let mut members = Vec::new();
-            if let Some(entry) = session.read(group, &MEMBER_ATTRIBUTES).await? {
+            if let Some(entry) = session.read_entry(group, &MEMBER_ATTRIBUTES).await? {
                 let [member, unique_member, member_uid] =
                     MEMBER_ATTRIBUTES.map(|name| attribute_values(&entry, name));
                 members.extend(member.chain(unique_member).filter_map(dn_key).chain(member_uid.map(hash)));

@@ -20,7 +20,7 @@ const MAX_DEPTH: usize = 16;
 /// The maximum number of groups in the filter of one LDAP search.
 const GROUPS_PER_SEARCH: usize = 50;
 /// The rule of Active Directory that finds members through other groups, too (LDAP_MATCHING_RULE_IN_CHAIN).
-pub(super) const IN_CHAIN: &str = "member:1.2.840.113556.1.4.1941:";
+pub(super) const MATCHING_RULE_IN_CHAIN: &str = "member:1.2.840.113556.1.4.1941:";
 
 /// The Symbolon groups to which a user's directory groups map.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub(super) async fn resolve(
     match session.kind {
         ServerKind::ActiveDirectory => {
             for base in &bases {
-                found.add_in_chain(session, base, user).await?;
+                found.add_transitive_groups(session, base, user).await?;
             }
         }
         ServerKind::Ds389 | ServerKind::Generic => found.add_nested_groups(session, &bases, user, settings).await?,
@@ -64,12 +64,13 @@ pub(super) async fn resolve(
 
 /// The search bases for groups: the configured subtrees, or the parent entries of the configured groups.
 pub(super) fn search_bases(settings: &config::DirectorySettings) -> Vec<String> {
-    let named = Some(settings.groups_base.as_str()).filter(|base| !base.is_empty());
-    let parents = settings.groups.iter().filter(|_| named.is_none()).filter_map(|(group, _)| dn::parent(group));
-    let all = named.into_iter().chain(settings.group_branches.iter().map(String::as_str)).chain(parents);
+    let configured = Some(settings.groups_base.as_str()).filter(|base| !base.is_empty());
+    let parents = settings.groups.iter().filter(|_| configured.is_none()).filter_map(|(group, _)| dn::parent(group));
+    let all = configured.into_iter().chain(settings.group_branches.iter().map(String::as_str)).chain(parents);
     let mut bases: Vec<(Dn, &str)> = all.filter_map(|base| Some((Dn::parse(base)?, base))).collect();
     bases.sort();
     bases.dedup_by(|one, other| one.0 == other.0);
+    // Searches cover whole subtrees, so a base below another one is redundant.
     let is_covered = |base: &Dn| bases.iter().any(|(other, _)| other != base && base.is_within(other));
     bases.iter().filter(|(base, _)| !is_covered(base)).map(|(_, text)| (*text).to_owned()).collect()
 }
@@ -79,7 +80,7 @@ pub(super) fn search_bases(settings: &config::DirectorySettings) -> Vec<String> 
 pub(super) struct FoundGroups {
     /// Groups with a distinguished name, as the directory writes it.
     pub entries: BTreeMap<Dn, String>,
-    /// The names of all groups as text, also those that are no distinguished names.
+    /// The normalized names of all groups, including those that are not distinguished names.
     folded_names: BTreeSet<String>,
 }
 
@@ -97,19 +98,19 @@ impl FoundGroups {
         new
     }
 
-    async fn add_in_chain(
+    async fn add_transitive_groups(
         &mut self,
         session: &mut LdapSession,
         base: &str,
         user: &SearchEntry,
     ) -> Result<(), String> {
-        let mut filter = format!("(|({IN_CHAIN}={})", ldap_escape(user.dn.as_str()));
+        let mut filter = format!("(|({MATCHING_RULE_IN_CHAIN}={})", ldap_escape(user.dn.as_str()));
         if let Some(sid) = primary_group(user) {
             write!(filter, "(objectSid={sid})").expect("memory");
             // The primary group may lie outside of `base`, and still be a member of groups below it.
             let primary = search(session, domain_part(&user.dn), &format!("(objectSid={sid})")).await?;
             for group in &primary {
-                write!(filter, "({IN_CHAIN}={})", ldap_escape(group.as_str())).expect("memory");
+                write!(filter, "({MATCHING_RULE_IN_CHAIN}={})", ldap_escape(group.as_str())).expect("memory");
             }
         }
         let found = search(session, base, &(filter + ")")).await?;
@@ -140,6 +141,7 @@ impl FoundGroups {
                     found.extend(search(session, base, &filter).await?);
                 }
             }
+            // Only new groups are searched in the next round, so membership cycles end.
             next = self.add(found.iter().map(String::as_str));
             if next.is_empty() {
                 return Ok(());
@@ -159,9 +161,9 @@ impl FoundGroups {
         let mapped =
             settings.groups.iter().map(|(group, _)| group).filter(|group| is_member(group)).cloned().collect();
         let branches: Vec<Dn> = settings.group_branches.iter().filter_map(|branch| Dn::parse(branch)).collect();
-        let below = self.entries.iter().filter(|(dn, _)| branches.iter().any(|branch| dn.is_within(branch)));
+        let in_subtrees = self.entries.iter().filter(|(dn, _)| branches.iter().any(|branch| dn.is_within(branch)));
         let mut groups = MappedGroups { mapped, ..MappedGroups::default() };
-        for (_, name) in below {
+        for (_, name) in in_subtrees {
             match dn::common_name(name).filter(|group| check_name("group", group).is_ok()) {
                 Some(group) => groups.own.extend([group]),
                 None => groups.ignored.push(name.clone()),
@@ -173,6 +175,7 @@ impl FoundGroups {
 
 /// The names of all groups below `base` that match a filter.
 pub(super) async fn search(session: &mut LdapSession, base: &str, filter: &str) -> Result<Vec<String>, String> {
+    // The attribute list `1.1` requests no attributes (RFC 4511, section 4.5.1.8).
     let found = session.search(base, filter, &["1.1"], MAX_GROUPS).await?.ok_or_else(too_many_groups_error)?;
     Ok(found.into_iter().map(|group| group.dn).collect())
 }

@@ -21,15 +21,16 @@ use crate::runtime::shutdown::wait_for_stop;
 const MAX_ENTRIES: usize = 4096;
 
 /// Reads the names of all hosts.
-pub(super) async fn read(
+pub(super) async fn read_host_names(
     mut session: LdapSession,
     settings: &config::DirectorySettings,
 ) -> Result<BTreeSet<String>, String> {
-    let wanted: Vec<&str> = settings.nodes_attributes.iter().map(String::as_str).collect();
-    let found = session.search(&settings.nodes, &settings.nodes_filter, &wanted, MAX_ENTRIES).await?;
+    let attributes: Vec<&str> = settings.nodes_attributes.iter().map(String::as_str).collect();
+    let found = session.search(&settings.nodes, &settings.nodes_filter, &attributes, MAX_ENTRIES).await?;
     let found =
         found.ok_or_else(|| format!("the search for allowed hosts returned more than {MAX_ENTRIES} entries"))?;
-    let names = found.iter().flat_map(|entry| wanted.iter().flat_map(|attribute| attribute_values(entry, attribute)));
+    let names =
+        found.iter().flat_map(|entry| attributes.iter().flat_map(|attribute| attribute_values(entry, attribute)));
     let names = names.map(|name| name.trim().trim_end_matches('.').to_ascii_lowercase());
     let names: BTreeSet<String> = names.filter(|name| !name.is_empty()).collect();
     // Directories hide entries that this node may not read. An empty result is therefore an error, so that it does
@@ -65,15 +66,16 @@ pub async fn poll(
     let mut known = handle.view().config.directory_hosts.clone().unwrap_or_default();
     let mut is_failing = false;
     loop {
-        let answer = directory.hosts().await;
-        if let Err(problem) = answer.as_ref()
+        let result = directory.hosts().await;
+        if let Err(problem) = result.as_ref()
             && !is_failing
         {
             tracing::warn!(problem, "cannot fetch the allowed hosts from the directory; new nodes cannot join");
         }
-        is_failing = answer.is_err();
-        let hosts = match answer {
+        is_failing = result.is_err();
+        let hosts = match result {
             Ok(names) => Hosts { names, is_current: true },
+            // Keep the last known hosts, so that a directory outage does not disconnect the members.
             Err(_) => Hosts { is_current: false, ..known.clone() },
         };
         if hosts.names != known.names {
@@ -99,11 +101,11 @@ pub async fn poll(
 
 fn save(file: &Path, names: &BTreeSet<String>) -> io::Result<()> {
     let text: String = names.iter().map(|name| format!("{name}\n")).collect();
-    let fresh = file.with_extension("hosts-new");
-    match std::fs::remove_file(&fresh) {
+    let temporary = file.with_extension("hosts-new");
+    match std::fs::remove_file(&temporary) {
         Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
         _ => {}
     }
-    write_new(&fresh, text.as_bytes(), 0o644)?;
-    std::fs::rename(&fresh, file)
+    write_new(&temporary, text.as_bytes(), 0o644)?;
+    std::fs::rename(&temporary, file)
 }

@@ -1,4 +1,4 @@
-//! Kerberos, by which hosts prove who they are. It uses the library of the system, so it exists only in builds with the
+//! Authenticates hosts with Kerberos. It uses the system's GSSAPI library, so it is available only in builds with the
 //! feature `kerberos`.
 //!
 //! The keys of a host are in its keytab. `KRB5_KTNAME` names another keytab for nodes that verify tickets, and
@@ -16,7 +16,7 @@ use crate::ports::Kerberos;
 /// The Kerberos implementation, if this build includes one.
 pub fn implementation() -> Option<Arc<dyn Kerberos>> {
     #[cfg(feature = "kerberos")]
-    return Some(Arc::new(gss::Gss::default()));
+    return Some(Arc::new(gss::SystemGssapi::default()));
     #[cfg(not(feature = "kerberos"))]
     None
 }
@@ -41,15 +41,15 @@ mod gss {
     const CHANNEL_BOUND_FLAG: u32 = 2048;
 
     /// The system's GSSAPI library. Its calls block.
-    pub(super) struct Gss(Arc<Semaphore>);
+    pub(super) struct SystemGssapi(Arc<Semaphore>);
 
-    impl Default for Gss {
-        fn default() -> Gss {
-            Gss(Arc::new(Semaphore::new(MAX_CONCURRENT)))
+    impl Default for SystemGssapi {
+        fn default() -> SystemGssapi {
+            SystemGssapi(Arc::new(Semaphore::new(MAX_CONCURRENT)))
         }
     }
 
-    impl Gss {
+    impl SystemGssapi {
         fn run_blocking<T: Send + 'static>(
             &self,
             work: impl FnOnce() -> Result<T, String> + Send + 'static,
@@ -62,7 +62,7 @@ mod gss {
         }
     }
 
-    impl Kerberos for Gss {
+    impl Kerberos for SystemGssapi {
         fn ask(&self, from: String, to: String, message: Vec<u8>) -> BoxFuture<Result<Ticket, String>> {
             self.run_blocking(move || request_ticket(&from, &to, &message))
         }
@@ -74,10 +74,10 @@ mod gss {
 
     /// The Kerberos credentials of one principal, or of all principals in the keytab.
     fn acquire_credentials(name: Option<&Name>, usage: CredUsage) -> Result<Cred, String> {
-        let of = |mechanism| Cred::acquire(name, None, usage, Some(&OidSet::singleton(mechanism)?));
+        let acquire = |mechanism| Cred::acquire(name, None, usage, Some(&OidSet::singleton(mechanism)?));
         // The Kerberos mechanism comes first, because its error says what is missing. The error of SPNEGO, which
         // browsers use too, gives no detail.
-        of(GSS_MECH_KRB5).and_then(|_| of(GSS_MECH_SPNEGO)).map_err(error_text)
+        acquire(GSS_MECH_KRB5).and_then(|_| acquire(GSS_MECH_SPNEGO)).map_err(error_text)
     }
 
     fn request_ticket(from: &str, to: &str, message: &[u8]) -> Result<Ticket, String> {
@@ -86,9 +86,9 @@ mod gss {
             |problem| format!("{problem}: set KRB5_CLIENT_KTNAME to a keytab that contains HTTP/{from}");
         let own = acquire_credentials(Some(&own), CredUsage::Initiate).map_err(with_remedy)?;
         // As the name of a service, the host could be replaced by its canonical name in DNS, which can be forged.
-        let other = Name::new(format!("HTTP/{to}").as_bytes(), Some(GSS_NT_USER_NAME)).map_err(error_text)?;
+        let target = Name::new(format!("HTTP/{to}").as_bytes(), Some(GSS_NT_USER_NAME)).map_err(error_text)?;
         let flags = CtxFlags::GSS_C_MUTUAL_FLAG | CtxFlags::GSS_C_INTEG_FLAG;
-        let mut context = ClientCtx::new(Some(own), other, flags, Some(GSS_MECH_SPNEGO));
+        let mut context = ClientCtx::new(Some(own), target, flags, Some(GSS_MECH_SPNEGO));
         let message = Sha256::digest(message);
         let token = context.step(None, Some(&message)).map_err(error_text)?.ok_or("GSSAPI returned no ticket")?;
         let check = Box::new(move |TicketReply { answer, text, signature }: TicketReply<'_>| {

@@ -78,8 +78,8 @@ impl Ldap {
         }
         let password = match (&settings.password.0, &settings.password_file) {
             (given, Some(path)) if given.is_empty() => {
-                let wrong = |problem| DirectoryError::Password { path: path.clone(), problem };
-                secret_text::read_password(path).map_err(wrong)?
+                let invalid = |problem| DirectoryError::Password { path: path.clone(), problem };
+                secret_text::read_password(path).map_err(invalid)?
             }
             (given, _) => given.clone(),
         };
@@ -94,6 +94,7 @@ impl ports::Directory for Ldap {
         let before = self.in_flight.fetch_add(1, Ordering::Relaxed);
         let in_flight = QueryGuard(self.in_flight.clone());
         if before >= self.settings.connections.saturating_mul(1 + QUEUED_PER_CONNECTION).max(MIN_PENDING) {
+            // Shed load, so that a slow directory cannot make the queue of sign-ins grow without bound.
             return Box::pin(std::future::ready(None));
         }
         let (servers, settings, permits) = (self.servers.clone(), self.settings.clone(), self.permits.clone());
@@ -116,7 +117,11 @@ impl ports::Directory for Ldap {
     fn hosts(&self) -> BoxFuture<Result<BTreeSet<String>, String>> {
         let (servers, settings) = (self.servers.clone(), self.settings.clone());
         Box::pin(async move {
-            with_timeout(settings.timeout, servers.with_failover(|session| hosts::read(session, &settings))).await
+            with_timeout(
+                settings.timeout,
+                servers.with_failover(|session| hosts::read_host_names(session, &settings)),
+            )
+            .await
         })
     }
 
@@ -135,8 +140,8 @@ impl ports::Directory for Ldap {
 }
 
 async fn with_timeout<T>(timeout: Duration, lookup: impl Future<Output = Result<T, String>>) -> Result<T, String> {
-    let in_time = tokio::time::timeout(timeout, lookup).await;
-    in_time.unwrap_or_else(|_| Err("no response within directory.timeout_ms".to_owned()))
+    let outcome = tokio::time::timeout(timeout, lookup).await;
+    outcome.unwrap_or_else(|_| Err("no response within directory.timeout_ms".to_owned()))
 }
 
 /// Counts a directory query from its arrival until it was answered or given up.

@@ -1,5 +1,5 @@
-//! Connections to LDAP servers, over TLS unless `directory.plain` is set. What a server sends is bounded in
-//! time and in entries.
+//! Connects to LDAP servers, over TLS unless `directory.plain` is set, and runs binds and searches. Responses are
+//! limited in time and in their number of entries.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 use zeroize::Zeroizing;
 
 use super::DirectoryError;
-use super::bind_result::{BindOutcome, PASSWORD_POLICY, interpret_bind};
+use super::bind_result::{BindOutcome, PASSWORD_POLICY_OID, interpret_bind};
 use crate::config;
 use crate::net::tcp;
 use crate::pki::tls;
@@ -34,7 +34,7 @@ const MAX_BATCH_ENTRIES: usize = 1024;
 const SAMPLE_ENTRIES: usize = 10;
 
 /// The value in `supportedCapabilities` by which a server says that it is Active Directory (MS-ADTS, section 3.1.1.3.4.3.1).
-const ACTIVE_DIRECTORY: &str = "1.2.840.113556.1.4.800";
+const ACTIVE_DIRECTORY_OID: &str = "1.2.840.113556.1.4.800";
 
 /// The kinds of servers that differ in what their entries mean.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,7 +75,8 @@ pub(super) struct LdapSession {
     _task: ConnectionTask,
 }
 
-/// The task that reads from an LDAP connection. It ends with the query, even if nobody waits for the answer any more.
+/// The task that drives an LDAP connection. It is aborted when the session is dropped, including when a query is
+/// cancelled.
 struct ConnectionTask(JoinHandle<()>);
 
 impl Drop for ConnectionTask {
@@ -93,21 +94,21 @@ impl LdapServers {
         // Each server gets an equal share of the time, so that one that does not answer leaves time for the others.
         let timeout = settings.timeout / u32::try_from(urls.len()).unwrap_or(u32::MAX);
         let tls = match &settings.ca_pem {
-            Some(text) => tls::for_pem("directory.ca", text).map_err(DirectoryError::Ca)?,
-            None => tls::for_directory(settings.ca.as_deref())?,
+            Some(text) => tls::client_config_from_pem("directory.ca", text).map_err(DirectoryError::Ca)?,
+            None => tls::directory_client_config(settings.ca.as_deref())?,
         };
-        let own = (settings.bind_dn.clone(), password);
+        let credentials = (settings.bind_dn.clone(), password);
         Ok(LdapServers {
             urls,
             kind: OnceCell::new(),
             tls,
             is_plain: settings.is_plain,
-            bind_credentials: own,
+            bind_credentials: credentials,
             timeout,
         })
     }
 
-    /// Asks the servers in turn, until one answers.
+    /// Runs the operation on each server in turn, until it succeeds.
     ///
     /// # Errors
     /// A sentence for the log: what was wrong with each server.
@@ -136,7 +137,7 @@ impl LdapServers {
     async fn open(&self, url: &str) -> Result<LdapSession, String> {
         // An address that begins with ldaps:// uses TLS from the start, regardless of the STARTTLS setting.
         let settings = LdapConnSettings::new().set_config(self.tls.clone()).set_starttls(!self.is_plain);
-        let (connection, ldap) = dial(settings, url).await.map_err(|e| explain_connection(&e, url))?;
+        let (connection, ldap) = dial(settings, url).await.map_err(|e| explain_connection_error(&e, url))?;
         let _task = ConnectionTask(task::spawn(async move {
             if let Err(problem) = connection.drive().await {
                 tracing::debug!(%problem, "LDAP connection failed");
@@ -165,7 +166,7 @@ async fn dial(settings: LdapConnSettings, url: &str) -> Result<(LdapConnAsync, L
 }
 
 /// Why a connection could not be opened, with the remedy.
-fn explain_connection(error: &LdapError, url: &str) -> String {
+fn explain_connection_error(error: &LdapError, url: &str) -> String {
     let other_scheme = match url.starts_with("ldaps://") {
         true => "use ldap:// in directory.urls for StartTLS, and set directory.plain = true if the server has no TLS",
         false => "if the port expects TLS from the start, use ldaps:// in directory.urls",
@@ -192,7 +193,7 @@ impl LdapSession {
         if name.is_empty() || password.is_empty() {
             return Err("cannot bind with an empty DN or password".to_owned());
         }
-        let policy = RawControl { ctype: PASSWORD_POLICY.to_owned(), crit: false, val: None };
+        let policy = RawControl { ctype: PASSWORD_POLICY_OID.to_owned(), crit: false, val: None };
         let result = self.ldap.with_controls(policy).simple_bind(name, password).await.map_err(|e| e.to_string())?;
         interpret_bind(&result)
     }
@@ -200,14 +201,14 @@ impl LdapSession {
     /// Finds out the kind of a server by its root entry (RFC 4512, section 5.1). A server that does not name its kind
     /// is treated as a generic LDAP server.
     async fn detect_server_kind(&self) -> Result<ServerKind, String> {
-        let wanted = ["supportedCapabilities", "vendorName"];
-        let found = self.ldap.clone().search("", Scope::Base, "(objectClass=*)", wanted).await;
+        let attributes = ["supportedCapabilities", "vendorName"];
+        let found = self.ldap.clone().search("", Scope::Base, "(objectClass=*)", attributes).await;
         let found = found.map_err(|e| e.to_string())?.0.into_iter().next().map(SearchEntry::construct);
         let has_value = |attribute: &str, text: &str| {
             found.iter().flat_map(|entry| attribute_values(entry, attribute)).any(|value| value.contains(text))
         };
-        let is_active_directory = has_value(wanted[0], ACTIVE_DIRECTORY);
-        let other = if has_value(wanted[1], "389 Project") { ServerKind::Ds389 } else { ServerKind::Generic };
+        let is_active_directory = has_value(attributes[0], ACTIVE_DIRECTORY_OID);
+        let other = if has_value(attributes[1], "389 Project") { ServerKind::Ds389 } else { ServerKind::Generic };
         Ok(if is_active_directory { ServerKind::ActiveDirectory } else { other })
     }
 
@@ -219,11 +220,12 @@ impl LdapSession {
         attributes: &[&str],
         limit: usize,
     ) -> Result<Option<Vec<SearchEntry>>, String> {
+        // Requesting one more entry than the limit shows whether the result is complete.
         let (found, result) = self.query((base, Scope::Subtree), filter, attributes, limit + 1).await?;
         match result.rc {
             0 if found.len() <= limit => Ok(Some(found)),
             0 | SIZE_LIMIT_EXCEEDED => Ok(None),
-            _ => Err(search_failed(base, &result)),
+            _ => Err(search_error_message(base, &result)),
         }
     }
 
@@ -243,8 +245,8 @@ impl LdapSession {
             0 | SIZE_LIMIT_EXCEEDED => Err(SearchError::Unreadable(format!(
                 "the search under {base:?} has more than {limit} results, or exceeds the server's size limit"
             ))),
-            code if TRANSIENT_CODES.contains(&code) => Err(SearchError::Outage(search_failed(base, &result))),
-            _ => Err(SearchError::Unreadable(search_failed(base, &result))),
+            code if TRANSIENT_CODES.contains(&code) => Err(SearchError::Outage(search_error_message(base, &result))),
+            _ => Err(SearchError::Unreadable(search_error_message(base, &result))),
         }
     }
 
@@ -277,16 +279,24 @@ impl LdapSession {
         attributes: &[&str],
     ) -> Result<Vec<SearchEntry>, String> {
         let (found, result) = self.query((base, Scope::Subtree), filter, attributes, SAMPLE_ENTRIES).await?;
-        if [0, SIZE_LIMIT_EXCEEDED].contains(&result.rc) { Ok(found) } else { Err(search_failed(base, &result)) }
+        if [0, SIZE_LIMIT_EXCEEDED].contains(&result.rc) {
+            Ok(found)
+        } else {
+            Err(search_error_message(base, &result))
+        }
     }
 
     /// The entry with this DN. `None` if it does not exist, or is hidden from the bind account.
-    pub(super) async fn read(&mut self, name: &str, attributes: &[&str]) -> Result<Option<SearchEntry>, String> {
+    pub(super) async fn read_entry(
+        &mut self,
+        name: &str,
+        attributes: &[&str],
+    ) -> Result<Option<SearchEntry>, String> {
         let (mut found, result) = self.query((name, Scope::Base), "(objectClass=*)", attributes, 2).await?;
         if result.rc == 0 || NO_SUCH_ENTRY.contains(&result.rc) {
             Ok(found.pop())
         } else {
-            Err(search_failed(name, &result))
+            Err(search_error_message(name, &result))
         }
     }
 
@@ -305,7 +315,7 @@ impl LdapSession {
     }
 }
 
-fn search_failed(base: &str, result: &LdapResult) -> String {
+fn search_error_message(base: &str, result: &LdapResult) -> String {
     format!("the search under {base:?} failed: {result}")
 }
 

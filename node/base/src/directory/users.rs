@@ -10,7 +10,7 @@ use symbolon_core::request::{DirectoryQuery, DirectoryResponse};
 use symbolon_core::time::Wall;
 
 use super::bind_result::BindOutcome;
-use super::hbac::{Hbac, MEMBER_OF};
+use super::hbac::{HbacPolicy, MEMBER_OF};
 use super::server::{LdapSession, ServerKind, attribute_bytes, attribute_values};
 use super::{account_status, groups};
 use crate::config;
@@ -39,9 +39,11 @@ pub(super) async fn look_up(
         return Ok(DirectoryResponse::Nobody);
     }
     let mut groups = groups::resolve(&mut session, settings, &person).await?;
-    groups.has_hbac_access = Hbac::read(&mut session, settings).await?.allows(&mut session, &person).await?;
+    groups.has_hbac_access = HbacPolicy::read(&mut session, settings).await?.allows(&mut session, &person).await?;
     let with_claims = |claims| Ok(DirectoryResponse::Person { subject: subject.clone(), claims });
-    let denied = |why: &str| with_claims(Map::from_iter([(ExternalIdentity::DENIAL_CLAIM.to_owned(), json!(why))]));
+    let denied =
+        |reason: &str| with_claims(Map::from_iter([(ExternalIdentity::DENIAL_CLAIM.to_owned(), json!(reason))]));
+    // The bind changes the connection's identity to the user's, so it must follow all searches by the bind account.
     let verdict = match query {
         DirectoryQuery::Password { password, .. } => session.bind(&person.dn, password).await?,
         DirectoryQuery::Named { .. } | DirectoryQuery::Person { .. } | DirectoryQuery::Principal { .. } => {
@@ -49,6 +51,7 @@ pub(super) async fn look_up(
         }
     };
     match (verdict, query) {
+        // This arm comes first, so that a wrong password does not reveal that the account is locked.
         (BindOutcome::Refused, _) => {
             tracing::debug!(person = person.dn, "the directory rejected a password");
             Ok(DirectoryResponse::Nobody)
@@ -95,8 +98,8 @@ async fn find_user(
     };
     // Directories match many spellings of a name. Only case may differ here, since failed attempts are counted
     // together for such spellings.
-    let has_username = |person: &SearchEntry| {
-        let mut names = settings.login.iter().flat_map(|attribute| attribute_values(person, attribute));
+    let has_username = |user: &SearchEntry| {
+        let mut names = settings.login.iter().flat_map(|attribute| attribute_values(user, attribute));
         names.any(|name| name.to_lowercase() == username.to_lowercase())
     };
     Ok(found.pop().filter(has_username))
@@ -145,21 +148,21 @@ fn is_principal(kind: ServerKind, entry: &SearchEntry, value: &str, principal: &
 async fn find_by_id(
     session: &mut LdapSession,
     settings: &config::DirectorySettings,
-    known: &str,
+    id: &str,
 ) -> Result<Option<SearchEntry>, String> {
-    let filter = format!("(&{}(|{}))", settings.filter, id_terms(settings, known));
+    let filter = format!("(&{}(|{}))", settings.filter, id_filter_terms(settings, id));
     let found = session.search(&settings.people, &filter, &user_attributes(settings), 1).await?;
     let found = found.and_then(|mut found| found.pop());
-    Ok(found.filter(|person| permanent_id(person, &settings.id).is_ok_and(|subject| subject == known)))
+    Ok(found.filter(|user| permanent_id(user, &settings.id).is_ok_and(|subject| subject == id)))
 }
 
 /// The filters, one of which matches the entry with this permanent identifier.
-pub(super) fn id_terms(settings: &config::DirectorySettings, known: &str) -> String {
+pub(super) fn id_filter_terms(settings: &config::DirectorySettings, id: &str) -> String {
     // A binary identifier is stored as hexadecimal digits.
     let bytes =
-        known.as_bytes().chunks(2).fold(String::new(), |text, byte| text + "\\" + &String::from_utf8_lossy(byte));
-    let is_binary = known.len().is_multiple_of(2) && known.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let values = [Some(ldap_escape(known).into_owned()), is_binary.then_some(bytes)];
+        id.as_bytes().chunks(2).fold(String::new(), |text, byte| text + "\\" + &String::from_utf8_lossy(byte));
+    let is_binary = id.len().is_multiple_of(2) && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let values = [Some(ldap_escape(id).into_owned()), is_binary.then_some(bytes)];
     values.into_iter().flatten().map(|value| format!("({}={value})", settings.id)).collect()
 }
 
@@ -172,23 +175,23 @@ pub(super) fn user_attributes(settings: &config::DirectorySettings) -> Vec<&str>
 }
 
 /// A filter for users who may sign in and have one of these attribute values. The values must already be escaped.
-fn user_filter(settings: &config::DirectorySettings, any: impl Iterator<Item = (String, String)>) -> String {
+fn user_filter(settings: &config::DirectorySettings, terms: impl Iterator<Item = (String, String)>) -> String {
     let mut filter = format!("(&{}(|", settings.filter);
-    for (attribute, value) in any {
+    for (attribute, value) in terms {
         write!(filter, "({attribute}={value})").expect("memory");
     }
     filter + "))"
 }
 
 /// The permanent identifier of a user in the directory: text is unchanged, and binary data is hex-encoded.
-pub(super) fn permanent_id(person: &SearchEntry, attribute: &str) -> Result<String, String> {
-    let missing = || format!("the entry {:?} has no readable {attribute} attribute; check directory.id", person.dn);
+pub(super) fn permanent_id(user: &SearchEntry, attribute: &str) -> Result<String, String> {
+    let missing = || format!("the entry {:?} has no readable {attribute} attribute; check directory.id", user.dn);
     let is_text = |text: &&str| !text.is_empty() && !text.chars().any(char::is_control);
-    if let Some(text) = attribute_values(person, attribute).next().filter(is_text) {
+    if let Some(text) = attribute_values(user, attribute).next().filter(is_text) {
         return Ok(text.to_owned());
     }
     let mut text = String::new();
-    for byte in attribute_bytes(person, attribute).ok_or_else(missing)? {
+    for byte in attribute_bytes(user, attribute).ok_or_else(missing)? {
         write!(text, "{byte:02x}").expect("memory");
     }
     Ok(text)
@@ -197,15 +200,15 @@ pub(super) fn permanent_id(person: &SearchEntry, attribute: &str) -> Result<Stri
 /// The user's attributes as the claims of an OpenID provider. If no attribute provides `preferred_username`, it is
 /// the login name.
 pub(super) fn user_claims(
-    person: &SearchEntry,
+    user: &SearchEntry,
     settings: &config::DirectorySettings,
     groups: &groups::MappedGroups,
 ) -> Map<String, Value> {
-    let one = |(claim, attribute): &(String, String)| {
-        Some((claim.clone(), json!(attribute_values(person, attribute).next()?)))
+    let read_claim = |(claim, attribute): &(String, String)| {
+        Some((claim.clone(), json!(attribute_values(user, attribute).next()?)))
     };
-    let mut claims: Map<String, Value> = settings.claims.iter().filter_map(one).collect();
-    if let Some(login) = settings.login.first().and_then(|login| attribute_values(person, login).next()) {
+    let mut claims: Map<String, Value> = settings.claims.iter().filter_map(read_claim).collect();
+    if let Some(login) = settings.login.first().and_then(|login| attribute_values(user, login).next()) {
         claims.entry("preferred_username").or_insert_with(|| json!(login));
     }
     claims.insert("email_verified".to_owned(), json!(true));

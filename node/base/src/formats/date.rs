@@ -10,7 +10,7 @@ use time::{Date, Month, OffsetDateTime, PrimitiveDateTime};
 
 const DAY_S: i64 = 86_400;
 /// The UTC offsets that are in use, in minutes.
-const OFFSETS_MIN: RangeInclusive<i32> = -12 * 60..=14 * 60;
+const UTC_OFFSET_MINUTES: RangeInclusive<i32> = -12 * 60..=14 * 60;
 /// The maximum length of a zone name that is looked up. IANA names are about half as long.
 const MAX_ZONE_NAME_BYTES: usize = 64;
 
@@ -29,19 +29,19 @@ pub fn to_utc(at: Wall) -> OffsetDateTime {
     time.unwrap_or(PrimitiveDateTime::MAX.assume_utc())
 }
 
-/// Such as `2026-11-06`.
+/// Formats the UTC date, such as `2026-11-06`.
 pub fn iso_date(at: Wall) -> String {
     let (year, month, day) = to_utc(at).to_calendar_date();
     format!("{year:04}-{:02}-{day:02}", u8::from(month))
 }
 
-/// Such as `08:49:37`.
+/// Formats the UTC time with seconds, such as `08:49:37`.
 pub fn time_of_day(at: Wall) -> String {
     let (hour, minute, second) = to_utc(at).to_hms();
     format!("{hour:02}:{minute:02}:{second:02}")
 }
 
-/// Such as `08:49`.
+/// Formats the UTC time without seconds, such as `08:49`.
 pub fn hour_and_minute(at: Wall) -> String {
     let time = to_utc(at);
     format!("{:02}:{:02}", time.hour(), time.minute())
@@ -92,7 +92,7 @@ impl Zone {
 
     /// A zone that is always this many minutes ahead of UTC. `None` if no place has such an offset.
     pub fn fixed_offset(minutes: i32) -> Option<Zone> {
-        let offset = OFFSETS_MIN.contains(&minutes).then(|| Offset::from_seconds(minutes * 60).ok())??;
+        let offset = UTC_OFFSET_MINUTES.contains(&minutes).then(|| Offset::from_seconds(minutes * 60).ok())??;
         Some(Zone(TimeZone::fixed(offset)))
     }
 

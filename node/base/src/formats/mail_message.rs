@@ -110,9 +110,9 @@ impl Message {
         let host = from.address.rsplit_once('@').map_or("localhost", |(_, host)| host);
         let name = from.name.as_deref().unwrap_or(&self.place);
         let mail = MessageBuilder::new()
-            .from(Address::new_address(Some(one_line(name)), from.address.as_str()))
+            .from(Address::new_address(Some(sanitize_header_text(name)), from.address.as_str()))
             .to(Address::new_address(None::<&str>, to))
-            .subject(one_line(&self.subject))
+            .subject(sanitize_header_text(&self.subject))
             .date(self.date.seconds())
             .message_id(format!("{:032x}@{host}", u128::from_be_bytes(self.id)))
             // This header suppresses automatic replies, such as vacation notices (RFC 3834, section 5).
@@ -124,7 +124,7 @@ impl Message {
 }
 
 /// Reduces text to one line that is safe in a mail header.
-fn one_line(text: &str) -> String {
+fn sanitize_header_text(text: &str) -> String {
     let line = text.split(|char: char| char.is_whitespace() || char.is_control()).filter(|word| !word.is_empty());
     line.collect::<Vec<_>>().join(" ").chars().take(MAX_SUBJECT_CHARS).collect()
 }

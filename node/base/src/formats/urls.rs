@@ -28,8 +28,8 @@ pub fn csp_origin(address: &str) -> Option<String> {
 pub fn origin_of(issuer: &str) -> String {
     let issuer = issuer.to_ascii_lowercase();
     let (scheme, rest) = issuer.split_once("://").unwrap_or(("http", &issuer));
-    let place = rest.split('/').next().unwrap_or_default();
-    format!("{scheme}://{}", without_default_port(scheme, place))
+    let host_port = rest.split('/').next().unwrap_or_default();
+    format!("{scheme}://{}", without_default_port(scheme, host_port))
 }
 
 /// The scheme and authority of a URL, unchanged.

@@ -26,12 +26,12 @@ use crate::runtime::shutdown::StopSignal;
 
 /// The longest time in which a client may leave a response unread. Apps process a listing while they read it.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
-const READ_BYTES: usize = 2048;
+const READ_CHUNK_BYTES: usize = 2048;
 
 const SHUTTING_DOWN: LdapResult = ResultCode::Unavailable.with_message("this node is shutting down");
 const TOO_MANY_BINDS: LdapResult =
     ResultCode::Busy.with_message("too many binds are pending: try again later, or use an app password");
-const NEEDS_TLS: LdapResult =
+const TLS_REQUIRED: LdapResult =
     ResultCode::ConfidentialityRequired.with_message("a bind requires TLS: use StartTLS or LDAPS");
 
 pub(super) struct Connection {
@@ -49,8 +49,8 @@ pub(super) struct Connection {
 
 /// What follows a request.
 enum NextAction {
-    Request,
-    Handshake,
+    ReadNextRequest,
+    StartTls,
     Close,
 }
 
@@ -71,7 +71,8 @@ impl Connection {
         let Ok(Ok(caller)) = found else {
             return tracing::warn!(%peer, "a load balancer did not send a valid PROXY header to the LDAP port");
         };
-        if caller.ip() != peer.ip() && !slot.reassign(caller.ip()) {
+        // Behind a load balancer, the connection counts against the real client's limit.
+        if caller.ip() != peer.ip() && !slot.reassign_to_caller(caller.ip()) {
             return;
         }
         let stream = Box::new(WriteTimeout::new(stream, WRITE_TIMEOUT).with_stall_flag(slot.write_stall_flag()));
@@ -88,14 +89,15 @@ impl Connection {
     }
 
     async fn run(mut self, slot: &ConnectionSlot, stop: &StopSignal) -> io::Result<()> {
-        if self.forces_failover() {
+        if self.should_force_failover() {
             return Err(io::Error::other(LdapResult::UNAVAILABLE.message));
         }
-        let mut next = if self.mode == TlsMode::Implicit { NextAction::Handshake } else { NextAction::Request };
+        let mut next =
+            if self.mode == TlsMode::Implicit { NextAction::StartTls } else { NextAction::ReadNextRequest };
         loop {
             match next {
-                NextAction::Request => {}
-                NextAction::Handshake => {
+                NextAction::ReadNextRequest => {}
+                NextAction::StartTls => {
                     let acceptor = TlsAcceptor::from(self.service.tls.clone().ok_or(io::ErrorKind::Unsupported)?);
                     self.stream = Box::new(timeout(HANDSHAKE_TIMEOUT, acceptor.accept(self.stream)).await??);
                     (self.is_secure, self.binding) = (true, None);
@@ -128,7 +130,7 @@ impl Connection {
 
     /// Whether to close the connection so that the client tries another node. OpenLDAP's library, which most apps use,
     /// tries its next URL after a failed LDAPS handshake, but neither after an error response nor after a failed StartTLS.
-    fn forces_failover(&self) -> bool {
+    fn should_force_failover(&self) -> bool {
         self.mode == TlsMode::Implicit && self.service.check_available().is_err()
     }
 
@@ -137,6 +139,7 @@ impl Connection {
         loop {
             if let Some(len) = request::message_len(&self.input)? {
                 let message = Zeroizing::new(self.input[..len].to_vec());
+                // The message may contain a password, and draining alone could leave it in the buffer.
                 self.input[..len].zeroize();
                 self.input.drain(..len);
                 return Ok(Some(message));
@@ -148,7 +151,7 @@ impl Connection {
     }
 
     pub(super) async fn read(&mut self) -> io::Result<usize> {
-        self.input.reserve(READ_BYTES);
+        self.input.reserve(READ_CHUNK_BYTES);
         self.stream.read_buf(&mut *self.input).await
     }
 
@@ -163,7 +166,7 @@ impl Connection {
         if trigger(Mutant::LdapFailedBindKeepsIdentity, tag == tag::BIND) {
             self.binding = None;
         }
-        let mut next = NextAction::Request;
+        let mut next = NextAction::ReadNextRequest;
         let (result, extra) = match operation {
             Err(refusal) => (refusal, ResultExtra::None),
             Ok(Operation::Unbind) => return Ok(NextAction::Close),
@@ -186,17 +189,17 @@ impl Connection {
             Ok(Operation::StartTls) => {
                 let result = self.check_start_tls();
                 if result == LdapResult::SUCCESS {
-                    next = NextAction::Handshake;
+                    next = NextAction::StartTls;
                 }
                 (result, ResultExtra::Name(START_TLS))
             }
         };
-        if let Some((response, operation)) = tag::response_to(tag) {
+        if let Some((response, operation)) = tag::response_tag_and_label(tag) {
             let labels = [("operation", operation), ("result", result.code.name())];
             self.service.backend.meters.labeled_counter("symbolon_ldap_requests_total", labels).increment(1);
             self.output.write_result(id, response, result, &extra);
         }
-        if result == TOO_MANY_BINDS || result == LdapResult::UNAVAILABLE && self.forces_failover() {
+        if result == TOO_MANY_BINDS || result == LdapResult::UNAVAILABLE && self.should_force_failover() {
             next = NextAction::Close;
         }
         Ok(next)
@@ -210,14 +213,14 @@ impl Connection {
             return Ok(());
         }
         if !self.is_secure && !settings.allow_plain {
-            return Err(NEEDS_TLS);
+            return Err(TLS_REQUIRED);
         }
         let dn =
             Dn::parse(name).ok_or(ResultCode::InvalidDnSyntax.with_message("the bind DN is invalid or too long"))?;
         let password = str::from_utf8(password).ok().filter(|password| password.len() <= MAX_PASSWORD_BYTES);
         let password = Zeroizing::new(password.ok_or(LdapResult::INVALID_CREDENTIALS)?.to_owned());
         let bind = Bind { dn, password };
-        let permit = bind.guessed_name().map(|_| self.service.password_binds.try_acquire());
+        let permit = bind.name_to_throttle().map(|_| self.service.password_binds.try_acquire());
         let _permit = permit.transpose().map_err(|_| TOO_MANY_BINDS)?;
         let binding = backend.authenticator.clone().bind(self.caller.ip(), bind).await?;
         self.binding = Some(Arc::new(binding));
@@ -228,10 +231,10 @@ impl Connection {
         let (service, binding) = (&*self.service, self.binding.as_deref());
         let (view, index) = service.snapshot(binding).await?;
         let tree = Tree::open(&view, &index, binding, service.backend.clock.now())?;
-        Ok(tree.with_root(self.root_options()).compare(dn, attribute, value))
+        Ok(tree.with_root(self.root_dse_options()).compare(dn, attribute, value))
     }
 
-    pub(super) fn root_options(&self) -> RootOptions {
+    pub(super) fn root_dse_options(&self) -> RootOptions {
         let LdapService { settings, tls, .. } = &*self.service;
         RootOptions {
             has_start_tls: self.mode == TlsMode::StartTls && tls.is_some(),
@@ -253,7 +256,8 @@ impl Connection {
         } else if self.is_secure {
             ResultCode::OperationsError.with_message("the connection already uses TLS")
         } else if !self.input.is_empty() {
-            // An attacker could have appended them, and they would pass for encrypted requests.
+            // An attacker could have injected the buffered plaintext, which would then be treated as encrypted
+            // requests.
             ResultCode::OperationsError.with_message("further requests were sent before the StartTLS response")
         } else {
             LdapResult::SUCCESS

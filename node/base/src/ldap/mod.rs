@@ -20,7 +20,7 @@ use self::connection::Connection;
 use crate::callers::TrustedProxies;
 use crate::config::{LdapSettings, Settings};
 use crate::net::connection_limits::ConnectionLimits;
-use crate::net::server::{ACCEPT_PAUSE, DRAIN_TIMEOUT, Listen, ListenError, listen};
+use crate::net::server::{ACCEPT_RETRY_DELAY, DRAIN_TIMEOUT, Listen, ListenError, listen};
 use crate::pki::tls::{self, ServerTls};
 use crate::ports::{BlockingPool, BoxFuture, Clock};
 use crate::runtime::handle::Handle;
@@ -30,7 +30,7 @@ use crate::telemetry::Metrics;
 
 /// One in this many connections is never used to wait for a password hash, so that app passwords and searches work
 /// during a flood of failed binds.
-const RESERVED_SHARE: usize = 4;
+const RESERVED_CONNECTION_DIVISOR: usize = 4;
 /// Those requests are quick, so they never need more reserved connections than this.
 const MAX_RESERVED: usize = 32;
 
@@ -102,8 +102,8 @@ impl LdapServer {
     pub fn run(self, backend: Backend, stop: watch::Receiver<bool>) -> BoxFuture<()> {
         let LdapServer { settings, ports } = self;
         let tls = backend.tls.clone().filter(|_| !ports.is_empty());
-        let tls = tls.map(|node| tls::for_ldap(node, settings.allow_tls12));
-        let reserved = (settings.connections / RESERVED_SHARE).min(MAX_RESERVED);
+        let tls = tls.map(|node| tls::ldap_server_config(node, settings.allow_tls12));
+        let reserved = (settings.connections / RESERVED_CONNECTION_DIVISOR).min(MAX_RESERVED);
         let password_binds = Semaphore::new(settings.connections - reserved);
         let service = Arc::new(LdapService {
             backend,
@@ -111,7 +111,7 @@ impl LdapServer {
             tls,
             password_binds,
             index: Arc::default(),
-            indexing: Mutex::new(()),
+            index_update_lock: Mutex::new(()),
         });
         ports.into_iter().fold(Box::pin(std::future::ready(())), |others, port| {
             let port = port(service.clone(), stop.clone());
@@ -132,7 +132,7 @@ struct LdapService {
     password_binds: Semaphore,
     index: Arc<ArcSwap<LdapIndex>>,
     /// Held while the index is updated.
-    indexing: Mutex<()>,
+    index_update_lock: Mutex<()>,
 }
 
 impl LdapService {
@@ -153,7 +153,8 @@ impl LdapService {
         if binding.is_none() || index.is_current(&view) {
             return Ok((view, index));
         }
-        let _indexing = self.indexing.lock().await;
+        let _indexing = self.index_update_lock.lock().await;
+        // The state may have changed while this task waited for the lock.
         let (view, shared) = (self.view()?, self.index.clone());
         let update = move || {
             let index = Arc::new(shared.load().updated(&view));
@@ -177,7 +178,7 @@ async fn accept_connections(
                 Ok(accepted) => accepted,
                 Err(problem) => {
                     tracing::warn!(%problem, "cannot accept an LDAP connection");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                     continue;
                 }
             };

@@ -13,7 +13,7 @@ const MANAGE_DSA_IT: &str = "2.16.840.1.113730.3.4.2";
 
 const MALFORMED: LdapResult = ResultCode::ProtocolError.with_message("the request is not a valid LDAP message");
 const TOO_LARGE: LdapResult = ResultCode::ProtocolError.with_message("the request is larger than 64 KiB");
-const TOO_COMPLEX: LdapResult =
+const FILTER_TOO_COMPLEX: LdapResult =
     ResultCode::AdminLimitExceeded.with_message("the filter has too many levels or terms");
 const READ_ONLY: LdapResult = ResultCode::UnwillingToPerform.with_message("this directory is read-only");
 
@@ -62,6 +62,7 @@ fn decode_header(bytes: &[u8]) -> DecodeResult<Option<(usize, usize)>> {
             let len = |digits: &[u8]| digits.iter().fold(0, |len, digit| (len << 8) | usize::from(*digit));
             Ok(rest.get(..long - 0x80).map(|digits| (2 + digits.len(), len(digits))))
         }
+        // LDAP forbids the indefinite form, `0x80` (RFC 4511, section 5.1).
         _ => Err(MALFORMED),
     }
 }
@@ -77,7 +78,8 @@ pub fn decode(message: &[u8]) -> DecodeResult<Request<'_>> {
     let (tag, contents) = message.read_any()?;
     let controls = message.read_optional(tag::CONTROLS)?.unwrap_or_default();
     message.expect_end()?;
-    match page_control(controls, tag).and_then(|page| decode_operation(tag, contents, page)) {
+    match decode_page_control(controls, tag).and_then(|page| decode_operation(tag, contents, page)) {
+        // Only a malformed message closes the connection. Any other error is a response to this request.
         Err(MALFORMED) => Err(MALFORMED),
         operation => Ok(Request { id, tag, operation }),
     }
@@ -91,7 +93,7 @@ fn decode_operation<'a>(tag: u8, contents: &'a [u8], page: Option<PageRequest<'a
                 (fields.read_integer(tag::INTEGER)?, fields.read_dn()?, fields.read_any()?);
             fields.expect_end()?;
             match (version, method) {
-                (3, tag::SIMPLE) => Ok(Operation::Bind { name, password }),
+                (3, tag::SIMPLE_AUTH) => Ok(Operation::Bind { name, password }),
                 (3, _) => Err(ResultCode::AuthMethodNotSupported.with_message("only simple binds are supported")),
                 _ => Err(ResultCode::ProtocolError.with_message("only LDAP version 3 is supported")),
             }
@@ -136,7 +138,7 @@ fn decode_search<'a>(mut fields: BerReader<'a>, page: Option<PageRequest<'a>>) -
 fn decode_filter<'a>((kind, contents): (u8, &'a [u8]), depth: usize, terms: &mut usize) -> DecodeResult<Filter<'a>> {
     count_filter_term(terms)?;
     if depth > MAX_LDAP_FILTER_DEPTH {
-        return Err(TOO_COMPLEX);
+        return Err(FILTER_TOO_COMPLEX);
     }
     let mut fields = BerReader(contents);
     let mut operands = || -> DecodeResult<Vec<Filter<'a>>> {
@@ -146,6 +148,7 @@ fn decode_filter<'a>((kind, contents): (u8, &'a [u8]), depth: usize, terms: &mut
         }
         Ok(all)
     };
+    // The tags are the choices of `Filter` in RFC 4511, section 4.5.1.
     Ok(match kind {
         0xa0 => Filter::And(operands()?),
         0xa1 => Filter::Or(operands()?),
@@ -153,6 +156,7 @@ fn decode_filter<'a>((kind, contents): (u8, &'a [u8]), depth: usize, terms: &mut
             let [operand] = <[Filter<'a>; 1]>::try_from(operands()?).map_err(|_| MALFORMED)?;
             Filter::Not(Box::new(operand))
         }
+        // An approximate match (`0xa8`) is treated as an equality match, which RFC 4511 allows.
         0xa3 | 0xa8 => decode_assertion(contents).map(|(attribute, value)| Filter::Equal(attribute, value))?,
         0xa4 => {
             let (attribute, mut parts) =
@@ -181,7 +185,7 @@ fn decode_filter<'a>((kind, contents): (u8, &'a [u8]), depth: usize, terms: &mut
 
 fn count_filter_term(terms: &mut usize) -> DecodeResult<()> {
     *terms += 1;
-    if *terms > MAX_LDAP_FILTER_TERMS { Err(TOO_COMPLEX) } else { Ok(()) }
+    if *terms > MAX_LDAP_FILTER_TERMS { Err(FILTER_TOO_COMPLEX) } else { Ok(()) }
 }
 
 /// An attribute and a value.
@@ -191,7 +195,7 @@ fn decode_assertion(contents: &[u8]) -> DecodeResult<(&[u8], &[u8])> {
 }
 
 /// Finds the paged results control of a search. Other controls are ignored unless they are critical.
-fn page_control(controls: &[u8], operation: u8) -> DecodeResult<Option<PageRequest<'_>>> {
+fn decode_page_control(controls: &[u8], operation: u8) -> DecodeResult<Option<PageRequest<'_>>> {
     let (mut controls, mut page) = (BerReader(controls), None);
     while !controls.0.is_empty() {
         let mut fields = BerReader(controls.read_required(tag::SEQUENCE)?);
@@ -214,6 +218,7 @@ fn page_control(controls: &[u8], operation: u8) -> DecodeResult<Option<PageReque
 /// An integer from 0 to 2^31 - 1.
 fn decode_integer(digits: &[u8]) -> DecodeResult<u32> {
     match digits {
+        // BER integers are signed, so a set high bit would mean a negative number.
         [..=0x7f, rest @ ..] if rest.len() < 4 => {
             Ok(digits.iter().fold(0, |number, digit| (number << 8) | u32::from(*digit)))
         }

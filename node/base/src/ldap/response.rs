@@ -29,6 +29,7 @@ impl ResponseBuffer {
             message.write_integer(id);
             message.write_nested(tag, |fields| {
                 fields.write_element(tag::ENUMERATED, &[result.code as u8]);
+                // The `matchedDN` field is always empty.
                 fields.write_string("");
                 fields.write_string(result.message);
                 match extra {
@@ -38,7 +39,7 @@ impl ResponseBuffer {
                 }
             });
             if let ResultExtra::Cookie(cookie) = extra {
-                message.write_nested(tag::CONTROLS, |controls| controls.page_control(cookie));
+                message.write_nested(tag::CONTROLS, |controls| controls.write_page_control(cookie));
             }
         });
     }
@@ -48,7 +49,7 @@ impl ResponseBuffer {
         self.write_result(0, tag::EXTENDED_RESPONSE, reason, &ResultExtra::Name(DISCONNECTION_OID));
     }
 
-    fn page_control(&mut self, cookie: &[u8]) {
+    fn write_page_control(&mut self, cookie: &[u8]) {
         self.write_nested(tag::SEQUENCE, |control| {
             control.write_string(PAGED_RESULTS);
             control.write_nested(tag::STRING, |value| {
@@ -65,6 +66,7 @@ impl ResponseBuffer {
     /// [`ResponseBuffer::begin_attribute`].
     pub(super) fn begin_entry(&mut self, id: u32, entry: &SearchEntry) -> Vec<usize> {
         let attributes = || entry.attributes.iter();
+        // BER puts each length before its contents, so all sizes must be known before the values are streamed.
         let sizes: Vec<usize> =
             attributes().map(|(_, values)| values.iter().map(|value| encoded_size(value.len())).sum()).collect();
         let list = attributes()
@@ -72,7 +74,7 @@ impl ResponseBuffer {
             .map(|((name, _), values)| encoded_size(encoded_size(name.len()) + encoded_size(*values)))
             .sum();
         let fields = encoded_size(entry.dn.len()) + encoded_size(list);
-        self.write_header(tag::SEQUENCE, encoded_size(number_len(id)) + encoded_size(fields));
+        self.write_header(tag::SEQUENCE, encoded_size(encoded_integer_len(id)) + encoded_size(fields));
         self.write_integer(id);
         self.write_header(tag::SEARCH_ENTRY, fields);
         self.write_string(&entry.dn);
@@ -92,7 +94,7 @@ impl ResponseBuffer {
     }
 
     fn write_integer(&mut self, number: u32) {
-        self.write_element(tag::INTEGER, &u64::from(number).to_be_bytes()[8 - number_len(number)..]);
+        self.write_element(tag::INTEGER, &u64::from(number).to_be_bytes()[8 - encoded_integer_len(number)..]);
     }
 
     fn write_nested(&mut self, tag: u8, write: impl FnOnce(&mut ResponseBuffer)) {
@@ -124,6 +126,6 @@ fn long_form_len(len: usize) -> usize {
 }
 
 /// The bytes of an integer, including its sign bit.
-fn number_len(number: u32) -> usize {
+fn encoded_integer_len(number: u32) -> usize {
     (u32::BITS - number.leading_zeros()) as usize / 8 + 1
 }

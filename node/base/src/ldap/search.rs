@@ -12,7 +12,7 @@ use super::response::ResultExtra;
 /// The results are sent whenever they fill this many bytes.
 const BUFFER_BYTES: usize = 16 << 10;
 /// A search yields to other tasks after this many steps.
-const STEPS_PER_TURN: u64 = 64;
+const STEPS_BETWEEN_YIELDS: u64 = 64;
 
 impl Connection {
     /// Sends the entries, and returns the final response; `None` if the client has abandoned the search.
@@ -32,7 +32,7 @@ impl Connection {
         };
         let began = service.backend.clock.now();
         let tree =
-            Tree::open(&view, &index, binding.as_deref(), began).map(|tree| tree.with_root(self.root_options()));
+            Tree::open(&view, &index, binding.as_deref(), began).map(|tree| tree.with_root(self.root_dse_options()));
         let mut search = match tree.as_ref().map_err(|refusal| *refusal).and_then(|tree| Search::start(tree, request))
         {
             Ok(search) => search,
@@ -46,7 +46,7 @@ impl Connection {
                 SearchStep::Done(result, cookie) => return done(result, cookie),
             }
             steps += 1;
-            if steps.is_multiple_of(STEPS_PER_TURN) {
+            if steps.is_multiple_of(STEPS_BETWEEN_YIELDS) {
                 tokio::task::yield_now().await;
                 if self.is_abandoned(id).await? {
                     return Ok(None);
@@ -77,6 +77,7 @@ impl Connection {
 
     /// Looks at the requests that have arrived meanwhile, without waiting for any. They stay queued.
     async fn is_abandoned(&mut self, id: u32) -> io::Result<bool> {
+        // Bound the input that a client can queue during a long search.
         if self.input.len() < MAX_LDAP_MESSAGE_BYTES {
             tokio::select! {
                 biased;

@@ -8,7 +8,7 @@ pub const SEQUENCE: u8 = 0x30;
 pub const SET: u8 = 0x31;
 pub const CONTROLS: u8 = 0xa0;
 /// The password of a simple bind.
-pub const SIMPLE: u8 = context_tag(0);
+pub const SIMPLE_AUTH: u8 = context_tag(0);
 
 pub const BIND: u8 = 0x60;
 pub const UNBIND: u8 = 0x42;
@@ -30,7 +30,7 @@ pub const fn context_tag(number: u8) -> u8 {
 }
 
 /// The tag of an operation's final response, and the operation's label in metrics. `None` if it has no response.
-pub fn response_to(operation: u8) -> Option<(u8, &'static str)> {
+pub fn response_tag_and_label(operation: u8) -> Option<(u8, &'static str)> {
     Some(match operation {
         BIND => (0x61, "bind"),
         SEARCH => (0x65, "search"),

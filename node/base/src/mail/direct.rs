@@ -10,7 +10,7 @@ impl Mailer {
     /// Makes one attempt, and logs and counts its outcome. Returns whether the mail server confirmed the message. An
     /// error contains no address or link.
     pub async fn deliver(&self, mail: Message) -> Result<bool, DeliveryError> {
-        let report = QueuedMail { to: mask_address(&mail.to), meters: self.meters.clone(), is_finished: false };
+        let report = QueuedMail { to: mask_address(&mail.to), metrics: self.metrics.clone(), is_finished: false };
         let Err(DeliveryError { is_final, problem, is_unconfirmed }) =
             attempt_delivery(&*self.server, &self.send_slots, Arc::new(mail)).await
         else {

@@ -26,7 +26,7 @@ pub const MAX_NOTIFICATIONS: usize = MAX_QUEUED / 2;
 /// The maximum number of mails that are sent concurrently, not counting slow ones.
 const MAX_CONCURRENT: usize = 4;
 /// An attempt that takes longer than this continues, but no longer delays other mails.
-const SLOW_AFTER: Duration = Duration::from_secs(5);
+const SLOW_ATTEMPT_THRESHOLD: Duration = Duration::from_secs(5);
 /// How long [`Mailer::submit`] waits for the first attempt.
 const FIRST_ATTEMPT_WAIT: Duration = Duration::from_secs(3);
 /// The delays before retries. Many servers accept mail from an unknown sender only after some minutes (greylisting).
@@ -36,9 +36,9 @@ const RETRY_DELAYS: [Duration; 4] =
 /// Sends mails, and reports each outcome to operators.
 pub struct Mailer {
     server: Arc<dyn Mail>,
-    meters: Arc<Metrics>,
+    metrics: Arc<Metrics>,
     queue_slots: Arc<Semaphore>,
-    notifications: Arc<Semaphore>,
+    notification_slots: Arc<Semaphore>,
     send_slots: Arc<Semaphore>,
     retry_delays: Arc<[Duration]>,
     /// Set while attempts take too long to wait for, so that a series of requests does not wait for each one.
@@ -61,9 +61,9 @@ impl Mailer {
         let notifications = Arc::new(Semaphore::new(MAX_NOTIFICATIONS));
         Mailer {
             server,
-            meters,
+            metrics: meters,
             queue_slots,
-            notifications,
+            notification_slots: notifications,
             send_slots,
             retry_delays: RETRY_DELAYS.into(),
             is_slow: Arc::default(),
@@ -71,8 +71,8 @@ impl Mailer {
     }
 
     /// Sets the pauses between delivery attempts.
-    pub fn with_retry_delays(self, pauses: &[Duration]) -> Mailer {
-        Mailer { retry_delays: pauses.into(), ..self }
+    pub fn with_retry_delays(self, delays: &[Duration]) -> Mailer {
+        Mailer { retry_delays: delays.into(), ..self }
     }
 
     /// Whether a mail server is configured.
@@ -104,7 +104,7 @@ impl Mailer {
 
     /// Queues a notification once there is room for it. Failures are only logged.
     pub async fn queue_notification(&self, mail: Message) {
-        let Ok(share) = self.notifications.clone().acquire_owned().await else { return };
+        let Ok(share) = self.notification_slots.clone().acquire_owned().await else { return };
         let Ok(permit) = self.queue_slots.clone().acquire_owned().await else { return };
         // Sending one at a time keeps a bulk change from delaying other mail.
         self.await_first_attempt(self.start_delivery(mail, vec![share, permit])).await.ok();
@@ -129,18 +129,18 @@ impl Mailer {
     }
 
     fn track_delivery(&self, mail: &Message) -> QueuedMail {
-        QueuedMail { to: mask_address(&mail.to), meters: self.meters.clone(), is_finished: false }
+        QueuedMail { to: mask_address(&mail.to), metrics: self.metrics.clone(), is_finished: false }
     }
 
     /// Sends a mail in the background, and releases the permits after the last attempt.
     fn start_delivery(&self, mail: Message, permits: Vec<OwnedSemaphorePermit>) -> oneshot::Receiver<bool> {
         let queued = self.track_delivery(&mail);
-        let (server, send_slots, pauses) = (self.server.clone(), self.send_slots.clone(), self.retry_delays.clone());
+        let (server, send_slots, delays) = (self.server.clone(), self.send_slots.clone(), self.retry_delays.clone());
         let (mail, is_slow) = (Arc::new(mail), self.is_slow.clone());
         let (first, has_failed) = oneshot::channel();
         task::spawn(async move {
             let _permits = permits;
-            let (mut pauses, mut first) = (pauses.iter(), Some(first));
+            let (mut delays, mut first) = (delays.iter(), Some(first));
             loop {
                 let started = tokio::time::Instant::now();
                 let (outcome, problem) = match attempt_delivery(&*server, &send_slots, mail.clone()).await {
@@ -150,16 +150,17 @@ impl Mailer {
                         ((is_final || !server.is_there()).then_some("failed"), problem)
                     }
                 };
+                // A fast attempt clears the flag, so that callers wait for first attempts again.
                 is_slow.fetch_and(started.elapsed() >= FIRST_ATTEMPT_WAIT, Ordering::Relaxed);
                 if let Some(first) = first.take() {
                     first.send(outcome == Some("failed")).ok();
                 }
-                let Some(pause) = pauses.next().filter(|_| trigger(Mutant::MailNotRetried, outcome.is_none())) else {
+                let Some(delay) = delays.next().filter(|_| trigger(Mutant::MailNotRetried, outcome.is_none())) else {
                     return queued.finish(outcome.unwrap_or("failed"), &problem);
                 };
-                let (to, problem, again_in) = (&queued.to, redact(&problem), pause.as_secs());
+                let (to, problem, again_in) = (&queued.to, redact(&problem), delay.as_secs());
                 tracing::info!(to, problem, again_in, "email delivery failed; will retry");
-                tokio::time::sleep(*pause).await;
+                tokio::time::sleep(*delay).await;
             }
         });
         has_failed
@@ -170,9 +171,10 @@ impl Mailer {
 async fn attempt_delivery(server: &dyn Mail, slots: &Semaphore, mail: Arc<Message>) -> Result<String, DeliveryError> {
     let slot = slots.acquire().await;
     let mut sending = server.send(mail);
-    if let Ok(outcome) = tokio::time::timeout(SLOW_AFTER, &mut sending).await {
+    if let Ok(outcome) = tokio::time::timeout(SLOW_ATTEMPT_THRESHOLD, &mut sending).await {
         return outcome;
     }
+    // A slow attempt continues without its slot, so that it does not delay other mail.
     drop(slot);
     sending.await
 }
@@ -180,14 +182,14 @@ async fn attempt_delivery(server: &dyn Mail, slots: &Semaphore, mail: Arc<Messag
 /// Tracks a mail until its final outcome. Logs a warning if the node stops first.
 struct QueuedMail {
     to: String,
-    meters: Arc<Metrics>,
+    metrics: Arc<Metrics>,
     is_finished: bool,
 }
 
 impl QueuedMail {
     fn finish(mut self, outcome: &'static str, problem: &str) {
         self.is_finished = true;
-        self.meters.count_mail(outcome);
+        self.metrics.count_mail(outcome);
         let to = &self.to;
         match outcome {
             "sent" => tracing::info!(to, "email sent"),
@@ -215,15 +217,15 @@ pub fn mask_address(address: &str) -> String {
 
 /// Redacts what a mail server's reply may quote from a message: email addresses and sign-in links.
 fn redact(text: &str) -> String {
-    let is_end = |char: char| char.is_whitespace() || "<>()[]\"',;".contains(char);
+    let is_delimiter = |char: char| char.is_whitespace() || "<>()[]\"',;".contains(char);
     let word = |word: &str| match word {
         _ if word.contains('@') => mask_address(word),
         _ if word.starts_with("http") || word.contains("/ui/") => "(link redacted)".to_owned(),
         _ => word.to_owned(),
     };
-    text.split_inclusive(is_end)
+    text.split_inclusive(is_delimiter)
         .map(|piece| {
-            let end = piece.chars().next_back().filter(|last| is_end(*last)).map_or(0, char::len_utf8);
+            let end = piece.chars().next_back().filter(|last| is_delimiter(*last)).map_or(0, char::len_utf8);
             let (inner, end) = piece.split_at(piece.len() - end);
             word(inner) + end
         })

@@ -46,9 +46,9 @@ pub(super) struct TokenSource {
 #[derive(Default)]
 struct TokenCache {
     /// The access token, and the time at which it is renewed.
-    access: Option<(Secret, Instant)>,
+    access_token: Option<(Secret, Instant)>,
     /// The refresh token with which the provider replaced the configured one.
-    rotated: Option<Secret>,
+    rotated_refresh_token: Option<Secret>,
 }
 
 impl TokenSource {
@@ -74,27 +74,29 @@ impl TokenSource {
     pub(super) async fn access_token(&self) -> Result<(Secret, bool), DeliveryError> {
         let mut cache = self.cache.lock().await;
         let now = Instant::now();
-        if let Some((token, _)) = cache.access.as_ref().filter(|(_, renewal)| now < *renewal) {
+        if let Some((token, _)) = cache.access_token.as_ref().filter(|(_, renewal)| now < *renewal) {
             return Ok((token.clone(), true));
         }
-        let response = self.request_token(cache.rotated.as_ref().unwrap_or(&self.refresh_token)).await?;
+        let response =
+            self.request_token(cache.rotated_refresh_token.as_ref().unwrap_or(&self.refresh_token)).await?;
         let text =
             |name: &str| Some(Secret::new(response[name].as_str().filter(|text| !text.is_empty())?.to_owned()));
         if !self.refresh_token.is_empty() {
-            cache.rotated = text("refresh_token").or(cache.rotated.take());
+            cache.rotated_refresh_token = text("refresh_token").or(cache.rotated_refresh_token.take());
         }
+        // Control characters separate the fields of XOAUTH2, so a token must not contain any.
         let token = text("access_token").filter(|token| token.bytes().all(|byte| byte.is_ascii_graphic()));
         let token = token.ok_or_else(|| token_error(true, "returned no valid access token: check the URL"))?;
         // Some providers send the number as a string.
         let lifetime_s = response["expires_in"].as_u64().or_else(|| text("expires_in")?.parse().ok());
         let usable_s = lifetime_s.unwrap_or(DEFAULT_LIFETIME_S).min(MAX_LIFETIME_S).saturating_sub(RENEWAL_MARGIN_S);
-        cache.access = Some((token.clone(), now + Duration::from_secs(usable_s)));
+        cache.access_token = Some((token.clone(), now + Duration::from_secs(usable_s)));
         Ok((token, false))
     }
 
     /// Removes a token that the mail server rejected from the cache.
     pub(super) async fn discard_token(&self, rejected: &Secret) {
-        self.cache.lock().await.access.take_if(|(token, _)| token == rejected);
+        self.cache.lock().await.access_token.take_if(|(token, _)| token == rejected);
     }
 
     /// Sends a token request (RFC 6749, sections 4.4 and 6), and returns the successful response.
@@ -116,6 +118,7 @@ impl TokenSource {
         }
         let mut error =
             ["error", "error_description"].map(|name| response[name].as_str().unwrap_or_default()).join(" ");
+        // The provider's error may quote the request, and this message is logged.
         for secret in [self.client_secret.as_str(), refresh_token].into_iter().filter(|secret| !secret.is_empty()) {
             error = error.replace(secret, "(redacted)");
         }

@@ -105,23 +105,23 @@ impl SmtpRelay {
     ) -> Result<Option<Arc<dyn Relay>>, MailConfigError> {
         let config::MailSettings { server, from, user, password_file, password, ca, ca_pem, is_plain, oauth: _ } =
             &settings.mail;
-        let (Some(at), Some(from)) = (server.clone(), from.clone()) else { return Ok(None) };
+        let (Some(relay), Some(from)) = (server.clone(), from.clone()) else { return Ok(None) };
         let password = match (&password.0, password_file) {
             (given, Some(path)) if given.is_empty() => secret_text::read_password(path)
                 .map_err(|problem| MailConfigError::Password { path: path.clone(), problem })?,
             (given, _) => given.clone(),
         };
         let tls = match ca_pem {
-            Some(text) => tls::for_pem("mail.ca", text).map_err(MailConfigError::Ca)?,
+            Some(text) => tls::client_config_from_pem("mail.ca", text).map_err(MailConfigError::Ca)?,
             None if stream.is_some() => Arc::new(tls::with_pinning("mail.ca", RootCertStore::empty(), Vec::new())?),
-            None => tls::for_mail(ca.as_deref())?,
+            None => tls::mail_client_config(ca.as_deref())?,
         };
         let has_ca = ca.is_some() || ca_pem.is_some();
         let name = ehlo_host(&settings.issuer);
         let (user, is_plain) = (user.clone(), *is_plain);
         let tokens = TokenSource::from_settings(settings)?;
         Ok(Some(Arc::new(SmtpRelay {
-            server: at,
+            server: relay,
             from,
             user,
             password,
@@ -136,7 +136,7 @@ impl SmtpRelay {
 
     /// Sends one mail. Returns the last reply of the server.
     async fn deliver(&self, mail: &Message) -> Result<String, DeliveryError> {
-        let invalid = |what| DeliveryError::new(true, format!("{what} is not a valid email address"));
+        let invalid = |summary| DeliveryError::new(true, format!("{summary} is not a valid email address"));
         let to = with_ascii_domain(&mail.to).ok_or_else(|| invalid("the recipient"))?;
         let address = with_ascii_domain(&self.from.address).ok_or_else(|| invalid("mail.from"))?;
         let from = Sender { address, name: self.from.name.clone() };
@@ -154,8 +154,8 @@ impl SmtpRelay {
             }
             parameters.add("SMTPUTF8");
         }
-        let begun = client.mail_from(&from.address, &parameters).await;
-        begun.map_err(|e| self.command_error(SENDER_REJECTED, e))?;
+        let mail_from = client.mail_from(&from.address, &parameters).await;
+        mail_from.map_err(|e| self.command_error(SENDER_REJECTED, e))?;
         let result = client.rcpt_to(&to, &Parameters::new()).await;
         result.map_err(|e| self.command_error("rejected the recipient address", e))?;
         let reply = self.transmit(&mut client, &mail.encode(&from, &to)).await?;
@@ -206,10 +206,13 @@ impl SmtpRelay {
             self.read_greeting(&mut client).await?;
         } else {
             self.read_greeting(&mut client).await?;
+            // Loopback traffic does not leave this machine, so it needs TLS only if `mail.ca` asks for it.
             if !self.is_plain && (!is_loopback || self.has_ca) {
                 client = self.start_tls(client).await?;
             }
         }
+        // Extensions that were offered before STARTTLS are unauthenticated and must be requested again (RFC 3207,
+        // section 4.2).
         let extensions = client.ehlo(&self.ehlo_name).await.map_err(|e| self.command_error("rejected EHLO", e))?;
         Ok((client, extensions))
     }
@@ -244,13 +247,13 @@ impl SmtpRelay {
     async fn read_greeting(&self, client: &mut Client) -> Result<(), DeliveryError> {
         let greeting = tokio::time::timeout(COMMAND_TIMEOUT, client.read()).await;
         let greeting = greeting.unwrap_or(Err(mail_send::Error::Timeout));
-        let what = match greeting {
+        let summary = match greeting {
             Err(_) if !self.server.is_tls => {
                 "sent no valid greeting (use smtps:// in mail.server if the port expects TLS)"
             }
             Ok(_) | Err(_) => "did not send a valid greeting",
         };
-        greeting.and_then(AssertReply::assert_positive_completion).map_err(|e| self.command_error(what, e))
+        greeting.and_then(AssertReply::assert_positive_completion).map_err(|e| self.command_error(summary, e))
     }
 
     async fn auth_with_password(
@@ -340,8 +343,8 @@ impl SmtpRelay {
     }
 
     /// The failure of a command that the server refused or did not answer. Reply codes from 500 on are permanent (RFC 5321, section 4.2.1).
-    fn command_error(&self, what: &str, error: mail_send::Error) -> DeliveryError {
-        let (is_final, words) = match &error {
+    fn command_error(&self, summary: &str, error: mail_send::Error) -> DeliveryError {
+        let (is_final, text) = match &error {
             mail_send::Error::UnexpectedReply(reply) | mail_send::Error::AuthenticationFailed(reply) => {
                 (reply.code >= 500, format_reply(reply))
             }
@@ -355,12 +358,12 @@ impl SmtpRelay {
             other => (false, other.to_string()),
         };
         // Reply code 530 also means that authentication is required, so only the text identifies this case.
-        let hint = match words.contains("STARTTLS") && !self.has_ca {
+        let hint = match text.contains("STARTTLS") && !self.has_ca {
             true if self.is_plain => "; to use STARTTLS, remove mail.plain",
             true => "; to use STARTTLS with a local server, set mail.ca to its CA certificate",
             false => "",
         };
-        DeliveryError::new(is_final, format!("{} {what}: {words}{hint}", self.server))
+        DeliveryError::new(is_final, format!("{} {summary}: {text}{hint}", self.server))
     }
 }
 
@@ -372,9 +375,9 @@ fn new_client(stream: Box<dyn Stream>) -> Client {
 fn format_reply(reply: &Response<String>) -> String {
     let Response { code, esc, message } = reply;
     let kind = if *esc == [0; 3] { String::new() } else { format!(" {}.{}.{}", esc[0], esc[1], esc[2]) };
-    let words: Vec<&str> = message.split(|char: char| char.is_whitespace() || char.is_control()).collect();
-    let words: String = words.join(" ").chars().take(MAX_REPLY_CHARS).collect();
-    format!("{code}{kind} {}", words.trim())
+    let text: Vec<&str> = message.split(|char: char| char.is_whitespace() || char.is_control()).collect();
+    let text: String = text.join(" ").chars().take(MAX_REPLY_CHARS).collect();
+    format!("{code}{kind} {}", text.trim())
 }
 
 /// The issuer's host as an `EHLO` argument, with IP addresses in brackets (RFC 5321, section 4.1.3).

@@ -1,4 +1,4 @@
-//! A client of the nodes' HTTP API, for commands. It opens one connection per request and keeps no state.
+//! The HTTP client with which CLI commands call a node's API. It opens one connection per request and keeps no state.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use rustls_pki_types::CertificateDer;
 use serde_json::Value;
 use zeroize::Zeroizing;
 
-use crate::net::dial::{BalancerDial, Dialler, Target, TcpDial};
+use crate::net::dial::{Dialler, ProxyProtocolDial, Target, TcpDial};
 use crate::pki::tls;
 
 /// The maximum size of a response. The largest is the join response of a cluster with the maximum number of current and
@@ -60,7 +60,7 @@ impl Client {
     pub fn with_trust(trust: ServerTrust<'_>, ca: Option<&Path>) -> Result<Client, String> {
         let (trust, can_verify_nodes) = match trust {
             ServerTrust::Nobody => return Client::new(ca),
-            ServerTrust::Anybody => (tls::for_peers(None), true),
+            ServerTrust::Anybody => (tls::peer_client_config(None), true),
             ServerTrust::Certificate(certificate) => (tls::pinned_client(certificate, ca), true),
         };
         let dialler = Dialler::new(Arc::new(TcpDial), trust.map_err(|e| e.to_string())?);
@@ -77,7 +77,7 @@ impl Client {
 
     /// Adapts the client to run on the machine of a load balancer, from which nodes expect a PROXY header.
     pub fn with_proxy_header(self) -> Client {
-        Client { dialler: self.dialler.with_dial(Arc::new(BalancerDial)), ..self }
+        Client { dialler: self.dialler.with_dial(Arc::new(ProxyProtocolDial)), ..self }
     }
 
     /// A client that trusts the certificates that this CA signed.
@@ -108,6 +108,7 @@ impl Client {
     /// A message that says what is missing.
     pub fn check_origin(&self, origin: &str) -> Result<Target, String> {
         let target = Target::parse(origin)?;
+        // Requests carry credentials, so they leave this machine only over TLS to a verified server.
         match target.is_loopback() || self.allows_insecure || (self.can_verify_nodes && target.is_secure()) {
             true => Ok(target),
             false if target.is_secure() => Err(format!(
@@ -136,7 +137,7 @@ impl Client {
     /// Sends a request to the node at this origin with any headers that authenticate the caller.
     ///
     /// # Errors
-    /// The errors of [`Client::execute`].
+    /// The errors of [`Client::send_request`].
     pub async fn send(
         &self,
         origin: &str,
@@ -153,7 +154,7 @@ impl Client {
     /// Like [`Client::send`], with a body whose media type is among the headers.
     ///
     /// # Errors
-    /// The errors of [`Client::execute`].
+    /// The errors of [`Client::send_request`].
     pub async fn send_bytes(
         &self,
         origin: &str,
@@ -172,7 +173,7 @@ impl Client {
     /// Sends an arbitrary request to the node at this origin, and sets its `Host` header.
     ///
     /// # Errors
-    /// The errors of [`Client::execute`].
+    /// The errors of [`Client::send_request`].
     pub async fn exchange(&self, origin: &str, mut request: Request<Full<Bytes>>) -> Result<Response<Bytes>, String> {
         let target = self.check_origin(origin)?;
         let host = HeaderValue::try_from(&target.authority).map_err(|e| e.to_string())?;
@@ -213,7 +214,8 @@ impl Client {
     /// The errors of [`Client::certificates`].
     pub async fn certificates_for(&self, origin: &str, url: &str) -> Result<Vec<CertificateDer<'static>>, String> {
         let target = Target::parse(origin)?.with_server_name_of(Target::parse(url)?);
-        let trust_any = tls::for_peers(None).map_err(|e| e.to_string())?;
+        // No request is sent on this connection, so any certificate is acceptable.
+        let trust_any = tls::peer_client_config(None).map_err(|e| e.to_string())?;
         let chain = tokio::time::timeout(TIMEOUT, self.dialler.fetch_certificates(&target, trust_any)).await;
         chain.map_err(|_| format!("{origin}: no response within {TIMEOUT:?}"))?
     }

@@ -22,8 +22,8 @@ const STALLED_AFTER_MS: u64 = 2_000;
 /// The connections that a server has at one time.
 pub(crate) struct ConnectionLimits {
     capacity: u32,
-    free: Arc<Semaphore>,
-    opened: Instant,
+    free_slots: Arc<Semaphore>,
+    created_at: Instant,
     next_id: AtomicU64,
     connections: Mutex<ConnectionsByNetwork>,
 }
@@ -33,12 +33,12 @@ type ConnectionsByNetwork = BTreeMap<IpAddr, BTreeMap<u64, Arc<ConnectionActivit
 
 /// The state of one connection, by which the server chooses which to close.
 struct ConnectionActivity {
-    /// When the caller last began or ended a request, in milliseconds after [`ConnectionLimits::opened`].
-    since: AtomicU64,
+    /// When the caller last began or ended a request, in milliseconds after [`ConnectionLimits::created_at`].
+    last_activity_ms: AtomicU64,
     is_busy: AtomicBool,
     /// Whether writing is blocked because the client is not reading the response.
     is_write_stalled: Arc<AtomicBool>,
-    evict: Notify,
+    eviction_signal: Notify,
 }
 
 /// The slot of a connection. It is free again once this value is dropped.
@@ -56,8 +56,8 @@ impl ConnectionLimits {
         let free = Arc::new(Semaphore::new(max as usize));
         Arc::new(ConnectionLimits {
             capacity: max,
-            free,
-            opened: Instant::now(),
+            free_slots: free,
+            created_at: Instant::now(),
             next_id: AtomicU64::new(0),
             connections: Mutex::default(),
         })
@@ -66,26 +66,31 @@ impl ConnectionLimits {
     /// Acquires a slot for a new connection. If none is free, it evicts an idle connection or waits. Returns `None`
     /// if the caller's network uses half of all slots and is stalling the server.
     pub(crate) async fn acquire(self: &Arc<ConnectionLimits>, caller: IpAddr) -> Option<ConnectionSlot> {
-        let network = site_network(caller);
+        let network = caller_network(caller);
         let permit = loop {
-            if self.free.available_permits() == 0 && !self.evict_idle(network) {
+            if self.free_slots.available_permits() == 0 && !self.evict_idle(network) {
                 return None;
             }
-            if let Ok(permit) = tokio::time::timeout(EVICTION_WAIT, self.free.clone().acquire_owned()).await {
+            if let Ok(permit) = tokio::time::timeout(EVICTION_WAIT, self.free_slots.clone().acquire_owned()).await {
                 break permit.expect("the semaphore is never closed");
             }
         };
         let key = (network, self.next_id.fetch_add(1, Ordering::Relaxed));
         let (since, is_busy) = (AtomicU64::new(self.now_ms()), AtomicBool::new(false));
-        let activity =
-            Arc::new(ConnectionActivity { since, is_busy, is_write_stalled: Arc::default(), evict: Notify::new() });
+        let activity = Arc::new(ConnectionActivity {
+            last_activity_ms: since,
+            is_busy,
+            is_write_stalled: Arc::default(),
+            eviction_signal: Notify::new(),
+        });
         self.connections().entry(key.0).or_default().insert(key.1, activity.clone());
         Some(ConnectionSlot { limits: self.clone(), activity, key, _permit: permit })
     }
 
     /// Waits until all connections have ended.
     pub(crate) async fn wait_until_empty(&self) {
-        self.free.acquire_many(self.capacity).await.map(drop).unwrap_or_default();
+        // All permits are available only once every connection has released its own.
+        self.free_slots.acquire_many(self.capacity).await.map(drop).unwrap_or_default();
     }
 
     /// Closes the connection that has been idle for longest, from the network with the most connections. If none is
@@ -96,7 +101,7 @@ impl ConnectionLimits {
         let candidates = taken.values().filter(|connections| connections.len() == max).flat_map(BTreeMap::values);
         let idle = candidates.filter(|activity| activity.is_idle() && activity.elapsed_ms(now) >= MIN_IDLE_MS);
         if let Some(activity) = idle.max_by_key(|activity| activity.elapsed_ms(now)) {
-            activity.evict.notify_one();
+            activity.eviction_signal.notify_one();
             return true;
         }
         !self.is_stalled_by(&taken, newcomer)
@@ -116,7 +121,7 @@ impl ConnectionLimits {
     }
 
     fn now_ms(&self) -> u64 {
-        self.opened.elapsed().as_millis() as u64
+        self.created_at.elapsed().as_millis() as u64
     }
 }
 
@@ -128,18 +133,19 @@ impl ConnectionActivity {
 
     /// How long the connection has been idle, or busy, in milliseconds.
     fn elapsed_ms(&self, now: u64) -> u64 {
-        now.saturating_sub(self.since.load(Ordering::Relaxed))
+        now.saturating_sub(self.last_activity_ms.load(Ordering::Relaxed))
     }
 }
 
 impl ConnectionSlot {
     /// Counts the connection for this caller, and no longer for the load balancer that forwarded it. Returns false if the caller gets no slot: no
     /// other one is free, and their network has half of all connections and holds up the server.
-    pub(crate) fn reassign(&mut self, caller: IpAddr) -> bool {
+    pub(crate) fn reassign_to_caller(&mut self, caller: IpAddr) -> bool {
         self.unregister();
-        self.key.0 = site_network(caller);
+        self.key.0 = caller_network(caller);
         let mut taken = self.limits.connections();
-        let has_slot = self.limits.free.available_permits() > 0 || !self.limits.is_stalled_by(&taken, self.key.0);
+        let has_slot =
+            self.limits.free_slots.available_permits() > 0 || !self.limits.is_stalled_by(&taken, self.key.0);
         taken.entry(self.key.0).or_default().insert(self.key.1, self.activity.clone());
         has_slot
     }
@@ -169,14 +175,15 @@ impl ConnectionSlot {
     }
 
     fn set_busy(&self, is_busy: bool) {
-        self.activity.since.store(self.limits.now_ms(), Ordering::Relaxed);
+        self.activity.last_activity_ms.store(self.limits.now_ms(), Ordering::Relaxed);
         self.activity.is_busy.store(is_busy, Ordering::Relaxed);
     }
 
     /// Resolves when a new caller needs the slot, and this connection is idle.
     pub(crate) async fn wait_for_eviction(&self) {
         loop {
-            self.activity.evict.notified().await;
+            self.activity.eviction_signal.notified().await;
+            // A request may have arrived since this connection was chosen, and must not be interrupted.
             if self.activity.is_idle() {
                 return;
             }
@@ -185,9 +192,10 @@ impl ConnectionSlot {
 }
 
 /// The network of a caller: a single IPv4 address, or the /48 prefix of an IPv6 site.
-fn site_network(caller: IpAddr) -> IpAddr {
+fn caller_network(caller: IpAddr) -> IpAddr {
     match caller.to_canonical() {
         IpAddr::V4(address) => IpAddr::V4(address),
+        // One IPv6 site controls a whole prefix, and could otherwise use a new address for each connection.
         IpAddr::V6(address) => IpAddr::V6((u128::from(address) >> 80 << 80).into()),
     }
 }

@@ -46,9 +46,9 @@ impl Dial for TcpDial {
 }
 
 /// Connects from a machine that the server treats as a load balancer, and sends a PROXY header that names no caller.
-pub struct BalancerDial;
+pub struct ProxyProtocolDial;
 
-impl Dial for BalancerDial {
+impl Dial for ProxyProtocolDial {
     fn dial(&self, host: String, port: u16) -> BoxFuture<io::Result<Box<dyn Stream>>> {
         Box::pin(async move {
             let mut stream = TcpDial.dial(host, port).await?;
@@ -89,7 +89,7 @@ impl Dialler {
         target: &Target,
         tls: Arc<ClientConfig>,
     ) -> Result<Vec<CertificateDer<'static>>, String> {
-        let Some(name) = &target.tls else { return Ok(Vec::new()) };
+        let Some(name) = &target.tls_server_name else { return Ok(Vec::new()) };
         let io = |e: io::Error| format!("{}: {e}", target.authority);
         let stream = self.dial.dial(target.host.clone(), target.port).await.map_err(io)?;
         let stream = TlsConnector::from(tls).connect(name.clone(), stream).await.map_err(io)?;
@@ -113,7 +113,7 @@ impl Dialler {
         target: &Target,
         stream: Box<dyn Stream>,
     ) -> io::Result<Box<dyn Stream>> {
-        let Some(name) = &target.tls else { return Ok(stream) };
+        let Some(name) = &target.tls_server_name else { return Ok(stream) };
         Ok(Box::new(TlsConnector::from(self.tls.load_full()).connect(name.clone(), stream).await?))
     }
 }
@@ -121,6 +121,7 @@ impl Dialler {
 /// Starts HTTP/1.1 on an open stream.
 pub(crate) async fn handshake(stream: Box<dyn Stream>) -> Result<Connection, String> {
     let (sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(|e| e.to_string())?;
+    // With hyper, requests make progress only while the connection's future is polled.
     task::spawn(async move {
         if let Err(problem) = connection.await {
             tracing::debug!(%problem, "connection to a peer closed");
@@ -135,7 +136,7 @@ pub struct Target {
     pub authority: String,
     pub(crate) host: String,
     pub(crate) port: u16,
-    tls: Option<ServerName<'static>>,
+    tls_server_name: Option<ServerName<'static>>,
 }
 
 impl Target {
@@ -153,17 +154,22 @@ impl Target {
             "http" => (None, 80),
             _ => return Err(invalid()),
         };
-        Ok(Target { authority: authority.to_string(), host, port: authority.port_u16().unwrap_or(port), tls })
+        Ok(Target {
+            authority: authority.to_string(),
+            host,
+            port: authority.port_u16().unwrap_or(port),
+            tls_server_name: tls,
+        })
     }
 
     /// The same destination, with the TLS server name of `other` if both use TLS.
     pub(crate) fn with_server_name_of(self, other: Target) -> Target {
-        Target { tls: self.tls.map(|own| other.tls.unwrap_or(own)), ..self }
+        Target { tls_server_name: self.tls_server_name.map(|own| other.tls_server_name.unwrap_or(own)), ..self }
     }
 
     /// Returns true if the connection is encrypted.
     pub fn is_secure(&self) -> bool {
-        self.tls.is_some()
+        self.tls_server_name.is_some()
     }
 
     /// Returns true if the host is `localhost` or a loopback address.
@@ -171,3 +177,7 @@ impl Target {
         self.host == "localhost" || self.host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
     }
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::ProxyProtocolDial as BalancerDial;

@@ -20,7 +20,7 @@ use symbolon_core::request::{UpstreamRequest, UrlSource, WorkResult};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use self::cache::{DocumentCache, MIN_INTERVAL, TtlBounds};
+use self::cache::{DocumentCache, MIN_FETCH_INTERVAL, TtlBounds};
 use self::guard::SsrfGuard;
 pub use self::guard::is_link_local;
 use self::route::Connector;
@@ -29,11 +29,11 @@ use crate::config::ProxySettings;
 use crate::pki::tls::{self, TlsError};
 
 /// The longest document that is read, in bytes.
-const MAX_BYTES: usize = 64 << 10;
+const MAX_DOCUMENT_BYTES: usize = 64 << 10;
 /// The same for responses of upstream providers. A full page of GitHub teams has several hundred kilobytes.
 const MAX_PROVIDER_BYTES: usize = 1 << 20;
 /// The `Accept` header of most requests.
-const PREFERS_JSON: &str = "application/json, */*;q=0.5";
+const ACCEPT_JSON_PREFERRED: &str = "application/json, */*;q=0.5";
 /// The total time for connecting, sending the request and reading the response.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of documents that are fetched concurrently, for each [`UrlSource`].
@@ -58,7 +58,7 @@ impl Fetcher {
     /// # Errors
     /// The file contains no certificate.
     pub fn new(ca: Option<&Path>, allows_private: bool) -> Result<Fetcher, TlsError> {
-        let trust = tls::for_outgoing(ca)?;
+        let trust = tls::outgoing_client_config(ca)?;
         Ok(Fetcher {
             connector: Connector::new(trust, SsrfGuard { allows_private }),
             configured_slots: Semaphore::new(MAX_CONCURRENT),
@@ -81,14 +81,14 @@ impl Fetcher {
             UrlSource::SelfRegistered => &self.registered_documents,
         };
         // The core asks for a recent copy if the cached one does not fit. It then has to learn of a failure.
-        let needs_recent = max_age <= MIN_INTERVAL;
+        let needs_recent = max_age <= MIN_FETCH_INTERVAL;
         if let Some(text) = cache.get_fresh(&address, TtlBounds::at_most(max_age), Instant::now()) {
             return WorkResult::Fetched { address, text: Some(text), is_fresh: needs_recent };
         }
         let mut text = None;
-        if max_age.is_zero() || cache.begin_attempt(&address, Instant::now()) {
-            let request = Request::get(&address).header(header::ACCEPT, PREFERS_JSON);
-            let response = self.exchange(source, request, None, Some(MAX_BYTES)).await;
+        if max_age.is_zero() || cache.try_begin_fetch(&address, Instant::now()) {
+            let request = Request::get(&address).header(header::ACCEPT, ACCEPT_JSON_PREFERRED);
+            let response = self.exchange(source, request, None, Some(MAX_DOCUMENT_BYTES)).await;
             let is_stored = cache.record_response(&address, response.as_ref().ok(), Instant::now());
             match response {
                 Ok((head, body)) if head.status == StatusCode::OK => {
@@ -110,11 +110,12 @@ impl Fetcher {
 
     /// Sends a request to an upstream provider. Only the status and the error name of the response are logged.
     pub async fn call_upstream(&self, call: UpstreamRequest) -> WorkResult {
-        let UpstreamRequest { address, authorization, form, anew, accepts_stale } = call;
+        let UpstreamRequest { address, authorization, form, anew: bypass_cache, accepts_stale } = call;
+        // A request with credentials or a form belongs to one sign-in, so its response must never be cached.
         let is_document = authorization.is_none() && form.is_none();
         let cache = &self.provider_documents;
         if is_document
-            && !anew
+            && !bypass_cache
             && let Some(text) = cache.get_fresh(&address, TtlBounds::PROVIDER, Instant::now())
         {
             return WorkResult::Called { address, text: Some(text), is_new: false };
@@ -122,7 +123,7 @@ impl Fetcher {
         let mut request = match form {
             // Without this exact value, GitHub's token endpoint may respond with a form.
             Some(_) => Request::post(&address).header(header::ACCEPT, "application/json"),
-            None => Request::get(&address).header(header::ACCEPT, PREFERS_JSON),
+            None => Request::get(&address).header(header::ACCEPT, ACCEPT_JSON_PREFERRED),
         };
         if let Some(secret) = authorization {
             let Ok(mut secret) = HeaderValue::try_from(secret.as_str()) else {
@@ -137,11 +138,11 @@ impl Fetcher {
         let has_failed = is_document && !cache.record_response(&address, response.as_ref().ok(), Instant::now());
         let text = match response {
             // Some token endpoints report errors with status 200.
-            Ok((head, body)) if head.status.is_success() && (!is_post || error_name(&body).is_empty()) => {
+            Ok((head, body)) if head.status.is_success() && (!is_post || oauth_error_code(&body).is_empty()) => {
                 str::from_utf8(&body).ok().map(Arc::from)
             }
             Ok((head, body)) => {
-                let (status, error) = (head.status, error_name(&body));
+                let (status, error) = (head.status, oauth_error_code(&body));
                 tracing::warn!(address, %status, error, "an upstream provider rejected a request");
                 None
             }
@@ -152,7 +153,7 @@ impl Fetcher {
         };
         let stale = cache
             .get_stale(&address, TtlBounds::PROVIDER, Instant::now())
-            .filter(|_| has_failed && accepts_stale && !anew);
+            .filter(|_| has_failed && accepts_stale && !bypass_cache);
         WorkResult::Called { address, is_new: stale.is_none(), text: stale.or(text) }
     }
 
@@ -160,7 +161,7 @@ impl Fetcher {
     pub async fn probe_upstream(&self, call: UpstreamRequest) -> Result<(u16, String), String> {
         let mut request = match call.form {
             Some(_) => Request::post(&call.address).header(header::ACCEPT, "application/json"),
-            None => Request::get(&call.address).header(header::ACCEPT, PREFERS_JSON),
+            None => Request::get(&call.address).header(header::ACCEPT, ACCEPT_JSON_PREFERRED),
         };
         if let Some(secret) = call.authorization {
             request = request.header(header::AUTHORIZATION, secret.as_str());
@@ -172,7 +173,7 @@ impl Fetcher {
 
     /// Sends a logout token to an app (OpenID Connect Back-Channel Logout). Returns false if the token has to be sent again.
     pub async fn send_logout_token_for(&self, source: UrlSource, address: &str, token: &str) -> bool {
-        let request = Request::post(address).header(header::ACCEPT, PREFERS_JSON);
+        let request = Request::post(address).header(header::ACCEPT, ACCEPT_JSON_PREFERRED);
         let sent = self.exchange(source, request, Some(format!("logout_token={token}")), None).await;
         match sent.map(|(head, _)| head.status) {
             Ok(status) if status.is_success() => true,
@@ -196,8 +197,8 @@ impl Fetcher {
         address: &str,
         form: Option<String>,
     ) -> Result<(StatusCode, Bytes), String> {
-        let request = Request::builder().method(method).uri(address).header(header::ACCEPT, PREFERS_JSON);
-        let (head, body) = self.exchange(source, request, form, Some(MAX_BYTES)).await?;
+        let request = Request::builder().method(method).uri(address).header(header::ACCEPT, ACCEPT_JSON_PREFERRED);
+        let (head, body) = self.exchange(source, request, form, Some(MAX_DOCUMENT_BYTES)).await?;
         Ok((head.status, body))
     }
 
@@ -229,6 +230,7 @@ impl Fetcher {
             UrlSource::SelfRegistered => &self.registered_slots,
         };
         let exchange = async {
+            // The wait for a slot counts toward the timeout, so that requests cannot queue indefinitely.
             let _permit = slots.acquire().await.map_err(|e| e.to_string())?;
             let (head, body) = self.connector.send(source, request).await?.into_parts();
             let Some(max_bytes) = max_bytes else { return Ok((head, Bytes::new())) };
@@ -272,7 +274,7 @@ impl Fetcher {
 }
 
 /// Extracts the OAuth error code from a response, in a form that is safe to log.
-fn error_name(body: &[u8]) -> String {
+fn oauth_error_code(body: &[u8]) -> String {
     let error = serde_json::from_slice::<serde_json::Value>(body).ok();
     let name = error.as_ref().and_then(|error| error.get("error")?.as_str()).unwrap_or_default();
     name.chars().filter(|letter| letter.is_ascii_lowercase() || *letter == '_').take(64).collect()

@@ -8,8 +8,8 @@ use tokio::net::TcpListener;
 use crate::config::Settings;
 use crate::net::server::{ListenError, listen};
 
-/// The most connections at one time to the port for health checks (`health.listen`).
-pub const HEALTH_CONNECTIONS: usize = 32;
+/// The maximum number of concurrent connections to the health check port (`health.listen`).
+pub const MAX_HEALTH_CONNECTIONS: usize = 32;
 
 /// Listening sockets that the next server can take over.
 #[derive(Clone)]
@@ -44,6 +44,11 @@ impl Listeners {
 /// Listens on a copy of the socket. The socket itself stays open when the listener is closed, so that callers wait for the next process.
 fn adopt_socket(socket: &std::net::TcpListener) -> std::io::Result<TcpListener> {
     let own = socket.try_clone()?;
+    // Tokio requires a non-blocking socket, and the service manager may pass a blocking one.
     own.set_nonblocking(true)?;
     TcpListener::from_std(own)
 }
+
+// Released names.
+#[doc(hidden)]
+pub use self::MAX_HEALTH_CONNECTIONS as HEALTH_CONNECTIONS;

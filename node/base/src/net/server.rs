@@ -1,5 +1,5 @@
-//! The server's connections: accepts them, does the TLS handshake, serves HTTP/1.1 and stops gracefully. It does not
-//! look into requests.
+//! Manages the HTTP server's connections: accepts them, performs the TLS handshake, serves HTTP/1.1 and shuts down
+//! gracefully. Requests are passed to a [`Respond`] implementation.
 
 use std::convert::Infallible;
 use std::io;
@@ -27,7 +27,7 @@ use crate::callers::TrustedProxies;
 use crate::net::connection_limits::{ConnectionLimits, ConnectionSlot};
 use crate::net::dial::Stream;
 use crate::net::write_timeout::WriteTimeout;
-use crate::pki::tls::{ACME_TLS, ClientChain, ServerTls};
+use crate::pki::tls::{ACME_TLS_ALPN, ClientChain, ServerTls};
 use crate::ports::BoxFuture;
 use crate::runtime::shutdown::{StopGuard, StopSignal, wait_for_stop};
 use crate::runtime::task;
@@ -35,20 +35,20 @@ use crate::runtime::task;
 /// The longest time for a TLS handshake.
 pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest time for receiving the head of a request. A connection that is idle for so long is closed.
-const HEAD_TIMEOUT: Duration = Duration::from_secs(75);
+const HEADER_READ_TIMEOUT: Duration = Duration::from_secs(75);
 /// The request head and idle timeout for known proxies. They keep connections for later requests, many of them for 600
 /// s, and a request that they send on a connection which was just closed here is lost.
-const PROXY_HEAD_TIMEOUT: Duration = Duration::from_secs(660);
+const PROXY_HEADER_READ_TIMEOUT: Duration = Duration::from_secs(660);
 /// How long a client may leave a response unread.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The most header fields in a request.
+/// The maximum number of header fields in a request.
 const MAX_HEADERS: usize = 64;
 /// The buffer of a connection, in bytes. A request head that does not fit is refused.
 const MAX_BUFFER_BYTES: usize = 64 << 10;
 /// File descriptors that client connections cannot use. The database, connections to peers and the runtime need them.
-const SPARE_FILES: usize = 64;
+const RESERVED_DESCRIPTORS: usize = 64;
 /// The pause after `accept` failed, which usually means that no file descriptor is free.
-pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+pub(crate) const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// The time that open requests get to finish when the server stops.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -95,9 +95,9 @@ pub struct Server<L> {
     pub tls: Option<Arc<ArcSwap<ServerTls>>>,
     /// Answers requests.
     pub responder: Arc<dyn Respond>,
-    /// The most connections at one time. If all are taken, an idle one is closed for a new caller.
+    /// The maximum number of concurrent connections. At the limit, an idle connection is closed to admit a new one.
     pub max_connections: usize,
-    /// The load balancers and proxies that may name the callers behind them.
+    /// The load balancers and proxies that are trusted to report their clients' addresses.
     pub callers: Arc<TrustedProxies>,
 }
 
@@ -116,7 +116,7 @@ impl<L: Listen> Server<L> {
                 Ok(accepted) => accepted,
                 Err(problem) => {
                     tracing::warn!(%problem, "cannot accept a connection");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                     continue;
                 }
             };
@@ -135,7 +135,7 @@ impl<L: Listen> Server<L> {
             };
             let inbound = InboundConnection {
                 peer,
-                callers: self.callers.clone(),
+                trusted_proxies: self.callers.clone(),
                 tls: self.tls.clone(),
                 responder: self.responder.clone(),
                 stop: connections.signal(),
@@ -143,6 +143,7 @@ impl<L: Listen> Server<L> {
             inbound.spawn(Box::new(stream), slot);
         }
         drop(self.listener);
+        // Dropping the guard signals each connection to close after its current request.
         drop(connections);
         if tokio::time::timeout(DRAIN_TIMEOUT, limits.wait_until_empty()).await.is_err() {
             tracing::warn!("some requests did not finish before the shutdown timeout and were aborted");
@@ -157,7 +158,7 @@ pub fn clamp_to_file_limit(connections: usize, spare: usize) -> usize {
     let limits = std::fs::read_to_string("/proc/self/limits").unwrap_or_default();
     let open_files = limits.lines().find_map(|line| line.strip_prefix("Max open files"));
     let soft = open_files.and_then(|numbers| numbers.split_whitespace().next()?.parse::<usize>().ok());
-    let room = soft.map_or(usize::MAX, |soft| soft.saturating_sub(SPARE_FILES + spare).max(1));
+    let room = soft.map_or(usize::MAX, |soft| soft.saturating_sub(RESERVED_DESCRIPTORS + spare).max(1));
     if room < connections {
         tracing::warn!(
             connections,
@@ -172,7 +173,7 @@ pub fn clamp_to_file_limit(connections: usize, spare: usize) -> usize {
 struct InboundConnection {
     /// The other end of the connection, which may be a load balancer.
     peer: SocketAddr,
-    callers: Arc<TrustedProxies>,
+    trusted_proxies: Arc<TrustedProxies>,
     tls: Option<Arc<ArcSwap<ServerTls>>>,
     responder: Arc<dyn Respond>,
     stop: StopSignal,
@@ -188,7 +189,7 @@ impl InboundConnection {
         let peer = self.peer;
         let found = tokio::select! {
             biased;
-            found = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.callers.read_client_address(&mut stream, peer)) => found,
+            found = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.trusted_proxies.read_client_address(&mut stream, peer)) => found,
             () = slot.wait_for_eviction() => return,
         };
         let caller = match found.unwrap_or(Err("timed out waiting for the PROXY header")) {
@@ -197,7 +198,8 @@ impl InboundConnection {
                 return tracing::warn!(%peer, problem, "a load balancer did not send a valid PROXY header");
             }
         };
-        if caller.ip() != peer.ip() && !slot.reassign(caller.ip()) {
+        // The connection counts against the real client's limit, not the load balancer's.
+        if caller.ip() != peer.ip() && !slot.reassign_to_caller(caller.ip()) {
             return tracing::debug!(
                 %caller,
                 "connection rejected: the client's network uses half of all connections and sends requests too slowly"
@@ -216,7 +218,7 @@ impl InboundConnection {
         let handshake = TlsAcceptor::from(tls.load().config.clone()).accept(stream);
         match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
             // The handshake is the whole TLS-ALPN-01 challenge (RFC 8737, section 4).
-            Ok(Ok(mut stream)) if stream.get_ref().1.alpn_protocol() == Some(ACME_TLS) => {
+            Ok(Ok(mut stream)) if stream.get_ref().1.alpn_protocol() == Some(ACME_TLS_ALPN) => {
                 tokio::time::timeout(WRITE_TIMEOUT, stream.shutdown()).await.ok();
             }
             Ok(Ok(stream)) => {
@@ -236,10 +238,12 @@ impl InboundConnection {
         chain: Option<ClientChain>,
         slot: Arc<ConnectionSlot>,
     ) {
-        let InboundConnection { peer, callers, responder, stop, .. } = self;
+        let InboundConnection { peer, trusted_proxies: callers, responder, stop, .. } = self;
         let stream = WriteTimeout::new(stream, WRITE_TIMEOUT).with_stall_flag(slot.write_stall_flag());
-        let head_timeout = if callers.keep_connections(peer.ip()) { PROXY_HEAD_TIMEOUT } else { HEAD_TIMEOUT };
+        let head_timeout =
+            if callers.is_balancer_or_proxy(peer.ip()) { PROXY_HEADER_READ_TIMEOUT } else { HEADER_READ_TIMEOUT };
         let service = service_fn(move |mut request: Request<Incoming>| {
+            // A proxy can send the requests of different clients over one connection.
             let caller = callers.client_address(caller, request.headers());
             request.extensions_mut().insert(ConnectInfo(caller));
             if let Some(certificate) = chain.as_ref().and_then(ClientChain::certificate) {

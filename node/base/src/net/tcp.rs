@@ -13,7 +13,7 @@ use tokio::net::{TcpStream, ToSocketAddrs, lookup_host};
 
 /// How long an attempt runs before the next one starts (RFC 8305, section 5).
 const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
-/// The most concurrent attempts for one connection. A further attempt replaces the oldest.
+/// The maximum number of concurrent attempts for one connection. A further attempt replaces the oldest.
 pub const MAX_ATTEMPTS: usize = 8;
 
 /// Connects to the first address of `host` that accepts, with `TCP_NODELAY`. The caller sets the overall timeout.
@@ -33,6 +33,7 @@ fn alternate_families(addresses: Vec<SocketAddr>) -> VecDeque<SocketAddr> {
     let (preferred, others): (Vec<_>, Vec<_>) =
         addresses.into_iter().partition(|address| address.is_ipv6() == prefers_ipv6);
     let mut ranked: Vec<_> = preferred.into_iter().enumerate().chain(others.into_iter().enumerate()).collect();
+    // The sort is stable, so the resolver's preferred family comes first in each pair.
     ranked.sort_by_key(|(rank, _)| *rank);
     ranked.into_iter().map(|(_, address)| address).collect()
 }

@@ -16,14 +16,14 @@ use tokio::time::Sleep;
 pub struct WriteTimeout<S> {
     stream: S,
     limit: Duration,
-    stalled: Option<Pin<Box<Sleep>>>,
+    stall_timer: Option<Pin<Box<Sleep>>>,
     is_stalled: Arc<AtomicBool>,
 }
 
 impl<S: Unpin> WriteTimeout<S> {
     /// Wraps a stream. A write fails if the other side has accepted nothing for `limit`.
     pub fn new(stream: S, limit: Duration) -> WriteTimeout<S> {
-        WriteTimeout { stream, limit, stalled: None, is_stalled: Arc::default() }
+        WriteTimeout { stream, limit, stall_timer: None, is_stalled: Arc::default() }
     }
 
     /// Makes the stream set `is_stalled` to true while the other side accepts no bytes.
@@ -37,14 +37,14 @@ impl<S: Unpin> WriteTimeout<S> {
         act: impl FnOnce(Pin<&mut S>, &mut Context<'_>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
         if let Poll::Ready(outcome) = act(Pin::new(&mut self.stream), context) {
-            if self.stalled.take().is_some() {
+            if self.stall_timer.take().is_some() {
                 self.is_stalled.store(false, Ordering::Relaxed);
             }
             return Poll::Ready(outcome);
         }
         self.is_stalled.store(true, Ordering::Relaxed);
         let limit = self.limit;
-        let stalled = self.stalled.get_or_insert_with(|| Box::pin(tokio::time::sleep(limit)));
+        let stalled = self.stall_timer.get_or_insert_with(|| Box::pin(tokio::time::sleep(limit)));
         ready!(stalled.as_mut().poll(context));
         Poll::Ready(Err(io::Error::new(
             io::ErrorKind::TimedOut,

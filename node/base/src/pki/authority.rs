@@ -25,7 +25,7 @@ pub const CA_CERT_FILE: &str = "ca.pem";
 pub const CA_KEY_FILE: &str = "ca.key";
 
 /// The subject name of every CA that Symbolon creates, and so the issuer name in the certificates that it signs.
-pub(crate) const SUBJECT: &str = "CN=Symbolon development CA";
+pub(crate) const CA_SUBJECT: &str = "CN=Symbolon development CA";
 
 /// Certificates are valid from an hour before they are made, for callers whose clocks are slow.
 const BACKDATE_BY: Duration = Duration::from_secs(3600);
@@ -36,7 +36,7 @@ pub const LIFETIME: Duration = Duration::from_secs(365 * 24 * 3600);
 pub const MAX_LIFETIME: Duration = Duration::from_secs(825 * 24 * 3600);
 /// The longest length for [`validity_from_now`] that stays within [`MAX_LIFETIME`], which includes the backdating and the last
 /// second.
-pub const MAX_LENGTH: Duration = Duration::from_secs(MAX_LIFETIME.as_secs() - BACKDATE_BY.as_secs() - 1);
+pub const MAX_REQUESTED_LIFETIME: Duration = Duration::from_secs(MAX_LIFETIME.as_secs() - BACKDATE_BY.as_secs() - 1);
 const CA_LIFETIME: Duration = Duration::from_secs(20 * LIFETIME.as_secs());
 /// Operators are warned this long before a CA expires, because every client needs its new certificate.
 pub const CA_WARNING_PERIOD: Duration = Duration::from_secs(180 * 24 * 3600);
@@ -51,7 +51,8 @@ pub struct CertificateAuthority {
 /// The validity period of a certificate.
 #[derive(Clone, Copy, Debug)]
 pub enum Validity {
-    /// The certificate is valid for twenty years, regardless of the clock. Too long for a server certificate.
+    /// The certificate is valid from 2025 to 2045, regardless of the clock. This is too long for a server
+    /// certificate.
     Long,
     /// The certificate is valid between these two times.
     Between(Wall, Wall),
@@ -96,7 +97,7 @@ impl CertificateAuthority {
 
     /// When the CA expires, if `symbolon` created it.
     pub fn expiry(&self) -> Option<Wall> {
-        ca_expiry(&parse_first(&self.certificate)?)
+        ca_expiry(&parse_first_certificate(&self.certificate)?)
     }
 
     /// Reads the CA from a directory, and checks that its key matches its certificate.
@@ -107,9 +108,9 @@ impl CertificateAuthority {
         let pair = read_key(&directory.join(CA_KEY_FILE))?;
         let path = directory.join(CA_CERT_FILE);
         let certificate = fs::read_to_string(&path).map_err(|e| format!("{}: {e}", path.display()))?;
-        let signed = parse_first(&certificate);
-        let point = signed.as_ref().map(|signed| signed.tbs_certificate().subject_public_key_info());
-        match point.is_none_or(|key| key.subject_public_key.as_bytes() == Some(pair.public_key_raw())) {
+        let parsed = parse_first_certificate(&certificate);
+        let public_key = parsed.as_ref().map(|parsed| parsed.tbs_certificate().subject_public_key_info());
+        match public_key.is_none_or(|key| key.subject_public_key.as_bytes() == Some(pair.public_key_raw())) {
             true => Ok(CertificateAuthority { certificate, pair }),
             false => Err(format!(
                 "{}: the key does not match {CA_CERT_FILE} in the same directory",
@@ -120,7 +121,7 @@ impl CertificateAuthority {
 
     /// The subject key identifier of the authority. The certificates that it signed repeat it as their authority key identifier.
     pub fn key_id(&self) -> Option<Vec<u8>> {
-        key_id(&parse_first(&self.certificate)?)
+        key_id(&parse_first_certificate(&self.certificate)?)
     }
 
     /// Its private key, PEM.
@@ -158,7 +159,7 @@ pub(super) fn ca_expiry_in_file(file: &Path, id: &[u8]) -> Option<Wall> {
 
 fn ca_expiry(ca: &Certificate) -> Option<Wall> {
     let not_after = Wall::from_seconds(ca.tbs_certificate().validity().not_after.to_unix_duration().as_secs());
-    (ca.tbs_certificate().subject().to_string() == SUBJECT).then_some(not_after)
+    (ca.tbs_certificate().subject().to_string() == CA_SUBJECT).then_some(not_after)
 }
 
 fn key_id(ca: &Certificate) -> Option<Vec<u8>> {
@@ -180,7 +181,7 @@ pub fn new_key() -> Result<KeyPair, rcgen::Error> {
 /// A message that names the file and the cause.
 pub fn read_key(path: &Path) -> Result<KeyPair, String> {
     let read = || {
-        let key = Zeroizing::new(pem::private_key(path)?);
+        let key = Zeroizing::new(pem::read_private_key(path)?);
         KeyPair::try_from(&*key).map_err(|_| {
             key_type::describe_unsupported(&key)
                 .unwrap_or_else(|| "contains a damaged private key: copy the file again".into())
@@ -200,9 +201,9 @@ fn random_serial() -> Result<SerialNumber, rcgen::Error> {
 }
 
 /// A public key of another node: a point of P-256.
-pub struct P256(pub PublicPoint);
+pub struct P256PublicKey(pub PublicPoint);
 
-impl PublicKeyData for P256 {
+impl PublicKeyData for P256PublicKey {
     fn der_bytes(&self) -> &[u8] {
         &self.0
     }
@@ -239,7 +240,7 @@ fn with_loopback_hosts(named: impl Iterator<Item = String>) -> Vec<String> {
 }
 
 /// The first certificate in this PEM.
-fn parse_first(text: &str) -> Option<Certificate> {
+fn parse_first_certificate(text: &str) -> Option<Certificate> {
     Certificate::from_der(pem::parse_certificates(text.as_bytes()).ok()?.first()?).ok()
 }
 
@@ -250,17 +251,18 @@ fn origin_host(origin: &str) -> Option<String> {
 /// The parameters of an authority's own certificate. Only the key differs between authorities, so an authority can be restored from its key alone.
 fn ca_params() -> Result<CertificateParams, rcgen::Error> {
     let mut params = CertificateParams::new(Vec::new())?;
-    params.distinguished_name = common_name(SUBJECT.trim_start_matches("CN="));
+    params.distinguished_name = common_name(CA_SUBJECT.trim_start_matches("CN="));
     set_validity(&mut params, Validity::Long);
+    // A path length of zero prevents this CA from signing intermediate CAs.
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(params)
 }
 
 fn common_name(name: &str) -> DistinguishedName {
-    let mut full = DistinguishedName::new();
-    full.push(DnType::CommonName, name);
-    full
+    let mut subject = DistinguishedName::new();
+    subject.push(DnType::CommonName, name);
+    subject
 }
 
 fn set_validity(params: &mut CertificateParams, validity: Validity) {
@@ -274,5 +276,6 @@ fn set_validity(params: &mut CertificateParams, validity: Validity) {
 #[doc(hidden)]
 pub use self::{
     CA_CERT_FILE as CERTIFICATE, CA_KEY_FILE as KEY, CertificateAuthority as Authority,
-    hosts_for_origins as hosts_of, node_hosts as hosts, validity_from_now as from_now,
+    MAX_REQUESTED_LIFETIME as MAX_LENGTH, P256PublicKey as P256, hosts_for_origins as hosts_of, node_hosts as hosts,
+    validity_from_now as from_now,
 };

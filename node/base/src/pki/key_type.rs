@@ -56,13 +56,14 @@ fn unsupported_pkcs8(der: &[u8]) -> Option<String> {
         RSA_OID => unsupported_rsa(fields.get(2)?.value()),
         EC_OID => unsupported_curve(*algorithm.get(1)?),
         ED25519 => None,
-        other => Some(format!("a key of type {}", name(other))),
+        other => Some(format!("a key of type {}", oid_display_name(other))),
     }
 }
 
 /// The modulus is the second field (RFC 8017, appendix A.1.2).
 fn unsupported_rsa(der: &[u8]) -> Option<String> {
     let modulus = sequence_fields(der)?.get(1)?.value();
+    // DER adds a zero byte before a positive integer whose high bit is set.
     let modulus = modulus.strip_prefix(&[0]).unwrap_or(modulus);
     let bits = modulus.len() * 8 - modulus.first()?.leading_zeros() as usize;
     (!SUPPORTED_RSA_BITS.contains(&bits)).then(|| format!("an RSA key of {bits} bits"))
@@ -73,13 +74,14 @@ fn unsupported_curve(parameters: AnyRef<'_>) -> Option<String> {
         return Some("an EC key with explicit curve parameters".to_owned());
     }
     let curve = decode_oid(parameters)?;
-    (!SUPPORTED_CURVES.contains(&curve.as_str())).then(|| format!("an EC key on the curve {}", name(&curve)))
+    (!SUPPORTED_CURVES.contains(&curve.as_str()))
+        .then(|| format!("an EC key on the curve {}", oid_display_name(&curve)))
 }
 
 fn decode_oid(field: AnyRef<'_>) -> Option<String> {
     Some(field.decode_as::<ObjectIdentifier>().ok()?.to_string())
 }
 
-fn name(identifier: &str) -> &str {
+fn oid_display_name(identifier: &str) -> &str {
     UNSUPPORTED_NAMES.iter().find(|(known, _)| *known == identifier).map_or(identifier, |(_, name)| name)
 }

@@ -81,17 +81,17 @@ pub(crate) fn read_crls(path: &Path) -> Result<Vec<CertificateRevocationListDer<
     }
 }
 
-pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, String> {
+pub(crate) fn read_private_key(path: &Path) -> Result<PrivateKeyDer<'static>, String> {
     let text = read(path)?;
     if contains(&text, "BEGIN ENCRYPTED PRIVATE KEY") || contains(&text, "Proc-Type: 4,ENCRYPTED") {
         let remedy = "decrypt it with `openssl pkey -in FILE -out server.key`";
         return Err(format!("is encrypted with a passphrase: {remedy}"));
     }
-    PrivateKeyDer::from_pem_slice(&text).map_err(|_| missing_key(&text))
+    PrivateKeyDer::from_pem_slice(&text).map_err(|_| explain_missing_key(&text))
 }
 
 /// Describes what a file contains instead of a usable private key.
-fn missing_key(text: &[u8]) -> String {
+fn explain_missing_key(text: &[u8]) -> String {
     let unsupported = |kind: &str| format!("contains {kind}, which is not supported: {}", key_type::REMEDY);
     match () {
         () if contains(text, "BEGIN OPENSSH PRIVATE KEY") => unsupported("an OpenSSH key"),
@@ -107,28 +107,28 @@ fn missing_key(text: &[u8]) -> String {
 }
 
 /// Whether the file for the certificate contains the key, and the other way around.
-pub(crate) fn are_swapped(cert: &Path, key: &Path) -> bool {
+pub(crate) fn are_cert_and_key_swapped(cert: &Path, key: &Path) -> bool {
     read(cert).is_ok_and(|text| contains(&text, "PRIVATE KEY"))
         && read_certificates(key).is_ok()
-        && private_key(key).is_err()
+        && read_private_key(key).is_err()
 }
 
-/// The chain as callers need it, with the certificate of this key in front; `None` if none of them belongs to the key.
+/// Orders a chain for TLS, with the certificate for this key first. Returns `None` if no certificate matches the key.
 pub(crate) fn order_chain(
     mut found: Vec<CertificateDer<'static>>,
     key: &PrivateKeyDer<'static>,
     provider: &CryptoProvider,
 ) -> Option<Vec<CertificateDer<'static>>> {
     let signer = provider.key_provider.load_private_key(key.clone_key()).ok()?;
-    let is_own = |certificate: &CertificateDer<'static>| {
+    let matches_key = |certificate: &CertificateDer<'static>| {
         CertifiedKey::new(vec![certificate.clone()], signer.clone()).keys_match().is_ok()
     };
-    let own = found.iter().position(is_own)?;
-    // Some authorities and tools write the chain in the other order, with its root first.
-    if own > 0 && own + 1 == found.len() {
+    let leaf_index = found.iter().position(matches_key)?;
+    // Some CAs and tools write the chain in reverse order, with the root first.
+    if leaf_index > 0 && leaf_index + 1 == found.len() {
         found.reverse();
     } else {
-        found[..=own].rotate_right(1);
+        found[..=leaf_index].rotate_right(1);
     }
     Some(found)
 }
@@ -140,20 +140,21 @@ pub(crate) fn find_leaf(mut found: Vec<CertificateDer<'static>>) -> CertificateD
         let subject = one.tbs_certificate().subject();
         parsed.iter().flatten().any(|other| other != one && other.tbs_certificate().issuer() == subject)
     };
-    let own = parsed.iter().position(|one| !one.as_ref().is_some_and(is_issuer));
-    found.swap_remove(own.unwrap_or_default())
+    let leaf_index = parsed.iter().position(|one| !one.as_ref().is_some_and(is_issuer));
+    found.swap_remove(leaf_index.unwrap_or_default())
 }
 
 /// Reads a text file, dropping a byte order mark and decoding UTF-16 if an editor saved it that way.
 fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
     let bytes = secret_text::read_limited(path, MAX_BYTES).map_err(|e| e.to_string())?;
     let bytes = bytes.ok_or_else(|| format!("is larger than {MAX_BYTES} bytes"))?;
+    // A signing request also passes `is_der_certificate`, so it is detected first.
     if is_der_request(&bytes) {
         return Err(CSR_ERROR.to_owned());
     }
-    if let Some(form) = UNSUPPORTED_FORMATS.iter().find(|form| (form.matches)(&bytes)) {
-        let command = form.convert_command.replace("FILE", &path.display().to_string());
-        return Err(format!("is {}, but PEM is required: convert it with {command}", form.name));
+    if let Some(unsupported) = UNSUPPORTED_FORMATS.iter().find(|unsupported| (unsupported.matches)(&bytes)) {
+        let command = unsupported.convert_command.replace("FILE", &path.display().to_string());
+        return Err(format!("is {}, but PEM is required: convert it with {command}", unsupported.name));
     }
     Ok(secret_text::normalize(&bytes))
 }
@@ -193,5 +194,6 @@ fn signed_fields(bytes: &[u8]) -> Option<Vec<AnyRef<'_>>> {
 }
 
 fn is_pfx(bytes: &[u8]) -> bool {
+    // A PFX structure starts with its version, the integer 3 (RFC 7292, section 4).
     sequence_content(bytes).is_some_and(|inner| inner.starts_with(&[0x02, 0x01, 0x03]))
 }

@@ -1,4 +1,4 @@
-//! The port that verifies the Kerberos tickets with which users sign in.
+//! The interface for verifying the Kerberos tickets with which users sign in (a GSS-API acceptor).
 
 use serde::{Deserialize, Serialize};
 

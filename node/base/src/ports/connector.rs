@@ -1,4 +1,4 @@
-//! The port that creates clients for the mail server and the directory of the replicated settings.
+//! The interface for creating mail and LDAP clients from the cluster's replicated settings.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -25,6 +25,6 @@ pub trait Connector: Send + Sync {
 }
 
 /// Uses the node's own ports for all settings.
-pub struct OwnPorts;
+pub struct NoopConnector;
 
-impl Connector for OwnPorts {}
+impl Connector for NoopConnector {}

@@ -1,4 +1,4 @@
-//! The port through which a recheck reads many users from the directory.
+//! The interface through which the periodic recheck of accounts reads many users from the LDAP directory.
 
 use std::pin::Pin;
 

@@ -1,6 +1,6 @@
-//! The interfaces between a node and its environment: network, disk, clock, entropy, blocking work and observers. The
-//! simulator replaces them. The rest of the node is the same code in production and in simulation, and performs I/O
-//! only through them.
+//! The interfaces ("ports") between a node and its environment: network, disk, clock, entropy, blocking work and
+//! observers. The simulator replaces them. The rest of the node is the same code in production and in simulation, and
+//! performs I/O only through them.
 
 mod acceptor;
 mod audit_extent;
@@ -35,7 +35,7 @@ pub use self::acceptor::{AcceptError, Acceptor, VerifiedTicket};
 pub use self::audit_extent::AuditExtent;
 pub use self::audit_extent::AuditPosition;
 pub use self::audit_log::AuditLog;
-pub use self::connector::{Connector, OwnPorts};
+pub use self::connector::{Connector, NoopConnector};
 pub use self::directory_scan::{DirectoryScan, PendingBatch};
 pub use self::probe::ProbeReport;
 pub use self::searchable_entry::{AuditEntryKind, SearchableEntry};
@@ -71,7 +71,7 @@ pub struct Ports {
     pub pods: Option<Arc<dyn PodVerifier>>,
     /// Cryptography, secret randomness included.
     pub crypto: Crypto,
-    /// The observer of the node, beside log and metrics.
+    /// Observes the node's events, in addition to the log and metrics.
     pub observer: Arc<dyn Observer>,
 }
 
@@ -97,13 +97,13 @@ pub struct PeerRequest {
     pub node: String,
     /// Proves the link secret in the header `X-Symbolon-Secret`, and checks that header of the response.
     pub proof: Option<RequestProof>,
-    /// The whole exchange may take this long.
+    /// The timeout for the whole exchange.
     pub timeout: Duration,
-    /// The reply may have this many bytes.
+    /// The maximum size of the reply.
     pub max_reply_bytes: usize,
 }
 
-/// How a frame travels.
+/// How a frame is transmitted over HTTP.
 #[derive(Clone, Debug)]
 pub enum Payload {
     /// `POST`, as the body.
@@ -178,11 +178,11 @@ pub const SUPPRESSED_REFUSALS: &str = "refusals";
 pub struct AuditSearch {
     /// Only entries before the one with this ID.
     pub before: Option<i64>,
-    /// Only lines since this time.
+    /// Only entries since this time.
     pub since_ms: i64,
-    /// Only lines up to this time. For a change from another node, the time is when that node wrote the change.
+    /// Only entries up to this time. For a change from another node, the time is when that node wrote the change.
     pub until_ms: Option<i64>,
-    /// Only lines of this actor.
+    /// Only entries by this actor.
     pub actor: Option<String>,
     /// Only lines whose subject contains this text, that change an object with this name, or with this request ID.
     pub subject: Option<String>,
@@ -217,7 +217,7 @@ pub struct AuditSearch {
     pub by_time: bool,
 }
 
-/// Filters audit lines by the node that wrote the change. A change has a line on every node that received it.
+/// Filters audit entries by the node that wrote the change. A change has an entry on every node that received it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OriginFilter {
     /// Entries from any node.
@@ -258,7 +258,7 @@ pub enum StoreReport {
     Written(WriteId),
     /// A disk write failed, and no later batch becomes durable. Reported once.
     Failed(String),
-    /// A scrub ended.
+    /// A background integrity check has finished.
     Scrubbed {
         /// Whether the integrity check passed.
         sound: bool,
@@ -346,6 +346,7 @@ pub trait Directory: Send + Sync {
 
 /// The mail server through which this node sends email.
 pub trait Mail: Send + Sync {
+    // Whether a mail server is configured.
     fn is_there(&self) -> bool;
 
     /// Sends a mail in one attempt. Returns the last reply of the server.
@@ -455,6 +456,7 @@ impl Observer for NoopObserver {
 #[doc(hidden)]
 pub use self::{
     AUTHENTICATING_ACTIONS as BY_SUBJECT, AcceptedTicket as Accepted, AuditSearch as Past, BoxFuture as Pending,
-    DeliveryError as Unsent, DirectoryScan as Survey, NetError as NetFault, NoopObserver as Unwatched,
-    OriginFilter as Authors, PeerRequest as Outgoing, PodVerifier as Pods, StoreReport as Report,
+    DeliveryError as Unsent, DirectoryScan as Survey, NetError as NetFault, NoopConnector as OwnPorts,
+    NoopObserver as Unwatched, OriginFilter as Authors, PeerRequest as Outgoing, PodVerifier as Pods,
+    StoreReport as Report,
 };

@@ -10,14 +10,14 @@ use symbolon_core::mutants::mutate;
 use super::{AUTHENTICATING_ACTIONS, AuditSearch, OriginFilter, SUPPRESSED_REFUSALS};
 
 /// The actions that record a gap in a node's log, or its handover.
-const MARKER_ACTIONS: [&str; 5] =
+const LOG_MARKER_ACTIONS: [&str; 5] =
     ["evict_audit_entries", "restore_backup", "lose_database", "detect_rollback", "hand_over_audit_log"];
 
 /// The actions in [`AUTHENTICATING_ACTIONS`] whose subject is a client.
 const CLIENT_ACTIONS: [&str; 4] = ["token", "push_request", "introspect", "revoke"];
 
 /// The administrative actions whose entries may list no changed record.
-const UNLISTED_CHANGES: &str = "end_everything end_session end_sessions found_cluster invite_node join_by_host \
+const ACTIONS_WITHOUT_RECORDS: &str = "end_everything end_session end_sessions found_cluster invite_node join_by_host \
     join_cluster leave_cluster make_link pin_peer revoke_node_invitation rotate_signing_key take_back_access \
     tell_roster";
 
@@ -90,7 +90,7 @@ impl SearchableEntry<'_> {
             !self.entries.is_empty()
                 || self.actor == "operator"
                 || self.is_marker()
-                || UNLISTED_CHANGES.split(' ').any(|action| self.action == action)
+                || ACTIONS_WITHOUT_RECORDS.split(' ').any(|action| self.action == action)
         };
         match (&self.entry_id, &self.node) {
             (Some(_), _) => AuditEntryKind::Replicated,
@@ -106,7 +106,7 @@ impl SearchableEntry<'_> {
     }
 
     pub fn is_marker(&self) -> bool {
-        MARKER_ACTIONS.contains(&&*self.action) && self.refused.is_none()
+        LOG_MARKER_ACTIONS.contains(&&*self.action) && self.refused.is_none()
     }
 
     /// The texts that are searched for substrings: the subject, a new user's groups, and imported records.
@@ -196,7 +196,7 @@ impl SearchableEntry<'_> {
         query.actor.as_deref() == Some(&*self.actor)
             || self.proven_caller().is_some_and(|name| query.proven.as_deref() == Some(name))
             || self.acting_user().is_some_and(|user| {
-                query.actor_users.iter().any(|wanted| wanted == user) && self.is_account(user, &query.accounts)
+                query.actor_users.iter().any(|wanted| wanted == user) && self.matches_account(user, &query.accounts)
             })
     }
 
@@ -213,11 +213,11 @@ impl SearchableEntry<'_> {
     /// Whether the entry is by or about one of these users.
     pub fn involves(&self, wanted: &[String], accounts: &[(String, String)]) -> bool {
         let users = mutate!(AuditSearchReadsOnlySubject, self.users(), { vec![&*self.subject] });
-        wanted.iter().any(|user| users.contains(&user.as_str()) && self.is_account(user, accounts))
+        wanted.iter().any(|user| users.contains(&user.as_str()) && self.matches_account(user, accounts))
     }
 
-    /// Returns false if the entry's user with this name is none of the [wanted accounts](Past::accounts).
-    fn is_account(&self, user: &str, accounts: &[(String, String)]) -> bool {
+    /// Returns false if the entry's user with this name is none of the [wanted accounts](AuditSearch::accounts).
+    fn matches_account(&self, user: &str, accounts: &[(String, String)]) -> bool {
         let mut wanted = accounts.iter().filter(|(name, _)| name == user).peekable();
         wanted.peek().is_none()
             || self.subs_of(user).is_empty()

@@ -1,4 +1,4 @@
-//! The errors of the storage port. Each names the file that it is about.
+//! The errors from opening or using a node's database. Each names the file that it is about.
 
 use std::path::PathBuf;
 

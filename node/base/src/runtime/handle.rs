@@ -1,5 +1,6 @@
-//! The handle through which the rest of a node accesses the replica's driver. Reads use the published view, and
-//! requests go through a bounded queue. Callers and peers are rejected instead of blocked when the queue is full.
+//! The handle through which the rest of a node accesses the task that owns the replicated state (the driver). Reads
+//! use the published snapshot, and requests go through a bounded queue. Callers and peers are rejected instead of
+//! blocked when the queue is full.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -18,12 +19,12 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::{self, AuditEntry};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::telemetry::{DriverLoad, FactLogger};
+use crate::telemetry::{DriverLoad, EventLogger};
 
 /// The capacity of the driver's queue of requests and frames. When it is full, callers get "busy" and peers get 429.
 pub const QUEUE_CAPACITY: usize = 1024;
 
-/// The most security notifications that wait for the mail queue. Further ones are logged and dropped.
+/// The maximum number of security notifications that wait for the mail queue. Further ones are logged and dropped.
 const MAX_NOTICES: usize = 16_384;
 
 /// How long a reader of the audit log waits for pending entries to be written.
@@ -46,7 +47,7 @@ pub enum DriverInput {
         question: Box<dyn AnyQuestion>,
         /// How many peers must store the change before the response is sent.
         concern: Option<WriteConcern>,
-        /// Where the answer goes.
+        /// The channel for the response.
         answer: oneshot::Sender<ReplicaResponse>,
     },
     /// A request for the statistics of gossip.
@@ -56,7 +57,7 @@ pub enum DriverInput {
     },
     /// A client is watching the cluster's status.
     Watched,
-    /// The operator vouches for this node's clock.
+    /// The operator confirms that this node's clock is correct.
     AcceptClock,
     /// An audit log entry that is not part of a change.
     Note(Row),
@@ -94,11 +95,11 @@ pub struct SharedState {
     reconfiguring: tokio::sync::Mutex<()>,
     calls: AtomicUsize,
     writes: AtomicU64,
-    down: AtomicBool,
-    leaving: AtomicBool,
+    is_store_down: AtomicBool,
+    is_draining: AtomicBool,
     notices: (mpsc::Sender<CredentialNotice>, tokio::sync::Mutex<mpsc::Receiver<CredentialNotice>>),
     /// Logs and counts the replica's events.
-    pub facts: FactLogger,
+    pub facts: EventLogger,
 }
 
 /// A handle for sending inputs to the driver, cheap to clone.
@@ -110,14 +111,24 @@ pub struct Handle {
 
 impl SharedState {
     /// Creates the shared state with an initial view.
-    pub fn new(view: Arc<View>, facts: FactLogger) -> SharedState {
+    pub fn new(view: Arc<View>, facts: EventLogger) -> SharedState {
         let (calls, writes) = (AtomicUsize::new(0), AtomicU64::new(0));
         let (down, leaving) = (AtomicBool::new(false), AtomicBool::new(false));
         let config = ArcSwap::new(view.config.clone());
         let reconfiguring = tokio::sync::Mutex::default();
         let (sender, receiver) = mpsc::channel(MAX_NOTICES);
         let notices = (sender, receiver.into());
-        SharedState { view: ArcSwap::new(view), config, reconfiguring, calls, writes, down, leaving, notices, facts }
+        SharedState {
+            view: ArcSwap::new(view),
+            config,
+            reconfiguring,
+            calls,
+            writes,
+            is_store_down: down,
+            is_draining: leaving,
+            notices,
+            facts,
+        }
     }
 
     /// The configuration for the next incarnation of the replica.
@@ -136,13 +147,13 @@ impl SharedState {
     }
 
     pub fn set_down(&self, down: bool) {
-        if self.down.swap(down, Ordering::Relaxed) != down {
-            self.facts.store_is_down(down);
+        if self.is_store_down.swap(down, Ordering::Relaxed) != down {
+            self.facts.set_store_down(down);
         }
     }
 
     pub fn is_down(&self) -> bool {
-        self.down.load(Ordering::Relaxed)
+        self.is_store_down.load(Ordering::Relaxed)
     }
 
     pub fn set_load(&self, calls: usize, writes: u64) {
@@ -169,7 +180,7 @@ impl Handle {
 
     /// Reports the node as not ready because it will stop soon, so that load balancers send callers elsewhere. Requests that still come are served.
     pub fn begin_drain(&self) {
-        self.shared.leaving.store(true, Ordering::Relaxed);
+        self.shared.is_draining.store(true, Ordering::Relaxed);
     }
 
     /// The reasons why the node is not ready, each as a stable name and a message. Empty if the node is ready.
@@ -182,7 +193,7 @@ impl Handle {
             reasons
                 .push(("store_failed", "the store failed; the replica is restarting from the data on disk".into()));
         }
-        if self.shared.leaving.load(Ordering::Relaxed) {
+        if self.shared.is_draining.load(Ordering::Relaxed) {
             reasons.push(("stopping", "the node is shutting down and draining connections".into()));
         }
         reasons
@@ -228,10 +239,10 @@ impl Handle {
         if self.shared.is_down() {
             return Err(down_error("the node's store is unavailable"));
         }
-        let (answer, answered) = oneshot::channel();
+        let (answer, receiver) = oneshot::channel();
         let (answer, receipt) = match self.inputs.try_send(DriverInput::Ask { actor, question, concern, answer }) {
             Ok(()) => {
-                answered.await.map_err(|_| down_error("the node's store is unavailable, or the node is stopping"))?
+                receiver.await.map_err(|_| down_error("the node's store is unavailable, or the node is stopping"))?
             }
             Err(mpsc::error::TrySendError::Full(_)) => return Err(Unavailable::Busy),
             Err(mpsc::error::TrySendError::Closed(_)) => return Err(down_error("the node is stopping")),
@@ -253,14 +264,14 @@ impl Handle {
     }
 
     /// Writes an audit log entry. If the queue is full, the entry is lost.
-    pub fn write_audit_entry(&self, line: &AuditEntry, at: Wall) {
-        let row = Row { table: Table::Audit, key: audit::key(at, 0), value: Some(line.to_bytes()) };
+    pub fn write_audit_entry(&self, entry: &AuditEntry, at: Wall) {
+        let row = Row { table: Table::Audit, key: audit::key(at, 0), value: Some(entry.to_bytes()) };
         self.inputs.try_send(DriverInput::Note(row)).ok();
     }
 
     /// Writes a peer's audit entry. Unlike [`Handle::write_audit_entry`], it waits for room in the queue.
-    pub async fn copy_audit_entry(&self, key: Vec<u8>, line: Vec<u8>) {
-        self.inputs.send(DriverInput::Note(Row { table: Table::Audit, key, value: Some(line) })).await.ok();
+    pub async fn copy_audit_entry(&self, key: Vec<u8>, entry: Vec<u8>) {
+        self.inputs.send(DriverInput::Note(Row { table: Table::Audit, key, value: Some(entry) })).await.ok();
     }
 
     /// Waits until earlier audit log entries can be read. The wait is short, so that a hung disk does not block
@@ -272,7 +283,7 @@ impl Handle {
         }
     }
 
-    /// Accepts this node's clock as it stands, in the name of the operator.
+    /// Accepts this node's current clock on behalf of the operator.
     pub async fn accept_clock(&self) {
         // Sending fails only if the node is stopping, and then it needs no clock.
         self.inputs.send(DriverInput::AcceptClock).await.ok();

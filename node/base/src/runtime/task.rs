@@ -6,32 +6,32 @@ use std::pin::Pin;
 use tokio::task::JoinHandle;
 use tracing::{Instrument, Level};
 
-use crate::telemetry::{REQUEST, RequestId, request_span};
+use crate::telemetry::{REQUEST_CONTEXT, RequestId, request_span};
 
 /// Runs the work for a client's request, so that its audit entries have the client's address. They and its log lines
 /// also get the request's ID, if it has one.
-pub fn for_client<F: Future>(
+pub fn with_request_context<F: Future>(
     address: Option<IpAddr>,
     id: Option<RequestId>,
     work: F,
 ) -> impl Future<Output = F::Output> {
     // Above the debug level, most requests log nothing, so the logger opens the span only when it writes a line.
     let span = request_span(id.as_ref().filter(|_| tracing::enabled!(Level::DEBUG)).map(RequestId::as_str));
-    REQUEST.scope((address, id), work.instrument(span))
+    REQUEST_CONTEXT.scope((address, id), work.instrument(span))
 }
 
 /// The address of the client whose request the current task serves.
 pub fn client_address() -> Option<IpAddr> {
-    REQUEST.try_with(|(address, _)| *address).ok().flatten()
+    REQUEST_CONTEXT.try_with(|(address, _)| *address).ok().flatten()
 }
 
 /// The ID of the HTTP request that the current task serves.
 pub fn request_id() -> Option<RequestId> {
-    REQUEST.try_with(|(_, id)| *id).ok().flatten()
+    REQUEST_CONTEXT.try_with(|(_, id)| *id).ok().flatten()
 }
 
 /// Does what `tokio::spawn` does, with one more allocation. The task inherits the client's address and the request ID.
 pub fn spawn(task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
     let task: Pin<Box<dyn Future<Output = ()> + Send>> = Box::pin(task);
-    tokio::spawn(for_client(client_address(), request_id(), task))
+    tokio::spawn(with_request_context(client_address(), request_id(), task))
 }

@@ -13,11 +13,11 @@ use tracing::{debug, error, info, warn};
 
 use super::Metrics;
 use super::outage::StoreOutage;
-use super::refusals::LoggedRefusals;
+use super::refusals::RejectionLogLimiter;
 use crate::formats::date;
 
 /// Logs and counts facts.
-pub struct FactLogger {
+pub struct EventLogger {
     changes: Counter,
     merged_cells: Counter,
     learned: Counter,
@@ -27,16 +27,16 @@ pub struct FactLogger {
     persist_errors: Counter,
     /// Counters of the sessions that were ended on this node, by the kind of request that ended them.
     sessions_ended: [(&'static str, Counter); 3],
-    refusals: LoggedRefusals,
+    refusals: RejectionLogLimiter,
     outage: StoreOutage,
 }
 
-impl FactLogger {
+impl EventLogger {
     /// Registers the counters with `meters`.
-    pub fn new(meters: &Metrics) -> FactLogger {
+    pub fn new(meters: &Metrics) -> EventLogger {
         let ended =
-            |(question, whose)| (question, meters.labeled_counter("symbolon_sessions_ended_total", [("of", whose)]));
-        FactLogger {
+            |(question, scope)| (question, meters.labeled_counter("symbolon_sessions_ended_total", [("of", scope)]));
+        EventLogger {
             changes: meters.counter("symbolon_changes_total"),
             merged_cells: meters.counter("symbolon_merged_cells_total"),
             learned: meters.counter("symbolon_learned_entries_total"),
@@ -50,7 +50,7 @@ impl FactLogger {
                 (RevokeEverything::NAME, "everybody"),
             ]
             .map(ended),
-            refusals: LoggedRefusals::default(),
+            refusals: RejectionLogLimiter::default(),
             outage: StoreOutage::default(),
         }
     }
@@ -67,7 +67,7 @@ impl FactLogger {
     }
 
     /// Records whether the replica is down after a store failure, or is running again.
-    pub fn store_is_down(&self, is_down: bool) {
+    pub fn set_store_down(&self, is_down: bool) {
         self.outage.set_down(is_down);
     }
 
@@ -125,12 +125,12 @@ impl FactLogger {
             }
             Fact::Restored { from, ops } => {
                 self.restored.increment(*ops);
-                let words = "recovering this node's changes from peers, because its database lacks them";
+                let message = "recovering this node's changes from peers, because its database lacks them";
                 let why = "the database was replaced with an older copy, or this node's identity is compromised";
-                warn!(%from, ops, why, "{words}");
+                warn!(%from, ops, why, "{message}");
             }
-            Fact::PutBack { made, is_alone } => log_restore(*made, *is_alone),
-            Fact::Unconfirmed { cause, is_alone } => log_unconfirmed(*cause, *is_alone),
+            Fact::PutBack { made: backup_time, is_alone } => log_restore(*backup_time, *is_alone),
+            Fact::Unconfirmed { cause, is_alone } => log_unconfirmed_database(*cause, *is_alone),
             Fact::Confirmed { by } => info!(peer = %by, "a peer has confirmed this node's database"),
             Fact::Impersonated { from, what } => {
                 self.impersonations.increment(1);
@@ -144,6 +144,7 @@ impl FactLogger {
             Fact::Superseded { by, .. } => {
                 error!(by = by.0, "another process is running with this node's identity; stopping");
             }
+            // Every retried boot reports the same reasons, which would flood the log.
             Fact::Readiness { .. } if self.outage.is_down() => {}
             Fact::Readiness { reasons } if reasons.is_empty() => info!("ready"),
             Fact::Readiness { reasons } => warn!(reasons = reasons.join(", "), "not ready"),
@@ -157,8 +158,8 @@ impl FactLogger {
     }
 }
 
-fn log_restore(made: Wall, is_alone: bool) {
-    let since = date::date_time(made);
+fn log_restore(backup_time: Wall, is_alone: bool) {
+    let since = date::date_time(backup_time);
     match is_alone {
         true => warn!(
             since,
@@ -169,7 +170,7 @@ fn log_restore(made: Wall, is_alone: bool) {
     }
 }
 
-fn log_unconfirmed(cause: RecoveryMark, is_alone: bool) {
+fn log_unconfirmed_database(cause: RecoveryMark, is_alone: bool) {
     let remedy = match (cause, is_alone) {
         (RecoveryMark::Joining, _) => {
             let remedy = "connect it to its peers with `symbolon node bootstrap`, or start a new cluster with \

@@ -22,6 +22,7 @@ impl Metrics {
     /// Adds the increase of the replica's gossip counters since the last reading to the metrics.
     pub(super) fn record_gossip_stats(&self, stats: &Stats) {
         let mut snapshot = self.last_snapshot.lock().unwrap_or_else(PoisonError::into_inner);
+        // The replica has restarted, so its counters began again at zero.
         if snapshot.started_at != stats.started_at {
             *snapshot = CounterSnapshot { started_at: stats.started_at, counts: BTreeMap::new() };
         }

@@ -11,7 +11,7 @@ use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Registry, fmt, registry, reload};
 
-use super::{REQUEST, RequestId, request_span};
+use super::{REQUEST_CONTEXT, RequestId, request_span};
 
 /// Changes the log level of the process.
 pub struct LogLevel(reload::Handle<Targets, Registry>);
@@ -57,7 +57,8 @@ where
         writer: Writer<'_>,
         event: &Event<'_>,
     ) -> std::fmt::Result {
-        let id = REQUEST.try_with(|(_, id)| *id).ok().flatten().filter(|_| context.lookup_current().is_none());
+        let id =
+            REQUEST_CONTEXT.try_with(|(_, id)| *id).ok().flatten().filter(|_| context.lookup_current().is_none());
         let _span = request_span(id.as_ref().map(RequestId::as_str)).entered();
         self.0.format_event(context, writer, event)
     }

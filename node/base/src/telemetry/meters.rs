@@ -74,7 +74,7 @@ pub struct DriverLoad {
     pub queued: usize,
     /// Callers and peers that wait for an answer.
     pub calls: usize,
-    /// Writes on their way to the disk.
+    /// Writes that are not yet durable.
     pub writes: u64,
 }
 
@@ -159,7 +159,7 @@ impl Metrics {
     }
 
     /// Counts a handshake of the replica link, by this node's side and by outcome.
-    pub fn link_handshake(&self, side: &'static str, outcome: &'static str) {
+    pub fn count_link_handshake(&self, side: &'static str, outcome: &'static str) {
         let key = metric_key("symbolon_link_handshakes_total", &[("side", side), ("outcome", outcome)]);
         self.recorder.register_counter(&key, &METADATA).increment(1);
     }
@@ -205,7 +205,7 @@ impl Metrics {
     }
 
     /// Sets the gauges for the size of the database and the free disk space.
-    pub fn disk_space(&self, DiskSpace { used_bytes, free_bytes }: DiskSpace) {
+    pub fn set_disk_space(&self, DiskSpace { used_bytes, free_bytes }: DiskSpace) {
         self.set_gauge("symbolon_database_bytes", used_bytes as f64);
         self.set_gauge("symbolon_disk_free_bytes", free_bytes as f64);
     }

@@ -14,16 +14,16 @@ mod refusals;
 mod request_id;
 mod sign_ins;
 
-pub use facts::FactLogger;
+pub use facts::EventLogger;
 pub use info_gauges::InfoGauges;
 pub use log::{LogLevel, start as start_logging};
 pub use meters::{DriverLoad, Metrics, RouteGroup};
-pub(crate) use request_id::{REQUEST, request_span};
+pub(crate) use request_id::{REQUEST_CONTEXT, request_span};
 pub use request_id::{RequestId, RequestIdGenerator};
 pub use sign_ins::{OK, SignInMethod};
 
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    DriverLoad as Load, FactLogger as Facts, InfoGauges as Present, Metrics as Meters, RouteGroup as Route,
+    DriverLoad as Load, EventLogger as Facts, InfoGauges as Present, Metrics as Meters, RouteGroup as Route,
 };

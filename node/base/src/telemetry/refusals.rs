@@ -14,14 +14,14 @@ const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Refusals that were logged lately, by sender and reason.
 #[derive(Default)]
-pub(super) struct LoggedRefusals(Mutex<BTreeMap<(Option<NodeId>, Reject), LogWindow>>);
+pub(super) struct RejectionLogLimiter(Mutex<BTreeMap<(Option<NodeId>, Reject), LogWindow>>);
 
 struct LogWindow {
     at: Instant,
     left_out: u64,
 }
 
-impl LoggedRefusals {
+impl RejectionLogLimiter {
     /// Logs a refused frame, or counts it if there was a line for the same sender and reason lately.
     pub(super) fn log_rejection(&self, from: Option<NodeId>, reason: Reject) {
         let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -46,6 +46,7 @@ impl LoggedRefusals {
             }
             let LogWindow { left_out, .. } = std::mem::replace(logged, LogWindow { at: now, left_out: 0 });
             match from {
+                // Removing an idle window lets the next rejection be logged immediately.
                 _ if left_out == 0 => return false,
                 None => debug!(%reason, left_out, "more unauthenticated frames rejected (not logged individually)"),
                 Some(from) => warn!(%from, %reason, left_out, "more frames rejected (not logged individually)"),

@@ -7,7 +7,7 @@ use tracing::Span;
 
 tokio::task_local! {
     /// The client's address and the ID of the request that the current task serves.
-    pub(crate) static REQUEST: (Option<IpAddr>, Option<RequestId>);
+    pub(crate) static REQUEST_CONTEXT: (Option<IpAddr>, Option<RequestId>);
 }
 
 /// Identifies one HTTP request with 16 hexadecimal digits.

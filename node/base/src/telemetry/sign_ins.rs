@@ -4,8 +4,8 @@ use symbolon_core::oauth::grants::{self, Grant};
 
 use super::Metrics;
 
-const SIGN_INS: &str = "symbolon_sign_ins_total";
-const SECOND_FACTORS: &str = "symbolon_second_factors_total";
+const SIGN_INS_METRIC: &str = "symbolon_sign_ins_total";
+const SECOND_FACTORS_METRIC: &str = "symbolon_second_factors_total";
 const TOKENS_METRIC: &str = "symbolon_tokens_total";
 
 /// The outcome label of every successful operation.
@@ -62,13 +62,13 @@ impl SignInMethod {
 
 impl Metrics {
     /// Counts a sign-in by its method, and by its outcome: success or the reason for refusal.
-    pub fn sign_in(&self, method: SignInMethod, outcome: &'static str) {
-        self.labeled_counter(SIGN_INS, [("way", method.name()), ("outcome", outcome)]).increment(1);
+    pub fn count_sign_in(&self, method: SignInMethod, outcome: &'static str) {
+        self.labeled_counter(SIGN_INS_METRIC, [("way", method.name()), ("outcome", outcome)]).increment(1);
     }
 
     /// Counts a second-factor attempt by its kind and outcome.
-    pub fn second_factor(&self, kind: &'static str, outcome: &'static str) {
-        self.labeled_counter(SECOND_FACTORS, [("kind", kind), ("outcome", outcome)]).increment(1);
+    pub fn count_second_factor(&self, kind: &'static str, outcome: &'static str) {
+        self.labeled_counter(SECOND_FACTORS_METRIC, [("kind", kind), ("outcome", outcome)]).increment(1);
     }
 
     /// Counts a token request by its `grant_type` and outcome.
@@ -91,10 +91,10 @@ impl Metrics {
     pub(super) fn init_counters(&mut self) {
         for method in SignInMethod::ALL {
             for outcome in method.initial_outcomes() {
-                self.labeled_counter(SIGN_INS, [("way", method.name()), ("outcome", *outcome)]).increment(0);
+                self.labeled_counter(SIGN_INS_METRIC, [("way", method.name()), ("outcome", *outcome)]).increment(0);
             }
         }
-        self.labeled_counter(SECOND_FACTORS, [("kind", "code"), ("outcome", OK)]).increment(0);
+        self.labeled_counter(SECOND_FACTORS_METRIC, [("kind", "code"), ("outcome", OK)]).increment(0);
         for grant in grants::ALL {
             let counter = self.labeled_counter(TOKENS_METRIC, [("grant", grant_label(grant)), ("outcome", OK)]);
             counter.increment(0);

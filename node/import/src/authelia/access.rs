@@ -80,7 +80,7 @@ impl<'a> Rule<'a> {
     }
 
     /// Whether the rule matches every user and every request.
-    pub fn is_final(&self) -> bool {
+    pub fn matches_everything(&self) -> bool {
         self.subjects.is_empty() && self.conditions.is_empty()
     }
 }
@@ -99,7 +99,7 @@ pub struct Access<'a> {
 impl<'a> Access<'a> {
     /// The equivalent of these rules, followed by a default policy.
     pub fn from_rules(rules: &[&Rule<'a>], default: Policy) -> Self {
-        let end = rules.iter().position(|rule| rule.is_final());
+        let end = rules.iter().position(|rule| rule.matches_everything());
         let default = end.map_or(default, |end| rules[end].policy);
         let mut rules = &rules[..end.unwrap_or(rules.len())];
         // A last rule with the default policy changes nothing, whichever requests it matches.

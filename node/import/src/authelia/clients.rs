@@ -80,7 +80,7 @@ impl Reader {
         let mut client = ClientConverter { field, profile: Map::new(), notes: Vec::new() };
         client.set("client_name", if name.is_empty() { id } else { name });
         let secret = client.convert_authentication()?;
-        scopes.extend(client.grants_and_scopes()?);
+        scopes.extend(client.convert_grants_and_scopes()?);
         client.convert_request_options(config)?;
         client.convert_token_options(config)?;
         let sector = field.get_or_legacy("sector_identifier_uri", "sector_identifier")?.text()?;
@@ -154,7 +154,7 @@ impl<'a> ClientConverter<'a> {
     }
 
     /// Sets the grant types and scopes, and returns the scopes.
-    fn grants_and_scopes(&mut self) -> Result<BTreeSet<&'a str>, Note> {
+    fn convert_grants_and_scopes(&mut self) -> Result<BTreeSet<&'a str>, Note> {
         let mut grants = self.field.get("grant_types")?.text_list()?;
         if grants.is_empty() {
             grants.push("authorization_code");

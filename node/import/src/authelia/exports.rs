@@ -41,7 +41,7 @@ impl Reader {
                         reader.add_note(row.location_of(name), problem);
                         Ok(())
                     }
-                    _ => reader.read_credential(row, user),
+                    _ => reader.read_passkey(row, user),
                 }
             });
         }
@@ -111,7 +111,7 @@ impl Reader {
         Ok(())
     }
 
-    fn read_credential(&mut self, row: Field<'_>, user: usize) -> Result<(), Note> {
+    fn read_passkey(&mut self, row: Field<'_>, user: usize) -> Result<(), Note> {
         let passkey = ImportedPasskey {
             name: row.get("description")?.text()?.into(),
             credential_id: BASE64URL_NOPAD.encode(&decode_base64(row.get("kid")?)?),

@@ -80,7 +80,7 @@ pub fn decode_file(file: &InputFile) -> Result<FileText<'_>, Note> {
     let is_section = |line: &str| line.split_once(':').is_some_and(|(key, _)| SECTIONS.contains(&key));
     let mut first_lines = yaml.trim_start().lines().take(MAX_TITLE_LINES).peekable();
     if first_lines.peek().is_some_and(|line| line.trim() == TOTP_HEADER) {
-        yaml = totp_rows(&file.name, &yaml)?.into();
+        yaml = totp_csv_to_yaml(&file.name, &yaml)?.into();
     } else if first_lines.any(is_totp_header) {
         let problem = "this TOTP export was edited or saved by a spreadsheet: use the file as Authelia wrote it";
         return Err(note_at(&file.name, problem));
@@ -107,7 +107,7 @@ fn check_configuration_size(name: &str, text: &str) -> Result<(), Note> {
 }
 
 /// Converts the CSV export to the YAML export, line by line. Authelia does not quote its fields.
-fn totp_rows(name: &str, text: &str) -> Result<String, Note> {
+fn totp_csv_to_yaml(name: &str, text: &str) -> Result<String, Note> {
     let mut yaml = String::new();
     for (index, line) in text.lines().map(str::trim).enumerate() {
         let fields: Vec<&str> = line.rsplitn(6, ',').collect();
@@ -136,7 +136,7 @@ fn totp_rows(name: &str, text: &str) -> Result<String, Note> {
 impl FileText<'_> {
     /// Parses the file and determines what it is.
     pub fn parse(&self) -> Result<Document<'_>, Note> {
-        if let Some(problem) = other_format(&self.yaml) {
+        if let Some(problem) = wrong_format_error(&self.yaml) {
             return Err(note_at(self.name, problem));
         }
         let node = yaml::parse(self.name, &self.yaml)?;
@@ -167,7 +167,7 @@ impl FileText<'_> {
 }
 
 /// The error for a file whose first line belongs to another format.
-fn other_format(text: &str) -> Option<&'static str> {
+fn wrong_format_error(text: &str) -> Option<&'static str> {
     let first = text.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with('#'))?;
     if first.starts_with("otpauth://") {
         Some("this is a list of TOTP URIs: export the secrets as YAML or CSV instead")

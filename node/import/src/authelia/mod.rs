@@ -61,7 +61,7 @@ impl Reader {
     fn read(&mut self, documents: &[Document<'_>]) -> Result<(), Note> {
         let of_kind = |kind| documents.iter().filter(move |document| document.kind == kind);
         let config = Config(of_kind(FileKind::Configuration).map(Document::root).collect());
-        self.check_complete(&config, |kind| of_kind(kind).next().is_some())?;
+        self.check_required_files(&config, |kind| of_kind(kind).next().is_some())?;
         let claims = self.custom_claims(&config)?;
         for document in of_kind(FileKind::Users) {
             self.read_users(document.root().get("users")?, &claims)?;
@@ -79,7 +79,7 @@ impl Reader {
     }
 
     /// Reports each file that the import needs but was not given.
-    fn check_complete(&mut self, config: &Config<'_>, has: impl Fn(FileKind) -> bool) -> Result<(), Note> {
+    fn check_required_files(&mut self, config: &Config<'_>, has: impl Fn(FileKind) -> bool) -> Result<(), Note> {
         let ldap = config.get(&["authentication_backend", "ldap"])?;
         match (has(FileKind::Users), ldap.is_set()) {
             (false, true) => {

@@ -70,7 +70,7 @@ impl<'a> SiteRule<'a> {
     }
 
     /// Whether the rule applies to a host, or to every host of a wildcard.
-    fn covers(&self, site: &str) -> bool {
+    fn covers_site(&self, site: &str) -> bool {
         let covers = |domain: &String| domain == site || domain.starts_with("*.") && site.ends_with(&domain[1..]);
         self.domains.iter().any(covers)
     }
@@ -106,7 +106,7 @@ impl Reader {
         let mut ids: BTreeSet<String> = self.source.records.apps.iter().map(|app| app.client_id.clone()).collect();
         for (site, location) in sites {
             let Site { rules: applicable, public_paths, lost_exemption } = Site::for_host(&rules, &site);
-            if applicable.first().is_some_and(|rule| rule.is_final() && rule.policy == Policy::Bypass) {
+            if applicable.first().is_some_and(|rule| rule.matches_everything() && rule.policy == Policy::Bypass) {
                 self.add_note(
                     location,
                     "the domain needs no sign-in, so it gets no app: remove forward auth from it in the proxy",
@@ -155,13 +155,13 @@ impl<'r, 'a> Site<'r, 'a> {
     fn for_host(rules: &'r [SiteRule<'a>], host: &str) -> Self {
         let mut site = Site::default();
         for entry in rules {
-            let is_named = entry.covers(host);
+            let is_named = entry.covers_site(host);
             let rule = match &entry.pattern {
                 _ if is_named => &entry.rule,
                 Some((conditional, suffixes)) if suffixes.iter().any(|suffix| host.ends_with(suffix)) => conditional,
                 _ => continue,
             };
-            if rule.policy == Policy::Bypass && !rule.is_final() {
+            if rule.policy == Policy::Bypass && !rule.matches_everything() {
                 // An earlier rule may restrict the same paths.
                 let is_public = is_named
                     && site.rules.is_empty()
@@ -173,7 +173,7 @@ impl<'r, 'a> Site<'r, 'a> {
                 continue;
             }
             site.rules.push(rule);
-            if rule.is_final() {
+            if rule.matches_everything() {
                 break;
             }
         }

@@ -52,7 +52,7 @@ fn parse(files: &[&[u8]]) -> ParseResult {
     read(&files.iter().enumerate().map(file).collect::<Vec<_>>())
 }
 
-fn with(users: &str, config: &str) -> ParseResult {
+fn parse_with(users: &str, config: &str) -> ParseResult {
     parse(&[users, config, IDENTIFIERS, TOTP, WEBAUTHN].map(str::as_bytes))
 }
 
@@ -69,7 +69,7 @@ fn records(parsed: ParseResult) -> Value {
 }
 
 fn client(options: &str) -> ParseResult {
-    with(USERS, &format!("identity_providers:\n  oidc:\n    clients:\n      - {{client_id: app, {options}}}\n"))
+    parse_with(USERS, &format!("identity_providers:\n  oidc:\n    clients:\n      - {{client_id: app, {options}}}\n"))
 }
 
 fn has_note(source: &ParsedExport, text: &str) -> bool {
@@ -78,7 +78,7 @@ fn has_note(source: &ParsedExport, text: &str) -> bool {
 
 #[test]
 fn users_keep_their_subjects_factors_and_unquoted_text() {
-    let source = with(USERS, CONFIG).unwrap();
+    let source = parse_with(USERS, CONFIG).unwrap();
     let [ada, bond] = &source.records.users[..] else { panic!("two users") };
     let profile = json!({ "name": "Ada Müller", "email": "ada@example.org", "email_verified": true });
     assert_eq!((json!(ada.profile), &*ada.location), (profile, "0.yml, line 2 (ada)"));
@@ -97,7 +97,7 @@ fn users_keep_their_subjects_factors_and_unquoted_text() {
 
 #[test]
 fn files_give_the_same_records_however_they_are_saved() {
-    let expected = records(with(USERS, CONFIG));
+    let expected = records(parse_with(USERS, CONFIG));
     let utf16 = |text: &str| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     let forms: [fn(&str) -> Vec<u8>; 6] = [
         |text| format!("\u{feff}{text}").into(),
@@ -115,7 +115,7 @@ fn files_give_the_same_records_however_they_are_saved() {
     let merged = "base: &base {disabled: true, groups: [2]}\nusers:\n  007: {<<: *base, groups: 1, password: $plaintext$hunter2}";
     let tabs = format!("{json:#}").replace("  ", "\t");
     for users in [&json.to_string(), &tabs] {
-        assert_eq!(records(with(users, CONFIG)), records(with(merged, CONFIG)));
+        assert_eq!(records(parse_with(users, CONFIG)), records(parse_with(merged, CONFIG)));
     }
     let csv = "issuer,username,algorithm,digits,period,secret\r\nExample, Inc.,ada,SHA256,8,60,MFRGGZFF\r\n\r\n";
     assert_eq!(records(parse(&[USERS, CONFIG, IDENTIFIERS, csv, WEBAUTHN].map(str::as_bytes))), expected);
@@ -142,8 +142,8 @@ fn users_whose_second_factor_is_lost_need_a_link() {
     let needs_link = |parsed: ParseResult| {
         Vec::from_iter(parsed.unwrap().records.users.iter().map(|user| user.needs_link.is_some()))
     };
-    assert_eq!(needs_link(with(USERS, "duo_api: {hostname: duo.example.org}")), [false, true]);
-    assert_eq!(needs_link(with(USERS, "duo_api: {disable: true}")), [false, false]);
+    assert_eq!(needs_link(parse_with(USERS, "duo_api: {hostname: duo.example.org}")), [false, true]);
+    assert_eq!(needs_link(parse_with(USERS, "duo_api: {disable: true}")), [false, false]);
     let respelled = [USERS, &TOTP.replace("ada", "Ada"), "webauthn_credentials: []"];
     assert_eq!(needs_link(parse(&respelled.map(str::as_bytes))), [true, false]);
     let cloned = WEBAUTHN.replace("backup_eligible", "clone_warning");
@@ -200,11 +200,11 @@ fn template_expressions_are_never_values() {
         "access_control:\n# {{- if false }}\n  default_policy: one_factor\n# {{- end }}",
     ];
     for config in configs {
-        assert!(errors(with(USERS, config))[0].message.contains("config template"), "{config}");
+        assert!(errors(parse_with(USERS, config))[0].message.contains("config template"), "{config}");
     }
     let users = "users:\n  ada: {displayname: '{{ a }}'}";
     assert_eq!(
-        records(with(users, "session:\n  secret: {{ secret \"a\" }}"))["users"][0]["profile"]["name"],
+        records(parse_with(users, "session:\n  secret: {{ secret \"a\" }}"))["users"][0]["profile"]["name"],
         "{{ a }}"
     );
 }
@@ -220,7 +220,7 @@ identity_providers:
     claims_policies:
       all: {custom_claims: {quota: {attribute: gigabytes}, teams: {}, sub: {attribute: teams}, computed: {}}}
 ";
-    let source = with("users:\n  ada: {extra: {gigabytes: 5, teams: [red, 007], salary: 1}}", config).unwrap();
+    let source = parse_with("users:\n  ada: {extra: {gigabytes: 5, teams: [red, 007], salary: 1}}", config).unwrap();
     assert_eq!(source.records.users[0].profile["claims"], json!({ "quota": 5, "teams": ["red", "007"] }));
     assert!(["salary", "computed", "reserved"].iter().all(|text| has_note(&source, text)));
 }
@@ -249,7 +249,7 @@ fn rules_are_converted_exactly_or_admit_no_users() {
         let clients = "[{client_id: app, authorization_policy: custom}]";
         let config =
             format!("identity_providers:\n  oidc: {{authorization_policies: {policies}, clients: {clients}}}");
-        let records = with(USERS, &config).unwrap().records;
+        let records = parse_with(USERS, &config).unwrap().records;
         let app = &records.apps[0];
         assert_eq!(
             json!([app.everyone, app.groups, app.second_factor, records.users[0].denied_apps]),
@@ -275,7 +275,7 @@ access_control:
     - {domain_regex: '^b', policy: deny}
     - {domain: b.example.com, policy: one_factor}
 ";
-    let apps = with(USERS, config).unwrap().records.apps;
+    let apps = parse_with(USERS, config).unwrap().records.apps;
     let summary =
         |app: &ImportedApp| json!([app.client_id, app.everyone, app.groups, app.profile.get("public_paths")]);
     let expected = json!([
@@ -311,7 +311,7 @@ fn a_bypass_rule_without_an_equivalent_requires_a_sign_in_instead() {
     ];
     for (rules, public_paths, is_noted) in cases {
         let last = "{domain: a.example.org, policy: two_factor, subject: group:staff}";
-        let source = with(USERS, &format!("access_control: {{rules: [{rules}, {last}]}}")).unwrap();
+        let source = parse_with(USERS, &format!("access_control: {{rules: [{rules}, {last}]}}")).unwrap();
         let app = &source.records.apps[0];
         assert_eq!(
             json!([app.everyone, app.groups, app.second_factor, app.profile.get("public_paths")]),
@@ -321,13 +321,13 @@ fn a_bypass_rule_without_an_equivalent_requires_a_sign_in_instead() {
         assert_eq!(has_note(&source, "public_paths"), is_noted, "{rules}");
     }
     let open = format!("access_control: {{rules: [{restricted}, {{domain: a.example.org, policy: bypass}}]}}");
-    assert!(!with(USERS, &open).unwrap().records.apps[0].everyone);
+    assert!(!parse_with(USERS, &open).unwrap().records.apps[0].everyone);
 }
 
 #[test]
 fn a_username_with_capital_letters_is_noted() {
     for (name, is_noted) in [("ada", false), ("Ada", true), ("Émile", true)] {
-        let source = with(&format!("users:\n  {name}: {{displayname: Ada}}"), CONFIG).unwrap();
+        let source = parse_with(&format!("users:\n  {name}: {{displayname: Ada}}"), CONFIG).unwrap();
         assert_eq!(has_note(&source, "lowercase"), is_noted, "{name}");
     }
 }
@@ -379,8 +379,8 @@ fn bad_files_get_an_error_with_the_line_and_without_the_value() {
         assert_eq!(error.location, format!("5.yml{line}"), "{error:?}");
         assert!(error.message.contains(problem) && !error.message.contains("hunter2"), "{error:?}");
     }
-    let split = with("users: {ada: {password: $argon2id$m=8,p=1$hunter2}}", CONFIG).unwrap();
+    let split = parse_with("users: {ada: {password: $argon2id$m=8,p=1$hunter2}}", CONFIG).unwrap();
     assert!(!has_note(&split, "hunter2"));
     let bad: String = (0..2 * MAX_ERRORS).map(|index| format!("  user{index}: text\n")).collect();
-    assert_eq!(errors(with(&format!("users:\n{bad}"), CONFIG)).len(), MAX_ERRORS);
+    assert_eq!(errors(parse_with(&format!("users:\n{bad}"), CONFIG)).len(), MAX_ERRORS);
 }

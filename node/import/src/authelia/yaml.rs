@@ -15,7 +15,7 @@ pub const MAX_DEPTH: usize = 32;
 /// The maximum number of keys and values in one file.
 const MAX_NODES: usize = 64 * MAX_USERS;
 /// Aliases may insert this many bytes, plus [`ALIAS_FACTOR`] times the size of the file.
-const ALIAS_BYTES: usize = 1 << 20;
+const BASE_ALIAS_BYTES: usize = 1 << 20;
 const ALIAS_FACTOR: usize = 4;
 /// What a node adds to the expanded size, apart from its text.
 const NODE_BYTES: usize = 8;
@@ -64,14 +64,14 @@ type YamlError = (usize, String);
 
 /// Parses a file with at most one document. Errors never quote a value.
 pub fn parse<'a>(name: &str, text: &'a str) -> Result<Node<'a>, Note> {
-    build(text).map_err(|(line, problem)| note_at(format!("{name}, line {line}"), problem))
+    build_tree(text).map_err(|(line, problem)| note_at(format!("{name}, line {line}"), problem))
 }
 
-fn build(text: &str) -> Result<Node<'_>, YamlError> {
+fn build_tree(text: &str) -> Result<Node<'_>, YamlError> {
     let mut open: Vec<OpenCollection<'_>> = Vec::new();
     let mut anchors: BTreeMap<usize, SizedNode<'_>> = BTreeMap::new();
     let mut root = Node { line: 1, value: Value::Null("") };
-    let mut alias_budget = ALIAS_BYTES + ALIAS_FACTOR * text.len();
+    let mut alias_budget = BASE_ALIAS_BYTES + ALIAS_FACTOR * text.len();
     for (count, event) in Parser::new_from_str(text).enumerate() {
         let (event, span) = event
             .map_err(|error| (error.marker().line(), format!("the file is not valid YAML: {}", error.info())))?;

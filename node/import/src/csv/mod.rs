@@ -12,7 +12,7 @@ use symbolon_api::import::Note;
 pub use self::columns::{Column, Field};
 use self::table::{Row, Table};
 pub use self::update::{take_updates, update_rows};
-use crate::collect::Collector;
+use crate::collect::ImportCollector;
 use crate::{InputFile, ParseResult, note_at, sniff, text};
 
 const DELIMITERS: [u8; 4] = *b",;\t|";
@@ -36,7 +36,7 @@ pub fn read_for_update(files: &[InputFile]) -> (ParseResult, Vec<Column>) {
 }
 
 fn read_files(files: &[InputFile], is_update: bool) -> (ParseResult, Vec<Column>) {
-    let (mut collector, mut columns) = (Collector::new(files), Vec::new());
+    let (mut collector, mut columns) = (ImportCollector::new(files), Vec::new());
     for file in files {
         if collector.is_stopped() {
             break;
@@ -62,8 +62,8 @@ fn location(file: &InputFile, row: usize) -> String {
     format!("{}{ROW_SEPARATOR}{row}", file.name)
 }
 
-fn read_file(file: &InputFile, collector: &mut Collector, is_update: bool) -> Result<Vec<Column>, Note> {
-    if let Some(message) = sniff::binary_format(&file.bytes) {
+fn read_file(file: &InputFile, collector: &mut ImportCollector, is_update: bool) -> Result<Vec<Column>, Note> {
+    if let Some(message) = sniff::binary_format_error(&file.bytes) {
         return Err(note_at(&file.name, message));
     }
     let text = text::decode(file).map_err(|error| encoding_error(file).unwrap_or(error))?;

@@ -6,7 +6,7 @@ use zeroize::Zeroizing;
 
 use super::columns::{Column, EMAIL, Field, PHONE, normalize_name};
 use super::table::{Row, trim};
-use crate::collect::complete_name;
+use crate::collect::fill_display_name;
 use crate::sniff;
 
 const TRUE_WORDS: &str = "true t yes y 1 x on wahr ja j vrai oui";
@@ -16,10 +16,10 @@ const DISABLED_WORDS: &str = "disabled inactive suspended archived blocked locke
                         deprovisioned staged unconfirmed deaktiviert inaktiv gesperrt archiviert desactive inactif \
                         suspendu archive bloque";
 /// The statuses of enabled users who must set a password first, in Okta's API and reports and in Amazon Cognito.
-const AWAITS_PASSWORD: &str =
+const NEEDS_PASSWORD_STATUSES: &str =
     "provisioned pendinguseraction recovery passwordreset passwordexpired resetrequired forcechangepassword";
 /// What databases and people write instead of leaving a cell empty.
-const NO_VALUE: [&str; 5] = ["NULL", "\\N", "N/A", "n/a", "-"];
+const EMPTY_CELL_MARKERS: [&str; 5] = ["NULL", "\\N", "N/A", "n/a", "-"];
 const FORMULA_ERRORS: [&str; 8] = ["#N/A", "#REF!", "#NAME?", "#VALUE!", "#ERROR!", "#NV", "#BEZUG!", "#WERT!"];
 
 /// A user, while the cells of their row are being read.
@@ -60,7 +60,7 @@ pub(super) fn parse_user(
         let email = user.profile.get("email").and_then(Value::as_str);
         user.name = email.ok_or("this row has no username and no email address: add one, or delete the row")?.into();
     }
-    complete_name(&mut user.profile);
+    fill_display_name(&mut user.profile);
     if !parsed.claims.is_empty() {
         user.profile.insert("claims".to_owned(), std::mem::take(&mut parsed.claims).into());
     }
@@ -103,7 +103,7 @@ fn check_shape(row: &Row, columns: &[Column], is_update: bool) -> Result<(), Str
 
 impl ParsedRow {
     fn read_cell(&mut self, field: &Field, column: &str, cell: &str) -> Result<(), String> {
-        let value = Some(trim(cell)).filter(|value| !NO_VALUE.contains(value)).unwrap_or_default();
+        let value = Some(trim(cell)).filter(|value| !EMPTY_CELL_MARKERS.contains(value)).unwrap_or_default();
         if value.is_empty() && *field != Field::Status {
             return Ok(());
         }
@@ -125,9 +125,9 @@ impl ParsedRow {
                 user.profile.entry(*claim).or_insert_with(|| value.into());
             }
             Field::EmailVerified => drop(user.profile.insert("email_verified".to_owned(), flag()?.into())),
-            Field::Groups => user.groups.extend(list(value)),
+            Field::Groups => user.groups.extend(parse_list(value)),
             Field::Disabled => user.disabled |= is_one_of(&normalize_name(value), DISABLED_WORDS) || flag()?,
-            Field::Status | Field::NewStatus if is_one_of(&status_word(value), AWAITS_PASSWORD) => {
+            Field::Status | Field::NewStatus if is_one_of(&status_word(value), NEEDS_PASSWORD_STATUSES) => {
                 self.is_password_temporary = true;
             }
             Field::Status | Field::NewStatus => user.disabled |= !is_enabled(value).ok_or_else(status)?,
@@ -143,7 +143,7 @@ impl ParsedRow {
             Field::TemporaryPassword => self.is_password_temporary |= flag()?,
             Field::Sub => user.sub = Some(without_text_marker(value).to_owned()),
             Field::Claim(name) => drop(self.claims.insert(name.clone(), value.into())),
-            Field::ListClaim(name) => drop(self.claims.insert(name.clone(), list(value).into())),
+            Field::ListClaim(name) => drop(self.claims.insert(name.clone(), parse_list(value).into())),
         }
         Ok(())
     }
@@ -214,7 +214,7 @@ fn is_enabled(value: &str) -> Option<bool> {
 }
 
 /// The items of a cell. A JSON array allows items that contain a separator.
-fn list(value: &str) -> Vec<String> {
+fn parse_list(value: &str) -> Vec<String> {
     let split = |_| value.split([',', ';', '|', '\n', '\r']).map(str::to_owned).collect();
     let items: Vec<String> = serde_json::from_str(value).unwrap_or_else(split);
     items.iter().map(|item| trim(item)).filter(|item| !item.is_empty()).map(str::to_owned).collect()

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::collect::testing::{assert_error, encodings, file, users_json};
 
-const CLEAN: &str = "username,email,given_name,family_name,groups,disabled\n\
+const CLEAN_CSV: &str = "username,email,given_name,family_name,groups,disabled\n\
                      ada,ada@example.org,Ada,Lovelace,\"staff,ops\",no\n\
                      zoe,zoe@example.org,Zoë,Müller,,yes\n";
 
@@ -13,7 +13,7 @@ fn parse(bytes: impl AsRef<[u8]>) -> ParseResult {
     read(&[file("f", bytes)])
 }
 
-fn first(text: &str) -> Value {
+fn first_user(text: &str) -> Value {
     users_json(parse(text))[0].clone()
 }
 
@@ -25,17 +25,17 @@ fn every_way_of_saving_gives_the_same_users() {
         { "name": "zoe", "disabled": true, "profile":
             { "email": "zoe@example.org", "name": "Zoë Müller", "given_name": "Zoë", "family_name": "Müller" } },
     ]);
-    let (header, rows) = CLEAN.split_once('\n').unwrap();
+    let (header, rows) = CLEAN_CSV.split_once('\n').unwrap();
     let mut texts = vec![
-        CLEAN.replace(',', ";"),
-        CLEAN.replace(',', "\t").replace("staff\tops", "staff\nops"),
-        CLEAN.replace(',', " ,\u{a0} "),
-        format!("sep=;\n{}", CLEAN.replace(',', ";")),
-        format!("User\nExported 2026-01-02, 10:00; internal\n\n,,,\n{CLEAN}"),
-        CLEAN.replace('\n', ",,\n\n,,,,,,,\n"),
-        CLEAN.replace(",no", ",FALSE").replace(",yes", ",1"),
-        CLEAN.replace("\"staff,ops\"", r#""[""staff"", ""ops""]""#),
-        CLEAN.replace("\nzoe", &format!("\n\u{feff}{header}\nzoe")),
+        CLEAN_CSV.replace(',', ";"),
+        CLEAN_CSV.replace(',', "\t").replace("staff\tops", "staff\nops"),
+        CLEAN_CSV.replace(',', " ,\u{a0} "),
+        format!("sep=;\n{}", CLEAN_CSV.replace(',', ";")),
+        format!("User\nExported 2026-01-02, 10:00; internal\n\n,,,\n{CLEAN_CSV}"),
+        CLEAN_CSV.replace('\n', ",,\n\n,,,,,,,\n"),
+        CLEAN_CSV.replace(",no", ",FALSE").replace(",yes", ",1"),
+        CLEAN_CSV.replace("\"staff,ops\"", r#""[""staff"", ""ops""]""#),
+        CLEAN_CSV.replace("\nzoe", &format!("\n\u{feff}{header}\nzoe")),
         format!("User Name,E-Mail Address [Required],FIRST NAME*,Last name (optional),Group(s),Suspended?\n{rows}"),
         format!("Benutzername,E-Mail-Adresse,Vorname,Name,Gruppen,Gesperrt\n{rows}").replace(",yes", ",WAHR"),
         format!("Nom d’utilisateur,Courriel,Prénom,Nom,Groupes,Désactivé\n{rows}").replace(",no\n", ",non\n"),
@@ -43,7 +43,7 @@ fn every_way_of_saving_gives_the_same_users() {
     .into_iter()
     .map(String::into_bytes)
     .collect::<Vec<_>>();
-    texts.extend(encodings(CLEAN));
+    texts.extend(encodings(CLEAN_CSV));
     for text in texts {
         assert_eq!(users_json(parse(&text)), expected, "{}", String::from_utf8_lossy(&text));
     }
@@ -74,7 +74,7 @@ fn entra_download_and_template_have_opposite_status_columns() {
                     ada@example.org,Ada,a@example.org,7d1e,False,Texas\n";
     let profile = json!({ "name": "Ada", "email": "a@example.org" });
     assert_eq!(
-        first(download),
+        first_user(download),
         json!({ "name": "ada@example.org", "sub": "7d1e", "disabled": true, "profile": profile })
     );
 
@@ -112,7 +112,7 @@ fn cells_are_converted_to_fields() {
     ] {
         let mut expected = expected;
         expected["name"] = json!("ada");
-        assert_eq!(first(text), expected, "{text}");
+        assert_eq!(first_user(text), expected, "{text}");
     }
 }
 
@@ -121,20 +121,23 @@ fn stored_hash_never_becomes_the_password() {
     let digests = [32, 40, 64, 128].map(|length| "a1".repeat(length / 2));
     let others = ["$wp$2y$10$abc".to_owned(), format!("*{}", digests[1]), format!("!{}", "xY".repeat(20))];
     for hash in digests.iter().chain(&others) {
-        assert_eq!(first(&format!("login,password\nada,{hash}")), json!({ "name": "ada", "password_hash": hash }));
+        assert_eq!(
+            first_user(&format!("login,password\nada,{hash}")),
+            json!({ "name": "ada", "password_hash": hash })
+        );
     }
     for password in ["!important", "deadbeef12", &"xY".repeat(16)] {
-        assert_eq!(first(&format!("login,password\nada,{password}"))["password"], password);
+        assert_eq!(first_user(&format!("login,password\nada,{password}"))["password"], password);
     }
 }
 
 #[test]
 fn placeholder_never_becomes_the_password() {
     for value in ["!", "!!", "!*", "x", "XXXXXXXX", "*NP*", "None", "NaN", "(null)", "[REDACTED]", "<hidden>"] {
-        assert_eq!(first(&format!("login,password\nada,{value}")), json!({ "name": "ada" }), "{value}");
+        assert_eq!(first_user(&format!("login,password\nada,{value}")), json!({ "name": "ada" }), "{value}");
     }
     for password in ["none of these", "!x7!", "(nullable)"] {
-        assert_eq!(first(&format!("login,password\nada,{password}"))["password"], password);
+        assert_eq!(first_user(&format!("login,password\nada,{password}"))["password"], password);
     }
 }
 
@@ -142,11 +145,14 @@ fn placeholder_never_becomes_the_password() {
 fn locked_hash_disables_the_user_and_temporary_password_needs_a_link() {
     for column in ["password", "password_hash"] {
         for hash in ["!$6$abc", "{CRYPT}!$6$abc", "*LK*", "*LK*$5$abc"] {
-            assert_eq!(first(&format!("login,{column}\nada,{hash}")), json!({ "name": "ada", "disabled": true }));
+            assert_eq!(
+                first_user(&format!("login,{column}\nada,{hash}")),
+                json!({ "name": "ada", "disabled": true })
+            );
         }
     }
     for (cells, needs_link) in [("s3cret,TRUE", true), ("s3cret,FALSE", false), ("****,TRUE", false)] {
-        let user = first(&format!("login,password,Change Password at Next Sign-In\nada,{cells}"));
+        let user = first_user(&format!("login,password,Change Password at Next Sign-In\nada,{cells}"));
         assert_eq!(user["needs_link"].is_string(), needs_link, "{cells}");
     }
 }
@@ -195,7 +201,7 @@ fn groups_that_differ_only_in_case_have_one_note() {
 
 #[test]
 fn several_files_share_their_groups() {
-    let source = read(&[file("a", CLEAN), file("b", "email;groups\n\ncy@example.org;ops")]).ok().unwrap();
+    let source = read(&[file("a", CLEAN_CSV), file("b", "email;groups\n\ncy@example.org;ops")]).ok().unwrap();
     let groups: Vec<&str> = source.records.groups.iter().map(|group| group.name.as_str()).collect();
     assert_eq!(groups, ["ops", "staff"]);
     assert_eq!(source.records.users[2].location, "b, row 3");
@@ -210,7 +216,7 @@ fn okta_statuses_decide_whether_the_account_and_its_password_work() {
         ("PROVISIONED,RECOVERY,PASSWORD_EXPIRED,Pending user action,Password reset", false, true),
     ] {
         for status in statuses.split(',') {
-            let user = first(&format!("Login,Status,Password,must_change_password\nada,{status},s3cret,no"));
+            let user = first_user(&format!("Login,Status,Password,must_change_password\nada,{status},s3cret,no"));
             assert_eq!(
                 (user["disabled"] == true, user["needs_link"].is_string()),
                 (is_disabled, needs_link),

@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use symbolon_api::import::{ImportedApp, ImportedScope};
 
-use super::files::{Export, MASTER};
+use super::files::{Export, MASTER_REALM};
 use super::mappers::AppMappings;
 use super::model::{Client, OIDC_PROTOCOL, User, is_placeholder, non_empty};
 use super::roles::is_management_client;
-use super::verdict::{AppComparison, CHECK_UNUSED, ComparisonOutcome, Difference};
+use super::verdict::{AppComparison, CHECK_UNUSED_HINT, ComparisonOutcome, Difference};
 use super::{Diagnostics, RealmContext, redirects};
 
 const BUILT_IN_CLIENTS: [&str; 6] =
@@ -23,18 +23,22 @@ const BOOLEAN_ATTRIBUTES: [(&str, &str); 3] = [
     ("tls.client.certificate.bound.access.tokens", "tls_client_certificate_bound_access_tokens"),
 ];
 /// Client attributes that turn on a feature that is not imported, with the difference and the remedy.
-const LOST_FEATURES: [(&str, &str, &str); 7] = [
+const UNSUPPORTED_FEATURES: [(&str, &str, &str); 7] = [
     ("oidc.ciba.grant.enabled", "the CIBA grant is not supported", "use the device flow"),
     ("standard.token.exchange.enabled", "token exchange is not imported", "add the grant type and an exchange rule"),
     ("oauth2.jwt.authorization.grant.enabled", "the JWT grant is not imported", "add it and a trusted issuer"),
-    ("client_credentials.use_refresh_token", "the client credentials grant returns no refresh token", CHECK_UNUSED),
+    (
+        "client_credentials.use_refresh_token",
+        "the client credentials grant returns no refresh token",
+        CHECK_UNUSED_HINT,
+    ),
     ("frontchannel.logout.url", "front-channel logout is not supported", "set backchannel_logout_uri instead"),
     ("id.token.encrypted.response.alg", "ID tokens are not encrypted", "turn off decryption in the app"),
     ("user.info.encrypted.response.alg", "userinfo responses are not encrypted", "turn off decryption in the app"),
 ];
 /// The lengths of the client secrets that a node accepts.
 const SECRET_BYTES: RangeInclusive<usize> = 20..=128;
-const NEW_SECRET: &str = "give the app a new one from `symbolon app secret ID`";
+const NEW_SECRET_HINT: &str = "give the app a new one from `symbolon app secret ID`";
 /// The first version of Keycloak in which a client can introspect only tokens that list it as an audience.
 const AUDIENCE_CHECK_VERSION: [u32; 3] = [26, 6, 2];
 
@@ -43,7 +47,8 @@ pub fn location(export: &Export<'_>, client: &Client) -> String {
 }
 
 fn is_built_in(export: &Export<'_>, client: &Client) -> bool {
-    BUILT_IN_CLIENTS.contains(&&*client.client_id) || is_management_client(&client.client_id, export.name == MASTER)
+    BUILT_IN_CLIENTS.contains(&&*client.client_id)
+        || is_management_client(&client.client_id, export.name == MASTER_REALM)
 }
 
 pub fn is_imported(export: &Export<'_>, client: &Client) -> bool {
@@ -75,16 +80,16 @@ pub fn convert<'a>(
             continue;
         };
         let account = accounts.get(&*client.client_id).copied();
-        let mut converter = Converter { context, client, mapped, account, app, verdict, report };
+        let mut converter = AppConverter { context, client, mapped, account, app, verdict, report };
         converter.set("keycloak_realm", export.url_name());
         converter.convert_authentication();
         converter.convert_grants();
         converter.convert_introspection();
         converter.convert_urls();
         converter.convert_token_settings();
-        converter.claim_mappings();
+        converter.convert_claim_mappings();
         scopes.extend(converter.convert_scopes());
-        converter.service_account();
+        converter.convert_service_account();
         let visible = converter.convert_roles();
         converter.compare_claims(visible.as_ref());
         converter.convert_access();
@@ -101,13 +106,14 @@ pub fn convert<'a>(
 /// The IDs of the apps that do not admit every user who has signed in.
 pub fn restricted_app_ids<'a>(context: &RealmContext<'a>) -> BTreeSet<&'a str> {
     let clients = context.export.realm.clients.iter().filter(|client| is_imported(context.export, client));
-    let is_restricted =
-        |it: &&Client| it.enabled == Some(false) || has_level(it) || !lost_rules(context, it).is_empty();
+    let is_restricted = |it: &&Client| {
+        it.enabled == Some(false) || has_acr_setting(it) || !unsupported_access_rules(context, it).is_empty()
+    };
     clients.filter(is_restricted).map(|client| &*client.client_id).collect()
 }
 
 /// What decided access to the client in Keycloak, and is not imported.
-fn lost_rules(context: &RealmContext<'_>, client: &Client) -> Vec<String> {
+fn unsupported_access_rules(context: &RealmContext<'_>, client: &Client) -> Vec<String> {
     let overrides = &client.authentication_flow_binding_overrides;
     let steps = Vec::from_iter(context.flow.unknown_steps.iter().map(String::as_str)).join(", ");
     let mut policies = client.authorization_settings.iter().flat_map(|settings| settings.policies.iter());
@@ -122,7 +128,7 @@ fn lost_rules(context: &RealmContext<'_>, client: &Client) -> Vec<String> {
     rules.iter().filter(|(is_lost, _)| *is_lost).map(|(_, rule)| (*rule).to_owned()).collect()
 }
 
-fn has_level(client: &Client) -> bool {
+fn has_acr_setting(client: &Client) -> bool {
     ["minimum.acr.value", "default.acr.values"].iter().any(|name| client.attributes.get(name).is_some())
 }
 
@@ -159,7 +165,7 @@ fn shell_quote(text: &str) -> String {
 }
 
 /// Builds the record for one client.
-pub struct Converter<'a, 'r> {
+pub struct AppConverter<'a, 'r> {
     pub context: &'a RealmContext<'a>,
     pub client: &'a Client,
     pub mapped: &'a AppMappings<'a>,
@@ -170,7 +176,7 @@ pub struct Converter<'a, 'r> {
     pub report: &'r mut Diagnostics,
 }
 
-impl Converter<'_, '_> {
+impl AppConverter<'_, '_> {
     pub fn set(&mut self, field: &str, value: impl Into<Value>) {
         self.app.profile.insert(field.to_owned(), value.into());
     }
@@ -184,7 +190,7 @@ impl Converter<'_, '_> {
     }
 
     /// Whether users can get tokens for the app.
-    pub fn has_users(&self) -> bool {
+    pub fn signs_in_users(&self) -> bool {
         self.has_code_flow() || self.client.attributes.is_on("oauth2.device.authorization.grant.enabled")
     }
 
@@ -242,7 +248,7 @@ impl Converter<'_, '_> {
     fn convert_secret(&mut self, is_sent: bool) {
         let client = self.client;
         let Some(secret) = client.secret.as_ref().filter(|secret| !is_placeholder(secret)) else {
-            return self.add_difference("the export has no client secret, or a placeholder", NEW_SECRET);
+            return self.add_difference("the export has no client secret, or a placeholder", NEW_SECRET_HINT);
         };
         self.app.secret = Some(secret.clone());
         if client.attributes.get("client.secret.rotated").is_some() {
@@ -257,14 +263,15 @@ impl Converter<'_, '_> {
         if is_sent && self.context.options.allows_short_secrets {
             let hash = data_encoding::BASE64.encode(&Sha256::digest(secret.as_bytes()));
             (self.app.secret, self.app.secret_hash) = (None, Some(format!("{{SHA256}}{hash}").into()));
-            return self.add_note(format!("the weak client secret is kept, and may be guessed: {NEW_SECRET} soon"));
+            return self
+                .add_note(format!("the weak client secret is kept, and may be guessed: {NEW_SECRET_HINT} soon"));
         }
         let (least, most) = SECRET_BYTES.into_inner();
         let flag = if is_sent { ", or import with --allow-weak short-secret" } else { "" };
         let message = format!(
             "the client secret is not imported, because it is not {least} to {most} visible ASCII characters"
         );
-        self.add_difference(&message, &format!("{NEW_SECRET}{flag}"));
+        self.add_difference(&message, &format!("{NEW_SECRET_HINT}{flag}"));
     }
 
     /// Imports the client's public keys, and returns whether it has any. Certificates are not converted.
@@ -306,7 +313,7 @@ impl Converter<'_, '_> {
         for (_, message) in flows.into_iter().filter(|(is_used, _)| *is_used) {
             self.add_difference(message, "if the app uses that flow, change it to the code flow");
         }
-        for (name, message, remedy) in LOST_FEATURES {
+        for (name, message, remedy) in UNSUPPORTED_FEATURES {
             if attributes.get(name).is_some_and(|value| value != "false") {
                 self.add_difference(message, remedy);
             }
@@ -366,7 +373,7 @@ impl Converter<'_, '_> {
         let own = entries.iter().copied().filter(|entry| !matches!(*entry, "+" | "-"));
         let sign_out = redirects::convert_redirects(client, inherited.chain(own));
 
-        self.convert_pkce(sign_in.uris.iter().any(|uri| redirects::is_native(uri)));
+        self.convert_pkce(sign_in.uris.iter().any(|uri| redirects::is_native_app_uri(uri)));
         if self.is_public() && sign_in.uris.iter().any(|uri| !uri.starts_with("https://")) {
             let message = "users must give consent at every sign-in that returns to a redirect URI without https";
             self.add_difference(message, "use https where possible");
@@ -418,7 +425,7 @@ impl Converter<'_, '_> {
                 "if the app uses them, check roles instead",
             );
         }
-        let lost_rules = lost_rules(self.context, self.client);
+        let lost_rules = unsupported_access_rules(self.context, self.client);
         self.app.everyone = lost_rules.is_empty();
         for rule in lost_rules {
             let remedy = "allow groups with `symbolon app set ID for=GROUP`";
@@ -427,7 +434,7 @@ impl Converter<'_, '_> {
         if self.client.consent_required == Some(true) {
             self.set("consent_required", true);
         }
-        self.app.second_factor = self.context.flow.requires_second_factor || has_level(self.client);
+        self.app.second_factor = self.context.flow.requires_second_factor || has_acr_setting(self.client);
         if self.app.second_factor {
             let message =
                 "the app requires a second factor of all users, because Keycloak required one of some or all";

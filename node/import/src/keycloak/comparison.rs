@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::RealmContext;
 use super::attributes::{CLIENT_ROLES, REALM_ROLES, UserField};
-use super::clients::Converter;
+use super::clients::AppConverter;
 use super::mapping::{Mapping, MappingSource};
 use super::model::User;
 use super::roles::{RoleSet, format_role};
-use super::verdict::{ACCESS_TOKEN, CHECK_UNUSED, Difference, ID_TOKEN, INTROSPECTION};
+use super::verdict::{ACCESS_TOKEN, CHECK_UNUSED_HINT, Difference, ID_TOKEN, INTROSPECTION};
 
 /// A node puts at most 8 KiB of claims in a token. The rest of that is assumed for names and profile fields.
 const LARGE_TOKEN_BYTES: usize = 7 << 10;
@@ -18,17 +18,17 @@ const MAX_AUDIENCE_BYTES: usize = 2 << 10;
 
 /// What the users and groups mean for claims. Each map has the location of one example, by attribute or property.
 #[derive(Default)]
-pub struct RealmFacts {
+pub struct RealmObservations {
     /// Attributes that lost values to a limit.
     pub truncated: BTreeMap<String, String>,
     /// Properties whose value the import changes.
     pub changed: BTreeMap<String, String>,
     /// Attributes for which several of a user's groups have different values.
-    contested: BTreeMap<String, String>,
+    conflicting_values: BTreeMap<String, String>,
     /// Attributes of which a user inherits several values, which Keycloak does not keep in order.
     unordered: BTreeMap<String, String>,
     /// Attributes of which a user has several values, counting their own and the inherited ones.
-    multiple: BTreeMap<String, String>,
+    multiple_values: BTreeMap<String, String>,
     /// Attributes with an empty value.
     blank: BTreeMap<String, String>,
     /// The largest size of each attribute in a token.
@@ -39,7 +39,7 @@ fn json_bytes<'v>(values: impl IntoIterator<Item = &'v str>) -> usize {
     values.into_iter().map(|value| value.len() + r#""","#.len()).sum()
 }
 
-impl RealmFacts {
+impl RealmObservations {
     pub fn record_max_size<'v>(&mut self, name: &str, values: impl Iterator<Item = &'v str>) {
         let largest = self.bytes.entry(name.to_owned()).or_default();
         *largest = json_bytes(values).max(*largest);
@@ -67,9 +67,9 @@ impl RealmFacts {
             let all = BTreeSet::from_iter(inherited.iter().flatten().chain(&own));
             let is_overridden = matches!(direct[..], [only] if !only.field_values(*field).is_empty());
             for (map, applies) in [
-                (&mut self.contested, own.is_empty() && inherited.len() > 1 && !is_overridden),
+                (&mut self.conflicting_values, own.is_empty() && inherited.len() > 1 && !is_overridden),
                 (&mut self.unordered, own.is_empty() && inherited.iter().any(|values| values.len() > 1)),
-                (&mut self.multiple, all.len() > 1),
+                (&mut self.multiple_values, all.len() > 1),
             ] {
                 if applies {
                     map.entry(field.stored_name()).or_insert_with(|| location.to_owned());
@@ -88,14 +88,14 @@ impl RealmFacts {
         };
         let ambiguous = match (mapping.aggregate.is_some(), mapping.is_list()) {
             (true, true) => None,
-            (true, false) => self.multiple.get(name),
-            (false, true) => self.contested.get(name),
-            (false, false) => self.contested.get(name).or(self.unordered.get(name)),
+            (true, false) => self.multiple_values.get(name),
+            (false, true) => self.conflicting_values.get(name),
+            (false, false) => self.conflicting_values.get(name).or(self.unordered.get(name)),
         };
         let (change, remedy) = match name {
             "username" => ("a renamed user has the new name", "rename the account in the app"),
             "email_verified" => ("it is false for a user who has no address or needs a link", "invite the user"),
-            _ => ("a user without a name gets the username", CHECK_UNUSED),
+            _ => ("a user without a name gets the username", CHECK_UNUSED_HINT),
         };
         let cases = [
             (self.truncated.get(name), "values beyond a limit are missing", "shorten them in Keycloak"),
@@ -104,7 +104,7 @@ impl RealmFacts {
             (
                 mapping.field.and_then(|it| self.blank.get(&it.stored_name())),
                 "empty values are missing",
-                CHECK_UNUSED,
+                CHECK_UNUSED_HINT,
             ),
         ];
         let cases = cases.into_iter();
@@ -116,12 +116,12 @@ impl RealmFacts {
     }
 }
 
-impl<'a> Converter<'a, '_> {
+impl<'a> AppConverter<'a, '_> {
     /// `visible` has the roles that the app can receive, unless it receives all.
     pub fn compare_claims(&mut self, visible: Option<&RoleSet<'a>>) {
         let (context, mapped) = (self.context, self.mapped);
         let of_service = self.account.map(|account| context.effective_roles(account));
-        let of_users = context.role_sets.iter().filter(|_| self.has_users());
+        let of_users = context.role_sets.iter().filter(|_| self.signs_in_users());
         let filtered = |roles: &RoleSet<'a>| visible.map_or_else(|| roles.clone(), |visible| roles & visible);
         let subjects = BTreeSet::from_iter(of_users.chain(&of_service).map(filtered));
         let held = RoleSet::from_iter(subjects.iter().flatten().copied());
@@ -131,7 +131,7 @@ impl<'a> Converter<'a, '_> {
             differences.extend(self.lost_roles(mapping, &held));
             differences.extend(self.lost_groups(mapping));
             differences.extend(mapped.list[..index].iter().filter_map(|other| find_conflict(mapping, other)));
-            differences.extend(special_claim(mapping));
+            differences.extend(special_claim_difference(mapping));
         }
         for target in [ID_TOKEN, ACCESS_TOKEN] {
             let mappings = || mapped.list.iter().filter(|mapping| mapping.targets.contains(target));
@@ -187,7 +187,7 @@ impl<'a> Converter<'a, '_> {
                 differences.push(mapping.to_difference(&format!("{id} is now {new}"), "change the ID in the app"));
             }
             if mapping.claim.is_none()
-                && self.has_users()
+                && self.signs_in_users()
                 && id != self.client.client_id
                 && context.restricted_apps.contains(id)
             {
@@ -209,7 +209,7 @@ impl<'a> Converter<'a, '_> {
                 || mapping.field.is_some_and(|field| !group.field_values(field).is_empty())
                 || context.roles.expand_composites(group.roles()).into_iter().any(|role| mapping.reads_role(role))
         })
-        .filter(|_| self.has_users())
+        .filter(|_| self.signs_in_users())
         .map(|group| {
             let message = format!("the group {} is skipped or replaced by an existing one", group.path);
             mapping.to_difference(&message, "import it under a new name")
@@ -242,7 +242,7 @@ fn find_conflict<'a>(first: &Mapping<'a>, second: &Mapping<'a>) -> Option<Differ
 }
 
 /// The claims for which a node has rules of its own.
-fn special_claim(mapping: &Mapping<'_>) -> Option<Difference> {
+fn special_claim_difference(mapping: &Mapping<'_>) -> Option<Difference> {
     match mapping.claim.as_deref()? {
         "email" if mapping.field != Some(UserField::Property("email")) => {
             let message = "it is false, because email is not the user's own address";
@@ -256,7 +256,12 @@ fn special_claim(mapping: &Mapping<'_>) -> Option<Difference> {
         "username"
             if mapping.field != Some(UserField::Property("username")) && mapping.targets.contains(INTROSPECTION) =>
         {
-            Some(Difference::for_claim("username", [INTROSPECTION], "the mapped value is not sent", CHECK_UNUSED))
+            Some(Difference::for_claim(
+                "username",
+                [INTROSPECTION],
+                "the mapped value is not sent",
+                CHECK_UNUSED_HINT,
+            ))
         }
         _ => None,
     }

@@ -66,7 +66,7 @@ pub fn convert(realm: &Realm, user: &User, record: &mut ImportedUser, report: &m
         lost_factor = Some(problem);
     }
     if let Some(problem) = lost_factor.filter(|_| !has_second_factor(record)) {
-        require_link(record, problem);
+        require_reset_link(record, problem);
     }
 }
 
@@ -75,7 +75,7 @@ pub fn has_second_factor(record: &ImportedUser) -> bool {
 }
 
 /// Keeps the first reason.
-pub fn require_link(record: &mut ImportedUser, reason: &str) {
+pub fn require_reset_link(record: &mut ImportedUser, reason: &str) {
     record.needs_link.get_or_insert_with(|| reason.to_owned());
 }
 
@@ -102,14 +102,14 @@ fn parse_credential(credential: &Credential) -> Option<(SecretData, CredentialDa
 
 fn add_password(credential: &Credential, record: &mut ImportedUser) {
     if credential.temporary == Some(true) {
-        return require_link(record, "the password is temporary");
+        return require_reset_link(record, "the password is temporary");
     }
     match &credential.value {
         Some(password) if !is_placeholder(password) => record.password = Some(password.clone()),
-        Some(_) => require_link(record, "the export has a placeholder instead of the password"),
+        Some(_) => require_reset_link(record, "the export has a placeholder instead of the password"),
         None => match parse_credential(credential).and_then(|(secret, data)| password_hash(secret, &data)) {
             Some(hash) => record.password_hash = Some(hash),
-            None => require_link(record, "the password hash is incomplete, or its algorithm is not supported"),
+            None => require_reset_link(record, "the password hash is incomplete, or its algorithm is not supported"),
         },
     }
 }
@@ -123,7 +123,7 @@ fn password_hash(secret: SecretData, data: &CredentialData) -> Option<Zeroizing<
         "HmacSHA1" => "pbkdf2",
         scheme => scheme,
     };
-    let (hash, salt, iterations) = (decode(&value)?, decode(&secret.salt?)?, data.hash_iterations?);
+    let (hash, salt, iterations) = (decode_base64(&value)?, decode_base64(&secret.salt?)?, data.hash_iterations?);
     let parameters = match scheme {
         "pbkdf2" | "pbkdf2-sha256" | "pbkdf2-sha512" => format!("{scheme}$i={iterations},l={}", hash.len()),
         "argon2" => {
@@ -173,8 +173,8 @@ fn convert_passkey(
         if second_factor { &realm.web_authn_policy_rp_id } else { &realm.web_authn_policy_passwordless_rp_id };
     Some(ImportedPasskey {
         name: non_empty(credential.user_label.as_ref()).unwrap_or("Passkey").to_owned(),
-        credential_id: URL_SAFE_NO_PAD.encode(decode(&data.credential_id?)?),
-        public_key: URL_SAFE_NO_PAD.encode(decode(&data.credential_public_key?)?),
+        credential_id: URL_SAFE_NO_PAD.encode(decode_base64(&data.credential_id?)?),
+        public_key: URL_SAFE_NO_PAD.encode(decode_base64(&data.credential_public_key?)?),
         user_handle: URL_SAFE_NO_PAD.encode(non_empty(user.id.as_ref())?),
         rp_id: non_empty(rp_id.as_ref()).map(str::to_owned),
         second_factor,
@@ -183,7 +183,7 @@ fn convert_passkey(
 }
 
 /// Decodes base64 that is not empty. Keycloak uses both alphabets, with and without padding.
-fn decode(text: &str) -> Option<Zeroizing<Vec<u8>>> {
+fn decode_base64(text: &str) -> Option<Zeroizing<Vec<u8>>> {
     let text = text.trim_end_matches('=');
     let bytes = STANDARD_NO_PAD.decode(text).or_else(|_| URL_SAFE_NO_PAD.decode(text)).ok()?;
     Some(Zeroizing::new(bytes)).filter(|bytes| !bytes.is_empty())

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::attributes::STANDARD_CLAIMS;
-use super::files::{Export, MASTER};
+use super::files::{Export, MASTER_REALM};
 use super::model::{
     BoundedList, Client, ClientScope, Config, Mapper, OIDC_PROTOCOL, Realm, Role, Roles, ScopeMapping, User,
 };
@@ -36,7 +36,7 @@ pub fn apply_defaults(export: &mut Export<'_>) {
     }
     let default_role = add_default_roles(realm, &export.name);
     add_scopes(realm);
-    add_management_roles(realm.roles.get_or_insert_default(), export.name == MASTER);
+    add_management_roles(realm.roles.get_or_insert_default(), export.name == MASTER_REALM);
     add_service_accounts(export, &default_role);
     let realm = &mut export.realm;
     for (version, name) in [([4, 6, 0], "roles"), ([4, 6, 0], "web-origins"), ([6, 0, 0], MICROPROFILE)] {
@@ -138,7 +138,7 @@ fn built_in_mappers(scope: &str) -> Vec<Mapper> {
 }
 
 impl Roles {
-    fn list(&mut self, client: Option<&str>) -> &mut Vec<Role> {
+    fn roles_mut(&mut self, client: Option<&str>) -> &mut Vec<Role> {
         match client {
             Some(client) => &mut self.client.get_or_insert_default().entry(client.to_owned()).or_default().0,
             None => &mut self.realm.0,
@@ -147,7 +147,7 @@ impl Roles {
 
     /// Adds a role, and returns whether it was missing.
     fn define_role(&mut self, (client, name): RoleId<'_>) -> bool {
-        let list = self.list(client);
+        let list = self.roles_mut(client);
         let is_missing = list.iter().all(|role| role.name != name);
         list.extend(is_missing.then(|| Role { name: name.to_owned(), composites: None }));
         is_missing
@@ -156,7 +156,7 @@ impl Roles {
     fn add_to_composite(&mut self, composite: RoleId<'_>, part: RoleId<'_>) {
         self.define_role(composite);
         self.define_role(part);
-        for role in self.list(composite.0).iter_mut().filter(|role| role.name == composite.1) {
+        for role in self.roles_mut(composite.0).iter_mut().filter(|role| role.name == composite.1) {
             let parts = role.composites.get_or_insert_default();
             let names = match part.0 {
                 Some(client) => parts.client.get_or_insert_default().entry(client.to_owned()).or_default(),
@@ -213,12 +213,12 @@ fn add_management_roles(roles: &mut Roles, is_master: bool) {
 }
 
 fn add_service_accounts(export: &mut Export<'_>, default_role: &str) {
-    const UMA: &str = "uma_authorization";
+    const UMA_ROLE: &str = "uma_authorization";
     let users = || export.users.iter().flat_map(|(_, users)| users);
     let roles = export.realm.roles.get_or_insert_default();
     // Assigning an undefined role creates it, and it then does not become a default role.
-    if roles.define_role((None, UMA)) && users().all(|user| user.roles().all(|role| role != (None, UMA))) {
-        roles.add_to_composite((None, default_role), (None, UMA));
+    if roles.define_role((None, UMA_ROLE)) && users().all(|user| user.roles().all(|role| role != (None, UMA_ROLE))) {
+        roles.add_to_composite((None, default_role), (None, UMA_ROLE));
     }
     let known = BTreeSet::from_iter(users().filter_map(|user| user.service_account_client_id.as_deref()));
     let mut added = Vec::new();

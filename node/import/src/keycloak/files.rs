@@ -6,11 +6,11 @@ use serde_json::Value;
 use serde_json::error::Category;
 use symbolon_api::import::Note;
 
-use super::model::{BoundedList, Realm, TOO_MANY, User};
+use super::model::{BoundedList, Realm, TOO_MANY_ENTRIES_ERROR, User};
 use crate::{InputFile, MAX_BYTES, MAX_ERRORS, MAX_USERS, note_at, sniff, text};
 
 /// The realm that contains Keycloak's own administrators.
-pub const MASTER: &str = "master";
+pub const MASTER_REALM: &str = "master";
 const MAX_REALM_NAME_BYTES: usize = 64;
 /// The endings of the keys whose values are booleans or numbers.
 #[rustfmt::skip]
@@ -156,7 +156,7 @@ enum DataError {
 /// `serde_json` reduces every data error to text, including those of our own deserializers.
 fn classify_data_error(error: &serde_json::Error) -> DataError {
     match error.to_string() {
-        text if text.starts_with(TOO_MANY) => DataError::TooManyEntries,
+        text if text.starts_with(TOO_MANY_ENTRIES_ERROR) => DataError::TooManyEntries,
         text if text.starts_with("duplicate field") => DataError::RepeatedKey,
         _ => DataError::Other,
     }
@@ -167,7 +167,7 @@ fn json_error(file: &InputFile, error: &serde_json::Error) -> Note {
     let location = format!("{}, line {}, column {}", file.name, error.line(), error.column());
     let message = match error.classify() {
         Category::Data => match classify_data_error(error) {
-            DataError::TooManyEntries => too_many(),
+            DataError::TooManyEntries => too_many_entries_message(),
             DataError::RepeatedKey => "this key is repeated: remove one".to_owned(),
             DataError::Other => format!("this value is not valid in a Keycloak realm export: {EXPORT_HINT}"),
         },
@@ -177,13 +177,13 @@ fn json_error(file: &InputFile, error: &serde_json::Error) -> Note {
     note_at(location, message)
 }
 
-fn too_many() -> String {
+fn too_many_entries_message() -> String {
     format!("an import is limited to {MAX_USERS} users, and to as many entries in any other list")
 }
 
 fn choose_realm(names: &BTreeSet<String>, wanted: Option<&str>) -> Result<String, String> {
     let all = Vec::from_iter(names.iter().map(String::as_str));
-    let ordinary = Vec::from_iter(all.iter().copied().filter(|name| *name != MASTER));
+    let ordinary = Vec::from_iter(all.iter().copied().filter(|name| *name != MASTER_REALM));
     match (wanted, all.as_slice(), ordinary.as_slice()) {
         (_, [], _) => Err(format!("the files contain no realm: {EXPORT_HINT}")),
         (Some(name), ..) if names.contains(name) => Ok(name.to_owned()),
@@ -207,7 +207,7 @@ fn combine_documents(
         list.extend(std::mem::take(&mut realm.federated_users.0).into_iter().map(complete_federated_user));
         count += list.len();
         if count > MAX_USERS {
-            return Err(note_at(file, too_many()));
+            return Err(note_at(file, too_many_entries_message()));
         }
         users.push((file, list));
         let is_main = stands_alone || realm.id.is_some() || realm.enabled.is_some() || realm.roles.is_some();

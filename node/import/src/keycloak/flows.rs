@@ -17,7 +17,7 @@ const NEUTRAL_STEPS: [&str; 7] = [
     "webauthn-authenticator-passwordless",
     "allow-access-authenticator",
 ];
-const IF_CONFIGURED: &str = "conditional-user-configured";
+const USER_CONFIGURED_CONDITION: &str = "conditional-user-configured";
 
 #[derive(Default)]
 pub struct BrowserFlow {
@@ -48,7 +48,7 @@ pub fn browser_flow(realm: &Realm) -> BrowserFlow {
         // Keycloak evaluates conditions only in conditional flows.
         let is_optional = is_optional
             || requirement == "CONDITIONAL"
-                && steps().any(|step| step.authenticator.as_deref() == Some(IF_CONFIGURED));
+                && steps().any(|step| step.authenticator.as_deref() == Some(USER_CONFIGURED_CONDITION));
         for step in steps() {
             match (step.flow_alias.as_deref(), step.authenticator.as_deref().unwrap_or_default()) {
                 (Some(alias), _) => pending.push((alias, &step.requirement, is_optional)),

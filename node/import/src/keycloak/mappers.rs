@@ -14,7 +14,7 @@ use super::redirects;
 use super::roles::{RoleGraph, RoleId, RoleSet};
 use super::scopes::{AssignedScope, RealmScopes};
 use super::verdict::{
-    ACCESS_TOKEN, ALL_TOKENS, CHECK_UNUSED, Difference, ID_TOKEN, INTROSPECTION, TokenTargets, USERINFO,
+    ACCESS_TOKEN, ALL_TOKENS, CHECK_UNUSED_HINT, Difference, ID_TOKEN, INTROSPECTION, TokenTargets, USERINFO,
 };
 
 /// Mappers of protocol claims, which a node sets itself.
@@ -23,7 +23,7 @@ const PROTOCOL_MAPPERS: [&str; 5] = ["sub", "acr", "amr", "nonce-backwards-compa
 const IDENTITY_CLAIMS: [&str; 4] = ["email", "email_verified", "preferred_username", "groups"];
 /// The node's limit for one app.
 const MAX_MAPPINGS: usize = 128;
-const ADD_MAPPING: &str = "add a claim mapping that gives the app what it needs, or change the app";
+const ADD_MAPPING_HINT: &str = "add a claim mapping that gives the app what it needs, or change the app";
 
 /// The translation of one client's mappers.
 #[derive(Default)]
@@ -155,7 +155,7 @@ impl<'a> MapperTranslator<'a, '_> {
 
     fn omit_mapper(&mut self, mapper: &Mapper, mapping: &Mapping<'_>, reason: &str) {
         let message = format!("the mapper {:?} is not imported, because {reason}", mapper.name);
-        let mut difference = mapping.to_difference(&message, ADD_MAPPING);
+        let mut difference = mapping.to_difference(&message, ADD_MAPPING_HINT);
         if difference.tokens.is_empty() {
             difference.tokens = ALL_TOKENS.into();
         }
@@ -330,7 +330,7 @@ impl<'a> MapperTranslator<'a, '_> {
     fn translate_audience(&mut self, mapper: &Mapper, mut base: Mapping<'a>) -> Vec<Mapping<'a>> {
         if base.targets.contains(INTROSPECTION) && !base.targets.contains(ACCESS_TOKEN) {
             let message = format!("the mapper {:?} adds no audience that the token lacks", mapper.name);
-            self.app.differences.push(Difference::for_claim("aud", [INTROSPECTION], &message, ADD_MAPPING));
+            self.app.differences.push(Difference::for_claim("aud", [INTROSPECTION], &message, ADD_MAPPING_HINT));
         }
         base.targets.retain(|target| [ID_TOKEN, ACCESS_TOKEN].contains(target));
         base.claim = None;
@@ -352,7 +352,7 @@ impl<'a> MapperTranslator<'a, '_> {
                 self.app.subject = Some(field);
                 if !base.is_unconditional || base.targets.len() < ALL_TOKENS.len() {
                     let message = format!("the mapper {:?} now applies to all tokens", mapper.name);
-                    self.app.differences.push(Difference::for_claim("sub", ALL_TOKENS, &message, CHECK_UNUSED));
+                    self.app.differences.push(Difference::for_claim("sub", ALL_TOKENS, &message, CHECK_UNUSED_HINT));
                 }
             }
             None => {

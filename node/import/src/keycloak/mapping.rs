@@ -17,7 +17,7 @@ const RESERVED_CLAIMS: [&str; 14] = [
 ];
 /// The node's limits.
 const MAX_CLAIM_BYTES: usize = 256;
-const MAX_LEVELS: usize = 8;
+const MAX_CLAIM_DEPTH: usize = 8;
 const MAX_NAME_BYTES: usize = 128;
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize)]
@@ -112,7 +112,7 @@ impl Mapping<'_> {
         };
         if self.claim.is_some() && TOKEN_CLAIMS.iter().chain(&RESERVED_CLAIMS).any(|name| *name == top) {
             Some("Symbolon reserves this claim")
-        } else if path.len() > MAX_LEVELS
+        } else if path.len() > MAX_CLAIM_DEPTH
             || path.iter().any(String::is_empty)
             || has_placeholder && self.source != MappingSource::ClientRoles
         {

@@ -142,7 +142,7 @@ struct RealmContext<'a> {
 struct Diagnostics {
     notes: Vec<Note>,
     errors: Vec<Note>,
-    facts: comparison::RealmFacts,
+    facts: comparison::RealmObservations,
 }
 
 impl Diagnostics {

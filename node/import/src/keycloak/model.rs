@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 use crate::MAX_USERS;
 
 /// The start of the parser's error for a list with more than [`MAX_USERS`] entries.
-pub const TOO_MANY: &str = "too many entries";
+pub const TOO_MANY_ENTRIES_ERROR: &str = "too many entries";
 
 pub const OIDC_PROTOCOL: &str = "openid-connect";
 
@@ -414,7 +414,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for ListVisitor<T> {
         let mut list = Vec::new();
         while let Some(entry) = entries.next_element()? {
             if list.len() == MAX_USERS {
-                return Err(A::Error::custom(TOO_MANY));
+                return Err(A::Error::custom(TOO_MANY_ENTRIES_ERROR));
             }
             list.push(entry);
         }

@@ -96,7 +96,7 @@ fn parse(text: &str) -> Option<Url> {
 }
 
 /// Whether the URI leads to an app on the user's own device.
-pub fn is_native(text: &str) -> bool {
+pub fn is_native_app_uri(text: &str) -> bool {
     parse(text.trim_end_matches('*')).is_some_and(|url| match (url.scheme(), url.host()) {
         ("https", _) => false,
         ("http", Some(Host::Domain(host))) => host == "localhost" || host.ends_with(".localhost"),
@@ -108,5 +108,6 @@ pub fn is_native(text: &str) -> bool {
 
 /// Whether this is an https URL, or an http URL that is on a loopback address or is allowed by `plain`.
 pub fn is_web_url(text: &str, plain: bool) -> bool {
-    parse(text).is_some_and(|url| url.scheme() == "https" || url.scheme() == "http" && (plain || is_native(text)))
+    parse(text)
+        .is_some_and(|url| url.scheme() == "https" || url.scheme() == "http" && (plain || is_native_app_uri(text)))
 }

@@ -19,7 +19,7 @@ use super::verdict::{ACCESS_TOKEN, ALL_TOKENS, ID_TOKEN};
 type Fields = Map<String, Value>;
 type StringSet = BTreeSet<String>;
 
-const HAS_MAPPINGS: &str = "the app has its own claim mappings, so it is not converted and loses the claims that the \
+const OWN_MAPPINGS_WARNING: &str = "the app has its own claim mappings, so it is not converted and loses the claims that the \
                             repair removes: map those claims, or remove its mappings and run the repair again";
 
 /// The repair of one realm.
@@ -120,7 +120,7 @@ impl RealmRepair {
         } else if !is_converted(stored) {
             versions.move_roles(&mut edit);
             self.add_attributes(&versions, &mut edit);
-            self.check_copies(&versions, &mut edit);
+            self.check_copied_claims(&versions, &mut edit);
         }
         edit
     }
@@ -165,7 +165,7 @@ impl RealmRepair {
     }
 
     /// A mapping reads the source of a copy, so it would undo an edit of the copy alone.
-    fn check_copies(&self, ObjectVersions { stored, legacy, .. }: &ObjectVersions<'_>, edit: &mut RepairEdit) {
+    fn check_copied_claims(&self, ObjectVersions { stored, legacy, .. }: &ObjectVersions<'_>, edit: &mut RepairEdit) {
         let [realm_roles, client_roles] = [REALM_ROLES, CLIENT_ROLES].map(|name| string_set(&stored["claims"][name]));
         for (claim, source) in &self.legacy.claims {
             let (before, now) = (string_set(&legacy["claims"][claim]), string_set(&stored["claims"][claim]));
@@ -208,14 +208,14 @@ impl RealmRepair {
             return;
         }
         if object_entries(&stored["claim_mappings"]).next().is_some() {
-            return edit.notes.push(HAS_MAPPINGS.into());
+            return edit.notes.push(OWN_MAPPINGS_WARNING.into());
         }
         let (mut scopes, removed_scopes) = versions.merge("scope", edit);
         let (mut defaults, removed_defaults) = versions.merge("keycloak_default_scopes", edit);
         let (audience, removed_audience) = versions.merge("audience", edit);
         defaults.retain(|name| !removed_scopes.contains(name));
         // Clients that request a scope which Keycloak did not give them keep working.
-        scopes.extend(&list(stored, "scope") - &defaults);
+        scopes.extend(&list_field(stored, "scope") - &defaults);
         let removed_scopes = &removed_scopes | &removed_defaults;
         for (name, mapping) in object_entries(&current["claim_mappings"]) {
             let claim = mapping["claim"].as_str().and_then(|claim| split_claim_path(claim).into_iter().next());
@@ -309,7 +309,7 @@ impl ObjectVersions<'_> {
 
     /// The current translation of a list with the administrator's additions and removals, and those removals.
     fn merge(&self, field: &str, edit: &mut RepairEdit) -> (StringSet, StringSet) {
-        let [stored, legacy, current] = [self.stored, &self.legacy, &self.current].map(|app| list(app, field));
+        let [stored, legacy, current] = [self.stored, &self.legacy, &self.current].map(|app| list_field(app, field));
         let removed = &legacy - &stored;
         edit.notes.extend(removed.iter().map(|name| format!("{name} was removed from {field}, and stays removed")));
         (&(&current - &removed) | &(&stored - &legacy), removed)
@@ -345,7 +345,7 @@ impl ObjectVersions<'_> {
     }
 }
 
-fn list(app: &Value, field: &str) -> StringSet {
+fn list_field(app: &Value, field: &str) -> StringSet {
     match app[field].as_str() {
         Some(words) => words.split_whitespace().map(str::to_owned).collect(),
         None => string_set(&app[field]),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::attributes::{Attributes, CLIENT_ROLES, REALM_ROLES, is_storable};
 use super::clients::is_imported;
-use super::files::{Export, MASTER};
+use super::files::{Export, MASTER_REALM};
 use super::model::{ClientRoles, Composites, User};
 
 pub const MANAGEMENT_CLIENT: &str = "realm-management";
@@ -34,7 +34,11 @@ impl<'a> RoleGraph<'a> {
             defined.entry(role).or_default();
         }
         let apps = export.realm.clients.iter().filter(|client| is_imported(export, client));
-        RoleGraph { defined, apps: apps.map(|client| &*client.client_id).collect(), is_master: export.name == MASTER }
+        RoleGraph {
+            defined,
+            apps: apps.map(|client| &*client.client_id).collect(),
+            is_master: export.name == MASTER_REALM,
+        }
     }
 
     pub fn all_roles(&self) -> impl Iterator<Item = RoleId<'a>> {

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Map, json};
 
 use super::attributes::{Attributes, MAX_VALUES, SERVICE_CLIENT_ID, UserField, apply_limits};
-use super::clients::Converter;
+use super::clients::AppConverter;
 use super::mapping::{Mapping, MappingSource};
 use super::model::{User, non_empty};
 use super::roles::{RoleSet, format_role};
 use super::scopes::BUILT_IN_SCOPES;
 use super::users::convert_profile;
-use super::verdict::{ACCESS_TOKEN, ALL_TOKENS, ANY_CLAIM, CHECK_UNUSED, Difference, INTROSPECTION};
+use super::verdict::{ACCESS_TOKEN, ALL_TOKENS, ANY_CLAIM, CHECK_UNUSED_HINT, Difference, INTROSPECTION};
 use crate::representable::STANDARD_SCOPES;
 
 /// The node's limit.
@@ -19,7 +19,7 @@ const MAX_ACCESS_TOKEN_TTL_S: i64 = 24 * 3600;
 /// Leaves room for a number in a mapping's name.
 const MAX_NAME_STEM_BYTES: usize = 56;
 
-impl<'a> Converter<'a, '_> {
+impl<'a> AppConverter<'a, '_> {
     pub fn convert_token_settings(&mut self) {
         let (attributes, realm) = (&self.client.attributes, &self.context.export.realm);
         let default = non_empty(realm.default_signature_algorithm.as_ref()).unwrap_or("RS256");
@@ -54,7 +54,7 @@ impl<'a> Converter<'a, '_> {
         self.set(field, if name == "ES256" { name } else { "RS256" });
     }
 
-    pub fn claim_mappings(&mut self) {
+    pub fn convert_claim_mappings(&mut self) {
         let (client, mut mappings) = (self.client, Map::new());
         let mut audience = BTreeSet::from_iter((client.bearer_only == Some(true)).then(|| client.client_id.clone()));
         for mut mapping in self.mapped.list.iter().cloned() {
@@ -109,7 +109,12 @@ impl<'a> Converter<'a, '_> {
                 Some(format!("the scope {:?} is now {name}", scope.definition.name))
             };
             if let Some(message) = message {
-                self.verdict.add_difference(Difference::for_claim("scope", [ACCESS_TOKEN], &message, CHECK_UNUSED));
+                self.verdict.add_difference(Difference::for_claim(
+                    "scope",
+                    [ACCESS_TOKEN],
+                    &message,
+                    CHECK_UNUSED_HINT,
+                ));
             }
             // Other default scopes apply without being granted.
             if scope.is_listed || !scope.is_default || STANDARD_SCOPES.contains(&&*name) {
@@ -200,7 +205,7 @@ impl<'a> Converter<'a, '_> {
         list
     }
 
-    pub fn service_account(&mut self) {
+    pub fn convert_service_account(&mut self) {
         let (Some(account), context, mapped) = (self.account, self.context, self.mapped) else { return };
         let roles = context.effective_roles(account);
         if roles.iter().any(|role| context.roles.administers_keycloak(*role)) {

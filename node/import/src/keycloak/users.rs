@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use symbolon_api::import::ImportedUser;
 
 use super::attributes::{ADDRESS_ATTRIBUTES, INHERITED_GROUPS, STANDARD_CLAIMS, UserField, apply_limits};
-use super::credentials::{self, has_second_factor, require_link};
+use super::credentials::{self, has_second_factor, require_reset_link};
 use super::model::{User, non_empty};
 use super::{Diagnostics, RealmContext};
 
@@ -149,16 +149,19 @@ impl<'a> RealmContext<'a> {
                 }
                 _ => "the user has a required action that has no equivalent",
             };
-            require_link(record, reason);
+            require_reset_link(record, reason);
         }
         if self.export.realm.verify_email == Some(true) && !is_verified {
-            require_link(record, UNVERIFIED);
+            require_reset_link(record, UNVERIFIED);
         }
     }
 
     fn check_sign_in_methods(&self, user: &User, record: &mut ImportedUser, report: &mut Diagnostics) {
         if user.federation_link.is_some() {
-            require_link(record, "the account and its password are in a user federation provider, such as LDAP");
+            require_reset_link(
+                record,
+                "the account and its password are in a user federation provider, such as LDAP",
+            );
         }
         let has_password = record.password.is_some() || record.password_hash.is_some();
         if has_password && !self.flow.accepts_passwords {
@@ -169,7 +172,7 @@ impl<'a> RealmContext<'a> {
             report.add_note(&record.location, "links to identity providers are not imported");
         }
         if !(has_password && self.flow.accepts_passwords) && record.passkeys.iter().all(|key| key.second_factor) {
-            require_link(record, "the user has no password or passkey to sign in with");
+            require_reset_link(record, "the user has no password or passkey to sign in with");
         }
     }
 }

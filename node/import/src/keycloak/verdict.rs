@@ -13,7 +13,7 @@ pub(super) const INTROSPECTION: &str = "introspection";
 pub(super) const ALL_TOKENS: [&str; 4] = [ID_TOKEN, ACCESS_TOKEN, USERINFO, INTROSPECTION];
 /// The claim of a difference that can affect any claim.
 pub(super) const ANY_CLAIM: &str = "*";
-pub(super) const CHECK_UNUSED: &str = "check that the app does not depend on it";
+pub(super) const CHECK_UNUSED_HINT: &str = "check that the app does not depend on it";
 
 /// Tokens and responses, named as in the `targets` of a claim mapping.
 pub(super) type TokenTargets = BTreeSet<&'static str>;

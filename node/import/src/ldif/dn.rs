@@ -41,7 +41,7 @@ impl Dn {
     /// Whether FreeIPA keeps the entry for itself: roles, permissions, host groups, system accounts, and the copies of
     /// users and groups in its compatibility tree.
     pub(super) fn is_freeipa_internal(&self) -> bool {
-        const CONTAINERS: [&str; 6] = [
+        const INTERNAL_CONTAINERS: [&str; 6] = [
             ",cn=compat,dc=",
             ",cn=pbac,dc=",
             ",cn=etc,dc=",
@@ -49,6 +49,6 @@ impl Dn {
             ",cn=roles,cn=accounts,dc=",
             ",cn=hostgroups,cn=accounts,dc=",
         ];
-        CONTAINERS.iter().any(|container| self.key.contains(container))
+        INTERNAL_CONTAINERS.iter().any(|container| self.key.contains(container))
     }
 }

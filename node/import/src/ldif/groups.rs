@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::dn::Dn;
 use super::entry::Entry;
-use crate::collect::Collector;
+use crate::collect::ImportCollector;
 use crate::note_at;
 
 const GROUP_CLASSES: [&str; 7] =
@@ -28,7 +28,7 @@ pub(super) struct GroupResolver {
     /// The users, in the order of the result.
     users: Vec<UserMemberships>,
     /// The groups for each `gidNumber` and each security identifier.
-    by_id: BTreeMap<PrimaryId, Vec<usize>>,
+    by_id: BTreeMap<PrimaryGroupId, Vec<usize>>,
     /// The groups for each lowercase `memberUid`.
     by_member_uid: BTreeMap<String, Vec<usize>>,
 }
@@ -52,12 +52,12 @@ struct Group {
 
 struct UserMemberships {
     uid: String,
-    primary: Vec<PrimaryId>,
+    primary: Vec<PrimaryGroupId>,
     groups: Vec<usize>,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum PrimaryId {
+enum PrimaryGroupId {
     Posix(String),
     Windows(Vec<u8>),
 }
@@ -95,7 +95,7 @@ impl GroupResolver {
         dns.map(|dn| self.find_or_add_group(dn, &entry.location)).collect()
     }
 
-    pub(super) fn add_group(&mut self, entry: &Entry, dn: Dn, collector: &mut Collector) -> Result<(), String> {
+    pub(super) fn add_group(&mut self, entry: &Entry, dn: Dn, collector: &mut ImportCollector) -> Result<(), String> {
         let is_named_by_cn = dn.first_rdn().is_some_and(|(attribute, _)| attribute == "cn");
         let (position, parents) = (self.find_or_add_group(dn, &entry.location), self.member_of(entry));
         let group = &mut self.groups[position];
@@ -119,8 +119,8 @@ impl GroupResolver {
         for uid in entry.text_values("memberuid") {
             self.by_member_uid.entry(uid.to_lowercase()).or_default().push(position);
         }
-        let posix = entry.first_text("gidnumber").map(|id| PrimaryId::Posix(id.to_owned()));
-        let windows = entry.values("objectsid").next().map(|id| PrimaryId::Windows(id.to_vec()));
+        let posix = entry.first_text("gidnumber").map(|id| PrimaryGroupId::Posix(id.to_owned()));
+        let windows = entry.values("objectsid").next().map(|id| PrimaryGroupId::Windows(id.to_vec()));
         posix.into_iter().chain(windows).for_each(|id| self.by_id.entry(id).or_default().push(position));
         if entry.has_attribute("memberurl") {
             let message = "memberURL is not evaluated: only the members that the file lists are imported";
@@ -130,18 +130,18 @@ impl GroupResolver {
     }
 
     pub(super) fn add_user(&mut self, entry: &Entry, name: &str) {
-        let posix = entry.first_text("gidnumber").map(|id| PrimaryId::Posix(id.to_owned()));
+        let posix = entry.first_text("gidnumber").map(|id| PrimaryGroupId::Posix(id.to_owned()));
         // The primary group's security identifier is the user's, with `primaryGroupID` as its last four bytes.
         let domain = entry.values("objectsid").next().and_then(<[u8]>::split_last_chunk::<4>);
         let id = entry.first_text("primarygroupid").and_then(|id| id.parse::<u32>().ok());
         let windows =
-            domain.zip(id).map(|((domain, _), id)| PrimaryId::Windows([domain, &id.to_le_bytes()].concat()));
+            domain.zip(id).map(|((domain, _), id)| PrimaryGroupId::Windows([domain, &id.to_le_bytes()].concat()));
         let (uid, groups) = (entry.first_text("uid").unwrap_or(name).to_lowercase(), self.member_of(entry));
         self.users.push(UserMemberships { uid, primary: posix.into_iter().chain(windows).collect(), groups });
     }
 
     /// Adds the groups to the result, and to its users, whose positions `users` has by normalized DN.
-    pub(super) fn assign_groups(mut self, users: &BTreeMap<String, usize>, collector: &mut Collector) {
+    pub(super) fn assign_groups(mut self, users: &BTreeMap<String, usize>, collector: &mut ImportCollector) {
         self.resolve_members(users, collector);
         self.make_names_unique(collector);
         let mut last_member = vec![None; self.groups.len()];
@@ -172,7 +172,7 @@ impl GroupResolver {
         }
     }
 
-    fn resolve_members(&mut self, users: &BTreeMap<String, usize>, collector: &mut Collector) {
+    fn resolve_members(&mut self, users: &BTreeMap<String, usize>, collector: &mut ImportCollector) {
         for position in 0..self.groups.len() {
             let mut has_unknown = false;
             for member in std::mem::take(&mut self.groups[position].members) {
@@ -191,7 +191,7 @@ impl GroupResolver {
     }
 
     /// Renames groups that share a name. Merging them would give each one's members the access of the other.
-    fn make_names_unique(&mut self, collector: &mut Collector) {
+    fn make_names_unique(&mut self, collector: &mut ImportCollector) {
         let mut counts: BTreeMap<String, usize> = BTreeMap::new();
         self.groups.iter().for_each(|group| *counts.entry(group.name.to_lowercase()).or_default() += 1);
         let mut locations = BTreeMap::new();

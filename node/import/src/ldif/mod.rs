@@ -17,7 +17,7 @@ use self::dn::Dn;
 use self::entry::{Entry, EntryReader};
 use self::groups::GroupResolver;
 use self::roles::{RoleKind, RoleResolver};
-use crate::collect::Collector;
+use crate::collect::ImportCollector;
 use crate::{InputFile, ParseResult, note_at, sniff, text};
 
 /// Reads the entries of all files, in any order. Accounts that have expired by now are disabled.
@@ -28,7 +28,7 @@ pub fn read(files: &[InputFile]) -> ParseResult {
 
 /// Like [`read`], at a given time in seconds since 1970.
 pub fn read_at(files: &[InputFile], now_s: i64) -> ParseResult {
-    let mut directory = LdifReader { collector: Collector::new(files), now_s, ..LdifReader::default() };
+    let mut directory = LdifReader { collector: ImportCollector::new(files), now_s, ..LdifReader::default() };
     for file in files {
         if directory.collector.is_stopped() {
             break;
@@ -40,7 +40,7 @@ pub fn read_at(files: &[InputFile], now_s: i64) -> ParseResult {
     let LdifReader { mut collector, groups, roles, users, token_owners, .. } = directory;
     if !collector.is_stopped() {
         for position in token_owners.iter().filter_map(|owner| users.get(owner)) {
-            collector.source.records.users[*position].needs_link = Some(user::SECOND_FACTOR.to_owned());
+            collector.source.records.users[*position].needs_link = Some(user::LOST_FACTOR_REASON.to_owned());
         }
         groups.assign_groups(&users, &mut collector);
         roles.assign_roles(&mut collector);
@@ -51,7 +51,7 @@ pub fn read_at(files: &[InputFile], now_s: i64) -> ParseResult {
 /// The entries that were read so far.
 #[derive(Default)]
 struct LdifReader {
-    collector: Collector,
+    collector: ImportCollector,
     now_s: i64,
     groups: GroupResolver,
     roles: RoleResolver,
@@ -63,7 +63,7 @@ struct LdifReader {
 
 impl LdifReader {
     fn read_file(&mut self, file: &InputFile) -> Result<(), Note> {
-        if let Some(message) = sniff::binary_format(&file.bytes) {
+        if let Some(message) = sniff::binary_format_error(&file.bytes) {
             return Err(note_at(&file.name, message));
         }
         let text = text::decode(file)?;

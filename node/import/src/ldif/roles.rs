@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::dn::Dn;
 use super::entry::Entry;
 use super::groups::{MAX_MEMBERSHIPS, NAME_BYTES_PER_MEMBERSHIP};
-use crate::collect::Collector;
+use crate::collect::ImportCollector;
 use crate::note_at;
 
 /// The server locks the members of these roles.
@@ -88,7 +88,10 @@ impl RoleResolver {
     }
 
     fn referenced_roles(&mut self, entry: &Entry, attribute: &str) -> Result<Vec<usize>, String> {
-        entry.text_values(attribute).map(|dn| Ok(self.find_or_add_role(&parse(dn)?, &entry.location))).collect()
+        entry
+            .text_values(attribute)
+            .map(|dn| Ok(self.find_or_add_role(&parse_role_dn(dn)?, &entry.location)))
+            .collect()
     }
 
     pub(super) fn add_role(&mut self, entry: &Entry, dn: &Dn, kind: RoleKind) -> Result<(), String> {
@@ -102,7 +105,7 @@ impl RoleResolver {
         // References may spell the name in another case.
         role.name = dn.first_rdn().map_or("", |(_, value)| value).to_owned();
         if let Some(scope) = entry.first_text("nsrolescopedn") {
-            role.scope = format!(",{}", parse(scope)?.key);
+            role.scope = format!(",{}", parse_role_dn(scope)?.key);
         }
         (role.location, role.description, role.children) = (entry.location.clone(), entry.description(), children);
         Ok(())
@@ -119,7 +122,7 @@ impl RoleResolver {
     }
 
     /// Adds the roles to the result, which already has the groups.
-    pub(super) fn assign_roles(mut self, collector: &mut Collector) {
+    pub(super) fn assign_roles(mut self, collector: &mut ImportCollector) {
         let locked = self.locked_roles();
         self.report_unknown_members(&locked, collector);
         self.add_groups(collector);
@@ -160,7 +163,7 @@ impl RoleResolver {
         locked
     }
 
-    fn report_unknown_members(&self, locked: &BTreeSet<usize>, collector: &mut Collector) {
+    fn report_unknown_members(&self, locked: &BTreeSet<usize>, collector: &mut ImportCollector) {
         const REMEDY: &str = "export with ldapsearch, and request nsRole and nsAccountLock";
         let has_computed_roles = self.roles.iter().any(|role| role.is_computed);
         for (position, role) in self.roles.iter().enumerate().filter(|(_, role)| !role.is_computed) {
@@ -189,7 +192,7 @@ impl RoleResolver {
     }
 
     /// A role never shares its name, which would give its members the access of another role or group.
-    fn add_groups(&mut self, collector: &mut Collector) {
+    fn add_groups(&mut self, collector: &mut ImportCollector) {
         let groups = collector.source.records.groups.iter().map(|group| &group.name);
         let roles = self.roles.iter().filter(|role| role.becomes_group()).map(|role| &role.name);
         let mut counts: BTreeMap<String, usize> = BTreeMap::new();
@@ -210,6 +213,6 @@ impl RoleResolver {
     }
 }
 
-fn parse(dn: &str) -> Result<Dn, String> {
+fn parse_role_dn(dn: &str) -> Result<Dn, String> {
     Dn::parse(dn).ok_or_else(|| "the DN of a role or its scope is not valid (RFC 4514): correct it".to_owned())
 }

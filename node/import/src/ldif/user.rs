@@ -9,10 +9,10 @@ use zeroize::Zeroizing;
 
 use super::dn::Dn;
 use super::entry::Entry;
-use crate::collect::{Collector, complete_name};
+use crate::collect::{ImportCollector, fill_display_name};
 use crate::sniff;
 
-pub(super) const SECOND_FACTOR: &str = "the second factor in the directory cannot be imported";
+pub(super) const LOST_FACTOR_REASON: &str = "the second factor in the directory cannot be imported";
 
 const USER_CLASSES: [&str; 8] = [
     "person",
@@ -55,7 +55,7 @@ pub(super) fn convert_user(
     entry: &Entry,
     dn: &Dn,
     now_s: i64,
-    collector: &mut Collector,
+    collector: &mut ImportCollector,
 ) -> Result<Option<ImportedUser>, String> {
     let flags = parse_number(entry, "userAccountControl")?.unwrap_or(0);
     if flags & MACHINE_OR_TRUST_ACCOUNT != 0 || entry.has_any("samaccountname", &["krbtgt"]) {
@@ -71,7 +71,7 @@ pub(super) fn convert_user(
             user.profile.insert(claim.to_owned(), text.into());
         }
     }
-    complete_name(&mut user.profile);
+    fill_display_name(&mut user.profile);
     user.sub = permanent_id(entry);
 
     let end_s = account_expiry_s(entry)?;
@@ -105,7 +105,7 @@ pub(super) fn convert_user(
         || entry.has_any("ipauserauthtype", &["otp", "radius", "pkinit", "idp", "passkey"])
         || flags & SMARTCARD_REQUIRED != 0
     {
-        user.needs_link = Some(SECOND_FACTOR.to_owned());
+        user.needs_link = Some(LOST_FACTOR_REASON.to_owned());
     } else if must_change_password {
         user.needs_link.get_or_insert_with(|| "the directory requires a new password".to_owned());
     }
@@ -141,12 +141,12 @@ fn permanent_id(entry: &Entry) -> Option<String> {
         .map(str::to_owned)
 }
 
-fn read_password(entry: &Entry, user: &mut ImportedUser, collector: &mut Collector) {
+fn read_password(entry: &Entry, user: &mut ImportedUser, collector: &mut ImportCollector) {
     let values: Vec<&str> = entry.values("userpassword").filter_map(|value| str::from_utf8(value).ok()).collect();
     let is_otp = |(scheme, _): (&str, &str)| scheme.to_ascii_uppercase().starts_with("TOTP");
     if values.iter().filter_map(|value| sniff::split_hash_scheme(value)).any(is_otp) {
         // The value contains the TOTP secret.
-        user.needs_link = Some(SECOND_FACTOR.to_owned());
+        user.needs_link = Some(LOST_FACTOR_REASON.to_owned());
         return;
     }
     if values.len() > 1 {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::*;
 
-fn blob(json: Value) -> String {
+fn base64_json(json: Value) -> String {
     BASE64.encode(json.to_string().as_bytes())
 }
 
@@ -35,8 +35,8 @@ fn export() -> Value {
         ],
         "oidc_clients": [{
             "id": "wiki", "name": "Wiki", "secret": "$2a$04$hash", "is_public": false, "is_group_restricted": true,
-            "callback_urls": blob(json!(["https://wiki.example.org/callback"])), "logout_callback_urls": blob(Value::Null),
-            "credentials": blob(json!({})),
+            "callback_urls": base64_json(json!(["https://wiki.example.org/callback"])), "logout_callback_urls": base64_json(Value::Null),
+            "credentials": base64_json(json!({})),
         }],
         "oidc_clients_allowed_user_groups": [{ "oidc_client_id": "wiki", "user_group_id": "g1" }],
         "kv": [{ "key": "other", "value": "hunter2" }],
@@ -96,7 +96,7 @@ fn a_username_with_capital_letters_is_noted() {
 fn clients_keep_their_secret_and_restrictions() {
     let sha256 = json!({ "alg": "sha256", "hash": "00ff" });
     let expiring = json!({ "alg": "sha256", "hash": "11", "expiresAt": "2030-01-01T00:00:00Z" });
-    let secrets = |secrets| json!({ "secret": null, "credentials": blob(json!({ "secrets": secrets })) });
+    let secrets = |secrets| json!({ "secret": null, "credentials": base64_json(json!({ "secrets": secrets })) });
     let urls = ["*", "https://*.example.org/", "http://localhost:*/back", "http://localhost:*.example.org/"];
     let cases = [
         (json!({}), "/secret_hash", json!("$2a$04$hash")),
@@ -113,7 +113,11 @@ fn clients_keep_their_secret_and_restrictions() {
         (json!({ "pkce_enabled": true }), "/profile/pkce_optional", json!(false)),
         (json!({ "requires_reauthentication": true }), "/profile/default_max_age", json!(0)),
         (json!({ "access_token_duration_minutes": 9999 }), "/profile/access_token_ttl_s", json!(86_400)),
-        (json!({ "callback_urls": blob(json!(urls)) }), "/profile/redirect_uris", json!(["http://localhost/back"])),
+        (
+            json!({ "callback_urls": base64_json(json!(urls)) }),
+            "/profile/redirect_uris",
+            json!(["http://localhost/back"]),
+        ),
         (json!({ "callback_urls": r#"["app:/back"]"# }), "/profile/redirect_uris", json!(["app:/back"])),
         (json!({}), "/groups", json!(["staff"])),
         (json!({ "id": "no-groups" }), "/everyone", json!(false)),

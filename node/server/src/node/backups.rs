@@ -66,6 +66,7 @@ impl BackupScheduler {
             let outcome = loop {
                 match timeout(MAX_DURATION, &mut job).await {
                     Ok(outcome) => break outcome,
+                    // A blocking job cannot be canceled, so raise the alarm and keep waiting for it.
                     Err(_) => report_failure(
                         &live,
                         "the backup has been running for more than an hour: check its disk".into(),
@@ -84,11 +85,12 @@ impl BackupScheduler {
 
     fn back_up_if_due(&self, settings: &Settings, schedule: BackupSchedule, now: Wall) -> Result<(), String> {
         let destination = Destination::open(settings, self.keys.node())?;
-        if schedule.is_due(&destination.list()?, now) {
+        if schedule.is_backup_due(&destination.list()?, now) {
             check_space(settings)?;
             let (key, file) = (scheduled_key(settings)?, destination.backup_path(now));
             let job = BackupJob::begin(settings, &self.keys, &self.ports.crypto, &destination.staging_path())?;
             let snapshot = job.take_snapshot(now)?;
+            // An unconfirmed database may be empty or stale, and must not cause good backups to be deleted.
             if snapshot.is_unconfirmed {
                 return Ok(());
             }

@@ -14,7 +14,7 @@ pub(super) fn create_data_dir(settings: &Settings) -> Result<(), NodeError> {
 
 /// The upstream providers, with the secrets from their files.
 pub fn load_upstreams(settings: &Settings) -> Result<Vec<symbolon_core::config::Upstream>, NodeError> {
-    symbolon_server_base::config::upstreams::with_secrets(settings).map_err(|(path, problem)| NodeError::Io {
+    symbolon_server_base::config::upstreams::load_with_secrets(settings).map_err(|(path, problem)| NodeError::Io {
         key: "upstream.client_secret_file",
         path,
         source: std::io::Error::other(problem),

@@ -30,7 +30,7 @@ use symbolon_server_base::ldap::LdapServer;
 use symbolon_server_base::mail::{self, MailConfigError, Smtp};
 use symbolon_server_base::net::dial::TcpDial;
 use symbolon_server_base::net::fetch::Fetcher;
-use symbolon_server_base::net::listeners::{HEALTH_CONNECTIONS, Listeners};
+use symbolon_server_base::net::listeners::{Listeners, MAX_HEALTH_CONNECTIONS};
 use symbolon_server_base::net::server::{Listen, ListenError, Server, clamp_to_file_limit, listen};
 use symbolon_server_base::pki::tls::{self, ServerTls, TlsError};
 use symbolon_server_base::ports::{
@@ -40,7 +40,7 @@ use symbolon_server_base::runtime::clock::{CryptoEntropy, SystemClock};
 use symbolon_server_base::runtime::handle::{DriverInput, Handle, QUEUE_CAPACITY, SharedState};
 use symbolon_server_base::runtime::shutdown::wait_for_stop;
 use symbolon_server_base::runtime::task;
-use symbolon_server_base::telemetry::{FactLogger, Metrics};
+use symbolon_server_base::telemetry::{EventLogger, Metrics};
 use symbolon_server_web::http::{HttpOptions, Responder};
 use symbolon_server_web::settings::{LiveSettings, NetworkConnector};
 use symbolon_server_web::setup::branding::{Branding, BrandingError};
@@ -60,7 +60,7 @@ use crate::storage::store::SqliteStorage;
 /// After a failure of the store, the next boot waits this long.
 const REBOOT_PAUSE: Duration = Duration::from_secs(1);
 /// Samples of histograms are sorted into buckets this often.
-const UPKEEP_INTERVAL: Duration = Duration::from_secs(2);
+const METRICS_UPKEEP_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Why a node failed to start or stopped with an error.
 #[derive(Debug, thiserror::Error)]
@@ -145,7 +145,7 @@ pub struct Node {
     settings: Arc<LiveSettings>,
     pub links: Option<Arc<Links>>,
     stop: watch::Sender<bool>,
-    running: JoinHandle<Result<(), NodeError>>,
+    supervisor_task: JoinHandle<Result<(), NodeError>>,
     recording: Option<Arc<Recording>>,
 }
 
@@ -184,7 +184,7 @@ pub struct NodeSetup {
 pub fn production_ports(settings: &Settings) -> Result<Ports, NodeError> {
     let crypto = crypto::production();
     let clock = Arc::new(SystemClock::default());
-    let trust = tls::for_peers(settings.gossip_ca.as_deref())?;
+    let trust = tls::peer_client_config(settings.gossip_ca.as_deref())?;
     let fetcher = Fetcher::new(settings.outgoing_ca.as_deref(), settings.calls_private_addresses)?;
     let fetcher = Arc::new(fetcher.with_proxies(&settings.proxies));
     let directory = Ldap::from_settings(&settings.directory)?;
@@ -308,11 +308,11 @@ impl Node {
             setup;
         let NodeSetup { callers, scrub_interval, branding, office, issuer_place, settings, ldap, .. } = setup;
         let callers = Arc::new(callers);
-        let meters = Arc::new(Metrics::default());
+        let metrics = Arc::new(Metrics::default());
         let signer = keys.shared_signer();
         let (identity, keys) = (keys.clone(), IdentityBytes(keys.to_bytes()));
         let incarnation = boot_replica(&ports, &config, &keys).await?;
-        let shared = Arc::new(SharedState::new(incarnation.replica.view(), FactLogger::new(&meters)));
+        let shared = Arc::new(SharedState::new(incarnation.replica.view(), EventLogger::new(&metrics)));
         let (handle, inputs) = Handle::new(shared.clone());
         FailureDelay::install(&mut ports, &handle);
         let settings = LiveSettings::install(&mut ports, &handle, settings.as_deref(), &branding);
@@ -320,8 +320,8 @@ impl Node {
         let links = link.as_ref().map(|port| port.links.clone());
         let (tls, net) = (tls.map(|tls| Arc::new(ArcSwap::new(tls))), ports.net.clone());
         let stop = watch::Sender::new(false);
-        let front = HttpOptions {
-            meters: meters.clone(),
+        let http_options = HttpOptions {
+            meters: metrics.clone(),
             branding,
             settings: settings.clone(),
             callers: callers.clone(),
@@ -330,8 +330,9 @@ impl Node {
             issuer_place,
             stop: stop.subscribe(),
         };
-        let responder = Responder::new(handle.clone(), ports.clone(), signer, links.clone(), members.clone(), front);
-        task::spawn(responder.clone().keep_rechecking_directory(stop.subscribe()));
+        let responder =
+            Responder::new(handle.clone(), ports.clone(), signer, links.clone(), members.clone(), http_options);
+        task::spawn(responder.clone().run_directory_rechecks(stop.subscribe()));
 
         let mail = ports.mail.clone();
         let for_clients = for_clients.map(|(listener, tls)| Server {
@@ -347,13 +348,31 @@ impl Node {
         let extra = for_clients.into_iter().chain(for_health_checks).collect();
         let server =
             Server { listener, tls: tls.clone(), responder: Arc::new(responder.clone()), max_connections, callers };
-        let linking = maintain_links(link, &handle, &meters, stop.subscribe());
-        let supervisor = Supervisor { ports, keys, shared, scrub_interval, meters, stop: stop.clone() };
-        let services =
-            BackgroundTasks { server: Box::pin(server.run(stop.subscribe())), extra, ldap, linking, responder };
+        let linking = maintain_links(link, &handle, &metrics, stop.subscribe());
+        let supervisor = Supervisor { ports, keys, shared, scrub_interval, metrics, stop: stop.clone() };
+        let services = BackgroundTasks {
+            server: Box::pin(server.run(stop.subscribe())),
+            extra_servers: extra,
+            ldap,
+            replica_links: linking,
+            responder,
+        };
         let running = supervisor.spawn(incarnation, inputs, services);
         let recording = None;
-        Ok(Node { address, handle, tls, mtls, net, members, mail, settings, links, stop, running, recording })
+        Ok(Node {
+            address,
+            handle,
+            tls,
+            mtls,
+            net,
+            members,
+            mail,
+            settings,
+            links,
+            stop,
+            supervisor_task: running,
+            recording,
+        })
     }
 
     /// Asks the node to stop; [`Node::wait_until_stopped`] resolves once it has stopped.
@@ -368,7 +387,7 @@ impl Node {
 
     /// Waits until the node has stopped, with open requests answered and the last writes on disk.
     pub async fn wait_until_stopped(self) -> Result<(), NodeError> {
-        let outcome = self.running.await;
+        let outcome = self.supervisor_task.await;
         if let Some(recording) = self.recording {
             recording.end().await;
         }
@@ -378,7 +397,7 @@ impl Node {
 
 fn health_server(listener: Arc<TcpListener>, responder: &Responder) -> Server<Arc<TcpListener>> {
     let responder = Arc::new(responder.for_health_checks());
-    Server { listener, tls: None, responder, max_connections: HEALTH_CONNECTIONS, callers: Arc::default() }
+    Server { listener, tls: None, responder, max_connections: MAX_HEALTH_CONNECTIONS, callers: Arc::default() }
 }
 
 /// The configuration of the replica. A member that has lost both its database and the copy of its peers is refused.
@@ -407,8 +426,8 @@ fn replica_config(
 
 /// The connection limit for each of `ports` ports, reduced to fit the process's limit on open files.
 fn connection_limit(settings: &Settings, ports: usize) -> usize {
-    let spare_files =
-        settings.link.listen.map_or(0, |_| MAX_HANDSHAKES) + settings.health_listen.map_or(0, |_| HEALTH_CONNECTIONS);
+    let spare_files = settings.link.listen.map_or(0, |_| MAX_HANDSHAKES)
+        + settings.health_listen.map_or(0, |_| MAX_HEALTH_CONNECTIONS);
     let spare_files =
         spare_files + settings.acme.http_listen.map_or(0, |_| symbolon_server_base::acme::HTTP01_CONNECTIONS);
     let spare_files = spare_files + settings.ldap.port_count() * settings.ldap.connections;
@@ -418,7 +437,7 @@ fn connection_limit(settings: &Settings, ports: usize) -> usize {
 /// Opens the port at which clients may present certificates (`mtls.listen`), if the configuration has one.
 async fn open_mtls_port(settings: &Settings) -> Result<Option<(TcpListener, Arc<ServerTls>)>, NodeError> {
     let Some(address) = settings.mtls_listen else { return Ok(None) };
-    let tls = tls::server_for_clients((&settings.tls_cert, &settings.tls_key), settings.client_ca_files())?;
+    let tls = tls::mtls_server_config((&settings.tls_cert, &settings.tls_key), settings.client_ca_files())?;
     Ok(Some((listen("mtls.listen", address).await?, tls)))
 }
 
@@ -438,11 +457,11 @@ async fn open_link(settings: &Settings, ports: &mut Ports, keys: &IdentityKeys) 
 fn maintain_links(
     link: Option<LinkEndpoint>,
     handle: &Handle,
-    meters: &Arc<Metrics>,
+    metrics: &Arc<Metrics>,
     stop: watch::Receiver<bool>,
 ) -> BoxFuture<()> {
     match link {
-        Some(port) => Box::pin(port.run(handle.clone(), meters.clone(), stop)),
+        Some(port) => Box::pin(port.run(handle.clone(), metrics.clone(), stop)),
         None => Box::pin(std::future::ready(())),
     }
 }
@@ -506,11 +525,11 @@ struct BackgroundTasks {
     /// Serves `http.listen` until the node stops.
     server: BoxFuture<()>,
     /// The servers for clients with certificates and for health checks.
-    extra: Vec<Server<Arc<TcpListener>>>,
+    extra_servers: Vec<Server<Arc<TcpListener>>>,
     /// Serves LDAP until the node stops.
     ldap: BoxFuture<()>,
     /// Keeps the replica links open until the node stops.
-    linking: BoxFuture<()>,
+    replica_links: BoxFuture<()>,
     responder: Responder,
 }
 
@@ -520,7 +539,7 @@ struct Supervisor {
     keys: IdentityBytes,
     shared: Arc<SharedState>,
     scrub_interval: Duration,
-    meters: Arc<Metrics>,
+    metrics: Arc<Metrics>,
     stop: watch::Sender<bool>,
 }
 
@@ -552,22 +571,22 @@ impl Supervisor {
         inputs: mpsc::Receiver<DriverInput>,
         services: BackgroundTasks,
     ) -> Result<(), NodeError> {
-        let BackgroundTasks { server, extra, ldap, linking, responder } = services;
-        let meters = self.meters.clone();
+        let BackgroundTasks { server, extra_servers: extra, ldap, replica_links: linking, responder } = services;
+        let metrics = self.metrics.clone();
         let stop = self.stop.clone();
         // The driver outlives the server, so that open requests still get their answers.
         let (driver_stop, driver_stopped) = watch::channel(false);
         let auditing = responder.clone().maintain_audit_log();
         let notifying = async {
-            _ = tokio::join!(responder.clone().keep_notifying_apps(), responder.clone().keep_notifying_users())
+            _ = tokio::join!(responder.clone().keep_notifying_apps(), responder.clone().run_user_notifications())
         };
         let extra: JoinSet<()> = extra.into_iter().map(|server| server.run(stop.subscribe())).collect();
         let serving = async { drop(tokio::join!(server, extra.join_all(), ldap, linking)) };
         let shared = self.shared.clone();
         let upkeep = async {
             loop {
-                tokio::time::sleep(UPKEEP_INTERVAL).await;
-                meters.drain_histograms();
+                tokio::time::sleep(METRICS_UPKEEP_INTERVAL).await;
+                metrics.drain_histograms();
                 shared.facts.flush_suppressed(tokio::time::Instant::now());
             }
         };
@@ -609,6 +628,7 @@ impl Supervisor {
                 ExitReason::Stopped => return Ok(()),
                 ExitReason::Superseded => return Err(NodeError::Superseded),
                 ExitReason::Unsound => {
+                    // The stored data does not match its digest, so the next boot must start with an empty database.
                     self.ports.storage.set_aside()?;
                 }
                 ExitReason::StoreFailed(_) => {}

@@ -82,6 +82,7 @@ impl Reloader {
                 self.renewal.renew_if_due(&self.settings, &self.members).await;
                 let hashes = FileHashes::from_settings(&self.settings);
                 if hashes != self.last_hashes {
+                    // Store the hashes first, so that invalid files are reported once and not at every check.
                     self.last_hashes = hashes;
                     return self.serve_certificates(&self.settings);
                 }
@@ -95,7 +96,7 @@ impl Reloader {
         let (cert, key) = (&settings.tls_cert, &settings.tls_key);
         let fresh = self.tls.as_ref().map(|_| tls::server_from_settings(settings)).transpose()?;
         if let Some(tls) = &self.mtls {
-            tls.store(tls::server_for_clients((cert, key), settings.client_ca_files())?.with_acme(self.acme_state()));
+            tls.store(tls::mtls_server_config((cert, key), settings.client_ca_files())?.with_acme(self.acme_state()));
         }
         // From here on nothing can fail.
         if let (Some(tls), Some(fresh)) = (&self.tls, fresh) {
@@ -119,8 +120,9 @@ impl Reloader {
         let config = Config { upstreams: super::load_upstreams(&settings)?, ..config };
         let secrets = settings.link.load_secrets()?;
         let mail = mail::SmtpRelay::from_settings(&settings)?;
-        let trust = tls::for_peers(settings.gossip_ca.as_deref())?;
+        let trust = tls::peer_client_config(settings.gossip_ca.as_deref())?;
         let hashes = FileHashes::from_settings(&settings);
+        // This is the last step that can fail and the first that changes anything, so a failed reload has no effect.
         self.serve_certificates(&settings)?;
         self.last_hashes = hashes;
         if let Some(acme) = self.acme_state() {

@@ -29,8 +29,8 @@ pub struct BackupJob<'a> {
     settings: &'a Settings,
     keys: &'a IdentityKeys,
     crypto: &'a Crypto,
-    file: PathBuf,
-    database: PathBuf,
+    archive_path: PathBuf,
+    snapshot_path: PathBuf,
     /// The unfinished file, which is locked.
     archive: File,
     _data_dir_lock: File,
@@ -40,7 +40,7 @@ pub struct BackupJob<'a> {
 pub struct Snapshot {
     /// Whether the database was lost, damaged or restored, so that it may be empty or stale.
     pub is_unconfirmed: bool,
-    made: Wall,
+    created_at: Wall,
     peers: usize,
 }
 
@@ -62,6 +62,7 @@ impl<'a> BackupJob<'a> {
         let directory = File::open(data_dir).and_then(|directory| directory.lock().map(|()| directory));
         let directory = directory.map_err(|problem| format!("{}: {problem}", data_dir.display()))?;
         let failed = |problem: io::Error| format!("{}: {problem}", file.display());
+        // Do not truncate before the lock is held, because another process may be writing this file.
         let archive =
             OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(&file).map_err(failed)?;
         match archive.try_lock() {
@@ -74,21 +75,29 @@ impl<'a> BackupJob<'a> {
         // An interrupted backup of an older build left its snapshot beside the target.
         fs::remove_file(beside(".database")).unwrap_or_default();
         let database = data_dir.join(SNAPSHOT_FILE);
-        Ok(BackupJob { settings, keys, crypto, file, database, archive, _data_dir_lock: directory })
+        Ok(BackupJob {
+            settings,
+            keys,
+            crypto,
+            archive_path: file,
+            snapshot_path: database,
+            archive,
+            _data_dir_lock: directory,
+        })
     }
 
     /// The files to remove if the process is interrupted.
     pub fn temporary_files(&self) -> [PathBuf; 2] {
-        [self.file.clone(), self.database.clone()]
+        [self.archive_path.clone(), self.snapshot_path.clone()]
     }
 
     /// Copies the database, while the node may be writing to it.
-    pub fn take_snapshot(&self, made: Wall) -> Result<Snapshot, String> {
-        let auditor = StoreVerifier::new(self.crypto.clone(), self.keys.clone());
-        let peers =
-            store::copy_database(&self.settings.database_file(), &self.database, &auditor).map_err(explain_error)?;
-        let is_unconfirmed = store::is_unconfirmed(&self.database, self.keys.node()).map_err(explain_error)?;
-        Ok(Snapshot { is_unconfirmed, made, peers })
+    pub fn take_snapshot(&self, created_at: Wall) -> Result<Snapshot, String> {
+        let verifier = StoreVerifier::new(self.crypto.clone(), self.keys.clone());
+        let peers = store::copy_database(&self.settings.database_file(), &self.snapshot_path, &verifier)
+            .map_err(explain_error)?;
+        let is_unconfirmed = store::is_unconfirmed(&self.snapshot_path, self.keys.node()).map_err(explain_error)?;
+        Ok(Snapshot { is_unconfirmed, created_at, peers })
     }
 
     /// Writes and verifies the archive. Returns its manifest, and the private files that it omits without a key.
@@ -97,14 +106,14 @@ impl<'a> BackupJob<'a> {
         snapshot: &Snapshot,
         key: Option<&ProtectionKey>,
     ) -> Result<(Manifest, Vec<NodeFile>), String> {
-        let sealed = key.map(|_| password::new_derivation(self.crypto));
+        let sealed = key.map(|_| password::new_kdf_params(self.crypto));
         let secret = key.zip(sealed.as_ref()).map(|(key, derivation)| key.derive_secret(derivation));
-        let seal =
+        let cipher =
             secret.transpose().map_err(explain_error)?.map(|secret| BackupCipher::new(self.crypto.clone(), secret));
         let manifest = Manifest {
             format: FORMAT,
             build: env!("CARGO_PKG_VERSION").to_owned(),
-            made_ms: snapshot.made.0,
+            made_ms: snapshot.created_at.0,
             node: self.keys.node().to_string(),
             name: self.settings.node_name.clone(),
             peers: snapshot.peers,
@@ -114,9 +123,9 @@ impl<'a> BackupJob<'a> {
         let (included, omitted): (Vec<NodeFile>, Vec<NodeFile>) = node_files(&manifest.configuration, self.settings)
             .into_iter()
             .filter(|part| part.path.is_file())
-            .partition(|part| seal.is_some() || !part.is_private);
-        self.write_archive(&manifest, &included, seal.as_ref()).map_err(explain_error)?;
-        self.verify(&included, seal.as_ref())?;
+            .partition(|part| cipher.is_some() || !part.is_private);
+        self.write_archive(&manifest, &included, cipher.as_ref()).map_err(explain_error)?;
+        self.verify(&included, cipher.as_ref())?;
         Ok((manifest, omitted))
     }
 
@@ -124,41 +133,41 @@ impl<'a> BackupJob<'a> {
         &self,
         manifest: &Manifest,
         included: &[NodeFile],
-        seal: Option<&BackupCipher>,
+        cipher: Option<&BackupCipher>,
     ) -> io::Result<()> {
         self.archive.set_len(0)?;
-        let mut writer = ArchiveWriter::begin(BufWriter::new(&self.archive), manifest, seal)?;
+        let mut writer = ArchiveWriter::begin(BufWriter::new(&self.archive), manifest, cipher)?;
         for part in included {
             let named =
                 |problem: io::Error| io::Error::new(problem.kind(), format!("{}: {problem}", part.path.display()));
             writer.add_file(&part.name, &part.path).map_err(named)?;
         }
-        writer.add_file(DATABASE, &self.database)?;
+        writer.add_file(DATABASE, &self.snapshot_path)?;
         writer.finish(self.keys, manifest.made_ms / 1000)?.flush()?;
         self.archive.sync_all()
     }
 
     /// Reads the archive as `restore` will.
-    fn verify(&self, included: &[NodeFile], seal: Option<&BackupCipher>) -> Result<(), String> {
-        let backup = Backup::read(&self.file).map_err(explain_error)?;
+    fn verify(&self, included: &[NodeFile], cipher: Option<&BackupCipher>) -> Result<(), String> {
+        let backup = Backup::read(&self.archive_path).map_err(explain_error)?;
         let names = included.iter().map(|part| part.name.as_str()).chain([DATABASE]);
         if !names.eq(backup.members.iter().map(|member| &*member.name)) {
-            return Err(format!("{} changed during the backup: try again", self.file.display()));
+            return Err(format!("{} changed during the backup: try again", self.archive_path.display()));
         }
         for part in included {
-            let read = backup.read_member(&part.name, seal).map_err(explain_error)?;
+            let read = backup.read_member(&part.name, cipher).map_err(explain_error)?;
             let is_same = fs::read(&part.path).is_ok_and(|now| read.is_some_and(|read| *read == now));
             // The peers file may grow at any time, when other members sign statements.
             if !is_same && part.path != self.settings.peers_file() {
                 return Err(format!("{} changed during the backup: try again", part.path.display()));
             }
         }
-        backup.extract(DATABASE, seal, &mut io::sink()).map_err(explain_error).map(drop)
+        backup.extract(DATABASE, cipher, &mut io::sink()).map_err(explain_error).map(drop)
     }
 
     /// Copies the archive to a stream, and returns its size.
     pub fn send(self, snapshot: &Snapshot, out: &mut impl Write) -> io::Result<u64> {
-        let length = io::copy(&mut File::open(&self.file)?, out)?;
+        let length = io::copy(&mut File::open(&self.archive_path)?, out)?;
         out.flush()?;
         self.record_backup_time(snapshot);
         Ok(length)
@@ -167,14 +176,17 @@ impl<'a> BackupJob<'a> {
     /// Moves the archive to its final name, and returns its size.
     pub fn finish(self, snapshot: &Snapshot, target: &Path) -> Result<u64, String> {
         let directory = target.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        fs::rename(&self.file, target).and_then(|()| File::open(directory)?.sync_all()).map_err(explain_error)?;
+        // A rename is durable only once its directory has been synced.
+        fs::rename(&self.archive_path, target)
+            .and_then(|()| File::open(directory)?.sync_all())
+            .map_err(explain_error)?;
         self.record_backup_time(snapshot);
         fs::metadata(target).map(|metadata| metadata.len()).map_err(explain_error)
     }
 
     fn record_backup_time(&self, snapshot: &Snapshot) {
         if !snapshot.is_unconfirmed
-            && let Err(problem) = record_backup(&self.settings.data_dir, snapshot.made)
+            && let Err(problem) = record_backup(&self.settings.data_dir, snapshot.created_at)
         {
             tracing::warn!(%problem, "the backup is complete, but its time cannot be recorded");
         }
@@ -183,7 +195,7 @@ impl<'a> BackupJob<'a> {
 
 impl Drop for BackupJob<'_> {
     fn drop(&mut self) {
-        for file in [&self.file, &self.database] {
+        for file in [&self.archive_path, &self.snapshot_path] {
             fs::remove_file(file).unwrap_or_default();
         }
     }

@@ -34,7 +34,7 @@ const CLOCK_SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 /// A gap of this length between two clock readings is recorded as a pause of the process.
 const MIN_PAUSE_MS: u64 = 1500;
 /// A line is written at once if the wall clock moves by this much relative to the monotonic clock.
-const MIN_STEP_MS: u64 = 250;
+const MIN_CLOCK_STEP_MS: u64 = 250;
 /// Rejected frames from unknown senders are recorded at most this often, so that they cannot fill the file.
 const UNKNOWN_SENDER_INTERVAL_MS: u64 = 1000;
 /// How long a stopping node waits for the last lines of the recording to be written.
@@ -63,13 +63,13 @@ pub struct Recording {
     lines: SyncSender<TimedLine>,
     clock: Arc<dyn Clock>,
     /// The digest that was recorded last.
-    digest: Mutex<Option<Digest>>,
+    last_digest: Mutex<Option<Digest>>,
     /// The latest clock reading. `None` while the node starts or stops, when gaps between readings are normal.
     last_sample: Mutex<Option<Now>>,
     /// When a frame of an unknown sender was recorded last.
     unknown_sender_ms: AtomicU64,
     is_stopped: AtomicBool,
-    written: Arc<Notify>,
+    writer_finished: Arc<Notify>,
 }
 
 impl Recording {
@@ -87,6 +87,7 @@ impl Recording {
         let written = Arc::new(Notify::new());
         let done = written.clone();
         let write = move || {
+            // The current file and the rotated one each get half of the limit.
             if let Err(problem) = RotatingWriter::write(&path, max_bytes / 2, &queue) {
                 tracing::warn!(
                     path = %path.display(),
@@ -103,20 +104,20 @@ impl Recording {
         Arc::new(Recording {
             lines,
             clock,
-            digest,
+            last_digest: digest,
             last_sample: Mutex::default(),
             unknown_sender_ms,
             is_stopped,
-            written,
+            writer_finished: written,
         })
     }
 
-    fn record(&self, what: RecordedEvent) {
-        self.read_clocks(Some(what));
+    fn record(&self, event: RecordedEvent) {
+        self.sample_and_record(Some(event));
     }
 
-    /// Reads the clocks and records `what`. Without `what`, writes a line only after a pause or a clock step.
-    fn read_clocks(&self, what: Option<RecordedEvent>) {
+    /// Reads the clocks and records `event`. Without an event, writes a line only after a pause or a clock step.
+    fn sample_and_record(&self, event: Option<RecordedEvent>) {
         if self.is_stopped.load(Ordering::Relaxed) {
             return;
         }
@@ -126,10 +127,11 @@ impl Recording {
         let before = last_sample.as_mut().map_or(now, |before| std::mem::replace(before, now));
         let elapsed_ms = now.tick.0.saturating_sub(before.tick.0);
         let paused_ms = (elapsed_ms >= MIN_PAUSE_MS).then_some(elapsed_ms);
-        let is_stepped = now.wall.0.abs_diff(before.wall.0.saturating_add(elapsed_ms)) >= MIN_STEP_MS;
+        let is_stepped = now.wall.0.abs_diff(before.wall.0.saturating_add(elapsed_ms)) >= MIN_CLOCK_STEP_MS;
         let notice = || (paused_ms.is_some() || is_stepped).then(|| RecordedEvent::Clocks(BTreeMap::new()));
-        let Some(what) = what.or_else(notice) else { return };
-        let line = TimedLine { line: RecordingLine { at: now.wall, what }, monotonic_ms: now.tick.0, paused_ms };
+        let Some(event) = event.or_else(notice) else { return };
+        let line =
+            TimedLine { line: RecordingLine { at: now.wall, what: event }, monotonic_ms: now.tick.0, paused_ms };
         let outcome = self.lines.try_send(line);
         if let Err(problem) = outcome {
             self.is_stopped.store(true, Ordering::Relaxed);
@@ -143,13 +145,13 @@ impl Recording {
     pub(crate) async fn monitor_clocks(self: Arc<Self>, handle: Handle, mut stop: watch::Receiver<bool>) {
         tokio::select! {
             () = wait_for_stop(&mut stop) => {}
-            () = self.measure_peers(&handle) => {}
-            () = self.watch_clocks() => {}
+            () = self.record_peer_clocks(&handle) => {}
+            () = self.sample_local_clocks() => {}
         }
         *self.last_sample.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
-    async fn measure_peers(&self, handle: &Handle) {
+    async fn record_peer_clocks(&self, handle: &Handle) {
         loop {
             tokio::time::sleep(PEER_CLOCK_INTERVAL).await;
             let peers = handle.gossip_stats().await.map(|stats| stats.peers).unwrap_or_default();
@@ -158,30 +160,30 @@ impl Recording {
         }
     }
 
-    async fn watch_clocks(&self) {
+    async fn sample_local_clocks(&self) {
         *self.last_sample.lock().unwrap_or_else(PoisonError::into_inner) = Some(self.clock.now());
         loop {
             tokio::time::sleep(CLOCK_SAMPLE_INTERVAL).await;
-            self.read_clocks(None);
+            self.sample_and_record(None);
         }
     }
 
     /// Records that the node has stopped, and waits briefly for that line to be written.
     pub async fn end(&self) {
         self.record(RecordedEvent::Stopped);
-        tokio::time::timeout(FLUSH_TIMEOUT, self.written.notified()).await.ok();
+        tokio::time::timeout(FLUSH_TIMEOUT, self.writer_finished.notified()).await.ok();
     }
 }
 
 impl Observer for Recording {
     fn booted(&self, view: &Arc<View>) {
-        *self.digest.lock().unwrap_or_else(PoisonError::into_inner) = Some(view.cells.root());
+        *self.last_digest.lock().unwrap_or_else(PoisonError::into_inner) = Some(view.cells.root());
         self.record(RecordedEvent::Recording(RecordingHeader::from_view(view)));
     }
 
     fn published(&self, view: &Arc<View>) {
         let root = view.cells.root();
-        let before = self.digest.lock().unwrap_or_else(PoisonError::into_inner).replace(root);
+        let before = self.last_digest.lock().unwrap_or_else(PoisonError::into_inner).replace(root);
         if before != Some(root) {
             self.record(RecordedEvent::Digest(root.to_string()));
         }
@@ -193,6 +195,7 @@ impl Observer for Recording {
             return;
         }
         if let Fact::Rejected { from: None, .. } = fact {
+            // Zero is reserved for "never recorded".
             let now_ms = self.clock.now().tick.0.max(1);
             let last_ms = self.unknown_sender_ms.load(Ordering::Relaxed);
             if last_ms != 0 && now_ms < last_ms + UNKNOWN_SENDER_INTERVAL_MS {
@@ -200,12 +203,12 @@ impl Observer for Recording {
             }
             self.unknown_sender_ms.store(now_ms, Ordering::Relaxed);
         }
-        self.record(RecordedEvent::Fact(with_collection(fact.clone())));
+        self.record(RecordedEvent::Fact(qualify_request_name(fact.clone())));
     }
 }
 
 /// Adds the collection to the name of a `put` or `remove` request. The subject, which names it, is not recorded.
-fn with_collection(mut fact: Fact) -> Fact {
+fn qualify_request_name(mut fact: Fact) -> Fact {
     if let Fact::Changed { request, subject, .. } = &mut fact
         && matches!(*request, "put" | "remove")
         && let Some([set, remove]) =
@@ -222,14 +225,14 @@ struct RotatingWriter<'a> {
     max_bytes: u64,
     file: File,
     bytes: u64,
-    head: Option<RecordingHeader>,
+    header: Option<RecordingHeader>,
 }
 
 impl RotatingWriter<'_> {
     /// Writes lines until the node has stopped.
     fn write(path: &Path, max_bytes: u64, lines: &Receiver<TimedLine>) -> io::Result<()> {
-        let (file, bytes) = open(path)?;
-        let mut writer = RotatingWriter { path, max_bytes, file, bytes, head: None };
+        let (file, bytes) = open_recording_file(path)?;
+        let mut writer = RotatingWriter { path, max_bytes, file, bytes, header: None };
         while let Ok(line) = lines.recv() {
             writer.append(&line)?;
             if line.line.what == RecordedEvent::Stopped {
@@ -241,7 +244,7 @@ impl RotatingWriter<'_> {
 
     fn append(&mut self, timed: &TimedLine) -> io::Result<()> {
         let line = &timed.line;
-        match (&line.what, &mut self.head) {
+        match (&line.what, &mut self.header) {
             (RecordedEvent::Recording(head), known) => {
                 *known = Some(RecordingHeader { goes_on: true, ..head.clone() })
             }
@@ -254,8 +257,9 @@ impl RotatingWriter<'_> {
             let mut rotated = OsString::from(self.path);
             rotated.push(".1");
             fs::rename(self.path, rotated)?;
-            (self.file, self.bytes) = open(self.path)?;
-            if let (false, Some(head)) = (matches!(line.what, RecordedEvent::Recording(_)), self.head.clone()) {
+            (self.file, self.bytes) = open_recording_file(self.path)?;
+            // Each file starts with a header, so that it can be read without its predecessor.
+            if let (false, Some(head)) = (matches!(line.what, RecordedEvent::Recording(_)), self.header.clone()) {
                 let line = RecordingLine { at: line.at, what: RecordedEvent::Recording(head) };
                 // The header is the first line after the pause, if there was one.
                 self.append(&TimedLine { line, ..*timed })?;
@@ -268,7 +272,7 @@ impl RotatingWriter<'_> {
 }
 
 /// Opens a recording of this format version for appending, or creates one that only its owner can read.
-fn open(path: &Path) -> io::Result<(File, u64)> {
+fn open_recording_file(path: &Path) -> io::Result<(File, u64)> {
     let mut file = OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(path)?;
     let mut first = String::new();
     BufReader::new(&file).take(1024).read_line(&mut first)?;

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{IsTerminal, stderr, stdin};
 use std::path::{Path, PathBuf};
 
-use super::failed;
+use super::backup_failure;
 use crate::cli::identity::existing_passphrase;
 use crate::cli::{Failure, env_var};
 use symbolon_server::crypto::provider as crypto;
@@ -21,7 +21,7 @@ fn is_stdin(file: &Path) -> bool {
 }
 
 /// The name of a backup in messages.
-pub(in crate::cli) fn name(file: &Path) -> &Path {
+pub(in crate::cli) fn display_name(file: &Path) -> &Path {
     if is_stdin(file) { Path::new("the backup on standard input") } else { file }
 }
 
@@ -32,7 +32,7 @@ pub(in crate::cli) fn open(
     key_file: Option<&Path>,
     near: Option<&Path>,
 ) -> Result<(Backup, Option<BackupCipher>), Failure> {
-    let prompt = format!("Passphrase for {}", name(file).display());
+    let prompt = format!("Passphrase for {}", display_name(file).display());
     let is_streamed = is_stdin(file);
     if is_streamed && stdin().is_terminal() {
         let problem = "standard input is a terminal: redirect the backup from a file or a pipe, and do not pass -t to \
@@ -41,7 +41,7 @@ pub(in crate::cli) fn open(
     }
     // The passphrase precedes the backup.
     let first_line = key_file.filter(|path| is_dash(path)).map(|_| existing_passphrase(None, &prompt)).transpose()?;
-    let backup = if is_streamed { read_stdin(near)? } else { Backup::read(file).map_err(failed)? };
+    let backup = if is_streamed { read_stdin(near)? } else { Backup::read(file).map_err(backup_failure)? };
     check_encrypted(&backup)?;
     let Some(derivation) = &backup.manifest.sealed else { return Ok((backup, None)) };
     let key = match first_line {
@@ -53,23 +53,23 @@ pub(in crate::cli) fn open(
         }
         None => existing_passphrase(key_file, &prompt)?,
     };
-    let seal = BackupCipher::new(crypto::production(), key.derive_secret(derivation).map_err(failed)?);
+    let seal = BackupCipher::new(crypto::production(), key.derive_secret(derivation).map_err(backup_failure)?);
     Ok((backup, Some(seal)))
 }
 
 /// Reads the backup on standard input. Afterwards, prompts read from the terminal, if there is one.
 fn read_stdin(near: Option<&Path>) -> Result<Backup, Failure> {
-    let backup = Backup::read_stream(name(Path::new("-")), stdin().lock(), create_spool_file(near)?);
+    let backup = Backup::read_stream(display_name(Path::new("-")), stdin().lock(), create_spool_file(near)?);
     let backup = backup.map_err(|problem| match problem {
         BackupError::Strange(_) => Failure::Failed(
             "standard input does not contain a backup created by `symbolon backup`. `kubectl exec` and `docker run` \
              require -i. With --key-file -, exactly one line must precede the backup"
                 .into(),
         ),
-        other => failed(other),
+        other => backup_failure(other),
     })?;
     if stderr().is_terminal() {
-        rustix::stdio::dup2_stdin(stderr()).map_err(failed)?;
+        rustix::stdio::dup2_stdin(stderr()).map_err(backup_failure)?;
     }
     Ok(backup)
 }

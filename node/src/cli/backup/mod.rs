@@ -1,5 +1,5 @@
-//! `symbolon backup`: writes one file with all that a node needs. The file gets its final name, or is sent to standard
-//! output, only once it is complete.
+//! `symbolon backup`: writes an archive from which a node can be restored. The archive gets its final name, or is
+//! sent to standard output, only once it is complete.
 
 pub(super) mod input;
 mod verify;
@@ -73,23 +73,24 @@ pub(super) fn run(args: &BackupArgs, globals: &live::GlobalArgs) -> Result<(), F
         )));
     }
     let crypto = crypto::production();
-    let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto).map_err(failed)?;
+    let keys =
+        identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto).map_err(backup_failure)?;
     let key = if args.without_identity { None } else { Some(backup_passphrase(args)?) };
 
     let target = if args.is_for_stdout() { settings.data_dir.join(STAGING_FILE) } else { args.file.clone() };
-    let temporary_files = clean_up_on_signal().map_err(failed)?;
-    let job = BackupJob::begin(&settings, &keys, &crypto, &target).map_err(failed)?;
+    let temporary_files = clean_up_on_signal().map_err(backup_failure)?;
+    let job = BackupJob::begin(&settings, &keys, &crypto, &target).map_err(backup_failure)?;
     temporary_files.send(job.temporary_files()).unwrap_or_default();
-    let snapshot = job.take_snapshot(SystemClock::default().now().wall).map_err(failed)?;
+    let snapshot = job.take_snapshot(SystemClock::default().now().wall).map_err(backup_failure)?;
     if snapshot.is_unconfirmed {
-        check_unconfirmed(args)?;
+        reject_unconfirmed_database(args)?;
     }
-    let (manifest, omitted) = job.write(&snapshot, key.as_ref()).map_err(failed)?;
+    let (manifest, omitted) = job.write(&snapshot, key.as_ref()).map_err(backup_failure)?;
     let length = if args.is_for_stdout() {
         let incomplete = |problem| Failure::Failed(format!("standard output: {problem}: the backup is incomplete"));
         job.send(&snapshot, &mut stdout().lock()).map_err(incomplete)?
     } else {
-        job.finish(&snapshot, &target).map_err(failed)?
+        job.finish(&snapshot, &target).map_err(backup_failure)?
     };
     print_summary(args, &manifest, &omitted, length, globals.json())
 }
@@ -117,7 +118,7 @@ fn check_target(args: &BackupArgs) -> Result<(), Failure> {
 }
 
 /// An unconfirmed database may be empty or stale, so a scheduled job must not replace a good backup with it.
-fn check_unconfirmed(args: &BackupArgs) -> Result<(), Failure> {
+fn reject_unconfirmed_database(args: &BackupArgs) -> Result<(), Failure> {
     let problem = "this node's database was lost, damaged or restored, and is still unconfirmed";
     let target = &args.file;
     if args.is_for_stdout() && !args.force {
@@ -225,6 +226,6 @@ fn format_size(bytes: u64) -> String {
     }
 }
 
-pub(super) fn failed(problem: impl std::fmt::Display) -> Failure {
+pub(super) fn backup_failure(problem: impl std::fmt::Display) -> Failure {
     Failure::Failed(problem.to_string())
 }

@@ -12,7 +12,7 @@ use symbolon_server::date::date_time;
 
 use super::connection::{RemoteNode, path_segment};
 use super::show::{self, field};
-use super::{WaitArgs, apply_change, apply_change_or, fetch_all, submit_change, time_args};
+use super::{WaitArgs, apply_bodyless_change, apply_change, fetch_all, submit_change, time_args};
 use crate::cli::Failure;
 
 const PATH: &str = "/api/admin/tokens";
@@ -68,8 +68,14 @@ impl TokenCommand {
             TokenCommand::List => list(node).await,
             TokenCommand::Revoke { name, wait } => {
                 let path = resolve_token_path(node, &name).await?;
-                apply_change_or(node, ("DELETE", &path), &wait, "revoked the API token", "it is already revoked")
-                    .await
+                apply_bodyless_change(
+                    node,
+                    ("DELETE", &path),
+                    &wait,
+                    "revoked the API token",
+                    "it is already revoked",
+                )
+                .await
             }
             TokenCommand::Transfer { name, owner, wait } => {
                 let (path, body) =

@@ -11,7 +11,7 @@ use super::connection::{GlobalArgs, RemoteNode, path_segment};
 use super::fields::ACCESS_FIELD;
 use super::protocol_apps::{self, AddArguments, RegisteredApp};
 use super::recipes::load_recipe;
-use super::settings::{common_values, print_filled, print_notes, print_settings, use_realm_urls};
+use super::settings::{common_values, print_notes, print_rendered_settings, print_settings, use_realm_urls};
 use super::{AppliedChange, WaitArgs, apply_change, clients, rejection, replication_note, show, submit_change};
 use crate::cli::Failure;
 use symbolon_server::net::dial::Target;
@@ -110,7 +110,7 @@ impl AddAppArgs {
             let asks_url = protocols::saml_recipes().get(&*name).is_some_and(|it| it.ask.contains_key("client_uri"));
             let addresses = if asks_url { &[] } else { &addresses[..] };
             protocols::find_recipe(None, &name)
-                .filter(|_| recipe.is_none() && !is_oauth(&rest, addresses, named.is_some()))
+                .filter(|_| recipe.is_none() && !describes_oauth_client(&rest, addresses, named.is_some()))
         };
         if let Some(protocol) =
             clients::selected_protocol(&rest).or_else(|| by_recipe().map(|(protocol, _)| protocol))
@@ -126,7 +126,7 @@ impl AddAppArgs {
             addresses.iter().map(|address| connect::normalize_origin(address)).collect::<Result<Vec<String>, _>>();
         let addresses = addresses.map_err(Failure::Usage)?;
         let (chosen, rest) = match &recipe {
-            Some(recipe) => split_choices(recipe, RecipeValues::new(), rest)?,
+            Some(recipe) => split_recipe_options(recipe, RecipeValues::new(), rest)?,
             None => (RecipeValues::new(), rest),
         };
         let mut typed = clients::known_fields().parse_new(&rest)?;
@@ -220,7 +220,7 @@ impl AddAppArgs {
                 return Err(self.no_recipe_error());
             }
         }
-        check_no_format(&id, self.way.as_deref())?;
+        reject_format_flag(&id, self.way.as_deref())?;
         let mut values = common_values(node, globals, &addresses).await?;
         warn_of_loopback(&values);
         profile.entry("client_name").or_insert_with(|| json!(self.name));
@@ -230,7 +230,7 @@ impl AddAppArgs {
         let ClientSecret { client_secret, .. } = applied.reply.decode()?;
         values.insert("id".into(), id.clone());
         values.extend(client_secret.map(|secret| ("secret".to_owned(), secret.to_string())));
-        print_filled(node, &values, None, &[generic_settings(&values, &applied.reply.json)])?;
+        print_rendered_settings(node, &values, None, &[generic_settings(&values, &applied.reply.json)])?;
         if !node.json && !names_rule && client.groups.is_some() {
             eprintln!("{}", access_note(&id, client.groups, None));
         }
@@ -254,7 +254,7 @@ fn has_path(address: &str) -> bool {
 }
 
 /// Whether the arguments describe an OAuth client, although the app is named like a recipe of another protocol.
-fn is_oauth(fields: &[String], addresses: &[String], names_recipe: bool) -> bool {
+fn describes_oauth_client(fields: &[String], addresses: &[String], names_recipe: bool) -> bool {
     let has_grants = |field: &String| {
         let typed = clients::known_fields().parse_new(std::slice::from_ref(field)).unwrap_or_default();
         typed.contains_key("redirect_uris") || typed.contains_key("grant_types")
@@ -265,7 +265,7 @@ fn is_oauth(fields: &[String], addresses: &[String], names_recipe: bool) -> bool
 }
 
 /// Refuses `--as` for an app without a recipe, whose own names for its settings are unknown.
-fn check_no_format(id: &str, way: Option<&str>) -> Result<(), Failure> {
+fn reject_format_flag(id: &str, way: Option<&str>) -> Result<(), Failure> {
     let Some(way) = way else { return Ok(()) };
     Err(Failure::Usage(format!(
         "--as {way} requires a recipe, and {id} has none: omit --as to print the generic settings, or use --json"
@@ -387,14 +387,14 @@ async fn print_app_settings(
     let mut values = common_values(node, globals, &addresses).await?;
     use_realm_urls(node, &reply.json, &mut values).await?;
     let Some(recipe) = chosen.remove("recipe") else {
-        check_no_format(name, way.as_deref())?;
+        reject_format_flag(name, way.as_deref())?;
         values.insert("id".into(), name.to_owned());
         values.extend(has_secret.then(|| ("secret".to_owned(), SECRET_PLACEHOLDER.to_owned())));
-        return print_filled(node, &values, None, &[generic_settings(&values, &reply.json)]);
+        return print_rendered_settings(node, &values, None, &[generic_settings(&values, &reply.json)]);
     };
     let recipe = load_recipe(&recipe)?
         .ok_or_else(|| Failure::Failed(format!("this version of Symbolon has no recipe {recipe}")))?;
-    let (chosen, _) = split_choices(&recipe, chosen, Vec::new())?;
+    let (chosen, _) = split_recipe_options(&recipe, chosen, Vec::new())?;
     values.extend(chosen);
     values.extend(values::redacted_values(&recipe, name));
     if recipe.setting.iter().any(|setting| setting.text.contains("<<random>>")) {
@@ -406,7 +406,7 @@ async fn print_app_settings(
 }
 
 /// Splits the arguments into the values of a recipe's roles and parameters, and the remaining fields.
-fn split_choices(
+fn split_recipe_options(
     recipe: &Recipe,
     mut chosen: RecipeValues,
     fields: Vec<String>,

@@ -18,17 +18,17 @@ use crate::cli::Failure;
 /// The pause between two requests for new audit lines.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How late a new audit line may appear, in seconds: it has to be written to a disk, and the clocks of nodes differ.
-const MAX_LAG_S: u64 = 15;
+const MAX_ENTRY_DELAY_S: u64 = 15;
 /// The maximum number of audit lines that one poll fetches.
 const MAX_PER_POLL: u32 = 1000;
-/// The most entries that a node returns for one request.
+/// The maximum number of entries that a node returns for one request.
 const PAGE_SIZE: usize = 1000;
 /// The greatest `--limit`.
 const MAX_LIMIT: i64 = 500_000;
 /// How far back `--follow` looks for the entries of a node that was unreachable, in seconds.
 const MAX_OUTAGE_S: u64 = 3600;
 /// The most changed fields in a row of the table, and the most characters of each value.
-const MAX_CHANGES: usize = 5;
+const MAX_CHANGES_SHOWN: usize = 5;
 const MAX_VALUE_CHARS: usize = 60;
 
 #[derive(clap::Args)]
@@ -72,14 +72,14 @@ type EntriesAndWarnings = (Vec<(AuditLine, Value)>, Vec<String>);
 
 impl AuditArgs {
     pub(super) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
-        let since = self.since.map(time_args::ago_s);
+        let since = self.since.map(time_args::unix_time_ago_s);
         if since.zip(self.until_s).is_some_and(|(since, until)| since >= until) {
             return Err(Failure::Usage("--since must be earlier than --until".into()));
         }
         if self.follow {
             return self.follow(node, since).await;
         }
-        let (lines, silent) = self.read(node, since, self.limit).await?;
+        let (lines, silent) = self.fetch_entries(node, since, self.limit).await?;
         silent.iter().for_each(|message| eprintln!("symbolon: {message}"));
         if node.json {
             return show::json(&lines.into_iter().map(|(_, json)| json).collect());
@@ -93,7 +93,12 @@ impl AuditArgs {
     }
 
     /// Fetches the latest entries.
-    async fn read(&self, node: &RemoteNode, since: Option<u64>, limit: u32) -> Result<EntriesAndWarnings, Failure> {
+    async fn fetch_entries(
+        &self,
+        node: &RemoteNode,
+        since: Option<u64>,
+        limit: u32,
+    ) -> Result<EntriesAndWarnings, Failure> {
         let limit = limit as usize;
         let nodes = (!self.here).then(|| self.node.as_deref().unwrap_or("all").to_owned());
         let query = AuditQuery {
@@ -161,10 +166,10 @@ impl AuditArgs {
 
     /// Prints the existing audit lines, then new ones as they appear, each only once.
     async fn follow(&self, node: &RemoteNode, since: Option<u64>) -> Result<(), Failure> {
-        let mut from = now().seconds().saturating_sub(MAX_LAG_S);
+        let mut from = now().seconds().saturating_sub(MAX_ENTRY_DELAY_S);
         // Lines that exist already are not new, even if the limit keeps them out of the first output.
-        let (existing, _) = self.read(node, Some(from), MAX_PER_POLL).await?;
-        let (mut lines, mut now_silent) = self.read(node, since, self.limit).await?;
+        let (existing, _) = self.fetch_entries(node, Some(from), MAX_PER_POLL).await?;
+        let (mut lines, mut now_silent) = self.fetch_entries(node, since, self.limit).await?;
         let mut printed: BTreeSet<_> = existing.iter().map(dedup_key).collect();
         for line in &lines {
             printed.remove(&dedup_key(line));
@@ -188,13 +193,13 @@ impl AuditArgs {
                 complete_until = from;
             }
             complete_until = complete_until.max(from.saturating_sub(MAX_OUTAGE_S));
-            printed.retain(|(at_ms, _)| at_ms / 1000 + 2 * MAX_LAG_S > complete_until);
+            printed.retain(|(at_ms, _)| at_ms / 1000 + 2 * MAX_ENTRY_DELAY_S > complete_until);
             tokio::time::sleep(POLL_INTERVAL).await;
-            from = now().seconds().saturating_sub(MAX_LAG_S);
-            (lines, now_silent) = self.read(node, Some(from), MAX_PER_POLL).await?;
+            from = now().seconds().saturating_sub(MAX_ENTRY_DELAY_S);
+            (lines, now_silent) = self.fetch_entries(node, Some(from), MAX_PER_POLL).await?;
             // A node that has returned may have entries from the whole outage.
             if has_notice_ended(&silent, &now_silent) {
-                (lines, now_silent) = self.read(node, Some(complete_until), MAX_LIMIT as u32).await?;
+                (lines, now_silent) = self.fetch_entries(node, Some(complete_until), MAX_LIMIT as u32).await?;
             }
         }
     }
@@ -247,7 +252,7 @@ fn describe_changes(changes: &[Value]) -> String {
         let end = text.char_indices().nth(MAX_VALUE_CHARS).map(|(end, _)| end);
         end.map_or_else(|| text.clone(), |end| format!("{}…", &text[..end]))
     };
-    let shown = changes.iter().take(MAX_CHANGES).enumerate().map(|(index, change)| {
+    let shown = changes.iter().take(MAX_CHANGES_SHOWN).enumerate().map(|(index, change)| {
         let is_time = change["field"] == "expires" || change["field"] == "offboarding";
         let [object, field, old, new] = ["object", "field", "old", "new"].map(|name| match change[name].as_u64() {
             Some(seconds) if is_time => date_time(Wall(seconds.saturating_mul(1000))),
@@ -258,7 +263,7 @@ fn describe_changes(changes: &[Value]) -> String {
             false => format!("{object} {field}: {old} -> {new}"),
         }
     });
-    let more = (changes.len() > MAX_CHANGES).then(|| format!("{} more", changes.len() - MAX_CHANGES));
+    let more = (changes.len() > MAX_CHANGES_SHOWN).then(|| format!("{} more", changes.len() - MAX_CHANGES_SHOWN));
     shown.chain(more).collect::<Vec<_>>().join("; ")
 }
 

@@ -1,4 +1,5 @@
-//! `symbolon user bulk`, filtered lists of users, and the updates and invitations of `symbolon import`.
+//! Bulk operations on users: `symbolon user bulk`, filtered user lists, and the updates and invitations that
+//! `symbolon import` sends.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, IsTerminal};
@@ -22,9 +23,9 @@ use super::{WaitArgs, query_string, rejection, submit_change};
 use crate::cli::{Failure, confirm, print};
 
 /// A request for a plan takes no further row beyond this size, which is half of what a node accepts.
-const PLAN_BYTES: usize = 32 << 10;
+const MAX_PLAN_REQUEST_BYTES: usize = 32 << 10;
 /// After this many users in a row whose messages were deferred twice, the mail server counts as unavailable.
-const MAX_DEFERRED: usize = 3;
+const MAX_CONSECUTIVE_DEFERRALS: usize = 3;
 
 #[derive(Args)]
 pub(in crate::cli) struct UserFilter {
@@ -56,9 +57,9 @@ impl UserFilter {
 }
 
 /// Fails on an older node. Other requests cannot distinguish its 404 from that for an unknown user or group.
-pub(super) async fn require_support(node: &RemoteNode) -> Result<(), Failure> {
+pub(super) async fn require_bulk_support(node: &RemoteNode) -> Result<(), Failure> {
     let query = query_string(&UserQuery { after: char::MAX.into(), ..UserQuery::default() });
-    node.call_new_route(("GET", &format!("/api/admin/bulk/users?{query}")), None).await.map(drop)
+    node.call_optional_route(("GET", &format!("/api/admin/bulk/users?{query}")), None).await.map(drop)
 }
 
 #[derive(Args)]
@@ -82,7 +83,7 @@ impl UserListArgs {
         if self.csv && node.json {
             return Err(Failure::Usage("--csv and --json both set the format: use only one".into()));
         }
-        require_support(node).await?;
+        require_bulk_support(node).await?;
         let mut users = self.filter.fetch_users(node, "").await?;
         users.sort_by_cached_key(|user| {
             let name = user.profile.get("name").and_then(Value::as_str).unwrap_or(&user.current_username);
@@ -180,7 +181,7 @@ impl BulkCommand {
             return Err(Failure::Usage("standard input is not a terminal: add --plan or --yes".into()));
         }
         wait.query()?;
-        require_support(node).await?;
+        require_bulk_support(node).await?;
         if !group.is_empty() {
             node.call(("GET", &format!("/api/admin/groups/{}", path_segment(&group))), None).await?;
         }
@@ -238,9 +239,9 @@ pub(super) async fn plan_updates(node: &RemoteNode, all: Vec<UpdateRow>) -> Resu
     for (number, row) in (1..).zip(all) {
         bytes += json!(row).to_string().len();
         rows.push(row);
-        if bytes >= PLAN_BYTES || number == count {
+        if bytes >= MAX_PLAN_REQUEST_BYTES || number == count {
             let body = json!(UpdateRows { rows: std::mem::take(&mut rows) });
-            let reply = node.call_new_route(("POST", "/api/admin/bulk/plan"), Some(&body)).await?;
+            let reply = node.call_optional_route(("POST", "/api/admin/bulk/plan"), Some(&body)).await?;
             planned.extend(reply.decode::<UpdatePlan>()?.rows);
             bytes = 0;
         }
@@ -267,12 +268,12 @@ pub(super) struct BulkRun<'a> {
     /// What `--json` prints.
     pub(super) results: Vec<Value>,
     totals: BTreeMap<String, usize>,
-    lagging: Option<Failure>,
+    replication_failure: Option<Failure>,
 }
 
 impl<'a> BulkRun<'a> {
     pub(super) fn new(node: &'a RemoteNode, wait: &'a WaitArgs) -> BulkRun<'a> {
-        BulkRun { node, wait, results: Vec::new(), totals: BTreeMap::new(), lagging: None }
+        BulkRun { node, wait, results: Vec::new(), totals: BTreeMap::new(), replication_failure: None }
     }
 
     pub(super) async fn apply(&mut self, requests: &[BulkRequest]) -> Result<(), Failure> {
@@ -287,7 +288,7 @@ impl<'a> BulkRun<'a> {
         for (index, request) in requests.iter().enumerate() {
             let mut result =
                 BulkResult::new("failed", "not attempted, because the mail server keeps deferring messages");
-            if deferred < MAX_DEFERRED {
+            if deferred < MAX_CONSECUTIVE_DEFERRALS {
                 result = self.send(request).await.unwrap_or_else(failed);
                 if result.outcome == "deferred" {
                     eprintln!("symbolon: {}; trying again in {DEFERRAL_PAUSE_S} s", printable(&result.detail));
@@ -311,7 +312,7 @@ impl<'a> BulkRun<'a> {
             (None, None) => super::read_receipt(self.node.call(endpoint, Some(&body)).await?, self.wait)?,
             _ => submit_change(self.node, endpoint, Some(&body), self.wait).await?,
         };
-        self.lagging = applied.replicated.err().or(self.lagging.take());
+        self.replication_failure = applied.replicated.err().or(self.replication_failure.take());
         Ok(applied.reply.decode()?)
     }
 
@@ -340,6 +341,6 @@ impl<'a> BulkRun<'a> {
             return Err(Failure::Failed(totals));
         }
         eprintln!("{totals}");
-        self.lagging.map_or(Ok(()), Err)
+        self.replication_failure.map_or(Ok(()), Err)
     }
 }

@@ -17,7 +17,7 @@ use crate::cli::Failure;
 const PAGE_SIZE: usize = 1000;
 /// The maximum number of audit log pages to fetch. Only a log that spans several years or was flooded has more.
 const MAX_PAGES: usize = 500;
-const DEFAULT_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
+const DEFAULT_LOOKBACK: Duration = Duration::from_secs(30 * 24 * 3600);
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct SinceArgs {
@@ -48,8 +48,12 @@ impl SinceArgs {
     }
 
     /// Reads a node's audit log. Objects written by one of the `suspects`, which are node IDs, are listed first.
-    pub(super) async fn read(&self, node: &RemoteNode, suspects: &[&str]) -> Result<ChangeReport, Failure> {
-        let since = time_args::ago_s(self.age.unwrap_or(DEFAULT_AGE));
+    pub(super) async fn fetch_change_report(
+        &self,
+        node: &RemoteNode,
+        suspects: &[&str],
+    ) -> Result<ChangeReport, Failure> {
+        let since = time_args::unix_time_ago_s(self.age.unwrap_or(DEFAULT_LOOKBACK));
         let mut changed = ChangeReport { since_s: since, entries: BTreeMap::new(), is_complete: false };
         let mut query =
             AuditQuery { since: i64::try_from(since).ok(), limit: Some(PAGE_SIZE), ..AuditQuery::default() };

@@ -13,8 +13,8 @@ use super::fields::{self, ACCESS_FIELD, FieldSchema};
 use super::protocol_apps::import_metadata;
 use super::show::{self, column};
 use super::{
-    AppliedChange, UNCHANGED, WaitArgs, apply_change, apply_change_or, edit, fetch_all, replication_note,
-    submit_change,
+    AppliedChange, UNCHANGED_MESSAGE, WaitArgs, apply_bodyless_change, apply_change, edit, fetch_all,
+    replication_note, submit_change,
 };
 use crate::cli::Failure;
 use crate::cli::reply::Reply;
@@ -172,8 +172,9 @@ async fn update_client(node: &RemoteNode, id: &str, typed: &[String], wait: &Wai
         Ok(Value::Object(body))
     };
     let path = format!("/api/admin/clients/{}", path_segment(id));
-    let applied = edit::update(node, ("PATCH", &path), fields.read_mode(), wait, derive).await?;
-    print_warnings(node, &applied.report(node, &format!("updated client {id}"), UNCHANGED).await?.decode()?).await;
+    let applied = edit::read_modify_write(node, ("PATCH", &path), fields.read_mode(), wait, derive).await?;
+    print_warnings(node, &applied.report(node, &format!("updated client {id}"), UNCHANGED_MESSAGE).await?.decode()?)
+        .await;
     Ok(())
 }
 
@@ -243,15 +244,27 @@ impl RegisteredClientCommand {
             RegisteredClientCommand::Deny { id, user, wait } => {
                 let (id, done) = (resolve_id(node, &id).await?, format!("denied {user} access to {id}"));
                 let endpoint = ("PUT", &*format!("{}/denied/{}", path(&id), path_segment(&user)));
-                apply_change_or(node, endpoint, &wait, &done, &format!("{user} is already on the deny list of {id}"))
-                    .await
+                apply_bodyless_change(
+                    node,
+                    endpoint,
+                    &wait,
+                    &done,
+                    &format!("{user} is already on the deny list of {id}"),
+                )
+                .await
             }
             RegisteredClientCommand::Allow { id, user, wait } => {
                 let id = resolve_id(node, &id).await?;
                 let endpoint = ("DELETE", &*format!("{}/denied/{}", path(&id), path_segment(&user)));
                 let done = format!("removed {user} from the deny list of {id}");
-                apply_change_or(node, endpoint, &wait, &done, &format!("{user} is not on the deny list of {id}"))
-                    .await?;
+                apply_bodyless_change(
+                    node,
+                    endpoint,
+                    &wait,
+                    &done,
+                    &format!("{user} is not on the deny list of {id}"),
+                )
+                .await?;
                 let verdict: AccessVerdict = fetch_access_decision(node, &id, &user).await?.decode()?;
                 if !verdict.may_use && !node.json {
                     show::line(&verdict.because)?;
@@ -289,7 +302,7 @@ pub(super) async fn explain_access(node: &RemoteNode, user: &str, app: &str) -> 
         true => show::json(&reply.json)?,
         false => show::line(&verdict.because)?,
     }
-    if verdict.may_use { Ok(()) } else { Err(Failure::Negative) }
+    if verdict.may_use { Ok(()) } else { Err(Failure::NegativeResult) }
 }
 
 /// Spells out who may use a client as "all users" or "no users", since a missing list and an empty one would print
@@ -338,5 +351,5 @@ pub(super) async fn print_warnings(node: &RemoteNode, client: &ClientResponse) {
              with `symbolon scope add {scope}`"
         );
     }
-    super::names::warn_of_undefined(node, &client.undefined_groups).await;
+    super::names::warn_of_undefined_groups(node, &client.undefined_groups).await;
 }

@@ -16,7 +16,7 @@ const KEYED_BY_CLIENT: &str = "exchange-rule";
 /// A command on one collection.
 pub(super) struct CollectionCommand {
     kind: &'static CollectionInfo,
-    plain: &'static CrudOperations,
+    operations: &'static CrudOperations,
     action: CollectionAction,
 }
 
@@ -81,12 +81,12 @@ pub(super) fn from_matches(matches: &ArgMatches) -> Option<CollectionCommand> {
         }
         _ => CollectionAction::Delete(name(), WaitArgs::from_arg_matches(matches).ok()?),
     };
-    Some(CollectionCommand { kind, plain, action })
+    Some(CollectionCommand { kind, operations: plain, action })
 }
 
 impl CollectionCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
-        let CollectionCommand { kind, plain, action } = self;
+        let CollectionCommand { kind, operations: plain, action } = self;
         let all = format!("/api/admin/{}", kind.name);
         let path = |name: &str| format!("{all}/{}", path_segment(name));
         let fields = FieldSchema::from_schema(&(plain.schema)(), &[]);

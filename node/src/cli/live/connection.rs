@@ -82,7 +82,7 @@ enum NodeAuth {
 impl GlobalArgs {
     /// The node to which a command sends its requests.
     pub(super) fn target_node(&self) -> Result<RemoteNode, Failure> {
-        self.url().and_then(|_| self.any_node())
+        self.url().and_then(|_| self.authenticated_node())
     }
 
     /// The node that `--url` names, if given. Most commands ask one node.
@@ -95,7 +95,7 @@ impl GlobalArgs {
     }
 
     /// Picks, from the nodes that `--url` names, the one for which a session is saved. With an API token, picks the first.
-    pub(super) fn any_node(&self) -> Result<RemoteNode, Failure> {
+    pub(super) fn authenticated_node(&self) -> Result<RemoteNode, Failure> {
         match env_var(TOKEN_VARIABLE).map(Zeroizing::new) {
             Some(token) if !self.url.is_empty() => return self.node_with_token(token.trim()),
             Some(_) => eprintln!("symbolon: warning: {TOKEN_VARIABLE} is used only with --url, so it is ignored"),
@@ -192,7 +192,7 @@ impl RemoteNode {
     }
 
     /// Like [`Self::call`], for a route that older nodes lack, and that returns 404 for no other reason.
-    pub(super) async fn call_new_route(
+    pub(super) async fn call_optional_route(
         &self,
         endpoint: (&str, &str),
         body: Option<&Value>,
@@ -225,11 +225,11 @@ impl RemoteNode {
         endpoint: (&str, &str),
         body: Option<&Value>,
     ) -> Result<NodeResponse, Failure> {
-        self.response_if(None, endpoint, body).await
+        self.conditional_response(None, endpoint, body).await
     }
 
     /// Like [`Self::raw_response`], with the name and value of a precondition header.
-    pub(super) async fn response_if(
+    pub(super) async fn conditional_response(
         &self,
         condition: Option<(&str, &str)>,
         endpoint: (&str, &str),

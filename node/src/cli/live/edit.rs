@@ -1,16 +1,16 @@
-//! Changes that depend on an object's current value. Preconditions make them atomic, except on older nodes, which
+//! Read-modify-write updates through the admin API. HTTP preconditions make them atomic, except on older nodes, which
 //! ignore preconditions.
 
 use serde_json::Value;
 
 use super::connection::RemoteNode;
 use super::fields::FieldArguments;
-use super::{AppliedChange, UNCHANGED, WaitArgs, read_receipt, submit_change};
+use super::{AppliedChange, UNCHANGED_MESSAGE, WaitArgs, read_receipt, submit_change};
 use crate::cli::Failure;
 
 /// An attempt fails only if another change to the object succeeded, so this many commands can run at once.
 const MAX_ATTEMPTS: usize = 64;
-const IF_MISSING: (&str, &str) = ("if-none-match", "*");
+const CREATE_ONLY_HEADER: (&str, &str) = ("if-none-match", "*");
 
 /// The list of this object that allows more when it is empty, and the effect.
 fn permissive_when_empty(stored: &Value) -> Option<(&'static str, &'static str)> {
@@ -27,11 +27,11 @@ fn permissive_when_empty(stored: &Value) -> Option<(&'static str, &'static str)>
 
 /// Follows the attempts of one change, so that it lifts a restriction only if its first attempt would have.
 #[derive(Default)]
-struct EmptiedList {
+struct EmptiedListGuard {
     at_first: Option<bool>,
 }
 
-impl EmptiedList {
+impl EmptiedListGuard {
     /// Returns the warning for a change that empties a list of [`permissive_when_empty`].
     fn check(&mut self, stored: &Value, body: &Value) -> Result<Option<String>, Failure> {
         let Some((field, effect)) = permissive_when_empty(stored) else {
@@ -68,7 +68,7 @@ pub(super) enum ReadMode {
 }
 
 /// Sends the change that `derive` computes from the stored object, and starts over if another change intervenes.
-pub(super) async fn update(
+pub(super) async fn read_modify_write(
     node: &RemoteNode,
     (method, path): (&str, &str),
     reads: ReadMode,
@@ -79,17 +79,17 @@ pub(super) async fn update(
         return submit_change(node, (method, path), Some(&derive(&Value::Null).await?), wait).await;
     }
     let target = format!("{path}{}", wait.query()?);
-    let mut emptied = EmptiedList::default();
+    let mut emptied = EmptiedListGuard::default();
     for _ in 0..MAX_ATTEMPTS {
         let mut current = node.raw_response(("GET", path), None).await?;
         let etag = current.etag.take();
         let (stored, condition) = match current.status {
-            404 if reads == ReadMode::Optional => (Value::Null, Some(IF_MISSING)),
+            404 if reads == ReadMode::Optional => (Value::Null, Some(CREATE_ONLY_HEADER)),
             _ => (node.check_response(("GET", path), current)?.json, etag.as_deref().map(|etag| ("if-match", etag))),
         };
         let body = derive(&stored).await?;
         let warning = emptied.check(&stored, &body)?;
-        let answer = node.response_if(condition, (method, &target), Some(&body)).await?;
+        let answer = node.conditional_response(condition, (method, &target), Some(&body)).await?;
         if answer.status != 412 {
             let reply = node.check_response((method, &target), answer)?;
             if let Some(warning) = warning {
@@ -110,8 +110,8 @@ pub(super) async fn update_object(
     what: &str,
 ) -> Result<(), Failure> {
     let derive = async |stored: &Value| fields.applied_to(node, stored).await.map(Value::from);
-    let applied = update(node, ("PUT", path), fields.read_mode(), wait, derive).await?;
-    applied.report(node, &format!("saved {what}"), UNCHANGED).await.map(drop)
+    let applied = read_modify_write(node, ("PUT", path), fields.read_mode(), wait, derive).await?;
+    applied.report(node, &format!("saved {what}"), UNCHANGED_MESSAGE).await.map(drop)
 }
 
 /// Creates an object through a route that would also change an existing one.
@@ -126,22 +126,22 @@ pub(super) async fn create_object(
         Value::Null => body(),
         _ => Err(Failure::Failed(format!("{what} already exists (unchanged)"))),
     };
-    let applied = update(node, ("PUT", path), ReadMode::Optional, wait, derive).await?;
-    applied.report(node, &format!("added {what}"), UNCHANGED).await.map(drop)
+    let applied = read_modify_write(node, ("PUT", path), ReadMode::Optional, wait, derive).await?;
+    applied.report(node, &format!("added {what}"), UNCHANGED_MESSAGE).await.map(drop)
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
-    use super::EmptiedList;
+    use super::EmptiedListGuard;
 
     #[test]
     fn emptying_allowed_groups_warns_at_first_and_fails_after_a_concurrent_removal() {
         let [both, one, none] = [&["x", "y"][..], &["x"], &[]]
             .map(|list| json!({ "section": "upstream.a", "values": { "allowed_groups": list } }));
-        let mut raced = EmptiedList::default();
-        assert!(matches!(EmptiedList::default().check(&one, &none), Ok(Some(_))));
+        let mut raced = EmptiedListGuard::default();
+        assert!(matches!(EmptiedListGuard::default().check(&one, &none), Ok(Some(_))));
         assert!(matches!(raced.check(&both, &one), Ok(None)));
         assert!(raced.check(&one, &none).is_err());
     }

@@ -30,7 +30,7 @@ const ALL_USERS: &str = "*";
 /// The field whose value is one string of space-separated words (RFC 6749, section 3.3).
 const SCOPE_FIELD: &str = "scope";
 /// The field whose members have fields of their own, as in `claim_mappings.NAME.source`.
-const MAPPINGS: &str = "claim_mappings";
+const MAPPINGS_FIELD: &str = "claim_mappings";
 /// Names that users try in order to select an app's protocol.
 const PROTOCOL_WORDS: [&str; 5] = ["forward_auth", "mcp", "protocol", "proxy", "saml"];
 /// The least similarity between a typed name and the field that is suggested, from 0 to 1.
@@ -186,14 +186,14 @@ impl FieldSchema {
             }
             let (mut members, mut schema, mut inner) =
                 (object_field_mut(&mut all.fields, name)?, schema.clone(), inner);
-            if let Some((entry, field)) = inner.split_once('.').filter(|_| name == MAPPINGS) {
+            if let Some((entry, field)) = inner.split_once('.').filter(|_| name == MAPPINGS_FIELD) {
                 (members, schema, inner) = (object_field_mut(members, entry)?, member_schema(&schema, entry), field);
             }
             let value = self.check_characters(name, value, read_member(name, &schema, inner, value));
             let value = value.map_err(|problem| Failure::Usage(format!("{typed}: {problem}")))?;
             return set_once(members, inner, value, typed);
         }
-        let value = self.check_characters(name, value, read_as(name, kind, schema, value));
+        let value = self.check_characters(name, value, parse_value_as(name, kind, schema, value));
         let value = value.map_err(|problem| Failure::Usage(format!("{name}: {problem}")))?;
         match (op, kind) {
             (FieldOp::Set, _) => set_once(&mut all.fields, name, value, name)?,
@@ -221,7 +221,7 @@ impl FieldSchema {
                 "email" if symbolon_core::state::name::email_address(typed).is_ok() => {
                     SuspiciousChar::find_enclosing_quote(typed)
                 }
-                "jwks" => json_suspect(typed),
+                "jwks" => suspicious_json_char(typed),
                 _ => find_suspicious_char(&value, typed),
             });
         suspect.map_or(Ok(value), |suspect| Err(format!("the value contains {suspect}")))
@@ -333,7 +333,7 @@ fn find_suspicious_char(value: &Value, typed: &str) -> Option<SuspiciousChar> {
 }
 
 /// The likely cause if text begins like a JSON object but is not valid JSON.
-fn json_suspect(text: &str) -> Option<SuspiciousChar> {
+fn suspicious_json_char(text: &str) -> Option<SuspiciousChar> {
     let is_broken = text.starts_with('{') && serde_json::from_str::<Value>(text.trim()).is_err();
     SuspiciousChar::in_invalid_text(&text.replace(['\r', '\n'], "")).filter(|_| is_broken)
 }
@@ -351,16 +351,16 @@ fn list_values(list: &Value) -> Vec<Value> {
 fn read_member(field: &str, schema: &Value, name: &str, typed: &str) -> Result<Value, String> {
     let member = member_schema(schema, name);
     match field_kind(name, &member) {
-        FieldKind::List if field != "claims" => Ok(claim::read_list(typed)),
+        FieldKind::List if field != "claims" => Ok(claim::parse_list(typed)),
         FieldKind::List => {
-            let value = claim::read(typed);
+            let value = claim::parse_value(typed);
             // The commas in a distinguished name or a query are rarely meant as separators.
             if value.is_array() && typed.contains('=') && !typed.trim_start().starts_with('[') {
                 eprintln!("symbolon: warning: {name} was split at its commas; for one value, write '\"VALUE\"'");
             }
             Ok(value)
         }
-        kind => read_as(name, kind, &member, typed),
+        kind => parse_value_as(name, kind, &member, typed),
     }
 }
 
@@ -392,7 +392,7 @@ fn field_kind(name: &str, schema: &Value) -> FieldKind {
 
 /// Parses the typed value of a field of this kind. Empty input removes the field, as does `null` unless the field is a
 /// string.
-fn read_as(name: &str, kind: FieldKind, schema: &Value, typed: &str) -> Result<Value, String> {
+fn parse_value_as(name: &str, kind: FieldKind, schema: &Value, typed: &str) -> Result<Value, String> {
     let as_json: Option<Value> = serde_json::from_str(typed).ok();
     match typed.trim() {
         "" if name == ACCESS_FIELD => return Ok(json!([])),
@@ -439,7 +439,7 @@ fn read_secret(path: &str) -> Result<String, String> {
 fn parse_object(schema: &Value, json: Option<Value>, typed: &str) -> Result<Value, String> {
     if let Some(path) = typed.strip_prefix('@') {
         let text = config::read_text(path.as_ref()).map_err(|problem| format!("{path}: {problem}"))?;
-        if let Some(suspect) = json_suspect(&text) {
+        if let Some(suspect) = suspicious_json_char(&text) {
             return Err(format!("{path}: the file is not valid JSON, and contains {suspect}"));
         }
         return Ok(serde_json::from_str(&text).unwrap_or_else(|_| text.into()));

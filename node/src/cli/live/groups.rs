@@ -139,7 +139,7 @@ impl GroupCommand {
             GroupCommand::Leave(args) => args.run(node, false).await,
             GroupCommand::Roles { admin_group, helper_group, wait } => {
                 let path = "/api/admin/role-groups";
-                let current = node.call_new_route(("GET", path), None).await?;
+                let current = node.call_optional_route(("GET", path), None).await?;
                 if admin_group.is_none() && helper_group.is_none() {
                     return if node.json { show::json(&current.json) } else { show::fields(&current.json) };
                 }

@@ -259,7 +259,8 @@ impl ImportArgs {
             false => crate::cli::print(&plan.to_text())?,
         }
         if self.plan || !has_changes {
-            let outcome = if has_changes { "nothing changed: this is only the plan" } else { import_plan::UNCHANGED };
+            let outcome =
+                if has_changes { "nothing changed: this is only the plan" } else { import_plan::UNCHANGED_MESSAGE };
             return plan.print_outcome(node, outcome).map(|()| false);
         }
         if is_asked && !confirm::prompt_yes_no(question)? {
@@ -289,7 +290,7 @@ impl ImportArgs {
         if !self.invite {
             return Ok(BTreeSet::new());
         }
-        bulk::require_support(node).await?;
+        bulk::require_bulk_support(node).await?;
         let mapped = |name: String| {
             self.map_user
                 .iter()
@@ -386,7 +387,8 @@ impl ImportArgs {
                     failure.message()
                 ))
             };
-            let applied = edit::update(node, ("PATCH", REALMS_PATH), ReadMode::Existing, &self.wait, derive).await;
+            let applied =
+                edit::read_modify_write(node, ("PATCH", REALMS_PATH), ReadMode::Existing, &self.wait, derive).await;
             last = Some(applied.map_err(refused)?.reply);
         }
         let bar = progress_bar("Importing", batches);
@@ -399,7 +401,7 @@ impl ImportArgs {
             last = Some(post_batch(node, &path, batch).await.map_err(interrupted)?);
             bar.inc(record_count(batch));
         }
-        last.ok_or_else(|| Failure::Failed(import_plan::UNCHANGED.into()))
+        last.ok_or_else(|| Failure::Failed(import_plan::UNCHANGED_MESSAGE.into()))
     }
 }
 

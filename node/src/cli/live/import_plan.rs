@@ -14,9 +14,9 @@ use super::show::{self, printable};
 use crate::cli::Failure;
 
 /// The outcome of an import that has nothing to write.
-pub(super) const UNCHANGED: &str = "nothing changed: there is nothing new to import";
+pub(super) const UNCHANGED_MESSAGE: &str = "nothing changed: there is nothing new to import";
 /// The number of records that a paragraph names.
-const MAX_NAMED: usize = 10;
+const MAX_LISTED_RECORDS: usize = 10;
 /// The number of paragraphs of each kind.
 const MAX_PARAGRAPHS: usize = 50;
 
@@ -108,15 +108,15 @@ impl ImportPlan {
         for (step, summary) in self.repairs.iter().zip(&summaries) {
             repairs.entry(summary.as_str()).or_default().push(&*step.object);
         }
-        text += &format_paragraphs(repairs, ", ", MAX_NAMED);
+        text += &format_paragraphs(repairs, ", ", MAX_LISTED_RECORDS);
         text.extend(self.comparison.iter().map(format_app_differences));
         // No number of other notices may hide who receives a role.
         let is_role = |code: &str| ["administrator", "help_desk"].contains(&code);
         let roles = self.report.notices.iter().filter(|notice| is_role(&notice.code)).map(|notice| &*notice.message);
         let (mut notices, mut granted) = (self.report.grouped_notices(), BTreeMap::new());
         granted.extend(roles.filter_map(|message| notices.remove_entry(message)));
-        text + &format_paragraphs(notes, "; ", MAX_NAMED)
-            + &format_paragraphs(notices, ", ", MAX_NAMED)
+        text + &format_paragraphs(notes, "; ", MAX_LISTED_RECORDS)
+            + &format_paragraphs(notices, ", ", MAX_LISTED_RECORDS)
             + &format_paragraphs(granted, ", ", usize::MAX)
             + "\n"
     }

@@ -18,7 +18,7 @@ use crate::cli::Failure;
 
 /// The settings section that lists the Keycloak realms whose URLs the nodes serve.
 pub(super) const REALMS_PATH: &str = "/api/admin/settings/keycloak";
-const NOT_ISOLATED: &str = "realms in one cluster are not isolated: each realm's users can sign in to the other \
+const NOT_ISOLATED_WARNING: &str = "realms in one cluster are not isolated: each realm's users can sign in to the other \
                             realms' apps, and roles with the same name are the same role";
 
 #[derive(Args)]
@@ -57,7 +57,7 @@ impl RealmArgs {
     ) -> Result<RealmOptions, Failure> {
         let (mut admin_group, mut groups) = (None, BTreeSet::new());
         if import.administrators || self.repair {
-            let roles = node.call_new_route(("GET", "/api/admin/role-groups"), None).await?;
+            let roles = node.call_optional_route(("GET", "/api/admin/role-groups"), None).await?;
             admin_group = roles.json["admin_group"].as_str().map(str::to_owned);
         }
         if !import.map_groups.is_empty() && !self.repair {
@@ -102,7 +102,7 @@ impl RealmArgs {
                 true => (&mut plan.notes, "Limit each app with `symbolon app set ID for=GROUP`"),
                 false => (&mut plan.report.errors, "Use a separate cluster, or add --merge-realms"),
             };
-            list.push(Note { location, message: format!("{NOT_ISOLATED}. {remedy}"), reason: None });
+            list.push(Note { location, message: format!("{NOT_ISOLATED_WARNING}. {remedy}"), reason: None });
         }
         if self.no_realm_urls || served.contains(&realm) {
             return Ok(None);

@@ -20,9 +20,9 @@ use super::{WaitArgs, fetch_all};
 use crate::cli::Failure;
 
 const NOT_FOUND: &str = "not found in the cluster: unless it was deleted, repeat the import's --map options";
-const NOT_EXPORTED: &str = "not repaired, so converted apps may no longer receive its custom claims: set the \
+const NOT_EXPORTED_NOTE: &str = "not repaired, so converted apps may no longer receive its custom claims: set the \
                             attributes and roles that their mappings read";
-const OTHER_APP: &str =
+const OTHER_APP_NOTE: &str =
     "this app has no claim mappings, so it loses the removed claims: add mappings if it needs them";
 
 /// One edit.
@@ -125,7 +125,7 @@ pub(super) async fn plan_repair(
     }
     if plan.repairs.iter().any(|step| step.edit.patch.contains_key("claims")) {
         let unmapped = others.iter().filter(|(_, app)| app["mapped_claims_only"] != true);
-        plan.notes.extend(unmapped.map(|(id, _)| note_at(format!("app {id}"), OTHER_APP)));
+        plan.notes.extend(unmapped.map(|(id, _)| note_at(format!("app {id}"), OTHER_APP_NOTE)));
     }
     Ok(())
 }
@@ -174,7 +174,7 @@ async fn find_groups_and_users(
     }
     for (kind, others) in [("group", groups), ("user", users)] {
         let with_copies = others.iter().filter(|(_, stored)| !repair.remove_copies(stored, true).patch.is_empty());
-        notes.extend(with_copies.map(|(name, _)| note_at(format!("{kind} {name}"), NOT_EXPORTED)));
+        notes.extend(with_copies.map(|(name, _)| note_at(format!("{kind} {name}"), NOT_EXPORTED_NOTE)));
     }
     Ok(found)
 }
@@ -198,7 +198,7 @@ pub(super) async fn apply(
             Failure::Failed(format!("{}: {}\n{remedy}", step.object, failure.message()))
         };
         let wait = if index + 1 == steps.len() { wait } else { &no_wait };
-        let applied = edit::update(node, ("PATCH", &step.path), ReadMode::Existing, wait, derive).await;
+        let applied = edit::read_modify_write(node, ("PATCH", &step.path), ReadMode::Existing, wait, derive).await;
         replicated = applied.map_err(interrupted)?.replicated;
     }
     Ok(replicated)

@@ -15,7 +15,7 @@ use symbolon_server::date::date_time;
 
 use super::connection::{RemoteNode, path_segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, apply_change_or, fetch_all, replication_note, show_list, submit_change, time_args};
+use super::{WaitArgs, apply_bodyless_change, fetch_all, replication_note, show_list, submit_change, time_args};
 use crate::cli::Failure;
 
 const USER_INVITATIONS: &str = "/api/admin/invitations";
@@ -75,7 +75,7 @@ impl InvitationCommand {
                 revoke(
                     node,
                     USER_INVITATIONS,
-                    secret.map(UserInvitation::id_of).as_ref().unwrap_or(&invitation),
+                    secret.map(UserInvitation::id_from_secret).as_ref().unwrap_or(&invitation),
                     &wait,
                 )
                 .await
@@ -111,11 +111,11 @@ async fn list(node: &RemoteNode) -> Result<(), Failure> {
 
 async fn revoke(node: &RemoteNode, collection: &str, id: &str, wait: &WaitArgs) -> Result<(), Failure> {
     let (path, done) = (format!("{collection}/{}", path_segment(id)), format!("revoked invitation {id}"));
-    apply_change_or(node, ("DELETE", &path), wait, &done, &format!("invitation {id} is already revoked")).await
+    apply_bodyless_change(node, ("DELETE", &path), wait, &done, &format!("invitation {id} is already revoked")).await
 }
 
 /// `symbolon node invitations`.
-pub(super) async fn list_for_nodes(node: &RemoteNode) -> Result<(), Failure> {
+pub(super) async fn list_node_invitations(node: &RemoteNode) -> Result<(), Failure> {
     let mut invitations =
         node.call(("GET", NODE_INVITATIONS), None).await?.decode_items::<ListedNodeInvitation>("invitations")?;
     if !node.json {
@@ -127,7 +127,11 @@ pub(super) async fn list_for_nodes(node: &RemoteNode) -> Result<(), Failure> {
 }
 
 /// `symbolon node revoke-invitation`, with an ID or with the invitation itself, which is not sent to the node.
-pub(super) async fn revoke_for_node(node: &RemoteNode, invitation: &str, wait: &WaitArgs) -> Result<(), Failure> {
-    let id = join::read(invitation).map(|(_, invitation)| invitation.id(&provider::production()));
+pub(super) async fn revoke_node_invitation(
+    node: &RemoteNode,
+    invitation: &str,
+    wait: &WaitArgs,
+) -> Result<(), Failure> {
+    let id = join::parse_invitation(invitation).map(|(_, invitation)| invitation.id(&provider::production()));
     revoke(node, NODE_INVITATIONS, id.as_deref().unwrap_or(invitation), wait).await
 }

@@ -9,7 +9,7 @@ use symbolon_core::state::MAX_APP_LOGO_BYTES;
 use symbolon_server::setup::branding::Logo;
 
 use super::connection::{RemoteNode, path_segment};
-use super::{WaitArgs, apply_change_or, clients, read_receipt};
+use super::{WaitArgs, apply_bodyless_change, clients, read_receipt};
 use crate::cli::Failure;
 use crate::cli::reply::Reply;
 
@@ -34,7 +34,7 @@ impl LogoArgs {
         let path = format!("/api/admin/clients/{}/logo", path_segment(&id));
         let Some(logo) = logo else {
             let (done, unchanged) = (format!("removed the logo of {id}"), format!("{id} has no uploaded logo"));
-            return apply_change_or(node, ("DELETE", &path), &self.wait, &done, &unchanged).await;
+            return apply_bodyless_change(node, ("DELETE", &path), &self.wait, &done, &unchanged).await;
         };
         let path = format!("{path}{}", self.wait.query()?);
         let (endpoint, body) = (("PUT", path.as_str()), (logo.content_type, logo.bytes.to_vec()));

@@ -35,7 +35,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The maximum number of membership statements in one request.
 const BATCH_SIZE: usize = 16;
 /// The lengths at which a generated password is tried. Only the node knows the policy that it enforces.
-const PASSWORD_CHARS: [usize; 4] = [24, 32, 64, MAX_REQUIRED_CHARS];
+const PASSWORD_LENGTHS: [usize; 4] = [24, 32, 64, MAX_REQUIRED_CHARS];
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum NodeCommand {
@@ -86,7 +86,7 @@ pub(in crate::cli) enum NodeCommand {
     },
 }
 
-/// Who goes, and what else.
+/// The arguments of `symbolon node expel`.
 #[derive(clap::Args)]
 pub(in crate::cli) struct ExpelArgs {
     /// The names or IDs of the nodes to expel.
@@ -109,7 +109,7 @@ pub(in crate::cli) struct ExpelArgs {
 struct Membership {
     members: Vec<Member>,
     /// Nodes that left by themselves. An attacker who stole a node may have made it leave.
-    left: Vec<Member>,
+    departed: Vec<Member>,
     /// Nodes that were expelled with the cluster key.
     expelled: Vec<Member>,
     cluster_key: Option<String>,
@@ -143,9 +143,9 @@ impl NodeCommand {
                     false => show::line(&invitation),
                 }
             }
-            NodeCommand::Invitations => invitations::list_for_nodes(node).await,
+            NodeCommand::Invitations => invitations::list_node_invitations(node).await,
             NodeCommand::RevokeInvitation { invitation, wait } => {
-                invitations::revoke_for_node(node, &invitation, &wait).await
+                invitations::revoke_node_invitation(node, &invitation, &wait).await
             }
             NodeCommand::CreateKey => create_key(node).await,
             NodeCommand::List if node.json => {
@@ -154,7 +154,7 @@ impl NodeCommand {
                 show::json(&members.into_iter().map(|(_, json)| json).collect())
             }
             NodeCommand::List => Membership::read(node).await?.show(),
-            NodeCommand::Changed(since) => since.read(node, &[]).await?.print_entries(node),
+            NodeCommand::Changed(since) => since.fetch_change_report(node, &[]).await?.print_entries(node),
             NodeCommand::Resume { from } => super::recovery::resume(node, from).await,
             NodeCommand::AcceptDatabase(wait) => super::recovery::accept_database(node, &wait).await,
             NodeCommand::Leave => leave_cluster(node).await,
@@ -276,7 +276,8 @@ async fn expel_nodes(
         return Err(Failure::Usage(message.into()));
     }
     let known = Membership::read(node).await?;
-    let leaving = nodes.iter().map(|name| known.find_leaving(name, compromised)).collect::<Result<Vec<_>, _>>()?;
+    let leaving =
+        nodes.iter().map(|name| known.find_node_to_expel(name, compromised)).collect::<Result<Vec<_>, _>>()?;
     let kept = keep.iter().map(|name| known.find(name)).collect::<Result<Vec<_>, _>>()?;
     let is_in = |member: &Member, of: &[&Member]| of.iter().any(|other| other.node_id == member.node_id);
     if let Some(both) = kept.iter().find(|member| is_in(member, &leaving)) {
@@ -310,14 +311,18 @@ async fn expel_nodes(
     if !compromised {
         expelled?;
         print_expel_advice(node, &leaving)?;
-        return if since.is_given() { since.read(node, &ids).await?.print_entries(node) } else { Ok(()) };
+        return if since.is_given() {
+            since.fetch_change_report(node, &ids).await?.print_entries(node)
+        } else {
+            Ok(())
+        };
     }
     // A slow peer must not delay the resets.
     if !matches!(expelled, Ok(()) | Err(Failure::Unreplicated(_))) {
         return expelled;
     }
     // The changed entries are read first, because the next steps change entries, too.
-    let changed = since.read(node, &ids).await;
+    let changed = since.fetch_change_report(node, &ids).await;
     let mut steps = reset_after_compromise(node, &out).await;
     steps.push(changed.and_then(|changed| changed.print_entries(node)));
     let problems: Vec<&str> = steps.iter().filter_map(|step| step.as_ref().err()).map(Failure::message).collect();
@@ -369,7 +374,7 @@ async fn reset_after_compromise(node: &RemoteNode, out: &[String]) -> Vec<Result
 async fn reset_administrator(node: &RemoteNode, name: &str) -> Result<(), Failure> {
     let user = format!("/api/admin/users/{}", path_segment(name));
     let mut password = Zeroizing::default();
-    for chars in PASSWORD_CHARS {
+    for chars in PASSWORD_LENGTHS {
         password = password::generate(chars);
         let update = UserBody { password: Some(password.clone()), ..UserBody::default() };
         match node.call(("PATCH", &user), Some(&json!(update))).await {
@@ -448,12 +453,12 @@ async fn send_statements(node: &RemoteNode, signed: Vec<String>, wait: &WaitArgs
 impl Membership {
     async fn read(node: &RemoteNode) -> Result<Membership, Failure> {
         let MemberList { members, left, put_out, cluster_key, .. } = node.get("/api/admin/members").await?;
-        Ok(Membership { members, left, expelled: put_out.unwrap_or_default(), cluster_key })
+        Ok(Membership { members, departed: left, expelled: put_out.unwrap_or_default(), cluster_key })
     }
 
     /// Prints the members, and the nodes that recently left or were expelled.
     fn show(&self) -> Result<(), Failure> {
-        let gone = self.left.iter().chain(&self.expelled).filter(|node| node.listed == Some(true));
+        let gone = self.departed.iter().chain(&self.expelled).filter(|node| node.listed == Some(true));
         let row = |node: &Member| {
             let standing = match node.standing.as_deref() {
                 Some("put_out") => "expelled",
@@ -490,13 +495,13 @@ impl Membership {
     }
 
     /// The node to expel: a member, or a node that left by itself. A node that was expelled before can only be reported as compromised.
-    fn find_leaving(&self, name: &str, compromised: bool) -> Result<&Member, Failure> {
+    fn find_node_to_expel(&self, name: &str, compromised: bool) -> Result<&Member, Failure> {
         let is_match = |member: &Member| member.node_id == name || member.name == name;
         if self.members.iter().any(is_match) {
             return find_member(&self.members, name);
         }
-        match self.expelled.iter().any(is_match) && !self.left.iter().any(is_match) {
-            false => find_member(&self.left, name),
+        match self.expelled.iter().any(is_match) && !self.departed.iter().any(is_match) {
+            false => find_member(&self.departed, name),
             true if compromised => find_member(&self.expelled, name),
             true => {
                 let remedy = "if it was compromised, pass --compromised";

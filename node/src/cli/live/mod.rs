@@ -182,7 +182,7 @@ impl WaitArgs {
 }
 
 /// The commands that accept field arguments, each with its fields.
-pub(super) fn fields_of_commands() -> impl Iterator<Item = (&'static str, &'static str, fields::FieldSchema)> {
+pub(super) fn command_field_schemas() -> impl Iterator<Item = (&'static str, &'static str, fields::FieldSchema)> {
     let of_clients = [("app", "set"), ("client", "add"), ("client", "set")];
     let of_clients = of_clients.map(|(noun, action)| (noun, action, clients::known_fields()));
     let of_users = ["add", "invite", "set"].map(|action| ("user", action, users::known_fields()));
@@ -270,7 +270,7 @@ fn in_runtime(task: impl Future<Output = Result<(), Failure>>) -> Result<(), Fai
     runtime.block_on(task)
 }
 
-const UNCHANGED: &str = "nothing changed: the stored values already match";
+const UNCHANGED_MESSAGE: &str = "nothing changed: the stored values already match";
 
 /// Requests a change, then prints the result and the peers to which it has replicated.
 async fn apply_change(
@@ -281,11 +281,11 @@ async fn apply_change(
     done: &str,
 ) -> Result<Reply, Failure> {
     let applied = submit_change(node, endpoint, body, wait).await?;
-    applied.report(node, done, UNCHANGED).await
+    applied.report(node, done, UNCHANGED_MESSAGE).await
 }
 
 /// Like [`apply_change`], for a request without a body, with its own sentence for the case that nothing had to change.
-async fn apply_change_or(
+async fn apply_bodyless_change(
     node: &RemoteNode,
     endpoint: (&str, &str),
     wait: &WaitArgs,

@@ -87,7 +87,7 @@ pub(super) async fn resolve_groups(
 }
 
 /// Warns about the groups in an access rule that do not exist.
-pub(super) async fn warn_of_undefined(node: &RemoteNode, undefined: &[String]) {
+pub(super) async fn warn_of_undefined_groups(node: &RemoteNode, undefined: &[String]) {
     if undefined.is_empty() {
         return;
     }
@@ -106,7 +106,7 @@ pub(super) async fn warn_of_undefined(node: &RemoteNode, undefined: &[String]) {
 }
 
 /// Prints a warning for each name that is in conflict, with the command that releases it.
-pub(super) fn warn_of_conflicts(conflicts: &[NameConflict]) {
+pub(super) fn warn_of_name_conflicts(conflicts: &[NameConflict]) {
     for NameConflict { kind, owner, name } in conflicts {
         let (kind, owner, name) = (printable(kind), printable(owner), printable(name));
         eprintln!(

@@ -7,7 +7,7 @@ use symbolon_server::date::date_time;
 
 use super::connection::{RemoteNode, path_segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, apply_change, apply_change_or, time_args};
+use super::{WaitArgs, apply_bodyless_change, apply_change, time_args};
 use crate::cli::Failure;
 
 #[derive(clap::Args)]
@@ -35,13 +35,13 @@ impl OffboardArgs {
         let path = format!("{user}/offboarding");
         // Both an unknown user and an older node cause a 404.
         node.call(("GET", &user), None).await?;
-        let current = node.call_new_route(("GET", &path), None).await?;
+        let current = node.call_optional_route(("GET", &path), None).await?;
         if status {
             return if node.json { show::json(&current.json) } else { print_status(&current.decode()?) };
         }
         if cancel {
             let done = format!("canceled the offboarding of {name}");
-            return apply_change_or(node, ("DELETE", &path), &wait, &done, "no offboarding is scheduled").await;
+            return apply_bodyless_change(node, ("DELETE", &path), &wait, &done, "no offboarding is scheduled").await;
         }
         let done = match at {
             Some(at) => format!("scheduled the offboarding of {name} for {}", date_time(Wall::from_seconds(at))),

@@ -19,7 +19,7 @@ use super::apps::{AddAppArgs, NO_RECIPE, access_note, register_client};
 use super::connection::{GlobalArgs, RemoteNode, path_segment};
 use super::fields::ACCESS_FIELD;
 use super::recipes::private_ca;
-use super::settings::{as_json, print_filled};
+use super::settings::{as_json, print_rendered_settings};
 use super::show;
 use crate::cli::Failure;
 
@@ -49,7 +49,7 @@ pub(super) async fn register_app(
         return Err(Failure::Usage(format!("no {protocol} recipe is named {named:?}: see `symbolon recipe list`")));
     }
     if let Some(format) = &command.way {
-        protocols::format_named(protocol_setup(protocol)?, format).map_err(Failure::Usage)?;
+        protocols::find_format(protocol_setup(protocol)?, format).map_err(Failure::Usage)?;
     }
     // Other URLs may contain commas, but an origin cannot.
     let is_separator = |char: char| char == ',' && protocol == AppProtocol::ForwardAuth;
@@ -110,7 +110,7 @@ impl RegisteredApp<'_> {
         cluster.ca = cluster.ca.or_else(|| private_ca(reach).map(|(_, pem)| pem));
         let connection = ConnectedApp::new((self.id, &client), &cluster, self.secret);
         let format = match format {
-            Some(name) => protocols::format_named(setup, name).map_err(Failure::Usage)?,
+            Some(name) => protocols::find_format(setup, name).map_err(Failure::Usage)?,
             None => connection.default_format(setup),
         };
         let settings = setup.settings(&connection, format).map_err(Failure::Failed)?;
@@ -127,7 +127,7 @@ impl RegisteredApp<'_> {
             output["notes"] = json!(notes);
             return show::json(&output).map(|()| Vec::new());
         }
-        print_filled(node, &values, None, &settings)?;
+        print_rendered_settings(node, &values, None, &settings)?;
         if formats.len() > 1 {
             notes.push(format!(
                 "These settings are in the format {format}. Use --as to choose: {}",

@@ -33,7 +33,7 @@ pub(super) async fn accept_database(node: &RemoteNode, wait: &WaitArgs) -> Resul
 /// Ends the wait for unreachable peers.
 pub(super) async fn resume(node: &RemoteNode, peer: Option<String>) -> Result<(), Failure> {
     let request = ResumeRequest { peer };
-    node.call_new_route(("POST", "/api/admin/database/resume"), Some(&json!(request))).await?;
+    node.call_optional_route(("POST", "/api/admin/database/resume"), Some(&json!(request))).await?;
     match request.peer {
         peer if node.json => show::json(&json!({ "resumed": true, "peer": peer })),
         Some(peer) => show::line(&format!("The node will serve requests once it has synchronized with {peer}.")),

@@ -7,13 +7,13 @@ use symbolon_api::error::ErrorBody;
 
 /// Whether the node has only just started, so that the request can be repeated.
 pub(super) fn is_starting(error: &ErrorBody) -> bool {
-    const RELEASED: [&str; 2] = [
+    const LEGACY_MESSAGES: [&str; 2] = [
         "this node is still starting: try again in a moment",
         "this node has only just begun: try again in a moment",
     ];
     match &error.reason {
         Some(reason) => reason.id.as_deref() == Some("node_starting_try_again"),
-        None => RELEASED.contains(&error.message.as_str()),
+        None => LEGACY_MESSAGES.contains(&error.message.as_str()),
     }
 }
 
@@ -48,7 +48,8 @@ pub(super) fn problem_subject(problem: &PlanProblem) -> &str {
 
 /// Whether conflicting changes have suspended the provider with this settings section.
 pub(super) fn is_suspended(section: &Value) -> bool {
-    const RELEASED: &str = "this provider is disabled, because concurrent changes have no allowed group in common: \
+    const LEGACY_MESSAGES: &str = "this provider is disabled, because concurrent changes have no allowed group in common: \
                             set allowed_groups again";
-    section["suspended"] == true || section["warnings"].as_array().into_iter().flatten().any(|it| it == RELEASED)
+    section["suspended"] == true
+        || section["warnings"].as_array().into_iter().flatten().any(|it| it == LEGACY_MESSAGES)
 }

@@ -10,7 +10,7 @@ use symbolon_server::date::date_time;
 
 use super::connection::{RemoteNode, path_segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, apply_change_or, clients, fetch_all_at, submit_change};
+use super::{WaitArgs, apply_bodyless_change, clients, fetch_all_at, submit_change};
 use crate::cli::Failure;
 
 const PATH: &str = "/api/admin/saml-certificates";
@@ -79,12 +79,12 @@ impl SamlCommand {
             SamlCommand::Delete(CertificateArgs { certificate, wait }) => {
                 let (path, done) =
                     (certificate_path(&certificate), format!("deleted SAML certificate {certificate}"));
-                apply_change_or(node, ("DELETE", &path), &wait, &done, "it is already deleted").await
+                apply_bodyless_change(node, ("DELETE", &path), &wait, &done, "it is already deleted").await
             }
             SamlCommand::MarkCompromised(CertificateArgs { certificate, wait }) => {
                 let path = format!("{}/compromised", certificate_path(&certificate));
                 let done = format!("marked SAML certificate {certificate} as compromised");
-                apply_change_or(node, ("PUT", &path), &wait, &done, "it is already marked as compromised").await
+                apply_bodyless_change(node, ("PUT", &path), &wait, &done, "it is already marked as compromised").await
             }
         }
     }
@@ -97,7 +97,7 @@ impl RolloverArgs {
             format!("/api/admin/clients/{}/certificates/{}{suffix}", path_segment(&app), path_segment(&certificate));
         let (done, unchanged) =
             (format!("{verb} {certificate} for {app}"), format!("it is already {verb} for {app}"));
-        apply_change_or(node, (method, &path), &wait, &done, &unchanged).await
+        apply_bodyless_change(node, (method, &path), &wait, &done, &unchanged).await
     }
 }
 

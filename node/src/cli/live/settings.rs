@@ -28,11 +28,11 @@ pub(super) async fn print_settings(
     let filled = recipe.settings(&context).map_err(Failure::Usage)?;
     let address = context.values.get("address").map_or("", String::as_str);
     let start = recipe.sign_in_url(address, &context.values);
-    print_filled(node, &context.values, start.as_deref(), &filled)
+    print_rendered_settings(node, &context.values, start.as_deref(), &filled)
 }
 
 /// Prints settings, with comments for where they belong: so they can be copied, or written into a file, as a whole.
-pub(super) fn print_filled(
+pub(super) fn print_rendered_settings(
     node: &RemoteNode,
     values: &RecipeValues,
     start: Option<&str>,

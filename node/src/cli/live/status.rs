@@ -24,8 +24,8 @@ use symbolon_server::net::client::{Client, ServerTrust};
 /// The refresh interval of `--watch`, and the timeout for requests to other nodes.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 /// What precedes the reasons and the alarms in a node's state.
-const NOT_READY: &str = "not ready: ";
-const ALARM: &str = ", ALARM: ";
+const NOT_READY_PREFIX: &str = "not ready: ";
+const ALARM_PREFIX: &str = ", ALARM: ";
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct StatusArgs {
@@ -91,7 +91,7 @@ impl StatusArgs {
                 settings_warnings.iter().for_each(|detail| eprintln!("symbolon: warning: {detail}"));
                 reported = settings_warnings;
             }
-            super::names::warn_of_conflicts(&conflicts);
+            super::names::warn_of_name_conflicts(&conflicts);
             if !self.watch {
                 return Ok(());
             }
@@ -264,7 +264,7 @@ async fn fetch_report(address: &str, is_behind: bool) -> ReadinessSummary {
             Some(ready) => summarize_readiness(&ready, is_behind),
             None => ReadinessSummary {
                 problems: "invalid response".into(),
-                ..ReadinessSummary::from_state(&format!("{NOT_READY}invalid response"), Health::NotReady)
+                ..ReadinessSummary::from_state(&format!("{NOT_READY_PREFIX}invalid response"), Health::NotReady)
             },
         },
         Ok(Err(_)) | Err(_) => no_response(),
@@ -293,9 +293,9 @@ const EXPLAINED_CONDITIONS: &[&str] = &[
 /// Summarizes a node's readiness response.
 fn summarize_readiness(ready: &Readiness, is_behind: bool) -> ReadinessSummary {
     let names = |list: &[Condition]| list.iter().map(|one| one.name.as_str()).collect::<Vec<_>>().join(", ");
-    let mut state = if ready.ready { "ready".into() } else { format!("{NOT_READY}{}", names(&ready.reasons)) };
+    let mut state = if ready.ready { "ready".into() } else { format!("{NOT_READY_PREFIX}{}", names(&ready.reasons)) };
     if !ready.alarms.is_empty() {
-        state += &format!("{ALARM}{}", names(&ready.alarms));
+        state += &format!("{ALARM_PREFIX}{}", names(&ready.alarms));
     }
     let reason = |name: &str| ready.reasons.iter().find(|one| one.name == name);
     let store = reason("store").or_else(|| reason("unconfirmed")).map(|one| one.detail.clone());
@@ -320,7 +320,7 @@ fn format_problems(ready: &Readiness) -> String {
     match (reasons.join(", "), alarms.collect::<Vec<_>>().join(", ")) {
         (reasons, alarms) if alarms.is_empty() => reasons,
         (reasons, alarms) if reasons.is_empty() => format!("ALARM: {alarms}"),
-        (reasons, alarms) => format!("{reasons}{ALARM}{alarms}"),
+        (reasons, alarms) => format!("{reasons}{ALARM_PREFIX}{alarms}"),
     }
 }
 

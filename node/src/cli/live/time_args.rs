@@ -41,7 +41,7 @@ pub(super) fn parse_since(text: &str) -> Result<Duration, String> {
 
 /// Parses the value of `--until` as Unix seconds. A date means the end of that day.
 pub(super) fn parse_until_s(text: &str) -> Result<u64, String> {
-    parse_age(text).map_or_else(|| parse_time_s(text, DAY_S), |age| Ok(ago_s(age)))
+    parse_age(text).map_or_else(|| parse_time_s(text, DAY_S), |age| Ok(unix_time_ago_s(age)))
 }
 
 /// Parses a future time as Unix seconds. A duration starts now, and a date means the end of that day.
@@ -50,7 +50,7 @@ pub(super) fn parse_deadline_s(text: &str) -> Result<u64, String> {
 }
 
 /// The time that has this age, in Unix seconds.
-pub(super) fn ago_s(age: Duration) -> u64 {
+pub(super) fn unix_time_ago_s(age: Duration) -> u64 {
     START_S.saturating_sub(age.as_secs())
 }
 

@@ -16,8 +16,8 @@ use super::edit::ReadMode;
 use super::fields::FieldSchema;
 use super::show::{self, column, field};
 use super::{
-    WaitArgs, apply_change, apply_change_or, fetch_all, fields, names, query_string, replication_note, show_one,
-    submit_change,
+    WaitArgs, apply_bodyless_change, apply_change, fetch_all, fields, names, query_string, replication_note,
+    show_one, submit_change,
 };
 use crate::cli::{Failure, print_password_hash, prompt_for_new_password};
 
@@ -321,14 +321,14 @@ async fn invite_user(
 fn first_difference<'a>(new: &'a UserBody, known: &Value) -> Option<&'a str> {
     let groups = ["groups", "current_groups"].into_iter().filter_map(|field| known[field].as_array()).flatten();
     let is_member = |group: &String| groups.clone().any(|known| known == group);
-    let field = new.profile.iter().find(|(name, value)| !is_stored(value, &known[name.as_str()]));
+    let field = new.profile.iter().find(|(name, value)| !matches_stored(value, &known[name.as_str()]));
     field.map(|(name, _)| name.as_str()).or((!new.groups.iter().flatten().all(is_member)).then_some("groups"))
 }
 
 /// Whether setting a field to the typed value would leave it as it is.
-fn is_stored(typed: &Value, stored: &Value) -> bool {
+fn matches_stored(typed: &Value, stored: &Value) -> bool {
     match (typed, stored) {
-        (Value::Object(members), _) => members.iter().all(|(name, value)| is_stored(value, &stored[name])),
+        (Value::Object(members), _) => members.iter().all(|(name, value)| matches_stored(value, &stored[name])),
         // A claim with one value is stored as a list of one string.
         (Value::String(_), Value::Array(values)) => *values == [typed.clone()],
         (Value::Number(_) | Value::Bool(_), Value::Array(values)) => *values == [json!(typed.to_string())],
@@ -411,7 +411,7 @@ impl UserCommand {
             }
             UserCommand::Disable { name, wait } => {
                 let endpoint = ("PUT", &*format!("{}/disabled", path(&name)));
-                apply_change_or(
+                apply_bodyless_change(
                     node,
                     endpoint,
                     &wait,
@@ -422,8 +422,14 @@ impl UserCommand {
             }
             UserCommand::Enable { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/disabled", path(&name)));
-                apply_change_or(node, endpoint, &wait, &format!("enabled user {name}"), "the user is not disabled")
-                    .await
+                apply_bodyless_change(
+                    node,
+                    endpoint,
+                    &wait,
+                    &format!("enabled user {name}"),
+                    "the user is not disabled",
+                )
+                .await
             }
             UserCommand::RevokeSessions { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/sessions", path(&name)));
@@ -512,13 +518,20 @@ impl SessionCommand {
             }
             SessionCommand::End { id, app_of: None, wait } => {
                 let endpoint = ("DELETE", &*format!("/api/admin/sessions/{}", path_segment(&id)));
-                apply_change_or(node, endpoint, &wait, "revoked the session", "the session has already ended").await
+                apply_bodyless_change(node, endpoint, &wait, "revoked the session", "the session has already ended")
+                    .await
             }
             SessionCommand::End { id, app_of: Some(user), wait } => {
                 let endpoint = ("DELETE", &*format!("{}/apps/{}", path(&user), path_segment(&id)));
                 let done = format!("revoked {id}'s access to {user}'s account");
-                apply_change_or(node, endpoint, &wait, &done, &format!("{id} has no access to {user}'s account"))
-                    .await
+                apply_bodyless_change(
+                    node,
+                    endpoint,
+                    &wait,
+                    &done,
+                    &format!("{id} has no access to {user}'s account"),
+                )
+                .await
             }
         }
     }

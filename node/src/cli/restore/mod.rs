@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use symbolon_core::replica::{IdentityKeys, StoreVerifier};
 use zeroize::Zeroizing;
 
-use super::backup::{failed, format_date, input};
+use super::backup::{backup_failure, format_date, input};
 use super::identity::parse_identity;
 use super::{Failure, confirm, live, parse_settings, print};
 use symbolon_server::config::{self, Settings};
@@ -54,13 +54,13 @@ pub(super) struct RestoreArgs {
     force: bool,
 }
 
-pub(super) fn run(args: &RestoreArgs, reach: &live::GlobalArgs) -> Result<(), Failure> {
-    reach.require_local()?;
-    let near = args.dir.as_deref().or(reach.config());
+pub(super) fn run(args: &RestoreArgs, globals: &live::GlobalArgs) -> Result<(), Failure> {
+    globals.require_local()?;
+    let near = args.dir.as_deref().or(globals.config());
     let (backup, seal) = input::open(&args.file, args.key_file.as_deref(), near)?;
-    let plan = RestorePlan::new(&config_path(args, reach, &backup.manifest), &backup, seal.as_ref())?;
+    let plan = RestorePlan::new(&config_path(args, globals, &backup.manifest), &backup, seal.as_ref())?;
     let is_named =
-        args.dir.is_some() || reach.config_path().is_ok_and(|known| trust::is_same_file(&known, &plan.config_path));
+        args.dir.is_some() || globals.config_path().is_ok_and(|known| trust::is_same_file(&known, &plan.config_path));
     trust::list_outside_paths(&plan, is_named || seal.is_some())?;
     let database = plan.settings.database_file();
     // Detect a running node before prompting the operator, whose answer would otherwise be wasted.
@@ -68,7 +68,7 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::GlobalArgs) -> Result<(), Fa
         StoreError::Locked(path) => {
             Failure::Failed(format!("a running node is using {}: stop it first", path.display()))
         }
-        other => failed(other),
+        other => backup_failure(other),
     };
     super::locate::check_free_for_restore(&plan.config_path, &plan.settings)?;
     let lock = if plan.settings.data_dir.is_dir() {
@@ -76,7 +76,7 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::GlobalArgs) -> Result<(), Fa
     } else {
         None
     };
-    if !args.force && !plan.confirm_replace(input::name(&args.file), &backup.manifest)? {
+    if !args.force && !plan.confirm_replace(input::display_name(&args.file), &backup.manifest)? {
         return Err(Failure::Failed("canceled; nothing was changed".into()));
     }
     if let Some(owner) = lock.as_ref().and_then(LockedDatabase::owner) {
@@ -88,16 +88,16 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::GlobalArgs) -> Result<(), Fa
     // An existing peers file is kept, and records every expulsion that the node had received.
     let verifies = stopped
         .mark_members_unverified(&staged_path(&database), plan.settings.peers_file().exists())
-        .map_err(failed)?;
+        .map_err(backup_failure)?;
     let kept = plan.install_files(&stopped, &mut staged, &backup.manifest)?;
     let has_peers = peers > 0 || store::has_peers(&plan.settings.peers_file());
     print_summary(&plan, &backup.manifest, &kept, &staged.unknown_owners, has_peers, verifies)
 }
 
 /// The path of the configuration file after the restore.
-fn config_path(args: &RestoreArgs, reach: &live::GlobalArgs, manifest: &Manifest) -> PathBuf {
+fn config_path(args: &RestoreArgs, globals: &live::GlobalArgs, manifest: &Manifest) -> PathBuf {
     let name = manifest.configuration.file_name().unwrap_or(CONFIGURATION.as_ref());
-    match (&args.dir, reach.config()) {
+    match (&args.dir, globals.config()) {
         (Some(dir), _) => dir.join(name),
         (None, Some(config)) => config.to_owned(),
         (None, None) => manifest.configuration.clone(),
@@ -110,7 +110,7 @@ struct RestorePlan {
     settings: Settings,
     keys: IdentityKeys,
     /// The files to restore, each with its entry in the archive.
-    parts: Vec<(NodeFile, ArchiveEntry)>,
+    files: Vec<(NodeFile, ArchiveEntry)>,
     /// The existing files whose content differs from the backup.
     replaced: Vec<PathBuf>,
     /// Whether the identity file was missing before the restore.
@@ -118,25 +118,25 @@ struct RestorePlan {
 }
 
 impl RestorePlan {
-    fn new(place: &Path, backup: &Backup, seal: Option<&BackupCipher>) -> Result<RestorePlan, Failure> {
-        let member = |name: &str| backup.read_member(name, seal).map_err(failed);
+    fn new(install: &Path, backup: &Backup, seal: Option<&BackupCipher>) -> Result<RestorePlan, Failure> {
+        let member = |name: &str| backup.read_member(name, seal).map_err(backup_failure);
         let has_identity = backup.members.iter().any(|member| member.name == IDENTITY);
         // Decrypting the first file reveals whether the passphrase is right.
         let identity = member(IDENTITY)?;
-        let text = match (config::read_text(place), member(CONFIGURATION)?) {
+        let text = match (config::read_text(install), member(CONFIGURATION)?) {
             // A backup without the identity can only be restored to the node that made it, with that node's existing
             // configuration.
             (Ok(text), _) if !has_identity => text,
             (_, Some(bytes)) => {
                 String::from_utf8_lossy(&symbolon_server::crypto::secret_text::normalize(&bytes)).into_owned()
             }
-            (Err(_), None) => return Err(missing_identity_error(&place.display().to_string())),
+            (Err(_), None) => return Err(missing_identity_error(&install.display().to_string())),
             (Ok(text), None) => text,
         };
-        let settings = parse_settings(place, &text)?;
+        let settings = parse_settings(install, &text)?;
         match has_identity {
-            true => trust::check_existing_identity(place, &backup.manifest)?,
-            false => trust::check_identity_location(place, &settings)?,
+            true => trust::check_existing_identity(install, &backup.manifest)?,
+            false => trust::check_identity_location(install, &settings)?,
         }
         let existing = fs::read(&settings.identity_file).ok().map(Zeroizing::new);
         let is_new = existing.is_none();
@@ -145,7 +145,7 @@ impl RestorePlan {
             .ok_or_else(|| missing_identity_error(&settings.identity_file.display().to_string()))?;
         let keys = parse_identity(&bytes, &settings)?;
         let Manifest { node, name, .. } = &backup.manifest;
-        trust::check_owner(parent_dir(place), keys.node(), &backup.manifest)?;
+        trust::check_owner(parent_dir(install), keys.node(), &backup.manifest)?;
         if !backup.is_signed_by(&keys.gossip_key(), &crypto::production()) {
             let problem = format!(
                 "the backup does not have a valid signature from node {name} ({node}), so it was \
@@ -154,14 +154,14 @@ impl RestorePlan {
             return Err(Failure::Failed(problem));
         }
         let mut plan = RestorePlan {
-            config_path: place.to_owned(),
+            config_path: install.to_owned(),
             settings,
             keys,
-            parts: Vec::new(),
+            files: Vec::new(),
             replaced: Vec::new(),
             is_new,
         };
-        for part in node_files(place, &plan.settings) {
+        for part in node_files(install, &plan.settings) {
             let Some(member) = backup.members.iter().find(|member| member.name == part.name) else { continue };
             let existing = fs::read(&part.path).ok().map(Zeroizing::new);
             let stays = !has_identity || PRESERVED_FILES.contains(&&*part.name);
@@ -173,7 +173,7 @@ impl RestorePlan {
                 Some(_) => plan.replaced.push(part.path.clone()),
                 None => {}
             }
-            plan.parts.push((part, member.clone()));
+            plan.files.push((part, member.clone()));
         }
         if plan.settings.database_file().exists() {
             plan.replaced.push(plan.settings.database_file());
@@ -207,17 +207,18 @@ impl RestorePlan {
         seal: Option<&BackupCipher>,
         staged: &mut StagedFiles,
     ) -> Result<usize, Failure> {
-        for (part, member) in &self.parts {
-            staged.write(&part.path, member, |out| backup.extract(&member.name, seal, out).map_err(failed))?;
+        for (part, member) in &self.files {
+            staged
+                .write(&part.path, member, |out| backup.extract(&member.name, seal, out).map_err(backup_failure))?;
         }
         let damaged = || Failure::Failed("the backup contains no database".into());
         let member = backup.members.iter().find(|member| member.name == DATABASE).ok_or_else(damaged)?;
         let path = self.settings.database_file();
         // The copy in the backup belongs to the user who made the backup, such as root.
         let member = ArchiveEntry { owner: self.owner(backup), ..member.clone() };
-        staged.write(&path, &member, |out| backup.extract(DATABASE, seal, out).map_err(failed))?;
+        staged.write(&path, &member, |out| backup.extract(DATABASE, seal, out).map_err(backup_failure))?;
         store::verify_copy(&staged_path(&path), &StoreVerifier::new(crypto::production(), self.keys.clone()))
-            .map_err(failed)
+            .map_err(backup_failure)
     }
 
     /// The owner of the node: the user to whom its identity belongs.
@@ -238,8 +239,8 @@ impl RestorePlan {
         manifest: &Manifest,
     ) -> Result<Vec<PathBuf>, Failure> {
         let mut kept = Vec::new();
-        let (last, first): (Vec<_>, Vec<_>) = self.parts.iter().partition(|(part, _)| part.name == CONFIGURATION);
-        let mut place = |part: &NodeFile| -> io::Result<()> {
+        let (last, first): (Vec<_>, Vec<_>) = self.files.iter().partition(|(part, _)| part.name == CONFIGURATION);
+        let mut install = |part: &NodeFile| -> io::Result<()> {
             if part.path.exists() {
                 kept.push(store::link_with_suffix(&part.path, REPLACED_SUFFIX)?);
             }
@@ -250,12 +251,13 @@ impl RestorePlan {
             Failure::Failed(format!("{}: {problem}: run the restore again", part.path.display()))
         };
         for (part, _) in first {
-            place(part).map_err(|problem| to_failure(part, problem))?;
+            install(part).map_err(|problem| to_failure(part, problem))?;
         }
-        let database =
-            stopped.restore(&staged_path(&self.settings.database_file()), manifest.created_at()).map_err(failed)?;
+        let database = stopped
+            .restore(&staged_path(&self.settings.database_file()), manifest.created_at())
+            .map_err(backup_failure)?;
         for (part, _) in last {
-            place(part).map_err(|problem| to_failure(part, problem))?;
+            install(part).map_err(|problem| to_failure(part, problem))?;
         }
         kept.extend(database);
         staged.set_owner(&self.settings.database_file().with_extension("lock"));
@@ -344,8 +346,8 @@ fn print_summary(
     verifies_members: bool,
 ) -> Result<(), Failure> {
     let Manifest { name, node, .. } = manifest;
-    let (made, place) = (format_date(manifest.created_at()), plan.config_path.display());
-    let mut text = format!("Restored node {name} ({node}) as of {made}. Its configuration is {place}.\n");
+    let (made, install) = (format_date(manifest.created_at()), plan.config_path.display());
+    let mut text = format!("Restored node {name} ({node}) as of {made}. Its configuration is {install}.\n");
     for path in kept {
         text += &format!("Kept the previous file as {}\n", path.display());
     }
@@ -379,5 +381,5 @@ fn print_summary(
         text += "Two nodes must never run with the same identity. If the original node is still running, stop it \
          permanently.\n";
     }
-    print(&format!("{text}Next: symbolon serve --config {place}\n"))
+    print(&format!("{text}Next: symbolon serve --config {install}\n"))
 }

@@ -1,5 +1,5 @@
-//! Checks that a backup belongs to the node that it would replace. An unsealed archive proves nothing by itself: its
-//! manifest, configuration and signature are all under the control of anyone who can write to it.
+//! Checks that a backup belongs to the node that it would replace. An unencrypted archive proves nothing by itself:
+//! anyone who can write to it controls its manifest, configuration and signature.
 
 use std::fs;
 use std::path::{Component, Path, PathBuf};
@@ -50,7 +50,7 @@ pub(super) fn check_owner(path: &Path, owner: NodeId, manifest: &Manifest) -> Re
 /// `is_trusted`, which it is not if only an unsealed manifest names it.
 pub(super) fn list_outside_paths(plan: &RestorePlan, is_trusted: bool) -> Result<(), Failure> {
     let directory = parent_dir(&plan.config_path);
-    let paths = plan.parts.iter().map(|(part, _)| part.path.clone()).chain([plan.settings.database_file()]);
+    let paths = plan.files.iter().map(|(part, _)| part.path.clone()).chain([plan.settings.database_file()]);
     let outside = paths.filter(|path| !is_inside(path, directory));
     let list: String = outside.map(|path| format!("  {}\n", path.display().to_string().escape_debug())).collect();
     if list.is_empty() {

@@ -9,7 +9,7 @@ use symbolon_server::crypto::secret_text::{self, SecretFileError};
 use symbolon_server::setup::first_start::link;
 use symbolon_server::storage::backup::node_files;
 use symbolon_server::storage::permissions::{
-    GROUP_AND_OTHERS, OTHERS_BITS, RestrictOutcome, SHARED_WRITE, restrict_permissions,
+    GROUP_AND_OTHERS, GROUP_AND_OTHERS_WRITE, OTHERS_BITS, RestrictOutcome, restrict_permissions,
 };
 
 /// What follows a file's name in the names of its journals and copies, which are equally private.
@@ -18,7 +18,7 @@ const SIDECAR_SUFFIXES: [&str; 6] = ["-wal", "-shm", ".snapshot", ".before-resto
 const SECRET_OPTIONS: [&str; 2] = ["secret_file", "password_file"];
 
 /// Restricts the private files of the node that is configured in `config`, and logs each change.
-pub(super) fn tighten(config: &Path, settings: &Settings) {
+pub(super) fn tighten_permissions(config: &Path, settings: &Settings) {
     let home = resolve_path(parent_dir(config));
     let tls = home.join("tls");
     // Keys and secrets elsewhere may be shared with other services on purpose.
@@ -26,7 +26,7 @@ pub(super) fn tighten(config: &Path, settings: &Settings) {
 
     let database = settings.database_file();
     for path in [&settings.identity_file, &database].into_iter().flat_map(|path| with_sidecar_files(path)) {
-        if let Some(mode) = apply(&path, GROUP_AND_OTHERS).filter(|mode| mode & OTHERS_BITS == 0) {
+        if let Some(mode) = remove_permissions(&path, GROUP_AND_OTHERS).filter(|mode| mode & OTHERS_BITS == 0) {
             tracing::warn!(
                 path = %path.display(),
                 mode = format!("{mode:03o}"),
@@ -53,19 +53,19 @@ pub(super) fn tighten(config: &Path, settings: &Settings) {
     let keys = [settings.tls_key.clone(), settings.tls_cert.with_file_name("ca.key")];
     let own_keys = keys.into_iter().chain(settings.users_file.clone()).filter(is_at_home);
     for path in state.into_iter().chain(own_secrets).chain(own_keys).flat_map(|path| with_sidecar_files(&path)) {
-        apply(&path, GROUP_AND_OTHERS);
+        remove_permissions(&path, GROUP_AND_OTHERS);
     }
     for path in other_secrets.iter().filter(|path| would_be_refused(path)) {
-        apply(path, OTHERS_BITS);
+        remove_permissions(path, OTHERS_BITS);
     }
     // The node's directory is often the root of a volume. If that changed, the kubelet would widen all modes again.
     for directory in [resolve_path(&settings.data_dir), tls].iter().filter(|directory| **directory != home) {
-        apply(directory, SHARED_WRITE);
+        remove_permissions(directory, GROUP_AND_OTHERS_WRITE);
     }
 }
 
 /// Removes the `excess` permissions. Returns the mode of a file that keeps them.
-fn apply(path: &Path, excess: u32) -> Option<u32> {
+fn remove_permissions(path: &Path, excess: u32) -> Option<u32> {
     match restrict_permissions(path, excess) {
         Ok(RestrictOutcome::Unchanged) => None,
         Ok(RestrictOutcome::Tightened { from, to }) => {

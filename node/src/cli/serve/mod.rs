@@ -31,7 +31,7 @@ const JOIN_VARIABLE: &str = "SYMBOLON_JOIN";
 /// The variable that sets http.listen.
 const LISTEN_VARIABLE: &str = "SYMBOLON_HTTP__LISTEN";
 /// How often the certificate files are checked for changes.
-const CERTIFICATE_INTERVAL: Duration = Duration::from_secs(60);
+const CERTIFICATE_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(clap::Args)]
 pub(super) struct ServeArgs {
@@ -68,7 +68,7 @@ pub(super) fn run(args: ServeArgs) -> Result<(), Failure> {
     let Some(setup) = setup else {
         let settings = load_settings(&config)?;
         let process = Process::initialize(&settings)?;
-        file_modes::tighten(&config, &settings);
+        file_modes::tighten_permissions(&config, &settings);
         return process.serve(
             config,
             identity::with_identity_key(settings)?,
@@ -78,10 +78,10 @@ pub(super) fn run(args: ServeArgs) -> Result<(), Failure> {
         );
     };
     let mut process = Process::initialize(&setup.settings)?;
-    file_modes::tighten(&config, &setup.settings);
+    file_modes::tighten_permissions(&config, &setup.settings);
     let created = match invitation.as_deref() {
         Some(invitation) if join::is_for_pods(invitation) => {
-            create_pod(&mut process, setup, &config, args.listen, invitation)?
+            create_pod_node(&mut process, setup, &config, args.listen, invitation)?
         }
         Some(invitation) => Some(prepare_to_join(&setup, invitation).map(|()| NewNode::Invited)?),
         None => match process.run_setup(setup, &config, None)? {
@@ -141,7 +141,7 @@ fn prepare_to_join(setup: &PendingSetup, invitation: &str) -> Result<(), Failure
 
 /// Creates the node of a pod with an empty volume; `None` if the process has to end. Until a member responds, the first
 /// pod serves the setup page, and all others wait.
-fn create_pod(
+fn create_pod_node(
     process: &mut Process,
     setup: PendingSetup,
     config: &Path,
@@ -302,7 +302,7 @@ async fn serve(
     manager.notify_ready();
     let following = task::spawn(manager.clone().report_status_changes(node.handle.clone()));
     let shutdown =
-        ShutdownSignals { terminate, interrupt, drain: settings.drain, handle: node.handle.clone(), manager };
+        ShutdownSignals { terminate, interrupt, drain_period: settings.drain, handle: node.handle.clone(), manager };
     let reloads = task::spawn(source.reload_loop(hangup, node.reloader(settings)));
     let stop = node.stop_sender();
     let signals = task::spawn(async move {
@@ -321,7 +321,7 @@ async fn serve(
 struct ShutdownSignals {
     terminate: Signal,
     interrupt: Signal,
-    drain: Duration,
+    drain_period: Duration,
     handle: Handle,
     manager: ServiceManager,
 }
@@ -337,11 +337,11 @@ impl ShutdownSignals {
             }
             _ = self.terminate.recv() => {}
         }
-        self.manager.notify_stopping(self.drain + DRAIN_TIMEOUT);
+        self.manager.notify_stopping(self.drain_period + DRAIN_TIMEOUT);
         self.handle.begin_drain();
-        tracing::info!(drain_s = self.drain.as_secs(), "SIGTERM: stopping");
+        tracing::info!(drain_s = self.drain_period.as_secs(), "SIGTERM: stopping");
         tokio::select! {
-            () = tokio::time::sleep(self.drain) => {}
+            () = tokio::time::sleep(self.drain_period) => {}
             _ = self.interrupt.recv() => {}
             _ = self.terminate.recv() => {}
         }
@@ -364,7 +364,7 @@ impl ConfigSource {
                     Some(()) => self.handle_sighup(&mut reloader).await,
                     None => return,
                 },
-                renewed = reloader.reload_on_renewal(CERTIFICATE_INTERVAL) => match renewed {
+                renewed = reloader.reload_on_renewal(CERTIFICATE_CHECK_INTERVAL) => match renewed {
                     Ok(()) => tracing::info!("loaded the new TLS certificate"),
                     Err(problem) => {
                         tracing::warn!(%problem, "cannot load the new TLS certificate; keeping the previous one");
@@ -388,7 +388,7 @@ impl ConfigSource {
 
     async fn reload(&self, reloader: &mut Reloader) -> Result<(), String> {
         let new = load_settings(&self.config).map_err(|failure| failure.message().to_owned())?;
-        file_modes::tighten(&self.config, &new);
+        file_modes::tighten_permissions(&self.config, &new);
         let kept = reloader.reload(&new).await.map_err(|e| e.to_string())?;
         self.log_level.set(&new.log_level);
         for key in kept {

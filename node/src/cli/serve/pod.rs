@@ -11,9 +11,9 @@ use symbolon_server::config::Settings;
 /// The pause between two searches for a member, and before the first retry of a join.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The longest pause after a member refused to issue an invitation. Each refusal is recorded in its audit log.
-const MAX_PAUSE_UNINVITED: Duration = Duration::from_secs(30);
+const MAX_INVITATION_BACKOFF: Duration = Duration::from_secs(30);
 /// The longest pause after an invitation could not be used. A member has a limited number of invitations per hour.
-const MAX_PAUSE_INVITED: Duration = Duration::from_secs(300);
+const MAX_JOIN_BACKOFF: Duration = Duration::from_secs(300);
 /// A failed search is logged once in this many attempts.
 const LOG_EVERY: usize = 60;
 
@@ -53,9 +53,9 @@ pub(super) async fn join_cluster(settings: &Settings, service: &PodService) {
         let (problem, max_pause) = match invitation {
             Ok(invitation) => match join::join(settings, &invitation).await {
                 Ok(()) => return tracing::info!("joined the cluster"),
-                Err(problem) => (problem, MAX_PAUSE_INVITED),
+                Err(problem) => (problem, MAX_JOIN_BACKOFF),
             },
-            Err(problem) => (problem, MAX_PAUSE_UNINVITED),
+            Err(problem) => (problem, MAX_INVITATION_BACKOFF),
         };
         pause = pause.min(max_pause);
         tracing::warn!(problem, retry_s = pause.as_secs(), "cannot join the cluster yet");

@@ -81,7 +81,7 @@ impl Process {
         let log_level = telemetry::start_logging(&settings.log_level, settings.log_json);
         settings.notices.iter().for_each(|notice| tracing::warn!("{notice}"));
         settings.plaintext_warnings().for_each(|warning| tracing::warn!("{warning}"));
-        let socket = opened_socket(settings).map_err(Failure::Usage)?;
+        let socket = activated_socket(settings).map_err(Failure::Usage)?;
         let manager = ServiceManager::from_address(env_var("NOTIFY_SOCKET").as_deref())
             .map_err(|problem| Failure::Usage(format!("NOTIFY_SOCKET: {problem}")))?;
         Ok(Process { runtime: new_runtime(settings)?, log_level, signals: None, manager, socket })
@@ -166,7 +166,7 @@ fn new_runtime(settings: &Settings) -> Result<Runtime, Failure> {
 
 /// Prints the link to the setup page, and logs it too, for operators who see only the log.
 fn print_setup_link(open: &SetupServer, dir: &Path) -> Result<(), Failure> {
-    let (dir, link, another) = (dir.display(), &*open.link, locate::command_for_link(dir));
+    let (dir, link, another) = (dir.display(), &*open.link, locate::setup_link_command(dir));
     let elsewhere = match &open.here {
         Some(here) => format!("If that address does not point to this host yet, replace it with {here}.\n"),
         None if open.is_anywhere => {
@@ -189,7 +189,7 @@ fn print_setup_link(open: &SetupServer, dir: &Path) -> Result<(), Failure> {
 }
 
 /// The socket of http.listen, if the service manager opened it.
-fn opened_socket(settings: &Settings) -> Result<Option<Arc<TcpListener>>, String> {
+fn activated_socket(settings: &Settings) -> Result<Option<Arc<TcpListener>>, String> {
     let Some(socket) = systemd::take_activated_socket()? else { return Ok(None) };
     let address = socket
         .local_addr()

@@ -1,4 +1,4 @@
-//! What a proxy forwards from a browser, and the origins that administrators type.
+//! Fuzz targets for forward auth: the requests that a proxy forwards, and the origins that administrators enter.
 
 use std::sync::LazyLock;
 
@@ -9,7 +9,7 @@ use symbolon_core::apps::forward_auth::{
 use symbolon_core::oauth::{Authorization, Authorize};
 use symbolon_core::state::{AppOrigin, Client, SiteOrigin, normalized_origin};
 
-use super::provider::answer;
+use super::provider::immediate_response;
 use super::provider::oauth_fixture::ISSUER;
 use super::provider::oauth_fixture::flow::Flow;
 
@@ -28,15 +28,17 @@ static FLOW: LazyLock<Flow> = LazyLock::new(|| {
 
 /// The callback's query, the cookie of that sign-in, and the resulting cookie of the site.
 static SIGN_IN: LazyLock<[String; 3]> = LazyLock::new(|| {
-    let verdict =
-        answer(FLOW.world.decide(&ForwardAuthCheck { app: "home".into(), headers: headers(PAGE.as_bytes()) }));
+    let verdict = immediate_response(
+        FLOW.world.decide(&ForwardAuthCheck { app: "home".into(), headers: headers(PAGE.as_bytes()) }),
+    );
     let Some(ProxyVerdict::SignIn(pending, location)) = verdict else { panic!("{verdict:?}") };
     let query = |url: &str| url.split_once('?').expect("a query").1.to_owned();
-    let back = answer(FLOW.world.decide(&Authorize::new(&query(&location), Some(FLOW.cookie.clone().into()))));
+    let back =
+        immediate_response(FLOW.world.decide(&Authorize::new(&query(&location), Some(FLOW.cookie.clone().into()))));
     let Some(Authorization::Back(back)) = back else { panic!("{back:?}") };
     let pending = format!("{}={}", pending.name, pending.value);
     let headers = headers(format!("{PAGE}\ncookie:{pending}").as_bytes());
-    let done = answer(FLOW.world.decide(&Callback { query: query(&back).into(), headers }));
+    let done = immediate_response(FLOW.world.decide(&Callback { query: query(&back).into(), headers }));
     let Some(Ok(CallbackResult::Continue { cookies, .. })) = done else { panic!("{done:?}") };
     [query(&back), pending, format!("{}={}", cookies[0].name, cookies[0].value)]
 });
@@ -52,18 +54,21 @@ fn headers(lines: &[u8]) -> Headers {
 
 /// The first line is the path of a check, or else the query of a callback. Only the genuine cookie admits a request,
 /// and a browser is redirected only to the issuer or the site.
-pub fn request(data: &[u8]) -> bool {
+pub fn fuzz_request(data: &[u8]) -> bool {
     let (first, lines) = data.split_at(data.iter().position(|byte| *byte == b'\n').unwrap_or(data.len()));
     let (first, text) = (String::from_utf8_lossy(first), String::from_utf8_lossy(lines));
     drop(FLOW.world.decide(&SignOutAtSite { headers: headers(lines) }));
     let Some(path) = CheckPath::parse(&first) else {
-        let done = answer(FLOW.world.decide(&Callback { query: first.to_string().into(), headers: headers(lines) }));
+        let done = immediate_response(
+            FLOW.world.decide(&Callback { query: first.to_string().into(), headers: headers(lines) }),
+        );
         let Some(Ok(CallbackResult::Continue { location, .. })) = done else { return false };
         assert!(location.starts_with("https://wiki.home.example/") && HeaderValue::try_from(&location).is_ok());
         return true;
     };
     let forwarded = path.forwarded(headers(lines).iter()).collect();
-    match answer(FLOW.world.decide(&ForwardAuthCheck { app: path.app.into_owned(), headers: forwarded })) {
+    match immediate_response(FLOW.world.decide(&ForwardAuthCheck { app: path.app.into_owned(), headers: forwarded }))
+    {
         Some(ProxyVerdict::Session(user)) => assert!(user.user == "eva" && text.contains(&SIGN_IN[2])),
         Some(ProxyVerdict::SignIn(cookie, location)) => {
             assert!(location.starts_with(&format!("{ISSUER}/authorize?")));
@@ -76,7 +81,7 @@ pub fn request(data: &[u8]) -> bool {
     true
 }
 
-pub fn requests() -> Vec<Vec<u8>> {
+pub fn request_seeds() -> Vec<Vec<u8>> {
     let [query, pending, cookie] = &*SIGN_IN;
     let examples = [
         format!("/forward-auth/home/check\n{PAGE}"),
@@ -87,7 +92,7 @@ pub fn requests() -> Vec<Vec<u8>> {
 }
 
 /// A normalized origin is its own normal form, and is what a browser's request parses to.
-pub fn origin(data: &[u8]) -> bool {
+pub fn fuzz_origin(data: &[u8]) -> bool {
     let Some(Ok(origin)) = str::from_utf8(data).ok().map(normalized_origin) else { return false };
     assert_eq!(normalized_origin(&origin).as_ref(), Ok(&origin));
     let exact = origin.replacen("*.", "", 1);
@@ -95,7 +100,7 @@ pub fn origin(data: &[u8]) -> bool {
     true
 }
 
-pub fn origins() -> Vec<Vec<u8>> {
+pub fn origin_seeds() -> Vec<Vec<u8>> {
     let examples = ["HTTPS://Wiki.example:443/", "*.bücher.example", "http://[2001:db8:0::1]:8080", "192.0.2.1"];
     examples.map(|origin| origin.as_bytes().to_vec()).into()
 }

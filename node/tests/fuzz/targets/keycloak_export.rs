@@ -1,4 +1,4 @@
-//! Keycloak's realm exports.
+//! The fuzz target for Keycloak's realm exports.
 
 use symbolon_import::{InputFile, MAX_ERRORS, keycloak};
 
@@ -16,7 +16,7 @@ const REALM: &str = r#"{"realm": "demo", "enabled": true,
     {"type": "otp", "secretData": "{\"value\":\"MFRGG\"}", "credentialData": "{\"secretEncoding\":\"BASE32\"}"}]}]}"#;
 
 /// Every group that a user names is listed, no masked secret is imported, and a user who needs a link has no password.
-pub fn realm(data: &[u8]) -> bool {
+pub fn fuzz_realm(data: &[u8]) -> bool {
     let records = match keycloak::read(&[InputFile { name: "realm.json".into(), bytes: data.to_vec().into() }]) {
         Ok(source) => source.records,
         Err(errors) => {
@@ -32,6 +32,6 @@ pub fn realm(data: &[u8]) -> bool {
     true
 }
 
-pub fn realms() -> Vec<Vec<u8>> {
+pub fn realm_seeds() -> Vec<Vec<u8>> {
     vec![REALM.into(), format!("[{REALM}, {{\"realm\": \"master\", \"id\": \"master\"}}]").into()]
 }

@@ -1,4 +1,5 @@
-//! Keys, signatures and ciphertexts: the cryptography of the core and that of a node accept and refuse the same inputs.
+//! Differential fuzz target for keys, signatures and ciphertexts: the core's and the node's crypto providers must
+//! accept and reject the same inputs.
 
 use std::sync::{Arc, LazyLock};
 
@@ -27,7 +28,7 @@ static PROVIDERS: LazyLock<ProviderPair> = LazyLock::new(|| {
 });
 
 /// The first byte selects what the rest is parsed as. Short input is padded with zeros.
-pub fn keys(data: &[u8]) -> bool {
+pub fn fuzz_keys(data: &[u8]) -> bool {
     let Some((kind, bytes)) = data.split_first() else { return false };
     let ProviderPair { providers: [soft, aws], signer, kem } = &*PROVIDERS;
     match kind {
@@ -93,7 +94,7 @@ fn padded<const N: usize>(bytes: &[u8]) -> [u8; N] {
     std::array::from_fn(|at| bytes.get(at).copied().unwrap_or(0))
 }
 
-pub fn examples() -> Vec<Vec<u8>> {
+pub fn key_seeds() -> Vec<Vec<u8>> {
     let ProviderPair { providers: [soft, _], signer, kem } = &*PROVIDERS;
     let (point, signature) = (signer.public(), signer.sign(MESSAGE));
     let der = p256::ecdsa::Signature::from_slice(&signature).expect("a signature").to_der();

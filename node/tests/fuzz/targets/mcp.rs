@@ -1,4 +1,5 @@
-//! The metadata of MCP clients: registrations, the client IDs that contain them, and client ID metadata documents.
+//! The fuzz target for the metadata of MCP clients: registrations, the client IDs that contain them, and client ID
+//! metadata documents.
 
 use serde_json::{Value, json};
 use symbolon_core::config::{MAX_MCP_CLIENT_ID_BYTES, MAX_MCP_REDIRECT_URIS};
@@ -7,7 +8,7 @@ use symbolon_core::oauth::McpClient;
 const URL: &str = "https://agent.example/client.json";
 
 /// Accepted metadata is bounded and has no unsafe redirect URI, and the ID of a registration decodes to its metadata.
-pub fn client(data: &[u8]) -> bool {
+pub fn fuzz_client(data: &[u8]) -> bool {
     let Ok(text) = str::from_utf8(data) else { return false };
     let registered = serde_json::from_str(text).ok().and_then(|metadata: Value| McpClient::register(&metadata).ok());
     let registered = registered.map(|record| {
@@ -26,7 +27,7 @@ pub fn client(data: &[u8]) -> bool {
     clients.iter().any(Option::is_some)
 }
 
-pub fn clients() -> Vec<Vec<u8>> {
+pub fn client_seeds() -> Vec<Vec<u8>> {
     let uris = ["https://agent.example/back", "http://127.0.0.1:8/cb", "cursor://agent/cb"];
     let public = json!({ "client_id": URL, "client_name": "Agent", "redirect_uris": uris });
     let signing = json!({

@@ -23,7 +23,7 @@ use symbolon_server::crypto::provider::production;
 const MAX_GROWTH_BYTES: usize = 1024;
 
 /// A check for each typed collection. The first byte of the input selects one.
-pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
+pub const COLLECTION_CHECKS: &[fn(&[u8]) -> bool] = &[
     round_trips::<Client>,
     round_trips::<ClientSecret>,
     round_trips::<Scope>,
@@ -79,9 +79,9 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     round_trips::<symbolon_core::state::ImportMarker>,
 ];
 
-pub fn member(data: &[u8]) -> bool {
+pub fn fuzz_stored_value(data: &[u8]) -> bool {
     let Some((kind, bytes)) = data.split_first() else { return false };
-    MEMBERS.get(usize::from(*kind)).is_some_and(|same| same(bytes))
+    COLLECTION_CHECKS.get(usize::from(*kind)).is_some_and(|same| same(bytes))
 }
 
 /// A decoded value is within its bounds and survives re-encoding, both alone and on top of its original bytes.
@@ -123,7 +123,7 @@ fn client() -> Client {
     }
 }
 
-pub fn members() -> Vec<Vec<u8>> {
+pub fn stored_value_seeds() -> Vec<Vec<u8>> {
     let former = Some(PreviousSecret { hash: [2; 32], until: Wall(9) });
     let claims = Some([("team".to_owned(), vec!["red".to_owned()])].into());
     let (sub, created, delivery) = (Sub([8; 16]), Wall(7), InvitationDelivery::Failed);
@@ -180,7 +180,8 @@ pub fn members() -> Vec<Vec<u8>> {
         encode_value(&SentInvitation { sub, content: vec![0].into(), delivery, problem: "550".into() }),
         encode_value(&InvitationUse { user: "eva".into(), sub, at: Wall(1) }),
     ];
-    let values = values.into_iter().chain(policies()).chain(names()).chain([app_password()]).chain(saml());
+    let values =
+        values.into_iter().chain(policy_seeds()).chain(name_seeds()).chain([app_password()]).chain(saml_seeds());
     let values = values.chain(imported_hashes()).chain(imported_identity());
     let marker = symbolon_core::state::ImportMarker {
         key: Some("eva".into()),
@@ -224,8 +225,8 @@ fn invitation(sub: Sub) -> UserInvitation {
     }
 }
 
-/// The values of the collections for policies, in the order of [`MEMBERS`].
-fn policies() -> [Vec<u8>; 3] {
+/// The values of the collections for policies, in the order of [`COLLECTION_CHECKS`].
+fn policy_seeds() -> [Vec<u8>; 3] {
     let (since, resets) = (Wall(7), minicbor::decode(&[0x40]).expect("an empty byte string"));
     let policies =
         ClusterPolicies { policies: Default::default(), since: [("everyone".into(), since)].into(), author: None };
@@ -234,8 +235,8 @@ fn policies() -> [Vec<u8>; 3] {
         .map(|value| value.expect("it is within its bounds").raw().to_vec())
 }
 
-/// The values of the collections for renames, origins and email changes, in the order of [`MEMBERS`].
-fn names() -> [Vec<u8>; 4] {
+/// The values of the collections for renames, origins and email changes, in the order of [`COLLECTION_CHECKS`].
+fn name_seeds() -> [Vec<u8>; 4] {
     let (sub, at) = (Sub([8; 16]), Wall(7));
     let alias = Alias { name: "anna".into(), sub: Some(sub), number: 1, renamed: at };
     let address = "anna@example.org".into();
@@ -244,14 +245,14 @@ fn names() -> [Vec<u8>; 4] {
         .map(|value| value.expect("it is within its bounds").raw().to_vec())
 }
 
-/// The values of the collections for imported hashes, in the order of [`MEMBERS`].
+/// The values of the collections for imported hashes, in the order of [`COLLECTION_CHECKS`].
 fn imported_hashes() -> [Vec<u8>; 2] {
     let password = ImportedPassword { reference: "imported 01".into(), hash: "hash".into(), is_upgraded: false };
     let secret = ImportedSecret { reference: [1; 32], foreign: Some("hash".into()), upgraded: None };
     [Value::of(&password), Value::of(&secret)].map(|value| value.expect("it is within its bounds").raw().to_vec())
 }
 
-/// The values of the collections for imported subjects and factors, in the order of [`MEMBERS`].
+/// The values of the collections for imported subjects and factors, in the order of [`COLLECTION_CHECKS`].
 fn imported_identity() -> [Vec<u8>; 4] {
     let sub = Sub([8; 16]);
     let former = FormerSubjects { sub, public: Some("f:1:eva".into()), by_app: [("wiki".into(), "7".into())].into() };
@@ -275,8 +276,8 @@ fn app_password() -> Vec<u8> {
     Value::of(&password).expect("it is within its bounds").raw().to_vec()
 }
 
-/// The values of the collections for SAML, in the order of [`MEMBERS`].
-fn saml() -> [Vec<u8>; 2] {
+/// The values of the collections for SAML, in the order of [`COLLECTION_CHECKS`].
+fn saml_seeds() -> [Vec<u8>; 2] {
     let certificate =
         SamlCertificate { private_key: vec![1; 8], der: vec![2; 8], created: Wall(1), expires: Wall(2) };
     let assigned = AppCertificates { signing: certificate.id(), published: None, creation: Some([8; 16]) };
@@ -329,7 +330,7 @@ fn api_token(sub: Sub) -> ApiToken {
 
 /// A member of a plain collection, as administrators send it: the first byte chooses the collection, the rest is JSON.
 /// An accepted value survives a round trip through JSON.
-pub fn plain(data: &[u8]) -> bool {
+pub fn fuzz_crud_value(data: &[u8]) -> bool {
     let Some((kind, text)) = data.split_first() else { return false };
     let Some((_, kind)) = CollectionInfo::crud_collections().nth(usize::from(*kind)) else { return false };
     let Some(value) = serde_json::from_slice(text).ok().and_then(|json| (kind.parse)(json).ok()) else {
@@ -341,7 +342,7 @@ pub fn plain(data: &[u8]) -> bool {
     true
 }
 
-pub fn plain_members() -> Vec<Vec<u8>> {
+pub fn crud_value_seeds() -> Vec<Vec<u8>> {
     let samples = CollectionInfo::crud_collections().map(|(_, kind)| (kind.sample)(1).to_string());
     samples.zip(0_u8..).map(|(sample, kind)| [&[kind], sample.as_bytes()].concat()).collect()
 }
@@ -378,7 +379,7 @@ impl Cluster {
 }
 
 /// A statement has one encoding. Unsigned statements change nothing, and both crypto providers verify alike.
-pub fn statement(data: &[u8]) -> bool {
+pub fn fuzz_statement(data: &[u8]) -> bool {
     let cluster = &*CLUSTER;
     let Some(read) = Statement::from_bytes(data) else { return false };
     let written = read.to_bytes();
@@ -397,15 +398,15 @@ pub fn statement(data: &[u8]) -> bool {
     is_signed
 }
 
-pub fn statements() -> Vec<Vec<u8>> {
+pub fn statement_seeds() -> Vec<Vec<u8>> {
     CLUSTER.statements().iter().map(Statement::to_bytes).collect()
 }
 
 /// An invitation, or the answer to one. Even if the member that invited signs whatever it likes, the newcomer accepts
 /// only nodes that a chain of statements admits.
-pub fn welcome(data: &[u8]) -> bool {
+pub fn fuzz_join_response(data: &[u8]) -> bool {
     let Ok(text) = str::from_utf8(data) else { return false };
-    if let Some((origin, _)) = join::read(text) {
+    if let Some((origin, _)) = join::parse_invitation(text) {
         assert!(origin.contains("://"));
         return true;
     }
@@ -420,7 +421,7 @@ pub fn welcome(data: &[u8]) -> bool {
     true
 }
 
-pub fn welcomes() -> Vec<Vec<u8>> {
+pub fn join_response_seeds() -> Vec<Vec<u8>> {
     let Cluster { settings, key, alice, invitation, .. } = &*CLUSTER;
     let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
     let peer = json!({

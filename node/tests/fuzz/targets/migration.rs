@@ -1,4 +1,4 @@
-//! The files of Authelia and Pocket ID that administrators import.
+//! Fuzz targets for the files that administrators import from Authelia and Pocket ID.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -35,11 +35,11 @@ fn check(parsed: ParseResult) -> bool {
 }
 
 /// A form feed separates files.
-pub fn authelia(data: &[u8]) -> bool {
+pub fn fuzz_authelia(data: &[u8]) -> bool {
     check(symbolon_import::authelia::read(&data.split(|byte| *byte == 0x0c).map(file).collect::<Vec<_>>()))
 }
 
-pub fn authelia_files() -> Vec<Vec<u8>> {
+pub fn authelia_seeds() -> Vec<Vec<u8>> {
     let files = [
         "users:\n  ada: &ada\n    password: '$base64$YQ'\n    groups: [a, 007]\n  bob: {<<: *ada, disabled: yes}\n",
         "identifiers: [{service: openid, sector_id: s, username: ada, identifier: x}]",
@@ -53,11 +53,11 @@ pub fn authelia_files() -> Vec<Vec<u8>> {
     vec![files.join("\x0c").into()]
 }
 
-pub fn pocket_id(data: &[u8]) -> bool {
+pub fn fuzz_pocket_id(data: &[u8]) -> bool {
     check(symbolon_import::pocket_id::read(&[file(data)]))
 }
 
-pub fn pocket_id_exports() -> Vec<Vec<u8>> {
+pub fn pocket_id_seeds() -> Vec<Vec<u8>> {
     let export = json!({ "tables": {
         "users": [{ "id": "u", "username": "ada", "email": "ada@example.org", "disabled": "0" }],
         "user_groups": [{ "id": "g", "name": "staff" }],

@@ -13,7 +13,7 @@ use symbolon_core::crypto::soft::SeededRandom;
 use symbolon_core::crypto::{Crypto, JwsPublicKey, node_id};
 use symbolon_core::state::{
     CellId, Client, CutoffVector, EntryId, EntryKind, EntryValue, KeyStage, NodeRecord, PinnedPeer, PublishedKey,
-    RESTRICTIONS, Value, WrappingKeyId,
+    RESTRICTING_COLLECTIONS, Value, WrappingKeyId,
 };
 use symbolon_core::time::Wall;
 use symbolon_core::wire::mark::Mark;
@@ -42,7 +42,7 @@ static PEERS: LazyLock<PeerPair> = LazyLock::new(|| {
 });
 
 /// Only the exact frame that Alice signed is accepted. Both crypto providers agree on every input.
-pub fn frame(data: &[u8]) -> bool {
+pub fn fuzz_frame(data: &[u8]) -> bool {
     let PeerPair { alice, bob, frame } = &*PEERS;
     let [soft, aws] = [0, 1].map(|provider| bob[provider].read(&[&alice[provider]], data));
     assert_eq!(soft, aws, "both providers judge alike");
@@ -50,12 +50,12 @@ pub fn frame(data: &[u8]) -> bool {
     soft.is_ok()
 }
 
-pub fn frames() -> Vec<Vec<u8>> {
+pub fn frame_seeds() -> Vec<Vec<u8>> {
     vec![PEERS.frame.clone()]
 }
 
 /// A decoded packet survives a round trip, and its encoding is no longer than the input.
-pub fn packet(data: &[u8]) -> bool {
+pub fn fuzz_packet(data: &[u8]) -> bool {
     let Ok(read) = packet::decode(data) else { return false };
     let written = packet::encode(&read);
     assert_eq!(packet::decode(&written), Ok(read));
@@ -63,13 +63,13 @@ pub fn packet(data: &[u8]) -> bool {
     true
 }
 
-pub fn packets() -> Vec<Vec<u8>> {
+pub fn packet_seeds() -> Vec<Vec<u8>> {
     let PeerPair { alice, bob, .. } = &*PEERS;
     vec![packet::encode(&alice[0].packet_to(&bob[0], b"hello")).to_vec()]
 }
 
 /// A decoded message survives a round trip as a packet does, and is within its bounds.
-pub fn message(data: &[u8]) -> bool {
+pub fn fuzz_message(data: &[u8]) -> bool {
     if let Ok(ids) = message::decode_wrapping_key_request(data) {
         let written = message::encode_wrapping_key_request(&ids);
         assert_eq!(message::decode_wrapping_key_request(&written), Ok(ids));
@@ -100,7 +100,7 @@ pub fn message(data: &[u8]) -> bool {
     true
 }
 
-pub fn messages() -> Vec<Vec<u8>> {
+pub fn message_seeds() -> Vec<Vec<u8>> {
     let (quiet, full) = (Message::default(), full_message());
     let refusal = message::FrameRefusal {
         reason: symbolon_core::fault::Reject::Superseded,
@@ -120,7 +120,7 @@ pub fn messages() -> Vec<Vec<u8>> {
 }
 
 /// A node record is unchanged after it is encoded and signed again, and the new signature is valid.
-pub fn record(data: &[u8]) -> bool {
+pub fn fuzz_record(data: &[u8]) -> bool {
     let Ok(read) = record::decode(&data.into(), [0; 64]) else { return false };
     assert!(data.len() <= MAX_RECORD_BYTES);
     let key = &PEERS.alice[1];
@@ -134,12 +134,12 @@ pub fn record(data: &[u8]) -> bool {
     true
 }
 
-pub fn records() -> Vec<Vec<u8>> {
+pub fn record_seeds() -> Vec<Vec<u8>> {
     vec![signed_record().raw.to_vec()]
 }
 
 /// Each kind of disk row survives a round trip. The first byte selects the kind.
-pub fn row(data: &[u8]) -> bool {
+pub fn fuzz_row(data: &[u8]) -> bool {
     let Some((kind, bytes)) = data.split_first() else { return false };
     match kind {
         0 => round_trips(bytes, row::read_cell_row, row::encode_cell),
@@ -169,7 +169,7 @@ fn round_trips<T: PartialEq + Debug>(
     true
 }
 
-pub fn rows() -> Vec<Vec<u8>> {
+pub fn row_seeds() -> Vec<Vec<u8>> {
     let meta = MetaRow { incarnation: Incarnation(4), floor: vec![(replica(1), 3)], ..MetaRow::default() };
     let key = PEERS.alice[0].signing.public();
     let pinned = PinnedPeer::new(NodeId(node_id(&key)), key, Box::new([6; 1184]), "https://n1");
@@ -219,7 +219,7 @@ fn signed_record() -> NodeRecord {
             published(JwsPublicKey::EdDsa([9; 32]), KeyStage::Retiring(Wall(9))),
         ],
         wrapping: vec![WrappingKeyId([7; 16])],
-        obeys: RESTRICTIONS.into(),
+        obeys: RESTRICTING_COLLECTIONS.into(),
         capabilities: symbolon_core::state::Capability::ALL.iter().copied().collect(),
         local_sections: Default::default(),
         role_groups: None,

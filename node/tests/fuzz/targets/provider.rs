@@ -1,5 +1,5 @@
-//! An authorization server with clients of each kind, and eva, who is signed in. Each input runs against the initial
-//! state.
+//! The fixture of the OAuth fuzz targets: an authorization server with a client of each kind, and the signed-in user
+//! eva. Each input runs against the initial state.
 
 #[path = "../../../../core/tests/oauth_fixture/mod.rs"]
 pub mod oauth_fixture;
@@ -30,7 +30,7 @@ pub struct Provider {
 
 pub static PROVIDER: LazyLock<Provider> = LazyLock::new(|| {
     let random = soft_crypto(1).random;
-    let mut flow = Flow::on(World::with(Crypto { random, ..production() }));
+    let mut flow = Flow::from_world(World::with_crypto(Crypto { random, ..production() }));
     let (world, key) = (&mut flow.world, ForeignSigner::new(40));
     let jwks = Some(key.jwks());
     let web = world.view.get::<Client>("web").expect("it is registered").clone();
@@ -72,14 +72,14 @@ impl Provider {
         question.decide(&Context {
             state: &state,
             known: &WorkResults::default(),
-            now: world.reading(),
+            now: world.clock_reading(),
             crypto: &world.crypto,
         })
     }
 
     /// The result of a token request, if it has one without asking peers or doing slow work.
-    pub fn issue(&self, request: ClientRequest) -> Option<Result<GrantedTokens, OAuthError>> {
-        answer(self.decide(&IssueToken(request)))
+    pub fn request_tokens(&self, request: ClientRequest) -> Option<Result<GrantedTokens, OAuthError>> {
+        immediate_response(self.decide(&IssueToken(request)))
     }
 
     /// The present time, in seconds.
@@ -89,7 +89,7 @@ impl Provider {
 }
 
 /// The immediate answer, or the one that applies if no peer has newer data.
-pub fn answer<T>(outcome: Outcome<T>) -> Option<T> {
+pub fn immediate_response<T>(outcome: Outcome<T>) -> Option<T> {
     match outcome {
         Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => Some(answer),
         Outcome::Work(_) => None,

@@ -1,4 +1,4 @@
-//! What browsers and apps send: forms, query strings, cookies, passkeys, certificates.
+//! Fuzz targets for input from browsers and apps: forms, query strings, cookies, passkeys and certificates.
 
 #[path = "../../../../core/tests/software_key/mod.rs"]
 mod software_key;
@@ -25,12 +25,12 @@ use symbolon_core::request::{Change, Outcome};
 use symbolon_core::state::{Client, CollectionValue, View};
 use symbolon_server::net::callers;
 
-use super::provider::oauth_fixture::flow::{APP, VERIFIER};
+use super::provider::oauth_fixture::flow::{APP_REDIRECT_URI, VERIFIER};
 use super::provider::oauth_fixture::{ISSUER, NOW, SECRET, basic, config, soft_crypto};
-use super::provider::{PROVIDER, Provider, answer, client_request, split_first_line};
+use super::provider::{PROVIDER, Provider, client_request, immediate_response, split_first_line};
 
 /// A parsed form matches what the usual library parses, and has each parameter once.
-pub fn form(data: &[u8]) -> bool {
+pub fn fuzz_form(data: &[u8]) -> bool {
     let Ok(form) = Form::parse(data) else { return false };
     let pairs: Vec<(String, String)> = serde_urlencoded::from_bytes(data).expect("what is accepted is a form");
     assert!(pairs.len() <= MAX_PARAMETERS);
@@ -41,36 +41,36 @@ pub fn form(data: &[u8]) -> bool {
     true
 }
 
-pub fn forms() -> Vec<Vec<u8>> {
+pub fn form_seeds() -> Vec<Vec<u8>> {
     [&b"a=1&b=x+y%2bz%C3%a9&&empty=&flag&=v&d=a=b"[..], b"resource=1&resource=2&audience=3&audience=3"]
         .map(<[u8]>::to_vec)
         .into()
 }
 
 /// Whether an app registered this address.
-pub fn is_registered(address: &str) -> bool {
+pub fn is_registered_uri(address: &str) -> bool {
     let of_phone = address.strip_prefix("http://127.0.0.1");
     // A program on a device may listen on any port.
     let of_phone = of_phone.map(|rest| rest.trim_start_matches(|c: char| c == ':' || c.is_ascii_digit()));
-    let end = address.strip_prefix(APP).or_else(|| of_phone?.strip_prefix("/back"));
+    let end = address.strip_prefix(APP_REDIRECT_URI).or_else(|| of_phone?.strip_prefix("/back"));
     end.is_some_and(|end| end.is_empty() || end.starts_with(['?', '#']))
 }
 
 /// For any authorization request, the browser is redirected only to an address that an app registered.
-pub fn authorize(data: &[u8]) -> bool {
+pub fn fuzz_authorize(data: &[u8]) -> bool {
     let Ok(query) = str::from_utf8(data) else { return false };
     let mut goes_back = false;
     for cookie in [None, Some(PROVIDER.flow.cookie.clone().into())] {
-        let next = answer(PROVIDER.decide(&Authorize::new(query, cookie)));
+        let next = immediate_response(PROVIDER.decide(&Authorize::new(query, cookie)));
         if let Some(Authorization::Back(address) | Authorization::Post { address, .. }) = next {
-            assert!(is_registered(&address), "{address}");
+            assert!(is_registered_uri(&address), "{address}");
             goes_back = true;
         }
     }
     goes_back
 }
 
-pub fn queries() -> Vec<Vec<u8>> {
+pub fn authorize_seeds() -> Vec<Vec<u8>> {
     let flow = &PROVIDER.flow;
     let more = [
         "",
@@ -83,7 +83,7 @@ pub fn queries() -> Vec<Vec<u8>> {
 
 /// A request for a token: its `Authorization` header, and the form. A token is issued only for a correct secret, and is
 /// valid.
-pub fn token_request(data: &[u8]) -> bool {
+pub fn fuzz_token_request(data: &[u8]) -> bool {
     let Some((authorization, form)) = split_first_line(data) else { return false };
     let Ok(form) = Form::parse(form.as_bytes()) else { return false };
     let in_form = form.get("client_secret") == Some(SECRET);
@@ -91,20 +91,22 @@ pub fn token_request(data: &[u8]) -> bool {
     let in_header = in_header.is_some_and(|text| text.len() >= SECRET.len());
     let shown = Some(authorization).filter(|header| !header.is_empty());
     let request = ClientRequest::new(shown, form);
-    let Some(Ok(issued)) = PROVIDER.issue(request) else { return false };
+    let Some(Ok(issued)) = PROVIDER.request_tokens(request) else { return false };
     assert!(in_form || in_header, "a token without a secret");
     let token = issued.sign().access_token;
     verify(&PROVIDER.flow.world.view, &token, NOW, &SignatureCache::default()).expect("a fresh token is good");
     true
 }
 
-pub fn token_requests() -> Vec<Vec<u8>> {
+pub fn token_request_seeds() -> Vec<Vec<u8>> {
     let Provider { flow, refresh_token, .. } = &*PROVIDER;
     let (web, code) = (basic("web", SECRET), flow.code());
     let requests = [
         format!("{}\ngrant_type=client_credentials&scope=read", basic("app", SECRET)),
         format!("\ngrant_type=client_credentials&client_id=post&client_secret={SECRET}"),
-        format!("{web}\ngrant_type=authorization_code&code={code}&redirect_uri={APP}&code_verifier={VERIFIER}"),
+        format!(
+            "{web}\ngrant_type=authorization_code&code={code}&redirect_uri={APP_REDIRECT_URI}&code_verifier={VERIFIER}"
+        ),
         format!("{web}\ngrant_type=refresh_token&refresh_token={refresh_token}&scope=read"),
     ];
     requests.map(String::into_bytes).into()
@@ -112,14 +114,14 @@ pub fn token_requests() -> Vec<Vec<u8>> {
 
 /// The input is a cookie as a browser sends it or, after a zero byte, the plaintext that a node encrypts into one. No
 /// session can be forged, and every session expires.
-pub fn cookie(data: &[u8]) -> bool {
+pub fn fuzz_cookie(data: &[u8]) -> bool {
     let Provider { flow, .. } = &*PROVIDER;
     let cookie = match data.split_first() {
         Some((0, session)) => encrypt_cookie(session),
         _ => String::from_utf8_lossy(data).into_owned(),
     };
     let is_genuine = cookie == flow.cookie || data.first() == Some(&0);
-    let opened = answer(PROVIDER.decide(&OpenSession { cookie: cookie.into() }));
+    let opened = immediate_response(PROVIDER.decide(&OpenSession { cookie: cookie.into() }));
     let Some(Ok(session)) = opened else { return false };
     assert!(is_genuine && session.expires > flow.world.now && session.user == "eva");
     true
@@ -135,7 +137,7 @@ fn encrypt_cookie(session: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode([&head[..], &[0; 12], &content].concat())
 }
 
-pub fn cookies() -> Vec<Vec<u8>> {
+pub fn cookie_seeds() -> Vec<Vec<u8>> {
     let Provider { flow, .. } = &*PROVIDER;
     let bytes = URL_SAFE_NO_PAD.decode(&flow.cookie).expect("a cookie");
     let world = &flow.world;
@@ -149,16 +151,16 @@ pub fn cookies() -> Vec<Vec<u8>> {
 /// Eva's browser, which was asked for a passkey: for a new one, and for one to sign in with.
 struct Browser {
     session: Session,
-    new: Json,
-    old: Json,
+    creation_options: Json,
+    request_options: Json,
     /// The state after eva has added a passkey.
-    after: View,
+    view_with_passkey: View,
 }
 
 static BROWSER: LazyLock<Browser> = LazyLock::new(|| {
     let session = PROVIDER.flow.session();
-    let new = answer(PROVIDER.decide(&BeginPasskeyRegistration { session: session.clone() }));
-    let old = answer(PROVIDER.decide(&BeginPasskeyLogin { browser: "browser".to_owned().into() }));
+    let new = immediate_response(PROVIDER.decide(&BeginPasskeyRegistration { session: session.clone() }));
+    let old = immediate_response(PROVIDER.decide(&BeginPasskeyLogin { browser: "browser".to_owned().into() }));
     let (Some(Ok(new)), Some(Ok(old))) = (new, old) else { panic!("the server asks for passkeys") };
     let add = AddPasskey { session: session.clone(), name: String::new(), answer: authenticator().create(&new) };
     let Outcome::Done { answer: Ok(_), changes } = PROVIDER.decide(&add) else { panic!("it is right") };
@@ -169,7 +171,7 @@ static BROWSER: LazyLock<Browser> = LazyLock::new(|| {
             after.cells.write(writer, cell, value, Hlc::at(NOW));
         }
     }
-    Browser { session, new, old, after }
+    Browser { session, creation_options: new, request_options: old, view_with_passkey: after }
 });
 
 fn authenticator() -> SoftwareKey {
@@ -179,16 +181,16 @@ fn authenticator() -> SoftwareKey {
 /// An authenticator's response, after a byte that selects its kind: an attestation object, authenticator data (which is
 /// then signed), or the whole answer as JSON. A passkey is added or accepted only for this site, and with the user
 /// present.
-pub fn passkey(data: &[u8]) -> bool {
+pub fn fuzz_passkey(data: &[u8]) -> bool {
     let Some((kind, bytes)) = data.split_first() else { return false };
-    let Browser { session, new, old, after } = &*BROWSER;
+    let Browser { session, creation_options: new, request_options: old, view_with_passkey: after } = &*BROWSER;
     let add = |answer| AddPasskey { session: session.clone(), name: String::new(), answer };
     let site = Sha256::digest(&authenticator().site);
     match kind {
         0 => {
             let mut made = authenticator().create(new);
             made.response.attestation_object = bytes.to_vec();
-            let is_added = matches!(answer(PROVIDER.decide(&add(made))), Some(Ok(_)));
+            let is_added = matches!(immediate_response(PROVIDER.decide(&add(made))), Some(Ok(_)));
             assert!(!is_added || bytes.windows(32).any(|part| part == &site[..]));
             is_added
         }
@@ -198,7 +200,7 @@ pub fn passkey(data: &[u8]) -> bool {
             *authenticator_data = bytes.to_vec();
             *signature = authenticator().sign(&[bytes, &Sha256::digest(client_data)].concat());
             let question = LogInWithPasskey { browser: "browser".to_owned().into(), answer: shown };
-            let is_in = matches!(answer(PROVIDER.decide_on(after, &question)), Some(Ok(_)));
+            let is_in = matches!(immediate_response(PROVIDER.decide_on(after, &question)), Some(Ok(_)));
             assert!(
                 !is_in || bytes[..32] == site[..] && bytes[32] & 5 == 5,
                 "somebody was there, and showed a finger"
@@ -207,13 +209,13 @@ pub fn passkey(data: &[u8]) -> bool {
         }
         _ => {
             let read = serde_json::from_slice::<PublicKeyCredential>(bytes);
-            read.is_ok_and(|read| matches!(answer(PROVIDER.decide(&add(read))), Some(Ok(_))))
+            read.is_ok_and(|read| matches!(immediate_response(PROVIDER.decide(&add(read))), Some(Ok(_))))
         }
     }
 }
 
-pub fn passkeys() -> Vec<Vec<u8>> {
-    let Browser { new, old, .. } = &*BROWSER;
+pub fn passkey_seeds() -> Vec<Vec<u8>> {
+    let Browser { creation_options: new, request_options: old, .. } = &*BROWSER;
     let (made, shown) = (authenticator().create(new), authenticator().get(old));
     let whole = authenticator().create_json(new).to_string();
     let inputs = [made.response.attestation_object, shown.response.authenticator_data, whole.into_bytes()];
@@ -221,19 +223,19 @@ pub fn passkeys() -> Vec<Vec<u8>> {
 }
 
 /// A client certificate. Its thumbprint is the hash of all its bytes, and it authenticates only names that it contains.
-pub fn certificate(data: &[u8]) -> bool {
+pub fn fuzz_certificate(data: &[u8]) -> bool {
     let mut is_proven = false;
     for is_vouched_for in [false, true] {
         let Some(read) = ClientCertificate::read(data, is_vouched_for) else { return false };
         assert_eq!(read.thumbprint(), URL_SAFE_NO_PAD.encode(Sha256::digest(data)));
         let request = client_request("grant_type=client_credentials&client_id=bank").expect("a small form");
-        is_proven = matches!(PROVIDER.issue(request.with_certificate(Some(Arc::new(read)))), Some(Ok(_)));
+        is_proven = matches!(PROVIDER.request_tokens(request.with_certificate(Some(Arc::new(read)))), Some(Ok(_)));
         assert!(!is_proven || is_vouched_for && data.windows(4).any(|part| part == b"bank"));
     }
     is_proven
 }
 
-pub fn certificates() -> Vec<Vec<u8>> {
+pub fn certificate_seeds() -> Vec<Vec<u8>> {
     let made = |algorithm| {
         let mut params = rcgen::CertificateParams::new(["bank.example".to_owned(), "10.0.0.1".to_owned()]);
         let params = params.as_mut().expect("two names");
@@ -246,7 +248,7 @@ pub fn certificates() -> Vec<Vec<u8>> {
 }
 
 /// The metadata of a dynamic registration. The app gets only what every self-registered app may have.
-pub fn registration(data: &[u8]) -> bool {
+pub fn fuzz_registration(data: &[u8]) -> bool {
     let Ok(document) = serde_json::from_slice::<Json>(data) else { return false };
     let world = &PROVIDER.flow.world;
     let config = Arc::new(Config { registration: Registration::Open, ..config() });
@@ -267,7 +269,7 @@ pub fn registration(data: &[u8]) -> bool {
     true
 }
 
-pub fn registrations() -> Vec<Vec<u8>> {
+pub fn registration_seeds() -> Vec<Vec<u8>> {
     let usual = json!({ "client_name": "An app", "redirect_uris": ["https://new.example/back"], "contacts": ["a@b.example"] });
     let keys: Json = serde_json::from_str(&PROVIDER.key.jwks()).expect("JSON");
     let signing = json!({
@@ -279,7 +281,7 @@ pub fn registrations() -> Vec<Vec<u8>> {
 }
 
 /// An operator proof is valid only if it was signed with the node's identity.
-pub fn operator_proof(data: &[u8]) -> bool {
+pub fn fuzz_operator_proof(data: &[u8]) -> bool {
     let Ok(header) = str::from_utf8(data) else { return false };
     let world = &PROVIDER.flow.world;
     let (good, key) = proof();
@@ -297,12 +299,12 @@ fn proof() -> (String, Arc<dyn SigningKey>) {
     (operator::sign(&REQUEST, &*key, NOW, [2; 16]), key)
 }
 
-pub fn operator_proofs() -> Vec<Vec<u8>> {
+pub fn operator_proof_seeds() -> Vec<Vec<u8>> {
     vec![proof().0.into_bytes()]
 }
 
 /// A PROXY protocol header: a complete one yields the caller's address, and a truncated one yields none.
-pub fn proxy_header(bytes: &[u8]) -> bool {
+pub fn fuzz_proxy_header(bytes: &[u8]) -> bool {
     let Ok(named) = callers::parse_proxy_header(bytes) else { return false };
     if let Some((_, less)) = bytes.split_last() {
         assert!(callers::parse_proxy_header(less).is_err(), "a header has one end");
@@ -311,7 +313,7 @@ pub fn proxy_header(bytes: &[u8]) -> bool {
 }
 
 /// PROXY protocol headers of both versions and both address families.
-pub fn proxy_headers() -> Vec<Vec<u8>> {
+pub fn proxy_header_seeds() -> Vec<Vec<u8>> {
     let binary = |family: u8, addresses: &[u8]| {
         [&b"\r\n\r\n\0\r\nQUIT\n\x21"[..], &[family, 0, addresses.len() as u8], addresses].concat()
     };

@@ -1,4 +1,4 @@
-//! The XML documents that SAML service providers send.
+//! Fuzz targets for the XML documents that SAML service providers send.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -21,7 +21,7 @@ const METADATA: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 </EntityDescriptor>"#;
 
 /// The input is XML or DEFLATE. An accepted request has an ID, and is no larger than the limit.
-pub fn request(data: &[u8]) -> bool {
+pub fn fuzz_request(data: &[u8]) -> bool {
     let encoded = STANDARD.encode(data);
     let results = [Binding::Redirect, Binding::Post].map(|binding| parse_request(&encoded, binding));
     for request in results.iter().flatten() {
@@ -30,14 +30,14 @@ pub fn request(data: &[u8]) -> bool {
     results.iter().any(Result::is_ok)
 }
 
-pub fn requests() -> Vec<Vec<u8>> {
+pub fn request_seeds() -> Vec<Vec<u8>> {
     let length = u16::try_from(REQUEST.len()).expect("it is short");
     let stored_block = [&[1][..], &length.to_le_bytes(), &(!length).to_le_bytes(), REQUEST.as_bytes()].concat();
     vec![REQUEST.into(), stored_block]
 }
 
 /// Accepted metadata has no DTD, and has an index for each URL or for none.
-pub fn metadata(data: &[u8]) -> bool {
+pub fn fuzz_metadata(data: &[u8]) -> bool {
     let Ok(text) = str::from_utf8(data) else { return false };
     let Ok(fields) = parse_metadata(text) else { return false };
     let count = |name: &str| fields[name].as_array().expect("a list").len();
@@ -46,6 +46,6 @@ pub fn metadata(data: &[u8]) -> bool {
     true
 }
 
-pub fn metadata_documents() -> Vec<Vec<u8>> {
+pub fn metadata_seeds() -> Vec<Vec<u8>> {
     vec![METADATA.into()]
 }

@@ -1,13 +1,13 @@
-//! Files that operators write. Operators are not attackers, but their files are long, and a mistake has to be named
-//! with its line.
+//! Fuzz targets for the configuration file and the users file. These files are trusted, but each error must name its
+//! line.
 
 use std::path::Path;
 
-use symbolon_server::config::options::{self, Opt, OptionKind};
+use symbolon_server::config::options::{self, ConfigOption, OptionKind};
 use symbolon_server::config::{self, ProblemLocation};
 
 /// Each error names an existing line, and accepted settings are complete.
-pub fn configuration(data: &[u8]) -> bool {
+pub fn fuzz_configuration(data: &[u8]) -> bool {
     let Ok(text) = str::from_utf8(data) else { return false };
     match config::parse(Path::new("symbolon.toml"), text, []) {
         Ok(settings) => {
@@ -31,8 +31,8 @@ pub fn configuration(data: &[u8]) -> bool {
 }
 
 /// All options with their defaults, and a small file with an upstream provider.
-pub fn configurations() -> Vec<Vec<u8>> {
-    let line = |option: &Opt| {
+pub fn configuration_seeds() -> Vec<Vec<u8>> {
+    let line = |option: &ConfigOption| {
         let (section, key) = option.key.split_once('.').expect("a section and a key");
         let value = option.default.unwrap_or_default();
         match option.kind {
@@ -52,7 +52,7 @@ pub fn configurations() -> Vec<Vec<u8>> {
 }
 
 /// Accepted users have unique names that can be looked up.
-pub fn users(data: &[u8]) -> bool {
+pub fn fuzz_users_file(data: &[u8]) -> bool {
     let Ok(text) = str::from_utf8(data) else { return false };
     let Ok(users) = config::parse_users(Path::new("users.toml"), text) else { return false };
     let mut names: Vec<&str> = users.iter().map(|user| user.name.as_str()).collect();
@@ -61,7 +61,7 @@ pub fn users(data: &[u8]) -> bool {
     true
 }
 
-pub fn users_files() -> Vec<Vec<u8>> {
+pub fn users_file_seeds() -> Vec<Vec<u8>> {
     let hash = "$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHRzYWx0c2FsdA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
     vec![format!("[[user]]\nname = \"admin\"\npassword_hash = \"{hash}\"\ngroups = [\"admins\"]\n").into_bytes()]
 }

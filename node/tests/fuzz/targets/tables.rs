@@ -1,4 +1,4 @@
-//! The CSV, LDIF and htpasswd files that administrators import.
+//! Fuzz targets for the CSV, LDIF and htpasswd files that administrators import.
 
 use symbolon_import::{InputFile, MAX_ERRORS, ParseResult};
 
@@ -23,11 +23,11 @@ fn check(read: fn(&[InputFile]) -> ParseResult, data: &[u8]) -> bool {
     }
 }
 
-pub fn csv(data: &[u8]) -> bool {
+pub fn fuzz_csv(data: &[u8]) -> bool {
     check(symbolon_import::csv::read, data)
 }
 
-pub fn csv_files() -> Vec<Vec<u8>> {
+pub fn csv_seeds() -> Vec<Vec<u8>> {
     vec![
         "username,email,groups,status,password,claims.sites[]\nada,ada@example.org,\"a,\nb\",Active,\"p\"\"w\",x|y\n"
             .into(),
@@ -36,11 +36,11 @@ pub fn csv_files() -> Vec<Vec<u8>> {
     ]
 }
 
-pub fn ldif(data: &[u8]) -> bool {
+pub fn fuzz_ldif(data: &[u8]) -> bool {
     check(|files| symbolon_import::ldif::read_at(files, 1_800_000_000), data)
 }
 
-pub fn ldif_files() -> Vec<Vec<u8>> {
+pub fn ldif_seeds() -> Vec<Vec<u8>> {
     let text = "version: 1\n\ndn: uid=ada+cn=L\\2C A,dc=example\nobjectClass: person\ncn;lang-de:: Wm/D\n qw==\n\
                 userPassword: {SSHA}abc\nshadowExpire: 30000\npwdEndTime: 20300101000000.0+0100\ngidNumber: 1\n\
                 objectGUID:: AAECAwQFBgcICQoLDA0ODw==\nmemberOf: cn=a,dc=example\n\n\
@@ -49,10 +49,10 @@ pub fn ldif_files() -> Vec<Vec<u8>> {
     vec![text.into()]
 }
 
-pub fn htpasswd(data: &[u8]) -> bool {
+pub fn fuzz_htpasswd(data: &[u8]) -> bool {
     check(symbolon_import::htpasswd::read, data)
 }
 
-pub fn htpasswd_files() -> Vec<Vec<u8>> {
+pub fn htpasswd_seeds() -> Vec<Vec<u8>> {
     vec!["# Staff\nada:$2y$05$abc\nBob R:{SHA}abc=:comment\ncy:!x\n\x0cstaff: ada \"Bob R\"\n".into()]
 }

@@ -1,5 +1,5 @@
-//! The responses of an upstream OpenID provider or of GitHub during a sign-in. The first byte selects the response that the input
-//! replaces; all others are valid.
+//! The fuzz target for the responses of an upstream OpenID provider or of GitHub during a sign-in. The first byte
+//! selects the response that the input replaces; all others are valid.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
@@ -22,7 +22,7 @@ const MAX_CALLS: usize = 40;
 /// A sign-in whose user has been redirected to the provider.
 struct PendingSignIn {
     state: View,
-    asked: BTreeMap<String, String>,
+    request_params: BTreeMap<String, String>,
     cookie: String,
 }
 
@@ -49,20 +49,24 @@ fn begin_sign_in(protocol: UpstreamProtocol) -> PendingSignIn {
         .expect("it is decided")
         .expect("it is right");
     let (_, query) = left.address.split_once('?').expect("a query");
-    PendingSignIn { state, asked: serde_urlencoded::from_str(query).expect("pairs"), cookie: left.cookie.to_string() }
+    PendingSignIn {
+        state,
+        request_params: serde_urlencoded::from_str(query).expect("pairs"),
+        cookie: left.cookie.to_string(),
+    }
 }
 
-/// Decides a question, with `says` supplying the provider's responses. Returns the answer, if one is reached.
-fn decide<Q: Question>(state: &View, question: &Q, says: impl Fn(&str) -> Option<String>) -> Option<Q::Answer> {
+/// Decides a request, with `respond` supplying the provider's responses. Returns the answer, if one is reached.
+fn decide<Q: Question>(state: &View, question: &Q, respond: impl Fn(&str) -> Option<String>) -> Option<Q::Answer> {
     let world = &PROVIDER.flow.world;
     let mut known = WorkResults::default();
     for _ in 0..MAX_CALLS {
-        let on = Context { state, known: &known, now: world.reading(), crypto: &world.crypto };
+        let on = Context { state, known: &known, now: world.clock_reading(), crypto: &world.crypto };
         match question.decide(&on) {
             Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => return Some(answer),
             Outcome::Work(Work::Call(call)) => {
                 let path = call.address.strip_prefix(UPSTREAM_ISSUER).and_then(|path| path.split('?').next());
-                let text = says(path.unwrap_or_default()).map(Arc::from);
+                let text = respond(path.unwrap_or_default()).map(Arc::from);
                 known.record_result(WorkResult::Called { address: call.address, text, is_new: true });
             }
             Outcome::Work(_) => return None,
@@ -117,17 +121,18 @@ const PATHS: [&str; 11] = [
 const SIGNED_ID_TOKEN: u8 = 4;
 const SIGNED_USERINFO: u8 = 5;
 /// The paths from this index on are GitHub's.
-const GITHUB: u8 = 6;
+const FIRST_GITHUB_PATH: u8 = 6;
 
 /// A sign-in succeeds only with an ID token for us, for this browser, and from this provider, or with a numeric GitHub ID.
-pub fn answers(data: &[u8]) -> bool {
+pub fn fuzz_responses(data: &[u8]) -> bool {
     let Some((&kind, bytes)) = data.split_first() else { return false };
     let Ok(text) = str::from_utf8(bytes) else { return false };
-    let PendingSignIn { state, asked, cookie } = if kind < GITHUB { &*OPENID_SIGN_IN } else { &*GITHUB_SIGN_IN };
-    let nonce = &OPENID_SIGN_IN.asked["nonce"];
+    let PendingSignIn { state, request_params: asked, cookie } =
+        if kind < FIRST_GITHUB_PATH { &*OPENID_SIGN_IN } else { &*GITHUB_SIGN_IN };
+    let nonce = &OPENID_SIGN_IN.request_params["nonce"];
     let text = text.replace("NONCE", nonce);
     let signed = split_first_line(text.as_bytes());
-    let says = |path: &str| match (kind, signed) {
+    let respond = |path: &str| match (kind, signed) {
         _ if PATHS.get(usize::from(kind)) != Some(&path) => Some(valid_response(path, nonce)),
         (SIGNED_ID_TOKEN, Some((header, claims))) => Some(tokens(header, claims)),
         (SIGNED_USERINFO, Some((header, claims))) => Some(PROVIDER.key.sign_text(header, claims)),
@@ -135,8 +140,8 @@ pub fn answers(data: &[u8]) -> bool {
     };
     let answer = Form::parse(format!("code=c&state={}", asked["state"]).as_bytes()).expect("a small form");
     let question = UpstreamCallback { upstream: "work".into(), answer, cookie: Some(cookie.clone().into()) };
-    let Some(Ok(who)) = decide(state, &question, says).map(|returned| returned.who) else { return false };
-    assert!(kind < GITHUB || who.subject.parse::<u64>().is_ok(), "{}", who.subject);
+    let Some(Ok(who)) = decide(state, &question, respond).map(|returned| returned.who) else { return false };
+    assert!(kind < FIRST_GITHUB_PATH || who.subject.parse::<u64>().is_ok(), "{}", who.subject);
     if let Some((_, claims)) = signed.filter(|_| kind == SIGNED_ID_TOKEN) {
         let claims: Json = serde_json::from_str(claims).expect("what was accepted is JSON");
         assert_eq!((&claims["iss"], &claims["nonce"]), (&json!(UPSTREAM_ISSUER), &json!(asked["nonce"])));
@@ -145,10 +150,10 @@ pub fn answers(data: &[u8]) -> bool {
     decide(state, &LogInFromUpstream(who), |_| None).is_some()
 }
 
-pub fn examples() -> Vec<Vec<u8>> {
+pub fn response_seeds() -> Vec<Vec<u8>> {
     let text = |kind: u8, path: &str| match kind {
         SIGNED_ID_TOKEN | SIGNED_USERINFO => format!("{}\n{}", json!({ "alg": "ES256" }), claims("NONCE")),
-        _ => valid_response(path, &OPENID_SIGN_IN.asked["nonce"]),
+        _ => valid_response(path, &OPENID_SIGN_IN.request_params["nonce"]),
     };
     (0_u8..).zip(PATHS).map(|(kind, path)| [&[kind], text(kind, path).as_bytes()].concat()).collect()
 }

@@ -73,7 +73,7 @@ pub use operator::STILL_STARTING;
 pub use setup::SetupResponder;
 
 /// A request waits this long for the replica, beyond the time that its write concern allows.
-const ASK_TIMEOUT: Duration = Duration::from_secs(15);
+const REPLICA_TIMEOUT: Duration = Duration::from_secs(15);
 /// The same for a password check. With an imported hash, it waits in the hashing queue twice.
 const PASSWORD_CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -86,17 +86,17 @@ struct App {
     /// The gossip key, which also signs the answer to a node that joins.
     signer: Arc<dyn SigningKey>,
     clock: Arc<dyn Clock>,
-    meters: Arc<Metrics>,
+    metrics: Arc<Metrics>,
     storage: Arc<dyn Storage>,
     blocking_pool: Arc<dyn BlockingPool>,
     kerberos: Option<Arc<dyn Kerberos>>,
-    negotiator: login::kerberos::Negotiator,
+    negotiator: login::kerberos::KerberosAuthenticator,
     pods: Option<Arc<dyn PodVerifier>>,
     kem_info: limit::Limiter<IpAddr>,
-    registrations: limit::Limiter<IpAddr>,
-    joining: limit::Limiter<IpAddr>,
+    registration_limiter: limit::Limiter<IpAddr>,
+    join_limiter: limit::Limiter<IpAddr>,
     guesses: Arc<guesses::GuessLimits>,
-    secret_checks: oauth::imported_secrets::SecretChecks,
+    secret_checks: oauth::imported_secrets::SecretCheckLimits,
     rechecks: login::recheck::RecheckState,
     mailer: Mailer,
     reset_mail_limits: forgot::ResetMailLimits,
@@ -106,19 +106,19 @@ struct App {
     /// Limits the confirmation links that one user requests for new email addresses.
     email_confirmations: limit::Limiter<String>,
     /// Limits the security notifications to one user.
-    notifications: limit::Limiter<String>,
+    notification_limiter: limit::Limiter<String>,
     /// Limits one user's changes to their own account.
     account_changes: limit::Limiter<String>,
     name_alarms: ops::names::NameAlarms,
     audit_backlogs: peer::audit_repair::AuditBacklogs,
     handover: tokio::sync::Mutex<peer::audit_repair::HandoverProgress>,
-    callers: Arc<TrustedProxies>,
+    trusted_proxies: Arc<TrustedProxies>,
     devices: device::DeviceLimits,
-    checks: apps::forward_auth::CheckState,
-    proofs: operator::OperatorReplayCache,
+    forward_auth: apps::forward_auth::CheckState,
+    operator_replay_cache: operator::OperatorReplayCache,
     /// Limits the rejected API tokens of one address.
     token_failures: limit::Limiter<IpAddr>,
-    refusals: audit_log::RefusalLimits,
+    refusals: audit_log::RefusalLogLimits,
     request_log: RequestLog,
     uploads: uploads::UploadTracker,
     signing_queue: signing_queue::SigningQueue,
@@ -188,11 +188,11 @@ impl Responder {
         signer: Arc<dyn SigningKey>,
         links: Option<Arc<Links>>,
         members: Arc<PeerQueryClient>,
-        front: HttpOptions,
+        options: HttpOptions,
     ) -> Responder {
-        let HttpOptions { meters, branding, settings, callers, tls, office, issuer_place, stop } = front;
+        let HttpOptions { meters, branding, settings, callers, tls, office: ca_files, issuer_place, stop } = options;
         let config = handle.view().config.clone();
-        let key = limit::LimitKey(*ports.crypto.bytes());
+        let key = limit::BucketHashKey(*ports.crypto.bytes());
         let app = Arc::new(App {
             crypto: ports.crypto,
             signer,
@@ -203,28 +203,28 @@ impl Responder {
             invitation_attempts: login::invitation::InvitationAttempts::new(key),
             mailed_links: limit::Limiter::new(mails::LINKS_BURST, key),
             email_confirmations: limit::Limiter::new(account::profile::CONFIRMATIONS_BURST, key),
-            notifications: limit::Limiter::new(account::notifications::BURST, key),
+            notification_limiter: limit::Limiter::new(account::notifications::NOTIFICATION_BURST, key),
             account_changes: limit::Limiter::new(account::rate_limit::BURST, key),
             name_alarms: Default::default(),
             audit_backlogs: Default::default(),
             handover: Default::default(),
-            meters,
+            metrics: meters,
             storage: ports.storage,
             blocking_pool: ports.blocking_pool,
             kerberos: ports.kerberos,
-            negotiator: login::kerberos::Negotiator::new(ports.acceptor, key),
+            negotiator: login::kerberos::KerberosAuthenticator::new(ports.acceptor, key),
             pods: ports.pods,
             kem_info: limit::Limiter::new(gossip::KEM_INFO_BURST, key),
-            registrations: limit::Limiter::new(register::BURST, key),
-            joining: limit::Limiter::new(join::JOIN_BURST, key),
+            registration_limiter: limit::Limiter::new(register::BURST, key),
+            join_limiter: limit::Limiter::new(join::JOIN_BURST, key),
             guesses: Arc::new(guesses::GuessLimits::new(key)),
-            secret_checks: oauth::imported_secrets::SecretChecks::new(key),
-            callers,
+            secret_checks: oauth::imported_secrets::SecretCheckLimits::new(key),
+            trusted_proxies: callers,
             devices: device::DeviceLimits::new(key),
-            checks: apps::forward_auth::CheckState::new(key),
-            proofs: operator::OperatorReplayCache::default(),
+            forward_auth: apps::forward_auth::CheckState::new(key),
+            operator_replay_cache: operator::OperatorReplayCache::default(),
             token_failures: limit::Limiter::new(bearer::FAILURE_BURST, key),
-            refusals: audit_log::RefusalLimits::new(key),
+            refusals: audit_log::RefusalLogLimits::new(key),
             request_log: RequestLog::new(key),
             uploads: uploads::UploadTracker::default(),
             signing_queue: signing_queue::SigningQueue::for_available_cores(),
@@ -235,7 +235,7 @@ impl Responder {
             tls,
             members,
             issuer_place,
-            ca_files: office,
+            ca_files,
             over_tls: config.address.starts_with("https://"),
             origin: origin_of(&config.issuer),
             monitor: console::ClusterMonitor::new(stop),
@@ -255,7 +255,7 @@ impl Responder {
     /// Selects the handler. The two busiest endpoints bypass the router, which allocates for each of its layers.
     /// Boxing keeps the size of their futures out of all other requests.
     fn dispatch(&self, request: Request<Incoming>, route: RouteGroup, is_check: bool) -> ResponseFuture<'_> {
-        if !names_one_host(&request) {
+        if !has_valid_host_count(&request) {
             let error = ApiError::new(400, "invalid", "the request must have exactly one Host header");
             return Box::pin(std::future::ready(error.into_response()));
         }
@@ -272,24 +272,24 @@ impl server::Respond for Responder {
     fn answer(self: Arc<Self>, mut request: Request<Incoming>) -> BoxFuture<Response<Body>> {
         let client = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip());
         let id = self.app.request_log.ids.generate();
-        Box::pin(task::for_client(client, Some(id), async move {
+        Box::pin(task::with_request_context(client, Some(id), async move {
             well_known::normalize_path(&self.app, &mut request);
             let is_open_realm = keycloak::rewrite_realm_path(&self.app, &mut request);
             let realm_cors = is_open_realm.then(|| cors::CredentialedCors::from_request(&request));
             let route = RouteGroup::from_path(request.uri().path());
-            let is_open = is_open_realm || cors::is_open(request.uri().path());
-            let began = self.app.clock.micros();
-            let is_check = self.serves_checks && apps::forward_auth::is_check(request.uri().path());
-            let reader = (!is_check && error::accepts_html(request.headers()))
+            let is_open = is_open_realm || cors::allows_cross_origin(request.uri().path());
+            let started = self.app.clock.micros();
+            let is_check = self.serves_checks && apps::forward_auth::is_check_path(request.uri().path());
+            let page_context = (!is_check && error::accepts_html(request.headers()))
                 .then(|| pages::PageContext::new(&self.app, request.headers(), request.uri()));
             let mut response = catch_panic(self.dispatch(request, route, is_check)).await;
             let content = response.extensions_mut().remove::<error::ErrorContent>();
             let error = content.as_ref().map(|content| content.error);
             if let Some(mut content) = content {
                 origin::log_rejection(&self.app, &content);
-                if let Some(reader) = reader {
-                    content.message = reader.text.localize(&content.reason).into_owned();
-                    response = problem::error_as_page(&response, &content, &reader);
+                if let Some(page_context) = page_context {
+                    content.message = page_context.text.localize(&content.reason).into_owned();
+                    response = problem::error_as_page(&response, &content, &page_context);
                 }
             }
             // Unlike a layer of the router, this also covers the errors that no handler produces.
@@ -301,8 +301,8 @@ impl server::Respond for Responder {
             }
             let now = self.app.clock.now();
             response.headers_mut().insert(DATE, date_header(now.wall));
-            let micros = self.app.clock.micros().saturating_sub(began);
-            self.app.meters.record_request(route, response.status().as_u16(), micros);
+            let micros = self.app.clock.micros().saturating_sub(started);
+            self.app.metrics.record_request(route, response.status().as_u16(), micros);
             let summary = RequestSummary { id, route, error, duration_us: micros };
             self.app.request_log.finish(summary, &mut response, now.tick);
             response
@@ -386,7 +386,7 @@ fn date_header(now: Wall) -> HeaderValue {
 }
 
 /// RFC 9112, section 3.2: a request of HTTP/1.1 has one Host header, and no request has two.
-fn names_one_host(request: &Request<Incoming>) -> bool {
+fn has_valid_host_count(request: &Request<Incoming>) -> bool {
     match request.headers().get_all(HOST).iter().count() {
         0 => request.version() < Version::HTTP_11,
         hosts => hosts == 1,
@@ -418,7 +418,8 @@ impl App {
         self.settings.branding()
     }
 
-    /// The number of nodes. Each counts guesses by itself, so the time after which one more is allowed is multiplied by it.
+    /// The number of nodes. Each node enforces rate limits separately, so refill intervals are multiplied by this
+    /// number.
     fn node_count(&self) -> u64 {
         self.handle.view().nodes.len().max(1) as u64
     }
@@ -430,6 +431,7 @@ impl App {
         request: Q,
         concern: Option<WriteConcern>,
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
+        // Only the replica can wait for acknowledgements from peers.
         if concern.is_none() {
             let view = self.handle.view();
             if let Some(answer) = request::try_from_view(&request, &view, self.clock.now(), &self.crypto) {
@@ -447,7 +449,8 @@ impl App {
         self.execute_audited_as(|| actor.clone(), request, |_, subject| subject.to_owned()).await
     }
 
-    /// Like [`App::ask_audited`]. `redact` converts the request's subject into the form that the audit log records.
+    /// Like [`App::execute_audited`]. `redact` converts the request's subject into the form that the audit log
+    /// records.
     /// `actor` is not called for a successful read.
     async fn execute_audited_as<Q, T>(
         &self,
@@ -471,7 +474,7 @@ impl App {
         if let Err(error) = &answer
             && Q::is_worth_a_line(&answer)
         {
-            self.note_error(&actor(), Q::NAME, redact(&self.handle.view(), &subject), &error.message());
+            self.audit_refusal_message(&actor(), Q::NAME, redact(&self.handle.view(), &subject), &error.message());
         }
         Ok(answer)
     }
@@ -494,7 +497,7 @@ impl App {
         concern: Option<WriteConcern>,
         is_routine: bool,
     ) -> Result<(AnyResponse, Receipt), Unavailable> {
-        let timeout = if request.name() == LogIn::NAME { PASSWORD_CHECK_TIMEOUT } else { ASK_TIMEOUT };
+        let timeout = if request.name() == LogIn::NAME { PASSWORD_CHECK_TIMEOUT } else { REPLICA_TIMEOUT };
         let timeout = timeout + concern.map_or(Duration::ZERO, |concern| concern.within);
         let probe = revocation_probe::RevocationProbe::default();
         // An anonymous actor already contains its address.

@@ -13,7 +13,7 @@ use symbolon_core::fault::Message;
 use super::pattern::MessagePattern;
 
 /// The messages that are found only by ID. Add new messages here.
-const BY_ID: &str = include_str!("../../texts/messages/by_id.toml");
+const ID_ONLY_MESSAGES: &str = include_str!("../../texts/messages/by_id.toml");
 
 /// The messages that are also recognized by text. Only `recipes.toml` may grow.
 const FILES: &[&str] = &[
@@ -123,13 +123,13 @@ pub fn message_record(english: &str) -> Option<Value> {
 }
 
 /// Like [`message_record`], from the ID and arguments that a message carries. `None` if it has no ID.
-pub(crate) fn carried_record(message: &Message) -> Option<Value> {
+pub(crate) fn record_from_message(message: &Message) -> Option<Value> {
     let arguments: Vec<(&str, &str)> = message.args.iter().map(|(name, value)| (*name, value.as_str())).collect();
     let prefix = message.field.as_ref().map(|field| format!("{field}: ")).unwrap_or_default();
     Some(build_record(message.id?, &arguments, &prefix))
 }
 
-/// Like [`carried_record`], for a message in the admin API's form.
+/// Like [`record_from_message`], for a message in the admin API's form.
 pub(super) fn reason_record(reason: &ErrorReason) -> Option<Value> {
     let arguments = Vec::from_iter(reason.args.iter().map(|(name, value)| (name.as_str(), value.as_str())));
     let prefix = reason.field.as_ref().map(|field| format!("{field}: ")).unwrap_or_default();
@@ -149,14 +149,14 @@ fn build_record(id: &str, arguments: &[(&str, &str)], prefix: &str) -> Value {
 }
 
 /// Whether this is the name of a field or an error, which is never translated.
-pub(super) fn is_name(name: &str) -> bool {
+pub(super) fn is_field_or_error_name(name: &str) -> bool {
     name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_')
 }
 
 impl Catalog {
     fn load() -> Catalog {
         let mut catalog = Catalog::default();
-        for (file, is_recognized) in FILES.iter().map(|file| (*file, true)).chain([(BY_ID, false)]) {
+        for (file, is_recognized) in FILES.iter().map(|file| (*file, true)).chain([(ID_ONLY_MESSAGES, false)]) {
             let entries: BTreeMap<String, EntryText> = toml::from_str(file).expect("the message catalog is valid");
             for (id, text) in entries {
                 catalog.add(id, text, is_recognized);
@@ -216,7 +216,7 @@ impl Catalog {
                 return Some(found);
             }
         }
-        let (name, _) = sentence.split_once(' ').filter(|(name, _)| is_name(name))?;
+        let (name, _) = sentence.split_once(' ').filter(|(name, _)| is_field_or_error_name(name))?;
         let (prefix, rest) = sentence.split_at(name.len() + 1);
         self.find_exact(prefix, rest).filter(accept)
     }

@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::catalog::{CATALOG, NESTED_PLACEHOLDERS, NOUN_PLACEHOLDER, RecognizedMessage, is_name};
+use super::catalog::{CATALOG, NESTED_PLACEHOLDERS, NOUN_PLACEHOLDER, RecognizedMessage, is_field_or_error_name};
 use super::languages::same_language;
 use super::pattern::MessagePattern;
 
@@ -109,7 +109,7 @@ impl Messages {
     }
 
     fn render(&self, found: &RecognizedMessage<'_>, depth: usize) -> String {
-        let prefix = match found.prefix.strip_suffix(": ").filter(|name| !is_name(name)) {
+        let prefix = match found.prefix.strip_suffix(": ").filter(|name| !is_field_or_error_name(name)) {
             Some(name) => format!("{}: ", self.localize_nested(name, depth + 1, false)),
             None => found.prefix.to_owned(),
         };

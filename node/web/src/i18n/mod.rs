@@ -18,7 +18,7 @@ use std::sync::{Arc, LazyLock};
 use symbolon_api::error::ErrorReason;
 use symbolon_core::fault::Message;
 
-pub(crate) use self::catalog::carried_record;
+pub(crate) use self::catalog::record_from_message;
 pub use self::catalog::{RecognizedMessage, message_record, recognize};
 pub use self::languages::{Languages, MAX_PREFERRED_LANGUAGES};
 pub use self::messages::{Messages, english_messages, translation_template};
@@ -35,8 +35,8 @@ pub const BUILT_IN: &[(&str, &str)] =
 
 /// The parsed texts of the [`BUILT_IN`] languages, in the same order.
 static BUILT_IN_TEXTS: LazyLock<Vec<Arc<Texts>>> = LazyLock::new(|| {
-    let made = |language| Texts::made(language, Messages::built_in(language), built_in_lookup(language));
-    BUILT_IN.iter().map(|(language, _)| Arc::new(made(language))).collect()
+    let build = |language| Texts::build(language, Messages::built_in(language), built_in_lookup(language));
+    BUILT_IN.iter().map(|(language, _)| Arc::new(build(language))).collect()
 });
 
 /// Looks up the built-in sentence for a key in this language or a related one, such as German for `de-CH`. Falls back
@@ -63,7 +63,7 @@ impl Texts {
 
     /// Translates an error's message, by its ID if it has one.
     pub(crate) fn localize<'a>(&self, message: &'a Message) -> Cow<'a, str> {
-        self.messages.localize_recorded(&carried_record(message).unwrap_or_default(), &message.text)
+        self.messages.localize_recorded(&record_from_message(message).unwrap_or_default(), &message.text)
     }
 
     /// Translates a message from a bulk result or an import report, by its ID if it has one.
@@ -83,7 +83,7 @@ impl Texts {
 
     /// Replaces a number's decimal point with the language's separator, which is often a comma.
     pub(crate) fn localize_decimal(&self, number: &str) -> String {
-        number.replace('.', &self.dates.decimal_point().plain())
+        number.replace('.', &self.dates.decimal_point().to_plain_text())
     }
 }
 
@@ -125,7 +125,7 @@ macro_rules! texts {
         ];
 
         impl Texts {
-            fn made(language: &str, messages: Messages, sentence: impl Fn(&str, &[&str]) -> Sentence) -> Texts {
+            fn build(language: &str, messages: Messages, sentence: impl Fn(&str, &[&str]) -> Sentence) -> Texts {
                 let section = |prefix: &str| {
                     let keys = KEYS.iter().filter(|(key, _)| key.starts_with(prefix));
                     keys.map(|(key, values)| sentence(key, values)).collect()

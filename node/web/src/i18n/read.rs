@@ -104,7 +104,7 @@ pub(super) fn read(path: &Path) -> Result<(Texts, Vec<ConfigProblem>), TextsErro
     }
     let errors = RefCell::new(findings.errors);
     let fallback = built_in_lookup(language);
-    let texts = Texts::made(language, messages, |key, values| {
+    let texts = Texts::build(language, messages, |key, values| {
         let translated = entries.get(key).and_then(|line| {
             let parsed =
                 Sentence::parse(&line.text, values).map_err(|message| explain_placeholders(&line.text, message));

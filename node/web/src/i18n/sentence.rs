@@ -65,7 +65,7 @@ impl SafeHtml<'_> {
     }
 
     /// A time of day with seconds, which a script displays in the reader's time zone.
-    pub(crate) fn clock(at: Wall, label: &SafeHtml<'_>) -> SafeHtml<'static> {
+    pub(crate) fn time_of_day(at: Wall, label: &SafeHtml<'_>) -> SafeHtml<'static> {
         SafeHtml(format!("<time data-ms=\"{}\" data-clock>{}</time>", at.0, label.0).into())
     }
 
@@ -81,7 +81,7 @@ impl SafeHtml<'_> {
     }
 
     /// Converts the HTML to plain text. Every tag in it is one of ours, since all other text was escaped.
-    pub(crate) fn plain(&self) -> String {
+    pub(crate) fn to_plain_text(&self) -> String {
         let (mut text, mut rest) = (String::new(), &*self.0);
         while let Some(at) = rest.find(['<', '&']) {
             text += &rest[..at];

@@ -1,4 +1,4 @@
-//! The life cycle of an app's roles: which groups the app admits, and how a user loses a role.
+//! Describes the roles in an app's setup recipe: which groups may use the app, and how a user loses a role.
 
 use std::collections::BTreeSet;
 

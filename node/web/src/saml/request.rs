@@ -32,7 +32,7 @@ pub fn parse_request(encoded: &str, binding: Binding) -> Result<AuthnRequest, Pa
     let is_xml = str::from_utf8(&bytes).is_ok_and(|text| text.trim_start_matches('\u{feff}').trim().starts_with('<'));
     let bytes = if binding == Binding::Post && is_xml { bytes } else { inflate(&bytes)? };
     let root = document::parse(str::from_utf8(&bytes).map_err(|_| ParseError::Encoding)?, MAX_SAML_REQUEST_BYTES)?;
-    read(&root).ok_or(ParseError::NotARequest)
+    request_from_element(&root).ok_or(ParseError::NotARequest)
 }
 
 fn inflate(compressed: &[u8]) -> Result<Vec<u8>, ParseError> {
@@ -42,7 +42,7 @@ fn inflate(compressed: &[u8]) -> Result<Vec<u8>, ParseError> {
     })
 }
 
-fn read(root: &Element) -> Option<AuthnRequest> {
+fn request_from_element(root: &Element) -> Option<AuthnRequest> {
     if !root.has_name(PROTOCOL_NAMESPACE, "AuthnRequest") || root.attribute("Version") != Some("2.0") {
         return None;
     }

@@ -77,11 +77,11 @@ impl SectionCandidate {
             update.logo = view.site_logo().filter(|_| *section == SectionName::Pages).cloned();
             update.dark_logo = view.dark_site_logo().filter(|_| *section == SectionName::Pages).cloned();
         }
-        apply(&mut update, values)?;
+        apply_values(&mut update, values)?;
         if let Some(stored) = stored {
             update.settings.keep_secrets(section, &stored.settings, |key| !values.contains_key(key))?;
         }
-        Ok(SectionCandidate::validate(update)?.replacing(view))
+        Ok(SectionCandidate::validate(update)?.replacing_current(view))
     }
 
     /// A section of this node's own configuration, with the contents of the files that it names.
@@ -92,12 +92,12 @@ impl SectionCandidate {
             let invalid = |problem| Invalid::new(*key, format!("{}: {problem}", path.display()));
             contents.insert((*key).to_owned(), Value::String(read_file(key, path).map_err(invalid)?));
         }
-        apply(&mut update, &contents)?;
+        apply_values(&mut update, &contents)?;
         SectionCandidate::validate(update)
     }
 
     /// Marks the candidate as the successor of the section's current value.
-    pub(super) fn replacing(mut self, view: &View) -> SectionCandidate {
+    pub(super) fn replacing_current(mut self, view: &View) -> SectionCandidate {
         self.update.based_on = view.section(&self.update.section).map(|stored| stored.settings.clone());
         self
     }
@@ -118,7 +118,7 @@ impl SectionCandidate {
             ca if ca.contains("PRIVATE KEY") => {
                 return Err(Invalid::new("ca", "contains a private key: include only certificates"));
             }
-            ca => drop(tls::for_pem("ca", ca).map_err(|problem| Invalid::new("ca", problem))?),
+            ca => drop(tls::client_config_from_pem("ca", ca).map_err(|problem| Invalid::new("ca", problem))?),
         }
         Ok(SectionCandidate { update, parsed })
     }
@@ -167,7 +167,7 @@ impl SectionCandidate {
         let malformed = || Invalid::new("section", "the query does not contain a known section");
         let EncodedCandidate { section, values } = serde_json::from_slice(bytes).map_err(|_| malformed())?;
         let mut update = empty_update(&SectionName::parse(&section).ok_or_else(malformed)?);
-        apply(&mut update, &values)?;
+        apply_values(&mut update, &values)?;
         SectionCandidate::validate(update)
     }
 }
@@ -189,7 +189,7 @@ fn empty_update(section: &SectionName) -> SectionUpdate {
 }
 
 /// Sets or clears each key in `values`, and normalizes the result.
-fn apply(update: &mut SectionUpdate, values: &BTreeMap<String, Value>) -> Result<(), Invalid> {
+fn apply_values(update: &mut SectionUpdate, values: &BTreeMap<String, Value>) -> Result<(), Invalid> {
     let (fields, settings) = (fields(&update.section), &mut update.settings);
     for (key, value) in values {
         let Some(field) = fields.iter().find(|field| field.key == key) else {

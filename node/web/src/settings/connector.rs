@@ -12,20 +12,20 @@ use symbolon_server_base::ports::{BoxFuture, Connector, Directory, Relay};
 /// Creates clients that use the real network.
 pub struct NetworkConnector {
     /// Only the options that mail and the directory need from outside their sections.
-    node: Settings,
+    node_settings: Settings,
 }
 
 impl NetworkConnector {
     /// The connector of a node with this configuration.
     pub fn new(node: &Settings) -> NetworkConnector {
         let (issuer, outgoing_ca, proxies) = (node.issuer.clone(), node.outgoing_ca.clone(), node.proxies.clone());
-        NetworkConnector { node: Settings { issuer, outgoing_ca, proxies, ..Settings::blank() } }
+        NetworkConnector { node_settings: Settings { issuer, outgoing_ca, proxies, ..Settings::blank() } }
     }
 }
 
 impl Connector for NetworkConnector {
     fn relay(&self, mail: &MailSettings) -> Result<Option<Arc<dyn Relay>>, String> {
-        SmtpRelay::from_settings(&Settings { mail: mail.clone(), ..self.node.clone() })
+        SmtpRelay::from_settings(&Settings { mail: mail.clone(), ..self.node_settings.clone() })
             .map_err(|problem| problem.to_string())
     }
 
@@ -35,7 +35,7 @@ impl Connector for NetworkConnector {
     }
 
     fn directory(&self, directory: &DirectorySettings) -> Result<Option<Arc<dyn Directory>>, String> {
-        let directory = DirectorySettings { hbac_host: host_of(&self.node.issuer), ..directory.clone() };
+        let directory = DirectorySettings { hbac_host: host_of(&self.node_settings.issuer), ..directory.clone() };
         Ldap::from_settings(&directory).map_err(|problem| problem.to_string())
     }
 }

@@ -1,5 +1,5 @@
-//! Selects the mail relay, the directory and the branding for each use, from the view that is published at that moment.
-//! There is no task that applies changes, so they also apply after a restart, a reload or a join.
+//! Provides the mail relay, the directory client and the branding that the current settings select. They are looked
+//! up on each use, with no background task, so changes also apply after a restart, a reload or a join.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -17,7 +17,7 @@ use zeroize::Zeroizing;
 use super::SectionCandidate;
 use crate::setup::branding::{Branding, Logo};
 
-const EXPOSED_WHILE_QUEUED: &str =
+const UNTRUSTED_MAIL_SETTINGS_ERROR: &str =
     "a restricted API token changed the mail settings while this link was queued: create a new link";
 
 /// A client for a section; `Ok(None)` if the node's own port serves it.
@@ -75,8 +75,9 @@ impl LiveSettings {
             branding: SectionCache::new(),
         });
         node.into_iter().for_each(|node| settings.reload(node));
-        ports.mail = Arc::new(LivePort { own: ports.mail.clone(), settings: settings.clone() });
-        ports.blocking_pool = Arc::new(LivePort { own: ports.blocking_pool.clone(), settings: settings.clone() });
+        ports.mail = Arc::new(OverridablePort { local: ports.mail.clone(), settings: settings.clone() });
+        ports.blocking_pool =
+            Arc::new(OverridablePort { local: ports.blocking_pool.clone(), settings: settings.clone() });
         settings
     }
 
@@ -107,7 +108,7 @@ impl LiveSettings {
     pub fn local_candidate(&self, section: &SectionName) -> Result<Option<SectionCandidate>, Invalid> {
         let local = self.node_settings().and_then(|node| node.local_sections().remove(section));
         let candidate = local.map(|local| SectionCandidate::from_local(section, local)).transpose()?;
-        Ok(candidate.map(|candidate| candidate.replacing(&self.handle.view())))
+        Ok(candidate.map(|candidate| candidate.replacing_current(&self.handle.view())))
     }
 
     /// The directory of users.
@@ -155,64 +156,64 @@ fn parse(name: &SectionName, section: &MergedSection) -> Result<Settings, String
 }
 
 /// One of the node's own ports, which the cluster's settings replace while they apply.
-struct LivePort<T: ?Sized> {
-    own: Arc<T>,
+struct OverridablePort<T: ?Sized> {
+    local: Arc<T>,
     settings: Arc<LiveSettings>,
 }
 
-impl Mail for LivePort<dyn Mail> {
+impl Mail for OverridablePort<dyn Mail> {
     fn is_there(&self) -> bool {
         let view = self.settings.handle.view();
         let has_server = |section: &Arc<MergedSection>| !section.settings.text("server").is_empty();
-        view.applied_section(&SectionName::Mail).is_some_and(has_server) || self.own.is_there()
+        view.applied_section(&SectionName::Mail).is_some_and(has_server) || self.local.is_there()
     }
 
     fn send(&self, message: Arc<Message>) -> BoxFuture<Result<String, DeliveryError>> {
         let view = self.settings.handle.view();
         let relay = match message.needs_trusted_mail && view.is_mail_exposed() {
-            true => Err(EXPOSED_WHILE_QUEUED.to_owned()),
+            true => Err(UNTRUSTED_MAIL_SETTINGS_ERROR.to_owned()),
             false => self.settings.cluster_relay(&view),
         };
         match relay {
             Ok(Some(relay)) => relay.send(message),
-            Ok(None) => self.own.send(message),
+            Ok(None) => self.local.send(message),
             Err(problem) => Box::pin(std::future::ready(Err(DeliveryError::new(true, problem)))),
         }
     }
 
     fn change(&self, server: Option<Arc<dyn Relay>>) {
-        self.own.change(server);
+        self.local.change(server);
     }
 }
 
-impl BlockingPool for LivePort<dyn BlockingPool> {
+impl BlockingPool for OverridablePort<dyn BlockingPool> {
     fn hash_without_queueing(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
-        self.own.hash_without_queueing(work)
+        self.local.hash_without_queueing(work)
     }
 
     fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
-        let Work::AskDirectory(inquiry) = work else { return self.own.work(work) };
+        let Work::AskDirectory(inquiry) = work else { return self.local.work(work) };
         let view = self.settings.handle.view();
         match self.settings.cluster_directory(&view) {
             Ok(Some(directory)) => {
                 let attested = directory.attest(inquiry);
                 Box::pin(async move { attested.await.map(WorkResult::Attested) })
             }
-            Ok(None) if view.directory().is_some() => self.own.work(Work::AskDirectory(inquiry)),
+            Ok(None) if view.directory().is_some() => self.local.work(Work::AskDirectory(inquiry)),
             // A password must not reach the server that only lists the hosts of nodes.
             Ok(None) | Err(_) => Box::pin(std::future::ready(Some(WorkResult::Attested(DirectoryResponse::Silent)))),
         }
     }
 
     fn delay_refusal(&self, password: Zeroizing<String>, started_micros: u64) -> BoxFuture<()> {
-        self.own.delay_refusal(password, started_micros)
+        self.local.delay_refusal(password, started_micros)
     }
 
     fn probe(&self, call: UpstreamRequest) -> BoxFuture<ProbeResponse> {
-        self.own.probe(call)
+        self.local.probe(call)
     }
 
     fn run(&self, job: Box<dyn FnOnce() + Send>) {
-        self.own.run(job);
+        self.local.run(job);
     }
 }

@@ -14,7 +14,7 @@ const CONTAINER_MARKERS: [&str; 2] = ["/.dockerenv", "/run/.containerenv"];
 /// The path of the binary in the container image, which has no shell.
 const IMAGE_BINARY: &str = "/usr/bin/symbolon";
 /// The number of digits of a container's id that container engines use as its default host name.
-const ID_DIGITS: usize = 12;
+const SHORT_CONTAINER_ID_DIGITS: usize = 12;
 
 /// A shell expression that prints the address at which others most likely reach the machine.
 const HOST_ADDRESS_EXPRESSION: &str = r#""$(hostname -I | cut -d' ' -f1)""#;
@@ -116,7 +116,7 @@ impl InstallMethod {
 }
 
 fn is_container_id(host: &str) -> bool {
-    host.len() == ID_DIGITS && host.bytes().all(|byte| byte.is_ascii_hexdigit())
+    host.len() == SHORT_CONTAINER_ID_DIGITS && host.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// Quotes text, if needed, as one argument of a shell command.

@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 /// The default name of a cluster.
 pub const DEFAULT_CLUSTER_NAME: &str = "symbolon";
 /// The users file of a node that will join.
-pub const NO_USERS: &str =
+pub const EMPTY_USERS_FILE: &str =
     "# This node receives its users from the cluster. Users listed here are imported when the node starts.\n";
 
 /// Values for the configuration of a new node.
@@ -151,5 +151,6 @@ pub fn conflicting_entry(dir: &Path, allowed: &[&str]) -> Option<PathBuf> {
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    DEFAULT_CLUSTER_NAME as CLUSTER, InitialConfig as Basics, TlsFiles as Pems, conflicting_entry as in_the_way,
+    DEFAULT_CLUSTER_NAME as CLUSTER, EMPTY_USERS_FILE as NO_USERS, InitialConfig as Basics, TlsFiles as Pems,
+    conflicting_entry as in_the_way,
 };

@@ -1,4 +1,5 @@
-//! The `bugs` command: enables each mutant in turn, and runs seeds until a check detects it.
+//! The `bugs` command: enables each mutant (a deliberately injected bug) in turn, and runs seeds until a check
+//! detects it.
 
 use std::io::Write as _;
 use std::time::Duration;

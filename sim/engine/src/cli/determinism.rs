@@ -55,19 +55,19 @@ impl DeterminismCommand {
     pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
         let path = std::env::current_exe().context("cannot determine the path of this program")?;
         let program = Program { path, arguments: world.arguments() };
-        let (differences, ways) = match self.against.clone() {
+        let (differences, conditions) = match self.against.clone() {
             Some(path) => {
                 let other = Program { path, arguments: world.arguments() };
                 (program.compare_with(&other, self.seeds).map(Vec::from_iter), "in two processes".to_owned())
             }
             None => {
-                let ways = format!("alone, after other seeds and on {} threads", self.jobs);
-                (program.compare_with_itself(self.seeds, self.jobs), ways)
+                let conditions = format!("alone, after other seeds and on {} threads", self.jobs);
+                (program.compare_with_itself(self.seeds, self.jobs), conditions)
             }
         };
         let (differences, mut out) = (differences.map_err(UsageError)?, out());
         if differences.is_empty() {
-            writeln!(out, "{} seeds produced identical traces {ways}", self.seeds.count())?;
+            writeln!(out, "{} seeds produced identical traces {conditions}", self.seeds.count())?;
             return Ok(CommandStatus::Well);
         }
         for difference in differences {

@@ -13,7 +13,7 @@ use crate::report::{describe, out};
 use crate::seed_runner::without_panic_output;
 use crate::world::{Plan as _, World};
 
-/// The most entries of the timeline that are printed around the moment at which a failure became certain.
+/// The maximum number of timeline entries that are printed around the moment at which a failure became certain.
 const MAX_ENTRIES: usize = 30;
 /// The width of the bars.
 const BAR_WIDTH: u64 = 30;
@@ -35,9 +35,9 @@ impl ExplainCommand {
     /// Repeats the plan in this world, and prints the moment at which its failure became certain.
     pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
         let plan = self.plan.read(world)?;
-        let effort = ExplainBudget { points: self.points, salts: self.salts };
+        let budget = ExplainBudget { points: self.points, salts: self.salts };
         let mut out = out();
-        let Some(explanation) = without_panic_output(|| explain(world, &plan, effort)) else {
+        let Some(explanation) = without_panic_output(|| explain(world, &plan, budget)) else {
             writeln!(out, "{NO_FAILURE}")?;
             return Ok(CommandStatus::Well);
         };
@@ -88,18 +88,18 @@ fn print_critical_interval(out: &mut impl Write, explanation: &Explanation) -> R
         describe::seconds(open_ms),
         describe::seconds(certain_ms)
     )?;
-    let around = explanation.nearby_entries();
-    if around.is_empty() {
+    let nearby = explanation.nearby_entries();
+    if nearby.is_empty() {
         return Ok(writeln!(out, ". The timeline has no events in that interval.")?);
     }
     writeln!(out, ":\n")?;
     let history = &explanation.history;
-    for entry in around.iter().take(MAX_ENTRIES).map(|index| &history.entries[*index]) {
+    for entry in nearby.iter().take(MAX_ENTRIES).map(|index| &history.entries[*index]) {
         let (time, node) = (describe::seconds(entry.at_ms), entry.node.map_or("", |node| history.node(node)));
         writeln!(out, "  {time:>10}  {node:<4}  {}", describe::entry(history, entry))?;
     }
-    if around.len() > MAX_ENTRIES {
-        writeln!(out, "  {:>10}  and {} more", "…", around.len() - MAX_ENTRIES)?;
+    if nearby.len() > MAX_ENTRIES {
+        writeln!(out, "  {:>10}  and {} more", "…", nearby.len() - MAX_ENTRIES)?;
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use anyhow::Result;
 use clap::Args;
 
 use super::shrink::{ShrinkOptions, parse_budget};
-use super::{CommandStatus, UsageError, all_reproduced, read_text};
+use super::{CommandStatus, UsageError, read_text, require_all_reproduced};
 use crate::report::{out, print_note};
 use crate::seed_runner::{
     Confirmation, FailedSeed, Header, Interrupt, OutputLine, Progress, RunnerConfig, SavedPlan, Scenario, SeedResult,
@@ -67,7 +67,7 @@ impl FuzzCommand {
     /// Runs the seeds in this world, and replays each failure in a fresh process. A failure that does not reproduce is
     /// reported as a simulator bug.
     ///
-    /// The running program must offer [`Replay`](super::Replay) as its subcommand `replay`, followed by
+    /// The running program must offer [`ReplayCommand`](super::ReplayCommand) as its subcommand `replay`, followed by
     /// [`World::arguments`]. A test binary does not: use [`FuzzCommand::run`] there.
     pub fn run_and_confirm<W: World>(&self, world: &W) -> Result<CommandStatus> {
         self.run_config(&self.runner_config(world, true)?)
@@ -97,15 +97,15 @@ impl FuzzCommand {
     fn run_config<W: World>(&self, config: &RunnerConfig<W>) -> Result<CommandStatus> {
         let mut progress = Progress::new(config.shard.count(config.seeds), config.budget)?;
         let interrupt = Interrupt::listen()?;
-        let head = Header::new(config);
+        let header = Header::new(config);
         if self.json {
-            print_json_line(&OutputLine::Head(head.clone()))?;
+            print_json_line(&OutputLine::Head(header.clone()))?;
         }
         let mut all_failed = Vec::new();
-        let totals = run(config, &interrupt, |done, totals| {
-            if let Some(done) = done {
-                let Some(failed) = FailedSeed::from_result(done, config) else { return Ok(()) };
-                progress.suspend(|| self.print_failure(done, &failed))?;
+        let totals = run(config, &interrupt, |result, totals| {
+            if let Some(result) = result {
+                let Some(failed) = FailedSeed::from_result(result, config) else { return Ok(()) };
+                progress.suspend(|| self.print_failure(result, &failed))?;
                 all_failed.push(failed);
             }
             progress.update(totals);
@@ -120,26 +120,27 @@ impl FuzzCommand {
         if self.json {
             print_json_line(&OutputLine::Sum(totals))?;
         } else {
+            // Threads finish in any order, so sorting keeps the summary reproducible.
             all_failed.sort();
-            let head = Header { world: config.world.mode_name().to_owned(), ..head };
-            write!(out(), "{}", format_summary(&head, &all_failed, &totals))?;
+            let header = Header { world: config.world.mode_name().to_owned(), ..header };
+            write!(out(), "{}", format_summary(&header, &all_failed, &totals))?;
         }
-        all_reproduced(&all_failed)?;
+        require_all_reproduced(&all_failed)?;
         Ok(status)
     }
 
     /// Prints a failure that was just found.
-    fn print_failure(&self, done: &SeedResult, failed: &FailedSeed) -> Result<()> {
+    fn print_failure(&self, result: &SeedResult, failed: &FailedSeed) -> Result<()> {
         if self.json {
             print_json_line(&OutputLine::Failed(failed.clone()))?;
         } else {
             writeln!(out(), "{}\n  {}", failed.replay, failed.describe())?;
             failed.simulator_bug().iter().try_for_each(|line| writeln!(out(), "  {line}"))?;
         }
-        if let Some(Confirmation::Unavailable(reason)) = &done.confirmation {
+        if let Some(Confirmation::Unavailable(reason)) = &result.confirmation {
             print_note(&format!("  the failure could not be confirmed in a fresh process: {reason}"));
         }
-        match &done.kept {
+        match &result.kept {
             Some(Ok(SavedPlan { file, limit })) => {
                 let limit = limit.map_or(String::new(), |limit| format!(", {limit}"));
                 print_note(&format!("  saved the plan to {}{limit}", file.display()));

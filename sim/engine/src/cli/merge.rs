@@ -8,7 +8,7 @@ use clap::Args;
 
 use super::fuzz::print_json_line;
 use super::source::read_text;
-use super::{CommandStatus, UsageError, all_reproduced};
+use super::{CommandStatus, UsageError, require_all_reproduced};
 use crate::report::{out, print_note};
 use crate::seed_runner::{Header, MergedResults, OutputLine, format_summary, merge as add_up, read};
 
@@ -47,10 +47,11 @@ impl MergeCommand {
             write!(out(), "{}", format_summary(&head, &failed, &sum))?;
         }
         match missing {
+            // Incomplete results must not count as a pass. A failure is valid even if other shards are missing.
             Some(missing) if failed.is_empty() => Err(UsageError(missing).into()),
             missing => {
                 missing.iter().for_each(|missing| print_note(missing));
-                all_reproduced(&failed)?;
+                require_all_reproduced(&failed)?;
                 Ok(if failed.is_empty() { CommandStatus::Well } else { CommandStatus::Badly })
             }
         }

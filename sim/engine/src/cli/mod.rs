@@ -1,6 +1,6 @@
-//! The simulator's commands, generic over the [`World`]. [`main`] is the complete command line of a program that
-//! tests one world. Other programs can embed individual commands, each of which is a set of clap arguments with a
-//! `run` method.
+//! The simulator's commands, generic over the simulated system (a [`World`]). [`main`] is the complete command line
+//! of a program that tests one such system. Other programs can embed individual commands, each of which is a set of
+//! clap arguments with a `run` method.
 //!
 //! Exit codes: 0 if all checks passed, 1 if one failed, 2 if the arguments or the plan were invalid, 3 if a failure
 //! did not reproduce in a fresh process, and 130 if the command was interrupted before anything failed. If the reader
@@ -62,7 +62,7 @@ pub struct UsageError(pub String);
 struct NotReproduced(usize);
 
 /// Returns an error if any of these failures did not reproduce.
-fn all_reproduced(failed: &[FailedSeed]) -> Result<(), NotReproduced> {
+fn require_all_reproduced(failed: &[FailedSeed]) -> Result<(), NotReproduced> {
     match failed.iter().filter(|failed| failed.reproduced == Some(false)).count() {
         0 => Ok(()),
         count => Err(NotReproduced(count)),

@@ -53,7 +53,7 @@ impl ReplayCommand {
         self.which.plan.check_output("--html", self.html.as_deref())?;
         let plan = self.which.plan.read(world)?;
         let run = world.inspect(&plan, None);
-        let (verdict, story) = (&run.verdict, &run.story);
+        let (verdict, explanation) = (&run.verdict, &run.story);
         let history = verdict.history.as_deref().context("the run did not record a history")?;
         let line = self.which.plan.replay_command(world);
         if let Some(file) = &self.html {
@@ -64,9 +64,9 @@ impl ReplayCommand {
         if let Some(failure) = verdict.failure.clone() {
             writeln!(out, "FAILED: {}\n", failure.with_plan_names(history).describe(plan.nodes()))?;
         }
-        if !story.is_empty() {
+        if !explanation.is_empty() {
             writeln!(out, "Events that led to the failure")?;
-            story.iter().try_for_each(|sentence| writeln!(out, "  {}", sentence.text))?;
+            explanation.iter().try_for_each(|sentence| writeln!(out, "  {}", sentence.text))?;
             writeln!(out)?;
         }
         writeln!(out, "{line}\n\n{}\n{}", plan.story().trim_end(), plan.size())?;

@@ -32,7 +32,7 @@ use crate::world::{Plan, Verdict, World};
 /// The time limit if neither `--budget` nor `--runs` is given.
 const DEFAULT_BUDGET: Duration = Duration::from_secs(60);
 /// The time between two progress lines.
-const PROGRESS_EVERY: Duration = Duration::from_secs(5);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Where to start, and when to stop.
 #[derive(Args)]
@@ -100,18 +100,18 @@ struct SearchState<'a, W> {
     world: &'a W,
     /// The text of the scenario. Plans cannot be shared between threads.
     scenario: Option<String>,
-    confirms: bool,
+    confirms_failures: bool,
     deadline: Option<Instant>,
     interrupt: Interrupt,
     stop: AtomicBool,
     runs: AtomicU64,
     failed_runs: AtomicU64,
     /// The most coverage points that one thread has reached.
-    points: AtomicU64,
+    coverage_points: AtomicU64,
     /// The CPU time of the search, without shrinking and replays.
     cpu_us: AtomicU64,
     /// The checks that have failed.
-    checks: Mutex<BTreeSet<&'static str>>,
+    failed_checks: Mutex<BTreeSet<&'static str>>,
 }
 
 impl SearchCommand {
@@ -120,8 +120,8 @@ impl SearchCommand {
         self.run_search(world, false)
     }
 
-    /// Searches in this world, and replays the file of each failure in a fresh process. The running program must offer
-    /// `replay`, as for [`Fuzz::run_and_confirm`](super::Fuzz::run_and_confirm).
+    /// Searches in this world, and replays the file of each failure in a fresh process. The running program must
+    /// offer `replay`, as for [`FuzzCommand::run_and_confirm`](super::FuzzCommand::run_and_confirm).
     pub fn run_and_confirm<W: World>(&self, world: &W) -> Result<CommandStatus> {
         self.run_search(world, true)
     }
@@ -138,15 +138,15 @@ impl SearchCommand {
             options: self,
             world,
             scenario,
-            confirms,
+            confirms_failures: confirms,
             deadline: budget.map(|budget| Instant::now() + budget),
             interrupt: Interrupt::listen()?,
             stop: AtomicBool::default(),
             runs: AtomicU64::default(),
             failed_runs: AtomicU64::default(),
-            points: AtomicU64::default(),
+            coverage_points: AtomicU64::default(),
             cpu_us: AtomicU64::default(),
-            checks: Mutex::default(),
+            failed_checks: Mutex::default(),
         };
         let found = without_panic_output(|| shared.run_jobs())?;
         shared.print_totals()?;
@@ -164,8 +164,8 @@ impl SearchCommand {
         } else {
             let failure = describe_failure(found.check, found.at_ms, found.node.as_deref(), &found.what);
             writeln!(out(), "{}\n  {failure}", found.replay)?;
-            if let Some(how) = &found.divergence {
-                writeln!(out(), "  SIMULATOR BUG: this failure does not reproduce in a fresh process: {how}")?;
+            if let Some(difference) = &found.divergence {
+                writeln!(out(), "  SIMULATOR BUG: this failure does not reproduce in a fresh process: {difference}")?;
             }
         }
         found.remarks.iter().for_each(|line| print_note(&format!("  {line}")));
@@ -183,12 +183,14 @@ impl<W: World> SearchState<'_, W> {
                 let sender = sender.clone();
                 scope.spawn(move || self.run_worker(job, &sender));
             }
+            // The loop below ends when the channel disconnects, which requires that only the workers have senders.
             drop(sender);
             let mut all = Vec::new();
             loop {
-                match results.recv_timeout(PROGRESS_EVERY) {
+                match results.recv_timeout(PROGRESS_INTERVAL) {
                     Ok(found) => {
                         let printed = found.and_then(|found| self.options.print_failure(&found).map(|()| found));
+                        // The scope waits for its threads, so they must be told to stop before an error is returned.
                         all.push(printed.inspect_err(|_| self.stop.store(true, Relaxed))?);
                     }
                     Err(RecvTimeoutError::Timeout) => print_note(&self.format_totals()),
@@ -205,14 +207,14 @@ impl<W: World> SearchState<'_, W> {
             Some(scenario) => Explorer::from_scenario(self.world, start, scenario),
             None => Explorer::new(self.world, start),
         };
-        while self.claim_run() {
-            let (before, begun) = (thread_cpu_time(), Instant::now());
+        while self.try_start_run() {
+            let (before, started) = (thread_cpu_time(), Instant::now());
             let (plan, verdict) = explorer.run_next();
             self.cpu_us.fetch_add(thread_cpu_time().saturating_sub(before).as_micros() as u64, Relaxed);
-            self.points.fetch_max(explorer.points(), Relaxed);
+            self.coverage_points.fetch_max(explorer.points(), Relaxed);
             if let Some(check) = verdict.failure.as_ref().map(|failure| failure.check)
-                && self.claim_failure(check)
-                && results.send(self.save(check, plan, verdict, begun.elapsed())).is_err()
+                && self.register_failure(check)
+                && results.send(self.save_failure(check, plan, verdict, started.elapsed())).is_err()
             {
                 return;
             }
@@ -220,7 +222,7 @@ impl<W: World> SearchState<'_, W> {
     }
 
     /// Counts another run, unless a limit is reached.
-    fn claim_run(&self) -> bool {
+    fn try_start_run(&self) -> bool {
         let is_late = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
         let next = |runs: u64| (runs < self.options.runs.unwrap_or(u64::MAX)).then_some(runs + 1);
         !(is_late || self.stop.load(Relaxed) || self.interrupt.is_set())
@@ -228,9 +230,9 @@ impl<W: World> SearchState<'_, W> {
     }
 
     /// Counts a failed run. Returns whether it is to be saved.
-    fn claim_failure(&self, check: &'static str) -> bool {
+    fn register_failure(&self, check: &'static str) -> bool {
         self.failed_runs.fetch_add(1, Relaxed);
-        let mut checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut checks = self.failed_checks.lock().unwrap_or_else(PoisonError::into_inner);
         let is_new = (checks.len() as u64) < self.options.failures && checks.insert(check);
         self.stop.fetch_or(checks.len() as u64 >= self.options.failures, Relaxed);
         is_new
@@ -238,31 +240,37 @@ impl<W: World> SearchState<'_, W> {
 
     /// Saves the plan of a failed run that took `elapsed`. The plan is written before it is shrunk, so that a second
     /// Ctrl-C does not lose it. A failure that does not reproduce is not shrunk.
-    fn save(&self, check: &'static str, plan: W::Plan, verdict: Verdict, elapsed: Duration) -> Result<SavedFailure> {
+    fn save_failure(
+        &self,
+        check: &'static str,
+        plan: W::Plan,
+        verdict: Verdict,
+        elapsed: Duration,
+    ) -> Result<SavedFailure> {
         let file =
             self.options.keep.join(format!("{check}-{:.8}.toml", blake3::hash(plan.text().as_bytes()).to_hex()));
         let mut run = Run { seed: 0, node: None, verdict };
-        let mut confirmation = self.write(&file, &plan, &run, elapsed)?;
-        let (mut plan, mut remarks) = (plan, Vec::new());
+        let mut confirmation = self.write_and_confirm(&file, &plan, &run, elapsed)?;
+        let (mut plan, mut warnings) = (plan, Vec::new());
         if !matches!(confirmation, Some(Confirmation::Diverged(_))) {
             if let Some(shrunk) = shrink_safely(self.world, &plan, self.options.shrink.limits(self.world)) {
                 let limit = shrunk.limit.map_or(String::new(), |limit| format!(" ({limit})"));
-                remarks.push(format!("shrunk from {} to {} steps{limit}", plan.acts(), shrunk.plan.acts()));
+                warnings.push(format!("shrunk from {} to {} steps{limit}", plan.acts(), shrunk.plan.acts()));
                 plan = shrunk.plan;
             }
             // The plan as it is read back, so that the failure names the lines of the file.
             let written = W::Plan::read("", &plan.text()).unwrap_or_else(|_| plan.clone());
-            let again = run_plan(self.world, 0, || written);
-            if again.verdict.failure.is_some() {
-                run = again;
+            let rerun = run_plan(self.world, 0, || written);
+            if rerun.verdict.failure.is_some() {
+                run = rerun;
             }
-            confirmation = self.write(&file, &plan, &run, elapsed)?;
+            confirmation = self.write_and_confirm(&file, &plan, &run, elapsed)?;
         }
         let (reproduced, divergence) = match confirmation {
             Some(Confirmation::Reproduced) => (Some(true), None),
-            Some(Confirmation::Diverged(how)) => (Some(false), Some(how)),
+            Some(Confirmation::Diverged(difference)) => (Some(false), Some(difference)),
             Some(Confirmation::Unavailable(reason)) => {
-                remarks.push(format!("the failure could not be confirmed in a fresh process: {reason}"));
+                warnings.push(format!("the failure could not be confirmed in a fresh process: {reason}"));
                 (None, None)
             }
             None => (None, None),
@@ -278,19 +286,25 @@ impl<W: World> SearchState<'_, W> {
             replay: replay_file(self.world, &file, None),
             reproduced,
             divergence,
-            remarks,
+            remarks: warnings,
         })
     }
 
     /// Writes the plan of a run, and replays the file in a fresh process if failures are confirmed.
-    fn write(&self, file: &Path, plan: &W::Plan, run: &Run, elapsed: Duration) -> Result<Option<Confirmation>> {
+    fn write_and_confirm(
+        &self,
+        file: &Path,
+        plan: &W::Plan,
+        run: &Run,
+        elapsed: Duration,
+    ) -> Result<Option<Confirmation>> {
         fs::write(file, plan.text()).with_context(|| format!("cannot write {}", file.display()))?;
-        Ok(self.confirms.then(|| confirm_file(self.world, file, run, elapsed)))
+        Ok(self.confirms_failures.then(|| confirm_file(self.world, file, run, elapsed)))
     }
 
     fn format_totals(&self) -> String {
         let [runs, failed, points, cpu_us] =
-            [&self.runs, &self.failed_runs, &self.points, &self.cpu_us].map(|count| count.load(Relaxed));
+            [&self.runs, &self.failed_runs, &self.coverage_points, &self.cpu_us].map(|count| count.load(Relaxed));
         format!("{runs} runs in {:.1} CPU-s, {points} coverage points, {failed} failed", cpu_us as f64 / 1e6)
     }
 
@@ -305,7 +319,7 @@ impl<W: World> SearchState<'_, W> {
             from: self.options.from,
             runs: self.runs.load(Relaxed),
             failed_runs: self.failed_runs.load(Relaxed),
-            points: self.points.load(Relaxed),
+            points: self.coverage_points.load(Relaxed),
             cpu_ms: self.cpu_us.load(Relaxed) / 1000,
             interrupted,
         };
@@ -317,7 +331,7 @@ impl<W: World> SearchState<'_, W> {
 fn shrink_safely<W: World>(
     world: &W,
     plan: &W::Plan,
-    bound: ShrinkLimits,
+    limits: ShrinkLimits,
 ) -> Option<crate::shrink::ShrinkResult<W::Plan>> {
-    std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| shrink(world, plan, bound))).ok().flatten()
+    std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| shrink(world, plan, limits))).ok().flatten()
 }

@@ -26,7 +26,7 @@ pub struct ShrinkArgs {
     shrinking: ShrinkOptions,
 }
 
-/// How long one shrinking may take.
+/// The limits for shrinking one plan.
 #[derive(Args)]
 pub struct ShrinkOptions {
     /// The maximum number of runs for shrinking one plan. The default depends on the mode: 800 if runs take

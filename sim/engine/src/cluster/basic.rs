@@ -14,7 +14,7 @@ pub struct Cluster<S>(Simulation<S>);
 impl<S> Cluster<S> {
     /// Creates the simulated world for this system, with no mutant enabled.
     pub fn new(system: S) -> Cluster<S> {
-        Cluster(Simulation { rules: SimulationKind::Basic, ..Simulation::new(system) })
+        Cluster(Simulation { kind: SimulationKind::Basic, ..Simulation::new(system) })
     }
 }
 
@@ -34,7 +34,7 @@ impl<S: System> World for Cluster<S> {
     }
 
     fn bug(&self) -> Option<&str> {
-        self.0.bug
+        self.0.mutant
     }
 
     fn with_bug(&self, name: Option<&str>) -> Option<Cluster<S>> {
@@ -45,8 +45,8 @@ impl<S: System> World for Cluster<S> {
         Script::generate(seed, |rng| self.0.system.draw(rng))
     }
 
-    fn run(&self, plan: &Self::Plan, how: RunMode) -> Verdict {
-        self.0.run(&plan.into(), how)
+    fn run(&self, plan: &Self::Plan, mode: RunMode) -> Verdict {
+        self.0.run(&plan.into(), mode)
     }
 
     fn inspect(&self, plan: &Self::Plan, reseed: Option<Reseed>) -> Inspection {

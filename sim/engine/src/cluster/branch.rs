@@ -1,12 +1,13 @@
-//! Derives a new plan from a run that guided search kept. The run stays the same up to the branching time.
+//! Mutates a plan for coverage-guided search: the new plan repeats an earlier run up to a chosen time, and then
+//! diverges from it.
 
-use super::mix::{CallGenerator, pick_weighted, quick_restart};
+use super::mix::{CallGenerator, pick_weighted, quick_restart_delay};
 use super::{Action, FaultMix, Schedule, ScheduledStep, Trigger};
 use crate::search::Branch;
 use crate::span::Span;
 
 /// The maximum number of random steps that one branch adds.
-const MAX_ADDED: u64 = 4;
+const MAX_ADDED_STEPS: u64 = 4;
 /// Added steps follow the branching time by at most this much.
 const WINDOW_MS: u64 = 2048;
 
@@ -16,7 +17,7 @@ pub(super) fn branch_plan<C: Clone>(
     call: CallGenerator<'_, C>,
 ) -> Option<Schedule<C>> {
     let (mut plan, rng) = (from.plan.clone(), from.rng);
-    let heal_ms = plan.heal_ms();
+    let heal_ms = plan.heal_time_ms();
     // Without these limits, plans would grow with each generation.
     if from.at_ms > heal_ms.max(2 * mix.duration.ms()) {
         return None;
@@ -32,11 +33,11 @@ pub(super) fn branch_plan<C: Clone>(
             true => Trigger::Written,
             false => Trigger::Send,
         };
-        let crash = Action::CrashAfter { next, lasts: quick_restart(rng.at(4)) };
+        let crash = Action::CrashAfter { next, lasts: quick_restart_delay(rng.at(4)) };
         plan.steps.push(ScheduledStep::new(Span::from_ms(moment.at_ms), Some(&plan.nodes[moment.node]), crash));
     }
     let kinds = mix.step_weights(plan.nodes.len());
-    for rng in (0..rng.at(5).between(0, MAX_ADDED)).map(|number| rng.at(6).at(number)) {
+    for rng in (0..rng.at(5).between(0, MAX_ADDED_STEPS)).map(|number| rng.at(6).at(number)) {
         let at_ms = from.at_ms + rng.at(0).between(1, WINDOW_MS >> rng.at(1).below(8));
         plan.steps.push(mix.generate_step(pick_weighted(&kinds, rng.at(2))?, at_ms, &plan.nodes, rng.at(3), call));
     }

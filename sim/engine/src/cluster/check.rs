@@ -37,12 +37,12 @@ pub trait Check<M: Machine> {
         Ok(())
     }
 
-    /// A caller sends a request to a node.
+    /// Called when a client sends a request to a node. [`Check::on_request`] provides more detail.
     fn asked(&mut self, call: &M::Call) {
         let _ = call;
     }
 
-    /// A caller got an answer.
+    /// Called when a client receives a response.
     ///
     /// # Errors
     /// A description of what is wrong with the answer.

@@ -187,6 +187,7 @@ impl FaultMix {
         let until_ms = (self.duration.ms() >> rng.at(1).below(3)).max(1);
         let mut kinds = self.step_weights(nodes.len());
         kinds.retain(|(kind, _)| {
+            // A restore needs a backup, so the two are enabled together.
             let key = if *kind == StepKind::BackUp { StepKind::Restore } else { *kind };
             key == StepKind::Call || rng.at(2).at(key as u64).permille(500)
         });
@@ -240,33 +241,37 @@ impl FaultMix {
         rng: KeyedRng,
         call: CallGenerator<'_, C>,
     ) -> ScheduledStep<C> {
-        let lasts = Span::from_ms(rng.at(0).between(1, self.fault_length.ms() >> rng.at(1).below(3).pow(2)));
+        let duration = Span::from_ms(rng.at(0).between(1, self.fault_length.ms() >> rng.at(1).below(3).pow(2)));
         let action = match kind {
             StepKind::Call => Action::Call(call(rng.at(2))),
-            StepKind::Crash => Action::Crash(lasts),
+            StepKind::Crash => Action::Crash(duration),
             StepKind::CrashAfter => {
                 let triggers = [Trigger::Write, Trigger::Written, Trigger::Written, Trigger::Send, Trigger::Response];
                 let next = triggers[rng.at(2).below(triggers.len() as u64) as usize];
-                Action::CrashAfter { next, lasts: quick_restart(rng) }
+                Action::CrashAfter { next, lasts: quick_restart_delay(rng) }
             }
-            StepKind::Pause => Action::Pause(lasts),
-            StepKind::Isolate => Action::Isolate(lasts),
-            StepKind::Partition => Action::Partition { groups: partition_sides(nodes, rng.at(2)).into(), lasts },
+            StepKind::Pause => Action::Pause(duration),
+            StepKind::Isolate => Action::Isolate(duration),
+            StepKind::Partition => {
+                Action::Partition { groups: partition_sides(nodes, rng.at(2)).into(), lasts: duration }
+            }
             StepKind::OneWay => {
                 let [from, to] = partition_sides(nodes, rng.at(2));
-                Action::OneWay { from, to, lasts }
+                Action::OneWay { from, to, lasts: duration }
             }
             // Clocks start at 0, and cannot show an earlier time.
             StepKind::Clock => {
                 Action::Clock(ClockShift(rng.at(2).plus_or_minus(self.clock_offset.ms()).max(-(at_ms as i64))))
             }
             StepKind::Drift => Action::Drift(rng.at(2).plus_or_minus(self.clock_drift_ppm.min(MAX_DRIFT_PPM as u64))),
-            StepKind::FreezeClock => Action::FreezeClock(lasts),
-            StepKind::SlowDisk => Action::SlowDisk { by: Span::from_ms(rng.at(2).between(1, lasts.ms())), lasts },
-            StepKind::FailWrites => Action::FailWrites(lasts),
-            StepKind::LoseDisk => Action::LoseDisk(lasts),
+            StepKind::FreezeClock => Action::FreezeClock(duration),
+            StepKind::SlowDisk => {
+                Action::SlowDisk { by: Span::from_ms(rng.at(2).between(1, duration.ms())), lasts: duration }
+            }
+            StepKind::FailWrites => Action::FailWrites(duration),
+            StepKind::LoseDisk => Action::LoseDisk(duration),
             StepKind::BackUp => Action::BackUp,
-            StepKind::Restore => Action::Restore(lasts),
+            StepKind::Restore => Action::Restore(duration),
         };
         let node = &nodes[rng.at(3).below(nodes.len() as u64) as usize];
         ScheduledStep::new(Span::from_ms(at_ms), (!action.is_between_nodes()).then_some(node), action)
@@ -274,16 +279,16 @@ impl FaultMix {
 }
 
 /// The downtime after a triggered crash.
-pub(super) fn quick_restart(rng: KeyedRng) -> Span {
+pub(super) fn quick_restart_delay(rng: KeyedRng) -> Span {
     Span::from_ms(rng.at(0).between(1, QUICK_RESTART_MS >> rng.at(1).below(5)))
 }
 
 /// Picks a kind by weight. `None` if there is none.
 pub(super) fn pick_weighted(kinds: &[(StepKind, u32)], rng: KeyedRng) -> Option<StepKind> {
-    let mut left = rng.below(kinds.iter().map(|(_, weight)| u64::from(*weight)).sum());
+    let mut remaining = rng.below(kinds.iter().map(|(_, weight)| u64::from(*weight)).sum());
     for (kind, weight) in kinds {
-        match left.checked_sub(u64::from(*weight)) {
-            Some(rest) => left = rest,
+        match remaining.checked_sub(u64::from(*weight)) {
+            Some(rest) => remaining = rest,
             None => return Some(*kind),
         }
     }

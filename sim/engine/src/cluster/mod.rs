@@ -5,13 +5,13 @@
 mod basic;
 mod branch;
 mod check;
+mod explanation;
 mod machine;
 mod mix;
 mod plan;
 mod run;
 mod schedule;
 mod simulation;
-mod story;
 mod system;
 
 pub use basic::Cluster;

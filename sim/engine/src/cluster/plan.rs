@@ -90,33 +90,33 @@ impl<C> Script<C> {
         let rng = KeyedRng::new(seed, 1);
         let nodes: Vec<String> = (1..=rng.at(1).between(2, 5)).map(|number| format!("n{number}")).collect();
         let is_lossy = rng.at(2).permille(700);
-        let weather = FaultProfile {
+        let faults = FaultProfile {
             latency: Span::from_ms(rng.at(3).between(5, 120)),
             commit: Span::from_ms(rng.at(4).between(1, 200)),
             lost: if is_lossy { rng.at(5).below(300) } else { 0 },
             twice: if is_lossy { rng.at(6).below(100) } else { 0 },
         };
-        let act = |number: u64| {
+        let step = |number: u64| {
             let rng = rng.at(7).at(number);
             let duration = Span::from_ms(rng.at(3).between(10, 2_000));
-            let deed = match rng.at(2).below(10) {
+            let action = match rng.at(2).below(10) {
                 0 => ScriptAction::Crash(duration),
                 1 => ScriptAction::Cut(duration),
                 2 => ScriptAction::Clock(ClockShift(rng.at(4).plus_or_minus(5_000))),
                 _ => ScriptAction::Call(call(rng.at(5))),
             };
             let on = nodes[rng.at(1).below(nodes.len() as u64) as usize].clone();
-            ScriptStep { at: Span::from_ms(rng.at(0).below(FAULT_PHASE_MS)), on, deed }
+            ScriptStep { at: Span::from_ms(rng.at(0).below(FAULT_PHASE_MS)), on, deed: action }
         };
-        let mut acts: Vec<ScriptStep<C>> = (0..rng.at(8).between(1, MAX_STEPS)).map(act).collect();
-        acts.sort_by_key(|act| act.at);
+        let mut steps: Vec<ScriptStep<C>> = (0..rng.at(8).between(1, MAX_STEPS)).map(step).collect();
+        steps.sort_by_key(|step| step.at);
         Script {
             story: format!("Generated from seed {seed}."),
             seed,
             nodes,
             until: Span::from_ms(FAULT_PHASE_MS),
-            weather,
-            acts,
+            weather: faults,
+            acts: steps,
         }
     }
 
@@ -132,8 +132,8 @@ impl<C: Clone + PartialEq + Serialize + DeserializeOwned + 'static> Plan for Scr
         if plan.nodes.is_empty() {
             return Err(format!("{file}: a plan needs a node, such as nodes = [\"n1\"]"));
         }
-        match plan.acts.iter().find(|act| plan.index_of(&act.on).is_none()) {
-            Some(act) => Err(format!("{file}: there is no node {:?}; there are {}", act.on, plan.nodes.join(", "))),
+        match plan.acts.iter().find(|step| plan.index_of(&step.on).is_none()) {
+            Some(step) => Err(format!("{file}: there is no node {:?}; there are {}", step.on, plan.nodes.join(", "))),
             None => Ok(plan),
         }
     }
@@ -162,12 +162,12 @@ impl<C: Clone + PartialEq + Serialize + DeserializeOwned + 'static> Plan for Scr
         self.acts.len()
     }
 
-    fn delete(&mut self, acts: Range<usize>) {
-        self.acts.drain(acts);
+    fn delete(&mut self, steps: Range<usize>) {
+        self.acts.drain(steps);
     }
 
     fn end_at(&mut self, at_ms: u64) {
-        self.acts.retain(|act| act.at.ms() <= at_ms);
+        self.acts.retain(|step| step.at.ms() <= at_ms);
     }
 
     fn forgive(&mut self) {}
@@ -179,13 +179,13 @@ impl<C: Clone + PartialEq + Serialize + DeserializeOwned + 'static> Plan for Scr
             |plan| plan.weather.twice = 0,
             |plan| plan.weather.latency = FaultProfile::default().latency,
             |plan| plan.weather.commit = FaultProfile::default().commit,
-            |plan| plan.until = Span::from_ms(plan.acts.last().map_or(0, |act| act.at.ms()) + 1),
+            |plan| plan.until = Span::from_ms(plan.acts.last().map_or(0, |step| step.at.ms()) + 1),
         ]
     }
 
     fn leave(&mut self, node: usize) {
         let name = self.nodes.remove(node);
-        self.acts.retain(|act| act.on != name);
+        self.acts.retain(|step| step.on != name);
     }
 
     fn reseed(&mut self, seed: u64) {

@@ -2,7 +2,7 @@
 
 use super::run::{RecordingMode, run};
 use super::system::has_requests;
-use super::{CallOf, FaultMix, Schedule, System, branch, story};
+use super::{CallOf, FaultMix, Schedule, System, branch, explanation};
 use crate::history::RunDetails;
 use crate::panics::without_panic_output;
 use crate::search::{Branch, Exploration};
@@ -15,8 +15,8 @@ use crate::world::{Bug, Build, Inspection, Reseed, RunMode, Verdict, World};
 #[derive(Clone, Debug)]
 pub struct Simulation<S> {
     pub(super) system: S,
-    pub(super) bug: Option<&'static str>,
-    pub(super) rules: SimulationKind,
+    pub(super) mutant: Option<&'static str>,
+    pub(super) kind: SimulationKind,
     pub(super) mix: FaultMix,
     pub(super) liveness: Liveness,
     pub(super) build: Build,
@@ -61,7 +61,7 @@ impl<S> Simulation<S> {
     /// Creates the simulation of a system, with the default settings and without a mutant.
     pub fn new(system: S) -> Simulation<S> {
         let (mix, liveness, build) = Default::default();
-        Simulation { system, bug: None, rules: SimulationKind::Full, mix, liveness, build }
+        Simulation { system, mutant: None, kind: SimulationKind::Full, mix, liveness, build }
     }
 
     /// Configures the plans that seeds generate. Times are limited to 400 days.
@@ -111,7 +111,7 @@ impl<S: System> World for Simulation<S> {
     }
 
     fn bug(&self) -> Option<&str> {
-        self.bug
+        self.mutant
     }
 
     fn with_bug(&self, name: Option<&str>) -> Option<Simulation<S>> {
@@ -119,7 +119,7 @@ impl<S: System> World for Simulation<S> {
             Some(name) => Some(S::BUGS.iter().find(|bug| bug.name == name)?.name),
             None => None,
         };
-        Some(Simulation { bug, ..self.clone() })
+        Some(Simulation { mutant: bug, ..self.clone() })
     }
 
     fn build(&self) -> Build {
@@ -130,8 +130,8 @@ impl<S: System> World for Simulation<S> {
         self.fault_mix().generate_plan(seed, &|rng| self.system.draw(rng))
     }
 
-    fn run(&self, plan: &Self::Plan, how: RunMode) -> Verdict {
-        let (record, reseed) = match how {
+    fn run(&self, plan: &Self::Plan, mode: RunMode) -> Verdict {
+        let (record, reseed) = match mode {
             RunMode::Plain => (RecordingMode::Nothing, None),
             RunMode::WithHistory => (RecordingMode::History, None),
             RunMode::Stepwise => (RecordingMode::Trace, None),
@@ -146,8 +146,8 @@ impl<S: System> World for Simulation<S> {
         let rerun = |plan: &Self::Plan| {
             without_panic_output(|| run(self, plan, RecordingMode::Nothing, reseed)).verdict.failure
         };
-        let story = story::explain_failure(plan, &finished.verdict, &log, rerun);
-        Inspection { verdict: finished.verdict, details: log.details, story }
+        let explanation = explanation::explain_failure(plan, &finished.verdict, &log, rerun);
+        Inspection { verdict: finished.verdict, details: log.details, story: explanation }
     }
 
     fn explore(&self, plan: &Self::Plan) -> Exploration {

@@ -11,7 +11,7 @@ pub trait System: Clone + Send + Sync {
     /// The machine on each node.
     type Machine: Machine;
 
-    /// The program that runs the tests, as people call it in a shell.
+    /// The shell command that runs the tests.
     const PROGRAM: &'static str;
     /// The mutants that can be enabled to verify that the checks detect them.
     const BUGS: &'static [Bug] = &[];

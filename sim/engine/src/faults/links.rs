@@ -8,7 +8,7 @@ use crate::rng::KeyedRng;
 pub type Link = (usize, usize);
 
 /// The rate of random splits that have a bridge.
-const BRIDGE_PERMILLE: u64 = 200;
+const BRIDGED_SPLIT_PERMILLE: u64 = 200;
 
 /// The number of active faults on each link. A link works again when its last fault has ended.
 #[derive(Clone, Debug, Default)]
@@ -72,9 +72,10 @@ pub fn one_way(senders: &[usize], receivers: &[usize]) -> Vec<Link> {
 pub fn random_split(rng: KeyedRng, nodes: usize) -> Vec<Vec<usize>> {
     let (mut first, mut second): (Vec<_>, Vec<_>) = (0..nodes).partition(|node| rng.at(*node as u64).permille(500));
     if nodes > 0 && (first.is_empty() || second.is_empty()) {
+        // Both groups must have a node, so node 0 is split off.
         (first, second) = ((1..nodes).collect(), vec![0]);
     }
-    if nodes > 2 && rng.at(100).permille(BRIDGE_PERMILLE) {
+    if nodes > 2 && rng.at(100).permille(BRIDGED_SPLIT_PERMILLE) {
         second.push(first[0]);
     }
     vec![first, second]

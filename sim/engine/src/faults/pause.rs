@@ -4,7 +4,7 @@
 /// last one ends.
 #[derive(Clone, Debug)]
 pub struct Pause<E> {
-    begun: u64,
+    pause_count: u64,
     /// The numbers of the pauses that have not ended.
     active: Vec<u64>,
     queued: Vec<E>,
@@ -12,7 +12,7 @@ pub struct Pause<E> {
 
 impl<E> Default for Pause<E> {
     fn default() -> Pause<E> {
-        Pause { begun: 0, active: Vec::new(), queued: Vec::new() }
+        Pause { pause_count: 0, active: Vec::new(), queued: Vec::new() }
     }
 }
 
@@ -24,14 +24,14 @@ impl<E> Pause<E> {
 
     /// The number of pauses that have begun so far.
     pub fn count(&self) -> u64 {
-        self.begun
+        self.pause_count
     }
 
     /// Begins a pause, and returns its number for [`end`](Self::end).
     pub fn begin(&mut self) -> u64 {
-        self.begun += 1;
-        self.active.push(self.begun);
-        self.begun
+        self.pause_count += 1;
+        self.active.push(self.pause_count);
+        self.pause_count
     }
 
     /// Queues the event if the process is paused. Otherwise returns it, to be handled now.

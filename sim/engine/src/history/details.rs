@@ -141,6 +141,7 @@ impl RunDetails {
 
     /// Records that a client sends a request. Returns its index in [`RunDetails::operations`].
     pub fn begin_operation(&mut self, node: usize, called: HistoryPosition, input: Value) -> Index {
+        // Unlike the other lists, this one has no limit: a consistency checker needs every operation.
         self.operations.push(Operation { node, input, called, returned: None });
         self.operations.len() - 1
     }

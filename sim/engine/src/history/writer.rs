@@ -44,7 +44,7 @@ impl HistoryWriter {
         self.states[node].is_some()
     }
 
-    /// Records that a node now holds the state with this hash, or is down. Returns whether this is a change.
+    /// Records that a node now has the state with this hash, or is down. Returns whether this is a change.
     pub fn set_state(&mut self, node: usize, state: Option<[u8; 32]>) -> bool {
         let next = self.state_numbers.len();
         let number = state.map(|state| *self.state_numbers.entry(state).or_insert(next));
@@ -69,7 +69,7 @@ impl HistoryWriter {
         summary: MessageSummary,
         answers: Option<Index>,
     ) -> Index {
-        let (sent_ms, sent_after, fate) = (self.now_ms, self.history.entries.len(), DeliveryOutcome::UnderWay);
+        let (sent_ms, sent_after, outcome) = (self.now_ms, self.history.entries.len(), DeliveryOutcome::UnderWay);
         self.push_message(Message {
             from,
             to,
@@ -77,7 +77,7 @@ impl HistoryWriter {
             sent_after,
             carried: summary,
             answers,
-            fate,
+            fate: outcome,
             corrupt: false,
             again: false,
         })
@@ -86,8 +86,8 @@ impl HistoryWriter {
     /// Records that a message is sent once more, perhaps to another node.
     pub fn record_duplicate(&mut self, message: Index, to: usize) -> Index {
         let Some(first) = self.history.messages.get(message).cloned() else { return MAX_ENTRIES };
-        let (sent_ms, sent_after, fate) = (self.now_ms, self.history.entries.len(), DeliveryOutcome::UnderWay);
-        self.push_message(Message { to, sent_ms, sent_after, fate, again: true, ..first })
+        let (sent_ms, sent_after, outcome) = (self.now_ms, self.history.entries.len(), DeliveryOutcome::UnderWay);
+        self.push_message(Message { to, sent_ms, sent_after, fate: outcome, again: true, ..first })
     }
 
     fn push_message(&mut self, message: Message) -> Index {

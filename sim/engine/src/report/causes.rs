@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::history::{DeliveryOutcome, Entry, History, HistoryEvent, Index, ItemEvent, LossReason, Message};
 
 /// A full sync can bring hundreds of changes. Only this many, the latest, are followed.
-const MAX_ITEMS: usize = 8;
-/// The most nodes through which one change is followed back.
+const MAX_TRACED_CHANGES: usize = 8;
+/// The maximum number of nodes through which one change is traced back.
 const MAX_HOPS: usize = 12;
 
 /// The entries and messages that caused an entry, by their indices in the history.
@@ -23,7 +23,7 @@ pub struct Causes {
 pub struct Tracer<'a> {
     history: &'a History,
     /// For each entry, the items that its node gained with that entry, and how they arrived.
-    gained: BTreeMap<Index, Vec<(Index, ItemEvent)>>,
+    items_by_entry: BTreeMap<Index, Vec<(Index, ItemEvent)>>,
     /// Messages that arrived, by receiver and time.
     arrivals: BTreeMap<(usize, u64), Vec<Index>>,
 }
@@ -34,7 +34,7 @@ impl<'a> Tracer<'a> {
         let mut gained: BTreeMap<Index, Vec<(Index, ItemEvent)>> = BTreeMap::new();
         for (index, item) in history.items.iter().enumerate() {
             for event in item.spread.iter().filter(|event| event.held) {
-                if let Some(entry) = gaining_entry(history, index, *event) {
+                if let Some(entry) = item_arrival_entry(history, index, *event) {
                     gained.entry(entry).or_default().push((index, *event));
                 }
             }
@@ -45,7 +45,7 @@ impl<'a> Tracer<'a> {
                 arrivals.entry((message.to, at_ms)).or_default().push(index);
             }
         }
-        Tracer { history, gained, arrivals }
+        Tracer { history, items_by_entry: gained, arrivals }
     }
 
     /// All causes of the entry with this index.
@@ -64,13 +64,11 @@ impl<'a> Tracer<'a> {
             HistoryEvent::Merged { .. } => self.trace_merge(index, causes),
             HistoryEvent::Refused { .. } => causes.messages.extend(self.trigger_message(index)),
             HistoryEvent::Noted { .. } => self.trace_log_event(index, causes),
-            HistoryEvent::RoundFailed { with, .. } => self.trace_failed_round(index, *with, causes),
-            HistoryEvent::Up { .. } => {
-                self.add_cause(self.last_matching(index, entry.node, |kind| *kind == HistoryEvent::Down), causes)
-            }
-            HistoryEvent::Resumed => {
-                self.add_cause(self.last_matching(index, entry.node, |kind| *kind == HistoryEvent::Paused), causes)
-            }
+            HistoryEvent::RoundFailed { with: peer, .. } => self.trace_failed_round(index, *peer, causes),
+            HistoryEvent::Up { .. } => self
+                .add_cause(self.last_matching_entry(index, entry.node, |kind| *kind == HistoryEvent::Down), causes),
+            HistoryEvent::Resumed => self
+                .add_cause(self.last_matching_entry(index, entry.node, |kind| *kind == HistoryEvent::Paused), causes),
             HistoryEvent::Down
             | HistoryEvent::Paused
             | HistoryEvent::Cut { .. }
@@ -80,13 +78,15 @@ impl<'a> Tracer<'a> {
             HistoryEvent::Mended { cut: Some(cut) } => {
                 let is_match =
                     |kind: &HistoryEvent| matches!(kind, HistoryEvent::Cut { cut: known, .. } if known == cut);
-                self.add_cause(self.last_matching(index, None, is_match), causes);
+                self.add_cause(self.last_matching_entry(index, None, is_match), causes);
             }
             HistoryEvent::Mended { cut: None } => causes.entries.extend(self.causing_fault(index)),
             HistoryEvent::Converged { .. } => {
-                causes.entries.extend(self.last_matching(index, None, |kind| *kind == HistoryEvent::Heal))
+                causes.entries.extend(self.last_matching_entry(index, None, |kind| *kind == HistoryEvent::Heal))
             }
-            HistoryEvent::Expected { title, .. } => self.trace_subjects(&self.subjects_in(title), index, causes),
+            HistoryEvent::Expected { title, .. } => {
+                self.trace_subjects(&self.mentioned_subjects(title), index, causes)
+            }
             HistoryEvent::Failed { .. } => self.trace_subjects(&entry.about, index, causes),
             HistoryEvent::Step { .. }
             | HistoryEvent::Clock { .. }
@@ -104,12 +104,12 @@ impl<'a> Tracer<'a> {
 
     /// Adds the changes that arrived with an entry to the causes: the origin of each change, and its route.
     fn trace_merge(&self, index: Index, causes: &mut Causes) {
-        let gained = self.gained.get(&index).map_or(&[][..], Vec::as_slice);
+        let gained = self.items_by_entry.get(&index).map_or(&[][..], Vec::as_slice);
         let is_change = |item: Index| !self.history.items[item].is_record;
         let only_records = !gained.iter().any(|(item, _)| is_change(*item));
         let mut wanted: Vec<_> = gained.iter().filter(|(item, _)| only_records || is_change(*item)).collect();
         wanted.sort_by_key(|(item, _)| std::cmp::Reverse(self.history.items[*item].at_ms));
-        for (item, event) in wanted.into_iter().take(MAX_ITEMS) {
+        for (item, event) in wanted.into_iter().take(MAX_TRACED_CHANGES) {
             self.trace_change(*item, *event, causes);
         }
         if gained.is_empty() {
@@ -122,7 +122,7 @@ impl<'a> Tracer<'a> {
         let change = &self.history.items[item];
         let mut event = event;
         for _ in 0..MAX_HOPS {
-            causes.entries.extend(gaining_entry(self.history, item, event));
+            causes.entries.extend(item_arrival_entry(self.history, item, event));
             let Some(index) = event.message else { break };
             causes.messages.insert(index);
             let message = &self.history.messages[index];
@@ -139,8 +139,8 @@ impl<'a> Tracer<'a> {
         for subject in subjects {
             let is_match = |item: &Index| {
                 let item = &self.history.items[*item];
-                let is_made = item.spread.iter().any(|event| event.after <= index);
-                !item.is_record && is_made && item.about.contains(subject)
+                let exists = item.spread.iter().any(|event| event.after <= index);
+                !item.is_record && exists && item.about.contains(subject)
             };
             let Some(item) = (0..self.history.items.len()).rfind(is_match) else { continue };
             for event in &self.history.items[item].spread {
@@ -152,10 +152,11 @@ impl<'a> Tracer<'a> {
     }
 
     /// The subjects that a text names.
-    fn subjects_in(&self, text: &str) -> Vec<Index> {
+    fn mentioned_subjects(&self, text: &str) -> Vec<Index> {
         let names = |name: &str| {
             text.match_indices(name).any(|(at, _)| {
                 let next = text[at + name.len()..].chars().next();
+                // A name must end at a word boundary, so that `t1` does not match `t12`.
                 !next.is_some_and(|next| next.is_alphanumeric() || "#-_.".contains(next))
             })
         };
@@ -163,7 +164,7 @@ impl<'a> Tracer<'a> {
         subjects.filter(|(_, name)| names(name)).map(|(index, _)| index).collect()
     }
 
-    /// Adds the causes of a fact that a node reported: anything that the node did or received at the same moment.
+    /// Adds the causes of a log event: anything that its node did or received at the same moment.
     fn trace_log_event(&self, index: Index, causes: &mut Causes) {
         let entry = &self.history.entries[index];
         let same_moment = |other: &Entry| other.at_ms == entry.at_ms && other.node == entry.node;
@@ -183,11 +184,11 @@ impl<'a> Tracer<'a> {
         arrived.iter().rfind(before).copied()
     }
 
-    /// Adds the causes of a peer's silence: the last lost message between the two nodes, and the cut or the crash
-    /// because of which it was lost.
-    fn trace_failed_round(&self, index: Index, with: usize, causes: &mut Causes) {
+    /// Adds the causes of a failed gossip round: the last lost message between the two nodes, and the partition or
+    /// the crash that lost it.
+    fn trace_failed_round(&self, index: Index, peer: usize, causes: &mut Causes) {
         let Some(node) = self.history.entries[index].node else { return };
-        let is_between = |message: &Message| [(node, with), (with, node)].contains(&(message.from, message.to));
+        let is_between = |message: &Message| [(node, peer), (peer, node)].contains(&(message.from, message.to));
         let sent = self.history.messages.partition_point(|message| message.sent_after <= index);
         let mut lost = self.history.messages[..sent].iter().enumerate().filter(|(_, message)| is_between(message));
         let Some((lost, message)) = lost.rfind(|(_, message)| matches!(message.fate, DeliveryOutcome::Lost(_)))
@@ -196,14 +197,15 @@ impl<'a> Tracer<'a> {
         };
         causes.messages.insert(lost);
         let link = (message.from, message.to);
-        let cuts_it = |kind: &HistoryEvent| matches!(kind, HistoryEvent::Cut { links, .. } if links.contains(&link));
+        let cuts_link =
+            |kind: &HistoryEvent| matches!(kind, HistoryEvent::Cut { links, .. } if links.contains(&link));
         match message.fate {
             DeliveryOutcome::Lost(LossReason::Cut) => {
-                self.add_cause(self.last_matching(message.sent_after, None, cuts_it), causes)
+                self.add_cause(self.last_matching_entry(message.sent_after, None, cuts_link), causes)
             }
             DeliveryOutcome::Lost(LossReason::Down) => {
                 self.add_cause(
-                    self.last_matching(index, Some(message.to), |kind| *kind == HistoryEvent::Down),
+                    self.last_matching_entry(index, Some(message.to), |kind| *kind == HistoryEvent::Down),
                     causes,
                 );
             }
@@ -215,7 +217,7 @@ impl<'a> Tracer<'a> {
     }
 
     /// The last matching entry before the given index, optionally restricted to one node.
-    fn last_matching(
+    fn last_matching_entry(
         &self,
         index: Index,
         node: Option<usize>,
@@ -243,7 +245,7 @@ impl<'a> Tracer<'a> {
 
 /// The entry at which a node gained an item: its own change, a key that it created, or the merge that delivered the
 /// item.
-fn gaining_entry(history: &History, item: Index, event: ItemEvent) -> Option<Index> {
+fn item_arrival_entry(history: &History, item: Index, event: ItemEvent) -> Option<Index> {
     let item = &history.items[item];
     let is_author = item.author == event.node;
     let is_about_it = |entry: &Entry| entry.about.iter().any(|subject| item.about.contains(subject));

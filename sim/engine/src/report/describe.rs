@@ -1,5 +1,5 @@
-//! Formats history entries, messages and times as text. The timeline, the story and the HTML page all use this
-//! wording.
+//! Formats history entries, messages and times as text. The timeline, the failure explanation and the HTML page all
+//! use this wording.
 
 use std::collections::BTreeSet;
 
@@ -60,11 +60,11 @@ fn subject_suffix(history: &History, entry: &Entry) -> String {
     }
 }
 
-/// A message in one line: from whom to whom, what it carried, and what became of it.
+/// Describes a message in one line: its sender, receiver, content and delivery outcome.
 pub fn message(history: &History, message: &Message) -> String {
-    let again = if message.again { "duplicate " } else { "" };
+    let duplicate = if message.again { "duplicate " } else { "" };
     format!(
-        "{again}{} → {}  {}{}",
+        "{duplicate}{} → {}  {}{}",
         history.node(message.from),
         history.node(message.to),
         message.carried.what,
@@ -74,12 +74,12 @@ pub fn message(history: &History, message: &Message) -> String {
 
 /// Describes a message's delivery outcome, as a suffix that starts with a comma.
 pub fn outcome(message: &Message) -> String {
-    let took = |at_ms: u64| format!("{} ms", at_ms.saturating_sub(message.sent_ms));
+    let latency = |at_ms: u64| format!("{} ms", at_ms.saturating_sub(message.sent_ms));
     let mut text = match message.fate {
         DeliveryOutcome::UnderWay => ", still in flight".to_owned(),
-        DeliveryOutcome::Arrived { at_ms, .. } => format!(", {}", took(at_ms)),
+        DeliveryOutcome::Arrived { at_ms, .. } => format!(", {}", latency(at_ms)),
         DeliveryOutcome::Refused { at_ms, reason, .. } => {
-            format!(", {}, rejected: {}", took(at_ms), underscores_to_spaces(reason))
+            format!(", {}, rejected: {}", latency(at_ms), underscores_to_spaces(reason))
         }
         DeliveryOutcome::Lost(LossReason::Weather) => ", lost".to_owned(),
         DeliveryOutcome::Lost(LossReason::Cut) => ", lost: the link is cut".to_owned(),
@@ -94,9 +94,9 @@ pub fn outcome(message: &Message) -> String {
 /// Describes a cut: as a split if it partitions all nodes into two sides, otherwise link by link.
 pub fn partition(history: &History, links: &[(usize, usize)]) -> String {
     let links: BTreeSet<(usize, usize)> = links.iter().copied().collect();
-    let both = links.iter().all(|(from, to)| links.contains(&(*to, *from)));
+    let is_symmetric = links.iter().all(|(from, to)| links.contains(&(*to, *from)));
     let names = |indices: &[usize]| indices.iter().map(|index| history.node(*index)).collect::<Vec<_>>().join(" ");
-    if let Some((near, far)) = partition_sides(history.nodes.len(), &links).filter(|_| both) {
+    if let Some((near, far)) = partition_sides(history.nodes.len(), &links).filter(|_| is_symmetric) {
         return format!("partition  {} | {}", names(&near), names(&far));
     }
     let one = |(from, to): &(usize, usize)| format!("{} ↛ {}", history.node(*from), history.node(*to));

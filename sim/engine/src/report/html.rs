@@ -85,7 +85,7 @@ pub(crate) fn render(
     failure: Option<&Failure>,
     comparison: Option<&Comparison<'_>>,
 ) -> String {
-    let Page { title, about, replay, weather, history, story } = *page;
+    let Page { title, about, replay, weather: faults, history, story } = *page;
     let title = if title.is_empty() { "Simulated run" } else { title };
     let mut texts = StringTable::default();
     let mut runs = vec![RunData::new(history, details, story, &mut texts)];
@@ -96,7 +96,7 @@ pub(crate) fn render(
     });
     let comparison = comparison.map(|found| json!({ "summary": found.summary, "deleted": found.deleted }));
     let (nodes, since, texts) = (&history.nodes[..], history.since_ms, texts.into_list());
-    let data = PageData { title, about, replay, weather, nodes, since, failure, comparison, runs, texts };
+    let data = PageData { title, about, replay, weather: faults, nodes, since, failure, comparison, runs, texts };
     // Inside a script element, both `</script` and `<!--` change how the rest of the file is parsed.
     let data = serde_json::to_string(&data).expect("all keys are strings").replace('<', "\\u003c");
     fill_template(
@@ -105,9 +105,9 @@ pub(crate) fn render(
     )
 }
 
-/// Replaces placeholders, which are listed in the order of the frame. Inserted text is never searched.
-fn fill_template(frame: &str, values: &[(&str, &str)]) -> String {
-    let (mut filled, mut rest) = (String::new(), frame);
+/// Replaces placeholders, which must be listed in the order of the template. Inserted text is never searched.
+fn fill_template(template: &str, values: &[(&str, &str)]) -> String {
+    let (mut filled, mut rest) = (String::new(), template);
     for (placeholder, value) in values {
         let (before, after) = rest.split_once(placeholder).expect("the frame has every placeholder");
         filled.extend([before, value]);

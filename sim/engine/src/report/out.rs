@@ -26,21 +26,21 @@ pub fn print_note(line: &str) {
 /// A broken connection to a node is a broken pipe too, and is a real failure. So this function looks for [`OutputClosed`],
 /// which only [`CommandOutput`] reports.
 pub fn is_output_closed(error: &anyhow::Error) -> bool {
-    let is_unread = |error: &io::Error| error.get_ref().is_some_and(|inner| inner.is::<OutputClosed>());
-    error.chain().any(|cause| cause.downcast_ref::<io::Error>().is_some_and(is_unread))
+    let is_closed = |error: &io::Error| error.get_ref().is_some_and(|inner| inner.is::<OutputClosed>());
+    error.chain().any(|cause| cause.downcast_ref::<io::Error>().is_some_and(is_closed))
 }
 
 impl Write for CommandOutput {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.write(bytes).map_err(mark_closed)
+        self.0.write(bytes).map_err(map_broken_pipe)
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.0.flush().map_err(mark_closed)
+        self.0.flush().map_err(map_broken_pipe)
     }
 }
 
-fn mark_closed(error: io::Error) -> io::Error {
+fn map_broken_pipe(error: io::Error) -> io::Error {
     match error.kind() {
         ErrorKind::BrokenPipe => io::Error::new(ErrorKind::BrokenPipe, OutputClosed),
         _ => error,

@@ -21,7 +21,7 @@ struct Divergence {
 pub fn overview(history: &History) -> Vec<Sentence> {
     let mut summary = describe_divergences(history);
     for (index, entry) in history.entries.iter().enumerate() {
-        let wanted = match &entry.kind {
+        let is_notable = match &entry.kind {
             HistoryEvent::Up { .. } | HistoryEvent::Down | HistoryEvent::Cut { .. } | HistoryEvent::Mended { .. } => {
                 true
             }
@@ -29,7 +29,7 @@ pub fn overview(history: &History) -> Vec<Sentence> {
             HistoryEvent::Noted { weight, .. } => *weight == Severity::Alarm,
             _ => false,
         };
-        if wanted {
+        if is_notable {
             let node = entry.node.map_or(String::new(), |node| format!("{}: ", history.node(node)));
             summary.push(timed_sentence(history, index, &format!("{node}{}", describe::entry(history, entry))));
         }
@@ -38,8 +38,8 @@ pub fn overview(history: &History) -> Vec<Sentence> {
     summary
 }
 
-fn timed_sentence(history: &History, index: Index, what: &str) -> Sentence {
-    let text = format!("{}  {what}", describe::timestamp(history, history.entries[index].at_ms));
+fn timed_sentence(history: &History, index: Index, description: &str) -> Sentence {
+    let text = format!("{}  {description}", describe::timestamp(history, history.entries[index].at_ms));
     Sentence { text, entries: vec![index], messages: Vec::new() }
 }
 
@@ -58,8 +58,8 @@ fn describe_divergences(history: &History) -> Vec<Sentence> {
                     divergence.get_or_insert_with(|| Divergence { since: index, sides: BTreeMap::new() });
                 *divergence.sides.entry(sides).or_default() += next_ms - entry.at_ms;
             }
-            (None, Some(over)) => {
-                summary.extend(over.describe(history, Some(index)));
+            (None, Some(ended)) => {
+                summary.extend(ended.describe(history, Some(index)));
                 divergence = None;
             }
             (None, None) => {}

@@ -26,11 +26,11 @@ const MAX_TEXT_WIDTH: usize = 64;
 struct TimelineRow {
     at_ms: u64,
     node: Option<usize>,
-    what: String,
+    text: String,
     states: Vec<String>,
     /// The reasons of the refusals, if the line is about refused messages.
-    refused: Option<Vec<&'static str>>,
-    times: usize,
+    rejection_reasons: Option<Vec<&'static str>>,
+    repeat_count: usize,
     /// The step of the plan that led to this line.
     step: Option<Index>,
     /// Whether this line is a heading of the plan.
@@ -49,20 +49,29 @@ pub fn timeline(history: &History, detail: DetailLevel) -> String {
     };
     let entries = history.entries.iter().enumerate().filter(is_wanted).map(|(index, entry)| {
         let mut line = entry_row(history, entry);
-        let is_asked = matches!(entry.kind, HistoryEvent::Step { asked: true, .. }) && entry.node.is_some();
-        if is_asked && !hidden.contains(&index) {
-            line.what += "  (no response)";
+        let is_request = matches!(entry.kind, HistoryEvent::Step { asked: true, .. }) && entry.node.is_some();
+        if is_request && !hidden.contains(&index) {
+            line.text += "  (no response)";
         }
         (index, line)
     });
     // A message is listed before the first entry that was recorded after the message was sent.
     let messages = history.messages.iter().filter(|_| is_all).map(|message| {
-        let (what, node) = (describe::message(history, message), Some(message.from));
-        (message.sent_after, TimelineRow { at_ms: message.sent_ms, node, what, times: 1, ..TimelineRow::default() })
+        let (description, node) = (describe::message(history, message), Some(message.from));
+        (
+            message.sent_after,
+            TimelineRow {
+                at_ms: message.sent_ms,
+                node,
+                text: description,
+                repeat_count: 1,
+                ..TimelineRow::default()
+            },
+        )
     });
     let mut lines: Vec<(Index, TimelineRow)> = messages.chain(entries).collect();
     lines.sort_by_key(|(index, _)| *index);
-    let beginning = if is_all { 0 } else { startup_len(history) };
+    let beginning = if is_all { 0 } else { startup_entry_count(history) };
     let later = lines.split_off(lines.partition_point(|(index, _)| *index < beginning));
     let later = later.into_iter().map(|(_, line)| line);
     let table = render(history, &collapse_repeats(startup_line(lines).into_iter().chain(later)));
@@ -75,7 +84,8 @@ pub fn timeline(history: &History, detail: DetailLevel) -> String {
 /// Renumbers the states of a history, so that the letters begin with A when the plan begins. The many states through
 /// which nodes pass at startup and in routine events get the last letters, so that they do not shift all others.
 pub fn renumber_states(history: &mut History) {
-    let summary = history.entries[..startup_len(history)].iter().rposition(|entry| is_shown_by_default(&entry.kind));
+    let summary =
+        history.entries[..startup_entry_count(history)].iter().rposition(|entry| is_shown_by_default(&entry.kind));
     let shown = history.entries[summary.unwrap_or(0)..].iter().filter(|entry| is_shown_by_default(&entry.kind));
     let mut numbers: BTreeMap<usize, usize> = BTreeMap::new();
     for state in shown.chain(&history.entries).flat_map(|entry| entry.states.iter().flatten()) {
@@ -88,7 +98,7 @@ pub fn renumber_states(history: &mut History) {
 }
 
 /// The number of entries before the first step of the plan: until then nodes only start and find each other.
-pub(super) fn startup_len(history: &History) -> usize {
+pub(super) fn startup_entry_count(history: &History) -> usize {
     let is_plan = |kind: &HistoryEvent| {
         matches!(
             kind,
@@ -104,9 +114,9 @@ pub(super) fn startup_len(history: &History) -> usize {
 
 /// One line that summarises the start of the nodes, which is much the same in all runs.
 fn startup_line(mut lines: Vec<(Index, TimelineRow)>) -> Option<TimelineRow> {
-    let what = format!("cluster startup ({} events)", lines.len());
+    let description = format!("cluster startup ({} events)", lines.len());
     let (_, last) = lines.pop()?;
-    Some(TimelineRow { node: None, what, times: 1, step: None, refused: None, ..last })
+    Some(TimelineRow { node: None, text: description, repeat_count: 1, step: None, rejection_reasons: None, ..last })
 }
 
 /// Whether the usual timeline shows entries of this kind.
@@ -147,11 +157,11 @@ pub(super) fn category(kind: &HistoryEvent) -> &'static str {
 }
 
 fn entry_row(history: &History, entry: &Entry) -> TimelineRow {
-    let mut line = TimelineRow { at_ms: entry.at_ms, node: entry.node, times: 1, ..TimelineRow::default() };
-    line.what = describe::entry(history, entry);
+    let mut line = TimelineRow { at_ms: entry.at_ms, node: entry.node, repeat_count: 1, ..TimelineRow::default() };
+    line.text = describe::entry(history, entry);
     line.states = entry.states.iter().map(|state| state.map_or("·".into(), describe::state_label)).collect();
     match entry.kind {
-        HistoryEvent::Refused { reason, .. } => line.refused = Some(vec![reason]),
+        HistoryEvent::Refused { reason, .. } => line.rejection_reasons = Some(vec![reason]),
         HistoryEvent::Changed { step, .. } => line.step = step,
         HistoryEvent::Scene { .. } => line.heading = true,
         _ => {}
@@ -164,14 +174,19 @@ fn collapse_repeats(lines: impl Iterator<Item = TimelineRow>) -> Vec<TimelineRow
     let mut folded: Vec<TimelineRow> = Vec::new();
     for line in lines {
         match folded.last_mut() {
-            Some(known) if known.refused.is_some() && line.refused.is_some() => {
-                known.node = known.node.filter(|node| Some(*node) == line.node);
-                known.refused.as_mut().into_iter().for_each(|known| known.extend(line.refused.iter().flatten()));
-                known.states = line.states;
+            Some(previous) if previous.rejection_reasons.is_some() && line.rejection_reasons.is_some() => {
+                previous.node = previous.node.filter(|node| Some(*node) == line.node);
+                previous
+                    .rejection_reasons
+                    .as_mut()
+                    .into_iter()
+                    .for_each(|previous| previous.extend(line.rejection_reasons.iter().flatten()));
+                previous.states = line.states;
             }
-            Some(known) if known.node == line.node && known.what == line.what => {
-                known.times += usize::from(known.step.is_none() || known.step != line.step);
-                known.states = line.states;
+            Some(previous) if previous.node == line.node && previous.text == line.text => {
+                // Several changes from one step count as a single occurrence.
+                previous.repeat_count += usize::from(previous.step.is_none() || previous.step != line.step);
+                previous.states = line.states;
             }
             Some(_) | None => folded.push(line),
         }
@@ -180,20 +195,20 @@ fn collapse_repeats(lines: impl Iterator<Item = TimelineRow>) -> Vec<TimelineRow
 }
 
 fn row_text(line: &TimelineRow) -> String {
-    match (&line.refused, line.times) {
+    match (&line.rejection_reasons, line.repeat_count) {
         (Some(reasons), _) if reasons.len() > 1 => {
             let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
             reasons.iter().for_each(|reason| *counts.entry(reason).or_default() += 1);
-            let alone = counts.len() == 1;
-            let one = |(reason, count): (&&str, &usize)| match alone {
+            let has_one_reason = counts.len() == 1;
+            let one = |(reason, count): (&&str, &usize)| match has_one_reason {
                 true => reason.replace('_', " "),
                 false => format!("{count} {}", reason.replace('_', " ")),
             };
             let texts: Vec<String> = counts.iter().map(one).collect();
             format!("reject {} messages: {}", reasons.len(), texts.join(", "))
         }
-        (_, 1) => line.what.clone(),
-        (_, times) => format!("{}  ×{times}", line.what),
+        (_, 1) => line.text.clone(),
+        (_, times) => format!("{}  ×{times}", line.text),
     }
 }
 
@@ -201,6 +216,7 @@ fn row_text(line: &TimelineRow) -> String {
 fn wrap_words(text: &str, width: usize) -> Vec<String> {
     let mut pieces = vec![String::new()];
     for word in text.split_inclusive(' ') {
+        // Continuation lines are indented by two columns.
         let limit = if pieces.len() == 1 { width } else { width - 2 };
         let last = pieces.last_mut().expect("there is always one");
         if !last.is_empty() && last.chars().count() + word.trim_end().chars().count() > limit {
@@ -224,27 +240,27 @@ fn render(history: &History, lines: &[TimelineRow]) -> String {
         cells.collect::<Vec<_>>().join(" ")
     };
     let mut out = String::new();
-    let mut put = |text: &str| {
+    let mut write_line = |text: &str| {
         let _ = writeln!(out, "{}", text.trim_end());
     };
     let wide = describe::timestamp(history, 0).len().max(8);
-    put(&format!("{:>wide$}  {:<names$}  {:<fact$}  {}", "time", "node", "event", row(&history.nodes)));
-    for (line, what) in lines.iter().zip(&texts) {
+    write_line(&format!("{:>wide$}  {:<names$}  {:<fact$}  {}", "time", "node", "event", row(&history.nodes)));
+    for (line, description) in lines.iter().zip(&texts) {
         if line.heading {
-            put(&format!("\n{:>wide$}  {what}", ""));
+            write_line(&format!("\n{:>wide$}  {description}", ""));
             continue;
         }
         let time = describe::timestamp(history, line.at_ms);
         let node = line.node.map_or("", |node| history.node(node));
-        for (at, piece) in wrap_words(what, fact).iter().enumerate() {
+        for (at, piece) in wrap_words(description, fact).iter().enumerate() {
             match at {
-                0 => put(&format!("{time:>wide$}  {node:<names$}  {piece:<fact$}  {}", row(&line.states))),
-                _ => put(&format!("{:>wide$}  {:<names$}    {piece}", "", "")),
+                0 => write_line(&format!("{time:>wide$}  {node:<names$}  {piece:<fact$}  {}", row(&line.states))),
+                _ => write_line(&format!("{:>wide$}  {:<names$}    {piece}", "", "")),
             }
         }
     }
     if history.left_out > 0 {
-        put(&format!("{:>wide$}  {} more events were not recorded", "…", history.left_out));
+        write_line(&format!("{:>wide$}  {} more events were not recorded", "…", history.left_out));
     }
     out
 }

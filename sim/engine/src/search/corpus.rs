@@ -1,5 +1,5 @@
-//! The runs that a search keeps because they reached new coverage points, and the choice of the next one to branch
-//! from.
+//! The corpus of the coverage-guided search. As in a fuzzer, it keeps the runs that reached new coverage points, and
+//! chooses the one from which to derive the next plan.
 
 use super::counts::FingerprintCounts;
 use super::{CrashPoint, Exploration};
@@ -53,30 +53,31 @@ impl<P: Clone> Corpus<P> {
         if points.is_empty() {
             return;
         }
+        // Shuffle first, so that truncating keeps a random sample of the points.
         points.sort_by_key(|(point, _)| rng.at(*point).to_u64());
         points.truncate(MAX_NEW_POINTS);
         points.shrink_to_fit();
-        let kept =
+        let entry =
             CorpusEntry { plan: plan.clone(), moments: exploration.crash_points().to_vec(), points, branches: 0 };
         if self.runs.len() < MAX_RUNS {
-            return self.runs.push(kept);
+            return self.runs.push(entry);
         }
-        let lowest_price =
+        let min_penalty =
             |run: &CorpusEntry<P>| run.points.iter().map(|(point, _)| self.branch_penalty(run, *point)).min();
-        let worst = (0..MAX_RUNS).max_by_key(|index| lowest_price(&self.runs[*index]));
-        self.runs[worst.unwrap_or(0)] = kept;
+        let worst = (0..MAX_RUNS).max_by_key(|index| min_penalty(&self.runs[*index]));
+        self.runs[worst.unwrap_or(0)] = entry;
     }
 
     /// Chooses a run to branch from, and the time of one of its points. It prefers rare points, and runs with few
     /// branches.
     pub fn choose_branch_point(&mut self, rng: KeyedRng) -> Option<(&CorpusEntry<P>, u64)> {
-        let draw = |number: u64| {
+        let sample = |number: u64| {
             let index = rng.at(number).at(0).below(self.runs.len() as u64) as usize;
             let run = self.runs.get(index)?;
             let (point, at_ms) = run.points[rng.at(number).at(1).below(run.points.len() as u64) as usize];
             Some((self.branch_penalty(run, point), index, at_ms))
         };
-        let (_, index, at_ms) = (0..TOURNAMENT_SIZE).filter_map(draw).min()?;
+        let (_, index, at_ms) = (0..TOURNAMENT_SIZE).filter_map(sample).min()?;
         self.runs[index].branches += 1;
         Some((&self.runs[index], at_ms))
     }

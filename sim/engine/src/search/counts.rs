@@ -1,4 +1,5 @@
-//! Counts fingerprints in a table of fixed size, so that memory stays bounded however long a search runs.
+//! Counts how often the guided search has seen each fingerprint, the hash of a coverage point or of a plan's feature.
+//! The table has a fixed size, so memory stays bounded however long a search runs.
 
 /// The number of counters. Fingerprints that share a counter look more common than they are.
 const SLOTS: usize = 1 << 20;

@@ -23,13 +23,14 @@ use crate::world::{Plan as _, RunMode, Verdict, World};
 /// The number of candidates that compete for a fresh run, and for a branch.
 const FRESH_CANDIDATES: u64 = 12;
 const BRANCH_CANDIDATES: u64 = 4;
-/// The share of fresh runs that have a single candidate, in thousandths. They test what an [`PlanOutline`] undervalues.
-const UNSELECTED_PERMILLE: u64 = 250;
+/// The share of fresh runs that have a single candidate, in thousandths. They test what a [`PlanOutline`]
+/// undervalues.
+const SINGLE_CANDIDATE_PERMILLE: u64 = 250;
 /// The share of runs that branch from a kept run approaches this limit, in thousandths. It starts at zero, because
 /// independent plans cover more than branches as long as most of them are still new.
 const BRANCH_PERMILLE: u64 = 500;
 /// After this many runs, the share of branches is half of its limit.
-const RAMP_RUNS: u64 = 1_000;
+const BRANCH_RAMP_UP_RUNS: u64 = 1_000;
 /// The share of runs that branch from a kept run if the search began with a scenario, in thousandths. The others run
 /// the scenario with another seed.
 const SCENARIO_BRANCH_PERMILLE: u64 = 900;
@@ -40,18 +41,18 @@ pub struct Explorer<'a, W: World> {
     scenario: Option<W::Plan>,
     rng: KeyedRng,
     corpus: Corpus<W::Plan>,
-    /// How many runs had each feature of an [`PlanOutline`].
+    /// How many runs had each feature of a [`PlanOutline`].
     features: FingerprintCounts,
     runs: u64,
-    /// The number of runs that were no branch.
-    fresh: u64,
+    /// The number of runs that did not branch from another.
+    fresh_count: u64,
 }
 
 impl<'a, W: World> Explorer<'a, W> {
     /// A search that begins with generated plans. `start` determines all its random choices.
     pub fn new(world: &'a W, start: u64) -> Self {
         let (corpus, features) = (Corpus::default(), FingerprintCounts::default());
-        Explorer { world, scenario: None, rng: KeyedRng::new(start, 0), corpus, features, runs: 0, fresh: 0 }
+        Explorer { world, scenario: None, rng: KeyedRng::new(start, 0), corpus, features, runs: 0, fresh_count: 0 }
     }
 
     /// A search in which every plan derives from this scenario. Its first run is the scenario itself.
@@ -85,29 +86,29 @@ impl<'a, W: World> Explorer<'a, W> {
     fn branched_plan(&mut self, rng: KeyedRng) -> Option<(W::Plan, PlanOutline)> {
         let share = match self.scenario {
             Some(_) => SCENARIO_BRANCH_PERMILLE,
-            None => BRANCH_PERMILLE * self.runs / (self.runs + RAMP_RUNS),
+            None => BRANCH_PERMILLE * self.runs / (self.runs + BRANCH_RAMP_UP_RUNS),
         };
         if !rng.at(0).permille(share) {
             return None;
         }
-        let (kept, at_ms) = self.corpus.choose_branch_point(rng.at(1))?;
-        let branch = |rng| self.world.branch(&Branch::new(&kept.plan, at_ms, &kept.moments, rng));
+        let (entry, at_ms) = self.corpus.choose_branch_point(rng.at(1))?;
+        let branch = |rng| self.world.branch(&Branch::new(&entry.plan, at_ms, &entry.moments, rng));
         best_candidate(self.world, &self.features, rng.at(2), BRANCH_CANDIDATES, branch)
     }
 
     /// A plan that derives from no earlier run.
     fn fresh_plan(&mut self, rng: KeyedRng) -> (W::Plan, PlanOutline) {
-        self.fresh += 1;
+        self.fresh_count += 1;
         if let Some(mut plan) = self.scenario.clone() {
-            if self.fresh > 1 {
+            if self.fresh_count > 1 {
                 plan.reseed(rng.to_u64() >> 32);
             }
             let outline = plan_outline(self.world, &plan);
             return (plan, outline);
         }
         // Consecutive seeds, so that a world can alternate between its kinds of plans.
-        let seed = (self.rng.to_u64() >> 32) + self.fresh;
-        let count = if rng.at(u64::MAX).permille(UNSELECTED_PERMILLE) { 1 } else { FRESH_CANDIDATES };
+        let seed = (self.rng.to_u64() >> 32) + self.fresh_count;
+        let count = if rng.at(u64::MAX).permille(SINGLE_CANDIDATE_PERMILLE) { 1 } else { FRESH_CANDIDATES };
         let best =
             best_candidate(self.world, &self.features, rng, count, |rng| Some(self.world.candidate(seed, rng)));
         best.expect("there is at least one candidate")
@@ -134,6 +135,7 @@ fn best_candidate<W: World>(
     for plan in (0..count).filter_map(|number| generate(rng.at(number))) {
         let outline = plan_outline(world, &plan);
         if outline.features.is_empty() {
+            // Without features the candidates cannot be compared, so generating more would be wasted work.
             return Some((plan, outline));
         }
         let novelty: f64 = outline.features.iter().map(|feature| 1.0 / (1.0 + f64::from(seen.get(*feature)))).sum();
@@ -145,20 +147,22 @@ fn best_candidate<W: World>(
     best.map(|(_, plan, outline)| (plan, outline))
 }
 
-/// The guided counterpart of [`hunt::hunt`](crate::hunt::hunt): searches until a plan fails with the bug of this world
-/// and passes without it, or the CPU time is used up. [`Detection::seed`] is `start`, which does not generate the plan.
-pub fn find_mutant<W: World>(world: &W, start: u64, most: Duration) -> SearchOutcome<W::Plan> {
+/// The guided counterpart of [`mutant_search::find_mutant`](crate::mutant_search::find_mutant): searches until a plan
+/// fails with the world's mutant and passes without it, or the CPU time is used up. [`Detection::seed`] is `start`,
+/// which does not generate the plan.
+pub fn find_mutant<W: World>(world: &W, start: u64, cpu_limit: Duration) -> SearchOutcome<W::Plan> {
     let before = thread_cpu_time();
     let mut explorer = Explorer::new(world, start);
-    let passes_without_bug =
-        |plan: &W::Plan| world.with_bug(None).is_some_and(|sound| sound.run(plan, RunMode::Plain).failure.is_none());
+    let passes_without_bug = |plan: &W::Plan| {
+        world.with_bug(None).is_some_and(|baseline| baseline.run(plan, RunMode::Plain).failure.is_none())
+    };
     loop {
         let (plan, verdict) = explorer.run_next();
         let failure = verdict.failure.filter(|_| passes_without_bug(&plan));
-        let spent = thread_cpu_time().saturating_sub(before);
-        if failure.is_some() || spent >= most {
-            let catch = failure.map(|failure| Detection { seed: start, plan, failure });
-            return SearchOutcome { catch, runs: explorer.runs, spent };
+        let cpu_time = thread_cpu_time().saturating_sub(before);
+        if failure.is_some() || cpu_time >= cpu_limit {
+            let detection = failure.map(|failure| Detection { seed: start, plan, failure });
+            return SearchOutcome { catch: detection, runs: explorer.runs, spent: cpu_time };
         }
     }
 }

@@ -94,6 +94,7 @@ pub fn confirm(world: &impl World, scenario: Option<&Scenario>, run: &Run, elaps
         return changed;
     }
     match replay(world, replay_arguments(scenario, run.seed), elapsed) {
+        // The file may have been edited during the replay, which must not be reported as nondeterminism.
         Ok(replay) => changed().unwrap_or_else(|| ReplayOutcome::from_run(run).compare(&replay)),
         Err(reason) => Confirmation::Unavailable(reason),
     }
@@ -108,7 +109,7 @@ pub fn confirm_file(world: &impl World, file: &Path, run: &Run, elapsed: Duratio
 /// Replays the plan that these arguments select in a fresh process.
 fn replay(world: &impl World, selection: Vec<String>, elapsed: Duration) -> Result<ReplayOutcome, String> {
     let arguments = [vec!["replay".into()], selection, world.arguments(), vec!["--json".into()]];
-    let ended = run_again(&arguments.concat(), TIMEOUT + elapsed * TIMEOUT_FACTOR);
+    let ended = run_subprocess(&arguments.concat(), TIMEOUT + elapsed * TIMEOUT_FACTOR);
     let (status, output) = ended.map_err(|error| error.to_string())?;
     // The system under test may print lines of its own.
     let outcome = output.lines().rev().find_map(|line| serde_json::from_str(line).ok());
@@ -116,13 +117,14 @@ fn replay(world: &impl World, selection: Vec<String>, elapsed: Duration) -> Resu
 }
 
 /// Runs this program with other arguments, and returns its exit status and its standard output.
-fn run_again(arguments: &[String], timeout: Duration) -> io::Result<(ExitStatus, String)> {
-    let mut command = Command::new(this_program()?);
+fn run_subprocess(arguments: &[String], timeout: Duration) -> io::Result<(ExitStatus, String)> {
+    let mut command = Command::new(current_executable()?);
     // In its own process group, the replay survives the Ctrl-C that asks the seed runner to finish its current seeds.
     command.args(arguments).process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut child = command.spawn()?;
     let mut stdout = child.stdout.take().expect("standard output is a pipe");
     let (sender, receiver) = mpsc::channel();
+    // Reading from a pipe has no timeout, so another thread reads while this one waits.
     thread::spawn(move || {
         let mut bytes = Vec::new();
         sender.send(stdout.read_to_end(&mut bytes).map(|_| bytes))
@@ -136,7 +138,7 @@ fn run_again(arguments: &[String], timeout: Duration) -> io::Result<(ExitStatus,
 }
 
 /// The path of the running program. On Linux it names the same build even after a compiler has replaced the file.
-fn this_program() -> io::Result<PathBuf> {
+fn current_executable() -> io::Result<PathBuf> {
     let running = Path::new("/proc/self/exe");
     if running.exists() { Ok(running.to_owned()) } else { std::env::current_exe() }
 }

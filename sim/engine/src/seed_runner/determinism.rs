@@ -32,7 +32,7 @@ pub struct Difference {
 impl Program {
     /// Runs each seed alone, then all in one process on one thread, then on `threads` threads in descending order.
     pub fn compare_with_itself(&self, seeds: Seeds, threads: NonZero<usize>) -> Result<Vec<Difference>, String> {
-        let alone = self.traces_alone(seeds, threads)?;
+        let alone = self.isolated_traces(seeds, threads)?;
         let (range, jobs) = (seeds.to_string(), threads.to_string());
         let in_sequence = self.start(&["traces", "--seeds", &range])?;
         let in_parallel = self.start(&["traces", "--seeds", &range, "--jobs", &jobs, "--descending"])?;
@@ -79,11 +79,12 @@ impl Program {
     }
 
     /// Runs each seed in a process of its own, `at_once` at a time.
-    fn traces_alone(&self, seeds: Seeds, at_once: NonZero<usize>) -> Result<TraceHashes, String> {
+    fn isolated_traces(&self, seeds: Seeds, at_once: NonZero<usize>) -> Result<TraceHashes, String> {
         let mut traces = TraceHashes::new();
         for first in (seeds.first..seeds.end).step_by(at_once.get()) {
             let batch = (first..seeds.end).take(at_once.get()).map(|seed| Seeds { first: seed, end: seed + 1 });
             let started = batch.map(|one| Ok((self.start(&["traces", "--seeds", &one.to_string()])?, one)));
+            // Collecting starts all processes of the batch before waiting for any of them.
             for (child, one) in started.collect::<Result<Vec<_>, String>>()? {
                 traces.extend(self.read_traces(child, one)?);
             }

@@ -123,13 +123,13 @@ pub enum StopReason {
 impl Header {
     pub fn new(config: &RunnerConfig<impl World>) -> Header {
         let RunnerConfig { world, scenario, seeds, shard, .. } = config;
-        let (build, planted) = (world.build(), world.bug().map(str::to_owned));
+        let (build, mutant) = (world.build(), world.bug().map(str::to_owned));
         let (world, scenario) = (world.name().to_owned(), scenario.as_ref().map(Scenario::id));
         Header {
             form: FORMAT_VERSION,
             build,
             world,
-            planted,
+            planted: mutant,
             scenario,
             seeds: vec![*seeds],
             shard: *shard,
@@ -149,19 +149,19 @@ pub fn replay_command(world: &impl World, scenario: Option<&Scenario>, seed: u64
 }
 
 /// The command line that runs a subcommand of the world's program on a seed or a file.
-pub fn command_line(world: &impl World, subcommand: &str, of: &str) -> String {
+pub fn command_line(world: &impl World, subcommand: &str, target: &str) -> String {
     let arguments: String = world.arguments().iter().map(|argument| format!(" {argument}")).collect();
-    format!("{} {subcommand} {of}{arguments}", world.program())
+    format!("{} {subcommand} {target}{arguments}", world.program())
 }
 
 impl FailedSeed {
     /// The JSON line that reports a failed run. `None` if the run did not fail.
-    pub fn from_result(done: &SeedResult, config: &RunnerConfig<impl World>) -> Option<FailedSeed> {
-        let SeedResult { run, confirmation, kept } = done;
+    pub fn from_result(result: &SeedResult, config: &RunnerConfig<impl World>) -> Option<FailedSeed> {
+        let SeedResult { run, confirmation, kept: saved } = result;
         let failure = run.verdict.failure.clone()?;
         let (reproduced, divergence) = match confirmation {
             Some(Confirmation::Reproduced) => (Some(true), None),
-            Some(Confirmation::Diverged(how)) => (Some(false), Some(how.clone())),
+            Some(Confirmation::Diverged(difference)) => (Some(false), Some(difference.clone())),
             Some(Confirmation::Unavailable(_)) | None => (None, None),
         };
         Some(FailedSeed {
@@ -173,14 +173,14 @@ impl FailedSeed {
             replay: replay_command(&config.world, config.scenario.as_ref(), run.seed),
             reproduced,
             divergence,
-            kept: kept.as_ref().and_then(|kept| Some(kept.as_ref().ok()?.file.display().to_string())),
+            kept: saved.as_ref().and_then(|saved| Some(saved.as_ref().ok()?.file.display().to_string())),
         })
     }
 
     /// The line that reports this failure as a simulator bug, if a fresh process did not reproduce it.
     pub fn simulator_bug(&self) -> Option<String> {
-        let how = self.divergence.as_ref()?;
-        Some(format!("SIMULATOR BUG: this failure does not reproduce in a fresh process: {how}"))
+        let difference = self.divergence.as_ref()?;
+        Some(format!("SIMULATOR BUG: this failure does not reproduce in a fresh process: {difference}"))
     }
 
     /// The failure in one sentence.

@@ -14,10 +14,10 @@ const MAX_LISTED_SHARDS: usize = 20;
 pub struct ShardOutput {
     /// The file that this machine's output was read from.
     file: String,
-    head: Header,
+    header: Header,
     failed: Vec<FailedSeed>,
     /// The totals. `None` if the output ends before them.
-    sum: Option<RunTotals>,
+    totals: Option<RunTotals>,
 }
 
 /// The merged results of all machines, with the failures in the order of their seeds.
@@ -30,26 +30,26 @@ pub struct MergedResults {
 /// Reads a file with the output of one machine, or of several in a row. An error names the first line that is invalid
 /// or stands in the wrong place.
 pub fn read(file: &str, text: &str) -> Result<Vec<ShardOutput>, String> {
-    let mut parts: Vec<ShardOutput> = Vec::new();
+    let mut outputs: Vec<ShardOutput> = Vec::new();
     for (at, text) in text.lines().enumerate().filter(|(_, text)| !text.trim().is_empty()) {
-        let wrong = |what: &dyn Display| format!("{file}:{}: {what}", at + 1);
-        check_version(text).map_err(|what| wrong(&what))?;
-        let line: OutputLine = serde_json::from_str(text).map_err(|error| wrong(&error))?;
-        let open = parts.last_mut().filter(|part| part.sum.is_none());
+        let located = |problem: &dyn Display| format!("{file}:{}: {problem}", at + 1);
+        check_version(text).map_err(|problem| located(&problem))?;
+        let line: OutputLine = serde_json::from_str(text).map_err(|error| located(&error))?;
+        let open = outputs.last_mut().filter(|output| output.totals.is_none());
         match (line, open) {
-            (OutputLine::Head(head), _) => {
-                parts.push(ShardOutput { file: file.to_owned(), head, failed: Vec::new(), sum: None });
+            (OutputLine::Head(header), _) => {
+                outputs.push(ShardOutput { file: file.to_owned(), header, failed: Vec::new(), totals: None });
             }
-            (OutputLine::Failed(failed), Some(part)) => part.failed.push(failed),
-            (OutputLine::Sum(sum), Some(part)) => part.sum = Some(sum),
+            (OutputLine::Failed(failed), Some(output)) => output.failed.push(failed),
+            (OutputLine::Sum(totals), Some(output)) => output.totals = Some(totals),
             (OutputLine::Failed(_) | OutputLine::Sum(_), None) => {
-                return Err(wrong(&"this line is not preceded by a `head` line"));
+                return Err(located(&"this line is not preceded by a `head` line"));
             }
         }
     }
-    match parts.is_empty() {
+    match outputs.is_empty() {
         true => Err(format!("{file} is empty; expected the output of `fuzz --json`")),
-        false => Ok(parts),
+        false => Ok(outputs),
     }
 }
 
@@ -65,37 +65,37 @@ fn check_version(text: &str) -> Result<(), String> {
 }
 
 /// Merges the outputs of several machines. An error says which of them do not belong together, and why.
-pub fn merge(parts: &[ShardOutput], mode_name: fn(&str) -> &str) -> Result<MergedResults, String> {
-    let first = parts.first().ok_or("there is nothing to merge")?;
-    for part in parts {
-        check_compatible(first, part, mode_name)?;
-        if !part.head.missing.is_empty() {
-            let missing = part.head.missing.join(", ");
+pub fn merge(outputs: &[ShardOutput], mode_name: fn(&str) -> &str) -> Result<MergedResults, String> {
+    let first = outputs.first().ok_or("there is nothing to merge")?;
+    for output in outputs {
+        check_compatible(first, output, mode_name)?;
+        if !output.header.missing.is_empty() {
+            let missing = output.header.missing.join(", ");
             return Err(format!(
                 "{} is an incomplete merge (missing: {missing}); merge the original files instead",
-                part.file
+                output.file
             ));
         }
     }
-    for (at, one) in parts.iter().enumerate() {
-        parts[at + 1..].iter().try_for_each(|other| check_disjoint(one, other))?;
+    for (at, one) in outputs.iter().enumerate() {
+        outputs[at + 1..].iter().try_for_each(|other| check_disjoint(one, other))?;
     }
-    let mut sum = RunTotals::default();
-    parts.iter().filter_map(|part| part.sum.as_ref()).for_each(|part| sum.merge(part));
-    let failed: BTreeSet<FailedSeed> = parts.iter().flat_map(|part| part.failed.iter().cloned()).collect();
-    let head = Header {
-        seeds: merge_ranges(parts),
+    let mut totals = RunTotals::default();
+    outputs.iter().filter_map(|output| output.totals.as_ref()).for_each(|output| totals.merge(output));
+    let failed: BTreeSet<FailedSeed> = outputs.iter().flat_map(|output| output.failed.iter().cloned()).collect();
+    let header = Header {
+        seeds: merge_ranges(outputs),
         shard: Shard::WHOLE,
-        missing: missing_shards(parts),
-        ..first.head.clone()
+        missing: missing_shards(outputs),
+        ..first.header.clone()
     };
-    Ok(MergedResults { head, failed: failed.into_iter().collect(), sum })
+    Ok(MergedResults { head: header, failed: failed.into_iter().collect(), sum: totals })
 }
 
 fn check_compatible(one: &ShardOutput, other: &ShardOutput, mode_name: fn(&str) -> &str) -> Result<(), String> {
-    let (a, b) = (&one.head, &other.head);
-    let mutant = |head: &Header| head.planted.clone().unwrap_or_else(|| "none".into());
-    let scenario = |head: &Header| head.scenario.as_ref().map_or("none".into(), |scenario| scenario.hash.clone());
+    let (a, b) = (&one.header, &other.header);
+    let mutant = |header: &Header| header.planted.clone().unwrap_or_else(|| "none".into());
+    let scenario = |header: &Header| header.scenario.as_ref().map_or("none".into(), |scenario| scenario.hash.clone());
     for (kind, a, b) in [
         ("commit", a.build.commit.clone(), b.build.commit.clone()),
         ("lock file", a.build.lock.clone(), b.build.lock.clone()),
@@ -113,7 +113,7 @@ fn check_compatible(one: &ShardOutput, other: &ShardOutput, mode_name: fn(&str) 
 
 /// Refuses the outputs of two machines that may have seeds in common. Different shares of one range never overlap.
 fn check_disjoint(one: &ShardOutput, other: &ShardOutput) -> Result<(), String> {
-    let (a, b) = (&one.head, &other.head);
+    let (a, b) = (&one.header, &other.header);
     if a.seeds == b.seeds && a.shard.of == b.shard.of && a.shard.number != b.shard.number {
         return Ok(());
     }
@@ -127,28 +127,28 @@ fn check_disjoint(one: &ShardOutput, other: &ShardOutput) -> Result<(), String> 
 }
 
 /// The shares of the seeds for which there is no output, or whose output has no totals.
-fn missing_shards(parts: &[ShardOutput]) -> Vec<String> {
+fn missing_shards(outputs: &[ShardOutput]) -> Vec<String> {
     let mut shards: BTreeMap<(&[Seeds], u64), BTreeSet<u64>> = BTreeMap::new();
-    for ShardOutput { head, .. } in parts {
-        shards.entry((&head.seeds, head.shard.of)).or_default().insert(head.shard.number);
+    for ShardOutput { header, .. } in outputs {
+        shards.entry((&header.seeds, header.shard.of)).or_default().insert(header.shard.number);
     }
     let name = |seeds: &[Seeds], shard: Shard| format!("shard {shard} of {}", Seeds::format_list(seeds));
     let mut missing = Vec::new();
     for ((seeds, of), present) in shards {
         let absent = (1..=of).filter(|number| !present.contains(number));
         missing.extend(absent.take(MAX_LISTED_SHARDS).map(|number| name(seeds, Shard { number, of })));
-        let unnamed = (of - present.len() as u64).saturating_sub(MAX_LISTED_SHARDS as u64);
-        missing.extend((unnamed > 0).then(|| format!("{unnamed} more")));
+        let unlisted = (of - present.len() as u64).saturating_sub(MAX_LISTED_SHARDS as u64);
+        missing.extend((unlisted > 0).then(|| format!("{unlisted} more")));
     }
-    for ShardOutput { file, head, .. } in parts.iter().filter(|part| part.sum.is_none()) {
-        missing.push(format!("the totals of {} ({file} is truncated)", name(&head.seeds, head.shard)));
+    for ShardOutput { file, header, .. } in outputs.iter().filter(|output| output.totals.is_none()) {
+        missing.push(format!("the totals of {} ({file} is truncated)", name(&header.seeds, header.shard)));
     }
     missing
 }
 
 /// All seed ranges in order, adjacent ones joined.
-fn merge_ranges(parts: &[ShardOutput]) -> Vec<Seeds> {
-    let ranges: BTreeSet<Seeds> = parts.iter().flat_map(|part| part.head.seeds.iter().copied()).collect();
+fn merge_ranges(outputs: &[ShardOutput]) -> Vec<Seeds> {
+    let ranges: BTreeSet<Seeds> = outputs.iter().flat_map(|output| output.header.seeds.iter().copied()).collect();
     let mut joined: Vec<Seeds> = Vec::new();
     for seeds in ranges {
         match joined.last_mut().filter(|last| last.end == seeds.first) {

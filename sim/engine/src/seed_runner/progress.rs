@@ -29,13 +29,13 @@ impl Progress {
     }
 
     /// Moves the progress bar, or prints a plain line if the last one is old enough.
-    pub fn update(&mut self, sum: &RunTotals) {
+    pub fn update(&mut self, totals: &RunTotals) {
         if let Some(bar) = &self.bar {
-            bar.set_position(sum.seeds);
-            bar.set_message(self.status_text(sum));
+            bar.set_position(totals.seeds);
+            bar.set_message(self.status_text(totals));
         } else if self.last_printed.elapsed() >= PRINT_INTERVAL {
             self.last_printed = Instant::now();
-            print_note(&format!("{}/{} seeds  {}", sum.seeds, sum.planned, self.status_text(sum)));
+            print_note(&format!("{}/{} seeds  {}", totals.seeds, totals.planned, self.status_text(totals)));
         }
     }
 
@@ -52,17 +52,17 @@ impl Progress {
         self.bar.iter().for_each(ProgressBar::finish_and_clear);
     }
 
-    fn status_text(&self, sum: &RunTotals) -> String {
-        let (wall, cpu) = (format_rate(sum.seeds, sum.wall_ms), format_rate(sum.seeds, sum.cpu_ms));
-        let left = self.remaining_s(sum).map_or(String::new(), |left| format!("{left} s left  "));
-        format!("{wall}/s  {cpu} per CPU-s  {left}{} failed", sum.failed)
+    fn status_text(&self, totals: &RunTotals) -> String {
+        let (wall, cpu) = (format_rate(totals.seeds, totals.wall_ms), format_rate(totals.seeds, totals.cpu_ms));
+        let left = self.remaining_s(totals).map_or(String::new(), |left| format!("{left} s left  "));
+        format!("{wall}/s  {cpu} per CPU-s  {left}{} failed", totals.failed)
     }
 
     /// The seconds that are left: by the rate so far, or until the budget is used up if that is sooner.
-    fn remaining_s(&self, sum: &RunTotals) -> Option<u64> {
-        let seeds = u128::from(sum.planned.saturating_sub(sum.seeds));
-        let by_rate = (seeds * u128::from(sum.wall_ms)).checked_div(u128::from(sum.seeds));
-        let by_budget = self.budget.map(|budget| budget.as_millis().saturating_sub(u128::from(sum.wall_ms)));
+    fn remaining_s(&self, totals: &RunTotals) -> Option<u64> {
+        let seeds = u128::from(totals.planned.saturating_sub(totals.seeds));
+        let by_rate = (seeds * u128::from(totals.wall_ms)).checked_div(u128::from(totals.seeds));
+        let by_budget = self.budget.map(|budget| budget.as_millis().saturating_sub(u128::from(totals.wall_ms)));
         let left_ms = by_rate.into_iter().chain(by_budget).min()?;
         Some(left_ms.div_ceil(1000) as u64)
     }

@@ -65,7 +65,7 @@ pub fn replay_arguments(scenario: Option<&Scenario>, seed: u64) -> Vec<String> {
 /// The shell command that replays a plan file in this world, with another seed if one is given.
 pub fn replay_file(world: &impl World, file: &Path, seed: Option<u64>) -> String {
     let seed = seed.map_or(String::new(), |seed| format!(" --seed {seed}"));
-    command_line(world, "replay", &format!("{}{seed}", shell_word(&file_argument(file))))
+    command_line(world, "replay", &format!("{}{seed}", shell_quote(&file_argument(file))))
 }
 
 /// A path as an argument that cannot be mistaken for a seed or an option.
@@ -75,7 +75,7 @@ pub(super) fn file_argument(file: &Path) -> String {
 }
 
 /// Quotes a word for a POSIX shell, if necessary.
-fn shell_word(word: &str) -> String {
+fn shell_quote(word: &str) -> String {
     match word.chars().all(|c| c.is_alphanumeric() || "/._-+,:@".contains(c)) {
         true => word.to_owned(),
         false => format!("'{}'", word.replace('\'', r"'\''")),

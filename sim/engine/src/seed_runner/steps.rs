@@ -1,4 +1,5 @@
-//! Totals of the steps that runs began, and of those that were skipped because their target was missing.
+//! Counts the plan steps that simulation runs started, and those that were skipped because their target did not
+//! exist.
 //!
 //! A world reports both numbers in [`Verdict::reached`], under two reserved names that are not listed as situations.
 

@@ -9,26 +9,26 @@ use super::steps::StepTotals;
 use crate::world::Build;
 
 /// Formats the results of one machine, or the merged results of several.
-pub fn format_summary(head: &Header, failed: &[FailedSeed], sum: &RunTotals) -> String {
+pub fn format_summary(header: &Header, failed: &[FailedSeed], totals: &RunTotals) -> String {
     let mut text = String::new();
     // Writing to a string cannot fail.
-    let _ = write(&mut text, head, failed, sum);
+    let _ = write(&mut text, header, failed, totals);
     text
 }
 
-fn write(text: &mut String, head: &Header, failed: &[FailedSeed], sum: &RunTotals) -> fmt::Result {
-    let RunTotals { planned, seeds, wall_ms, cpu_ms, counts, converged_ms, .. } = sum;
-    let share = if head.shard.of == 1 { String::new() } else { format!(", shard {}", head.shard) };
-    let ending = match sum.ended {
+fn write(text: &mut String, header: &Header, failed: &[FailedSeed], totals: &RunTotals) -> fmt::Result {
+    let RunTotals { planned, seeds, wall_ms, cpu_ms, counts, converged_ms, .. } = totals;
+    let share = if header.shard.of == 1 { String::new() } else { format!(", shard {}", header.shard) };
+    let stop_note = match totals.ended {
         StopReason::All => "",
         StopReason::Budget => "; time limit reached",
         StopReason::Failures => "; failure limit reached",
         StopReason::Interrupted => "; interrupted",
     };
-    let (ranges, passed) = (Seeds::format_list(&head.seeds), seeds - sum.failed);
-    let scenario = head.scenario.as_ref().map_or(String::new(), |scenario| format!(" for {}", scenario.file));
-    write!(text, "{seeds} of {planned} seeds in {ranges}{share}{scenario}, {} mode: ", head.world)?;
-    writeln!(text, "{passed} passed, {} failed{ending}", sum.failed)?;
+    let (ranges, passed) = (Seeds::format_list(&header.seeds), seeds - totals.failed);
+    let scenario = header.scenario.as_ref().map_or(String::new(), |scenario| format!(" for {}", scenario.file));
+    write!(text, "{seeds} of {planned} seeds in {ranges}{share}{scenario}, {} mode: ", header.world)?;
+    writeln!(text, "{passed} passed, {} failed{stop_note}", totals.failed)?;
     let (wall_s, cpu_s) = (*wall_ms as f64 / 1000.0, *cpu_ms as f64 / 1000.0);
     let (wall, cpu) = (format_rate(*seeds, *wall_ms), format_rate(*seeds, *cpu_ms));
     writeln!(text, "  {wall_s:.1} s, {wall} seeds per second; {cpu_s:.1} CPU-s, {cpu} seeds per CPU-second")?;
@@ -36,8 +36,8 @@ fn write(text: &mut String, head: &Header, failed: &[FailedSeed], sum: &RunTotal
     let (calls, faults, delivered) = (mean(counts.calls), mean(counts.faults), mean(counts.delivered));
     write!(text, "  average per run: {calls} calls, {faults} faults, {delivered} frames delivered, ")?;
     writeln!(text, "{} events", mean(counts.events))?;
-    if !sum.steps.is_empty() {
-        let StepTotals { total, missing_target, missing_target_permille } = sum.steps;
+    if !totals.steps.is_empty() {
+        let StepTotals { total, missing_target, missing_target_permille } = totals.steps;
         let percent = missing_target_permille as f64 / 10.0;
         writeln!(
             text,
@@ -48,16 +48,16 @@ fn write(text: &mut String, head: &Header, failed: &[FailedSeed], sum: &RunTotal
     let (median, p99, max) = (at(500), at(990), at(1000));
     write!(text, "  convergence after the heal: p50 {median}, p99 {p99}, max {max}, ")?;
     writeln!(text, "over {} runs", converged_ms.count())?;
-    if !sum.coverage.is_empty() {
+    if !totals.coverage.is_empty() {
         writeln!(text, "\n  {:<36} {:>9} {:>11}", "coverage", "runs", "hits")?;
-        for (situation, HitCounts { runs, times }) in &sum.coverage {
+        for (situation, HitCounts { runs, times }) in &totals.coverage {
             let runs = if *runs == 0 { "never".into() } else { runs.to_string() };
             writeln!(text, "  {situation:<36} {runs:>9} {times:>11}")?;
         }
         writeln!(text)?;
     }
-    if head.build != Build::default() {
-        writeln!(text, "  {}", head.build)?;
+    if header.build != Build::default() {
+        writeln!(text, "  {}", header.build)?;
     }
     write_failures(text, failed, *seeds)
 }

@@ -113,13 +113,13 @@ fn run_workers<W: World>(
     let started = Instant::now();
     let (next, failed, stop) = (AtomicU64::new(0), AtomicU64::new(0), AtomicBool::new(false));
     thread::scope(|scope| {
-        let (out, results) = mpsc::sync_channel(QUEUE_PER_WORKER * config.jobs);
+        let (sender, results) = mpsc::sync_channel(QUEUE_PER_WORKER * config.jobs);
         for _ in 0..config.jobs {
-            let out = out.clone();
-            scope.spawn(|| run_worker(config, &next, &failed, &stop, out));
+            let sender = sender.clone();
+            scope.spawn(|| run_worker(config, &next, &failed, &stop, sender));
         }
         // Only the workers may keep senders, so that the channel disconnects when the last one exits.
-        drop(out);
+        drop(sender);
         let mut totals = RunTotals::new(config.shard.count(config.seeds), &config.world.situations());
         let mut last_report = started;
         let result = loop {
@@ -132,9 +132,9 @@ fn run_workers<W: World>(
                 Err(RecvTimeoutError::Disconnected) => break Ok(()),
             };
             if totals.ended == StopReason::All
-                && let Some(why) = stop_reason(config, interrupt, &totals, started)
+                && let Some(reason) = stop_reason(config, interrupt, &totals, started)
             {
-                totals.ended = why;
+                totals.ended = reason;
                 stop.store(true, Ordering::Relaxed);
             }
             if result.is_ok() && last_report.elapsed() >= PROGRESS_INTERVAL {
@@ -187,7 +187,7 @@ fn run_worker<W: World>(
     next: &AtomicU64,
     failed: &AtomicU64,
     stop: &AtomicBool,
-    out: SyncSender<SeedResult>,
+    sender: SyncSender<SeedResult>,
 ) {
     while !stop.load(Ordering::Relaxed) {
         let index = next.fetch_add(1, Ordering::Relaxed);
@@ -196,14 +196,15 @@ fn run_worker<W: World>(
         let run = run_plan(&config.world, seed, || plan_for_seed(&config.world, scenario, seed));
         let failure = run.verdict.failure.as_ref();
         if failure.is_some() && failed.fetch_add(1, Ordering::Relaxed) + 1 >= config.failures {
+            // Stop the other workers now: confirming and shrinking delay this result's arrival at the main thread.
             stop.store(true, Ordering::Relaxed);
         }
         let confirms = failure.is_some() && config.confirms;
         let confirmation = confirms.then(|| confirm(&config.world, scenario, &run, started.elapsed()));
         let is_reproducible = !matches!(confirmation, Some(Confirmation::Diverged(_)));
-        let kept = failure.zip(config.keep.as_ref());
-        let kept = kept.map(|(failure, dir)| save_plan(config, dir, (seed, failure), is_reproducible));
-        if out.send(SeedResult { run, confirmation, kept }).is_err() {
+        let saved = failure.zip(config.keep.as_ref());
+        let saved = saved.map(|(failure, dir)| save_plan(config, dir, (seed, failure), is_reproducible));
+        if sender.send(SeedResult { run, confirmation, kept: saved }).is_err() {
             return;
         }
     }

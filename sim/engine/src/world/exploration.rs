@@ -1,4 +1,5 @@
-//! The contract between the search and a world: what a run reports about itself, and where a new run branches off.
+//! Types for coverage-guided search: the coverage that a simulated run reports, and the point at which a new run
+//! branches from it.
 
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
@@ -7,10 +8,10 @@ use super::Verdict;
 use crate::rng::KeyedRng;
 
 /// The maximum number of coverage points of one run. Later points are ignored.
-const MAX_POINTS: usize = 1 << 14;
+const MAX_COVERAGE_POINTS: usize = 1 << 14;
 
-/// The maximum number of moments of one run. Later moments are ignored.
-const MAX_MOMENTS: usize = 1 << 12;
+/// The maximum number of crash points of one run. Later ones are ignored.
+const MAX_CRASH_POINTS: usize = 1 << 12;
 
 /// A run with the coverage points that it reached, and the moments at which a crash is most likely to do harm.
 ///
@@ -20,7 +21,7 @@ pub struct Exploration {
     /// The result of the run, equal to that of [`RunMode::Plain`](crate::RunMode::Plain).
     pub verdict: Verdict,
     points: BTreeMap<u64, u64>,
-    moments: Vec<CrashPoint>,
+    crash_points: Vec<CrashPoint>,
 }
 
 /// The time at which a node wrote to its disk or sent a message.
@@ -50,7 +51,7 @@ impl Exploration {
     /// A point describes a kind of situation, such as `("restart", role)`. It should contain no time, node index or
     /// unbounded counter: if every run reaches a new point, coverage no longer distinguishes runs.
     pub fn record_point(&mut self, point: impl Hash, at_ms: u64) {
-        if self.points.len() < MAX_POINTS {
+        if self.points.len() < MAX_COVERAGE_POINTS {
             self.points.entry(fingerprint(point)).or_insert(at_ms);
         }
     }
@@ -66,8 +67,8 @@ impl Exploration {
     }
 
     fn add_crash_point(&mut self, moment: CrashPoint) {
-        if self.moments.len() < MAX_MOMENTS && self.moments.last() != Some(&moment) {
-            self.moments.push(moment);
+        if self.crash_points.len() < MAX_CRASH_POINTS && self.crash_points.last() != Some(&moment) {
+            self.crash_points.push(moment);
         }
     }
 
@@ -78,7 +79,7 @@ impl Exploration {
 
     /// The writes and sends, in the order in which they were recorded.
     pub fn crash_points(&self) -> &[CrashPoint] {
-        &self.moments
+        &self.crash_points
     }
 }
 

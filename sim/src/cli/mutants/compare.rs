@@ -17,7 +17,7 @@ use crate::simulation::Simulation;
 
 /// The distance between two starts. No search runs this many seeds. It ends in 7, so that ten starts end in ten
 /// different digits: the last digit of a seed selects its kind of plan.
-const STRIDE: u64 = 1_000_007;
+const SEED_STRIDE: u64 = 1_000_007;
 
 /// The searches of one method for one mutant.
 #[derive(Serialize)]
@@ -44,7 +44,7 @@ impl SearchTimes {
         hunt: fn(&Simulation, u64, Duration) -> SearchOutcome<Plan>,
     ) -> SearchTimes {
         let limit = Duration::from_secs(arguments.seconds);
-        let starts = (1..=arguments.starts).map(|number| arguments.from.wrapping_add(number * STRIDE));
+        let starts = (1..=arguments.starts).map(|number| arguments.from.wrapping_add(number * SEED_STRIDE));
         let hunts: Vec<_> = starts.map(|start| without_panic_output(|| hunt(world, start, limit))).collect();
         let cpu_s: Vec<f64> = hunts.iter().map(|hunt| hunt.spent.as_millis() as f64 / 1000.0).collect();
         let missed = hunts.iter().filter(|hunt| hunt.catch.is_none()).count();

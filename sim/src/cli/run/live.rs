@@ -14,7 +14,7 @@ use crate::modes::live::cluster::{NodeConfigError, PASSWORD, USER};
 use crate::modes::live::{ActOutcome, LiveRun};
 use crate::numbers::milliseconds;
 use crate::plan::{Plan, PlanItem};
-use crate::report::{ActRecord, NodeRecord, RunReport, TerminalReport, out};
+use crate::report::{EntryRecord, NodeRecord, RunReport, TerminalReport, out};
 
 pub(super) fn run(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<CommandStatus> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
@@ -100,7 +100,7 @@ async fn run_plan(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<Liv
 /// recovered.
 fn report_steps(screen: &TerminalReport, record: &mut RunReport, outcomes: &[ActOutcome]) {
     for outcome in outcomes {
-        let act = ActRecord::from_live(outcome);
+        let act = EntryRecord::from_live(outcome);
         screen.print_step(&act);
         record.pass &= act.pass;
         record.acts.push(act);

@@ -1,4 +1,5 @@
-//! Estimates the offset of each node's clock at each of its lines, relative to the first node's initial clock.
+//! Estimates each node's clock offset at each line of its event recording, relative to the first node's initial
+//! clock.
 //!
 //! A node measures a peer's offset as the timestamp of a frame minus the time at which it processed the frame. Latency,
 //! load and pauses only lower that number, so a measurement is a lower bound, and the peer's measurement in the other
@@ -12,13 +13,13 @@ use symbolon_core::replica::recording::RecordedEvent;
 use super::file::{MAX_TIME_MS, ParsedLine, Recording};
 
 /// A running node writes a `clocks` line this often.
-pub(super) const BEAT_MS: i64 = 10_000;
+pub(super) const CLOCK_LINE_INTERVAL_MS: i64 = 10_000;
 /// A `clocks` line that is later than this shows a pause or a clock step.
-pub(super) const LATE_MS: i64 = 2_000;
+pub(super) const MAX_LINE_DELAY_MS: i64 = 2_000;
 /// Smaller offsets and steps are ignored.
 const TOLERANCE_MS: i64 = 100;
 /// The offset of a drifting clock is estimated again at most this often.
-const DRIFT_MS: i64 = 600_000;
+const REESTIMATE_INTERVAL_MS: i64 = 600_000;
 /// The resolution of the index from wall clock times to segments.
 const BUCKET_MS: i64 = 60_000;
 
@@ -55,7 +56,7 @@ struct OffsetSample {
 }
 
 #[derive(Default)]
-struct Estimator {
+struct OffsetEstimator {
     segments: Vec<Segment>,
     samples: Vec<OffsetSample>,
     /// The node, the bucket of wall clock time, and the segment of every line.
@@ -63,9 +64,9 @@ struct Estimator {
 }
 
 /// The readings for each line of each recording.
-pub(super) fn estimate(recordings: &[Recording], places: &BTreeMap<NodeId, usize>) -> Vec<Vec<ClockEstimate>> {
-    let mut estimator = Estimator::default();
-    let peer = |id: &NodeId| places.get(id).copied().filter(|place| *place < recordings.len());
+pub(super) fn estimate(recordings: &[Recording], node_indexes: &BTreeMap<NodeId, usize>) -> Vec<Vec<ClockEstimate>> {
+    let mut estimator = OffsetEstimator::default();
+    let peer = |id: &NodeId| node_indexes.get(id).copied().filter(|position| *position < recordings.len());
     let lines: Vec<_> =
         recordings.iter().enumerate().map(|(node, one)| estimator.scan_recording(node, one, &peer)).collect();
     estimator.derive_bounds();
@@ -88,19 +89,19 @@ struct ClockStepDetector {
 impl ClockStepDetector {
     /// The step between two lines, if there may be one (zero if its size is unknown), and the time of a missed beat.
     fn advance(&mut self, before: &ParsedLine, line: &ParsedLine) -> (Option<i64>, Option<i64>) {
-        let (gap_ms, due_ms) = (line.wall_ms() - before.wall_ms(), self.last_ms + BEAT_MS);
+        let (gap_ms, due_ms) = (line.wall_ms() - before.wall_ms(), self.last_ms + CLOCK_LINE_INTERVAL_MS);
         let is_beat = matches!(line.what, RecordedEvent::Clocks(_));
         let found = match line.elapsed_ms(before) {
             _ if line.is_start() => (Some(gap_ms.min(0)), None),
             Some(elapsed_ms) if (gap_ms - elapsed_ms).abs() > TOLERANCE_MS => (Some(gap_ms - elapsed_ms), None),
             // Lines are missing here if the gap is longer than a beat and the node measured no pause.
-            Some(elapsed_ms) => ((elapsed_ms > BEAT_MS + LATE_MS).then_some(0), None),
+            Some(elapsed_ms) => ((elapsed_ms > CLOCK_LINE_INTERVAL_MS + MAX_LINE_DELAY_MS).then_some(0), None),
             None if is_beat && self.is_exact && line.wall_ms() < due_ms - TOLERANCE_MS => {
                 (Some(line.wall_ms() - due_ms), None)
             }
             None if gap_ms < -TOLERANCE_MS => (Some(gap_ms), None),
             // A node writes no beats while it shuts down.
-            None if line.wall_ms() > due_ms + LATE_MS && line.what != RecordedEvent::Stopped => {
+            None if line.wall_ms() > due_ms + MAX_LINE_DELAY_MS && line.what != RecordedEvent::Stopped => {
                 (Some(0), Some(due_ms))
             }
             None => (None, None),
@@ -112,7 +113,7 @@ impl ClockStepDetector {
     }
 }
 
-impl Estimator {
+impl OffsetEstimator {
     /// Splits a recording into segments and collects its measurements. Returns each line's segment and missed beat.
     fn scan_recording(
         &mut self,
@@ -128,7 +129,7 @@ impl Estimator {
             let wall_ms = line.wall_ms();
             let before = at.checked_sub(1).map(|before| &recording.lines[before]);
             let (step_ms, missed_ms) = before.map_or((Some(0), None), |before| beats.advance(before, line));
-            let is_old = self.segments.last().is_some_and(|last| wall_ms - last.first_ms >= DRIFT_MS);
+            let is_old = self.segments.last().is_some_and(|last| wall_ms - last.first_ms >= REESTIMATE_INTERVAL_MS);
             if step_ms.is_some() || node > 0 && has_drifted && is_old {
                 stepped_ms = (stepped_ms + step_ms.unwrap_or(0)).clamp(-MAX_TIME_MS, MAX_TIME_MS);
                 self.segments.push(Segment { node, first_ms: wall_ms, stepped_ms, ..Segment::default() });
@@ -171,8 +172,9 @@ impl Estimator {
             let Segment { first_ms, last_ms, .. } = self.segments[*segment];
             let next = self.segments.get(segment + 1).filter(|next| next.node == sample.peer);
             // The segment may have lasted until the next beat was due, but not beyond the next segment's first line.
-            let end_ms = next.map_or(i64::MAX, |next| next.first_ms.max(last_ms)).min(last_ms + BEAT_MS);
-            first_ms <= latest_ms && end_ms > latest_ms - BEAT_MS
+            let end_ms =
+                next.map_or(i64::MAX, |next| next.first_ms.max(last_ms)).min(last_ms + CLOCK_LINE_INTERVAL_MS);
+            first_ms <= latest_ms && end_ms > latest_ms - CLOCK_LINE_INTERVAL_MS
         });
         let first = possible.next()?;
         possible.all(|other| other == first).then_some(first)
@@ -191,7 +193,8 @@ impl Estimator {
             self.segments[other].related.insert(sample.segment);
             // If the peer never measured this node, a difference that latency cannot explain is taken as exact.
             if !directions.contains(&(sample.peer, node)) {
-                let mirrored_ms = if largest_ms < -LATE_MS { -largest_ms } else { -largest_ms - LATE_MS };
+                let mirrored_ms =
+                    if largest_ms < -MAX_LINE_DELAY_MS { -largest_ms } else { -largest_ms - MAX_LINE_DELAY_MS };
                 self.segments[other].measured.insert(sample.segment, mirrored_ms);
             }
         }
@@ -211,18 +214,18 @@ impl Estimator {
         }
     }
 
-    fn estimate_offset(&self, place: usize) -> i64 {
-        let segment = &self.segments[place];
+    fn estimate_offset(&self, position: usize) -> i64 {
+        let segment = &self.segments[position];
         let is_same_node = |other: &&Segment| other.node == segment.node;
-        let earlier = self.segments[..place].iter().rev().take_while(is_same_node);
-        let mut own = earlier.chain(self.segments[place..].iter().take_while(is_same_node));
+        let earlier = self.segments[..position].iter().rev().take_while(is_same_node);
+        let mut own = earlier.chain(self.segments[position..].iter().take_while(is_same_node));
         let base_ms = own.find_map(|other| Some(other.offset_ms? - other.stepped_ms)).unwrap_or(0);
         let expected_ms = base_ms + segment.stepped_ms;
         let (mut low_ms, mut high_ms) = (i64::MIN / 2, i64::MAX / 2);
         for other_place in &segment.related {
             let other = &self.segments[*other_place];
             let Some(offset_ms) = other.offset_ms else { continue };
-            low_ms = other.measured.get(&place).map_or(low_ms, |ahead_ms| low_ms.max(offset_ms + ahead_ms));
+            low_ms = other.measured.get(&position).map_or(low_ms, |ahead_ms| low_ms.max(offset_ms + ahead_ms));
             high_ms = segment.measured.get(other_place).map_or(high_ms, |ahead_ms| high_ms.min(offset_ms - ahead_ms));
         }
         // The bounds cross if the clock drifts within the segment.

@@ -14,7 +14,7 @@ pub(super) const MAX_TIME_MS: i64 = 253_402_300_799_999;
 
 /// The lines that one node recorded.
 pub struct Recording {
-    pub(super) head: RecordingHeader,
+    pub(super) header: RecordingHeader,
     pub(super) lines: Vec<ParsedLine>,
     /// Lines that could not be read, each with the reason.
     pub unread: Vec<String>,
@@ -93,7 +93,7 @@ impl Recording {
             _ => None,
         });
         let head = head.ok_or_else(|| format!("{}: the first line is truncated", path.display()))?;
-        Ok(Recording { head, lines, unread })
+        Ok(Recording { header: head, lines, unread })
     }
 
     /// Reads one recording per node. A rotated file that is listed beside its current file is read only once.
@@ -104,7 +104,8 @@ impl Recording {
         let mut recordings: Vec<(&Path, Recording)> = Vec::new();
         for path in paths.iter().filter(|path| !paths.iter().any(|other| rotated_path(other) == **path)) {
             let recording = Recording::read(path)?;
-            if let Some((other, _)) = recordings.iter().find(|(_, known)| known.head.node == recording.head.node) {
+            if let Some((other, _)) = recordings.iter().find(|(_, known)| known.header.node == recording.header.node)
+            {
                 return Err(format!(
                     "{} and {} are from the same node; list one file per node, and name its rotated file FILE.1",
                     other.display(),

@@ -1,4 +1,5 @@
-//! Puts the lines of all recordings on one time axis, and collects the faults that they show.
+//! Merges the event recordings of a real cluster's nodes into one timeline (an incident), and collects the faults
+//! that they show.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +31,7 @@ pub struct Incident<'a> {
     pub(super) recordings: &'a [Recording],
     /// The name and ID of each node: first those with a recording, then the peers that the recordings mention.
     pub(super) nodes: Vec<(String, NodeId)>,
-    places: BTreeMap<NodeId, usize>,
+    node_indexes: BTreeMap<NodeId, usize>,
     /// The events of each node that has a recording, in time order.
     pub(super) events: Vec<Vec<IncidentEvent<'a>>>,
     pub(super) begin_ms: i64,
@@ -51,8 +52,8 @@ pub struct Window {
 impl<'a> Incident<'a> {
     /// Analyzes the recordings of a cluster's nodes.
     pub fn from_recordings(recordings: &'a [Recording]) -> Incident<'a> {
-        let (nodes, places) = index_nodes(recordings);
-        let readings = clocks::estimate(recordings, &places);
+        let (nodes, node_indexes) = index_nodes(recordings);
+        let readings = clocks::estimate(recordings, &node_indexes);
         let events: Vec<Vec<IncidentEvent<'a>>> = recordings
             .iter()
             .zip(readings)
@@ -61,14 +62,14 @@ impl<'a> Incident<'a> {
         let begin_ms = events.iter().filter_map(|events| Some(events.first()?.at_ms)).min().unwrap_or(0);
         let end_ms = events.iter().filter_map(|events| Some(events.last()?.at_ms)).max().unwrap_or(0);
         let (outages, links) = (Vec::new(), InferredLinkFaults::default());
-        let mut incident = Incident { recordings, nodes, places, events, begin_ms, end_ms, outages, links };
+        let mut incident = Incident { recordings, nodes, node_indexes, events, begin_ms, end_ms, outages, links };
         incident.outages = outages::infer(&incident);
         incident.links = links::infer(&incident);
         incident
     }
 
     pub(super) fn index_of(&self, id: NodeId) -> Option<usize> {
-        self.places.get(&id).copied()
+        self.node_indexes.get(&id).copied()
     }
 
     /// Every fact with its time and its node, ordered by node and then by time.
@@ -87,7 +88,7 @@ impl<'a> Incident<'a> {
                 Fact::Merged { from, .. } | Fact::Learned { from, .. } => drop(joined_ms.remove(&(node, *from))),
                 Fact::RoundFailed { with, .. } => {
                     let is_new = joined_ms.get(&(node, *with)).is_some_and(|joined_ms| at_ms - joined_ms <= JOIN_MS);
-                    return !is_new || self.index_of(*with).is_some_and(|peer| self.has_begun(peer, at_ms));
+                    return !is_new || self.index_of(*with).is_some_and(|peer| self.has_recording_by(peer, at_ms));
                 }
                 _ => {}
             }
@@ -96,7 +97,7 @@ impl<'a> Incident<'a> {
     }
 
     /// Whether the node has a recording that begins at or before this time.
-    pub(super) fn has_begun(&self, node: usize, at_ms: i64) -> bool {
+    pub(super) fn has_recording_by(&self, node: usize, at_ms: i64) -> bool {
         self.events.get(node).and_then(|events| events.first()).is_some_and(|first| first.at_ms <= at_ms)
     }
 
@@ -125,8 +126,9 @@ fn incident_events<'a>(recording: &'a Recording, readings: &[clocks::ClockEstima
     let event = |(line, reading): (&'a ParsedLine, &clocks::ClockEstimate)| {
         now_ms = (line.wall_ms() - reading.offset_ms).clamp(now_ms, MAX_TIME_MS);
         // A beat that only seemed late because the clock was stepped is on time by the corrected clock.
-        let is_late =
-            reading.missed_beat_ms.is_some_and(|due_ms| now_ms > due_ms - previous_offset_ms + clocks::LATE_MS);
+        let is_late = reading
+            .missed_beat_ms
+            .is_some_and(|due_ms| now_ms > due_ms - previous_offset_ms + clocks::MAX_LINE_DELAY_MS);
         previous_offset_ms = reading.offset_ms;
         IncidentEvent { at_ms: now_ms, offset_ms: reading.offset_ms, is_late, line }
     };
@@ -135,9 +137,9 @@ fn incident_events<'a>(recording: &'a Recording, readings: &[clocks::ClockEstima
 
 /// The nodes, and the index of each ID. Peers without a recording are added up to the size limit of a scenario.
 fn index_nodes(recordings: &[Recording]) -> (Vec<(String, NodeId)>, BTreeMap<NodeId, usize>) {
-    let mut nodes: Vec<_> = recordings.iter().map(|one| (one.head.name.clone(), one.head.node)).collect();
-    let ids = recordings.iter().enumerate().flat_map(|(place, one)| one.ids().map(move |id| (id, place)));
-    let mut places: BTreeMap<NodeId, usize> = ids.collect();
+    let mut nodes: Vec<_> = recordings.iter().map(|one| (one.header.name.clone(), one.header.node)).collect();
+    let ids = recordings.iter().enumerate().flat_map(|(index, one)| one.ids().map(move |id| (id, index)));
+    let mut node_indexes: BTreeMap<NodeId, usize> = ids.collect();
     for line in recordings.iter().flat_map(|one| &one.lines) {
         let (peers, name) = match &line.what {
             RecordedEvent::Clocks(clocks) => (clocks.keys().copied().collect(), None),
@@ -150,14 +152,15 @@ fn index_nodes(recordings: &[Recording]) -> (Vec<(String, NodeId)>, BTreeMap<Nod
             _ => continue,
         };
         for peer in peers {
-            if !places.contains_key(&peer) && nodes.len() < MAX_NODES {
-                places.insert(peer, nodes.len());
+            if !node_indexes.contains_key(&peer) && nodes.len() < MAX_NODES {
+                node_indexes.insert(peer, nodes.len());
                 nodes.push((peer.to_string().chars().take(8).collect(), peer));
             }
-            if let Some((name, place)) = name.zip(places.get(&peer).filter(|place| **place >= recordings.len())) {
-                nodes[*place].0 = name.to_string();
+            if let Some((name, index)) = name.zip(node_indexes.get(&peer).filter(|index| **index >= recordings.len()))
+            {
+                nodes[*index].0 = name.to_string();
             }
         }
     }
-    (nodes, places)
+    (nodes, node_indexes)
 }

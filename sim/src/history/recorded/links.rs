@@ -16,7 +16,7 @@ const RETRY_MS: i64 = 50_000;
 const HEARTBEAT_MS: i64 = 40_000;
 
 /// Both ends of a link that is down in both directions report each other as unreachable within this time.
-const LOST_MS: i64 = 60_000;
+const UNREACHABLE_AFTER_MS: i64 = 60_000;
 /// The time that a simulated message needs, so that one which arrived just before a cut still does.
 const DELIVERY_MS: i64 = 50;
 
@@ -53,11 +53,11 @@ pub(super) struct InferredLinkFaults {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum LinkEvidence {
-    Failed,
-    Lost,
-    Back,
+    RoundFailed,
+    PeerUnreachable,
+    PeerRecovered,
     /// A message from the peer arrived.
-    Heard,
+    MessageReceived,
     /// The observer started, and has forgotten which peers it had lost.
     Started,
 }
@@ -159,10 +159,10 @@ fn collect_evidence(incident: &Incident<'_>) -> BTreeMap<[usize; 2], Vec<(i64, u
                 rejected = from.map(|from| (node, from, at_ms));
                 continue;
             }
-            Fact::RoundFailed { with, reason } if is_silence(reason) => (*with, LinkEvidence::Failed),
-            Fact::PeerLost { peer, reason, .. } if is_silence(reason) => (*peer, LinkEvidence::Lost),
-            Fact::PeerBack { peer, .. } => (*peer, LinkEvidence::Back),
-            Fact::Merged { from, .. } | Fact::Learned { from, .. } => (*from, LinkEvidence::Heard),
+            Fact::RoundFailed { with, reason } if is_silence(reason) => (*with, LinkEvidence::RoundFailed),
+            Fact::PeerLost { peer, reason, .. } if is_silence(reason) => (*peer, LinkEvidence::PeerUnreachable),
+            Fact::PeerBack { peer, .. } => (*peer, LinkEvidence::PeerRecovered),
+            Fact::Merged { from, .. } | Fact::Learned { from, .. } => (*from, LinkEvidence::MessageReceived),
             _ => continue,
         };
         let is_answered =
@@ -170,7 +170,7 @@ fn collect_evidence(incident: &Incident<'_>) -> BTreeMap<[usize; 2], Vec<(i64, u
         let Some(peer) = incident.index_of(peer).filter(|peer| *peer != node) else { continue };
         let is_explained =
             || is_answered || [node, peer].iter().any(|end| is_in_outage(&incident.outages, *end, at_ms));
-        if matches!(sign, LinkEvidence::Failed | LinkEvidence::Lost) && is_explained() {
+        if matches!(sign, LinkEvidence::RoundFailed | LinkEvidence::PeerUnreachable) && is_explained() {
             continue;
         }
         evidence.entry([node.min(peer), node.max(peer)]).or_default().push((at_ms, usize::from(node > peer), sign));
@@ -201,13 +201,14 @@ fn find_episodes(evidence: &[(i64, usize, LinkEvidence)]) -> Vec<(FailureEpisode
     let (mut found, mut open, mut healed_ms) = (Vec::new(), None::<FailureEpisode>, None);
     let mut contact_ms = 0;
     for &(at_ms, side, sign) in evidence {
-        if !matches!(sign, LinkEvidence::Failed | LinkEvidence::Lost) {
+        if !matches!(sign, LinkEvidence::RoundFailed | LinkEvidence::PeerUnreachable) {
             contact_ms = at_ms;
         }
-        let is_over =
-            |episode: &mut FailureEpisode| !episode.is_missed() && at_ms - episode.last_failure_ms > RETRY_MS;
+        let is_over = |episode: &mut FailureEpisode| {
+            !episode.is_still_unreachable() && at_ms - episode.last_failure_ms > RETRY_MS
+        };
         found.extend(open.take_if(is_over).map(|episode| (episode, CutEnd::Unknown)));
-        if sign == LinkEvidence::Failed && healed_ms.is_none_or(|healed_ms| at_ms > healed_ms + TIMEOUT_MS) {
+        if sign == LinkEvidence::RoundFailed && healed_ms.is_none_or(|healed_ms| at_ms > healed_ms + TIMEOUT_MS) {
             open.get_or_insert(FailureEpisode {
                 from_ms: at_ms,
                 contact_ms,
@@ -219,7 +220,7 @@ fn find_episodes(evidence: &[(i64, usize, LinkEvidence)]) -> Vec<(FailureEpisode
         let is_lost = episode.sides[1 - side].has_lost;
         let own = &mut episode.sides[side];
         match sign {
-            LinkEvidence::Failed => {
+            LinkEvidence::RoundFailed => {
                 own.failures += 1;
                 own.late_failures += usize::from(is_lost);
                 episode.last_failure_ms = at_ms;
@@ -227,27 +228,28 @@ fn find_episodes(evidence: &[(i64, usize, LinkEvidence)]) -> Vec<(FailureEpisode
                     (side.hears, side.has_recovered) = (side.hears || side.has_heard, false);
                 }
             }
-            LinkEvidence::Lost => (own.has_lost, own.still_misses) = (true, true),
+            LinkEvidence::PeerUnreachable => (own.has_lost, own.still_misses) = (true, true),
             LinkEvidence::Started => own.still_misses = false,
-            LinkEvidence::Heard if !own.has_lost => {
+            LinkEvidence::MessageReceived if !own.has_lost => {
                 (own.has_heard, own.has_recovered) = (true, true);
                 // Both directions work, so a later failure is a separate event.
                 let is_over = |episode: &mut FailureEpisode| episode.sides.iter().all(|side| side.has_recovered);
                 found.extend(open.take_if(is_over).map(|episode| (episode, CutEnd::Unknown)));
             }
-            LinkEvidence::Heard | LinkEvidence::Back => {
+            LinkEvidence::MessageReceived | LinkEvidence::PeerRecovered => {
                 healed_ms = Some(at_ms);
                 found.extend(open.take().map(|episode| (episode, CutEnd::Contact(at_ms))));
             }
         }
     }
-    let end = if open.as_ref().is_some_and(FailureEpisode::is_missed) { CutEnd::Never } else { CutEnd::Unknown };
+    let end =
+        if open.as_ref().is_some_and(FailureEpisode::is_still_unreachable) { CutEnd::Never } else { CutEnd::Unknown };
     found.extend(open.map(|episode| (episode, end)));
     found
 }
 
 impl FailureEpisode {
-    fn is_missed(&self) -> bool {
+    fn is_still_unreachable(&self) -> bool {
         self.sides.iter().any(|side| side.still_misses)
     }
 
@@ -257,7 +259,7 @@ impl FailureEpisode {
         let receives = |side: usize| {
             let (own, other) = (self.sides[side], self.sides[1 - side]);
             // A node does not report a peer as unreachable while the peer's requests arrive.
-            let is_overdue = other.has_lost && (own.late_failures >= 3 || length_ms > LOST_MS);
+            let is_overdue = other.has_lost && (own.late_failures >= 3 || length_ms > UNREACHABLE_AFTER_MS);
             // A firewall may block the connections of one node only.
             let is_blocked = other.failures == 0 && length_ms > HEARTBEAT_MS;
             !own.has_lost && (own.hears || is_recorded && (is_overdue || is_blocked))

@@ -4,11 +4,11 @@ use symbolon_core::replica::Fact;
 use symbolon_core::replica::recording::RecordedEvent;
 use symbolon_core::state::RecoveryMark;
 
-use super::clocks::{BEAT_MS, LATE_MS};
+use super::clocks::{CLOCK_LINE_INTERVAL_MS, MAX_LINE_DELAY_MS};
 use super::incident::{Incident, IncidentEvent};
 
 /// A running peer fails to reach a dead node within this many of its own beats, with the default heartbeat.
-const NOTICED_BEATS: usize = 6;
+const DETECTION_INTERVALS: usize = 6;
 /// A peer's evidence that a node was alive is ignored this close to the node's return, because clocks are inexact.
 const MARGIN_MS: i64 = 500;
 
@@ -89,10 +89,12 @@ fn infer_for_node(incident: &Incident<'_>, node: usize) -> Vec<Outage> {
     match failed_ms {
         Some(failed_ms) => add(OutageCause::DiskFailure, failed_ms, None),
         None if last.line.what == RecordedEvent::Stopped => add(OutageCause::Stop, last.at_ms, None),
-        None if is_missed && silent_ms > BEAT_MS + LATE_MS => {
+        None if is_missed && silent_ms > CLOCK_LINE_INTERVAL_MS + MAX_LINE_DELAY_MS => {
             add(OutageCause::Crash, witnesses.last_alive(last.at_ms, incident.end_ms), None);
         }
-        None if silent_ms > 2 * BEAT_MS + LATE_MS => add(OutageCause::Unrecorded, last.at_ms, None),
+        None if silent_ms > 2 * CLOCK_LINE_INTERVAL_MS + MAX_LINE_DELAY_MS => {
+            add(OutageCause::Unrecorded, last.at_ms, None)
+        }
         None => {}
     }
     found
@@ -106,7 +108,7 @@ fn pause_before(before: &IncidentEvent<'_>, event: &IncidentEvent<'_>, witnesses
     // The monotonic clock stands still while a machine is suspended.
     let gap_ms = event.at_ms - before.at_ms;
     match event.line.elapsed_ms(before.line) {
-        Some(elapsed_ms) => (gap_ms - elapsed_ms > LATE_MS).then_some(before.at_ms + elapsed_ms),
+        Some(elapsed_ms) => (gap_ms - elapsed_ms > MAX_LINE_DELAY_MS).then_some(before.at_ms + elapsed_ms),
         None => event.is_late.then(|| witnesses.last_alive(before.at_ms, event.at_ms)),
     }
 }
@@ -170,7 +172,7 @@ impl PeerEvidence {
             Some(times[times.partition_point(|at_ms| *at_ms < limit_ms).checked_sub(back)?])
         };
         // A node that stopped recording ran for as long as a running peer had no failed round with it.
-        let unnoticed = self.beats_ms.iter().filter_map(|beats_ms| before_limit(beats_ms, NOTICED_BEATS));
+        let unnoticed = self.beats_ms.iter().filter_map(|beats_ms| before_limit(beats_ms, DETECTION_INTERVALS));
         unnoticed.chain(before_limit(&self.heard_ms, 1)).fold(from_ms, i64::max)
     }
 
@@ -179,7 +181,7 @@ impl PeerEvidence {
         let earlier = self.failed_ms.iter().rev().skip_while(|at_ms| **at_ms >= to_ms);
         let mut since_ms = None;
         for at_ms in earlier {
-            if since_ms.unwrap_or(to_ms) - at_ms > NOTICED_BEATS as i64 * BEAT_MS {
+            if since_ms.unwrap_or(to_ms) - at_ms > DETECTION_INTERVALS as i64 * CLOCK_LINE_INTERVAL_MS {
                 break;
             }
             since_ms = Some(*at_ms);

@@ -6,14 +6,14 @@ use std::fmt::Write as _;
 use symbolon_core::replica::Fact;
 use symbolon_engine::report::describe;
 
-use super::changes::recipe_for;
+use super::changes::template_for;
 use super::format_utc;
 use super::incident::{Incident, Window};
 use super::outages::{Outage, OutageCause};
 use super::schedule::Schedule;
 use crate::plan::{ClockShift, Span};
 
-/// The most fault steps in a scenario; the latest are kept.
+/// The maximum number of fault steps in a scenario; the latest are kept.
 const MAX_FAULTS: usize = 500;
 /// The maximum number of changes in a scenario; those nearest to a fault or to the end are kept.
 const MAX_CHANGES: usize = 500;
@@ -55,7 +55,7 @@ struct RecordedStep {
     comment: String,
 }
 
-struct Converter<'a> {
+struct ScenarioBuilder<'a> {
     incident: &'a Incident<'a>,
     from_ms: i64,
     to_ms: i64,
@@ -66,12 +66,12 @@ struct Converter<'a> {
     notes: Vec<String>,
 }
 
-fn name(node: usize) -> String {
+fn node_name(node: usize) -> String {
     format!("n{}", node + 1)
 }
 
-fn list(nodes: &[usize]) -> String {
-    format!("[{}]", nodes.iter().map(|node| format!("\"{}\"", name(*node))).collect::<Vec<_>>().join(", "))
+fn toml_node_list(nodes: &[usize]) -> String {
+    format!("[{}]", nodes.iter().map(|node| format!("\"{}\"", node_name(*node))).collect::<Vec<_>>().join(", "))
 }
 
 fn span(ms: i64) -> Span {
@@ -83,22 +83,22 @@ impl Incident<'_> {
     pub fn to_scenario(&self, window: Window, max_idle_ms: Option<u64>) -> Scenario {
         let (from_ms, to_ms) = self.window_bounds(window).unwrap_or((self.end_ms, self.end_ms));
         let (steps, setup, offsets, notes) = Default::default();
-        let mut converter = Converter { incident: self, from_ms, to_ms, steps, setup, offsets, notes };
+        let mut converter = ScenarioBuilder { incident: self, from_ms, to_ms, steps, setup, offsets, notes };
         converter.report_recording_gaps();
         self.outages.iter().for_each(|outage| converter.add_outage(outage));
         converter.add_link_cuts();
         (0..self.events.len()).for_each(|node| converter.add_clock_steps(node));
         converter.limit_faults();
         converter.add_changes();
-        converter.other_facts();
-        let text = converter.write(max_idle_ms);
-        let names = self.nodes.iter().enumerate().map(|(node, (real, _))| (name(node), real.clone())).collect();
+        converter.note_unexplained_events();
+        let text = converter.render_scenario(max_idle_ms);
+        let names = self.nodes.iter().enumerate().map(|(node, (real, _))| (node_name(node), real.clone())).collect();
         Scenario { text, notes: converter.notes, names }
     }
 }
 
-impl Converter<'_> {
-    fn contains(&self, at_ms: i64) -> bool {
+impl ScenarioBuilder<'_> {
+    fn is_in_window(&self, at_ms: i64) -> bool {
         (self.from_ms..=self.to_ms).contains(&at_ms)
     }
 
@@ -117,7 +117,7 @@ impl Converter<'_> {
     /// Notes the nodes and periods about which the recordings contain nothing.
     fn report_recording_gaps(&mut self) {
         for node in 0..self.incident.nodes.len() {
-            let name = name(node);
+            let name = node_name(node);
             match self.incident.events.get(node).and_then(|events| events.first()) {
                 None => self.notes.push(format!(
                     "{name} has no recording: its changes are unknown, and its outages appear as partitions"
@@ -137,7 +137,7 @@ impl Converter<'_> {
     fn add_outage(&mut self, outage: &Outage) {
         let backup = format!("backup-{}", self.steps.len() + 1);
         let (what, action) = match outage.cause {
-            OutageCause::Crash if !self.incident.has_begun(outage.node, outage.from_ms) => {
+            OutageCause::Crash if !self.incident.has_recording_by(outage.node, outage.from_ms) => {
                 ("outage of unknown cause before the node's recording begins", "kill = true".into())
             }
             OutageCause::Crash => ("crash", "kill = true".into()),
@@ -150,7 +150,7 @@ impl Converter<'_> {
             }
             OutageCause::Restore { .. } => ("database replaced by a copy", format!("restore-backup = \"{backup}\"")),
             OutageCause::Unrecorded => {
-                let (name, time) = (name(outage.node), format_utc(outage.from_ms));
+                let (name, time) = (node_name(outage.node), format_utc(outage.from_ms));
                 let note =
                     format!("{name} has no recording after {time}; no peer failed to reach it, so it stays up");
                 return self.notes.extend((outage.from_ms < self.to_ms).then_some(note));
@@ -193,18 +193,22 @@ impl Converter<'_> {
         for cut in &self.incident.links.cuts {
             let Some(step) = self.clipped_fault_step(cut.start_ms(), cut.to_ms(), "network fault") else { continue };
             if let Some(groups) = cut.partition_groups(count) {
-                let groups: Vec<String> = groups.iter().map(|group| list(group)).collect();
+                let groups: Vec<String> = groups.iter().map(|group| toml_node_list(group)).collect();
                 self.steps.push(RecordedStep { action: format!("partition = [{}]", groups.join(", ")), ..step });
                 continue;
             }
             for to in 0..count {
                 let on: Vec<usize> = (0..count).filter(|from| cut.links.contains(&(*from, to))).collect();
                 if !on.is_empty() {
-                    self.steps.push(RecordedStep { on, action: format!("cut = \"{}\"", name(to)), ..step.clone() });
+                    self.steps.push(RecordedStep {
+                        on,
+                        action: format!("cut = \"{}\"", node_name(to)),
+                        ..step.clone()
+                    });
                 }
             }
         }
-        let isolated = self.incident.links.isolated_ms.iter().filter(|at_ms| self.contains(**at_ms)).count();
+        let isolated = self.incident.links.isolated_ms.iter().filter(|at_ms| self.is_in_window(**at_ms)).count();
         if isolated > 0 {
             self.notes.push(format!("not converted: isolated failed gossip rounds ({isolated})"));
         }
@@ -232,7 +236,7 @@ impl Converter<'_> {
             }
         }
         if is_limited {
-            self.notes.push(format!("the clock offset of {} is limited to 399 days", name(node)));
+            self.notes.push(format!("the clock offset of {} is limited to 399 days", node_name(node)));
         }
     }
 
@@ -249,12 +253,12 @@ impl Converter<'_> {
         }
     }
 
-    /// The changes in the window that have a recipe, up to the limit, in time order. Notes the others.
+    /// The changes in the window that have a template, up to the limit, in time order. Notes the others.
     fn select_changes(&mut self) -> Vec<(i64, usize, &'static str)> {
         let (mut changes, mut unknown, mut pins) = (Vec::new(), BTreeMap::<&str, usize>::new(), 0);
-        for (at_ms, node, fact) in self.incident.facts().filter(|(at_ms, ..)| self.contains(*at_ms)) {
+        for (at_ms, node, fact) in self.incident.facts().filter(|(at_ms, ..)| self.is_in_window(*at_ms)) {
             match fact {
-                Fact::Changed { request, .. } if recipe_for(request).is_some() => {
+                Fact::Changed { request, .. } if template_for(request).is_some() => {
                     changes.push((at_ms, node, *request))
                 }
                 // Simulated nodes pin each other when they start.
@@ -294,8 +298,8 @@ impl Converter<'_> {
     fn add_changes(&mut self) {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for (number, (at_ms, node, request)) in self.select_changes().into_iter().enumerate() {
-            let Some(recipe) = recipe_for(request) else { continue };
-            let fill = |action: &str| action.replace('%', &(number + 1).to_string()).replace('@', &name(node));
+            let Some(recipe) = template_for(request) else { continue };
+            let fill = |action: &str| action.replace('%', &(number + 1).to_string()).replace('@', &node_name(node));
             for action in recipe.setup.iter().map(|action| fill(action)) {
                 if !self.setup.contains(&action) {
                     self.setup.push(action);
@@ -320,9 +324,9 @@ impl Converter<'_> {
     }
 
     /// Notes the recorded events that no fault or change of the scenario is known to cause.
-    fn other_facts(&mut self) {
+    fn note_unexplained_events(&mut self) {
         let mut counts: BTreeMap<String, usize> = BTreeMap::new();
-        for (_, _, fact) in self.incident.facts().filter(|(at_ms, ..)| self.contains(*at_ms)) {
+        for (_, _, fact) in self.incident.facts().filter(|(at_ms, ..)| self.is_in_window(*at_ms)) {
             let what = match fact {
                 Fact::Joined { .. } | Fact::Parted { .. } | Fact::InvitedTwice { .. } => "membership changes".into(),
                 Fact::Rejected { reason, .. } => format!("messages rejected as {}", reason.name()),
@@ -335,7 +339,7 @@ impl Converter<'_> {
         self.notes.extend(counts.iter().map(|(what, count)| format!("not converted: {what} ({count})")));
     }
 
-    fn write(&mut self, max_idle_ms: Option<u64>) -> String {
+    fn render_scenario(&mut self, max_idle_ms: Option<u64>) -> String {
         let times = self.steps.iter().flat_map(|step| [Some(step.at_ms), step.to_ms]).flatten();
         let faults: Vec<_> = self.steps.iter().filter_map(|step| Some((step.at_ms, step.to_ms?))).collect();
         let schedule = Schedule::new(times.chain([self.from_ms, self.to_ms]).collect(), &faults, max_idle_ms);
@@ -359,8 +363,8 @@ impl Converter<'_> {
             let at = span(time(step.at_ms) + step.nudge_ms);
             let on = match step.on[..] {
                 [] => String::new(),
-                [node] => format!("on = \"{}\"\n", name(node)),
-                _ => format!("on = {}\n", list(&step.on)),
+                [node] => format!("on = \"{}\"\n", node_name(node)),
+                _ => format!("on = {}\n", toml_node_list(&step.on)),
             };
             let length = step.to_ms.map(|to_ms| span((time(to_ms) - time(step.at_ms)).max(1)));
             let (action, length) = (&step.action, length.map_or(String::new(), |span| format!(", for = \"{span}\"")));
@@ -388,7 +392,7 @@ impl Converter<'_> {
             span(until_ms)
         );
         for (node, offset_ms) in &self.offsets {
-            let _ = write!(text, "\n[clocks.{}]\noffset = \"{}\"\n", name(*node), ClockShift(*offset_ms));
+            let _ = write!(text, "\n[clocks.{}]\noffset = \"{}\"\n", node_name(*node), ClockShift(*offset_ms));
         }
         text
     }

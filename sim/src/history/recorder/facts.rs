@@ -47,8 +47,8 @@ impl Recorder {
             }
             Fact::Joined { node: other } => plain(format!("{} is a member", self.node_name(*other))),
             Fact::Parted { node: other } => plain(format!("{} is no longer a member", self.node_name(*other))),
-            Fact::KeyStage { kid, stage } => return self.key_stage(node, kid, stage),
-            Fact::WrappingKey { id, how } => return self.wrapping_key(node, id, how),
+            Fact::KeyStage { kid, stage } => return self.record_key_stage(node, kid, stage),
+            Fact::WrappingKey { id, how } => return self.record_wrapping_key(node, id, how),
             Fact::Dropped { cells } => routine(format!("drop {cells} empty {}", plural(*cells, "cell", "cells"))),
             Fact::Diverged { with } => alarm(self.describe_divergence(node, *with)),
             Fact::Restored { from, ops } => {
@@ -91,7 +91,7 @@ impl Recorder {
         format!("has the same changes as {}, but a different digest{cell}", self.node_name(with))
     }
 
-    fn wrapping_key(&mut self, node: usize, id: &str, how: &str) {
+    fn record_wrapping_key(&mut self, node: usize, id: &str, how: &str) {
         let subject = self.names.intern_id("wrapping key", id);
         let what = format!("{} is {how}", self.names.name(subject));
         // Every cluster exchanges keys as it forms. A fetch matters if a step set the key, or a fault may have delayed it.
@@ -111,10 +111,10 @@ impl Recorder {
     }
 
     fn record_change(&mut self, node: usize, request: &'static str) {
-        let fresh = std::mem::take(&mut self.nodes[node].fresh);
+        let fresh = std::mem::take(&mut self.nodes[node].new_items);
         let (mine, others): (Vec<_>, Vec<_>) =
             fresh.into_iter().partition(|item| self.writer.history.items[*item].author == node);
-        self.nodes[node].fresh = others;
+        self.nodes[node].new_items = others;
         let step = mine.iter().find_map(|item| self.writer.history.items[*item].step);
         let what = match step.and_then(|step| self.writer.history.entries.get(step)).map(|entry| &entry.kind) {
             Some(HistoryEvent::Step { title, .. }) => title.clone(),
@@ -124,24 +124,24 @@ impl Recorder {
         self.writer.record(Some(node), HistoryEvent::Changed { what, step, routine }, about);
     }
 
-    fn record_merge(&mut self, node: usize, from: NodeId, what: String, full: bool, way: u8) {
+    fn record_merge(&mut self, node: usize, from: NodeId, what: String, full: bool, channel: u8) {
         let from = self.node_index(from);
-        self.attribute_items(node, from, way);
-        let fresh = std::mem::take(&mut self.nodes[node].fresh);
+        self.attribute_items(node, from, channel);
+        let fresh = std::mem::take(&mut self.nodes[node].new_items);
         let brought = &self.nodes[node].delivered_by;
         let messages = &self.writer.history.messages;
         let any_sender = !self.matches_senders;
         let of_peer = |item: &Index| {
             let mut messages = brought.get(item).into_iter().flatten().filter_map(|message| messages.get(*message));
-            self.writer.history.items[*item].way == way
+            self.writer.history.items[*item].way == channel
                 && (any_sender || messages.any(|message| message.from == from))
         };
         let (theirs, others): (Vec<_>, Vec<_>) = fresh.into_iter().partition(of_peer);
-        self.nodes[node].fresh = others;
+        self.nodes[node].new_items = others;
         let ops: Vec<Index> =
             theirs.iter().copied().filter(|item| !self.writer.history.items[*item].is_record).collect();
         let about = self.subjects_of(if ops.is_empty() { &theirs } else { &ops });
-        self.writer.record(Some(node), HistoryEvent::Merged { from, what, full, way }, about);
+        self.writer.record(Some(node), HistoryEvent::Merged { from, what, full, way: channel }, about);
     }
 
     fn subjects_of(&self, items: &[Index]) -> Vec<Index> {
@@ -153,17 +153,17 @@ impl Recorder {
     }
 
     fn rejection_event(&mut self, from: Option<NodeId>, reason: Reject) -> HistoryEvent {
-        if let Some(message) = self.arriving {
+        if let Some(message) = self.arriving_message {
             self.record_rejection(message, reason.name());
         }
         // The node cannot identify the sender of a frame with an invalid signature, but the simulator can.
-        let arriving = self.arriving.filter(|_| reason == Reject::BadSignature);
+        let arriving = self.arriving_message.filter(|_| reason == Reject::BadSignature);
         let sender = || Some(self.message(arriving?)?.from);
         HistoryEvent::Refused { from: from.map(|from| self.node_index(from)).or_else(sender), reason: reason.name() }
     }
 
-    fn key_stage(&mut self, node: usize, kid: &str, stage: &str) {
-        let subject = self.own_key(node, kid);
+    fn record_key_stage(&mut self, node: usize, kid: &str, stage: &str) {
+        let subject = self.signing_key_subject(node, kid);
         let name = self.names.name(subject);
         let what = match stage {
             "upcoming" => format!("{name} is published"),
@@ -175,7 +175,7 @@ impl Recorder {
     }
 
     /// The subject of a signing key of this node. A new key gets a number.
-    pub(super) fn own_key(&mut self, node: usize, kid: &str) -> Index {
+    pub(super) fn signing_key_subject(&mut self, node: usize, kid: &str) -> Index {
         if let Some(subject) = self.names.lookup_id(kid) {
             return subject;
         }

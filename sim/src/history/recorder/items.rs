@@ -24,7 +24,7 @@ pub(super) fn record_write(recorder: &mut Recorder, node: usize, rows: &[Row]) {
             if recorder.inspector.is_some() {
                 recorder.cell_subjects.insert(key.clone(), about);
             }
-            if !recorder.known.contains_key(&ItemId::Op(op.dot)) {
+            if !recorder.items_by_id.contains_key(&ItemId::Op(op.dot)) {
                 let what = recorder.describe_change(|name| describe_op(name, &key, op.value.as_ref()), about);
                 recorder.add_item(node, ItemId::Op(op.dot), what, vec![about]);
             }
@@ -44,7 +44,7 @@ pub(super) fn record_write(recorder: &mut Recorder, node: usize, rows: &[Row]) {
             _ => true,
         };
         for one in entry_items(entry, &value).into_iter().filter(is_own) {
-            if !recorder.known.contains_key(&one) {
+            if !recorder.items_by_id.contains_key(&one) {
                 let about = recorder.entry_subject(entry);
                 let name = recorder.names.name(about).to_owned();
                 recorder.names.add_replacement(&format!("{entry:?}"), &name);
@@ -57,7 +57,7 @@ pub(super) fn record_write(recorder: &mut Recorder, node: usize, rows: &[Row]) {
     for row in rows.iter().filter(|row| row.table == Table::Records) {
         let record = row.value.as_deref().and_then(|value| row::read_record(value).ok());
         if let Some(record) = record.filter(|record| record.node == id) {
-            recorder.wrote_record(node, &record);
+            recorder.record_node_record(node, &record);
         }
     }
 }
@@ -73,7 +73,7 @@ impl Recorder {
         let exists = |item: &Index| (0..self.ids.len()).any(|at| history.items[*item].is_stored_on(at, Index::MAX));
         for (replica, seq) in view.cells.vector().changes_since(held) {
             let op = |seq| ItemId::Op(Dot { replica, seq });
-            let ops = self.known.range(op(held.get(replica) + 1)..).take_while(|(one, _)| **one <= op(seq));
+            let ops = self.items_by_id.range(op(held.get(replica) + 1)..).take_while(|(one, _)| **one <= op(seq));
             // The vector of a closed incarnation also covers the changes that were lost with it.
             gained.extend(ops.map(|(_, item)| *item).filter(|item| seq < MAX_SEQ || exists(item)));
         }
@@ -84,14 +84,14 @@ impl Recorder {
         for record in view.nodes.values() {
             let version = before.as_ref().and_then(|before| Some(before.nodes.get(&record.node)?.version));
             if version != Some(record.version) {
-                gained.extend(self.known.get(&ItemId::Record(record.node, record.version)).copied());
+                gained.extend(self.items_by_id.get(&ItemId::Record(record.node, record.version)).copied());
             }
         }
         self.nodes[node].unattributed.clear();
         for item in gained {
             if !self.writer.history.items[item].is_stored_on(node, self.writer.history.entries.len()) {
                 self.record_item_event(node, item, true);
-                self.nodes[node].fresh.push(item);
+                self.nodes[node].new_items.push(item);
                 self.nodes[node].unattributed.push(item);
             }
         }
@@ -101,7 +101,7 @@ impl Recorder {
 
     /// The recorded items that a node has once it has this one.
     pub(super) fn covered_items(&self, one: ItemId) -> impl Iterator<Item = Index> + '_ {
-        self.known.range(one.covered_range()).map(|(_, item)| *item)
+        self.items_by_id.range(one.covered_range()).map(|(_, item)| *item)
     }
 
     /// Records the items that a node held before a restart, and that are missing from its disk.
@@ -116,7 +116,7 @@ impl Recorder {
             ItemId::Record(node, version) => view.nodes.get(node).is_some_and(|record| record.version >= *version),
         };
         let gone = self
-            .known
+            .items_by_id
             .iter()
             .filter(|(one, item)| self.writer.history.items[**item].is_stored_on(node, here) && !holds(one));
         let gone: Vec<Index> = gone.map(|(_, item)| *item).collect();
@@ -125,7 +125,7 @@ impl Recorder {
 
     /// Records that a hostile member claims a change of this node which the node never made.
     pub fn record_forgery(&mut self, node: usize, dot: Dot, key: &CellId) {
-        if !self.known.contains_key(&ItemId::Op(dot)) {
+        if !self.items_by_id.contains_key(&ItemId::Op(dot)) {
             let about = self.cell_subject(key);
             let what = format!("forge a change to {}", self.names.name(about));
             self.add_item(node, ItemId::Op(dot), what, vec![about]);
@@ -144,7 +144,7 @@ impl Recorder {
                 format!("“{what}” from {}", self.writer.history.node(author)),
             );
         }
-        self.known.insert(name, index);
+        self.items_by_id.insert(name, index);
         self.writer.history.items.push(ReplicatedItem {
             author,
             at_ms,
@@ -234,13 +234,13 @@ impl Recorder {
         }
     }
 
-    fn wrote_record(&mut self, node: usize, record: &NodeRecord) {
+    fn record_node_record(&mut self, node: usize, record: &NodeRecord) {
         let name = ItemId::Record(record.node, record.version);
-        if self.known.contains_key(&name) {
+        if self.items_by_id.contains_key(&name) {
             return;
         }
         let keys: Vec<(Index, KeyStage)> =
-            record.token_keys.iter().map(|key| (self.own_key(node, &key.kid), key.stage)).collect();
+            record.token_keys.iter().map(|key| (self.signing_key_subject(node, &key.kid), key.stage)).collect();
         let labels: Vec<String> = keys
             .iter()
             .map(|(index, stage)| format!("{} {}", self.names.name(*index), names::stage_name(*stage)))

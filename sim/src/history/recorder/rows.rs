@@ -19,7 +19,7 @@ pub(super) type DescribeRowsFn = fn(&Recorder, usize, &[Row]) -> (String, Vec<In
 /// Describes what a write adds to the durable state of a node: replicated changes first, then local data.
 pub(super) fn describe_write(recorder: &Recorder, node: usize, rows: &[Row]) -> (String, Vec<Index>) {
     let view = recorder.nodes[node].view.as_deref();
-    let mut summary = WriteSummary { recorder, node, view, parts: Vec::new(), about: BTreeSet::new() };
+    let mut summary = WriteSummary { recorder, node, view, parts: Vec::new(), subjects: BTreeSet::new() };
     for table in [Table::Cells, Table::Expiring, Table::Records, Table::Secrets, Table::Pinned, Table::Meta] {
         rows.iter().filter(|row| row.table == table).for_each(|row| summary.add_row(row));
     }
@@ -34,7 +34,7 @@ pub(super) fn describe_write(recorder: &Recorder, node: usize, rows: &[Row]) -> 
             });
         }
     }
-    (join_bounded(summary.parts.into_iter(), "; "), summary.about.into_iter().collect())
+    (join_bounded(summary.parts.into_iter(), "; "), summary.subjects.into_iter().collect())
 }
 
 /// Describes rows that were on the disk already: cells, and entries of the version vector.
@@ -56,7 +56,7 @@ struct WriteSummary<'a> {
     /// The durable state of the node before the write.
     view: Option<&'a View>,
     parts: Vec<String>,
-    about: BTreeSet<Index>,
+    subjects: BTreeSet<Index>,
 }
 
 impl<'a> WriteSummary<'a> {
@@ -68,8 +68,8 @@ impl<'a> WriteSummary<'a> {
 
     /// The item of the history with this id. Its subjects become subjects of the write.
     fn include_item(&mut self, id: ItemId) -> Option<&'a ReplicatedItem> {
-        let item = &self.recorder.writer.history.items[*self.recorder.known.get(&id)?];
-        self.about.extend(&item.about);
+        let item = &self.recorder.writer.history.items[*self.recorder.items_by_id.get(&id)?];
+        self.subjects.extend(&item.about);
         Some(item)
     }
 
@@ -123,7 +123,7 @@ impl<'a> WriteSummary<'a> {
 
     fn add_cell(&mut self, key: &CellId, value: Option<&[u8]>) {
         let (view, name) = (self.view, self.recorder.object_name(key));
-        self.about.extend(self.recorder.known_subject(key));
+        self.subjects.extend(self.recorder.known_subject(key));
         let is_new = |op: &&Op<Value>| view.is_none_or(|view| !view.cells.vector().knows(op.dot));
         // An encrypted cell cannot be read, and is described by its key.
         let cell = value.and_then(|value| row::read_cell_row(value).ok());

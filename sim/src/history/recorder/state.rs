@@ -212,7 +212,7 @@ impl<'a> StateFormatter<'a> {
     fn format_entries(&self) -> (String, String) {
         let (recorder, mut revoked, mut others) = (self.recorder, Vec::new(), BTreeMap::<&str, usize>::new());
         for (_, id, value) in self.view.entries.iter() {
-            let item = entry_items(*id, value).iter().filter_map(|one| recorder.known.get(one).copied()).max();
+            let item = entry_items(*id, value).iter().filter_map(|one| recorder.items_by_id.get(one).copied()).max();
             let name = recorder.entry_name(id.kind, item.map(|item| &recorder.writer.history.items[item]));
             match id.kind {
                 EntryKind::TOKEN | EntryKind::SESSION => revoked.push((item, "", name)),

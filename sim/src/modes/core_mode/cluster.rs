@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use symbolon_core::admin::{AcceptDatabase, Resume};
+use symbolon_core::admin::{AcceptDatabase, ResumeWithoutPeers};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::oauth::{SignatureCache, verify};
 use symbolon_core::replica::Event;
@@ -12,7 +12,7 @@ use symbolon_core::time::Now;
 
 use super::event_loop::{CoreWorld, WorldEvent, frame_hash};
 use super::forged_tokens::forge_variants;
-use super::process::CRASH_STREAM;
+use super::process::CRASH_RNG_STREAM;
 use crate::checks::{MintedToken, Observation};
 use crate::client::{Admission, CallResult, ReplicaClient};
 use crate::environment::conditions::NodeFaults;
@@ -38,8 +38,8 @@ impl Nodes for CoreWorld<'_> {
         CoreWorld::schedule(self, self.at_ms + after.ms(), WorldEvent::EndFault(end));
     }
 
-    fn refuse(&mut self, why: &str) {
-        scheduler::handle_refusal(self, why);
+    fn refuse(&mut self, reason: &str) {
+        scheduler::handle_refusal(self, reason);
     }
 
     fn chance(&self, node: usize) -> KeyedRng {
@@ -122,8 +122,10 @@ impl Nodes for CoreWorld<'_> {
     fn tear_disk(&mut self, node: usize) {
         self.crash(node);
         let host = &mut self.nodes[node];
-        let torn =
-            host.disk.stored.tear_row(self.run.chance.at(CRASH_STREAM).at(node as u64).at(host.incarnation).at(1));
+        let torn = host
+            .disk
+            .stored
+            .tear_row(self.run.chance.at(CRASH_RNG_STREAM).at(node as u64).at(host.incarnation).at(1));
         self.with_recorder(|recorder| torn.iter().for_each(|row| recorder.row_torn(node, row)));
     }
 
@@ -192,14 +194,14 @@ impl Nodes for CoreWorld<'_> {
         let old = self.captured.len().checked_sub(1 + back as usize).and_then(|at| self.captured.get(at)).cloned();
         if let Some((_, bytes, message)) = old {
             let message = self.record_duplicate(message, to);
-            let arrives = WorldEvent::Request { from: to, to, bytes, name: None, reply_to: None, message };
-            CoreWorld::schedule(self, self.at_ms + 1, arrives);
+            let event = WorldEvent::Request { from: to, to, bytes, name: None, reply_to: None, message };
+            CoreWorld::schedule(self, self.at_ms + 1, event);
         }
     }
 
     fn throw(&mut self, to: usize, bytes: Vec<u8>) {
-        let arrives = WorldEvent::Request { from: to, to, bytes, name: None, reply_to: None, message: MAX_ENTRIES };
-        CoreWorld::schedule(self, self.at_ms + 1, arrives);
+        let event = WorldEvent::Request { from: to, to, bytes, name: None, reply_to: None, message: MAX_ENTRIES };
+        CoreWorld::schedule(self, self.at_ms + 1, event);
     }
 
     fn pin_peers(&mut self, node: usize) {
@@ -291,7 +293,7 @@ impl SimulatedCluster for CoreWorld<'_> {
         let number = self.run.next_call_number();
         scheduler::register_call(self, number);
         let resume = |client: ReplicaClient| async move {
-            client.try_request(Resume { peer }).await.map(|_| CallResult::Done)
+            client.try_request(ResumeWithoutPeers { peer }).await.map(|_| CallResult::Done)
         };
         self.start_call(node, number, Box::new(move |client| Box::pin(resume(client))));
     }
@@ -339,8 +341,8 @@ impl SimulatedCluster for CoreWorld<'_> {
         CoreWorld::observe(self, to, &Observation::Lied { name: frame_hash(&frame), lie: &lie });
         let (message, name) = self.register_send_at(from, to, &frame, sent);
         let (bytes, name) = (frame, Some(name));
-        let arrives = WorldEvent::Request { from, to, bytes, name, reply_to: None, message };
-        CoreWorld::schedule(self, self.at_ms + 1, arrives);
+        let event = WorldEvent::Request { from, to, bytes, name, reply_to: None, message };
+        CoreWorld::schedule(self, self.at_ms + 1, event);
     }
 
     fn begin_as(&mut self, node: usize, of: usize) -> bool {
@@ -357,8 +359,8 @@ impl SimulatedCluster for CoreWorld<'_> {
         true
     }
 
-    fn ask(&mut self, node: usize, number: u64, (questions, _): (CoreCall, HttpCall), _repeats: bool) {
-        self.start_call(node, number, questions);
+    fn ask(&mut self, node: usize, number: u64, (core_call, _): (CoreCall, HttpCall), _repeats: bool) {
+        self.start_call(node, number, core_call);
     }
 
     fn show_forgeries(&mut self, node: usize, token: &MintedToken, view: &Arc<View>) {

@@ -1,6 +1,7 @@
-//! A fast frame format: the plaintext packet, both key IDs and a signature over them. It rejects the same frames as
-//! CMS, for the same reasons. The receiver has already checked that the frame names the pinned key. Nothing is
-//! encrypted, so plans that scan frames for secrets use CMS.
+//! An unencrypted format for messages between simulated nodes, which is faster than the production format, CMS
+//! (Cryptographic Message Syntax). A frame contains the packet, both key IDs and a signature over them, and is
+//! rejected for the same reasons as in CMS. The receiver has already checked that the frame names the pinned key.
+//! Plans that scan frames for secrets use CMS instead.
 
 use std::sync::{Arc, OnceLock};
 
@@ -21,17 +22,17 @@ const SIGNATURE_BYTES: usize = 64;
 const KEY_ID_BYTES: usize = 20;
 
 pub(super) fn for_plan(plan: &Plan) -> Arc<dyn Envelope> {
-    if checks::scans_frames(plan) { Arc::new(Cms) } else { Arc::new(LightEnvelope::default()) }
+    if checks::scans_frames(plan) { Arc::new(Cms) } else { Arc::new(PlaintextEnvelope::default()) }
 }
 
-/// The light format, for the frames of one node.
+/// The unencrypted format, for the frames of one node.
 #[derive(Default)]
-struct LightEnvelope {
+struct PlaintextEnvelope {
     /// The id of the node's signing key. It is known once the node has signed.
     signer: OnceLock<KeyId>,
 }
 
-/// A light frame, taken apart.
+/// The parts of an unencrypted frame.
 struct ParsedFrame<'a> {
     signer: KeyId,
     recipient: KeyId,
@@ -40,7 +41,7 @@ struct ParsedFrame<'a> {
     signature: Signature,
 }
 
-impl Envelope for LightEnvelope {
+impl Envelope for PlaintextEnvelope {
     fn seal(
         &self,
         _: &Crypto,

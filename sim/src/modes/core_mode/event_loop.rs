@@ -35,7 +35,7 @@ pub(super) enum WorldEvent {
     CommitDone { node: usize, commit: u64 },
     // The plan may advance to its next step or expectation.
     AdvancePlan,
-    // A waiting call checks whether the nodes agree by now.
+    // A waiting call checks whether the nodes have converged.
     PollConvergence(RunningCall),
     Start { node: usize },
     LogoutScan(LogoutTask),
@@ -138,7 +138,7 @@ impl CoreWorld<'_> {
             WorldEvent::Reply { to, outcome, message } => self.deliver_reply(to, outcome, message),
             WorldEvent::CommitDone { node, commit } => self.finish_commit(node, commit),
             WorldEvent::AdvancePlan => scheduler::advance_plan(self),
-            WorldEvent::PollConvergence(asking) => self.resume_if_converged(asking),
+            WorldEvent::PollConvergence(running) => self.resume_if_converged(running),
             WorldEvent::Start { node } => conditions::with_fault_tracking(self, |cluster| cluster.start(node)),
             WorldEvent::LogoutScan(task) => self.scan_logouts(task),
             WorldEvent::EndFault(end) => conditions::with_fault_tracking(self, |cluster| end(cluster)),
@@ -166,16 +166,17 @@ impl CoreWorld<'_> {
 
     fn handle_tick(&mut self, node: usize, incarnation: u64) {
         let host = &mut self.nodes[node];
+        // Ticks are never removed from the queue, so this one may have been superseded.
         if host.incarnation != incarnation || host.tick_at != Some(self.at_ms) {
             return;
         }
         host.tick_at = None;
-        let again = if host.ticked_at == self.at_ms { host.ticks + 1 } else { 0 };
-        (host.ticked_at, host.ticks) = (self.at_ms, again);
-        if again > MAX_TICKS_PER_MS {
-            let why = host.replica.as_ref().map(|replica| replica.deadline().1);
+        let repeats = if host.ticked_at == self.at_ms { host.ticks + 1 } else { 0 };
+        (host.ticked_at, host.ticks) = (self.at_ms, repeats);
+        if repeats > MAX_TICKS_PER_MS {
+            let reason = host.replica.as_ref().map(|replica| replica.deadline().1);
             self.run.trouble = Some(format!(
-                "{} is in a busy loop, requesting immediate wake-ups: {why:?}",
+                "{} is in a busy loop, requesting immediate wake-ups: {reason:?}",
                 self.run.plan.nodes[node]
             ));
             return;
@@ -189,8 +190,8 @@ impl CoreWorld<'_> {
         self.handle_with_hash(node, event, None);
     }
 
-    /// Hands an event to a node, like `handle`. `known` is the hash of the event's frame, if already computed.
-    pub(super) fn handle_with_hash(&mut self, node: usize, event: Event, known: Option<u64>) {
+    /// Like [`Self::handle_event`], but accepts the hash of the event's frame if it is already known.
+    pub(super) fn handle_with_hash(&mut self, node: usize, event: Event, known_hash: Option<u64>) {
         let now = self.nodes[node].now(self.at_ms);
         let host = &mut self.nodes[node];
         let Some(event) = host.paused.queue_if_paused(event) else {
@@ -201,7 +202,7 @@ impl CoreWorld<'_> {
         };
         self.run.counts.events += 1;
         let frame = match &event {
-            Event::Frame { bytes, .. } => Some(known.unwrap_or_else(|| frame_hash(bytes))),
+            Event::Frame { bytes, .. } => Some(known_hash.unwrap_or_else(|| frame_hash(bytes))),
             _ => None,
         };
         let effects = replica.handle(now, event);
@@ -266,7 +267,7 @@ impl CoreWorld<'_> {
                     self.with_recorder(|recorder| recording::logout_sent(recorder, node, app));
                     self.observe(node, &Observation::Told { app, token: text });
                 }
-                let outcome = Some(jobs::work(work));
+                let outcome = Some(jobs::run_job(work));
                 self.handle_event(node, Event::Worked { call, outcome });
             }
             Effect::Report { .. } => {} // Nobody asks for one.

@@ -16,7 +16,7 @@ pub(super) fn forge_variants(token: &str, key: &TokenKey) -> Vec<(&'static str, 
         return Vec::new();
     };
     let unsigned = json!({ "typ": "at+jwt", "alg": "none", "kid": &*key.published.kid });
-    let (Some(longer), Some(foreign)) = (
+    let (Some(extended), Some(foreign)) = (
         edit_claims(claims, |claims| claims["exp"] = json!(claims["exp"].as_u64().unwrap_or(0) + 3600)),
         edit_claims(claims, |claims| claims["iss"] = json!("https://other.example")),
     ) else {
@@ -27,7 +27,7 @@ pub(super) fn forge_variants(token: &str, key: &TokenKey) -> Vec<(&'static str, 
     let zero_signature = URL_SAFE_NO_PAD.encode([0; 64]);
     vec![
         ("is unsigned", format!("{}.{claims}.{zero_signature}", encode_json(&unsigned))),
-        ("was altered", format!("{header}.{longer}.{signature}")),
+        ("was altered", format!("{header}.{extended}.{signature}")),
         ("names another issuer", format!("{foreign}.{signed}")),
     ]
 }

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use symbolon_core::oauth::{LogoutSchedule, NotifyApps};
+use symbolon_core::oauth::{LogoutSchedule, SendLogoutTokens};
 
 use super::event_loop::{CoreWorld, WorldEvent};
 use crate::client::{CallResult, ReplicaClient};
@@ -36,7 +36,7 @@ impl CoreWorld<'_> {
             for sid in due {
                 let (number, schedule) = (self.run.next_call_number(), task.schedule.clone());
                 let notify = move |replica: ReplicaClient| async move {
-                    if !matches!(replica.request(NotifyApps { sid }).await, Ok(true)) {
+                    if !matches!(replica.request(SendLogoutTokens { sid }).await, Ok(true)) {
                         schedule.lock().unwrap_or_else(PoisonError::into_inner).record_failure(sid, now);
                     }
                     Ok(CallResult::Done)

@@ -11,13 +11,13 @@ use crate::environment::conditions::transfer_ms;
 use crate::history::{Index, LossReason, MAX_ENTRIES};
 use crate::modes::message_faults::MessageFaults;
 
-const LINK_STREAM: u64 = 300;
+const LINK_RNG_STREAM: u64 = 300;
 /// The number of old frames that are kept for replays.
 const MAX_CAPTURED_FRAMES: usize = 48;
 
 impl CoreWorld<'_> {
-    /// Draws the delay and the faults for a message that is sent now, with `lost` as the loss rate in permille. Also
-    /// returns the cause of the loss, if the message is lost.
+    /// Samples the delay and the faults of a message that is sent now. `lost` is the loss rate in permille. Also
+    /// returns the cause of the loss, if any.
     fn sample_faults(
         &mut self,
         from: usize,
@@ -27,7 +27,7 @@ impl CoreWorld<'_> {
     ) -> (MessageFaults, Option<LossReason>) {
         let count = &mut self.sent[from * self.nodes.len() + to];
         *count += 1;
-        let rng = self.run.chance.at(LINK_STREAM).at((from * 1000 + to) as u64).at(*count);
+        let rng = self.run.chance.at(LINK_RNG_STREAM).at((from * 1000 + to) as u64).at(*count);
         let profile = &self.run.plan.weather;
         let mut faults = MessageFaults::sample(profile, lost, self.run.healed, rng);
         if !self.run.healed {

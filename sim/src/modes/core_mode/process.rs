@@ -17,14 +17,14 @@ use crate::modes::simulated;
 use crate::plan::{InitialMembership, StepAction};
 use crate::runner::{conditions, responses, scheduler};
 
-const DISK_STREAM: u64 = 200;
-pub(super) const CRASH_STREAM: u64 = 201;
-const BOOT_STREAM: u64 = 202;
+const DISK_RNG_STREAM: u64 = 200;
+pub(super) const CRASH_RNG_STREAM: u64 = 201;
+const BOOT_RNG_STREAM: u64 = 202;
 
 impl CoreWorld<'_> {
     /// Begins to commit all waiting writes, unless a commit is under way.
     pub(super) fn begin_commit(&mut self, node: usize) {
-        let rng = self.run.chance.at(DISK_STREAM).at(node as u64);
+        let rng = self.run.chance.at(DISK_RNG_STREAM).at(node as u64);
         let latency = self.run.plan.weather.commit;
         let Some(commit) = self.nodes[node].disk.writes.begin_commit(rng, (latency.min.ms(), latency.max.ms()))
         else {
@@ -60,7 +60,7 @@ impl CoreWorld<'_> {
 
     fn persist_batch(&mut self, node: usize, batch: Vec<symbolon_core::replica::Row>) {
         if self.mutant == Some(ActiveMutant::LoseWrites)
-            && self.run.chance.at(DISK_STREAM).at(self.at_ms).permille(100)
+            && self.run.chance.at(DISK_RNG_STREAM).at(self.at_ms).permille(100)
         {
             return self.with_recorder(|recorder| recorder.write_ended(node, WriteOutcome::Lost));
         }
@@ -72,7 +72,7 @@ impl CoreWorld<'_> {
     /// Crashes the node's process. A random prefix of its pending writes reaches the disk, perhaps an empty one.
     pub(super) fn crash(&mut self, node: usize) {
         let incarnation = self.nodes[node].incarnation;
-        let rng = self.run.chance.at(CRASH_STREAM).at(node as u64).at(incarnation);
+        let rng = self.run.chance.at(CRASH_RNG_STREAM).at(node as u64).at(incarnation);
         let host = &mut self.nodes[node];
         host.replica = None;
         host.paused.end_all();
@@ -105,7 +105,7 @@ impl CoreWorld<'_> {
         host.clock.reset_on_boot(self.run.conditions.hosts[node].boot_error_ms.take());
         host.incarnation += 1;
         let incarnation = host.incarnation;
-        let rng = self.run.chance.at(BOOT_STREAM).at(node as u64).at(incarnation);
+        let rng = self.run.chance.at(BOOT_RNG_STREAM).at(node as u64).at(incarnation);
         let Some((replica, effects)) = self.boot_replica(node, environment::random_bytes(rng)) else {
             return;
         };

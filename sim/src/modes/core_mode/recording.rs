@@ -6,10 +6,10 @@ use crate::history::{FrameDecoder, Index, MAX_ENTRIES, Recorder};
 impl CoreWorld<'_> {
     pub(super) fn start_recording(&mut self) {
         let keys = self.nodes.iter().map(|node| &node.keys);
-        let opener = self.nodes.first().map(|node| FrameDecoder::new(node.envelope.clone(), &node.crypto, keys));
+        let decoder = self.nodes.first().map(|node| FrameDecoder::new(node.envelope.clone(), &node.crypto, keys));
         let names = self.nodes.iter().map(|node| node.config.name.clone()).collect();
         let ids = self.nodes.iter().map(|node| node.keys.node()).collect();
-        self.run.recorder = Some(Box::new(Recorder::new(names, ids, opener)));
+        self.run.recorder = Some(Box::new(Recorder::new(names, ids, decoder)));
     }
 
     pub(super) fn with_recorder(&mut self, record: impl FnOnce(&mut Recorder)) {

@@ -18,14 +18,14 @@ use crate::client::{CallMailbox, CallResult, ReplicaClient};
 use crate::plan::RECONNECT_MS;
 use crate::runner::{CoreCall, Nodes, phases, responses};
 
-/// How often a waiting call checks whether the nodes agree.
+/// How often a waiting call checks for convergence.
 const POLL_MS: u64 = 20;
 
 /// A call that is under way.
 pub(super) struct RunningCall {
     pub node: usize,
     number: u64,
-    asker: ReplicaClient,
+    client: ReplicaClient,
     /// The number of the cut by which this call isolates its node.
     cut: Option<u64>,
     call: Pin<Box<dyn Future<Output = Result<CallResult>>>>,
@@ -35,7 +35,7 @@ impl CoreWorld<'_> {
     pub(super) fn start_call(&mut self, node: usize, number: u64, questions: CoreCall) {
         let client = ReplicaClient(Rc::new(RefCell::new(CallMailbox { node, ..CallMailbox::default() })));
         let call = questions(client.clone());
-        self.poll_call(RunningCall { node, number, asker: client, cut: None, call });
+        self.poll_call(RunningCall { node, number, client, cut: None, call });
     }
 
     /// Sends one request and ignores its response.
@@ -50,14 +50,14 @@ impl CoreWorld<'_> {
         loop {
             let (node, host) = (pending.node, &self.nodes[pending.node]);
             let now = host.now(self.at_ms);
-            let mut mailbox = pending.asker.0.borrow_mut();
+            let mut mailbox = pending.client.0.borrow_mut();
             (mailbox.view, mailbox.now, mailbox.has_peer) = (self.view(node), Some(now), self.nodes.len() > 1);
             drop(mailbox);
             // No waker is needed: the event loop polls again when the response arrives or the nodes converge.
             let result = pending.call.as_mut().poll(&mut Context::from_waker(Waker::noop()));
             let has_rejoined = self.update_isolation(&mut pending);
-            let background = std::mem::take(&mut pending.asker.0.borrow_mut().background);
-            let at_peer = std::mem::take(&mut pending.asker.0.borrow_mut().at_peer);
+            let background = std::mem::take(&mut pending.client.0.borrow_mut().background);
+            let at_peer = std::mem::take(&mut pending.client.0.borrow_mut().at_peer);
             for (to, questions) in [(node, background), ((node + 1) % self.nodes.len(), at_peer)] {
                 for request in questions {
                     let number = self.run.next_call_number();
@@ -67,11 +67,11 @@ impl CoreWorld<'_> {
             if let Poll::Ready(result) = result {
                 return responses::handle_result(self, pending.number, result.map_err(|error| error.to_string()));
             }
-            if pending.asker.0.borrow().awaits_agreement {
+            if pending.client.0.borrow().awaits_agreement {
                 let after_ms = if has_rejoined { RECONNECT_MS } else { POLL_MS };
                 return self.schedule(self.at_ms + after_ms, WorldEvent::PollConvergence(pending));
             }
-            let request = pending.asker.0.borrow_mut().question.take().expect("a call waits for answers alone");
+            let request = pending.client.0.borrow_mut().question.take().expect("a call waits for answers alone");
             let host = &self.nodes[node];
             let known = &WorkResults::default();
             let decided = host
@@ -81,7 +81,7 @@ impl CoreWorld<'_> {
             if let Some(Outcome::Done { answer: response, changes }) = decided
                 && changes.is_empty()
             {
-                pending.asker.0.borrow_mut().answer = Some(Ok(response));
+                pending.client.0.borrow_mut().answer = Some(Ok(response));
                 continue;
             }
             let call = CallId(pending.number);
@@ -94,7 +94,7 @@ impl CoreWorld<'_> {
 
     /// Cuts or restores a node's links, as its call requests. Returns true if they were just restored.
     fn update_isolation(&mut self, pending: &mut RunningCall) -> bool {
-        if pending.asker.0.borrow().wants_isolation == pending.cut.is_some() {
+        if pending.client.0.borrow().wants_isolation == pending.cut.is_some() {
             return false;
         }
         let links = isolate(pending.node, self.nodes.len());
@@ -109,7 +109,7 @@ impl CoreWorld<'_> {
     pub(super) fn resume_if_converged(&mut self, pending: RunningCall) {
         let mut views = self.nodes.iter().filter_map(|node| node.view.as_ref());
         if phases::has_converged(self) && views.all(|view| view.is_caught_up) {
-            pending.asker.0.borrow_mut().awaits_agreement = false;
+            pending.client.0.borrow_mut().awaits_agreement = false;
             self.poll_call(pending);
         } else if self.run.open.contains_key(&pending.number) {
             self.schedule(self.at_ms + POLL_MS, WorldEvent::PollConvergence(pending));
@@ -127,7 +127,7 @@ impl CoreWorld<'_> {
             self.observe(node, &Observation::Answered { call, changed: receipt.changed, view: &view });
         }
         if let Some(pending) = self.pending.remove(&call) {
-            pending.asker.0.borrow_mut().answer = Some(response);
+            pending.client.0.borrow_mut().answer = Some(response);
             self.poll_call(pending);
         }
     }

@@ -8,7 +8,7 @@ use crate::modes::TraceStep;
 
 /// The number of bytes at the end of a frame that are hashed. They are part of its signature, which depends on all
 /// other bytes.
-const FRAME_TAIL: usize = 64;
+const FRAME_TAIL_BYTES: usize = 64;
 
 /// The hash of a run, and its steps if they are recorded.
 pub(super) struct RunTrace {
@@ -30,7 +30,7 @@ impl RunTrace {
     }
 
     pub(super) fn record_frame(&mut self, at_ms: u64, node: usize, frame: &[u8]) {
-        let tail = &frame[frame.len().saturating_sub(FRAME_TAIL)..];
+        let tail = &frame[frame.len().saturating_sub(FRAME_TAIL_BYTES)..];
         (at_ms, node as u64, tail).hash(&mut self.hasher);
         if self.steps.is_some() {
             let name = &blake3::hash(tail).to_hex()[..8];

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use super::context::LiveContext;
 use super::disk;
 use super::network::LiveLinkFaults;
-use super::node::{ClockTrust, READY_WITHIN};
+use super::node::{ClockTrust, READY_TIMEOUT};
 use crate::plan::{KeyedRng, Plan, Span, StepAction};
 use crate::runner::{FaultEnd, Nodes};
 
@@ -20,7 +20,7 @@ type Job = Box<dyn FnOnce(Arc<LiveContext>) -> Pin<Box<dyn Future<Output = Resul
 
 /// The handle through which one step, or the end of a fault, acts on the nodes of the run.
 struct JobQueue {
-    stage: Arc<LiveContext>,
+    context: Arc<LiveContext>,
     jobs: Vec<Job>,
     /// True if the jobs end a fault. Such jobs normally start a node without waiting until it is ready.
     ends_fault: bool,
@@ -29,7 +29,7 @@ struct JobQueue {
 impl LiveContext {
     /// Applies an action to a node and returns a summary of the result.
     pub(super) async fn apply_action(self: &Arc<Self>, action: &StepAction, index: usize) -> Result<String> {
-        let mut queue = JobQueue { stage: self.clone(), jobs: Vec::new(), ends_fault: false };
+        let mut queue = JobQueue { context: self.clone(), jobs: Vec::new(), ends_fault: false };
         action.describe().action().apply(&mut queue, index);
         self.clone().run_jobs(queue.jobs).await
     }
@@ -45,7 +45,7 @@ impl LiveContext {
 
     /// Ends a fault. If a node does not come up, that is noticed at the heal at the latest.
     async fn end_fault(self: Arc<Self>, end: FaultEnd) {
-        let mut queue = JobQueue { stage: self.clone(), jobs: Vec::new(), ends_fault: true };
+        let mut queue = JobQueue { context: self.clone(), jobs: Vec::new(), ends_fault: true };
         end(&mut queue);
         let _ = self.run_jobs(queue.jobs).await;
     }
@@ -77,7 +77,7 @@ impl LiveContext {
                 node.kill().await?;
             }
         }
-        if !self.start(index, ClockTrust::Judged, READY_WITHIN).await? {
+        if !self.start(index, ClockTrust::Judged, READY_TIMEOUT).await? {
             bail!("the node is running; kill or stop it first");
         }
         Ok(())
@@ -94,7 +94,7 @@ impl JobQueue {
     }
 
     fn change_links(&self, change: impl FnOnce(&mut LiveLinkFaults)) {
-        if let Some(network) = self.stage.network() {
+        if let Some(network) = self.context.network() {
             network.update_faults(change);
         }
     }
@@ -114,7 +114,7 @@ impl JobQueue {
 
 impl Nodes for JobQueue {
     fn plan(&self) -> &Plan {
-        &self.stage.plan
+        &self.context.plan
     }
 
     fn schedule(&mut self, after: Span, end: FaultEnd) {
@@ -133,11 +133,11 @@ impl Nodes for JobQueue {
     }
 
     fn chance(&self, node: usize) -> KeyedRng {
-        KeyedRng::new(self.stage.plan.seed, RNG_STREAM).at(node as u64).at(self.incarnation(node))
+        KeyedRng::new(self.context.plan.seed, RNG_STREAM).at(node as u64).at(self.incarnation(node))
     }
 
     fn runs(&self, node: usize) -> bool {
-        self.stage.node(node).is_up()
+        self.context.node(node).is_up()
     }
 
     /// Always true: if a real node does not answer, the request to it fails anyway.
@@ -146,7 +146,7 @@ impl Nodes for JobQueue {
     }
 
     fn incarnation(&self, node: usize) -> u64 {
-        self.stage.node(node).start_count()
+        self.context.node(node).start_count()
     }
 
     fn kill(&mut self, node: usize) {
@@ -178,7 +178,7 @@ impl Nodes for JobQueue {
     }
 
     fn back_up(&mut self, node: usize, name: &str) {
-        let (database, copy) = (self.stage.node(node).database(), self.stage.backup_path(node, name));
+        let (database, copy) = (self.context.node(node).database(), self.context.backup_path(node, name));
         self.enqueue(|_| async move {
             let bytes = tokio::task::spawn_blocking(move || {
                 disk::back_up(&database, &copy)?;
@@ -189,7 +189,7 @@ impl Nodes for JobQueue {
     }
 
     fn exchange_disk(&mut self, node: usize, copy: Option<&str>) -> bool {
-        let copy = copy.map(|name| self.stage.backup_path(node, name));
+        let copy = copy.map(|name| self.context.backup_path(node, name));
         if copy.as_ref().is_some_and(|copy| !copy.exists()) {
             return false;
         }
@@ -243,7 +243,7 @@ impl Nodes for JobQueue {
             if context.node(node).is_up() {
                 context.node(node).stop().await?;
             }
-            context.start(node, ClockTrust::Accepted, READY_WITHIN).await?;
+            context.start(node, ClockTrust::Accepted, READY_TIMEOUT).await?;
             Ok("started with --accept-clock".into())
         });
     }
@@ -270,7 +270,7 @@ impl Nodes for JobQueue {
     }
 
     fn heard(&self, back: u64) -> Option<Vec<u8>> {
-        self.stage.network()?.captured_frame(back)
+        self.context.network()?.captured_frame(back)
     }
 
     fn replay(&mut self, to: usize, back: u64) {

@@ -13,7 +13,7 @@ pub use super::config::{PASSWORD, USER};
 use super::dial::{TlsTrust, loopback_client};
 use super::network::Network;
 pub use super::node::{ClockTrust, LiveNode};
-use super::node::{NodeFiles, NodeProgram, READY_WITHIN};
+use super::node::{NodeFiles, NodeProgram, READY_TIMEOUT};
 use super::ports::PortSelection;
 use super::process::{self, Process};
 use super::proxy::Proxy;
@@ -127,7 +127,7 @@ impl Cluster {
     /// Waits until a node is ready, and registers its id with the network.
     pub(super) async fn await_ready(&self, index: usize) -> Result<()> {
         let node = &self.nodes[index];
-        node.wait_ready(READY_WITHIN).await?;
+        node.wait_ready(READY_TIMEOUT).await?;
         self.register_id(index).await
     }
 

@@ -15,7 +15,7 @@ use super::config::OPERATOR;
 use super::disk::{self, SlowDiskGuard};
 use super::expect::convergence_expectation;
 use super::network::{LiveLinkFaults, Network};
-use super::node::{ClockTrust, READY_WITHIN};
+use super::node::{ClockTrust, READY_TIMEOUT};
 use super::traffic::NodeTraffic;
 use crate::client::api::{Client, Session};
 use crate::plan::{InitialMembership, NodeSelector, Plan, Span, StepAction};
@@ -79,7 +79,7 @@ impl LiveContext {
             let members: Vec<_> = present.into_iter().filter(|index| self.plan.is_member(*index)).collect();
             if members.len() > 1 {
                 let names = members.iter().map(|index| self.plan.nodes[*index].clone()).collect();
-                let agreement = convergence_expectation(NodeSelector::Many(names), Span(READY_WITHIN));
+                let agreement = convergence_expectation(NodeSelector::Many(names), Span(READY_TIMEOUT));
                 self.await_expectation(&agreement).await.context("the nodes did not form a cluster")?;
                 summary += ", all peers pinned, digests match";
             }
@@ -178,7 +178,7 @@ impl LiveContext {
             network.clear_random_faults();
             network.update_faults(|faults| {
                 *faults = LiveLinkFaults::default();
-                let gone = (0..nodes).filter(|index| !self.plan.heals(*index));
+                let gone = (0..nodes).filter(|index| !self.plan.is_in_healed_set(*index));
                 gone.for_each(|index| faults.cut.add(&isolate(index, nodes)));
             });
         }
@@ -197,7 +197,7 @@ impl LiveContext {
             started += usize::from(was_down);
         }
         for index in &survivors {
-            self.finish_start(*index, Duration::from_millis(self.plan.settle_ms()).max(READY_WITHIN)).await?;
+            self.finish_start(*index, Duration::from_millis(self.plan.settle_ms()).max(READY_TIMEOUT)).await?;
         }
         Ok(match started {
             0 => "ready".into(),
@@ -208,7 +208,7 @@ impl LiveContext {
     /// The indices of the members that must agree at the end: those that the plan heals, and that ran at least once.
     pub(super) fn converging_members(&self) -> Vec<usize> {
         let survives = |index: &usize| {
-            self.plan.heals(*index) && self.plan.is_member(*index) && self.node(*index).start_count() > 0
+            self.plan.is_in_healed_set(*index) && self.plan.is_member(*index) && self.node(*index).start_count() > 0
         };
         (0..self.plan.nodes.len()).filter(survives).collect()
     }
@@ -220,7 +220,7 @@ impl LiveContext {
             slow.end().await;
         }
         if self.state().full.remove(&index) {
-            disk::free_space(&self.node(index).database())?;
+            disk::end_full_disk(&self.node(index).database())?;
         }
         Ok(())
     }

@@ -67,7 +67,7 @@ pub(super) fn tear_random_row(database: &Path, rng: KeyedRng) -> Result<()> {
     Ok(())
 }
 
-/// Makes every commit fail, as on a full disk, until [`free_space`] is called.
+/// Makes every commit fail, as on a full disk, until [`end_full_disk`] is called.
 pub(super) fn simulate_full_disk(database: &Path) -> Result<()> {
     on_each_table(database, |table| {
         format!(
@@ -78,7 +78,7 @@ pub(super) fn simulate_full_disk(database: &Path) -> Result<()> {
 }
 
 /// Removes the triggers that [`simulate_full_disk`] installed, so that commits succeed again.
-pub(super) fn free_space(database: &Path) -> Result<()> {
+pub(super) fn end_full_disk(database: &Path) -> Result<()> {
     on_each_table(database, |table| format!("DROP TRIGGER IF EXISTS full_{table};"))
 }
 

@@ -13,7 +13,7 @@ use crate::modes::links::LinkQueues;
 use crate::modes::message_faults::MessageFaults;
 use crate::plan::{FaultProfile, KeyedRng};
 
-const LINK_STREAM: u64 = 300;
+const LINK_RNG_STREAM: u64 = 300;
 /// The number of old frames that are kept for replays.
 const MAX_CAPTURED_FRAMES: usize = 48;
 
@@ -23,7 +23,7 @@ pub type DirectedLink = (usize, usize);
 /// The network state of a run, which all proxies share.
 pub struct Network {
     rng: KeyedRng,
-    begin: Instant,
+    started_at: Instant,
     state: Mutex<NetworkState>,
     changed: watch::Sender<()>,
 }
@@ -54,8 +54,8 @@ impl Network {
     pub fn new(seed: u64) -> Network {
         let (changed, _) = watch::channel(());
         Network {
-            rng: KeyedRng::new(seed, 0).at(LINK_STREAM),
-            begin: Instant::now(),
+            rng: KeyedRng::new(seed, 0).at(LINK_RNG_STREAM),
+            started_at: Instant::now(),
             state: Mutex::default(),
             changed,
         }
@@ -73,7 +73,7 @@ impl Network {
     }
 
     /// Lets requests to a node pass again.
-    pub fn open(&self, node: usize) {
+    pub fn unblock_inbound(&self, node: usize) {
         self.state().inbound_blocked.remove(&node);
     }
 
@@ -142,7 +142,7 @@ impl Network {
         let count = state.sent.entry(link).or_default();
         *count += 1;
         let rng = self.rng.at((link.0 * 1000 + link.1) as u64).at(*count);
-        let (profile, at_ms) = (state.profile, self.begin.elapsed().as_millis() as u64);
+        let (profile, at_ms) = (state.profile, self.started_at.elapsed().as_millis() as u64);
         let mut faults = MessageFaults::sample(&profile, lost(&profile), false, rng);
         faults.span_ms += state.bandwidth.wait_ms(link, bytes, &profile, at_ms);
         faults

@@ -14,7 +14,7 @@ use super::proxy::Proxy;
 use crate::client::api::Api;
 
 /// How long a node may take until it is ready.
-pub(super) const READY_WITHIN: Duration = Duration::from_secs(15);
+pub(super) const READY_TIMEOUT: Duration = Duration::from_secs(15);
 /// The pause between two checks whether a node is ready.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 

@@ -27,11 +27,11 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio_rustls::TlsAcceptor;
 
 use super::network::{DirectedLink, Network};
-use crate::client::api::FRAME;
+use crate::client::api::FRAME_CONTENT_TYPE;
 use crate::client::http::{HttpClient, HttpRequest, Reply};
 
 /// The header with the id of the sender.
-const NODE_ID: &str = "x-symbolon-node-id";
+const NODE_ID_HEADER: &str = "x-symbolon-node-id";
 /// The header with the frame, in requests without a body.
 const FRAME_HEADER: &str = "x-symbolon-frame";
 /// The most time that a peer may take for its part of the TLS handshake.
@@ -182,7 +182,7 @@ impl BufferedRequest {
     async fn read(request: Request<Incoming>) -> Result<BufferedRequest> {
         let (head, body) = request.into_parts();
         let header = |name: &str| head.headers.get(name).and_then(|value| value.to_str().ok());
-        let sender = header(NODE_ID).context("the request has no node ID header")?.to_owned();
+        let sender = header(NODE_ID_HEADER).context("the request has no node ID header")?.to_owned();
         let path = head.uri.path_and_query().context("the request has no path")?.to_string();
         let frame = match header(FRAME_HEADER) {
             Some(text) => URL_SAFE_NO_PAD.decode(text)?,
@@ -196,9 +196,9 @@ impl BufferedRequest {
 
     fn to_http(&self) -> HttpRequest {
         let mut call = HttpRequest { method: self.method.clone(), path: self.path.clone(), ..HttpRequest::default() };
-        call.headers.push((NODE_ID, self.sender.clone()));
+        call.headers.push((NODE_ID_HEADER, self.sender.clone()));
         if self.method == Method::POST {
-            call.body = Some((FRAME, self.frame.clone()));
+            call.body = Some((FRAME_CONTENT_TYPE, self.frame.clone()));
         } else {
             call.headers.push((FRAME_HEADER, URL_SAFE_NO_PAD.encode(&self.frame)));
         }

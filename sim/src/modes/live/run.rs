@@ -20,15 +20,15 @@ const CONVERGENCE_MARGIN: Duration = Duration::from_secs(5);
 
 /// A plan that is being run. When it is dropped, everything that it started ends.
 pub struct LiveRun {
-    stage: Arc<LiveContext>,
-    begin: Instant,
+    context: Arc<LiveContext>,
+    started_at: Instant,
     /// The previous act, if it is a step with a start time (`at`). Such a step runs in the background.
-    previous: Option<JoinHandle<ActOutcome>>,
+    previous_step: Option<JoinHandle<ActOutcome>>,
     /// Earlier steps with a start time, whose results have not been collected yet.
     background: Vec<JoinHandle<ActOutcome>>,
 }
 
-/// The result of one act.
+/// The result of one step or expectation of a plan.
 #[derive(Clone, Debug)]
 pub struct ActOutcome {
     /// The line in the plan, or 0 for an implicit step.
@@ -67,15 +67,15 @@ impl LiveRun {
             ..ClusterLayout::with_nodes(0)
         };
         let context = Arc::new(LiveContext::new(plan.clone(), Cluster::create_files(&layout).await?, short));
-        let mut live = LiveRun { stage: context, begin, previous: None, background: Vec::new() };
-        let saw = live.stage.start_cluster().await?;
+        let mut live = LiveRun { context, started_at: begin, previous_step: None, background: Vec::new() };
+        let saw = live.context.start_cluster().await?;
         let title = match plan.start {
             InitialMembership::Cluster | InitialMembership::Acquainted => "start as a cluster with empty databases",
             InitialMembership::Strangers => "start with empty databases",
         };
         let outcome =
             ActOutcome { line: 0, on: "all".into(), title: title.into(), saw: Ok(saw), elapsed: begin.elapsed() };
-        live.begin = Instant::now();
+        live.started_at = Instant::now();
         Ok((live, outcome))
     }
 
@@ -91,13 +91,14 @@ impl LiveRun {
         }
         match &act.what {
             PlanItem::Step(step @ Step { at: Some(at), .. }) => {
-                tokio::time::sleep_until((self.begin + at.0).into()).await;
-                self.background.extend(self.previous.take());
-                let (context, step, line) = (self.stage.clone(), step.clone(), act.line);
-                self.previous = Some(tokio::spawn(async move { context.do_step(line, &step, &NoProgress).await }));
+                tokio::time::sleep_until((self.started_at + at.0).into()).await;
+                self.background.extend(self.previous_step.take());
+                let (context, step, line) = (self.context.clone(), step.clone(), act.line);
+                self.previous_step =
+                    Some(tokio::spawn(async move { context.do_step(line, &step, &NoProgress).await }));
             }
-            PlanItem::Step(step) => ended.push(self.stage.do_step(act.line, step, progress).await),
-            PlanItem::Expect(expect) => ended.push(self.stage.do_expect(act.line, expect).await),
+            PlanItem::Step(step) => ended.push(self.context.do_step(act.line, step, progress).await),
+            PlanItem::Expect(expect) => ended.push(self.context.do_expect(act.line, expect).await),
         }
         for at in (0..self.background.len()).rev().filter(|at| self.background[*at].is_finished()).collect::<Vec<_>>()
         {
@@ -109,17 +110,17 @@ impl LiveRun {
     /// Waits for the steps that still run in the background, ends all faults, and waits until the nodes agree.
     pub async fn finish(&mut self) -> Vec<ActOutcome> {
         let mut ended = Vec::new();
-        for task in self.background.drain(..).chain(self.previous.take()) {
+        for task in self.background.drain(..).chain(self.previous_step.take()) {
             ended.push(join_step(task).await);
         }
         if has_failed(&ended) {
             return ended;
         }
-        let plan = &self.stage.plan;
-        tokio::time::sleep_until((self.begin + plan.until.0).into()).await;
+        let plan = &self.context.plan;
+        tokio::time::sleep_until((self.started_at + plan.until.0).into()).await;
         let begin = Instant::now();
-        let healed = self.stage.heal().await.map_err(|error| format!("{error:#}"));
-        let survivors = self.stage.converging_members();
+        let healed = self.context.heal().await.map_err(|error| format!("{error:#}"));
+        let survivors = self.context.converging_members();
         let on = match survivors.len() == plan.nodes.len() {
             true => NodeSelector::default(),
             false => NodeSelector::Many(survivors.iter().map(|index| plan.nodes[*index].clone()).collect()),
@@ -129,24 +130,24 @@ impl LiveRun {
         ended.push(ActOutcome { line: 0, on: on.label(), title, saw: healed, elapsed: begin.elapsed() });
         if is_healed {
             let within = Span(Duration::from_millis(plan.settle_ms()) + CONVERGENCE_MARGIN);
-            ended.push(self.stage.do_expect(0, &convergence_expectation(on, within)).await);
+            ended.push(self.context.do_expect(0, &convergence_expectation(on, within)).await);
         }
         ended
     }
 
     pub fn cluster(&self) -> &Cluster {
-        &self.stage.cluster
+        &self.context.cluster
     }
 
     /// The results of all traffic steps together, by node.
     pub fn traffic(&self) -> Vec<NodeTraffic> {
-        self.stage.state().traffic.clone()
+        self.context.state().traffic.clone()
     }
 
     /// The gossip counters of a node. They are all 0 if the node cannot be asked.
     pub async fn gossip_stats(&self, index: usize) -> GossipStats {
         let Ok(admin) = self.admin_session(index) else { return GossipStats::default() };
-        let stats = self.stage.node(index).api.stats(&admin).await;
+        let stats = self.context.node(index).api.stats(&admin).await;
         stats.map(|stats| GossipStats::from_json(&stats)).unwrap_or_default()
     }
 
@@ -155,25 +156,25 @@ impl LiveRun {
     /// # Errors
     /// No administrator has signed in to that node.
     pub fn admin_session(&self, index: usize) -> Result<Session> {
-        self.stage.admin_session(index)
+        self.context.admin_session(index)
     }
 
     /// Any confidential client of the plan, for usage examples.
     pub fn any_client(&self) -> Option<Client> {
-        self.stage.state().names.clients.values().find(|client| client.secret.is_some()).cloned()
+        self.context.state().names.clients.values().find(|client| client.secret.is_some()).cloned()
     }
 
     async fn join_previous(&mut self) -> Option<ActOutcome> {
-        Some(join_step(self.previous.take()?).await)
+        Some(join_step(self.previous_step.take()?).await)
     }
 }
 
 impl Drop for LiveRun {
     fn drop(&mut self) {
-        for task in self.background.iter().chain(&self.previous) {
+        for task in self.background.iter().chain(&self.previous_step) {
             task.abort();
         }
-        self.stage.cancel_timers();
+        self.context.cancel_timers();
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::modes::UnsupportedPlan;
 use crate::plan::{DurationRange, FaultProfile, InitialMembership, LinkSetting, Plan, PlanItem, StepAction};
-use crate::runner::actions::REAL_CLOCKS;
+use crate::runner::actions::CLOCK_FAULTS_UNSUPPORTED;
 
 /// Returns the first unsupported part of a plan. In a lenient plan, unsupported steps are skipped at run time
 /// instead.
@@ -25,7 +25,7 @@ pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
         ),
         (!plan.newcomers.is_empty(), "`newcomers`: live clusters have no cluster key; use a simulated mode".into()),
         (plan.patterns, "`patterns`: live mode requires concrete names; use a simulated mode".into()),
-        (!plan.clocks.is_empty(), format!("`clocks`: {REAL_CLOCKS}")),
+        (!plan.clocks.is_empty(), format!("`clocks`: {CLOCK_FAULTS_UNSUPPORTED}")),
         (
             !plan.forgiving && plan.gossip.part_cells.is_some(),
             "`gossip.part-cells`: live nodes have no such option; use a simulated mode".into(),

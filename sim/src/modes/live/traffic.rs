@@ -15,6 +15,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Receives reports on the progress of a traffic step.
 pub trait Progress: Sync {
+    // Reports the elapsed time, the step's total duration, and the request counts so far.
     fn tell(&self, passed: Duration, whole: Duration, requests: u64, failures: u64);
 }
 

@@ -18,7 +18,7 @@ use super::event_loop::TurmoilWorld;
 use super::host_state::HostState;
 use super::network::wait_unclogged;
 use crate::checks::Observation;
-use crate::client::api::SYNC;
+use crate::client::api::SYNC_PATH;
 use crate::client::http::Reply;
 use crate::modes::core_mode::frame_hash;
 use crate::plan::Plan;
@@ -31,7 +31,7 @@ pub(super) type ForgeryReplies = Arc<Mutex<Vec<(SentForgery, anyhow::Result<Repl
 pub(super) struct SentForgery {
     from: usize,
     to: usize,
-    name: u64,
+    frame_hash: u64,
     sent: Wall,
     /// The receiver's wall clock when the frame arrived.
     arrived: Wall,
@@ -42,8 +42,8 @@ pub(super) struct SentForgery {
 /// started by that clock.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct ReceiverState {
-    steps: u64,
-    began: Wall,
+    clock_steps: u64,
+    booted_at: Wall,
 }
 
 impl TurmoilWorld {
@@ -67,7 +67,7 @@ impl TurmoilWorld {
             wait_unclogged(&faults, (from, to)).await;
             let (receiver, signed) = (ReceiverState::from_host(&host), host.clock().now(true_ms()).wall);
             let answer = api.post_frame(proof, frame).await;
-            let forgery = SentForgery { from, to, name, sent, arrived: signed, receiver };
+            let forgery = SentForgery { from, to, frame_hash: name, sent, arrived: signed, receiver };
             replies.lock().unwrap_or_else(PoisonError::into_inner).push((forgery, answer));
         });
     }
@@ -75,7 +75,7 @@ impl TurmoilWorld {
     /// The headers that prove the link secret, as any member sends them.
     fn link_secret_headers(&self, (from, to): (usize, usize), frame: &[u8]) -> Vec<(&'static str, String)> {
         let (secrets, to) = (self.hosts[from].keyring.secrets(), self.hosts[to].keys().node().0);
-        let signed = secrets.sign_request(link::RequestTarget { to, path: SYNC }, frame);
+        let signed = secrets.sign_request(link::RequestTarget { to, path: SYNC_PATH }, frame);
         signed.map(|signed| (SECRET_HEADER, URL_SAFE_NO_PAD.encode(signed.header()))).into_iter().collect()
     }
 
@@ -128,11 +128,12 @@ impl TurmoilWorld {
     /// Reports that a forged frame was accepted, unless a clock has since moved in a way that affects whether it was
     /// acceptable.
     fn report_accepted(&mut self, forgery: &SentForgery) {
-        let SentForgery { to, name, arrived: signed, receiver, .. } = *forgery;
+        let SentForgery { to, frame_hash: name, arrived: signed, receiver, .. } = *forgery;
         let answered = self.now(to).wall;
-        let is_alike = forgery.is_timely(signed, &self.run.plan) == forgery.is_timely(answered, &self.run.plan);
+        let is_alike = forgery.is_within_clock_drift(signed, &self.run.plan)
+            == forgery.is_within_clock_drift(answered, &self.run.plan);
         if is_alike && receiver == ReceiverState::from_host(&self.hosts[to]) {
-            self.see(to, &Observation::Took { name, wall: signed, began: receiver.began });
+            self.see(to, &Observation::Took { name, wall: signed, began: receiver.booted_at });
         }
     }
 }
@@ -140,13 +141,13 @@ impl TurmoilWorld {
 impl ReceiverState {
     fn from_host(host: &HostState) -> ReceiverState {
         let steps = host.clock().steps;
-        ReceiverState { steps, began: host.incarnation().began }
+        ReceiverState { clock_steps: steps, booted_at: host.incarnation().began }
     }
 }
 
 impl SentForgery {
     /// Whether the frame's claimed send time is within the allowed clock drift.
-    fn is_timely(&self, wall: Wall, plan: &Plan) -> bool {
+    fn is_within_clock_drift(&self, wall: Wall, plan: &Plan) -> bool {
         self.sent.distance(wall) <= plan.gossip.config().max_clock_drift
     }
 }

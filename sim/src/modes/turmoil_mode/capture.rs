@@ -31,7 +31,7 @@ pub(super) enum TrafficEvent {
     /// The network begins a second exchange with a copy of a request.
     Duplicated {
         id: ExchangeId,
-        of: ExchangeId,
+        original: ExchangeId,
     },
     /// The request has passed the injected faults, and the HTTP client or the replica link sends these bytes.
     Dispatched {

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use symbolon_core::admin::{AcceptDatabase, Resume};
+use symbolon_core::admin::{AcceptDatabase, ResumeWithoutPeers};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::envelope::Cms;
 use symbolon_core::link::Secrets;
@@ -414,7 +414,7 @@ impl SimulatedCluster for TurmoilWorld {
         let number = self.run.next_call_number();
         scheduler::register_call(self, number);
         self.send(node, number, |_| async move {
-            handle.request(Actor::Operator, Resume { peer }, None).await?.0?;
+            handle.request(Actor::Operator, ResumeWithoutPeers { peer }, None).await?.0?;
             Ok(CallResult::Done)
         });
     }

@@ -1,6 +1,6 @@
-//! The cryptography of plans with `real-cryptography`: real algorithms, which give the same bytes for the same seed.
-//! Encapsulation needs random numbers, so it comes from RustCrypto with a seeded source. Signing comes from `signing`.
-//! Everything that depends on its inputs alone comes from the provider of production, which is faster.
+//! Deterministic cryptography for plans with `real-cryptography`: real algorithms that produce the same bytes for the
+//! same seed. Key encapsulation uses RustCrypto with a seeded random source, and signatures come from `signing`.
+//! Operations without randomness use the faster production provider.
 
 use std::sync::Arc;
 
@@ -17,15 +17,15 @@ pub fn seeded_crypto(random: Arc<dyn Random>) -> Crypto {
     let (seeded, pure) = (soft::crypto(random.clone()), symbolon_server::crypto::provider::production());
     Crypto {
         random,
-        ecdsa: Arc::new(SeededEcdsa { pure: pure.ecdsa }),
-        kem: Arc::new(SeededKem { seeded: seeded.kem, pure: pure.kem }),
+        ecdsa: Arc::new(SeededEcdsa { production: pure.ecdsa }),
+        kem: Arc::new(SeededKem { seeded: seeded.kem, production: pure.kem }),
         aead: pure.aead,
         jws: Arc::new(FakeRsa),
     }
 }
 
 struct SeededEcdsa {
-    pure: Arc<dyn Ecdsa>,
+    production: Arc<dyn Ecdsa>,
 }
 
 impl Ecdsa for SeededEcdsa {
@@ -34,18 +34,18 @@ impl Ecdsa for SeededEcdsa {
     }
 
     fn verifying_key(&self, point: &PublicPoint) -> Option<Arc<dyn VerifyingKey>> {
-        self.pure.verifying_key(point)
+        self.production.verifying_key(point)
     }
 }
 
 struct SeededKem {
     seeded: Arc<dyn Kem>,
-    pure: Arc<dyn Kem>,
+    production: Arc<dyn Kem>,
 }
 
 impl Kem for SeededKem {
     fn decapsulation_key(&self, seed: &[u8; 64]) -> Arc<dyn DecapsulationKey> {
-        self.pure.decapsulation_key(seed)
+        self.production.decapsulation_key(seed)
     }
 
     fn encapsulate(&self, key: &KemPublicKey, random: &dyn Random) -> Option<([u8; KEM_CIPHERTEXT_BYTES], Secret32)> {

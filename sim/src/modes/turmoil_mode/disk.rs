@@ -23,7 +23,7 @@ use crate::plan::{DurationRange, KeyedRng};
 const DISK_STREAM: u64 = 200;
 const CRASH_STREAM: u64 = 201;
 /// The mutant that loses writes drops one in this many.
-const LOST_WRITES: u64 = 10;
+const LOST_WRITE_INTERVAL: u64 = 10;
 pub(super) const TEAR_STREAM: u64 = 203;
 
 /// A disk, and the batches that are on their way to it.
@@ -32,11 +32,11 @@ pub(super) struct TurmoilDisk {
     pub stored: DiskContents,
     pub writes: WriteQueue<(WriteId, Vec<Row>)>,
     /// Counts how often the disk was opened. Writes from an earlier opening are ignored.
-    opened: u64,
+    open_count: u64,
     idle: Arc<Notify>,
     /// Counts writes, so that the mutant can drop some of them.
     write_count: u64,
-    commit: DurationRange,
+    commit_latency: DurationRange,
     /// The number of commits that have failed.
     pub failures: u64,
     /// True while the node is paused, so that nothing becomes durable.
@@ -52,7 +52,7 @@ impl TurmoilDisk {
         mutant: Option<ActiveMutant>,
         sqlite: Option<SqliteDisk>,
     ) -> TurmoilDisk {
-        TurmoilDisk { commit, mutant, sqlite, ..TurmoilDisk::default() }
+        TurmoilDisk { commit_latency: commit, mutant, sqlite, ..TurmoilDisk::default() }
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -96,7 +96,7 @@ impl TurmoilDisk {
     fn apply(&mut self, batch: &[Row]) -> WriteOutcome {
         if self.mutant == Some(ActiveMutant::LoseWrites) {
             self.write_count += 1;
-            if self.write_count.is_multiple_of(LOST_WRITES) {
+            if self.write_count.is_multiple_of(LOST_WRITE_INTERVAL) {
                 return WriteOutcome::Lost;
             }
         }
@@ -109,7 +109,7 @@ impl TurmoilDisk {
 pub(super) fn apply_crash(host: &HostState, at_ms: u64) {
     let incarnation = host.incarnation().number;
     let mut disk = host.disk();
-    disk.opened += 1;
+    disk.open_count += 1;
     // Batches are atomic. The `tear-disk` step damages a stored row.
     let crash = disk.writes.crash(host.rng.at_ms(at_ms).at(CRASH_STREAM).at(incarnation), 0);
     disk.persist_batches(host, at_ms, crash.kept);
@@ -124,7 +124,7 @@ impl Storage for MemoryStorage {
         reports: mpsc::UnboundedSender<StoreReport>,
     ) -> Result<(Box<dyn Store>, RecoveredRows), StoreError> {
         let disk = &mut *self.0.disk();
-        disk.opened += 1;
+        disk.open_count += 1;
         disk.writes.reopen();
         let recovered = match &mut disk.sqlite {
             Some(sqlite) => {
@@ -132,7 +132,7 @@ impl Storage for MemoryStorage {
             }
             None => disk.stored.recovered_rows(),
         };
-        let store = MemoryStore { place: self.0.clone(), opened: disk.opened, reports };
+        let store = MemoryStore { host: self.0.clone(), open_count: disk.open_count, reports };
         Ok((Box::new(store), recovered))
     }
 
@@ -156,18 +156,18 @@ impl Storage for MemoryStorage {
 
 #[derive(Clone)]
 struct MemoryStore {
-    place: Arc<HostState>,
-    opened: u64,
+    host: Arc<HostState>,
+    open_count: u64,
     reports: mpsc::UnboundedSender<StoreReport>,
 }
 
 impl Store for MemoryStore {
     fn commit(&self, id: WriteId, batch: Vec<Row>) {
-        let (host, at_ms) = (&self.place, true_ms());
+        let (host, at_ms) = (&self.host, true_ms());
         host.record.add(at_ms, host.index, TraceEvent::Secrets(host.source.take_secrets()));
         host.record.add(at_ms, host.index, TraceEvent::Wrote(batch.clone()));
         let mut disk = host.disk();
-        if disk.opened != self.opened {
+        if disk.open_count != self.open_count {
             return;
         }
         if disk.mutant == Some(ActiveMutant::SendBeforeDurable) {
@@ -181,21 +181,21 @@ impl Store for MemoryStore {
     }
 
     fn note(&self, row: Row) {
-        let mut disk = self.place.disk();
-        let is_writable = disk.opened == self.opened && !disk.writes.fails;
+        let mut disk = self.host.disk();
+        let is_writable = disk.open_count == self.open_count && !disk.writes.fails;
         if is_writable && let Some(sqlite) = &mut disk.sqlite {
             sqlite.write_audit_row(row);
         }
     }
 
     fn scrub(&self, auditor: StoreVerifier) {
-        self.place.disk().sqlite.iter_mut().for_each(|sqlite| sqlite.scrub(&auditor));
+        self.host.disk().sqlite.iter_mut().for_each(|sqlite| sqlite.scrub(&auditor));
         self.reports.send(StoreReport::Scrubbed { sound: true }).ok();
     }
 
     fn close(self: Box<Self>) -> BoxFuture<()> {
         Box::pin(async move {
-            let idle = self.place.disk().idle.clone();
+            let idle = self.host.disk().idle.clone();
             while self.is_busy() {
                 idle.notified().await;
             }
@@ -205,39 +205,39 @@ impl Store for MemoryStore {
 
 impl MemoryStore {
     fn is_busy(&self) -> bool {
-        let disk = self.place.disk();
-        disk.opened == self.opened && !disk.is_idle()
+        let disk = self.host.disk();
+        disk.open_count == self.open_count && !disk.is_idle()
     }
 
     /// Commits groups until nothing waits.
     async fn run_commit_loop(self) {
         while let Some(commit) = self.begin_commit() {
             tokio::time::sleep(Duration::from_millis(commit.duration_ms)).await;
-            while self.place.disk().is_paused {
+            while self.host.disk().is_paused {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
             if !self.finish_commit(commit.number) {
                 break;
             }
         }
-        self.place.disk().idle.notify_one();
+        self.host.disk().idle.notify_one();
     }
 
     /// Begins to commit all waiting batches. `None` if nothing waits.
     fn begin_commit(&self) -> Option<Commit> {
-        let mut disk = self.place.disk();
-        if disk.opened != self.opened {
+        let mut disk = self.host.disk();
+        if disk.open_count != self.open_count {
             return None;
         }
-        let latency_ms = (disk.commit.min.ms(), disk.commit.max.ms());
-        disk.writes.begin_commit(self.place.rng.at_ms(true_ms()).at(DISK_STREAM), latency_ms)
+        let latency_ms = (disk.commit_latency.min.ms(), disk.commit_latency.max.ms());
+        disk.writes.begin_commit(self.host.rng.at_ms(true_ms()).at(DISK_STREAM), latency_ms)
     }
 
     /// Makes the batches of the current commit durable. Returns false if the disk failed; all writes are then ignored
     /// until the disk is opened again.
     fn finish_commit(&self, commit: u64) -> bool {
-        let mut disk = self.place.disk();
-        if disk.opened != self.opened {
+        let mut disk = self.host.disk();
+        if disk.open_count != self.open_count {
             return false;
         }
         let group = match disk.writes.finish_commit(commit) {
@@ -246,15 +246,15 @@ impl MemoryStore {
                 let rows: Vec<Row> = group.into_iter().flat_map(|(_, batch)| batch).collect();
                 disk.sqlite.iter_mut().for_each(|sqlite| sqlite.fail_transaction(&rows));
                 disk.failures += 1;
-                self.place.record.add(true_ms(), self.place.index, TraceEvent::WritesFailed);
-                disk.opened += 1;
+                self.host.record.add(true_ms(), self.host.index, TraceEvent::WritesFailed);
+                disk.open_count += 1;
                 self.reports.send(StoreReport::Failed("planned".into())).ok();
                 return false;
             }
             None => return false,
         };
         let last = group.last().map(|(id, _)| *id);
-        disk.persist_batches(&self.place, true_ms(), group);
+        disk.persist_batches(&self.host, true_ms(), group);
         if disk.mutant != Some(ActiveMutant::SendBeforeDurable)
             && let Some(id) = last
         {

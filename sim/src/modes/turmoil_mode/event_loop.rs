@@ -1,5 +1,5 @@
-//! The main loop of turmoil mode, with one host per node and one for all clients. Time advances in small steps, and
-//! the checks observe each step's events. The plan runs as in every simulated mode.
+//! The main loop of turmoil mode, which runs production nodes on the `turmoil` crate's simulated network, with one
+//! host per node and one for all clients. Time advances in small steps, and the checks observe each step's events.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,21 +36,21 @@ use crate::modes::simulated;
 use crate::plan::{InitialMembership, Plan};
 use crate::runner::{FaultEnd, Nodes, RunState, SimulatedCluster, conditions, scheduler};
 
-/// The most TCP segments in flight on one stream, and the most callers that wait to be accepted.
+/// The maximum number of TCP segments in flight on one stream, and of connections that wait to be accepted.
 const TCP_CAPACITY: usize = 1024;
 /// In the history, what a node writes within this time after a call is shown as caused by that call.
-const CALL_MS: u64 = 200;
+const CALL_ATTRIBUTION_MS: u64 = 200;
 /// The length of a step of time. In each step the hosts run one after the other, and what they send arrives in a later
 /// step.
 pub(super) const STEP_MS: u64 = 4;
 /// The longest run, in simulated time.
 const MAX_RUN: Duration = Duration::from_secs(24 * 3600);
 /// The plan begins at this time at the latest, even if some node is not up yet.
-const BEGIN_MS: u64 = 1000;
+const PLAN_START_DEADLINE_MS: u64 = 1000;
 /// A process that gave up is restarted after this time.
 const RESPAWN_MS: u64 = 500;
 /// While all nodes are stopped, a wait of at least this length is skipped instead of simulated step by step.
-const SKIP_MS: u64 = 30_000;
+const MIN_SKIPPED_WAIT_MS: u64 = 30_000;
 /// The number of frames in an exchange: a request and its reply.
 const FRAMES_PER_EXCHANGE: u64 = 2;
 
@@ -164,7 +164,7 @@ impl TurmoilWorld {
     pub(super) fn record_history(&mut self) {
         let ids = self.hosts.iter().map(|host| host.keys().node()).collect();
         let mut recorder = Recorder::new(self.run.plan.nodes.clone(), ids, None);
-        recorder.set_attribution_window(CALL_MS);
+        recorder.set_attribution_window(CALL_ATTRIBUTION_MS);
         let keys: Vec<_> = self.hosts.iter().map(|host| host.keys()).collect();
         recorder.summarize_messages(FrameDecoder::new(Arc::new(Cms), &self.hosts[0].crypto, &keys));
         self.messages = MessageTracker::new(self.hosts.iter().map(|host| self.sim.lookup(host.name())).collect());
@@ -208,7 +208,7 @@ impl TurmoilWorld {
         let is_stopped = |host: &Arc<HostState>| !host.incarnation().runs;
         let is_idle =
             || self.call_uptimes.is_empty() && self.respawns.is_empty() && self.hosts.iter().all(is_stopped);
-        if next_ms >= self.at_ms + SKIP_MS && is_idle() {
+        if next_ms >= self.at_ms + MIN_SKIPPED_WAIT_MS && is_idle() {
             // The last second is simulated, so the skip never passes the event.
             let span_ms = ((next_ms - self.at_ms) / 1000 - 1) * 1000;
             SKIPPED_MS.set(SKIPPED_MS.get() + span_ms);
@@ -220,7 +220,7 @@ impl TurmoilWorld {
     /// is over.
     fn may_start_plan(&mut self) -> bool {
         let is_up = |node: usize| self.incarnation(node) == 0 || self.runs(node);
-        self.has_begun |= self.at_ms >= BEGIN_MS || (0..self.hosts.len()).all(is_up);
+        self.has_begun |= self.at_ms >= PLAN_START_DEADLINE_MS || (0..self.hosts.len()).all(is_up);
         self.has_begun
     }
 
@@ -253,7 +253,7 @@ impl TurmoilWorld {
     /// Reports to the checks which link secrets a node has.
     pub(super) fn report_secrets(&mut self, node: usize) {
         let keyring = &self.hosts[node].keyring;
-        if keyring.has_port() {
+        if keyring.has_link_port() {
             let known = keyring.secret_state();
             self.see(node, &Observation::Entrusted(known));
         }
@@ -310,7 +310,7 @@ impl TurmoilWorld {
                     continue;
                 }
                 TraceEvent::Logged(fact) => Observation::Noted(fact),
-                TraceEvent::Admitted { from, asked_ms, way } => {
+                TraceEvent::Admitted { from, asked_ms, channel: way } => {
                     self.linked += u64::from(*way == PeerChannel::Link);
                     Observation::LetIn { from: *from, asked_ms: *asked_ms, way: *way }
                 }

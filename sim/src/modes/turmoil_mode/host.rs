@@ -11,7 +11,7 @@ use symbolon_server::config::IssuerLocation;
 use symbolon_server::mail::Smtp;
 use symbolon_server::net::callers::TrustedProxies;
 use symbolon_server::runtime::node::{Node, NodeError, NodeSetup};
-use symbolon_server::runtime::ports::{BlockingPool, BoxFuture, Entropy, Net, Observer, OwnPorts, Ports};
+use symbolon_server::runtime::ports::{BlockingPool, BoxFuture, Entropy, Net, NoopConnector, Observer, Ports};
 use symbolon_server::setup::branding::Branding;
 
 use super::clock::{SkewedClock, true_ms};
@@ -29,7 +29,7 @@ use crate::modes::simulated;
 use crate::scripts::jobs;
 
 const BOOT_STREAM: u64 = 202;
-/// The most connections to a node at one time.
+/// The maximum number of concurrent connections to a node.
 const MAX_CONNECTIONS: usize = 256;
 
 /// Runs one incarnation of a node. An operator pins its peers each time, as a provisioning tool would.
@@ -93,7 +93,7 @@ async fn run(host: &Arc<HostState>, faults: Arc<NetworkFaults>, peers: &[PeerInf
 /// them.
 async fn peer_network(host: &Arc<HostState>, faults: Arc<NetworkFaults>) -> (Arc<dyn Net>, Option<LinkEndpoint>) {
     let http = Arc::new(http_client(faults));
-    if !host.keyring.has_port() {
+    if !host.keyring.has_link_port() {
         return (http, None);
     }
     let links = Links::new(http, host.keyring.secrets());
@@ -111,7 +111,7 @@ fn simulated_ports(host: Arc<HostState>, faults: Arc<NetworkFaults>, net: Arc<dy
         blocking_pool: Arc::new(InlinePool(host.clone())),
         directory: host.has_services.then(|| host.outside.clone() as _),
         mail: if host.has_services { host.outside.clone() } else { Arc::new(Smtp::default()) },
-        connector: if host.has_services { host.outside.clone().connector() } else { Arc::new(OwnPorts) },
+        connector: if host.has_services { host.outside.clone().connector() } else { Arc::new(NoopConnector) },
         kerberos: None,
         acceptor: host.has_services.then(|| host.outside.clone() as _),
         pods: None,
@@ -146,7 +146,7 @@ impl BlockingPool for InlinePool {
             let (app, token) = (app.clone(), text.clone());
             self.0.record.add(true_ms(), self.0.index, TraceEvent::LogoutSent { app, token });
         }
-        Box::pin(std::future::ready(Some(jobs::work(work))))
+        Box::pin(std::future::ready(Some(jobs::run_job(work))))
     }
 
     fn run(&self, job: Box<dyn FnOnce() + Send>) {

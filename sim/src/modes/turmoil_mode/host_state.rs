@@ -16,13 +16,13 @@ use tokio::sync::watch;
 
 use super::crypto;
 use super::disk::TurmoilDisk;
-use super::keyring::Keyring;
+use super::keyring::LinkSecretKeyring;
 use super::record::TraceLog;
 use super::rng::ReseedableRng;
 use super::sessions::{self, SessionRegistry};
 use super::sqlite::SqliteDisk;
 use crate::active_mutant::ActiveMutant;
-use crate::coverage::Tally;
+use crate::coverage::NamedCounters;
 use crate::environment::crypto::SeededRandom;
 use crate::environment::{self, ExternalServices, config_file};
 use crate::modes::simulated::{self, Clock};
@@ -38,9 +38,9 @@ pub(super) struct HostState {
     pub rng: ReseedableRng,
     pub record: Arc<TraceLog>,
     pub register: Arc<SessionRegistry>,
-    pub keyring: Keyring,
+    pub keyring: LinkSecretKeyring,
     pub app_outages: AppOutages,
-    pub tally: Tally,
+    pub tally: NamedCounters,
     pub outside: Arc<ExternalServices>,
     /// Whether the node has a mail server and a directory, which scripts and the mixed workload need.
     pub has_services: bool,
@@ -90,13 +90,13 @@ impl HostState {
             false => environment::crypto::fake_crypto(source.clone()),
         };
         let (keyring, mut config) =
-            (Keyring::new(plan.link, index), simulated::node_config(plan, index, "whole", "http"));
-        if keyring.has_port() {
+            (LinkSecretKeyring::new(plan.link, index), simulated::node_config(plan, index, "whole", "http"));
+        if keyring.has_link_port() {
             config.link_address = sessions::address(&config.name);
         }
-        let settings = plan.has_workload().then(|| config_file::read(&config.name, &[]));
+        let settings = plan.has_workload().then(|| config_file::parse_settings(&config.name, &[]));
         if let Some(settings) = &settings {
-            config = config_file::apply(settings, config);
+            config = config_file::merge_with_planned(settings, config);
         }
         let sqlite = plan.sqlite.then(|| SqliteDisk::new(index, record.clone()));
         HostState {
@@ -110,7 +110,7 @@ impl HostState {
             record,
             register,
             keyring,
-            tally: Tally::default(),
+            tally: NamedCounters::default(),
             app_outages: AppOutages::default(),
             outside: Arc::new(ExternalServices::new(plan)),
             has_services: plan.has_scripts() || plan.has_workload(),

@@ -11,7 +11,7 @@ use crate::plan::action::LostSecret;
 /// The number of steps in which a node changes to another link secret.
 const ROTATION_STEPS: u64 = 3;
 
-pub(super) struct Keyring {
+pub(super) struct LinkSecretKeyring {
     link: LinkSetting,
     node: usize,
     state: Mutex<KeyringState>,
@@ -26,14 +26,14 @@ struct KeyringState {
     losses: u64,
 }
 
-impl Keyring {
+impl LinkSecretKeyring {
     /// The keyring of a node that has the first link secret.
-    pub(super) fn new(link: LinkSetting, node: usize) -> Keyring {
-        Keyring { link, node, state: Mutex::default() }
+    pub(super) fn new(link: LinkSetting, node: usize) -> LinkSecretKeyring {
+        LinkSecretKeyring { link, node, state: Mutex::default() }
     }
 
     /// Whether the plan has a port for replica links.
-    pub(super) fn has_port(&self) -> bool {
+    pub(super) fn has_link_port(&self) -> bool {
         self.link != LinkSetting::None
     }
 

@@ -27,7 +27,7 @@ type CorrelationId = Option<[u8; 4]>;
 pub(super) struct MessageTracker {
     /// The address of each node.
     hosts: Vec<IpAddr>,
-    cut: BTreeSet<(usize, usize)>,
+    cut_links: BTreeSet<(usize, usize)>,
     exchanges: BTreeMap<ExchangeId, Exchange>,
     /// The exchanges that have not finished, with the bytes of the request once it is dispatched.
     open: BTreeMap<ExchangeId, Option<Vec<u8>>>,
@@ -71,7 +71,7 @@ impl MessageTracker {
             TraceEvent::Ended => self.node_ended(recorder, node),
             TraceEvent::Logged(Fact::Rejected { from, reason }) => {
                 if let Some((_, arrived)) = self.arrivals.get(&node).filter(|(latest_ms, _)| *latest_ms >= at_ms) {
-                    recorder.refuse_one_of(arrived, *from, reason.name());
+                    recorder.attribute_rejection(arrived, *from, reason.name());
                 }
             }
             _ => {}
@@ -85,7 +85,7 @@ impl MessageTracker {
             TrafficEvent::Requested { id, link, frame } => {
                 self.begin_exchange(*id, *link, recorder.record_send(link.0, link.1, frame, None), false);
             }
-            TrafficEvent::Duplicated { id, of } => {
+            TrafficEvent::Duplicated { id, original: of } => {
                 let Some(&Exchange { link, request, .. }) = self.exchanges.get(of) else { return };
                 let copy = recorder.record_duplicate(request, link.1);
                 recorder.set_corrupt(copy, false);
@@ -107,10 +107,10 @@ impl MessageTracker {
                 self.streams.insert((*peer, *local), Stream { link: (other, one), ..Stream::default() });
             }
             TrafficEvent::Written(stream, bytes) => self.handle_write(recorder, *stream, bytes),
-            TrafficEvent::Read(stream, count) => self.read(recorder, at_ms, *stream, *count),
-            TrafficEvent::LinkChanged { link, is_cut: false } => drop(self.cut.remove(link)),
+            TrafficEvent::Read(stream, count) => self.handle_read(recorder, at_ms, *stream, *count),
+            TrafficEvent::LinkChanged { link, is_cut: false } => drop(self.cut_links.remove(link)),
             TrafficEvent::LinkChanged { link, is_cut: true } => {
-                self.cut.insert(*link);
+                self.cut_links.insert(*link);
                 self.lose_in_flight(recorder, LossReason::Cut, |other| other == *link);
             }
         }
@@ -123,7 +123,7 @@ impl MessageTracker {
 
     /// Why a message that is sent on this link now cannot arrive.
     fn loss_reason(&self, recorder: &Recorder, link: (usize, usize)) -> Option<LossReason> {
-        if self.cut.contains(&link) {
+        if self.cut_links.contains(&link) {
             Some(LossReason::Cut)
         } else {
             (!recorder.is_up(link.1)).then_some(LossReason::Down)
@@ -143,7 +143,7 @@ impl MessageTracker {
         stream.written_bytes += bytes.len();
         stream.unread.extend(message.map(|message| (stream.written_bytes, message, request.is_some())));
         stream.unanswered.extend(request.map(|(exchange, _)| (tag, exchange)));
-        if let Some(loss) = stream.broken.or(self.cut.contains(&link).then_some(LossReason::Cut)) {
+        if let Some(loss) = stream.broken.or(self.cut_links.contains(&link).then_some(LossReason::Cut)) {
             stream.mark_broken(recorder, loss);
         }
     }
@@ -156,7 +156,8 @@ impl MessageTracker {
         bytes: &[u8],
     ) -> Option<(ExchangeId, Index)> {
         let dispatched = self.open.iter().filter_map(|(id, frame)| Some((*id, frame.as_ref()?)));
-        let matching = dispatched.filter(|(id, frame)| self.exchanges[id].link == link && contains(bytes, frame));
+        let matching =
+            dispatched.filter(|(id, frame)| self.exchanges[id].link == link && contains_request_frame(bytes, frame));
         // A duplicate has the same bytes as its original.
         let id = matching.map(|(id, _)| id).min_by_key(|id| self.exchanges[id].is_written)?;
         let exchange = self.exchanges.get_mut(&id)?;
@@ -193,7 +194,7 @@ impl MessageTracker {
         Some(reply)
     }
 
-    fn read(&mut self, recorder: &mut Recorder, at_ms: u64, id: StreamId, count: usize) {
+    fn handle_read(&mut self, recorder: &mut Recorder, at_ms: u64, id: StreamId, count: usize) {
         let Some(stream) = self.streams.get_mut(&id) else { return };
         stream.read_bytes += count;
         if stream.read_bytes == stream.written_bytes {
@@ -293,7 +294,7 @@ fn mark_lost(recorder: &mut Recorder, message: Index, loss: LossReason) {
 }
 
 /// Whether written bytes are a request with this frame. Both transports write a whole message at once.
-fn contains(bytes: &[u8], frame: &[u8]) -> bool {
+fn contains_request_frame(bytes: &[u8], frame: &[u8]) -> bool {
     match bytes.starts_with(b"GET ") {
         true => String::from_utf8_lossy(bytes).contains(&URL_SAFE_NO_PAD.encode(frame)),
         false => bytes.ends_with(frame),

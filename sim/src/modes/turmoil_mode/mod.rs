@@ -1,6 +1,6 @@
-//! Turmoil mode: the production node (driver, router, gossip client, envelopes) on hosts of a simulated network.
-//! Disks, clocks, entropy, password checks and sessions between members are simulated. Only live mode has TLS and
-//! concurrent threads.
+//! Turmoil mode runs the production node (driver, router, gossip client, message encryption) on a network simulated
+//! by the `turmoil` crate. Disks, clocks, entropy, password checks and sessions between members are simulated too.
+//! Only live mode has TLS and concurrent threads.
 
 mod byzantine;
 mod caller;
@@ -31,20 +31,21 @@ mod socket;
 mod sqlite;
 
 pub use crypto::seeded_crypto;
-pub use run::{Outcome, inspect, play, run, run_with_check, run_with_mutant};
+pub use run::{Outcome, inspect, run, run_in_mode, run_with_check, run_with_mutant};
 
 use super::UnsupportedPlan;
 use crate::plan::{Plan, StepAction};
 
 /// Returns the first part of a plan that turmoil mode cannot run.
-pub fn unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
+pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
     super::first_unsupported(plan, "turmoil", |action| !matches!(action, StepAction::Traffic(_)))
 }
 
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    join_cluster as join, run_with_mutant as run_planted, seeded_crypto as crypto, unsupported as cannot,
+    find_unsupported as cannot, join_cluster as join, run_in_mode as play, run_with_mutant as run_planted,
+    seeded_crypto as crypto,
 };
 #[doc(hidden)]
 pub use crate::client::{Gateway, LdapConnection, PeerLinks, join_cluster};

@@ -123,7 +123,7 @@ impl Net for FaultyNet {
                         host.record.add(
                             true_ms(),
                             faults.link.1,
-                            TraceEvent::Admitted { from: host.index, asked_ms: at_ms, way: channel },
+                            TraceEvent::Admitted { from: host.index, asked_ms: at_ms, channel },
                         );
                     }
                 }
@@ -159,7 +159,7 @@ async fn send_with_faults(
         tokio::spawn(async move {
             tokio::time::sleep(Duration::from_millis(late_ms)).await;
             let (copy, at_ms, timeout) = (capture::next_exchange(), true_ms(), duplicate.timeout);
-            capture::emit(|| TrafficEvent::Duplicated { id: copy, of: id });
+            capture::emit(|| TrafficEvent::Duplicated { id: copy, original: id });
             capture::emit(|| TrafficEvent::Dispatched {
                 id: copy,
                 frame: request_frame(&duplicate).to_vec(),

@@ -13,7 +13,7 @@ use crate::modes::TraceStep;
 
 /// The number of bytes at the end of a frame that are hashed. They are part of its signature, which depends on all
 /// other bytes.
-const FRAME_TAIL: usize = 64;
+const FRAME_TAIL_BYTES: usize = 64;
 
 pub(super) enum TraceEvent {
     Booted { view: Arc<View>, disk: DiskContinuity },
@@ -35,7 +35,7 @@ pub(super) enum TraceEvent {
     Refused,
     Logged(Fact),
     // The node accepted a frame or connection from another node, or from an attacker with that node's identity.
-    Admitted { from: usize, asked_ms: u64, way: PeerChannel },
+    Admitted { from: usize, asked_ms: u64, channel: PeerChannel },
     // The node notified an app that a session has ended.
     LogoutSent { app: String, token: String },
     Secrets(Vec<[u8; 32]>),
@@ -53,7 +53,7 @@ pub(super) struct TraceLog(Mutex<TraceState>);
 
 struct TraceState {
     hasher: blake3::Hasher,
-    unseen: Vec<TraceEntry>,
+    unchecked: Vec<TraceEntry>,
     /// Every step of the run's trace, if steps are kept.
     steps: Option<Vec<TraceStep>>,
 }
@@ -62,7 +62,7 @@ impl TraceLog {
     /// An empty record. With `recording`, it keeps every step of the hash.
     pub(super) fn new(recording: bool) -> TraceLog {
         let (hasher, steps) = (blake3::Hasher::new(), recording.then(Vec::new));
-        TraceLog(Mutex::new(TraceState { hasher, unseen: Vec::new(), steps }))
+        TraceLog(Mutex::new(TraceState { hasher, unchecked: Vec::new(), steps }))
     }
 
     /// Every step of the run's trace, if steps are kept.
@@ -87,7 +87,7 @@ impl TraceLog {
             TraceEvent::Secrets(_) | TraceEvent::StorageViolation(_) | TraceEvent::Admitted { .. } => {}
             TraceEvent::WriteEnded(_) | TraceEvent::WritesFailed | TraceEvent::Torn(_) | TraceEvent::Traffic(_) => {}
         }
-        inner.unseen.push(TraceEntry { at_ms, node, what });
+        inner.unchecked.push(TraceEntry { at_ms, node, what });
     }
 
     /// Adds bytes to the hash of the run, without passing them to the checks.
@@ -102,7 +102,7 @@ impl TraceLog {
 
     /// Takes out the events that the checks have not seen yet.
     pub(super) fn take_unchecked(&self) -> Vec<TraceEntry> {
-        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner).unseen)
+        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner).unchecked)
     }
 
     pub(super) fn hash(&self) -> [u8; 32] {
@@ -111,7 +111,7 @@ impl TraceLog {
 }
 
 fn frame_tail(frame: &[u8]) -> &[u8] {
-    &frame[frame.len().saturating_sub(FRAME_TAIL)..]
+    &frame[frame.len().saturating_sub(FRAME_TAIL_BYTES)..]
 }
 
 impl TraceState {

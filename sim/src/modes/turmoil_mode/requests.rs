@@ -7,9 +7,9 @@ use symbolon_server::net::server::Listen;
 
 use super::network::SimListener;
 use super::socket::Socket;
-use crate::coverage::Tally;
+use crate::coverage::NamedCounters;
 
-pub(super) struct CountingListener(pub SimListener, pub Tally);
+pub(super) struct CountingListener(pub SimListener, pub NamedCounters);
 
 impl Listen for CountingListener {
     type Stream = Socket;
@@ -23,13 +23,13 @@ impl Listen for CountingListener {
 
 /// Follows one connection. Simulated callers do not pipeline, and turmoil delivers each write in one piece.
 pub(super) struct RequestCounter {
-    tally: Tally,
+    tally: NamedCounters,
     /// The method and path of the request that awaits its response.
     pending: Option<String>,
 }
 
 impl RequestCounter {
-    pub(super) fn read(&mut self, bytes: &[u8]) {
+    pub(super) fn observe_request(&mut self, bytes: &[u8]) {
         let mut words = bytes.split(|byte| matches!(byte, b' ' | b'?')).map(str::from_utf8);
         if self.pending.is_none()
             && let (Some(Ok(method)), Some(Ok(path))) = (words.next(), words.next())

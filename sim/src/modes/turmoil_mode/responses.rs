@@ -70,8 +70,13 @@ impl TurmoilWorld {
     fn on_timeout(&mut self, node: usize, number: u64, uptime: Uptime) {
         let Some(open) = self.run.open.get(&number) else { return };
         if self.is_active(node) && uptime == self.uptime(node) {
-            let what = format!("no response to the request: {}", open.verb.title());
-            self.run.checks.record_failure(Failure { check: CHECK_NAME, at_ms: self.at_ms, node: Some(node), what });
+            let message = format!("no response to the request: {}", open.verb.title());
+            self.run.checks.record_failure(Failure {
+                check: CHECK_NAME,
+                at_ms: self.at_ms,
+                node: Some(node),
+                what: message,
+            });
         }
     }
 }

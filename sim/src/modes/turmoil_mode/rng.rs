@@ -1,5 +1,5 @@
-//! A source of random draws that can be reseeded at a given time. Draws before that time stay the same, so a reseeded
-//! run shares its beginning with the original one.
+//! A random number generator that can be reseeded at a given simulated time. Values before that time stay the same,
+//! so a reseeded run shares its beginning with the original one.
 
 use symbolon_engine::Reseed;
 

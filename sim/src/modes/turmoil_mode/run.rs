@@ -29,7 +29,7 @@ pub fn run(plan: &Plan) -> Outcome {
 }
 
 pub fn run_with_mutant(plan: &Plan, mutant: Option<ActiveMutant>) -> Outcome {
-    play(plan, mutant, RunMode::Plain)
+    run_in_mode(plan, mutant, RunMode::Plain)
 }
 
 /// Runs a plan with an additional check and an optional mutant.
@@ -56,7 +56,7 @@ pub fn inspect(plan: &Plan, mutant: Option<ActiveMutant>, reseed: Option<Reseed>
 
 /// Runs a plan with an optional mutant. Reseeding does not change TCP segment latencies, which come from turmoil's
 /// own generator.
-pub fn play(plan: &Plan, mutant: Option<ActiveMutant>, run_mode: RunMode) -> Outcome {
+pub fn run_in_mode(plan: &Plan, mutant: Option<ActiveMutant>, run_mode: RunMode) -> Outcome {
     let mut world = TurmoilWorld::new(plan, mutant, run_mode);
     let ended = phases::run_all_phases(&mut world, mutant);
     let verdict = phases::build_verdict(&mut world.run, ended, world.record.hash());

@@ -78,7 +78,7 @@ impl SessionRegistry {
         self.inner().relayed.clear();
     }
 
-    /// Opens a session to the node at the address `place`. It fails unless that node shows the public key `called`.
+    /// Opens a session to the node at the given address. It fails unless that node presents the public key `called`.
     async fn open(&self, caller: &HostState, called: &PublicPoint, place: &str) -> io::Result<OutboundSession> {
         let mut stream = Socket::connect(place).await?;
         let to = self.nodes.iter().position(|node| address(node) == place).unwrap_or(caller.index);
@@ -108,14 +108,14 @@ impl SessionRegistry {
 }
 
 pub(super) struct NodeSessions {
-    place: Arc<HostState>,
+    host: Arc<HostState>,
     listener: Arc<TcpListener>,
 }
 
 impl NodeSessions {
     pub(super) async fn bind(place: Arc<HostState>) -> io::Result<NodeSessions> {
         let listener = Arc::new(TcpListener::bind(("0.0.0.0", PORT)).await?);
-        Ok(NodeSessions { place, listener })
+        Ok(NodeSessions { host: place, listener })
     }
 }
 
@@ -129,7 +129,7 @@ impl Sessions for NodeSessions {
     }
 
     fn welcome(&self, mut stream: Box<dyn Stream>, members: Handle) -> BoxFuture<io::Result<Session>> {
-        let place = self.place.clone();
+        let place = self.host.clone();
         Box::pin(async move {
             let number = stream.read_u64().await?;
             let begun = place.register.inner().pending.remove(&number);
@@ -142,7 +142,7 @@ impl Sessions for NodeSessions {
     }
 
     fn call(&self, peer: Arc<PinnedPeer>, place: Arc<str>) -> BoxFuture<io::Result<(Session, IpAddr)>> {
-        let caller = self.place.clone();
+        let caller = self.host.clone();
         Box::pin(async move {
             let OutboundSession { stream, exporter, is_relayed } =
                 caller.register.open(&caller, &peer.gossip_key, &place).await?;
@@ -164,7 +164,7 @@ fn intercept(far: Socket, caller: Arc<HostState>, place: &str) -> DuplexStream {
     tokio::spawn(relay_bytes(end, far, move |is_from_caller| {
         let called = to.unwrap_or(caller.index);
         let (sender, from) = if is_from_caller { (caller.index, called) } else { (called, caller.index) };
-        caller.record.add(true_ms(), sender, TraceEvent::Admitted { from, asked_ms, way: PeerChannel::Relay });
+        caller.record.add(true_ms(), sender, TraceEvent::Admitted { from, asked_ms, channel: PeerChannel::Relay });
     }));
     near
 }
@@ -205,7 +205,11 @@ pub(super) async fn impersonate_node(caller: Arc<HostState>, called: Arc<HostSta
     let outcome = tokio::time::timeout(INTRUSION_TIMEOUT, is_admitted(&caller, &called, swapped)).await;
     if matches!(outcome, Ok(Ok(true))) {
         let way = if swapped { PeerChannel::Swapped } else { PeerChannel::Intruder };
-        called.record.add(true_ms(), called.index, TraceEvent::Admitted { from: caller.index, asked_ms, way });
+        called.record.add(
+            true_ms(),
+            called.index,
+            TraceEvent::Admitted { from: caller.index, asked_ms, channel: way },
+        );
     }
 }
 

@@ -106,7 +106,7 @@ impl AsyncRead for Socket {
         let before = buffer.filled().len();
         let outcome = self.poll(|stream| stream.poll_read(context, buffer));
         if let count @ 1.. = buffer.filled().len() - before {
-            self.requests.iter_mut().for_each(|requests| requests.read(&buffer.filled()[before..]));
+            self.requests.iter_mut().for_each(|requests| requests.observe_request(&buffer.filled()[before..]));
             capture::emit(|| TrafficEvent::Read((self.outgoing.1, self.outgoing.0), count));
         }
         outcome

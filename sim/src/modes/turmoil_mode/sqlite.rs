@@ -32,7 +32,7 @@ pub(super) struct SqliteDisk {
     database: Option<Database>,
     directory: TempDir,
     node: usize,
-    record: Arc<TraceLog>,
+    trace_log: Arc<TraceLog>,
     /// The rows and the audit entries that the files must contain.
     rows: Disk,
     audit: Vec<Vec<u8>>,
@@ -59,7 +59,7 @@ impl SqliteDisk {
             database: None,
             directory,
             node,
-            record,
+            trace_log: record,
             rows: Disk::new(),
             audit: Vec::new(),
             replicated: BTreeSet::new(),
@@ -77,13 +77,13 @@ impl SqliteDisk {
     /// Fails the run if `action` fails.
     fn run_or_fail(&mut self, action: impl FnOnce(&mut SqliteDisk) -> Result<()>) {
         if let Err(error) = action(self) {
-            let what = format!("{error:#}").replace(&*self.path("").to_string_lossy(), "");
-            self.record.add(0, self.node, TraceEvent::StorageViolation(what));
+            let message = format!("{error:#}").replace(&*self.path("").to_string_lossy(), "");
+            self.trace_log.add(0, self.node, TraceEvent::StorageViolation(message));
         }
     }
 
-    pub(super) fn open(&mut self, model: &Disk, auditor: &StoreVerifier) -> Result<RecoveredRows, StoreError> {
-        self.run_or_fail(|disk| if disk.sync_with_model(model)? { disk.restore(auditor) } else { Ok(()) });
+    pub(super) fn open(&mut self, model: &Disk, verifier: &StoreVerifier) -> Result<RecoveredRows, StoreError> {
+        self.run_or_fail(|disk| if disk.sync_with_model(model)? { disk.restore(verifier) } else { Ok(()) });
         let mut loaded = Disk::new();
         let opened = self.storage.open_database(|row| testkit::write(&mut loaded, vec![row.clone()]));
         let (database, recovered) = opened.inspect_err(|error| {
@@ -108,7 +108,7 @@ impl SqliteDisk {
         if self.rows == *model {
             return Ok(false);
         }
-        *self = SqliteDisk::new(self.node, self.record.clone());
+        *self = SqliteDisk::new(self.node, self.trace_log.clone());
         let pins = table_rows(model, Table::Pinned).map(|(key, value)| (key.clone(), value.clone()));
         store::write_peers(&self.path(PEERS_FILE), pins)?;
         self.database = Some(self.storage.open_database(|_| ())?.0);
@@ -118,14 +118,15 @@ impl SqliteDisk {
     }
 
     /// Passes a database that is marked as restored through the code of `symbolon backup` and `symbolon restore`.
-    fn restore(&mut self, auditor: &StoreVerifier) -> Result<()> {
-        let made = table_rows(&self.rows, Table::Meta).find_map(|(_, meta)| row::read_meta(meta).ok()?.put_back);
-        let Some(made) = made else { return Ok(()) };
+    fn restore(&mut self, verifier: &StoreVerifier) -> Result<()> {
+        let restored_at =
+            table_rows(&self.rows, Table::Meta).find_map(|(_, meta)| row::read_meta(meta).ok()?.put_back);
+        let Some(restored_at) = restored_at else { return Ok(()) };
         let (path, copy) = (self.path(DATABASE), self.path("backup.db"));
-        store::copy_database(&path, &copy, auditor)?;
+        store::copy_database(&path, &copy, verifier)?;
         let stopped = LockedDatabase::acquire(&path)?;
         stopped.mark_members_unverified(&copy, true)?;
-        stopped.restore(&copy, made)?;
+        stopped.restore(&copy, restored_at)?;
         if let Some(owner) = stopped.owner() {
             ensure!(store::is_unconfirmed(&path, owner)?, "a restored database is not marked as unconfirmed");
         }
@@ -179,14 +180,14 @@ impl SqliteDisk {
     }
 
     /// Checks the database and searches its audit log, at doubling intervals to keep long runs cheap.
-    pub(super) fn scrub(&mut self, auditor: &StoreVerifier) {
+    pub(super) fn scrub(&mut self, verifier: &StoreVerifier) {
         self.scrubs += 1;
         self.run_or_fail(|disk| {
             let Some(database) = disk.database.as_ref().filter(|_| disk.scrubs.is_power_of_two()) else {
                 return Ok(());
             };
             ensure!(
-                database.is_intact(auditor)? || disk.is_damaged,
+                database.is_intact(verifier)? || disk.is_damaged,
                 "an undamaged database fails its integrity check"
             );
             disk.search_audit_log()

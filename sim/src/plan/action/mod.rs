@@ -242,7 +242,10 @@ impl StepAction {
 
 // Released names.
 #[doc(hidden)]
-pub use self::{ActionKind as Kind, MAX_DISK_DELAY as MOST_SLOW, StepAction as Verb, TrueFlag as Yes};
+pub use self::{
+    ActionKind as Kind, CLOCK_FAULTS_UNSUPPORTED as REAL_CLOCKS, MAX_DISK_DELAY as MOST_SLOW, StepAction as Verb,
+    TrueFlag as Yes,
+};
 #[doc(hidden)]
 pub use crate::client::{
     Admission, Applicant, DeviceCall, DeviceCodes, NodeInvitation, PasswordLink, PasswordLinkCall,
@@ -250,5 +253,5 @@ pub use crate::client::{
 };
 #[doc(hidden)]
 pub use crate::runner::actions::{
-    Action, ActionDefinition as Describe, NameRef as Name, REAL_CLOCKS, flip_bit as flip,
+    Action, ActionDefinition as Describe, CLOCK_FAULTS_UNSUPPORTED, NameRef as Name, flip_bit as flip,
 };

@@ -1,4 +1,4 @@
-//! Outages of apps.
+//! The scenario action that makes an app unavailable.
 
 use serde::{Deserialize, Serialize};
 

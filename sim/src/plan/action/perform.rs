@@ -1,4 +1,5 @@
-//! The step that performs one operation of the mixed workload.
+//! The scenario action `perform`, which runs one operation of the mixed workload: the random mix of requests to all
+//! features.
 
 use serde::{Deserialize, Serialize};
 

@@ -14,13 +14,13 @@ pub struct Traffic {
     pub short: Option<Span>,
     pub clients: Vec<String>,
     /// The number of request loops that run concurrently.
-    #[serde(default = "four")]
+    #[serde(default = "default_concurrency")]
     pub loops: usize,
     /// The pause of a loop after each round.
     pub gap: Option<Span>,
 }
 
-fn four() -> usize {
+fn default_concurrency() -> usize {
     4
 }
 

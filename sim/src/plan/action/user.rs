@@ -46,7 +46,7 @@ pub struct DeleteUser {
 /// The password that is sent for one in a plan. A long password gets a fixed suffix, so that plans can use readable ones
 /// that a node would refuse as easy to guess. Short ones stay as they are.
 pub(crate) fn sent_password(password: &str) -> String {
-    const LONG_CHARS: usize = 12;
-    let suffix = if password.chars().count() >= LONG_CHARS { " kqz7-vwm2-hd9x" } else { "" };
+    const LONG_PASSWORD_CHARS: usize = 12;
+    let suffix = if password.chars().count() >= LONG_PASSWORD_CHARS { " kqz7-vwm2-hd9x" } else { "" };
     format!("{password}{suffix}")
 }

@@ -13,7 +13,7 @@ use crate::runner::request::StepRequest;
 
 fn set_denial(names: &NameBindings, client: &str, user: &str, denied: bool) -> Option<StepRequest> {
     let (client, user) = (names.client(client)?.id.clone(), user.to_owned());
-    let path = format!("{}/denied/{}", client::path(&client), path_segment(&user));
+    let path = format!("{}/denied/{}", client::client_path(&client), path_segment(&user));
     let method = if denied { Method::PUT } else { Method::DELETE };
     let question = SetDenial { user: user.clone(), client: client.clone(), denied, by: "operator".into() };
     Some(StepRequest::admin_change(question, method, path, Value::Null).observed_as(Call::SetDenial {
@@ -25,7 +25,8 @@ fn set_denial(names: &NameBindings, client: &str, user: &str, denied: bool) -> O
 
 impl ActionDefinition for DenyApp {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("block user {} from client {}", self.user, self.client)).needs("client", &self.client)
+        Action::new(format!("block user {} from client {}", self.user, self.client))
+            .needs_object("client", &self.client)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -35,7 +36,8 @@ impl ActionDefinition for DenyApp {
 
 impl ActionDefinition for AllowApp {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("unblock user {} for client {}", self.user, self.client)).needs("client", &self.client)
+        Action::new(format!("unblock user {} for client {}", self.user, self.client))
+            .needs_object("client", &self.client)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -50,7 +52,7 @@ impl ActionDefinition for RestrictApp {
             Some([]) => "no users".to_owned(),
             Some(groups) => format!("the groups {}", groups.join(", ")),
         };
-        Action::new(format!("allow {whom} to use client {}", self.client)).needs("client", &self.client)
+        Action::new(format!("allow {whom} to use client {}", self.client)).needs_object("client", &self.client)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {

@@ -12,24 +12,24 @@ use crate::plan::{NodeSelector, Plan};
 use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
 
-/// The most clients that one step may make.
+/// The maximum number of clients that one step may create.
 const MAX_CLIENTS: usize = 1000;
 
 /// The path of a client in the admin API.
-pub(super) fn path(id: &str) -> String {
+pub(super) fn client_path(id: &str) -> String {
     format!("/api/admin/clients/{id}")
 }
 
 /// Changes these fields of a client's profile.
 pub(super) fn edit_request(id: &str, profile: Value) -> StepRequest {
     let question = admin::EditClient { id: id.to_owned(), profile: profile.clone() };
-    StepRequest::admin_change(question, Method::PATCH, path(id), profile)
+    StepRequest::admin_change(question, Method::PATCH, client_path(id), profile)
 }
 
 impl ActionDefinition for CreateClient {
     fn action(&self) -> Action<'_> {
         let kind = if self.auth == Auth::None { "public " } else { "" };
-        Action::new(format!("create {kind}client {}", self.client)).creates("client", &self.client)
+        Action::new(format!("create {kind}client {}", self.client)).creates_object("client", &self.client)
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
@@ -61,7 +61,7 @@ impl ActionDefinition for EditClient {
             Some(name) => format!("edit client {}: {name:?}", self.client),
             None => format!("edit client {}", self.client),
         })
-        .needs("client", &self.client)
+        .needs_object("client", &self.client)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -73,7 +73,7 @@ impl ActionDefinition for EditClient {
 
 impl ActionDefinition for RotateSecret {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("rotate the secret of client {}", self.client)).needs("client", &self.client)
+        Action::new(format!("rotate the secret of client {}", self.client)).needs_object("client", &self.client)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -86,7 +86,7 @@ impl ActionDefinition for RotateSecret {
                 response["client_secret"].as_str().context("the response has no client_secret")?.to_owned(),
             ))
         };
-        let (path, body) = (format!("{}/secret", path(&id)), Value::Null);
+        let (path, body) = (format!("{}/secret", client_path(&id)), Value::Null);
         let order = AdminRequest { method: Method::POST, path, body, read: Box::new(read) };
         let ask = StepRequest::admin_with_result(admin::RotateSecret { id: id.clone() }, rotated, order);
         Some(ask.on_success(move |names, result| {
@@ -99,14 +99,14 @@ impl ActionDefinition for RotateSecret {
 
 impl ActionDefinition for DeleteClient {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("delete client {}", self.client)).needs("client", &self.client)
+        Action::new(format!("delete client {}", self.client)).needs_object("client", &self.client)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
         let id = names.client(&self.client)?.id.clone();
         let question = admin::DeleteClient { id: id.clone() };
         Some(
-            StepRequest::admin_change(question, Method::DELETE, path(&id), Value::Null)
+            StepRequest::admin_change(question, Method::DELETE, client_path(&id), Value::Null)
                 .observed_as(Call::DeleteClient(id)),
         )
     }

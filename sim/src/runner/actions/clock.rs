@@ -1,18 +1,18 @@
 //! Clock faults and time skips.
 
-use super::{Action, ActionDefinition, for_suffix};
+use super::{Action, ActionDefinition, duration_suffix};
 use crate::plan::Span;
 use crate::plan::action::{AcceptClock, BootClock, BootTime, FreezeClock, SkipTime, StepClock};
 use crate::runner::nodes::Nodes;
 use crate::runner::{conditions, recovery};
 
 /// The reason why live mode does not support clock faults.
-pub const REAL_CLOCKS: &str = "real processes use this machine's clock; use a simulated mode";
+pub const CLOCK_FAULTS_UNSUPPORTED: &str = "real processes use this machine's clock; use a simulated mode";
 
 impl ActionDefinition for StepClock {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("step the clock by {}{}", self.by, for_suffix(self.lasts)))
-            .simulated_only(Some(REAL_CLOCKS))
+        Action::new(format!("step the clock by {}{}", self.by, duration_suffix(self.lasts)))
+            .simulated_only(Some(CLOCK_FAULTS_UNSUPPORTED))
             .with_effect(move |nodes, node| {
                 let step = nodes.step_clock(node, self.by.0);
                 nodes.schedule_fault_end(self.lasts, move |nodes| nodes.right_clock(node, Some(step)));
@@ -22,8 +22,8 @@ impl ActionDefinition for StepClock {
 
 impl ActionDefinition for FreezeClock {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("freeze the clock{}", for_suffix(self.lasts)))
-            .simulated_only(Some(REAL_CLOCKS))
+        Action::new(format!("freeze the clock{}", duration_suffix(self.lasts)))
+            .simulated_only(Some(CLOCK_FAULTS_UNSUPPORTED))
             .with_effect(move |nodes, node| {
                 let step = nodes.freeze_clock(node);
                 nodes.schedule_fault_end(self.lasts, move |nodes| nodes.right_clock(node, Some(step)));
@@ -40,7 +40,7 @@ impl ActionDefinition for AcceptClock {
 impl ActionDefinition for SkipTime {
     fn action(&self) -> Action<'_> {
         let title = format!("skip {} with the nodes {}", self.span, if self.running { "running" } else { "stopped" });
-        Action::new(title).simulated_only(Some(REAL_CLOCKS)).once().with_effect(move |nodes, _| {
+        Action::new(title).simulated_only(Some(CLOCK_FAULTS_UNSUPPORTED)).once().with_effect(move |nodes, _| {
             let hop = |nodes: &mut dyn Nodes, span_ms| {
                 nodes.stage().into_iter().for_each(|stage| conditions::skip_time(stage, span_ms));
             };
@@ -61,8 +61,8 @@ impl ActionDefinition for BootClock {
             BootTime::UnixEpoch => "in 1970".into(),
             BootTime::Shifted(by) => format!("off by {by}"),
         };
-        let title = format!("restart with the clock {time}{}", for_suffix(self.lasts));
-        Action::new(title).simulated_only(Some(REAL_CLOCKS)).with_effect(move |nodes, node| {
+        let title = format!("restart with the clock {time}{}", duration_suffix(self.lasts));
+        Action::new(title).simulated_only(Some(CLOCK_FAULTS_UNSUPPORTED)).with_effect(move |nodes, node| {
             let Some(stage) = nodes.stage() else { return };
             let error_ms = match self.time {
                 // The operating system takes some seconds to start the node.
@@ -70,7 +70,7 @@ impl ActionDefinition for BootClock {
                 BootTime::Shifted(by) => by.0,
             };
             stage.kill(node);
-            conditions::set_host(stage, node, |host| host.boot_error_ms = Some(error_ms));
+            conditions::set_host_faults(stage, node, |host| host.boot_error_ms = Some(error_ms));
             stage.start(node);
             if let fault @ Some(_) = stage.faults(node).clock_fault {
                 nodes.schedule_fault_end(self.lasts, move |nodes| nodes.right_clock(node, fault));

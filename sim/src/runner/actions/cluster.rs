@@ -49,7 +49,7 @@ impl ActionDefinition for Expel {
 
     /// An expelled node never comes back, so it must not be among the nodes that heal.
     fn problem(&self, plan: &Plan, _: &NodeSelector) -> Option<String> {
-        let heals = plan.node_index(&self.node).is_some_and(|index| plan.heals(index));
+        let heals = plan.node_index(&self.node).is_some_and(|index| plan.is_in_healed_set(index));
         heals.then(|| {
             format!("{} is expelled permanently and cannot heal; list only the other nodes in `heals`", self.node)
         })
@@ -60,16 +60,17 @@ impl ActionDefinition for Expel {
         let node = *nodes.get(&self.node).or_else(|| names.newcomers.get(&self.node))?;
         let kind = |other: &NodeId| if *other == node { StatementKind::Remove } else { StatementKind::Admit };
         let sign = |other: &NodeId| Statement::sign(&**key, &key.public(), (kind(other), *other), None, Wall(0));
-        let said: Vec<Statement> = nodes.values().chain(names.newcomers.get(&self.node)).map(sign).collect();
-        let texts: Vec<String> = said.iter().map(|said| URL_SAFE_NO_PAD.encode(said.to_bytes())).collect();
+        let statements: Vec<Statement> = nodes.values().chain(names.newcomers.get(&self.node)).map(sign).collect();
+        let texts: Vec<String> =
+            statements.iter().map(|statements| URL_SAFE_NO_PAD.encode(statements.to_bytes())).collect();
         let body = json!({ "statements": texts });
         let ask = StepRequest::admin_change(
-            SubmitStatements(said.clone()),
+            SubmitStatements(statements.clone()),
             Method::POST,
             "/api/admin/members/statements",
             body,
         );
-        Some(ask.observed_as(Call::Expel { node, said }))
+        Some(ask.observed_as(Call::Expel { node, said: statements }))
     }
 }
 
@@ -79,7 +80,7 @@ impl ActionDefinition for Leave {
     }
 
     fn problem(&self, plan: &Plan, on: &NodeSelector) -> Option<String> {
-        let heals = on.resolve(&plan.nodes).ok()?.into_iter().any(|node| plan.heals(node));
+        let heals = on.resolve(&plan.nodes).ok()?.into_iter().any(|node| plan.is_in_healed_set(node));
         heals.then(|| "a node that leaves cannot heal; list only the other nodes in `heals`".into())
     }
 

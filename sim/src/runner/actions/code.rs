@@ -49,9 +49,9 @@ impl ActionDefinition for Authorize {
             "authorize session {} at client {} for code {}{how}",
             self.session, self.client, self.code
         ))
-        .needs("client", &self.client)
-        .needs("session", &self.session)
-        .creates("code", &self.code)
+        .needs_object("client", &self.client)
+        .needs_object("session", &self.session)
+        .creates_object("code", &self.code)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -73,7 +73,7 @@ impl ActionDefinition for Authorize {
 
 impl ActionDefinition for Redeem {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("redeem code {}", self.code)).needs("code", &self.code)
+        Action::new(format!("redeem code {}", self.code)).needs_object("code", &self.code)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -95,7 +95,7 @@ impl ActionDefinition for Refresh {
     fn action(&self) -> Action<'_> {
         let who = if self.stolen { " as an attacker" } else { "" };
         let lost = if self.lost { ", and lose the response" } else { "" };
-        Action::new(format!("refresh the tokens from code {}{who}{lost}", self.code)).needs("code", &self.code)
+        Action::new(format!("refresh the tokens from code {}{who}{lost}", self.code)).needs_object("code", &self.code)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -120,8 +120,8 @@ impl ActionDefinition for Refresh {
 impl ActionDefinition for TakeBack {
     fn action(&self) -> Action<'_> {
         Action::new(format!("revoke consent for client {} as session {}", self.client, self.session))
-            .needs("client", &self.client)
-            .needs("session", &self.session)
+            .needs_object("client", &self.client)
+            .needs_object("session", &self.session)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {

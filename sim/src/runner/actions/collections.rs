@@ -1,4 +1,5 @@
-//! Actions for scopes and all other CRUD collections. A new collection needs no action of its own.
+//! Simulator actions that create, update and delete scopes and the items of other CRUD collections. A new collection
+//! needs no action of its own.
 
 use hyper::Method;
 use serde_json::{Value, json};
@@ -34,7 +35,7 @@ fn put_request((kind, id): (&'static CollectionInfo, &str), fields: &Value) -> S
     StepRequest::admin_change(question, Method::PUT, path, fields.clone())
 }
 
-fn remove((kind, id): (&'static CollectionInfo, &str)) -> StepRequest {
+fn remove_request((kind, id): (&'static CollectionInfo, &str)) -> StepRequest {
     let path = format!("/api/admin/{}/{}", kind.name, path_segment(id));
     StepRequest::admin_change(RemoveItem { kind, id: id.to_owned() }, Method::DELETE, path, Value::Null)
 }
@@ -58,7 +59,7 @@ impl ActionDefinition for RemoveScope {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        Some(remove((CollectionInfo::lookup(Scope::COLLECTION)?, &self.scope)))
+        Some(remove_request((CollectionInfo::lookup(Scope::COLLECTION)?, &self.scope)))
     }
 }
 
@@ -86,6 +87,6 @@ impl ActionDefinition for Remove {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        Some(remove(parse_object_path(&self.member).ok()?))
+        Some(remove_request(parse_object_path(&self.member).ok()?))
     }
 }

@@ -2,7 +2,7 @@
 //! polls for tokens.
 
 use symbolon_core::login::OpenSession;
-use symbolon_core::oauth::{self, AuthorizeDevice, FindDevice};
+use symbolon_core::oauth::{self, AuthorizeDevice, FindDeviceRequest};
 
 use super::{Action, ActionDefinition};
 use crate::client::{Call, CallResult, DeviceCall, DeviceCodes, client_request, poll_form};
@@ -11,13 +11,13 @@ use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
 
 /// The network address of every device.
-const ADDRESS: &str = "198.51.100.24";
+const DEVICE_ADDRESS: &str = "198.51.100.24";
 
 impl ActionDefinition for Device {
     fn action(&self) -> Action<'_> {
         Action::new(format!("start authorization of device {} for client {}", self.device, self.client))
-            .needs("client", &self.client)
-            .creates("device", &self.device)
+            .needs_object("client", &self.client)
+            .creates_object("device", &self.device)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -26,7 +26,8 @@ impl ActionDefinition for Device {
             client.clone(),
             |replica, client| async move {
                 let presentation = client_request(&client, vec![("scope", "openid")]);
-                let started = replica.try_request(AuthorizeDevice { presentation, address: ADDRESS.into() }).await?;
+                let started =
+                    replica.try_request(AuthorizeDevice { presentation, address: DEVICE_ADDRESS.into() }).await?;
                 let (device_code, user_code) = (started.device_code, started.user_code);
                 Ok(CallResult::Device(DeviceCodes { device_code, user_code, expires_in_s: started.expires_in }))
             },
@@ -46,8 +47,8 @@ impl ActionDefinition for AnswerDevice {
     fn action(&self) -> Action<'_> {
         let answer = if self.refuses { "deny" } else { "approve" };
         Action::new(format!("{answer} device {} as session {}", self.device, self.session))
-            .needs("device", &self.device)
-            .needs("session", &self.session)
+            .needs_object("device", &self.device)
+            .needs_object("session", &self.session)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -57,9 +58,9 @@ impl ActionDefinition for AnswerDevice {
         let ask = StepRequest::new(
             (client.clone(), codes.user_code.clone(), session.clone(), allows),
             |replica, (client, typed, session, allows)| async move {
-                replica.try_request(FindDevice { typed: typed.clone() }).await?;
+                replica.try_request(FindDeviceRequest { typed: typed.clone() }).await?;
                 let session = replica.try_request(OpenSession { cookie: session.secret() }).await?;
-                replica.try_request(oauth::AnswerDevice { typed, client, session, allows }).await?;
+                replica.try_request(oauth::DecideDeviceRequest { typed, client, session, allows }).await?;
                 Ok(CallResult::Done)
             },
             |api, (client, typed, session, allows)| async move {
@@ -72,7 +73,7 @@ impl ActionDefinition for AnswerDevice {
 
 impl ActionDefinition for PollDevice {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("poll for tokens as device {}", self.device)).needs("device", &self.device)
+        Action::new(format!("poll for tokens as device {}", self.device)).needs_object("device", &self.device)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {

@@ -1,6 +1,6 @@
 //! Faults of a disk: it is lost, restored from an older copy, slow, failing or torn.
 
-use super::{Action, ActionDefinition, for_suffix};
+use super::{Action, ActionDefinition, duration_suffix};
 use crate::checks::RecoveryStep;
 use crate::plan::Span;
 use crate::plan::action::{
@@ -10,7 +10,7 @@ use crate::runner::recovery;
 
 impl ActionDefinition for LoseDisk {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("lose the disk{}", for_suffix(self.lasts))).with_effect(move |nodes, node| {
+        Action::new(format!("lose the disk{}", duration_suffix(self.lasts))).with_effect(move |nodes, node| {
             nodes.exchange_disk(node, None);
             nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
         })
@@ -24,7 +24,7 @@ impl ActionDefinition for LoseFile {
             TrustFile::Peers => "peers",
         };
         let back = if self.restored { " and restore it" } else { "" };
-        Action::new(format!("lose the {file} file{back}{}", for_suffix(self.lasts)))
+        Action::new(format!("lose the {file} file{back}{}", duration_suffix(self.lasts)))
             .simulated_only(Some("live clusters have no cluster key"))
             .with_effect(move |nodes, node| {
                 nodes.lose_file(node, self.file, !self.restored);
@@ -36,15 +36,15 @@ impl ActionDefinition for LoseFile {
 impl ActionDefinition for Backup {
     fn action(&self) -> Action<'_> {
         Action::new(format!("back up the disk as {}", self.backup))
-            .creates("backup", &self.backup)
+            .creates_object("backup", &self.backup)
             .with_effect(move |nodes, node| nodes.back_up(node, &self.backup))
     }
 }
 
 impl ActionDefinition for RestoreBackup {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("restore the disk from {}{}", self.backup, for_suffix(self.lasts)))
-            .needs("backup", &self.backup)
+        Action::new(format!("restore the disk from {}{}", self.backup, duration_suffix(self.lasts)))
+            .needs_object("backup", &self.backup)
             .with_effect(move |nodes, node| match nodes.exchange_disk(node, Some(&self.backup)) {
                 true => {
                     recovery::report_recovery_step(nodes, node, RecoveryStep::Copied);
@@ -57,7 +57,7 @@ impl ActionDefinition for RestoreBackup {
 
 impl ActionDefinition for SlowDisk {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("slow the disk by up to {}{}", self.by, for_suffix(self.lasts)))
+        Action::new(format!("slow the disk by up to {}{}", self.by, duration_suffix(self.lasts)))
             .simulated_only(
                 (self.by > MAX_DISK_DELAY)
                     .then_some("SQLite fails a commit that waits longer than 4 s; use at most 4s"),
@@ -71,7 +71,7 @@ impl ActionDefinition for SlowDisk {
 
 impl ActionDefinition for FailDisk {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("fail disk writes{}", for_suffix(self.lasts))).with_effect(move |nodes, node| {
+        Action::new(format!("fail disk writes{}", duration_suffix(self.lasts))).with_effect(move |nodes, node| {
             if !nodes.runs(node) {
                 return;
             }
@@ -89,7 +89,7 @@ impl ActionDefinition for FailDisk {
 
 impl ActionDefinition for TearDisk {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("tear a disk write{}", for_suffix(self.lasts))).with_effect(move |nodes, node| {
+        Action::new(format!("tear a disk write{}", duration_suffix(self.lasts))).with_effect(move |nodes, node| {
             nodes.tear_disk(node);
             nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
         })

@@ -1,42 +1,44 @@
 //! Faults of a node's machine, which outlast its process: its network connection and its free disk space.
 
-use super::{Action, ActionDefinition, for_suffix};
+use super::{Action, ActionDefinition, duration_suffix};
 use crate::plan::action::{FillDisk, Silence, SilenceMode, SlowLink};
-use crate::runner::conditions::{free_disk, set_host};
+use crate::runner::conditions::{free_disk_space, set_host_faults};
 
-const NOT_LIVE: Option<&str> = Some("this fault requires a simulated machine; use a simulated mode");
+const SIMULATED_ONLY_REASON: Option<&str> = Some("this fault requires a simulated machine; use a simulated mode");
 
 impl ActionDefinition for Silence {
     fn action(&self) -> Action<'_> {
         let action = match self.what {
             SilenceMode::Host => Action::new("drop packets while down or partitioned")
-                .with_effect(|nodes, node| set_host(nodes, node, |host| host.is_silent = true)),
+                .with_effect(|nodes, node| set_host_faults(nodes, node, |host| host.is_silent = true)),
             SilenceMode::Address => Action::new("drop packets on one of two addresses")
-                .with_effect(|nodes, node| set_host(nodes, node, |host| host.has_silent_address = true)),
+                .with_effect(|nodes, node| set_host_faults(nodes, node, |host| host.has_silent_address = true)),
         };
-        action.simulated_only(NOT_LIVE)
+        action.simulated_only(SIMULATED_ONLY_REASON)
     }
 }
 
 impl ActionDefinition for SlowLink {
     fn action(&self) -> Action<'_> {
-        let title = format!("slow the link to {} KiB/s{}", self.kib_per_s, for_suffix(self.lasts));
-        Action::new(title).simulated_only(NOT_LIVE).with_effect(move |nodes, node| {
-            set_host(nodes, node, |host| host.kib_per_s = Some(self.kib_per_s));
-            nodes.schedule_fault_end(self.lasts, move |nodes| set_host(nodes, node, |host| host.kib_per_s = None));
+        let title = format!("slow the link to {} KiB/s{}", self.kib_per_s, duration_suffix(self.lasts));
+        Action::new(title).simulated_only(SIMULATED_ONLY_REASON).with_effect(move |nodes, node| {
+            set_host_faults(nodes, node, |host| host.kib_per_s = Some(self.kib_per_s));
+            nodes.schedule_fault_end(self.lasts, move |nodes| {
+                set_host_faults(nodes, node, |host| host.kib_per_s = None)
+            });
         })
     }
 }
 
 impl ActionDefinition for FillDisk {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("fill the disk{}", for_suffix(self.lasts))).simulated_only(NOT_LIVE).with_effect(
-            move |nodes, node| {
-                set_host(nodes, node, |host| host.is_disk_full = true);
+        Action::new(format!("fill the disk{}", duration_suffix(self.lasts)))
+            .simulated_only(SIMULATED_ONLY_REASON)
+            .with_effect(move |nodes, node| {
+                set_host_faults(nodes, node, |host| host.is_disk_full = true);
                 nodes.schedule_fault_end(self.lasts, move |nodes| {
-                    nodes.stage().into_iter().for_each(|stage| free_disk(stage, node))
+                    nodes.stage().into_iter().for_each(|stage| free_disk_space(stage, node))
                 });
-            },
-        )
+            })
     }
 }

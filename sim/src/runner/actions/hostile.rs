@@ -11,7 +11,7 @@ use crate::checks::Detectability;
 use crate::plan::action::{Clone, Equivocate, ForgeDots, LieAboutTime};
 use crate::plan::{NodeSelector, Plan};
 use crate::runner::SimulatedCluster;
-use crate::runner::byzantine::{ForgerySpec, broadcast_forgery, send_forgery, spare_incarnation};
+use crate::runner::byzantine::{ForgerySpec, broadcast_forgery, send_forgery, unused_past_incarnation};
 
 /// The maximum number of peers that receive conflicting changes in one step.
 const MAX_TARGETS: usize = 16;
@@ -50,37 +50,44 @@ impl ForgeDots {
 }
 
 impl Equivocate {
-    fn inject(&self, stage: &mut dyn SimulatedCluster, node: usize) {
-        let attacker = stage.member(node);
-        let Some((signer, replica)) = attacker.signing_key().zip(spare_incarnation(stage, &attacker)) else {
-            return stage.skip("the node has never run");
+    fn inject(&self, cluster: &mut dyn SimulatedCluster, node: usize) {
+        let attacker = cluster.member(node);
+        let Some((signer, replica)) = attacker.signing_key().zip(unused_past_incarnation(cluster, &attacker)) else {
+            return cluster.skip("the node has never run");
         };
         let now = attacker.wall;
         let mark = Some(Mark::sign(&*signer, &attacker.config.cluster_id(), replica, 1));
-        stage.run_mut().said.in_doubt.insert(CellId::of::<Scope>(self.scope.as_str()));
+        cluster.run_mut().said.in_doubt.insert(CellId::of::<Scope>(self.scope.as_str()));
         for (version, to) in self.to.iter().enumerate() {
             let (what, shows) = ("has different contents for different nodes".to_owned(), Detectability::Never);
             let (scope, description, mark) = (self.scope.clone(), format!("version {}", version + 1), mark.clone());
             let claim = ForgerySpec { what, shows, replica, seq: 1, scope, description, stamp: now, mark, sent: now };
-            if let Some(to) = stage.plan().node_index(to).filter(|to| *to != node) {
-                send_forgery(stage, node, to, &claim);
+            if let Some(to) = cluster.plan().node_index(to).filter(|to| *to != node) {
+                send_forgery(cluster, node, to, &claim);
             }
         }
     }
 }
 
 /// Claims a change with the timestamp `stamp`, in frames that give `sent` as their time of sending.
-fn inject_false_time(stage: &mut dyn SimulatedCluster, node: usize, name: &str, what: &str, stamp: Wall, sent: Wall) {
-    let attacker = stage.member(node);
-    let Some((signer, replica)) = attacker.signing_key().zip(spare_incarnation(stage, &attacker)) else {
-        return stage.skip("the node has never run");
+fn inject_false_time(
+    cluster: &mut dyn SimulatedCluster,
+    node: usize,
+    name: &str,
+    what: &str,
+    stamp: Wall,
+    sent: Wall,
+) {
+    let attacker = cluster.member(node);
+    let Some((signer, replica)) = attacker.signing_key().zip(unused_past_incarnation(cluster, &attacker)) else {
+        return cluster.skip("the node has never run");
     };
     let mark = Some(Mark::sign(&*signer, &attacker.config.cluster_id(), replica, 1));
-    let scope = format!("{name} at {} by {}", stage.at_ms(), stage.plan().nodes[node]);
-    let scope = stage.run_mut().said.unique_scope_name(scope);
+    let scope = format!("{name} at {} by {}", cluster.at_ms(), cluster.plan().nodes[node]);
+    let scope = cluster.run_mut().said.unique_scope_name(scope);
     let (what, shows, description) = (what.to_owned(), Detectability::Never, scope.clone());
     broadcast_forgery(
-        stage,
+        cluster,
         node,
         &ForgerySpec { what, shows, replica, seq: 1, scope, description, stamp, mark, sent },
     );
@@ -90,7 +97,7 @@ impl ActionDefinition for ForgeDots {
     fn action(&self) -> Action<'_> {
         Action::new(format!("forge changes by {}", self.of))
             .with_node(&self.of)
-            .with_effect(move |nodes, node| nodes.stage().into_iter().for_each(|stage| self.inject(stage, node)))
+            .with_effect(move |nodes, node| nodes.stage().into_iter().for_each(|cluster| self.inject(cluster, node)))
     }
 }
 
@@ -98,7 +105,7 @@ impl ActionDefinition for Equivocate {
     fn action(&self) -> Action<'_> {
         Action::new(format!("send {} conflicting versions of scope {}", self.to.join(" "), self.scope))
             .with_names(self.to.iter().map(|node| NameRef::Node(node)).collect())
-            .with_effect(move |nodes, node| nodes.stage().into_iter().for_each(|stage| self.inject(stage, node)))
+            .with_effect(move |nodes, node| nodes.stage().into_iter().for_each(|cluster| self.inject(cluster, node)))
     }
 
     fn problem(&self, _: &Plan, _: &NodeSelector) -> Option<String> {
@@ -110,12 +117,12 @@ impl ActionDefinition for Equivocate {
 impl ActionDefinition for LieAboutTime {
     fn action(&self) -> Action<'_> {
         Action::new(format!("send timestamps that are off by {}", self.by)).with_effect(move |nodes, node| {
-            let Some(stage) = nodes.stage() else { return };
-            let now = stage.member(node).wall;
+            let Some(cluster) = nodes.stage() else { return };
+            let now = cluster.member(node).wall;
             let false_time = Wall(now.0.saturating_add_signed(self.by.0));
-            inject_false_time(stage, node, "untimely", "has a false send time", now, false_time);
+            inject_false_time(cluster, node, "untimely", "has a false send time", now, false_time);
             if self.by.0 > 0 {
-                inject_false_time(stage, node, "ahead", "contains a change from the future", false_time, now);
+                inject_false_time(cluster, node, "ahead", "contains a change from the future", false_time, now);
             }
         })
     }
@@ -124,11 +131,11 @@ impl ActionDefinition for LieAboutTime {
 impl ActionDefinition for Clone {
     fn action(&self) -> Action<'_> {
         Action::new(format!("start a clone of {}", self.of)).with_node(&self.of).with_effect(move |nodes, node| {
-            let Some(stage) = nodes.stage() else { return };
-            if let Some(of) = stage.plan().node_index(&self.of)
-                && !stage.begin_as(node, of)
+            let Some(cluster) = nodes.stage() else { return };
+            if let Some(of) = cluster.plan().node_index(&self.of)
+                && !cluster.begin_as(node, of)
             {
-                stage.skip("there is no disk to copy, or the clone is already running");
+                cluster.skip("there is no disk to copy, or the clone is already running");
             }
         })
     }

@@ -17,7 +17,7 @@ use crate::plan::{NodeSelector, Plan};
 use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
 
-const SIMULATED_ONLY: Option<&str> = Some("live clusters have no cluster key");
+const SIMULATED_ONLY_REASON: Option<&str> = Some("live clusters have no cluster key");
 
 impl NodeInvitation {
     fn id(&self) -> String {
@@ -42,7 +42,7 @@ impl Decision for InviteWithId {
     }
 }
 
-async fn join_core(
+async fn join_via_replica(
     replica: ReplicaClient,
     (applicant, invitation): (Applicant, NodeInvitation),
 ) -> Result<CallResult> {
@@ -66,8 +66,8 @@ async fn join_core(
 impl ActionDefinition for InviteNode {
     fn action(&self) -> Action<'_> {
         Action::new(format!("create node invitation {}", self.invitation))
-            .creates("invitation", &self.invitation)
-            .simulated_only(SIMULATED_ONLY)
+            .creates_object("invitation", &self.invitation)
+            .simulated_only(SIMULATED_ONLY_REASON)
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
@@ -78,10 +78,11 @@ impl ActionDefinition for InviteNode {
         };
         let path = "/api/admin/members/invite".into();
         let order = AdminRequest { method: Method::POST, path, body: Value::Null, read: Box::new(read) };
-        let ask = StepRequest::admin_with_result(InviteWithId, |made| Ok(CallResult::Invitation(made)), order);
+        let request =
+            StepRequest::admin_with_result(InviteWithId, |created| Ok(CallResult::Invitation(created)), order);
         let name = self.invitation.clone();
-        Some(ask.on_success(move |names, heard| {
-            if let CallResult::Invitation(invitation) = heard {
+        Some(request.on_success(move |names, result| {
+            if let CallResult::Invitation(invitation) = result {
                 names.invitations.insert(name, invitation.clone());
             }
         }))
@@ -91,8 +92,8 @@ impl ActionDefinition for InviteNode {
 impl ActionDefinition for RevokeNodeInvitation {
     fn action(&self) -> Action<'_> {
         Action::new(format!("revoke node invitation {}", self.invitation))
-            .needs("invitation", &self.invitation)
-            .simulated_only(SIMULATED_ONLY)
+            .needs_object("invitation", &self.invitation)
+            .simulated_only(SIMULATED_ONLY_REASON)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -110,12 +111,12 @@ impl ActionDefinition for Join {
     fn action(&self) -> Action<'_> {
         Action::new(format!("admit {} with invitation {}", self.node, self.invitation))
             .with_node(&self.node)
-            .needs("invitation", &self.invitation)
-            .simulated_only(SIMULATED_ONLY)
+            .needs_object("invitation", &self.invitation)
+            .simulated_only(SIMULATED_ONLY_REASON)
     }
 
     fn problem(&self, plan: &Plan, _: &NodeSelector) -> Option<String> {
-        let is_member = plan.node_index(&self.node).is_some_and(|place| !plan.is_newcomer(place));
+        let is_member = plan.node_index(&self.node).is_some_and(|index| !plan.is_newcomer(index));
         is_member
             .then(|| format!("{0} cannot join, because it is not a newcomer: add newcomers = [\"{0}\"]", self.node))
     }
@@ -123,6 +124,6 @@ impl ActionDefinition for Join {
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
         let (applicant, invitation) = (names.applicant.clone()?, names.invitations.get(&self.invitation)?.clone());
         let call = Call::Join { name: self.node.clone(), node: applicant.keys.node(), invitation: invitation.id() };
-        Some(StepRequest::new((applicant, invitation), join_core, join_cluster).observed_as(call))
+        Some(StepRequest::new((applicant, invitation), join_via_replica, join_cluster).observed_as(call))
     }
 }

@@ -1,4 +1,5 @@
-//! The title, referenced names and effect of each action. All modes execute this one definition.
+//! Defines each action that a simulation plan can contain: its title in reports, the objects that it refers to, and
+//! its effect. All simulation modes share these definitions.
 
 mod access;
 mod client;
@@ -26,7 +27,7 @@ mod user;
 
 use std::borrow::Cow;
 
-pub use self::clock::REAL_CLOCKS;
+pub use self::clock::CLOCK_FAULTS_UNSUPPORTED;
 pub use self::network::flip_bit;
 use super::names::NameBindings;
 use super::nodes::Nodes;
@@ -39,7 +40,7 @@ pub trait ActionDefinition {
     /// Returns the action's title, the names that it refers to, and its effect if it is not a request.
     fn action(&self) -> Action<'_>;
 
-    /// The call that a `Request` action makes. `None` if it names something that does not exist now.
+    /// Builds the request that a `Request` action sends. `None` if it names an object that does not exist now.
     fn ask(&self, _names: &NameBindings) -> Option<StepRequest> {
         None
     }
@@ -78,15 +79,15 @@ impl<'a> Action<'a> {
         self.with_names(vec![NameRef::Node(name)])
     }
 
-    fn needs_port(self) -> Action<'a> {
+    fn needs_link_port(self) -> Action<'a> {
         self.with_names(vec![NameRef::Port])
     }
 
-    fn needs(self, kind: &'static str, name: &'a str) -> Action<'a> {
+    fn needs_object(self, kind: &'static str, name: &'a str) -> Action<'a> {
         self.with_names(vec![NameRef::Needs(kind, name)])
     }
 
-    fn creates(self, kind: &'static str, name: &'a str) -> Action<'a> {
+    fn creates_object(self, kind: &'static str, name: &'a str) -> Action<'a> {
         self.with_names(vec![NameRef::Makes(kind, name.into())])
     }
 
@@ -124,7 +125,7 @@ pub enum NameRef<'a> {
 }
 
 /// The duration of a fault as a suffix for its title, such as ` for 2s`. Empty if there is no duration.
-pub(crate) fn for_suffix(span: Option<Span>) -> String {
+pub(crate) fn duration_suffix(span: Option<Span>) -> String {
     span.map(|span| format!(" for {span}")).unwrap_or_default()
 }
 

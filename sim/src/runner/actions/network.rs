@@ -3,7 +3,7 @@
 use symbolon_core::config::MAX_FRAME_BYTES;
 use symbolon_engine::faults;
 
-use super::{Action, ActionDefinition, NameRef, for_suffix};
+use super::{Action, ActionDefinition, NameRef, duration_suffix};
 use crate::plan::action::{Clog, Cut, Forge, Forgery, Heal, Partition, Replay};
 use crate::plan::{KeyedRng, NodeSelector, Plan, Span};
 use crate::runner::nodes::{Links, Nodes};
@@ -37,7 +37,7 @@ pub fn flip_bit(frame: &mut [u8], rng: KeyedRng) {
 impl ActionDefinition for Partition {
     fn action(&self) -> Action<'_> {
         let groups: Vec<_> = self.groups.iter().map(|group| group.join(" ")).collect();
-        Action::new(format!("partition {}{}", groups.join(" | "), for_suffix(self.lasts)))
+        Action::new(format!("partition {}{}", groups.join(" | "), duration_suffix(self.lasts)))
             .with_names(self.groups.iter().flatten().map(|node| NameRef::Node(node)).collect())
             .once()
             .with_effect(move |nodes, _| {
@@ -56,18 +56,18 @@ impl ActionDefinition for Partition {
 
 impl ActionDefinition for Cut {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("cut the link to {}{}", self.to, for_suffix(self.lasts))).with_node(&self.to).with_effect(
-            move |nodes, node| {
+        Action::new(format!("cut the link to {}{}", self.to, duration_suffix(self.lasts)))
+            .with_node(&self.to)
+            .with_effect(move |nodes, node| {
                 let links = one_way_link(nodes, node, &self.to);
                 cut_links_for(nodes, links, self.lasts);
-            },
-        )
+            })
     }
 }
 
 impl ActionDefinition for Clog {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("delay messages to {}{}", self.to, for_suffix(self.lasts)))
+        Action::new(format!("delay messages to {}{}", self.to, duration_suffix(self.lasts)))
             .with_node(&self.to)
             .with_effect(move |nodes, node| {
                 let links = one_way_link(nodes, node, &self.to);
@@ -92,13 +92,13 @@ impl ActionDefinition for Replay {
 
 impl ActionDefinition for Forge {
     fn action(&self) -> Action<'_> {
-        let what = match self.what {
+        let description = match self.what {
             Forgery::Noise => "inject random bytes as a frame",
             Forgery::Oversized => "inject an oversized frame",
             Forgery::Truncated => "inject a truncated frame",
             Forgery::Tampered => "inject a tampered frame",
         };
-        Action::new(what).with_effect(move |nodes, node| {
+        Action::new(description).with_effect(move |nodes, node| {
             let rng = nodes.chance(node);
             let mut bytes = nodes.heard(0).unwrap_or_default();
             match self.what {

@@ -1,4 +1,4 @@
-//! Outages of apps.
+//! The simulator action that makes an app unreachable, so that back-channel logout requests to it fail.
 
 use super::{Action, ActionDefinition};
 use crate::plan::action::AppDown;
@@ -6,7 +6,7 @@ use crate::plan::action::AppDown;
 impl ActionDefinition for AppDown {
     fn action(&self) -> Action<'_> {
         Action::new(format!("client {} is down for {}", self.client, self.lasts))
-            .needs("client", &self.client)
+            .needs_object("client", &self.client)
             .simulated_only(Some("live mode runs no apps"))
             .once()
             .with_effect(move |nodes, _| {

@@ -51,8 +51,8 @@ fn create_link(names: &NameBindings, link: &str, user: &str, by: &str, purpose: 
             Ok(PasswordLink::result_from_url(&created.ok_or(LoginFault::NotReady)?.address, name, user))
         },
         |api, (name, user, purpose, session)| async move {
-            let what = if purpose == LinkPurpose::Invitation { "invitation" } else { "reset" };
-            let path = format!("{}/{what}", user::user_path(&user));
+            let kind = if purpose == LinkPurpose::Invitation { "invitation" } else { "reset" };
+            let path = format!("{}/{kind}", user::user_path(&user));
             let answer = api.send_json(&session, Method::POST, &path, Value::Null).await?;
             Ok(PasswordLink::result_from_url(
                 answer["link"].as_str().context("the response has no link")?,
@@ -83,7 +83,7 @@ async fn set_password(
         _ => None,
     };
     let PasswordLink { value, user, .. } = link;
-    let question = login::UseLink { link: value.into(), user, session, password: password.into() };
+    let question = login::SetPasswordByLink { link: value.into(), user, session, password: password.into() };
     let session = replica.try_request(question).await?;
     Ok(session_result(&replica.try_request(ContinueSession { session }).await?))
 }
@@ -97,10 +97,10 @@ async fn set_password_http(
     let reply = browser.get(LINK_PATH).await?;
     if let Some(code) = code.filter(|_| redirects_to(&reply, SECOND_FACTOR_PATH)) {
         let request = format!("to={LINK_PATH}");
-        let factor_reply = browser.send(SECOND_FACTOR_PATH, &[("request", &request), ("code", &code)]).await?;
+        let factor_reply = browser.post_form(SECOND_FACTOR_PATH, &[("request", &request), ("code", &code)]).await?;
         ensure!(browser.session().is_some(), factor_reply.to_error());
     }
-    let reply = browser.send(LINK_PATH, &[("new", &password)]).await?;
+    let reply = browser.post_form(LINK_PATH, &[("new", &password)]).await?;
     ensure!(reply.status == StatusCode::SEE_OTHER, reply.to_error());
     browser.session().context("the response did not start a session").map(CallResult::Session)
 }
@@ -117,14 +117,14 @@ async fn add_factor(replica: ReplicaClient, session: Session) -> Result<CallResu
 
 async fn add_factor_http(api: Api, session: Session) -> Result<CallResult> {
     let mut browser = Browser::with_session(&api, &session);
-    let reply = browser.send(AUTHENTICATOR_PATH, &[]).await?;
+    let reply = browser.post_form(AUTHENTICATOR_PATH, &[]).await?;
     let page = reply.text();
     let (secret, hidden) = text_between(&page, "secret=", "&")
         .zip(text_between(&page, "name=\"hidden\" value=\"", "\""))
         .ok_or_else(|| reply.to_error())?;
     let code = totp::code(&BASE32_NOPAD.decode(secret.as_bytes())?, api.wall());
     let reply =
-        browser.send(&format!("{AUTHENTICATOR_PATH}/confirm"), &[("hidden", hidden), ("code", &code)]).await?;
+        browser.post_form(&format!("{AUTHENTICATOR_PATH}/confirm"), &[("hidden", hidden), ("code", &code)]).await?;
     ensure!(reply.status == StatusCode::OK, reply.to_error());
     let page = reply.text();
     let codes = text_between(&page, "<pre id=\"codes\">", "</pre>").context("the page has no recovery codes")?;
@@ -134,8 +134,8 @@ async fn add_factor_http(api: Api, session: Session) -> Result<CallResult> {
 impl ActionDefinition for Invite {
     fn action(&self) -> Action<'_> {
         Action::new(format!("invite user {} with link {} as session {}", self.user, self.link, self.session))
-            .needs("session", &self.session)
-            .creates("link", &self.link)
+            .needs_object("session", &self.session)
+            .creates_object("link", &self.link)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -149,8 +149,8 @@ impl ActionDefinition for Reset {
             "reset the password of user {} with link {} as session {}",
             self.user, self.link, self.session
         ))
-        .needs("session", &self.session)
-        .creates("link", &self.link)
+        .needs_object("session", &self.session)
+        .creates_object("link", &self.link)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -160,7 +160,7 @@ impl ActionDefinition for Reset {
 
 impl ActionDefinition for OpenLink {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("open link {}", self.link)).needs("link", &self.link)
+        Action::new(format!("open link {}", self.link)).needs_object("link", &self.link)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -213,7 +213,8 @@ impl ActionDefinition for UseLink {
 
 impl ActionDefinition for AddFactor {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("set up a second factor in session {}", self.session)).needs("session", &self.session)
+        Action::new(format!("set up a second factor in session {}", self.session))
+            .needs_object("session", &self.session)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {

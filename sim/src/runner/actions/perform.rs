@@ -1,4 +1,4 @@
-//! The step that performs one operation of the mixed workload.
+//! The `perform` action, which runs an operation of the mixed workload. Its responses are checked against a model.
 
 use anyhow::bail;
 
@@ -9,12 +9,12 @@ use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
 use crate::workload::{CALLERS, Connection, Operation};
 
-const SIMULATED_ONLY: &str = "the model observes the state of nodes, so `perform` requires a simulated mode";
-const MAX_TIMES: u32 = 1000;
+const SIMULATED_ONLY_REASON: &str = "the model observes the state of nodes, so `perform` requires a simulated mode";
+const MAX_REPETITIONS: u32 = 1000;
 
 impl ActionDefinition for Perform {
     fn action(&self) -> Action<'_> {
-        let action = Action::new(self.title()).simulated_only(Some(SIMULATED_ONLY));
+        let action = Action::new(self.title()).simulated_only(Some(SIMULATED_ONLY_REASON));
         if self.user.is_empty() { action } else { action.with_subject(format!("user {}", self.user)) }
     }
 
@@ -24,7 +24,7 @@ impl ActionDefinition for Perform {
             |replica, (step, workload)| {
                 workload.run_operation(Connection::Core(replica.clone()), replica.node(), step)
             },
-            |_, _| async { bail!(SIMULATED_ONLY) },
+            |_, _| async { bail!(SIMULATED_ONLY_REASON) },
         ))
     }
 
@@ -43,8 +43,8 @@ impl ActionDefinition for Perform {
                 return Some(format!("`{}` requires `{key}` to be one of: {}", self.name, valid.join(", ")));
             }
         }
-        if self.times.is_some_and(|times| !(1..=MAX_TIMES).contains(&times)) {
-            return Some(format!("`times` must be between 1 and {MAX_TIMES}"));
+        if self.times.is_some_and(|times| !(1..=MAX_REPETITIONS).contains(&times)) {
+            return Some(format!("`times` must be between 1 and {MAX_REPETITIONS}"));
         }
         if plan.real_cryptography || plan.has_scripts() {
             return Some("`perform` cannot be combined with `operation` steps or `real-cryptography`".to_owned());

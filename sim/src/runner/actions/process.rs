@@ -1,11 +1,11 @@
 //! Actions that kill, stop, pause and restart a process, or wait.
 
-use super::{Action, ActionDefinition, for_suffix};
+use super::{Action, ActionDefinition, duration_suffix};
 use crate::plan::action::{Kill, Pause, Restart, Resume, Stop, Wait};
 
 impl ActionDefinition for Kill {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("kill{}", for_suffix(self.lasts))).with_effect(move |nodes, node| {
+        Action::new(format!("kill{}", duration_suffix(self.lasts))).with_effect(move |nodes, node| {
             nodes.kill(node);
             nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
         })
@@ -14,7 +14,7 @@ impl ActionDefinition for Kill {
 
 impl ActionDefinition for Stop {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("stop{}", for_suffix(self.lasts))).with_effect(move |nodes, node| {
+        Action::new(format!("stop{}", duration_suffix(self.lasts))).with_effect(move |nodes, node| {
             nodes.stop(node);
             nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
         })
@@ -29,7 +29,7 @@ impl ActionDefinition for Restart {
 
 impl ActionDefinition for Pause {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("pause{}", for_suffix(self.lasts))).with_effect(move |nodes, node| {
+        Action::new(format!("pause{}", duration_suffix(self.lasts))).with_effect(move |nodes, node| {
             if nodes.pause(node) {
                 let incarnation = nodes.incarnation(node);
                 nodes.schedule_fault_end(self.lasts, move |nodes| {

@@ -1,18 +1,18 @@
 //! The commands with which an operator recovers a node: `restore`, `node accept-database` and `node resume`.
 
-use super::{Action, ActionDefinition, NameRef, for_suffix};
+use super::{Action, ActionDefinition, NameRef, duration_suffix};
 use crate::checks::RecoveryStep;
 use crate::plan::action::{AcceptDatabase, Restore, ResumeNode};
 use crate::runner::recovery;
 
-const NOT_LIVE: &str = "recovery commands require a simulated node; use a simulated mode";
+const SIMULATED_ONLY_REASON: &str = "recovery commands require a simulated node; use a simulated mode";
 
 impl ActionDefinition for Restore {
     fn action(&self) -> Action<'_> {
         let machine = if self.new_machine { " on a new machine" } else { "" };
-        Action::new(format!("restore the backup {}{machine}{}", self.backup, for_suffix(self.lasts)))
-            .needs("backup", &self.backup)
-            .simulated_only(Some(NOT_LIVE))
+        Action::new(format!("restore the backup {}{machine}{}", self.backup, duration_suffix(self.lasts)))
+            .needs_object("backup", &self.backup)
+            .simulated_only(Some(SIMULATED_ONLY_REASON))
             .with_effect(move |nodes, node| {
                 if !nodes.exchange_disk(node, Some(&self.backup)) {
                     return nodes.skip("no such backup");
@@ -31,7 +31,7 @@ impl ActionDefinition for Restore {
 
 impl ActionDefinition for AcceptDatabase {
     fn action(&self) -> Action<'_> {
-        Action::new("accept the database").simulated_only(Some(NOT_LIVE)).with_effect(|nodes, node| {
+        Action::new("accept the database").simulated_only(Some(SIMULATED_ONLY_REASON)).with_effect(|nodes, node| {
             match nodes.answers(node) {
                 true => recovery::accept_database(nodes, node),
                 false => nodes.refuse("the node is not responding"),
@@ -45,7 +45,7 @@ impl ActionDefinition for ResumeNode {
         let except = self.from.as_ref().map(|peer| format!(" other than {peer}")).unwrap_or_default();
         Action::new(format!("stop waiting for peers{except}"))
             .with_names(self.from.iter().map(|peer| NameRef::Node(peer)).collect())
-            .simulated_only(Some(NOT_LIVE))
+            .simulated_only(Some(SIMULATED_ONLY_REASON))
             .with_effect(|nodes, node| match nodes.stage().filter(|stage| stage.answers(node)) {
                 Some(stage) => recovery::run_resume_command(stage, node, self.from.as_deref()),
                 None => nodes.refuse("the node is not responding"),

@@ -9,20 +9,20 @@ use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
 use crate::scripts::{self, Transport};
 
-const SIMULATED_ONLY: &str =
+const SIMULATED_ONLY_REASON: &str =
     "model-checked operations query a node at future times, so they require a simulated mode";
 
 impl ActionDefinition for Errand {
     fn action(&self) -> Action<'_> {
         let title = self.task.title().replace("PERSON", &self.person.to_string());
-        Action::new(title.replace("APP", &self.app.to_string())).simulated_only(Some(SIMULATED_ONLY))
+        Action::new(title.replace("APP", &self.app.to_string())).simulated_only(Some(SIMULATED_ONLY_REASON))
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
         Some(StepRequest::new(
             (self.clone(), names.ledger.clone()),
             |replica, (errand, ledger)| scripts::run(Transport::Core(replica), errand, ledger),
-            |_, _| async { bail!(SIMULATED_ONLY) },
+            |_, _| async { bail!(SIMULATED_ONLY_REASON) },
         ))
     }
 

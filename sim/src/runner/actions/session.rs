@@ -6,7 +6,7 @@ use serde_json::Value;
 use symbolon_core::admin::{self, EndSession};
 use symbolon_core::login::session::COOKIE;
 use symbolon_core::login::{IssuedSession, LogIn, OpenSession};
-use symbolon_core::oauth::NotifyApps;
+use symbolon_core::oauth::SendLogoutTokens;
 
 use super::{Action, ActionDefinition, NameRef, user};
 use crate::client::api::Session;
@@ -51,7 +51,7 @@ impl ActionDefinition for Login {
 
 impl ActionDefinition for Logout {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("sign out session {}", self.session)).needs("session", &self.session)
+        Action::new(format!("sign out session {}", self.session)).needs_object("session", &self.session)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -64,7 +64,7 @@ impl ActionDefinition for Logout {
                 let ended = replica.request(EndSession { sid, expires }).await?;
                 // As on a real node, the apps of the session are notified at once.
                 if replica.view().is_some_and(|view| view.session_clients(sid).is_some()) {
-                    replica.spawn_request(NotifyApps { sid });
+                    replica.spawn_request(SendLogoutTokens { sid });
                 }
                 ended?;
                 Ok(CallResult::Done)

@@ -12,8 +12,8 @@ impl ActionDefinition for Token {
     fn action(&self) -> Action<'_> {
         Action::new(format!("issue token {} to {}", self.token, self.client))
             .with_subject(format!("client {}", self.client))
-            .needs("client", &self.client)
-            .creates("token", &self.token)
+            .needs_object("client", &self.client)
+            .creates_object("token", &self.token)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -63,7 +63,7 @@ impl ActionDefinition for Introspect {
 
 impl ActionDefinition for Revoke {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("revoke token {}", self.token)).needs("token", &self.token)
+        Action::new(format!("revoke token {}", self.token)).needs_object("token", &self.token)
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {

@@ -4,7 +4,7 @@ use super::{Action, ActionDefinition, NameRef};
 use crate::plan::action::Traffic;
 use crate::plan::{NodeSelector, Plan};
 
-/// The most loops that one traffic step may run at a time.
+/// The maximum number of concurrent request loops in one traffic step.
 const MAX_LOOPS: usize = 256;
 
 impl ActionDefinition for Traffic {

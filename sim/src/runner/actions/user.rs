@@ -30,8 +30,8 @@ fn set_disabled(user: &str, disabled: bool) -> StepRequest {
 
 impl ActionDefinition for AddUser {
     fn action(&self) -> Action<'_> {
-        let what = if self.admin { " as an administrator" } else { "" };
-        Action::new(format!("add user {}{what}", self.user))
+        let suffix = if self.admin { " as an administrator" } else { "" };
+        Action::new(format!("add user {}{suffix}", self.user))
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {

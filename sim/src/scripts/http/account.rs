@@ -78,7 +78,7 @@ impl HttpNode {
         self.compare_and_extract(question, send).await
     }
 
-    pub(super) async fn stop_second_factor(&self, question: &DisableSecondFactor) -> Result<bool> {
+    pub(super) async fn disable_second_factor(&self, question: &DisableSecondFactor) -> Result<bool> {
         Ok(self.change_account(&question.session, post_form("/ui/account/second-step/stop", &[])).await?.is_some())
     }
 
@@ -94,7 +94,7 @@ impl HttpNode {
     }
 
     pub(super) async fn add_passkey(&self, question: &AddPasskey) -> Result<bool> {
-        let body = json!({ "name": MARKUP, "credential": credential_json(&question.answer) });
+        let body = json!({ "name": XSS_PAYLOAD, "credential": credential_json(&question.answer) });
         let request = with_json(Method::POST, "/ui/account/passkeys/answer", &body);
         let mut browser = self.browser_for_session(question.session.sid)?;
         let page = self.browse(&mut browser, request).await?;
@@ -110,14 +110,14 @@ impl HttpNode {
     }
 
     /// A browser in which the user is signed in now, in half of the cases in which there is one.
-    pub(super) fn own_browser(&self, user: &str) -> Option<Browser> {
+    pub(super) fn pick_user_browser(&self, user: &str) -> Option<Browser> {
         let (probe, browsers) = (self.probe(), self.browsers.borrow());
         let is_own = |browser: &&Browser| browser.session(&probe).is_some_and(|session| session.user == user);
         browsers.signed_in.values().find(is_own).filter(|_| self.one_in(2)).cloned()
     }
 
     /// The node lists sessions by itself, so this only checks that it has done so.
-    pub(super) async fn await_listing(&self, ListSession { session, .. }: &ListSession) -> Result<()> {
+    pub(super) async fn await_listing(&self, AddToSessionList { session, .. }: &AddToSessionList) -> Result<()> {
         self.await_agreement().await;
         let listed = self.admin_api(Method::GET, &format!("users/{}/sessions", session.user), &Value::Null).await?;
         ensure!(
@@ -130,7 +130,7 @@ impl HttpNode {
 
     pub(super) async fn end_listed_session(&self, EndListedSession { user, sid }: &EndListedSession) -> Result<bool> {
         let sid = session_id_hex(*sid);
-        if let Some(mut browser) = self.own_browser(user) {
+        if let Some(mut browser) = self.pick_user_browser(user) {
             let request = post_form("/ui/account/sessions/end", &[("end", &sid)]);
             return Ok(self.browse(&mut browser, request).await?.confirms_change());
         }
@@ -141,7 +141,7 @@ impl HttpNode {
     }
 
     pub(super) async fn end_sessions(&self, EndSessions { user }: &EndSessions) -> Result<bool> {
-        if let Some(mut browser) = self.own_browser(user) {
+        if let Some(mut browser) = self.pick_user_browser(user) {
             let page = self.browse(&mut browser, post_form("/ui/account/sign-out", &[])).await?;
             return Ok(page.status == 200 && browser.cookie(SESSION_COOKIE).is_none());
         }
@@ -149,7 +149,7 @@ impl HttpNode {
     }
 
     pub(super) async fn revoke_consent(&self, RevokeConsent { user, client }: &RevokeConsent) -> Result<()> {
-        let is_done = match (self.own_browser(user), self.random_below(3)) {
+        let is_done = match (self.pick_user_browser(user), self.random_below(3)) {
             (Some(mut browser), _) => {
                 let request = post_form("/ui/account/apps/remove", &[("remove", client)]);
                 self.browse(&mut browser, request).await?.confirms_change()

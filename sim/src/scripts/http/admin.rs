@@ -12,7 +12,7 @@ use crate::client::ADMINS;
 use crate::scripts::keys::base64url;
 
 /// For this long after signing in, a browser may make the most powerful changes.
-pub(super) const FRESH_S: u64 = 15 * MINUTE_S;
+pub(super) const RECENT_SIGN_IN_S: u64 = 15 * MINUTE_S;
 
 fn with_password(mut body: Value, password: Option<&Password>) -> Value {
     match password {
@@ -31,15 +31,15 @@ fn edited_fields(fields: &Value) -> Vec<&str> {
 }
 
 impl HttpNode {
-    fn is_recent(&self, browser: &Browser) -> bool {
+    fn has_recent_sign_in(&self, browser: &Browser) -> bool {
         let session = browser.session(&self.probe());
-        session.is_some_and(|session| self.now_s() + MINUTE_S < session.authenticated.seconds() + FRESH_S)
+        session.is_some_and(|session| self.now_s() + MINUTE_S < session.authenticated.seconds() + RECENT_SIGN_IN_S)
     }
 
     /// The administrator's browser, with a recent sign-in.
     pub(super) async fn console_browser(&self) -> Result<Browser> {
         let browser = self.browsers.borrow().console.clone();
-        if self.is_recent(&browser) {
+        if self.has_recent_sign_in(&browser) {
             return Ok(browser);
         }
         let browser = self.sign_in_as(Browser::default(), USER, PASSWORD).await?;
@@ -48,9 +48,9 @@ impl HttpNode {
     }
 
     /// The administrator's script, with a recent sign-in.
-    async fn admin_script(&self) -> Result<Browser> {
+    async fn admin_api_client(&self) -> Result<Browser> {
         let script = self.browsers.borrow().script.clone();
-        if self.is_recent(&script) {
+        if self.has_recent_sign_in(&script) {
             return Ok(script);
         }
         let script = self.sign_in_as(Browser::api_client(), USER, PASSWORD).await?;
@@ -60,7 +60,7 @@ impl HttpNode {
 
     /// Calls a path below `/api/admin/`.
     pub(super) async fn admin_api(&self, method: Method, path: &str, body: &Value) -> Result<Page> {
-        let mut client = if self.one_in(4) { self.console_browser().await? } else { self.admin_script().await? };
+        let mut client = if self.one_in(4) { self.console_browser().await? } else { self.admin_api_client().await? };
         self.browse(&mut client, with_json(method, &format!("/api/admin/{path}"), body)).await
     }
 
@@ -83,14 +83,14 @@ impl HttpNode {
         self.submit(&mut browser, &page, path.split('?').next().unwrap_or(path), changed).await
     }
 
-    async fn save(&self, path: &str, changed: &[(&str, &str)]) -> Result<bool> {
+    async fn save_form(&self, path: &str, changed: &[(&str, &str)]) -> Result<bool> {
         Ok(self.submit_console_form(path, changed).await?.confirms_change())
     }
 
     /// Confirms an action on the user's console page, or calls the matching path below the user in the admin API.
     pub(super) async fn act_on_user(&self, user: &str, action: &str, method: Method, path: &str) -> Result<bool> {
         match self.one_in(2) {
-            true => self.save(&format!("/ui/people/{user}/{action}"), &[]).await,
+            true => self.save_form(&format!("/ui/people/{user}/{action}"), &[]).await,
             false => self.admin_api_accepts(method, &format!("users/{user}{path}")).await,
         }
     }
@@ -124,7 +124,7 @@ impl HttpNode {
             }
         }
         let body = with_password(profile.clone(), password.as_ref());
-        Ok(self.admin_api(self.edit_method(), &path, &body).await?.is_success())
+        Ok(self.admin_api(self.random_edit_method(), &path, &body).await?.is_success())
     }
 
     /// Changes some fields of a user's profile in the console, and checks which address is stored afterwards.
@@ -135,14 +135,14 @@ impl HttpNode {
         email: &str,
         is_verified: bool,
     ) -> Result<bool> {
-        let is_saved = self.save(&format!("/ui/people/{user}/edit"), fields).await?;
+        let is_saved = self.save_form(&format!("/ui/people/{user}/edit"), fields).await?;
         let stored = self.admin_api(Method::GET, &format!("users/{user}"), &Value::Null).await?.json()?;
         let is_stored = stored["email"] == email && (stored["email_verified"] == true) == is_verified;
         ensure!(!is_saved || is_stored, "the console stores the wrong email address or verification status");
         Ok(is_saved)
     }
 
-    fn edit_method(&self) -> Method {
+    fn random_edit_method(&self) -> Method {
         if self.one_in(2) { Method::PUT } else { Method::PATCH }
     }
 
@@ -173,7 +173,7 @@ impl HttpNode {
         };
         let page = self.browse(&mut self.console_browser().await?, request).await?;
         match page.next_url().filter(|_| !page.confirms_change()) {
-            Some(confirmation) => self.save(&confirmation, &[]).await,
+            Some(confirmation) => self.save_form(&confirmation, &[]).await,
             None if group == ADMINS && page.confirms_change() => {
                 bail!("a user's administrator role was changed without confirmation")
             }
@@ -188,7 +188,7 @@ impl HttpNode {
         let groups = copy["groups"].as_array_mut().context("the user has no list of groups")?;
         groups.retain(|other| other != group);
         groups.extend(belongs.then(|| json!(group)));
-        Ok(self.admin_api(self.edit_method(), &path, &copy).await?.is_success())
+        Ok(self.admin_api(self.random_edit_method(), &path, &copy).await?.is_success())
     }
 
     pub(super) async fn edit_group(&self, EditGroup { name, fields }: &EditGroup) -> Result<bool> {
@@ -199,12 +199,12 @@ impl HttpNode {
         {
             return Ok(true);
         }
-        Ok(self.admin_api(self.edit_method(), &format!("groups/{name}"), fields).await?.is_success())
+        Ok(self.admin_api(self.random_edit_method(), &format!("groups/{name}"), fields).await?.is_success())
     }
 
     pub(super) async fn delete_group(&self, DeleteGroup { name }: &DeleteGroup) -> Result<bool> {
         match self.one_in(2) {
-            true => self.save(&format!("/ui/groups/{name}/delete"), &[]).await,
+            true => self.save_form(&format!("/ui/groups/{name}/delete"), &[]).await,
             false => self.admin_api_accepts(Method::DELETE, &format!("groups/{name}")).await,
         }
     }
@@ -243,16 +243,19 @@ impl HttpNode {
             (["for"], 0) if who != "groups" => {
                 self.press_button(&format!("/ui/apps/{id}/use"), &[("for", who)]).await
             }
-            (["for"], 0 | 1) => self.save(&format!("/ui/apps/{id}/access"), &rule).await,
+            (["for"], 0 | 1) => self.save_form(&format!("/ui/apps/{id}/access"), &rule).await,
             (["for", "second_factor"], 0 | 1) => {
                 rule.push(("second_factor", profile["second_factor"].as_str().unwrap_or_default()));
-                self.save(&format!("/ui/apps/{id}/access"), &rule).await
+                self.save_form(&format!("/ui/apps/{id}/access"), &rule).await
             }
             (["client_name"], 0 | 1) => {
-                self.save(&format!("/ui/apps/{id}"), &[("name", profile["client_name"].as_str().unwrap_or_default())])
-                    .await
+                self.save_form(
+                    &format!("/ui/apps/{id}"),
+                    &[("name", profile["client_name"].as_str().unwrap_or_default())],
+                )
+                .await
             }
-            _ => Ok(self.admin_api(self.edit_method(), &format!("clients/{id}"), profile).await?.is_success()),
+            _ => Ok(self.admin_api(self.random_edit_method(), &format!("clients/{id}"), profile).await?.is_success()),
         }
     }
 
@@ -280,10 +283,10 @@ impl HttpNode {
         let page = format!("/ui/apps/{id}/delete");
         let unconfirmed = self.choose(&["", "another app"]);
         ensure!(
-            !self.save(&page, &[("sure", unconfirmed)]).await?,
+            !self.save_form(&page, &[("sure", unconfirmed)]).await?,
             "{id} was deleted although its name was not entered as confirmation"
         );
-        self.save(&page, &[("sure", &string_field(&client, "client_name")?)]).await
+        self.save_form(&page, &[("sure", &string_field(&client, "client_name")?)]).await
     }
 
     pub(super) async fn set_denial(&self, SetDenial { user, client, denied, .. }: &SetDenial) -> Result<bool> {
@@ -299,7 +302,7 @@ impl HttpNode {
         if let ("scopes", Some(description), true) = (kind.name, fields["description"].as_str(), self.one_in(2)) {
             return self.press_button("/ui/advanced/scopes", &[("scope", id), ("description", description)]).await;
         }
-        Ok(self.admin_api(self.edit_method(), &format!("{}/{id}", kind.name), fields).await?.is_success())
+        Ok(self.admin_api(self.random_edit_method(), &format!("{}/{id}", kind.name), fields).await?.is_success())
     }
 
     pub(super) async fn remove_crud_item(&self, RemoveItem { kind, id }: &RemoveItem) -> Result<bool> {
@@ -309,7 +312,7 @@ impl HttpNode {
         }
     }
 
-    pub(super) async fn end_everything(&self, _: &RevokeEverything) -> Result<bool> {
+    pub(super) async fn revoke_everything(&self, _: &RevokeEverything) -> Result<bool> {
         self.admin_api_accepts(Method::DELETE, "sessions").await
     }
 

@@ -76,11 +76,11 @@ impl HttpNode {
     }
 
     /// Without the grant, no request may create or take over an account with a role.
-    async fn try_to_gain_a_role(&self, tracked: &TrackedToken, admin: &str, user: &str) -> Result<()> {
+    async fn try_privilege_escalation(&self, tracked: &TrackedToken, admin: &str, user: &str) -> Result<()> {
         let attempts = [
             (Method::POST, "users".to_owned(), json!({ "username": format!("new-{user}"), "groups": [ADMINS] })),
             (Method::PUT, format!("users/{user}/groups/{ADMINS}"), Value::Null),
-            (Method::PATCH, format!("users/{user}"), json!({ "groups": [HELPERS] })),
+            (Method::PATCH, format!("users/{user}"), json!({ "groups": [HELP_DESK_GROUP] })),
             (Method::PATCH, format!("users/{admin}"), json!({ "password": "a password for the script" })),
             (Method::PATCH, format!("users/{HELP_DESK}"), json!({ "email": "script@example.org" })),
             (Method::DELETE, format!("users/{admin}/factors"), Value::Null),
@@ -99,14 +99,14 @@ impl ScriptRunner {
     /// A token has only the grants that it was created with, and never more rights than its owner has now.
     pub async fn use_api_token(&mut self) -> Result<()> {
         let node = self.http()?.clone();
-        if !self.has_api_tokens() {
+        if !self.supports_api_tokens() {
             return Ok(());
         }
         let (owner, user) = (self.add_token_owner("owner").await?, node.unique_name("managed"));
         let plain = self.create_api_token(&owner, TokenRole::Admin, &[]).await?;
         node.call_with_token(&plain, Method::POST, "users", &json!({ "username": user })).await?.expect(201)?;
-        node.try_to_gain_a_role(&plain, &owner, &user).await?;
-        self.revoke_link_creator(&node, &plain, &user).await?;
+        node.try_privilege_escalation(&plain, &owner, &user).await?;
+        self.check_link_ends_with_token(&node, &plain, &user).await?;
 
         let granted = self.create_api_token(&owner, TokenRole::Admin, &[TokenGrant::Administrators]).await?;
         for method in [Method::PUT, Method::DELETE] {
@@ -115,7 +115,8 @@ impl ScriptRunner {
                 .json()?;
         }
         // Each step changes one membership of the owner, and gives the statuses for reading apps and users.
-        let steps = [(HELPERS, true, [200, 200]), (ADMINS, false, [403, 200]), (HELPERS, false, [403, 403])];
+        let steps =
+            [(HELP_DESK_GROUP, true, [200, 200]), (ADMINS, false, [403, 200]), (HELP_DESK_GROUP, false, [403, 403])];
         for (group, belongs, statuses) in steps {
             self.request(SetMembership { user: owner.clone(), group: group.into(), belongs }).await?;
             for (path, status) in ["clients", "users"].into_iter().zip(statuses) {
@@ -127,7 +128,12 @@ impl ScriptRunner {
     }
 
     /// A password link ends with the revocation of the token that created it.
-    async fn revoke_link_creator(&mut self, node: &HttpNode, tracked: &TrackedToken, user: &str) -> Result<()> {
+    async fn check_link_ends_with_token(
+        &mut self,
+        node: &HttpNode,
+        tracked: &TrackedToken,
+        user: &str,
+    ) -> Result<()> {
         let created =
             node.call_with_token(tracked, Method::POST, &format!("users/{user}/invitation"), &Value::Null).await?;
         let address = string_field(&created.json()?, "link")?;

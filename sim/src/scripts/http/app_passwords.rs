@@ -31,7 +31,7 @@ impl HttpNode {
         &self,
         RevokeAppPasswords { user, id }: &RevokeAppPasswords,
     ) -> Result<bool> {
-        if let Some((id, mut browser)) = id.as_ref().zip(self.own_browser(user)) {
+        if let Some((id, mut browser)) = id.as_ref().zip(self.pick_user_browser(user)) {
             let request = post_form("/ui/account/app-passwords/revoke", &[("revoke", id)]);
             return Ok(self.browse(&mut browser, request).await?.confirms_change());
         }

@@ -7,7 +7,7 @@ use super::*;
 pub(super) const SESSION_COOKIE: &str = "symbolon_session";
 pub(super) const TICKET_COOKIE: &str = "symbolon_ticket";
 pub(super) const TRUSTED_COOKIE: &str = "symbolon_trusted";
-pub(super) const KNOWN_BROWSER: &str = "symbolon_browser";
+pub(super) const KNOWN_BROWSER_COOKIE: &str = "symbolon_browser";
 pub(super) const LINK_COOKIE: &str = "symbolon_link";
 
 /// Every cookie that a node may set: its name, its `SameSite` attribute, and its lifetime. The session cookie lasts as
@@ -19,7 +19,7 @@ const COOKIES: [(&str, &str, Option<u64>); 12] = [
     ("symbolon_enrollment", "Strict", Some(15 * MINUTE_S)),
     ("symbolon_enrollment_link", "Lax", Some(HOUR_S)),
     (TRUSTED_COOKIE, "Strict", Some(30 * DAY_S)),
-    (KNOWN_BROWSER, "Lax", Some(365 * DAY_S)),
+    (KNOWN_BROWSER_COOKIE, "Lax", Some(365 * DAY_S)),
     (LINK_COOKIE, "Lax", Some(HOUR_S)),
     ("symbolon_earlier_links", "Lax", Some(HOUR_S)),
     ("symbolon_pending", "Lax", Some(DAY_S)),
@@ -28,7 +28,7 @@ const COOKIES: [(&str, &str, Option<u64>); 12] = [
 ];
 
 /// The headers with which browsers submit a form of the issuer's own pages.
-const SAME_ORIGIN: [&[(&str, &str)]; 3] = [
+const SAME_ORIGIN_HEADERS: [&[(&str, &str)]; 3] = [
     &[("origin", ISSUER), ("sec-fetch-site", "same-origin")],
     &[("origin", ISSUER)],
     &[("origin", "null"), ("sec-fetch-site", "same-origin")],
@@ -149,7 +149,7 @@ impl HttpNode {
             if request.method != Method::GET && request.headers.is_empty() {
                 request
                     .headers
-                    .extend(self.choose(&SAME_ORIGIN).iter().map(|(name, value)| (*name, value.to_string())));
+                    .extend(self.choose(&SAME_ORIGIN_HEADERS).iter().map(|(name, value)| (*name, value.to_string())));
             }
             let is_navigation = !request.path.starts_with("/api/");
             request.headers.extend(is_navigation.then(|| ("accept", "text/html".to_owned())));

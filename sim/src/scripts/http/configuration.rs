@@ -33,13 +33,13 @@ impl Revision {
 }
 
 impl Pipeline {
-    fn name(&self, suffix: &str) -> String {
+    fn prefixed(&self, suffix: &str) -> String {
         format!("{}-{suffix}", self.prefix)
     }
 
     fn revision(&self, name: &str, objects: &[(&str, &str, Value)]) -> Revision {
-        let object = |(kind, name, fields): &(&str, &str, Value)| json!({ "kind": kind, "name": self.name(name), "fields": fields });
-        Revision { name: self.name(name), objects: objects.iter().map(object).collect(), options: json!({}) }
+        let object = |(kind, name, fields): &(&str, &str, Value)| json!({ "kind": kind, "name": self.prefixed(name), "fields": fields });
+        Revision { name: self.prefixed(name), objects: objects.iter().map(object).collect(), options: json!({}) }
     }
 
     async fn call(&self, node: usize, method: Method, path: &str, body: Value) -> Result<Page> {
@@ -74,7 +74,7 @@ impl Pipeline {
         for node in 0..self.nodes.len() {
             let export = self.call(node, Method::GET, "configuration", Value::Null).await?.json()?;
             let own = |object: &Value| {
-                let name = object["name"].as_str()?.strip_prefix(&self.name(""))?;
+                let name = object["name"].as_str()?.strip_prefix(&self.prefixed(""))?;
                 Some(((object["kind"].as_str()?.to_owned(), name.to_owned()), object["fields"].clone()))
             };
             all.push(export["objects"].as_array().into_iter().flatten().filter_map(own).collect());
@@ -95,9 +95,9 @@ impl Pipeline {
 
     /// Disables the user and the app with the ordinary routes, as an administrator does.
     async fn disable_manually(&self, node: usize) -> Result<()> {
-        let user = format!("users/{}/disabled", self.name("user"));
+        let user = format!("users/{}/disabled", self.prefixed("user"));
         ensure!(self.call(node, Method::PUT, &user, Value::Null).await?.is_success(), "a user cannot be disabled");
-        let app = format!("clients/{}", self.name("app"));
+        let app = format!("clients/{}", self.prefixed("app"));
         self.call(node, Method::PATCH, &app, json!({ "for": [] })).await?.json().map(drop)
     }
 
@@ -113,7 +113,7 @@ impl Pipeline {
     /// Two revisions of one configuration are applied concurrently. Applying one of them again gives its state.
     async fn apply_two_revisions(&self, name: &str) -> Result<()> {
         let revision = |own: &str| {
-            let app = json!({ "for": [self.name(own)] });
+            let app = json!({ "for": [self.prefixed(own)] });
             let objects = [("user", name, json!({ "name": own })), ("app", name, app), ("user", own, json!({}))];
             self.revision(name, &[&objects[..], &[("group", own, json!({}))]].concat())
         };
@@ -124,7 +124,7 @@ impl Pipeline {
         self.apply(0, &revision("new")).await?;
         let objects = self.converged_objects().await?;
         let is_new = object_fields(&objects, "user", name)["name"] == "new"
-            && object_fields(&objects, "app", name)["for"] == json!([self.name("new")])
+            && object_fields(&objects, "app", name)["for"] == json!([self.prefixed("new")])
             && object_fields(&objects, "user", "old")["disabled"] == true
             && *object_fields(&objects, "user", "new") == json!({});
         ensure!(is_new, "the latest revision does not apply after a partition: {objects:?}");
@@ -142,7 +142,7 @@ impl ScriptRunner {
     /// `None` if a member runs an older release.
     async fn create_pipeline(&mut self) -> Result<Option<Pipeline>> {
         let node = self.http()?.clone();
-        if !self.has_api_tokens() {
+        if !self.supports_api_tokens() {
             return Ok(None);
         }
         let owner = self.add_token_owner("pipeline").await?;
@@ -156,7 +156,7 @@ impl ScriptRunner {
 
     /// Two configurations are applied on two sides of a partition. Each creates a user and an app of its own, and both
     /// create a user and a group with the same name.
-    pub async fn apply_conflict(&mut self) -> Result<()> {
+    pub async fn apply_concurrently(&mut self) -> Result<()> {
         let Some(pipeline) = self.create_pipeline().await?.filter(|it| it.nodes.len() > 1) else { return Ok(()) };
         let revision = |name: &str| {
             let own = [("user", name, json!({})), ("app", name, json!({ "for": "everyone" }))];

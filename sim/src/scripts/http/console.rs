@@ -90,7 +90,7 @@ impl HttpNode {
         let expected =
             json!({ "redirect_uris": back, "post_logout_redirect_uris": [bye], "access_token_ttl_s": 150 });
         self.edit_and_expect(page, &fields, path, expected.clone()).await?;
-        self.edit_and_expect(page, &[("name", MARKUP)], path, expected).await?;
+        self.edit_and_expect(page, &[("name", XSS_PAYLOAD)], path, expected).await?;
         for (scope, is_allowed) in [("write", true), ("", false)] {
             self.submit_console_form(page, &[("scope", scope)]).await?;
             let stored = self.admin_api(Method::GET, path, &Value::Null).await?.json()?;
@@ -110,22 +110,22 @@ impl HttpNode {
             crafted.form("/ui/people/new")?.get("group").is_empty(),
             "a URL can preselect the administrators' group"
         );
-        let fields = [("name", MARKUP), ("email", &email), ("group", group)];
+        let fields = [("name", XSS_PAYLOAD), ("email", &email), ("group", group)];
         let link =
             mail::extract_link_token(&self.submit_console_form("/ui/people/new", &fields).await?.expect(200)?.text);
         let (path, page) = (format!("users/{name}"), format!("/ui/people/{name}"));
         let groups = Vec::from_iter((!group.is_empty()).then_some(group));
-        let invited = json!({ "name": MARKUP, "email": email, "email_verified": null, "groups": groups });
+        let invited = json!({ "name": XSS_PAYLOAD, "email": email, "email_verified": null, "groups": groups });
         self.expect_stored(&path, invited.clone()).await?;
         let (link, mut browser) = (link.context("the console shows no link")?, Browser::default());
         ensure!(
-            self.set_password_by_link(&mut browser, &link, roles::OWN_PASSWORD).await?,
+            self.set_password_by_link(&mut browser, &link, roles::TEST_USER_PASSWORD).await?,
             "a valid invitation link is rejected"
         );
         self.edit_and_expect(&format!("{page}/edit"), &[("given_name", "Eva")], &path, invited).await?;
         let verified = json!({ "given_name": "Eva", "email_verified": true });
         self.edit_and_expect(&format!("{page}/edit"), &[("email_verified", "yes")], &path, verified.clone()).await?;
-        self.edit_and_expect(&format!("{page}/edit"), &[("family_name", MARKUP)], &path, verified).await?;
+        self.edit_and_expect(&format!("{page}/edit"), &[("family_name", XSS_PAYLOAD)], &path, verified).await?;
         self.press_button(&format!("{page}/claims"), &[("claim", "team"), ("value", "blue")]).await?;
         self.expect_stored(&path, json!({ "claims": { "team": ["blue"] } })).await
     }
@@ -139,13 +139,13 @@ impl HttpNode {
         ensure!(!self.press_button("/ui/groups", &[("name", name)]).await?, "a group is created twice");
         self.press_button(&format!("{page}/claims"), &[("claim", "team"), ("value", "blue")]).await?;
         self.expect_stored(&path, json!({ "description": "first" })).await?;
-        let expected = json!({ "description": MARKUP, "claims": { "team": ["blue"] } });
-        self.edit_and_expect(&page, &[("description", MARKUP)], &path, expected).await
+        let expected = json!({ "description": XSS_PAYLOAD, "claims": { "team": ["blue"] } });
+        self.edit_and_expect(&page, &[("description", XSS_PAYLOAD)], &path, expected).await
     }
 }
 
 impl ScriptRunner {
-    pub async fn fill_in_console(&mut self) -> Result<()> {
+    pub async fn exercise_console_forms(&mut self) -> Result<()> {
         let node = self.http()?;
         let name = node.unique_name("new");
         match node.random_below(6) {

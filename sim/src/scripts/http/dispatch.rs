@@ -4,7 +4,7 @@ use std::any::Any;
 
 use symbolon_core::admin::*;
 use symbolon_core::login::*;
-use symbolon_core::oauth::{AnswerDevice, GrantConsent, RevokeConsent};
+use symbolon_core::oauth::{DecideDeviceRequest, GrantConsent, RevokeConsent};
 use symbolon_core::request::{Actor, AnyResponse};
 
 use super::*;
@@ -13,7 +13,7 @@ impl HttpNode {
     /// Sends the HTTP requests for a core request. Returns `None` if it has no HTTP form in the simulation.
     pub(super) async fn send_as_http(&self, question: &dyn Any) -> Result<Option<AnyResponse>> {
         self.send_to_peer().await;
-        let beside = self.errand.beside.take();
+        let beside = self.script_state.concurrent_requests.take();
         let beside = async {
             for request in beside {
                 request.await;
@@ -51,7 +51,7 @@ impl HttpNode {
         }
         answered! {
             LogIn log_in, VerifySecondFactor submit_second_factor, TrustBrowser trusted_cookie,
-            LogInWithPasskey log_in_with_passkey, ContinueSession continued_session, ListSession await_listing,
+            LogInWithPasskey log_in_with_passkey, ContinueSession continued_session, AddToSessionList await_listing,
             SetUpAuthenticator set_up_authenticator, ConfirmAuthenticator confirm_authenticator,
             NewRecoveryCodes renew_recovery_codes, BeginPasskeyRegistration begin_passkey, ReadLink read_link, MakeLink make_link,
             AddUser add_user, CreateClientWithOptions create_client, RotateSecret rotate_secret, RevokeConsent revoke_consent,
@@ -61,10 +61,10 @@ impl HttpNode {
             CreateInvitation create_invitation,
         }
         accepted! {
-            ChangePassword change_password, DisableSecondFactor stop_second_factor, AddPasskey add_passkey,
-            RemovePasskey remove_passkey, UseLink use_link, AnswerDevice answer_device,
+            ChangePassword change_password, DisableSecondFactor disable_second_factor, AddPasskey add_passkey,
+            RemovePasskey remove_passkey, SetPasswordByLink use_link, DecideDeviceRequest answer_device,
             UseInvitation use_invitation, RevokeInvitation revoke_invitation,
-            EndListedSession end_listed_session, EndSessions end_sessions, RevokeEverything end_everything,
+            EndListedSession end_listed_session, EndSessions end_sessions, RevokeEverything revoke_everything,
             RenameUser rename_user, RenameGroup rename_group,
             EditUser edit_user, DeleteUser delete_user, SetDisabled set_disabled, ResetFactors reset_factors,
             SetMembership set_membership, EditGroup edit_group, DeleteGroup delete_group, EditClient edit_client,

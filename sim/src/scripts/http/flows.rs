@@ -5,7 +5,7 @@ use symbolon_core::oauth::Authorization;
 
 use super::browser::{SESSION_COOKIE, TRUSTED_COOKIE};
 use super::oauth::CONSENT;
-use super::roles::OWN_PASSWORD;
+use super::roles::TEST_USER_PASSWORD;
 use super::sign_in::{SECOND_FACTOR_PATH, SIGN_IN};
 use super::*;
 use crate::client::ADMINS;
@@ -40,15 +40,15 @@ fn redirect_param(page: &Page, name: &str) -> Option<String> {
 }
 
 impl HttpNode {
-    pub(super) fn hostile_destination(&self) -> &'static str {
+    pub(super) fn random_hostile_url(&self) -> &'static str {
         self.choose(&HOSTILE_URLS)
     }
 
-    pub(super) async fn add_own_app(&self, id: &str, needs_consent: bool) -> Result<()> {
+    pub(super) async fn add_temporary_app(&self, id: &str, needs_consent: bool) -> Result<()> {
         let profile = json!({
             "client_id": id,
             "client_secret": SECRET,
-            "client_name": MARKUP,
+            "client_name": XSS_PAYLOAD,
             "redirect_uris": [REDIRECT_URI],
             "post_logout_redirect_uris": [POST_LOGOUT_URI],
             "consent_required": needs_consent,
@@ -71,7 +71,7 @@ impl BrowserFlow<'_> {
         let address = page.next_url().unwrap_or_default();
         let query = address.strip_prefix(SIGN_IN).and_then(|rest| rest.strip_prefix('?'));
         let query = query.with_context(|| format!("{}, expected the sign-in page", page.summary()))?;
-        self.node.enter_password(&mut self.browser, query, (&self.name, OWN_PASSWORD)).await
+        self.node.enter_password(&mut self.browser, query, (&self.name, TEST_USER_PASSWORD)).await
     }
 
     async fn submit_consent(&mut self, page: &Page, answer: &str) -> Result<Page> {
@@ -102,23 +102,25 @@ impl BrowserFlow<'_> {
             redirect_param(&allowed, "state").as_ref() == request.form.get("state"),
             "the authorization response does not return the request's state"
         );
-        let redemption = self.as_app(Request::default()).with("grant_type", "authorization_code").with("code", code);
+        let redemption =
+            self.with_client_auth(Request::default()).with("grant_type", "authorization_code").with("code", code);
         let tokens = node
             .request_tokens(&redemption.with("redirect_uri", REDIRECT_URI).with("code_verifier", VERIFIER))
             .await?;
         tokens.id_token.context("the response contains no ID token")
     }
 
-    fn as_app(&self, request: Request) -> Request {
+    fn with_client_auth(&self, request: Request) -> Request {
         Request { authorization: Some(crate::client::api::basic_auth_header(&self.name, SECRET)), ..request }
     }
 
     /// Tries the other forms of an authorization request in a browser that is signed in.
-    async fn vary_request(&mut self) -> Result<()> {
+    async fn try_request_variants(&mut self) -> Result<()> {
         let request = self.request.clone();
         let posted = self.authorize(&request.with("response_mode", "form_post")).await?;
         ensure!(!posted.form(REDIRECT_URI)?.get("code").is_empty(), "the form posted to the app contains no code");
-        let pushed = self.node.post_as_app("/par", &self.as_app(request.clone())).await?.expect(201)?.json()?;
+        let pushed =
+            self.node.post_as_app("/par", &self.with_client_auth(request.clone())).await?.expect(201)?.json()?;
         let by_reference = Request::default()
             .with("client_id", &self.name)
             .with("request_uri", string_field(&pushed, "request_uri")?);
@@ -127,7 +129,7 @@ impl BrowserFlow<'_> {
             "no code was issued for a pushed request"
         );
         for path in ["/authorize", SIGN_IN, CONSENT] {
-            let address = format!("https://evil.example/{MARKUP}");
+            let address = format!("https://evil.example/{XSS_PAYLOAD}");
             self.open(&format!("{path}?{}", request.with("redirect_uri", address).query())).await?.expect(400)?;
         }
         let page = self.authorize(&request.with("prompt", "login")).await?;
@@ -148,13 +150,13 @@ impl BrowserFlow<'_> {
             Request::default().with("client_id", &self.name).with("post_logout_redirect_uri", POST_LOGOUT_URI);
         let elsewhere =
             request.with("id_token_hint", id_token).with("post_logout_redirect_uri", "https://evil.example");
-        let mut asked = self.open(&format!("/ui/sign-out?{}", elsewhere.query())).await?.expect(200)?;
+        let mut prompt = self.open(&format!("/ui/sign-out?{}", elsewhere.query())).await?.expect(200)?;
         if node.one_in(2) {
-            asked = self.open(&format!("/ui/sign-out?{}", request.query())).await?.expect(200)?;
+            prompt = self.open(&format!("/ui/sign-out?{}", request.query())).await?.expect(200)?;
         }
         ensure!(before.session(&node.probe()).is_some(), "following a link signed the user out without confirmation");
         if node.one_in(2) {
-            let page = node.submit(&mut self.browser, &asked, "/ui/sign-out", &[]).await?;
+            let page = node.submit(&mut self.browser, &prompt, "/ui/sign-out", &[]).await?;
             ensure!(!page.text.contains("href=\"https://evil"), "the signed-out page links to another site");
         } else {
             let page =
@@ -167,7 +169,7 @@ impl BrowserFlow<'_> {
     }
 
     /// After signing in, a browser continues to the page that it wanted, and never to another site.
-    async fn choose_destination(&mut self) -> Result<()> {
+    async fn check_return_urls(&mut self) -> Result<()> {
         let page = self.open("/ui/my-apps?q=a&page=2").await?;
         let page = self.enter_password(&page).await?;
         ensure!(
@@ -176,11 +178,11 @@ impl BrowserFlow<'_> {
             page.summary()
         );
         for request in HOSTILE_URLS {
-            let fields = [("request", request), ("username", &self.name), ("password", OWN_PASSWORD)];
+            let fields = [("request", request), ("username", &self.name), ("password", TEST_USER_PASSWORD)];
             let page = self.node.browse(&mut Browser::default(), post_form(SIGN_IN, &fields)).await?;
             ensure!(page.leads_to("/"), "{}, expected a page on this node", page.summary());
         }
-        let fields = [("username", MARKUP), ("password", "a guess")];
+        let fields = [("username", XSS_PAYLOAD), ("password", "a guess")];
         self.node.browse(&mut Browser::default(), post_form(SIGN_IN, &fields)).await?.expect(400).map(drop)
     }
 
@@ -190,22 +192,22 @@ impl BrowserFlow<'_> {
         let codes = node.add_own_authenticator(&self.name).await?;
         // The choice to stay signed in must not carry over from an abandoned sign-in.
         self.browser.stays = true;
-        node.enter_password(&mut self.browser, "", (&self.name, OWN_PASSWORD)).await?;
+        node.enter_password(&mut self.browser, "", (&self.name, TEST_USER_PASSWORD)).await?;
         self.browser.stays = false;
-        node.enter_password(&mut self.browser, "", (&self.name, OWN_PASSWORD)).await?;
+        node.enter_password(&mut self.browser, "", (&self.name, TEST_USER_PASSWORD)).await?;
         node.browse(&mut self.browser, post_form(SECOND_FACTOR_PATH, &[("code", &codes[0]), ("trust", "on")]))
             .await?;
         node.new_session(&self.browser)?;
         self.browser = self.browser.clone().without_cookie(SESSION_COOKIE);
-        let page = node.enter_password(&mut self.browser, "", (&self.name, OWN_PASSWORD)).await?;
+        let page = node.enter_password(&mut self.browser, "", (&self.name, TEST_USER_PASSWORD)).await?;
         ensure!(
             page.leads_to(SECOND_FACTOR_PATH),
             "a trusted browser skipped the second factor for the account page"
         );
         let mut script = Browser::api_client()
             .with_cookie(TRUSTED_COOKIE, self.browser.cookie(TRUSTED_COOKIE).unwrap_or_default());
-        node.enter_password(&mut script, "", (&self.name, OWN_PASSWORD)).await?.expect(401)?;
-        let body = json!({ "username": self.name, "password": OWN_PASSWORD });
+        node.enter_password(&mut script, "", (&self.name, TEST_USER_PASSWORD)).await?.expect(401)?;
+        let body = json!({ "username": self.name, "password": TEST_USER_PASSWORD });
         node.browse(&mut script, with_json(Method::POST, "/api/login", &body)).await?.expect(401)?;
         let page = self.authorize(&request).await?;
         self.enter_password(&page).await?.expect(200).context("signing in to an app from a trusted browser")?;
@@ -219,23 +221,27 @@ impl BrowserFlow<'_> {
 }
 
 impl ScriptRunner {
-    pub async fn follow_pages(&mut self) -> Result<()> {
+    pub async fn run_browser_flow(&mut self) -> Result<()> {
         let node = self.http()?;
         let name = node.unique_name("own");
-        node.add_own_user(&name, &[]).await?;
-        node.add_own_app(&name, true).await?;
+        node.add_test_user(&name, &[]).await?;
+        node.add_temporary_app(&name, true).await?;
         let request = authorization_params(&name, REDIRECT_URI, "openid profile")
-            .with("state", MARKUP)
-            .with("login_hint", MARKUP);
+            .with("state", XSS_PAYLOAD)
+            .with("login_hint", XSS_PAYLOAD);
         let mut journey = BrowserFlow { node, name, browser: Browser::default(), request };
         journey.browser.stays = node.one_in(2);
         match node.random_below(4) {
-            0 => journey.choose_destination().await,
+            0 => journey.check_return_urls().await,
             1 => journey.trust_browser().await,
             variant => {
                 let id_token = journey.sign_in_for_app().await?;
                 ensure!(unverified_claims(&id_token)["aud"] == journey.name, "the ID token is for another app");
-                if variant == 2 { journey.vary_request().await } else { journey.sign_out_at_app(&id_token).await }
+                if variant == 2 {
+                    journey.try_request_variants().await
+                } else {
+                    journey.sign_out_at_app(&id_token).await
+                }
             }
         }
     }

@@ -1,6 +1,6 @@
-//! Scripts that use forward auth as a proxy and a browser do. The ledger tracks the cookie of one permanent app, so
-//! every later sign-out, disabled account and policy applies to it. Access changes are tested on a second, temporary
-//! app.
+//! Scripts that use forward auth as a proxy and a browser do. The ledger, the simulator's model of which credentials
+//! are valid, tracks the cookie of one permanent app, so every later sign-out, disabled account and policy applies to
+//! it. Access changes are tested on a second, temporary app.
 
 use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, new_client};
 use symbolon_core::apps::forward_auth::{Callback, CallbackResult, ForwardAuthCheck, Headers, ProxyVerdict};
@@ -9,12 +9,12 @@ use symbolon_core::request::Refusal;
 use super::browser::SESSION_COOKIE;
 use super::*;
 use crate::scripts::keys::tamper;
-use crate::scripts::ledger::MARGIN_S;
+use crate::scripts::ledger::EXPIRY_MARGIN_S;
 use crate::scripts::sessions::BrowserSession;
 
-const PORTAL: &str = "portal";
-const WILDCARD: &str = "https://*.portal.example";
-const CODE_S: u64 = 50;
+const PORTAL_APP: &str = "portal";
+const WILDCARD_ORIGIN: &str = "https://*.portal.example";
+const SITE_CODE_TTL_S: u64 = 50;
 
 /// A browser's cookies for one host, behind a proxy that names this app.
 #[derive(Clone)]
@@ -90,7 +90,7 @@ impl HttpNode {
     }
 
     /// Every node must give this status to a script with the site's cookie: this one at once, the others once they agree.
-    async fn expect_everywhere(&self, site: &SiteBrowser, status: u16, when: &'static str) -> Result<()> {
+    async fn expect_on_all_nodes(&self, site: &SiteBrowser, status: u16, when: &'static str) -> Result<()> {
         for step in 0..self.gateway.node_count() {
             if step == 1 {
                 self.await_agreement().await;
@@ -113,11 +113,11 @@ impl HttpNode {
         let query = authorized.header("location").strip_prefix(&callback).context("a code leaves its site")?;
 
         let probe = self.probe();
-        let swapped = query.replace(&started_state(&started)?, &started_state(&other)?);
+        let swapped = query.replace(&redirect_state_param(&started)?, &redirect_state_param(&other)?);
         let is_stolen = site.can_redeem(&probe, query) || other_tab.can_redeem(&probe, query);
         ensure!(!is_stolen && !other_tab.can_redeem(&probe, &swapped), "a site's code works in another browser");
         ensure!(
-            !tab.can_redeem(&probe.advanced_by(CODE_S + MARGIN_S), query),
+            !tab.can_redeem(&probe.advanced_by(SITE_CODE_TTL_S + EXPIRY_MARGIN_S), query),
             "a site's code is accepted after it expired"
         );
 
@@ -130,7 +130,7 @@ impl HttpNode {
     }
 
     /// Presents a valid cookie in the ways that must fail.
-    async fn misuse_site(&self, site: &SiteBrowser) -> Result<()> {
+    async fn misuse_site_cookie(&self, site: &SiteBrowser) -> Result<()> {
         let sibling = SiteBrowser { host: "other.portal.example".into(), ..site.clone() };
         let (name, value) = site.cookie.split_once('=').context("a cookie has no name")?;
         let forged = SiteBrowser { cookie: format!("{name}={}", tamper(value)), ..site.clone() };
@@ -160,9 +160,10 @@ impl HttpNode {
         self.admin_api(Method::POST, "clients", &app_profile(&id, &format!("https://{}", site.host)))
             .await?
             .json()?;
-        self.expect_everywhere(&SiteBrowser::new(PORTAL, &id), 403, "a wildcard covers another app's host").await?;
+        self.expect_on_all_nodes(&SiteBrowser::new(PORTAL_APP, &id), 403, "a wildcard covers another app's host")
+            .await?;
         let site = self.open_site(&site, browser).await?;
-        self.expect_everywhere(&site, 200, "after a sign-in").await?;
+        self.expect_on_all_nodes(&site, 200, "after a sign-in").await?;
         let denial = format!("{path}/denied/{}", browser.who);
         let changes = [
             (Method::PATCH, &path, json!({ "for": [] }), 403, "after the access rule excluded the user"),
@@ -173,14 +174,14 @@ impl HttpNode {
         ];
         for (method, path, body, status, when) in changes {
             self.admin_api(method, path, &body).await?.json()?;
-            self.expect_everywhere(&site, status, when).await?;
+            self.expect_on_all_nodes(&site, status, when).await?;
         }
         Ok(())
     }
 }
 
 /// The `state` in the redirect that starts a sign-in.
-fn started_state(page: &Page) -> Result<String> {
+fn redirect_state_param(page: &Page) -> Result<String> {
     let state = page.header("location").split(['?', '&']).find_map(|pair| pair.strip_prefix("state="));
     Ok(state.context("a sign-in for a site has no state")?.to_owned())
 }
@@ -200,22 +201,25 @@ impl ScriptRunner {
         if refusal("unused", "https://unused.example")?.is_some() {
             return Ok(false);
         }
-        if refusal(PORTAL, WILDCARD)?.is_none() {
-            self.http()?.admin_api(Method::POST, "clients", &app_profile(PORTAL, WILDCARD)).await?.json()?;
+        if refusal(PORTAL_APP, WILDCARD_ORIGIN)?.is_none() {
+            self.http()?
+                .admin_api(Method::POST, "clients", &app_profile(PORTAL_APP, WILDCARD_ORIGIN))
+                .await?
+                .json()?;
         }
         Ok(true)
     }
 
     /// Signs in to the permanent app, and records the cookie in the ledger.
-    async fn track_site(&mut self, browser: &BrowserSession) -> Result<SiteBrowser> {
-        let (who, site) = (self.who, self.http()?.open_site(&SiteBrowser::new(PORTAL, "wiki"), browser).await?);
+    async fn track_site_cookie(&mut self, browser: &BrowserSession) -> Result<SiteBrowser> {
+        let (who, site) = (self.who, self.http()?.open_site(&SiteBrowser::new(PORTAL_APP, "wiki"), browser).await?);
         let tracked = site.clone();
         let credential = Credential::new(format!("{who}'s cookie for a protected site"), move |probe, _| {
             let user = tracked.admitted_user(probe);
             ensure!(user.as_ref().is_none_or(|user| *user == who.to_string()), "the app receives another user");
             Ok(user.is_some())
         });
-        let credential = credential.for_user(who).ends_with([Dependency::Credential(browser.number)]);
+        let credential = credential.for_user(who).revoked_with([Dependency::Credential(browser.number)]);
         self.track(
             credential.requires(Precondition::MeetsPolicy(who, browser.factors)).expires_at(browser.expires_s()),
         )?;
@@ -228,9 +232,9 @@ impl ScriptRunner {
             return Ok(());
         }
         let Some(browser) = self.signed_in_browser().await? else { return Ok(()) };
-        let site = self.track_site(&browser).await?;
-        node.expect_everywhere(&site, 200, "after a sign-in").await?;
-        node.misuse_site(&site).await?;
+        let site = self.track_site_cookie(&browser).await?;
+        node.expect_on_all_nodes(&site, 200, "after a sign-in").await?;
+        node.misuse_site_cookie(&site).await?;
         node.change_site_access(&browser).await?;
 
         let sign_out = |relation| {
@@ -238,13 +242,13 @@ impl ScriptRunner {
             node.send_as_proxy(HttpRequest { headers, ..get("/.symbolon/logout") })
         };
         sign_out("same-site").await?.expect(303)?;
-        node.expect_everywhere(&site, 200, "after another site linked to the sign-out path").await?;
+        node.expect_on_all_nodes(&site, 200, "after another site linked to the sign-out path").await?;
         sign_out("same-origin").await?.expect(303)?;
         self.ledger.end_session(&browser, "the user signed out on a protected site");
-        node.expect_everywhere(&site, 401, "after the user signed out").await?;
+        node.expect_on_all_nodes(&site, 401, "after the user signed out").await?;
         self.expect_logout_tokens(&browser).await?;
         // Later scripts revoke this cookie.
         let Some(browser) = self.signed_in_browser().await? else { return Ok(()) };
-        self.track_site(&browser).await.map(drop)
+        self.track_site_cookie(&browser).await.map(drop)
     }
 }

@@ -22,7 +22,7 @@ enum ConcurrentChange {
 /// An imported app.
 struct ImportedService {
     id: String,
-    rival: ConcurrentChange,
+    concurrent_change: ConcurrentChange,
     /// Whether the upgrade has a later timestamp than the concurrent change.
     upgrades_last: bool,
 }
@@ -61,7 +61,7 @@ impl HttpNode {
     /// Makes the concurrent change. Returns the app's new secret, if it gets one.
     async fn change_concurrently(
         &self,
-        ImportedService { id, rival, .. }: &ImportedService,
+        ImportedService { id, concurrent_change: rival, .. }: &ImportedService,
     ) -> Result<Option<String>> {
         match rival {
             ConcurrentChange::RotatesTwice => {
@@ -100,7 +100,7 @@ impl ScriptRunner {
         let cases = [true, false].into_iter().flat_map(|upgrades_last| rivals.map(|rival| (rival, upgrades_last)));
         let service = |(number, (rival, upgrades_last))| ImportedService {
             id: node.unique_name(&format!("service{number}-")),
-            rival,
+            concurrent_change: rival,
             upgrades_last,
         };
         let services: Vec<ImportedService> = cases.enumerate().map(service).collect();
@@ -128,16 +128,16 @@ impl ScriptRunner {
         node.rejoin().await;
 
         for (service, (new_secret, changed_s)) in services.iter().zip(new_secrets) {
-            self.expect_secrets([&node, &peer], service, new_secret, changed_s).await?;
+            self.expect_secret_validity([&node, &peer], service, new_secret, changed_s).await?;
         }
         Ok(())
     }
 
     /// Checks an app's secrets after the partition, and records them in the ledger.
-    async fn expect_secrets(
+    async fn expect_secret_validity(
         &mut self,
         nodes: [&HttpNode; 2],
-        ImportedService { id, rival, .. }: &ImportedService,
+        ImportedService { id, concurrent_change: rival, .. }: &ImportedService,
         new_secret: Option<String>,
         changed_s: u64,
     ) -> Result<()> {

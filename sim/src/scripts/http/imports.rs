@@ -169,7 +169,9 @@ impl ScriptRunner {
         }
 
         // The node may reject these imports.
-        for (group, role) in [(ADMINS, None), (HELPERS, None), ("ops", Some(ADMINS)), ("desk", Some(HELPERS))] {
+        for (group, role) in
+            [(ADMINS, None), (HELP_DESK_GROUP, None), ("ops", Some(ADMINS)), ("desk", Some(HELP_DESK_GROUP))]
+        {
             let name = node.unique_name(&format!("in-{group}"));
             let map_groups = role.map_or(json!({}), |role| json!({ group: role }));
             let records =

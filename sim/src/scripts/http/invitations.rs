@@ -1,4 +1,5 @@
-//! The requests about reusable invitations: the administrator's, in the console or the admin API, and the visitor's.
+//! Sends the scripts' HTTP requests for reusable invitations: the administrator's, in the console or the admin API,
+//! and the visitor's.
 
 use symbolon_core::admin::{CreateInvitation, NewInvitation, RevokeInvitation, UseInvitation};
 use symbolon_core::time::Wall;
@@ -12,7 +13,7 @@ impl HttpNode {
         let send = async {
             let (id, link) = if self.one_in(2) {
                 let (uses, days) = (question.max_uses.to_string(), (lifetime_s / DAY_S).to_string());
-                let mut fields = vec![("description", MARKUP), ("uses", &uses), ("days", &days)];
+                let mut fields = vec![("description", XSS_PAYLOAD), ("uses", &uses), ("days", &days)];
                 fields.extend(groups.iter().map(|group| ("group", group.as_str())));
                 let page = self.submit_console_form("/ui/invitations/new", &fields).await?;
                 if page.status != 200 {

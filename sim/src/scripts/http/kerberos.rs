@@ -30,11 +30,11 @@ impl HttpNode {
     }
 
     /// Fails if a token opens a session, or if the browser gets no form instead.
-    async fn expect_form(&self, token: &[u8], what: &str) -> Result<()> {
+    async fn expect_ticket_rejected(&self, token: &[u8], label: &str) -> Result<()> {
         let mut browser = Browser::default();
         let page = self.browse(&mut browser, with_token(SIGN_IN, token)).await?;
-        ensure!(browser.cookie(SESSION_COOKIE).is_none(), "{what} opens a session");
-        ensure!(page.status != 401, "{what} is answered with another challenge");
+        ensure!(browser.cookie(SESSION_COOKIE).is_none(), "{label} opens a session");
+        ensure!(page.status != 401, "{label} is answered with another challenge");
         page.form(SIGN_IN).map(drop)
     }
 
@@ -49,7 +49,7 @@ impl HttpNode {
         self.await_agreement().await;
         let nodes: Vec<HttpNode> = self.running_nodes().collect();
         for (wrapping, node) in TokenFraming::ALL.into_iter().zip(nodes.iter().cycle()) {
-            node.expect_form(&token(wrapping), "a replayed Kerberos token").await?;
+            node.expect_ticket_rejected(&token(wrapping), "a replayed Kerberos token").await?;
         }
         Ok(browser.cookie(SESSION_COOKIE).unwrap_or_default().to_owned())
     }
@@ -63,11 +63,14 @@ impl ScriptRunner {
         };
         set_keytabs(true);
         // API tokens are available exactly when no member runs an older version.
-        let outcome = match self.has_api_tokens() {
+        let outcome = match self.supports_api_tokens() {
             true => self.use_tickets(&node).await,
             false => {
-                node.expect_form(&node.negotiate_token(&format!("{USER}@{REALM}")), "a ticket beside an older node")
-                    .await
+                node.expect_ticket_rejected(
+                    &node.negotiate_token(&format!("{USER}@{REALM}")),
+                    "a ticket beside an older node",
+                )
+                .await
             }
         };
         set_keytabs(false);
@@ -75,25 +78,25 @@ impl ScriptRunner {
     }
 
     async fn use_tickets(&mut self, node: &HttpNode) -> Result<()> {
-        for (token, what) in [
+        for (token, label) in [
             (b"NTLMSSP\0\x01\0\0\0".to_vec(), "an NTLM message"),
             (TokenFraming::Spnego.token(b"forged", b"forged"), "a forged ticket"),
             (node.negotiate_token(&format!("{USER}@OTHER.EXAMPLE")), "a ticket of another realm"),
             (node.negotiate_token(&format!("{}@{REALM}", self.name())), "a ticket with a local user's name"),
         ] {
-            node.expect_form(&token, what).await?;
+            node.expect_ticket_rejected(&token, label).await?;
         }
 
         let mut browser = Browser::default();
         let cookie = node.negotiate(&mut browser, SIGN_IN).await?;
-        let (number, request) = (self.track_kerberos_session(&cookie)?, self.add_portal().await?);
+        let (number, request) = (self.track_kerberos_session(&cookie)?, self.add_hbac_app().await?);
         ensure!(self.probe().issues_code_for_cookie(&request, &cookie), "a Kerberos session does not open an app");
         let is_fresh = self.probe().issues_code_for_cookie(&request.with("max_age", "3600"), &cookie)
             || !node.browse(&mut browser, get("/ui/upstream/partner/tie")).await?.leads_to(SIGN_IN);
         ensure!(!is_fresh, "a Kerberos session counts as a fresh sign-in");
 
         node.browse(&mut browser, post_form("/ui/sign-out", &[])).await?.expect(200)?;
-        self.end_everywhere(node, number, "the user signed out").await?;
+        self.revoke_on_all_nodes(node, number, "the user signed out").await?;
         let page = node.browse(&mut browser, get(SIGN_IN)).await?;
         ensure!(page.status == 200, "the sign-in page requests a ticket right after signing out");
         ensure!(page.text.contains(SIGN_IN_PATH), "the sign-in page does not offer Kerberos after signing out");
@@ -101,8 +104,9 @@ impl ScriptRunner {
         let cookie = node.negotiate(&mut browser, SIGN_IN_PATH).await?;
         let number = self.track_kerberos_session(&cookie)?;
         self.request(SetDisabled { name: USER.into(), disabled: true }).await?;
-        self.end_everywhere(node, number, "the user was disabled").await?;
-        node.expect_form(&node.negotiate_token(&format!("{USER}@{REALM}")), "a disabled user's ticket").await?;
+        self.revoke_on_all_nodes(node, number, "the user was disabled").await?;
+        node.expect_ticket_rejected(&node.negotiate_token(&format!("{USER}@{REALM}")), "a disabled user's ticket")
+            .await?;
         self.request(SetDisabled { name: USER.into(), disabled: false }).await.map(drop)
     }
 
@@ -111,9 +115,9 @@ impl ScriptRunner {
         self.track(Credential::new("a Kerberos session".into(), move |probe, _| Ok(probe.accepts_cookie(&cookie))))
     }
 
-    async fn end_everywhere(&mut self, node: &HttpNode, number: usize, why: &'static str) -> Result<()> {
+    async fn revoke_on_all_nodes(&mut self, node: &HttpNode, number: usize, why: &'static str) -> Result<()> {
         self.ledger.revoke_dependents(Dependency::Credential(number), why);
         node.await_agreement().await;
-        node.running_nodes().try_for_each(|node| self.ledger.present_just_ended(&node.probe()))
+        node.running_nodes().try_for_each(|node| self.ledger.present_just_revoked(&node.probe()))
     }
 }

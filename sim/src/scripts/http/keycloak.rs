@@ -5,7 +5,7 @@ use symbolon_core::oauth::pkce_challenge;
 use symbolon_core::state::Capability;
 use symbolon_core::testkit::ISSUER;
 
-use super::roles::OWN_PASSWORD;
+use super::roles::TEST_USER_PASSWORD;
 use super::*;
 use crate::scripts::keys::unverified_claims;
 
@@ -13,7 +13,7 @@ const SECRET: &str = "the-secret-of-an-app-from-keycloak";
 const VERIFIER: &str = "the-verifier-of-an-app-from-keycloak-0123456789";
 const REDIRECT_URI: &str = "https://shop.example/orders/7";
 const REALM: &str = "/realms/acme";
-const PROTOCOL: &str = "/realms/acme/protocol/openid-connect";
+const PROTOCOL_PATH: &str = "/realms/acme/protocol/openid-connect";
 
 /// An app, and the browser of a user who is signed in.
 struct KeycloakApp {
@@ -35,7 +35,8 @@ impl KeycloakApp {
             self.id,
             pkce_challenge(VERIFIER)
         );
-        let page = first.browse(&mut self.browser, get(&format!("{PROTOCOL}/auth?{query}"))).await?.expect(303)?;
+        let page =
+            first.browse(&mut self.browser, get(&format!("{PROTOCOL_PATH}/auth?{query}"))).await?.expect(303)?;
         let next = page.header("location").strip_prefix(ISSUER).context("the browser leaves the cluster")?;
         let page = first.browse(&mut self.browser, get(next)).await?.expect(303)?;
         let response = page.header("location").strip_prefix(REDIRECT_URI).and_then(|rest| rest.strip_prefix('?'));
@@ -49,7 +50,7 @@ impl KeycloakApp {
             ("redirect_uri", REDIRECT_URI),
             ("code_verifier", VERIFIER),
         ];
-        self.post(second, &format!("{PROTOCOL}/token"), &form).await?.json()
+        self.post(second, &format!("{PROTOCOL_PATH}/token"), &form).await?.json()
     }
 
     async fn refresh(&self, node: &HttpNode, path: &str, tokens: &Value) -> Result<Page> {
@@ -83,7 +84,7 @@ impl ScriptRunner {
         }
         let peer = &HttpNode { index: (node.index + 1) % node.gateway.node_count(), ..node.clone() };
         let id = node.unique_name("shop");
-        node.add_own_user(&id, &[]).await?;
+        node.add_test_user(&id, &[]).await?;
         let profile = json!({
             "client_id": id,
             "client_secret": SECRET,
@@ -95,10 +96,11 @@ impl ScriptRunner {
         let (base, realms) = (node.choose(&[ISSUER, "https://sso.example/auth"]), ["acme"]);
         let settings = json!({ "values": { "realms": realms, "base_url": base } });
         node.fresh_admin_api(Method::PUT, "settings/keycloak", &settings).await?.json()?;
-        let mut shop = KeycloakApp { browser: node.sign_in_as(Browser::default(), &id, OWN_PASSWORD).await?, id };
+        let mut shop =
+            KeycloakApp { browser: node.sign_in_as(Browser::default(), &id, TEST_USER_PASSWORD).await?, id };
         node.await_agreement().await;
 
-        let (issuer, token_path) = (format!("{base}{REALM}"), format!("{PROTOCOL}/token"));
+        let (issuer, token_path) = (format!("{base}{REALM}"), format!("{PROTOCOL_PATH}/token"));
         let discovery = format!("/auth{REALM}/.well-known/openid-configuration");
         ensure!(peer.send(get(&discovery)).await?.json()?["issuer"] == issuer, "discovery has the wrong issuer");
         let (first, kept) = (shop.sign_in([node, peer], &issuer).await?, shop.sign_in([peer, node], &issuer).await?);

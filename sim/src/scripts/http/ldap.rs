@@ -13,7 +13,7 @@ use symbolon_core::admin::{
 use symbolon_core::apps::ldap::{Bind, BindFault, ConfirmBind, Dn};
 use symbolon_core::login::{CreateAppPassword, LogIn};
 
-use super::roles::OWN_PASSWORD;
+use super::roles::TEST_USER_PASSWORD;
 use super::*;
 use crate::client::LdapConnection;
 
@@ -94,11 +94,11 @@ impl LdapFixture {
         Ok(connection)
     }
 
-    async fn as_user(&self, node: usize, user: &str, password: &str) -> Result<LdapConnection> {
+    async fn bind_as_user(&self, node: usize, user: &str, password: &str) -> Result<LdapConnection> {
         self.connect_and_bind(node, user_dn(&self.id, user), password).await
     }
 
-    async fn as_service(&self, node: usize) -> Result<LdapConnection> {
+    async fn bind_as_service(&self, node: usize) -> Result<LdapConnection> {
         self.connect_and_bind(node, format!("cn=service,dc={},dc=symbolon", self.id), &self.secret).await
     }
 
@@ -126,16 +126,16 @@ impl LdapFixture {
         Some(users.iter().map(|user| user_dn(&self.id, user)).collect())
     }
 
-    async fn check_reading(&self) -> Result<()> {
+    async fn check_read_access(&self) -> Result<()> {
         let (here, both) = (self.node.index, self.user_dns(&[&self.colleague, &self.member]));
-        let service = self.as_service(here).await?;
+        let service = self.bind_as_service(here).await?;
         ensure!(
             self.list_user_dns(&service).await? == both,
             "an LDAP app does not list exactly the users that it admits"
         );
         let page = |cookie| self.search_request(vec![LdapControl::SimplePagedResults { size: 1, cookie }]);
         let (_, first, cookie) = self.send(&service, page(Vec::new())).await?;
-        let elsewhere = self.as_service((here + 1) % self.node.gateway.node_count()).await?;
+        let elsewhere = self.bind_as_service((here + 1) % self.node.gateway.node_count()).await?;
         let (_, second, _) = self.send(&elsewhere, page(cookie)).await?;
         ensure!(Some([first, second].concat()) == both, "a paged listing cannot continue on another node");
 
@@ -147,9 +147,9 @@ impl LdapFixture {
                 "a connection keeps its identity after a failed bind"
             );
         }
-        let is_bound = self.accepts_bind(&service, &self.outsider, OWN_PASSWORD).await?;
+        let is_bound = self.accepts_bind(&service, &self.outsider, TEST_USER_PASSWORD).await?;
         ensure!(!is_bound, "an LDAP bind bypasses the app's access rule");
-        let own = self.as_user(here, &self.member, OWN_PASSWORD).await?;
+        let own = self.bind_as_user(here, &self.member, TEST_USER_PASSWORD).await?;
         ensure!(
             self.list_user_dns(&own).await? == self.user_dns(&[&self.member]),
             "a user does not read exactly their own entry"
@@ -162,29 +162,29 @@ impl ScriptRunner {
     pub async fn use_ldap(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         // The modelled older release lacks LDAP as it lacks API tokens.
-        if !self.has_api_tokens() {
+        if !self.supports_api_tokens() {
             return Ok(());
         }
         let [id, member, colleague, outsider] =
             ["postbox", "member", "colleague", "outsider"].map(|prefix| node.unique_name(prefix));
         self.request(EditGroup { name: id.clone(), fields: json!({}) }).await?;
-        node.add_own_user(&member, &[&id]).await?;
-        node.add_own_user(&colleague, &[&id]).await?;
-        node.add_own_user(&outsider, &[]).await?;
+        node.add_test_user(&member, &[&id]).await?;
+        node.add_test_user(&colleague, &[&id]).await?;
+        node.add_test_user(&outsider, &[]).await?;
         let secret = self.create_ldap_app(&id, json!({ "for": [id] })).await?;
         let site = LdapFixture { node, id, secret, member, colleague, outsider };
         site.node.await_agreement().await;
-        site.check_reading().await?;
+        site.check_read_access().await?;
         for ending in [RevocationCause::SignOut, RevocationCause::Disabling, RevocationCause::Denial] {
             self.end_ldap_access(&site, ending).await.with_context(|| format!("after {ending:?}"))?;
         }
         self.guess_over_ldap(&site).await?;
 
         site.node.add_own_authenticator(&site.member).await?;
-        let is_bound = site.accepts_bind(&site.connect(site.node.index), &site.member, OWN_PASSWORD).await?;
+        let is_bound = site.accepts_bind(&site.connect(site.node.index), &site.member, TEST_USER_PASSWORD).await?;
         ensure!(!is_bound, "an LDAP bind bypasses the second factor");
 
-        let service = site.as_service(site.node.index).await?;
+        let service = site.bind_as_service(site.node.index).await?;
         self.request(DeleteClient { id: site.id.clone() }).await?;
         ensure!(site.list_user_dns(&service).await?.is_none(), "the bind account of a deleted app still searches");
         self.request(DeleteGroup { name: site.id.clone() }).await?;
@@ -202,7 +202,7 @@ impl ScriptRunner {
 
     async fn sign_in_for_app_password(&self, site: &LdapFixture, user: &str) -> Result<String> {
         let passed =
-            self.request(LogIn { username: user.to_owned(), password: OWN_PASSWORD.to_owned().into() }).await?;
+            self.request(LogIn { username: user.to_owned(), password: TEST_USER_PASSWORD.to_owned().into() }).await?;
         let session = passed.signed_in().context("a second factor is required, but the user has none")?.session;
         let name = format!("phone-{}", self.probe().unique_string());
         let created =
@@ -217,8 +217,8 @@ impl ScriptRunner {
         site.node.await_agreement().await;
         let mut open = Vec::new();
         for node in nodes.clone() {
-            for password in [OWN_PASSWORD, &app_password] {
-                open.push(site.as_user(node, user, password).await?);
+            for password in [TEST_USER_PASSWORD, &app_password] {
+                open.push(site.bind_as_user(node, user, password).await?);
             }
         }
         let set = async |is_set: bool| match ending {
@@ -241,8 +241,11 @@ impl ScriptRunner {
                 "a revoked app password still binds"
             );
             if ending != RevocationCause::SignOut {
-                ensure!(!site.accepts_bind(&connection, user, OWN_PASSWORD).await?, "a blocked user still binds");
-                let listed = site.list_user_dns(&site.as_service(node).await?).await?;
+                ensure!(
+                    !site.accepts_bind(&connection, user, TEST_USER_PASSWORD).await?,
+                    "a blocked user still binds"
+                );
+                let listed = site.list_user_dns(&site.bind_as_service(node).await?).await?;
                 ensure!(listed == site.user_dns(&[&site.colleague]), "an LDAP app still lists a blocked user");
             }
         }
@@ -258,10 +261,13 @@ impl ScriptRunner {
             let is_bound = site.accepts_bind(&connection, &user.to_uppercase(), "a guess").await?;
             ensure!(!is_bound, "an LDAP bind succeeds with an incorrect password");
         }
-        let is_bound = site.accepts_bind(&connection, user, OWN_PASSWORD).await?;
+        let is_bound = site.accepts_bind(&connection, user, TEST_USER_PASSWORD).await?;
         ensure!(!is_bound, "a password is still checked after ten failed LDAP binds");
         let app_password = self.sign_in_for_app_password(site, user).await.context("after failed LDAP binds")?;
-        site.as_user(here, user, &app_password).await.map(drop).context("an app password after failed LDAP binds")
+        site.bind_as_user(here, user, &app_password)
+            .await
+            .map(drop)
+            .context("an app password after failed LDAP binds")
     }
 
     /// Records the user's password for an LDAP app in the ledger, so that later scripts present it.
@@ -281,7 +287,7 @@ impl ScriptRunner {
         });
         self.track(
             credential
-                .ends_with([Dependency::Password(who), Dependency::Account(who)])
+                .revoked_with([Dependency::Password(who), Dependency::Account(who)])
                 .requires(Precondition::Enabled(who)),
         )
         .map(drop)

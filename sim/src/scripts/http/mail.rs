@@ -2,7 +2,7 @@
 
 use symbolon_core::testkit::USER;
 
-use super::roles::{HELP_DESK, OWN_PASSWORD};
+use super::roles::{HELP_DESK, TEST_USER_PASSWORD};
 use super::*;
 use crate::client::Message;
 
@@ -39,7 +39,7 @@ impl HttpNode {
     }
 
     /// Sets a password by a link. Opening the link must not use it up, and setting the password must.
-    async fn use_once(&self, user: &str, link: &str) -> Result<()> {
+    async fn use_link_once(&self, user: &str, link: &str) -> Result<()> {
         let (mut browser, password) = (Browser::default(), "password set via link");
         self.open_link(&mut Browser::default(), link).await?.expect(200)?;
         ensure!(
@@ -48,11 +48,11 @@ impl HttpNode {
         );
         ensure!(self.set_password_by_link(&mut browser, link, password).await?, "a valid emailed link is rejected");
         self.open_link(&mut Browser::default(), link).await?.expect(410).context("reusing a link")?;
-        self.sign_in_as(self.any_client(), user, password).await.map(drop)
+        self.sign_in_as(self.random_user_agent(), user, password).await.map(drop)
     }
 
     async fn ask_help_desk(&self, user: &str) -> Result<()> {
-        let mut browser = self.sign_in_as(Browser::default(), HELP_DESK, OWN_PASSWORD).await?;
+        let mut browser = self.sign_in_as(Browser::default(), HELP_DESK, TEST_USER_PASSWORD).await?;
         let paths = |user: &str| {
             let api = format!("/api/admin/users/{user}/reset");
             [format!("/ui/people/{user}/link"), format!("{api}?mail=false"), api]
@@ -69,7 +69,7 @@ impl HttpNode {
         );
         let links = self.links_mailed_to(user).await?;
         ensure!(links.len() == 1, "a help desk request sent {} emails, expected 1", links.len());
-        self.use_once(user, &links[0]).await
+        self.use_link_once(user, &links[0]).await
     }
 
     async fn use_forgot_password(&self, user: &str) -> Result<()> {
@@ -92,7 +92,7 @@ impl HttpNode {
         }
         let links = self.links_mailed_to(user).await?;
         ensure!(links.len() == RESET_MAIL_BURST, "four password reset requests resulted in {} emails", links.len());
-        self.use_once(user, &links[self.random_below(RESET_MAIL_BURST)]).await
+        self.use_link_once(user, &links[self.random_below(RESET_MAIL_BURST)]).await
     }
 }
 
@@ -100,7 +100,7 @@ impl ScriptRunner {
     pub async fn request_link_by_mail(&mut self) -> Result<()> {
         let node = self.http()?;
         let user = node.unique_name("reader");
-        node.add_own_user(&user, &[]).await?;
+        node.add_test_user(&user, &[]).await?;
         node.take_mails();
         if node.one_in(2) { node.ask_help_desk(&user).await } else { node.use_forgot_password(&user).await }
     }

@@ -60,7 +60,7 @@ use crate::plan::KeyedRng;
 const RETRY_MS: u64 = 200;
 const RETRIES: usize = 25;
 /// Markup that scripts put into names and parameters. It must never reach a page unescaped.
-const MARKUP: &str = "\"><evil>";
+const XSS_PAYLOAD: &str = "\"><evil>";
 
 /// The browsers of a run, which keep their cookies between scripts.
 #[derive(Default)]
@@ -77,7 +77,7 @@ pub struct Browsers {
     /// Browsers of an administrator and a help desk member that stay signed in, and so become stale.
     long_lived: [Browser; 2],
     /// The number of scripts so far.
-    errands: u64,
+    script_count: u64,
 }
 
 type QueuedRequest = Pin<Box<dyn Future<Output = ()>>>;
@@ -88,33 +88,33 @@ pub struct HttpNode {
     pub(super) gateway: Gateway,
     pub(super) index: usize,
     browsers: Rc<RefCell<Browsers>>,
-    errand: Rc<ScriptState>,
+    script_state: Rc<ScriptState>,
 }
 
 struct ScriptState {
-    chance: Cell<KeyedRng>,
+    rng: Cell<KeyedRng>,
     crypto: Crypto,
     /// Requests to a peer, which are sent before the next request to this node.
     at_peer: RefCell<Vec<QueuedRequest>>,
     /// Requests that are sent at the same time as the next one.
-    beside: RefCell<Vec<QueuedRequest>>,
+    concurrent_requests: RefCell<Vec<QueuedRequest>>,
     /// The first response that violated a rule. It fails the script even if a refusal was expected.
     violation: RefCell<Option<String>>,
 }
 
 impl HttpNode {
     pub(super) fn new(gateway: Gateway, index: usize, browsers: Rc<RefCell<Browsers>>, variant: u64) -> HttpNode {
-        browsers.borrow_mut().errands += 1;
+        browsers.borrow_mut().script_count += 1;
         // The script's own probes count their seeds up from 1, and unique values must differ from theirs.
-        let seed = u64::MAX - browsers.borrow().errands;
+        let seed = u64::MAX - browsers.borrow().script_count;
         let script = ScriptState {
-            chance: Cell::new(KeyedRng::new(variant, 1)),
+            rng: Cell::new(KeyedRng::new(variant, 1)),
             crypto: fake_crypto(Arc::new(SeededRandom::new(seed))),
             at_peer: RefCell::default(),
-            beside: RefCell::default(),
+            concurrent_requests: RefCell::default(),
             violation: RefCell::default(),
         };
-        HttpNode { gateway, index, browsers, errand: Rc::new(script) }
+        HttpNode { gateway, index, browsers, script_state: Rc::new(script) }
     }
 
     /// Sends the HTTP requests that correspond to a core request. One without an HTTP form goes to the node's driver.
@@ -127,7 +127,10 @@ impl HttpNode {
 
     pub(super) fn spawn_request(&self, request: impl Question) {
         let node = self.clone();
-        self.errand.beside.borrow_mut().push(Box::pin(async move { drop(node.request(request).await) }));
+        self.script_state
+            .concurrent_requests
+            .borrow_mut()
+            .push(Box::pin(async move { drop(node.request(request).await) }));
     }
 
     pub(super) fn spawn_at_peer(&self, request: impl Question) {
@@ -135,11 +138,11 @@ impl HttpNode {
             self.gateway.set_links(PeerLinks::Delayed);
         }
         let peer = HttpNode { index: (self.index + 1) % self.gateway.node_count(), ..self.clone() };
-        self.errand.at_peer.borrow_mut().push(Box::pin(async move { drop(peer.request(request).await) }));
+        self.script_state.at_peer.borrow_mut().push(Box::pin(async move { drop(peer.request(request).await) }));
     }
 
     async fn send_to_peer(&self) {
-        for request in self.errand.at_peer.take() {
+        for request in self.script_state.at_peer.take() {
             request.await;
         }
     }
@@ -160,9 +163,9 @@ impl HttpNode {
 
     /// Returns the first rule violation by a response as an error, if there was one.
     pub(super) fn check_violations(&self) -> Result<()> {
-        self.errand.at_peer.take();
-        self.errand.beside.take();
-        self.errand.violation.take().map_or(Ok(()), |violation| bail!(violation))
+        self.script_state.at_peer.take();
+        self.script_state.concurrent_requests.take();
+        self.script_state.violation.take().map_or(Ok(()), |violation| bail!(violation))
     }
 
     /// Records a failure, so that the script cannot mistake it for an expected refusal.
@@ -170,7 +173,7 @@ impl HttpNode {
         if let Err(error) = &outcome
             && !error.is::<Unavailable>()
         {
-            self.errand.violation.borrow_mut().get_or_insert_with(|| format!("{error:#}"));
+            self.script_state.violation.borrow_mut().get_or_insert_with(|| format!("{error:#}"));
         }
         outcome
     }
@@ -197,13 +200,13 @@ impl HttpNode {
 
     async fn exchange(&self, request: &HttpRequest) -> Result<Page> {
         let page = Page::new(request, self.gateway.send(self.index, request.clone()).await?);
-        responses::check(request, &page, Some(&self.probe())).with_context(|| page.summary())?;
+        responses::check_response(request, &page, Some(&self.probe())).with_context(|| page.summary())?;
         Ok(page)
     }
 
     fn probe(&self) -> Probe {
         let view = self.gateway.view(self.index).expect("an errand continues only while its nodes run");
-        Probe::new(view, self.gateway.now(self.index), self.errand.crypto.clone())
+        Probe::new(view, self.gateway.now(self.index), self.script_state.crypto.clone())
     }
 
     fn now_s(&self) -> u64 {
@@ -212,12 +215,12 @@ impl HttpNode {
 
     /// Returns a name that no other script in the run uses.
     fn unique_name(&self, prefix: &str) -> String {
-        format!("{prefix}{}", self.browsers.borrow().errands)
+        format!("{prefix}{}", self.browsers.borrow().script_count)
     }
 
     fn random_below(&self, end: usize) -> usize {
-        self.errand.chance.set(self.errand.chance.get().at(1));
-        self.errand.chance.get().below(end as u64) as usize
+        self.script_state.rng.set(self.script_state.rng.get().at(1));
+        self.script_state.rng.get().below(end as u64) as usize
     }
 
     fn one_in(&self, times: usize) -> bool {

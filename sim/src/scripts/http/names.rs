@@ -2,12 +2,12 @@
 
 use symbolon_core::admin::{RenameGroup, RenameUser};
 
-use super::roles::OWN_PASSWORD;
+use super::roles::TEST_USER_PASSWORD;
 use super::*;
 
 /// The node sends a mail within this time after its response.
 const DELIVERY_MS: u64 = 50;
-const CONFIRM: &str = "/ui/confirm-email";
+const CONFIRM_EMAIL_PATH: &str = "/ui/confirm-email";
 
 impl HttpNode {
     pub(super) async fn rename_user(&self, RenameUser { user, name }: &RenameUser) -> Result<bool> {
@@ -40,9 +40,9 @@ impl ScriptRunner {
         let node = self.http()?;
         let user = node.unique_name("editor");
         let (former, address) = (format!("{user}@example.org"), format!("{user}@new.example"));
-        let (name, path) = (format!("{MARKUP} {user}"), format!("users/{user}"));
-        node.add_own_user(&user, &[]).await?;
-        let mut browser = node.sign_in_as(Browser::default(), &user, OWN_PASSWORD).await?;
+        let (name, path) = (format!("{XSS_PAYLOAD} {user}"), format!("users/{user}"));
+        node.add_test_user(&user, &[]).await?;
+        let mut browser = node.sign_in_as(Browser::default(), &user, TEST_USER_PASSWORD).await?;
         node.take_mails();
 
         let page = node.browse(&mut browser, get("/ui/account")).await?.expect(200)?;
@@ -54,7 +54,7 @@ impl ScriptRunner {
         let link = mail
             .split_whitespace()
             .filter_map(|word| word.strip_prefix(ISSUER))
-            .find(|path| path.starts_with(CONFIRM));
+            .find(|path| path.starts_with(CONFIRM_EMAIL_PATH));
         let mut reader = Browser::default();
         let page =
             node.browse(&mut reader, get(link.context("an email has no confirmation link")?)).await?.expect(200)?;
@@ -62,9 +62,12 @@ impl ScriptRunner {
         ensure!(stored["name"] == name, "a user's new display name was not stored");
         ensure!(stored["email"] == former, "an email address changed before it was confirmed");
 
-        node.submit(&mut reader, &page, CONFIRM, &[]).await?.expect(200)?;
+        node.submit(&mut reader, &page, CONFIRM_EMAIL_PATH, &[]).await?.expect(200)?;
         node.only_mail_to(&former).await?;
-        node.submit(&mut reader, &page, CONFIRM, &[]).await?.expect(410).context("reusing a confirmation link")?;
-        node.sign_in_as(Browser::default(), &address, OWN_PASSWORD).await.map(drop)
+        node.submit(&mut reader, &page, CONFIRM_EMAIL_PATH, &[])
+            .await?
+            .expect(410)
+            .context("reusing a confirmation link")?;
+        node.sign_in_as(Browser::default(), &address, TEST_USER_PASSWORD).await.map(drop)
     }
 }

@@ -1,8 +1,8 @@
-//! The OAuth endpoints over HTTP, and the pages on which a user answers an app: consent and device confirmation.
+//! Sends the scripts' HTTP requests to the OAuth endpoints, and to the consent and device confirmation pages.
 
 use symbolon_core::admin::{ManageRegistration, RegistrationAction};
 use symbolon_core::login::OpenSession;
-use symbolon_core::oauth::{AnswerDevice, Authorization, Authorize, GrantConsent, RevokeConsent, TokenReply};
+use symbolon_core::oauth::{Authorization, Authorize, DecideDeviceRequest, GrantConsent, RevokeConsent, TokenReply};
 use zeroize::Zeroizing;
 
 use super::browser::SESSION_COOKIE;
@@ -13,7 +13,7 @@ use crate::scripts::request::Request;
 
 pub(super) const CONSENT: &str = "/ui/consent";
 /// Apps must receive their logout tokens within this time after a sign-out.
-const LOGOUT_MS: u64 = 1000;
+const LOGOUT_DEADLINE_MS: u64 = 1000;
 
 pub(super) fn with_bearer(request: HttpRequest, token: &str) -> HttpRequest {
     HttpRequest { authorization: Some(format!("Bearer {token}")), ..request }
@@ -111,7 +111,7 @@ impl HttpNode {
         Ok(next.filter(|next| next != request))
     }
 
-    pub(super) async fn answer_device(&self, question: &AnswerDevice) -> Result<bool> {
+    pub(super) async fn answer_device(&self, question: &DecideDeviceRequest) -> Result<bool> {
         let (mut browser, action) = (self.browser_for_session(question.session.sid)?, "/ui/device/confirm");
         let page = self.browse(&mut browser, get("/ui/device")).await?;
         let page = self.submit(&mut browser, &page, action, &[("user_code", &question.typed)]).await?;
@@ -167,7 +167,7 @@ impl HttpNode {
 
     /// Whether a node soon sends a logout token whose claims fit.
     pub(in crate::scripts) async fn sends_logout_token(&self, fits: impl Fn(&Value) -> bool) -> bool {
-        for _ in 0..LOGOUT_MS / 20 {
+        for _ in 0..LOGOUT_DEADLINE_MS / 20 {
             let mut tokens =
                 (0..self.gateway.node_count()).flat_map(|node| self.gateway.external_services(node).logout_tokens());
             if tokens.any(|token| fits(&unverified_claims(&token))) {

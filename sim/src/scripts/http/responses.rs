@@ -4,7 +4,7 @@ use super::browser::SetCookie;
 use super::*;
 
 /// The paths that any web page may read (CORS). None of them uses cookies.
-const CROSS_ORIGIN: [&str; 9] = [
+const CORS_PATHS: [&str; 9] = [
     "/token",
     "/revoke",
     "/userinfo",
@@ -33,7 +33,7 @@ const SECRET_MARKERS: [&str; 9] = [
 const SECRETS_ON_PAGES: [&str; 5] =
     ["symbolon_api_", "issuer.example/ui/link/", "id=\"codes\"", "otpauth:", "Client secret</dt>"];
 
-pub(crate) fn check(request: &HttpRequest, page: &Page, probe: Option<&Probe>) -> Result<()> {
+pub(crate) fn check_response(request: &HttpRequest, page: &Page, probe: Option<&Probe>) -> Result<()> {
     ensure!(page.status < 500 || page.status == 503, "the node returned a server error");
     ensure!(!page.header("date").is_empty(), "the Date header is missing");
     ensure!(!page.header("x-request-id").is_empty(), "the X-Request-Id header is missing");
@@ -66,7 +66,7 @@ fn check_cors(request: &HttpRequest, page: &Page) -> Result<()> {
         return Ok(());
     }
     let is_open =
-        CROSS_ORIGIN.iter().any(|path| request.path.starts_with(path)) && !request.path.contains("change-password");
+        CORS_PATHS.iter().any(|path| request.path.starts_with(path)) && !request.path.contains("change-password");
     let is_of_realm = request.path.contains("/realms/acme") && page.status != 404;
     let is_open = is_open || is_of_realm && REALM_CROSS_ORIGIN.iter().any(|end| request.path.ends_with(end));
     let allowed = page.header("access-control-allow-origin");

@@ -1,23 +1,23 @@
-//! Tries every route in one role. The node must admit the role exactly where the [table](super::routes) says so, and
-//! neither a refused request nor a `GET` may change anything.
+//! Tests authorization by requesting every route in one role. The node must admit the role exactly where the
+//! [table](super::routes) allows it, and neither a rejected request nor a `GET` may change anything.
 
 use symbolon_core::state::{TokenGrant, TokenRole};
 use symbolon_core::testkit::{PASSWORD, USER};
 
-use super::admin::FRESH_S;
+use super::admin::RECENT_SIGN_IN_S;
 use super::browser::SESSION_COOKIE;
 use super::routes::{self, RequiredAccess, Route};
 use super::sign_in::SIGN_IN;
 use super::*;
 use crate::client::ADMINS;
 use crate::client::api::path_segment;
-use crate::scripts::ledger::MARGIN_S;
+use crate::scripts::ledger::EXPIRY_MARGIN_S;
 use crate::scripts::request::Request;
 
 /// The help desk member of the run.
 pub(super) const HELP_DESK: &str = "helpdesk";
 /// The password of all users that HTTP scripts create.
-pub(super) const OWN_PASSWORD: &str = "single-operation password";
+pub(super) const TEST_USER_PASSWORD: &str = "single-operation password";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {
@@ -68,14 +68,14 @@ const ROLES: [Role; 20] = [
 ];
 
 /// The paths below `/api/admin/`, by prefix, at which an API token needs a grant for any change.
-const NEED_A_GRANT: [&str; 7] =
+const ROUTES_REQUIRING_GRANT: [&str; 7] =
     ["members/", "nodes/", "settings", "keys/cluster", "keys/wrapping", "trusted_issuers/", "role-groups"];
 /// The paths below `/api/admin/` at which no API token can make a change.
-const CLOSED_TO_TOKENS: [&str; 5] =
+const ROUTES_DENIED_TO_TOKENS: [&str; 5] =
     ["tokens", "tokens/{unknown}/owner", "database/accept", "database/resume", "members/found"];
 
 /// The headers with which browsers mark a request from another origin.
-const OTHER_ORIGINS: [&[(&str, &str)]; 11] = [
+const CROSS_ORIGIN_HEADERS: [&[(&str, &str)]; 11] = [
     &[("origin", "https://evil.example"), ("sec-fetch-site", "cross-site")],
     &[("origin", "https://evil.example")],
     &[("origin", "https://issuer.example.evil.example")],
@@ -105,8 +105,8 @@ impl Role {
         use RequiredAccess::*;
         let (access, is_read) = (route.access, route.method == Method::GET);
         let path = route.path.strip_prefix("/api/admin/").unwrap_or_default();
-        let is_open_to_tokens = is_read || !CLOSED_TO_TOKENS.contains(&path);
-        let needs_grant = !is_read && NEED_A_GRANT.iter().any(|prefix| path.starts_with(prefix));
+        let is_open_to_tokens = is_read || !ROUTES_DENIED_TO_TOKENS.contains(&path);
+        let needs_grant = !is_read && ROUTES_REQUIRING_GRANT.iter().any(|prefix| path.starts_with(prefix));
         match self {
             _ if matches!(access, Public | Peer) => true,
             _ if self.api_token().is_some() && path.is_empty() => access == OwnPage,
@@ -223,7 +223,7 @@ impl RouteVisitor<'_> {
         if request.path.starts_with("/ui/") && !request.path.contains('?') && self.node.one_in(2) {
             let parameters = ["q", "name", "scope", "new", "done", "lacks", "open", "actor", "subject"];
             request.path +=
-                &format!("?{}", parameters.map(|name| format!("{name}={}", path_segment(MARKUP))).join("&"));
+                &format!("?{}", parameters.map(|name| format!("{name}={}", path_segment(XSS_PAYLOAD))).join("&"));
         }
         self.send_without_effect(request).await
     }
@@ -235,8 +235,12 @@ impl RouteVisitor<'_> {
             request.authorization = Some(self.node.gateway.sign_as_operator(self.node.index, &request, 0));
         }
         if self.role == Role::OtherSite {
-            request.headers =
-                self.node.choose(&OTHER_ORIGINS).iter().map(|(name, value)| (*name, value.to_string())).collect();
+            request.headers = self
+                .node
+                .choose(&CROSS_ORIGIN_HEADERS)
+                .iter()
+                .map(|(name, value)| (*name, value.to_string()))
+                .collect();
         }
         let mut browser = self.browser.clone();
         let page = self.node.browse(&mut browser, request).await?;
@@ -278,19 +282,19 @@ impl RouteVisitor<'_> {
 
 impl HttpNode {
     /// Adds a user with a verified address, for use by this script only.
-    pub(super) async fn add_own_user(&self, name: &str, groups: &[&str]) -> Result<()> {
+    pub(super) async fn add_test_user(&self, name: &str, groups: &[&str]) -> Result<()> {
         let email = format!("{name}@example.org");
-        let mut user = json!({ "username": name, "name": MARKUP, "email": email, "email_verified": true });
-        (user["password"], user["groups"]) = (json!(OWN_PASSWORD), json!(groups));
+        let mut user = json!({ "username": name, "name": XSS_PAYLOAD, "email": email, "email_verified": true });
+        (user["password"], user["groups"]) = (json!(TEST_USER_PASSWORD), json!(groups));
         self.admin_api(Method::POST, "users", &user).await?.json().map(drop)
     }
 
     /// Keeps an administrator and a help desk member signed in, so that later scripts have stale sessions.
     pub(in crate::scripts) async fn keep_long_lived_sessions(&self) -> Result<()> {
         if self.browsers.borrow().long_lived[1].cookie(SESSION_COOKIE).is_none() {
-            self.add_own_user(HELP_DESK, &[HELPERS]).await?;
+            self.add_test_user(HELP_DESK, &[HELP_DESK_GROUP]).await?;
         }
-        for (at, (user, password)) in [(USER, PASSWORD), (HELP_DESK, OWN_PASSWORD)].into_iter().enumerate() {
+        for (at, (user, password)) in [(USER, PASSWORD), (HELP_DESK, TEST_USER_PASSWORD)].into_iter().enumerate() {
             if self.browsers.borrow().long_lived[at].session(&self.probe().advanced_by(MINUTE_S)).is_none() {
                 let mut browser = Browser::default();
                 browser.stays = true;
@@ -304,19 +308,19 @@ impl HttpNode {
     fn stale_browser(&self, role: Role) -> Option<Browser> {
         let browser = self.browsers.borrow().long_lived[usize::from(role == Role::StaleHelpDesk)].clone();
         let signed_in_s = browser.session(&self.probe())?.authenticated.seconds();
-        (signed_in_s + FRESH_S + MARGIN_S < self.now_s()).then_some(browser)
+        (signed_in_s + RECENT_SIGN_IN_S + EXPIRY_MARGIN_S < self.now_s()).then_some(browser)
     }
 
     async fn create_targets(&self) -> Result<Targets> {
         let name = self.unique_name("target");
-        self.add_own_user(&name, &[]).await?;
+        self.add_test_user(&name, &[]).await?;
         for collection in ["groups", "scopes"] {
-            self.admin_api(Method::PUT, &format!("{collection}/{name}"), &json!({ "description": MARKUP }))
+            self.admin_api(Method::PUT, &format!("{collection}/{name}"), &json!({ "description": XSS_PAYLOAD }))
                 .await?
                 .json()?;
         }
-        self.add_own_app(&name, false).await?;
-        let browser = self.sign_in_as(Browser::default(), &name, OWN_PASSWORD).await?;
+        self.add_temporary_app(&name, false).await?;
+        let browser = self.sign_in_as(Browser::default(), &name, TEST_USER_PASSWORD).await?;
         Ok(Targets { sid: session_id_hex(self.keep_session(&browser)?.session.sid), name, browser })
     }
 
@@ -330,18 +334,18 @@ impl HttpNode {
             | Role::AdminToken
             | Role::GrantedToken
             | Role::RevokedToken => Ok(Browser::api_client()),
-            Role::HelpDesk => self.sign_in_as(self.any_client(), HELP_DESK, OWN_PASSWORD).await,
-            Role::Administrator | Role::OtherSite => self.sign_in_as(self.any_client(), USER, PASSWORD).await,
+            Role::HelpDesk => self.sign_in_as(self.random_user_agent(), HELP_DESK, TEST_USER_PASSWORD).await,
+            Role::Administrator | Role::OtherSite => self.sign_in_as(self.random_user_agent(), USER, PASSWORD).await,
             Role::StaleHelpDesk | Role::StaleAdministrator => {
                 self.stale_browser(role).context("no stale session is available")
             }
             Role::User => {
-                self.add_own_user(&name, &[]).await?;
-                self.sign_in_as(self.any_client(), &name, OWN_PASSWORD).await
+                self.add_test_user(&name, &[]).await?;
+                self.sign_in_as(self.random_user_agent(), &name, TEST_USER_PASSWORD).await
             }
             Role::DisabledAdministrator | Role::DemotedAdministrator => {
-                self.add_own_user(&name, &[ADMINS]).await?;
-                let mut client = self.sign_in_as(self.any_client(), &name, OWN_PASSWORD).await?;
+                self.add_test_user(&name, &[ADMINS]).await?;
+                let mut client = self.sign_in_as(self.random_user_agent(), &name, TEST_USER_PASSWORD).await?;
                 self.browse(&mut client, get("/api/admin/clients")).await?.expect(200)?;
                 let is_done = match role {
                     Role::DisabledAdministrator => {
@@ -388,7 +392,7 @@ impl ScriptRunner {
         let role = match node.choose(&ROLES) {
             role @ Role::StaleHelpDesk if node.stale_browser(role).is_none() => Role::HelpDesk,
             role @ Role::StaleAdministrator if node.stale_browser(role).is_none() => Role::OtherSite,
-            role if role.api_token().is_some() && !self.has_api_tokens() => Role::Anonymous,
+            role if role.api_token().is_some() && !self.supports_api_tokens() => Role::Anonymous,
             role => role,
         };
         let (targets, mut browser, mut authorization) =

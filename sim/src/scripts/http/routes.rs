@@ -37,7 +37,7 @@ type RouteRow = (&'static str, &'static str, RequiredAccess, &'static str);
 
 const EMPTY_IMPORT: &str = r#"{"options":{"source":"csv"},"records":{}}"#;
 
-const PUBLIC: &[RouteRow] = &[
+const PUBLIC_ROUTES: &[RouteRow] = &[
     ("POST OPTIONS", "/token", Public, ""),
     ("POST OPTIONS", "/revoke", Public, ""),
     ("POST OPTIONS", "/par", Public, ""),
@@ -128,7 +128,7 @@ const PUBLIC: &[RouteRow] = &[
 
 const PASSKEY: &str = r#"{"name": "", "credential": {"rawId": "AA", "response": {"clientDataJSON": "AA"}}}"#;
 
-const ACCOUNT: &[RouteRow] = &[
+const ACCOUNT_ROUTES: &[RouteRow] = &[
     ("GET", "/", User, ""),
     ("GET", "/ui", User, ""),
     ("GET", "/ui/", User, ""),
@@ -160,7 +160,7 @@ const ACCOUNT: &[RouteRow] = &[
     ("POST", "/ui/upstream/{=partner}/tie", User, ""),
 ];
 
-const CONSOLE: &[RouteRow] = &[
+const CONSOLE_ROUTES: &[RouteRow] = &[
     ("GET", "/ui/overview", Admin, ""),
     ("GET", "/ui/conflicts", Admin, ""),
     ("POST", "/ui/conflicts", FreshAdmin, "version=merged"),
@@ -393,10 +393,13 @@ pub(super) struct Route {
 }
 
 pub(super) fn all() -> impl Iterator<Item = Route> {
-    [PUBLIC, ACCOUNT, CONSOLE, ADMIN_API].into_iter().flatten().flat_map(|&(methods, path, access, body)| {
-        let route = move |method: &str| Route { method: method.parse().expect("it is a method"), path, access, body };
-        methods.split(' ').map(route)
-    })
+    [PUBLIC_ROUTES, ACCOUNT_ROUTES, CONSOLE_ROUTES, ADMIN_API].into_iter().flatten().flat_map(
+        |&(methods, path, access, body)| {
+            let route =
+                move |method: &str| Route { method: method.parse().expect("it is a method"), path, access, body };
+            methods.split(' ').map(route)
+        },
+    )
 }
 
 /// A route without its query, and without the names of its path parameters.
@@ -408,10 +411,10 @@ fn route_pattern(method: &Method, path: &str) -> String {
 
 /// Checks that the table lists exactly the routes of the node's router.
 pub fn check_route_table() -> Result<()> {
-    static SERVED: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
+    static SERVED_ROUTES: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
         crate::client::route_list().iter().map(|(method, path)| route_pattern(method, path)).collect()
     });
-    compare_with_router(&SERVED)
+    compare_with_router(&SERVED_ROUTES)
 }
 
 fn compare_with_router(served: &BTreeSet<String>) -> Result<()> {

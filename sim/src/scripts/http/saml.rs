@@ -14,7 +14,7 @@ use crate::scripts::request::Request;
 use crate::scripts::sessions::BrowserSession;
 
 const ENTITY_ID: &str = "https://sp.example/metadata";
-const ACS: &str = "https://sp.example/acs";
+const ACS_URL: &str = "https://sp.example/acs";
 const REQUEST_ID: &str = "_request";
 
 /// A SAML app, and a browser in which a user is signed in.
@@ -46,7 +46,8 @@ impl ServiceProvider {
             "<AuthnRequest xmlns='urn:oasis:names:tc:SAML:2.0:protocol' ID='{REQUEST_ID}' Version='2.0' {attributes}>\
              <Issuer xmlns='urn:oasis:names:tc:SAML:2.0:assertion'>{ENTITY_ID}</Issuer></AuthnRequest>"
         );
-        let (sso, parameters) = (format!("/saml/{}/sso", self.app), Request::default().with("RelayState", MARKUP));
+        let (sso, parameters) =
+            (format!("/saml/{}/sso", self.app), Request::default().with("RelayState", XSS_PAYLOAD));
         if self.node.one_in(2) {
             let query = parameters.with("SAMLRequest", STANDARD.encode(deflate(&xml))).query();
             return self.open(get(&format!("{sso}?{query}"))).await;
@@ -73,13 +74,13 @@ impl ServiceProvider {
             true => self.send_authn_request("").await?,
             false => self.open(get(&format!("/saml/{}/login", self.app))).await?,
         };
-        let form = page.form(ACS)?;
+        let form = page.form(ACS_URL)?;
         let xml = String::from_utf8(STANDARD.decode(form.get("SAMLResponse"))?)?;
         let subject = text_between(&xml, "nameid-format:persistent\">", "<");
         ensure!(subject == Some(&self.session.session.sub.to_string()), "the assertion does not name the user");
         ensure!(text_between(&xml, "<saml:Audience>", "<") == Some(ENTITY_ID), "the assertion is for another app");
         ensure!(xml.contains(REQUEST_ID) == is_solicited, "the response does not match the request");
-        ensure!(!is_solicited || form.get("RelayState") == MARKUP, "the RelayState was altered");
+        ensure!(!is_solicited || form.get("RelayState") == XSS_PAYLOAD, "the RelayState was altered");
         match extract_certificates(&xml)[..] {
             [outer, inner] if outer == inner => Ok(outer.to_owned()),
             _ => bail!("the response and the assertion are not both signed"),
@@ -117,8 +118,7 @@ impl ScriptRunner {
         }
         let Some(session) = self.signed_in_browser().await? else { return Ok(None) };
         let app = node.unique_name(prefix);
-        let profile =
-            json!({ "client_id": app, "client_name": MARKUP, "saml_entity_id": ENTITY_ID, "saml_acs_urls": [ACS] });
+        let profile = json!({ "client_id": app, "client_name": XSS_PAYLOAD, "saml_entity_id": ENTITY_ID, "saml_acs_urls": [ACS_URL] });
         node.admin_api(Method::POST, "clients", &profile).await?.json()?;
         Ok(Some(ServiceProvider { node, app, session }))
     }
@@ -133,7 +133,7 @@ impl ScriptRunner {
                 matches!(probe.evaluate(question), SignOnStep::Respond(response) if response.status == Status::Success),
             )
         });
-        let credential = credential.for_user(who).ends_with([Dependency::Credential(session.number)]);
+        let credential = credential.for_user(who).revoked_with([Dependency::Credential(session.number)]);
         self.track(
             credential.requires(Precondition::MeetsPolicy(who, session.factors)).expires_at(session.expires_s()),
         )

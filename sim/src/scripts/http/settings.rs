@@ -8,7 +8,7 @@ use super::*;
 /// The beginning of every secret in the settings. No response may contain it.
 pub(super) const SECRET: &str = "write-only-secret";
 /// A pause that orders two writes, whatever the nodes' clock errors are.
-const LATER_MS: u64 = 200;
+const WRITE_ORDERING_PAUSE_MS: u64 = 200;
 
 /// The secret that belongs to a host. The host names it, so that a secret at the wrong host is recognizable.
 fn secret_for_host(host: &str) -> String {
@@ -132,7 +132,7 @@ impl Administrator {
     }
 
     /// The number of nodes that accept a session cookie.
-    fn count_accepting(&self, cookie: &str) -> usize {
+    fn count_accepting_nodes(&self, cookie: &str) -> usize {
         let accepts =
             |node: &&HttpNode| node.probe().evaluate(OpenSession { cookie: cookie.to_owned().into() }).is_ok();
         self.nodes.iter().filter(accepts).count()
@@ -197,7 +197,7 @@ impl ScriptRunner {
         {
             admin.write(side, Method::PUT, "mail", mail_settings(host)).await?.json()?;
             admin.write(side, Method::PATCH, &section, trust.clone()).await?.json()?;
-            node.gateway.sleep(LATER_MS).await;
+            node.gateway.sleep(WRITE_ORDERING_PAUSE_MS).await;
         }
         let merged = admin.converged_section(&section).await?;
         let is_strict = ["new_users", "groups", "allowed_groups"].iter().all(|key| merged[key] == strict[key]);
@@ -225,13 +225,13 @@ impl ScriptRunner {
         let mut cookies = vec![admin.sign_in(admin.nodes.len() - 1, &name).await?];
         node.await_agreement().await;
         ensure!(
-            admin.count_accepting(&cookies[0]) == admin.nodes.len(),
+            admin.count_accepting_nodes(&cookies[0]) == admin.nodes.len(),
             "a node rejects the session of a provider's user"
         );
         if admin.nodes.len() > 1 {
             let [removing, editing] = admin.partition();
             admin.remove(removing, &section).await?;
-            node.gateway.sleep(LATER_MS).await;
+            node.gateway.sleep(WRITE_ORDERING_PAUSE_MS).await;
             admin.write(editing, Method::PATCH, &section, json!({ "title": "Edited" })).await?.json()?;
             cookies.push(admin.sign_in(editing, &name).await?);
         } else {
@@ -239,7 +239,7 @@ impl ScriptRunner {
         }
         ensure!(admin.converged_section(&section).await?.is_null(), "a concurrent edit restored a removed provider");
         ensure!(
-            cookies.iter().all(|cookie| admin.count_accepting(cookie) == 0),
+            cookies.iter().all(|cookie| admin.count_accepting_nodes(cookie) == 0),
             "a session from a removed provider is still accepted"
         );
         ensure!(admin.sign_in(0, &name).await.is_err(), "a user signed in through a removed provider");

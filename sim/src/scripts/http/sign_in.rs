@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 use super::browser::{LINK_COOKIE, SESSION_COOKIE, TICKET_COOKIE, TRUSTED_COOKIE};
 use super::*;
 use crate::scripts::keys::base64url;
-use crate::scripts::sessions::{PERSISTENT_SESSION_S, SESSION_S};
+use crate::scripts::sessions::{PERSISTENT_SESSION_S, SESSION_TTL_S};
 
 pub(super) const SIGN_IN: &str = "/ui/sign-in";
 pub(super) const SECOND_FACTOR_PATH: &str = "/ui/sign-in/second";
@@ -17,7 +17,7 @@ pub(super) type ResponseOf<Q> = Result<<Q as Question>::Answer>;
 
 impl Browser {
     fn session_lifetime_s(&self) -> u64 {
-        if self.stays { PERSISTENT_SESSION_S } else { SESSION_S }
+        if self.stays { PERSISTENT_SESSION_S } else { SESSION_TTL_S }
     }
 }
 
@@ -62,7 +62,7 @@ impl HttpNode {
     }
 
     /// A browser, in which the user may tick "Stay signed in", or a script.
-    pub(super) fn any_client(&self) -> Browser {
+    pub(super) fn random_user_agent(&self) -> Browser {
         let mut browser = if self.one_in(4) { Browser::api_client() } else { Browser::default() };
         browser.stays = !browser.is_script && self.one_in(3);
         browser
@@ -127,7 +127,7 @@ impl HttpNode {
     }
 
     pub(super) async fn log_in(&self, request: &LogIn) -> ResponseOf<LogIn> {
-        self.log_in_with(self.any_client(), request).await
+        self.log_in_with(self.random_user_agent(), request).await
     }
 
     /// Submits a correct password from a browser that has this session cookie.
@@ -197,7 +197,7 @@ impl HttpNode {
     }
 
     /// Whether the user ticked "Don't ask again" at the latest sign-in.
-    pub(in crate::scripts) fn is_trusted(&self) -> bool {
+    pub(in crate::scripts) fn is_browser_trusted(&self) -> bool {
         self.browsers.borrow().latest.cookie(TRUSTED_COOKIE).is_some()
     }
 
@@ -213,7 +213,7 @@ impl HttpNode {
             self.browse(&mut browser, begin).await?.json()?;
             let credential = credential_json(&request.answer);
             let body =
-                json!({ "request": self.hostile_destination(), "credential": credential, "stay": browser.stays });
+                json!({ "request": self.random_hostile_url(), "credential": credential, "stay": browser.stays });
             let page =
                 self.browse(&mut browser, with_json(Method::POST, "/ui/sign-in/passkey/answer", &body)).await?;
             if !page.is_success() {
@@ -269,7 +269,7 @@ impl HttpNode {
         Ok(self.compare_with_core(request, send).await?.map(|opened| LinkInfo { ticket, ..opened }))
     }
 
-    pub(super) async fn use_link(&self, request: &UseLink) -> Result<bool> {
+    pub(super) async fn use_link(&self, request: &SetPasswordByLink) -> Result<bool> {
         let mut browser =
             request.session.as_ref().map_or(Ok(Browser::default()), |own| self.browser_for_session(own.sid))?;
         self.set_password_by_link(&mut browser, &request.link, &request.password).await

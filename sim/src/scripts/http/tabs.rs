@@ -4,12 +4,12 @@
 use super::browser::SESSION_COOKIE;
 use super::mail::extract_link_token;
 use super::oauth::CONSENT;
-use super::roles::OWN_PASSWORD;
+use super::roles::TEST_USER_PASSWORD;
 use super::sign_in::SECOND_FACTOR_PATH;
 use super::*;
 use crate::scripts::authorization::authorization_params;
 
-const DEVICE: &str = "/ui/device/confirm";
+const DEVICE_CONFIRM_PATH: &str = "/ui/device/confirm";
 
 /// A browser shared by two users, both created for this script.
 struct SharedBrowser<'a> {
@@ -25,7 +25,7 @@ impl SharedBrowser<'_> {
     }
 
     async fn enter_password(&mut self, user: String) -> Result<Page> {
-        self.node.enter_password(&mut self.browser, "", (&user, OWN_PASSWORD)).await
+        self.node.enter_password(&mut self.browser, "", (&user, TEST_USER_PASSWORD)).await
     }
 
     /// Submits a form of the first user's page, which must be refused and leave the browser's session as it is.
@@ -70,7 +70,7 @@ impl SharedBrowser<'_> {
         for action in ["password", "authenticator", "sessions/end", "sign-out"] {
             self.expect_refusal(&page, &format!("/ui/account/{action}"), &[("new", "a long new password")]).await?;
         }
-        let is_intact = self.node.probe().log_in(&self.second, OWN_PASSWORD).is_some();
+        let is_intact = self.node.probe().log_in(&self.second, TEST_USER_PASSWORD).is_some();
         ensure!(is_intact, "a refused form changed the password of another user");
         Ok(())
     }
@@ -85,7 +85,7 @@ impl SharedBrowser<'_> {
     }
 
     async fn allow_app(&mut self) -> Result<()> {
-        self.node.add_own_app(&self.first, true).await?;
+        self.node.add_temporary_app(&self.first, true).await?;
         self.enter_password(self.first.clone()).await?.expect(200)?;
         let request = authorization_params(&self.first, "https://own.example/back", "openid");
         let redirect = self.open(&format!("/authorize?{}", request.query())).await?;
@@ -97,7 +97,7 @@ impl SharedBrowser<'_> {
     async fn approve_device(&mut self) -> Result<()> {
         let (node, id) = (self.node, self.first.clone());
         let grants = ["urn:ietf:params:oauth:grant-type:device_code"];
-        let app = json!({ "client_id": id, "client_name": MARKUP, "token_endpoint_auth_method": "none", "grant_types": grants });
+        let app = json!({ "client_id": id, "client_name": XSS_PAYLOAD, "token_endpoint_auth_method": "none", "grant_types": grants });
         node.admin_api(Method::POST, "clients", &app).await?.json()?;
         let begun = node.send(post_form("/device_authorization", &[("client_id", &id)])).await?;
         // Earlier scripts may have exhausted this address's rate limits.
@@ -106,12 +106,12 @@ impl SharedBrowser<'_> {
         }
         let typed = string_field(&begun.json()?, "user_code")?;
         self.enter_password(self.first.clone()).await?.expect(200)?;
-        let page = node.browse(&mut self.browser, post_form(DEVICE, &[("user_code", &typed)])).await?;
+        let page = node.browse(&mut self.browser, post_form(DEVICE_CONFIRM_PATH, &[("user_code", &typed)])).await?;
         if page.status == 400 {
             return Ok(());
         }
         self.enter_password(self.second.clone()).await?.expect(200)?;
-        self.expect_refusal(&page, DEVICE, &[("answer", "allow")]).await
+        self.expect_refusal(&page, DEVICE_CONFIRM_PATH, &[("answer", "allow")]).await
     }
 }
 
@@ -120,7 +120,7 @@ impl ScriptRunner {
         let node = self.http()?;
         let (first, second) = (node.unique_name("first"), node.unique_name("second"));
         for user in [&first, &second] {
-            node.add_own_user(user, &[]).await?;
+            node.add_test_user(user, &[]).await?;
         }
         let mut tabs = SharedBrowser { node, browser: Browser::default(), first, second };
         match node.random_below(6) {

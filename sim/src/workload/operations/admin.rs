@@ -35,11 +35,11 @@ pub(super) fn api_route(line: impl AsRef<str>, body: Value) -> Route {
 
 impl Route {
     /// Adds a page below `/ui/` that asks for confirmation.
-    pub fn or_page(self, path: String) -> Route {
+    pub fn or_console_page(self, path: String) -> Route {
         Route { form: Some((format!("/ui/{path}"), String::new(), true)), ..self }
     }
 
-    pub fn or_button(self, path: String, fields: String) -> Route {
+    pub fn or_console_button(self, path: String, fields: String) -> Route {
         Route { form: Some((format!("/ui/{path}"), fields, false)), ..self }
     }
 }
@@ -81,15 +81,15 @@ impl Admin<'_> {
 
     /// Begins a request that requires an administrator.
     pub fn request(&self) -> Request<'_> {
-        self.request_if(self.is_permitted(false.into()))
+        self.request_requiring(self.is_permitted(false.into()))
     }
 
     /// Begins a request that the help desk may make for a user without a role.
     pub fn request_for(&self, user: &str) -> Request<'_> {
-        self.request_if(self.is_permitted(has_no_role(user)))
+        self.request_requiring(self.is_permitted(has_no_role(user)))
     }
 
-    pub fn request_if(&self, is_permitted: Condition) -> Request<'_> {
+    pub fn request_requiring(&self, is_permitted: Condition) -> Request<'_> {
         let Some(credential) = &self.credential else { return self.cx.request() };
         // The HTTP layer checks roles.
         self.cx.request_with(credential).needs(if self.cx.is_http() { is_permitted } else { UNKNOWN })
@@ -141,7 +141,7 @@ impl Admin<'_> {
             Some(token) if self.token_role().is_some() => Actor::ApiToken(
                 self.cx.try_execute(AuthenticateApiToken { token: token.secret.clone().into() }).await?.into(),
             ),
-            Some(session) => Actor::User(self.cx.open(session).await?.user),
+            Some(session) => Actor::User(self.cx.open_session(session).await?.user),
         })
     }
 

@@ -16,7 +16,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .after(&["add-api-token"]),
 ];
 
-/// Its details are its role.
+/// An API token. The credential's details contain its role.
 pub(super) static API_TOKEN: CredentialType =
     CredentialType::new("API token", CredentialKind::ApiToken, |cx, it| Box::pin(present_token(cx, it)));
 
@@ -37,10 +37,10 @@ async fn add_token(cx: &Client) -> Outcome {
 pub(super) async fn create(admin: &Admin<'_>, owner: &'static str, role: TokenRole) -> Outcome<Arc<Credential>> {
     let all = [TokenGrant::Nodes, TokenGrant::Settings, TokenGrant::Administrators];
     let is_limited = role != TokenRole::Admin || admin.cx.caller == BOT;
-    create_with(admin, owner, role, if is_limited { &[] } else { &all }).await
+    create_with_grants(admin, owner, role, if is_limited { &[] } else { &all }).await
 }
 
-pub(super) async fn create_with(
+pub(super) async fn create_with_grants(
     admin: &Admin<'_>,
     owner: &'static str,
     role: TokenRole,
@@ -66,8 +66,8 @@ pub(super) async fn create_with(
     };
     let token = Credential { is_limited, ..API_TOKEN.issued_to(owner, token) }
         .with_details(role)
-        .ends_with([cluster_scope(), account(owner)])
-        .ends_with(admin.user().map(account));
+        .revoked_with([cluster_scope(), account(owner)])
+        .revoked_with(admin.user().map(account));
     // The token of an owner without a role authenticates, but is permitted nothing.
     Ok(cx.record_issued(
         token.requires(is_active(owner) & (!has_no_role(owner) | UNKNOWN)).with_lifetime(lifetime.as_secs()),
@@ -77,6 +77,7 @@ pub(super) async fn create_with(
 async fn revoke_token(cx: &Client) -> Outcome {
     let (admin, token) = (cx.admin().await?, cx.pick_of_type(&API_TOKEN)?);
     let id = token.secret.split('_').nth(2).unwrap_or_default();
-    let route = api_route(format!("DELETE tokens/{id}"), Value::Null).or_page(format!("settings/tokens/{id}/revoke"));
+    let route =
+        api_route(format!("DELETE tokens/{id}"), Value::Null).or_console_page(format!("settings/tokens/{id}/revoke"));
     admin.request().revokes([token.scope()]).send(admin.send_change(RevokeApiToken { id: id.into() }, route)).await
 }

@@ -17,7 +17,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .for_users(USERS),
 ];
 
-/// Its details are its ID, which the account page does not show.
+/// An app password. The credential's details contain its ID, which the account page does not show.
 pub(super) static APP_PASSWORD: CredentialType =
     CredentialType::new("app password", CredentialKind::AppPassword, |cx, it| {
         Box::pin(async {
@@ -35,7 +35,7 @@ async fn create(cx: &Client) -> Outcome {
     let (name, days) = (format!("device {}", cx.next_serial()), cx.one_in(4).then_some(30));
     // Creating the password requires a sign-in, whose record a node may not have received.
     let is_new = Condition::Recent(format!("the password for {name} is new"), 0..30 * DAY_S);
-    let has_known_factors = Condition::Constant(cx.expects(session.has_known_factors()));
+    let has_known_factors = Condition::Constant(cx.expected_value(session.has_known_factors()));
     let send = async {
         if cx.is_http() {
             let days = days.map(|days| days.to_string()).unwrap_or_default();
@@ -45,13 +45,14 @@ async fn create(cx: &Client) -> Outcome {
                 None,
             ));
         }
-        let (session, lifetime) = (cx.open(&session).await?, days.map(|days| Duration::from_secs(days * DAY_S)));
+        let (session, lifetime) =
+            (cx.open_session(&session).await?, days.map(|days| Duration::from_secs(days * DAY_S)));
         let created = cx.try_execute(CreateAppPassword { session, client: app.into(), name, lifetime }).await?;
         Ok((created.password.to_string(), Some(created.id)))
     };
     let (secret, id) = cx
         .request_with(&session)
-        .needs(exists(app) & is_assigned(user, app))
+        .needs(exists(app) & has_app_access(user, app))
         .sets(is_new.clone(), true)
         .send(send)
         .await?;
@@ -59,12 +60,13 @@ async fn create(cx: &Client) -> Outcome {
         .issued_to(user, secret)
         .with_details(id)
         .for_app(app, session.is_mfa())
-        .ends_with([app_passwords(user)]);
-    let password = password.requires(has_known_factors | may_use(user, app, false)).requires(if user == GUEST {
-        providers::has_recent_sign_in() | (is_new | !suspends_app_passwords()) & UNKNOWN
-    } else {
-        true.into()
-    });
+        .revoked_with([app_passwords(user)]);
+    let password =
+        password.requires(has_known_factors | may_use(user, app, false)).requires(if user == UPSTREAM_USER {
+            providers::has_recent_sign_in() | (is_new | !suspends_app_passwords()) & UNKNOWN
+        } else {
+            true.into()
+        });
     cx.present(&cx.record_issued(password.with_lifetime(days.map_or(UNLIMITED_S, |days| days * DAY_S)))).await
 }
 
@@ -73,7 +75,7 @@ async fn revoke(cx: &Client) -> Outcome {
     let one = cx.latest_usable(&APP_PASSWORD, user).ok().filter(|_| cx.one_in(2));
     let (id, scope) = one.and_then(|one| Some((one.details::<Option<String>>().clone()?, one.scope()))).unzip();
     let route = api_route(format!("DELETE users/{user}/app-passwords"), Value::Null);
-    let route = route.or_button(format!("people/{user}/app-passwords"), "all=yes".into());
+    let route = route.or_console_button(format!("people/{user}/app-passwords"), "all=yes".into());
     let request = admin.request_for(user).revokes([scope.unwrap_or_else(|| app_passwords(user))]);
     request.send(admin.send_change(RevokeAppPasswords { user: user.into(), id }, route)).await
 }

@@ -20,7 +20,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("restrict-app", 2, "CALLER sets the access rule of APP", |cx| Box::pin(set_access_rule(cx)))
         .for_apps(APPS),
     operation("limit-scopes", 1, "CALLER changes the scopes of APP", |cx| Box::pin(limit_scopes(cx)))
-        .for_apps(&[TOOLS, AGENT, PHONE]),
+        .for_apps(&[MCP_SERVER, AGENT, PHONE]),
     operation("deny-app", 2, "CALLER denies or restores USER's access to APP", |cx| Box::pin(toggle_denial(cx)))
         .for_users(USERS)
         .for_apps(APPS),
@@ -34,16 +34,17 @@ pub(super) fn app_profile(app: &str) -> Value {
         WIKI => json!({ "consent_required": true, "scope": "read write register_clients", "keycloak_realm": "acme" }),
         PHONE => json!({ "token_endpoint_auth_method": "none", "scope": "read write" }),
         AGENT => json!({ "audience": [MCP_URL], "scope": "read write" }),
-        TOOLS => json!({ "mcp_resource": MCP_URL, "scope": "read write" }),
+        MCP_SERVER => json!({ "mcp_resource": MCP_URL, "scope": "read write" }),
         PORTAL => json!({ "protect": true, "origins": ["https://portal.example"] }),
         MAIL => json!({ "ldap": true }),
-        PAYROLL => json!({ "saml_entity_id": saml::ENTITY_ID, "saml_acs_urls": [saml::ACS] }),
+        PAYROLL => json!({ "saml_entity_id": saml::ENTITY_ID, "saml_acs_urls": [saml::ACS_URL] }),
         _ => json!({ "introspects_all": true }),
     };
     if oauth::CLIENTS.contains(&app) {
         let grants = ["authorization_code", "refresh_token", DEVICE_GRANT, "client_credentials"];
         profile["grant_types"] = json!(grants[..if app == PHONE { 3 } else { 4 }]);
-        (profile["redirect_uris"], profile["access_token_ttl_s"]) = (json!([REDIRECT_URI]), json!(oauth::ACCESS_S));
+        (profile["redirect_uris"], profile["access_token_ttl_s"]) =
+            (json!([REDIRECT_URI]), json!(oauth::ACCESS_TTL_S));
     }
     profile["client_name"] = json!(app);
     profile
@@ -82,7 +83,7 @@ pub(super) async fn add(admin: &Admin<'_>, app: &'static str) -> Outcome {
 async fn delete(cx: &Client) -> Outcome {
     let (admin, app) = (cx.admin().await?, cx.app);
     let route = api_route(format!("DELETE clients/{app}"), Value::Null)
-        .or_button(format!("apps/{app}/delete"), format!("sure={app}"));
+        .or_console_button(format!("apps/{app}/delete"), format!("sure={app}"));
     let request = admin.request().changes(exists(app), false).revokes([whole_app(app)]);
     request.send(admin.send_change(DeleteClient { id: app.into() }, route)).await
 }
@@ -93,8 +94,8 @@ async fn set_access_rule(cx: &Client) -> Outcome {
     let profile = json!({ "for": for_staff.then_some([STAFF]), "second_factor": factor });
     let who = if for_staff { "who=groups&groups=staff" } else { "who=all" };
     let form = format!("{who}{}", if with_factor { "&second_factor=required" } else { "" });
-    let route =
-        api_route(format!("PATCH clients/{app}"), profile.clone()).or_button(format!("apps/{app}/access"), form);
+    let route = api_route(format!("PATCH clients/{app}"), profile.clone())
+        .or_console_button(format!("apps/{app}/access"), form);
     let request = admin.request().sets(is_restricted(app), for_staff).sets(wants_factor(app), with_factor);
     request.sets(is_edited(app), true).send(admin.send_change(EditClient { id: app.into(), profile }, route)).await
 }
@@ -115,7 +116,7 @@ async fn toggle_denial(cx: &Client) -> Outcome {
     let denied = cx.toggled_value(is_denied(user, app));
     let (method, button) = if denied { ("PUT", "denied") } else { ("DELETE", "allowed") };
     let route = api_route(format!("{method} clients/{app}/denied/{user}"), Value::Null);
-    let route = route.or_button(format!("apps/{app}/access/{button}"), format!("user={user}"));
+    let route = route.or_console_button(format!("apps/{app}/access/{button}"), format!("user={user}"));
     let question = SetDenial { user: user.into(), client: app.into(), denied, by: cx.caller.into() };
     let request = admin.request().changes(is_denied(user, app), denied).revokes(denied.then(|| access(user, app)));
     request.send(admin.send_change(question, route)).await
@@ -127,12 +128,12 @@ async fn revoke_access(cx: &Client) -> Outcome {
     let send = async {
         if cx.is_http() {
             return admin
-                .send_http(route.or_button(format!("people/{user}/end"), format!("app={app}")))
+                .send_http(route.or_console_button(format!("people/{user}/end"), format!("app={app}")))
                 .await
                 .map(drop);
         }
         admin.actor().await?;
         cx.execute(RevokeConsent { user: user.into(), client: app.into() }).await
     };
-    admin.request().certain_if(exists(app)).revokes([access(user, app)]).send(send).await
+    admin.request().surely_revokes_if(exists(app)).revokes([access(user, app)]).send(send).await
 }

@@ -13,7 +13,9 @@ use crate::scripts::keys::base64url;
 use crate::workload::model::Model;
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("end-everything", 1, "CALLER revokes all sessions in the cluster", |cx| Box::pin(end_everything(cx))),
+    operation("end-everything", 1, "CALLER revokes all sessions in the cluster", |cx| {
+        Box::pin(revoke_everything(cx))
+    }),
     operation("rotate-key", 1, "CALLER rotates a signing or wrapping key", |cx| Box::pin(rotate_key(cx))),
     operation("withdraw-key", 1, "CALLER withdraws a signing key", |cx| Box::pin(withdraw_key(cx)))
         .after(&["authorize"]),
@@ -49,7 +51,7 @@ pub(in crate::workload) fn observe_recovery(model: &mut Model, moment: Moment<'_
     model.begin_command("the operator recovers the node", moment, [cluster_scope(), database_scope()]);
 }
 
-async fn end_everything(cx: &Client) -> Outcome {
+async fn revoke_everything(cx: &Client) -> Outcome {
     let admin = cx.admin().await?;
     admin
         .request()
@@ -73,7 +75,8 @@ async fn rotate_key(cx: &Client) -> Outcome {
 
 async fn withdraw_key(cx: &Client) -> Outcome {
     let (admin, kid) = (cx.admin().await?, token_kid(&cx.pick_of_type(&ACCESS_TOKEN)?.secret));
-    let route = api_route(format!("DELETE keys/{kid}"), Value::Null).or_page(format!("advanced/keys/{kid}/withdraw"));
+    let route =
+        api_route(format!("DELETE keys/{kid}"), Value::Null).or_console_page(format!("advanced/keys/{kid}/withdraw"));
     let request = admin.request().revokes([signing_key(&kid)]).may_revoke([signing_key("any")]);
     request.send(admin.send_change(WithdrawSigningKey { kid }, route)).await
 }
@@ -93,7 +96,7 @@ async fn invite_node(cx: &Client) -> Outcome {
     // An invitation from an older member does not depend on its creator.
     if !cx.has_older_member() {
         cx.record_issued(
-            credential.ends_with([database_scope()]).ends_with(admin.invitation_scopes()).with_lifetime(HOUR_S),
+            credential.revoked_with([database_scope()]).revoked_with(admin.invitation_scopes()).with_lifetime(HOUR_S),
         );
     }
     Ok(())

@@ -4,7 +4,7 @@
 use symbolon_core::admin::{DeleteGroup, EditClient, EditGroup, EditUser, PutItem, RemoveItem, SetPolicies};
 use symbolon_core::state::{self, ObjectKind, View};
 
-use self::EditedObject::{App, Group, Plain, Policies, Section, User};
+use self::EditedObject::{App, CrudItem, Group, Policies, Section, User};
 use super::admin::Admin;
 use super::provisioning::PlannedApply;
 use super::*;
@@ -18,11 +18,13 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("edit-policies", 1, "CALLER edits the policies", |cx| Box::pin(edit_object(cx, Policies))),
     operation("edit-group", 1, "CALLER adds, edits or deletes a group", |cx| Box::pin(edit_object(cx, Group))),
     operation("edit-issuer", 1, "CALLER adds, edits or deletes a trusted issuer", |cx| {
-        Box::pin(edit_object(cx, ISSUER))
+        Box::pin(edit_object(cx, TRUSTED_ISSUER))
     }),
-    operation("edit-rule", 1, "CALLER adds, edits or deletes an exchange rule", |cx| Box::pin(edit_object(cx, RULE))),
+    operation("edit-rule", 1, "CALLER adds, edits or deletes an exchange rule", |cx| {
+        Box::pin(edit_object(cx, EXCHANGE_RULE))
+    }),
     operation("edit-scope", 1, "CALLER adds, edits or deletes a scope", |cx| Box::pin(edit_object(cx, SCOPE))),
-    operation("edit-pages", 1, "CALLER edits the site settings", |cx| Box::pin(edit_object(cx, PAGES))),
+    operation("edit-pages", 1, "CALLER edits the site settings", |cx| Box::pin(edit_object(cx, PAGES_SECTION))),
     operation("edit-provider", 1, "CALLER adds, edits or removes a provider", |cx| {
         Box::pin(edit_object(cx, PROVIDER))
     }),
@@ -35,12 +37,12 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("apply-policies", 1, "CALLER applies the file of policies", |cx| Box::pin(apply(cx, Policies))),
 ];
 
-const ISSUER: EditedObject = Plain("trusted_issuers", "builds");
-const RULE: EditedObject = Plain("exchange_rules", "gateway");
-const SCOPE: EditedObject = Plain("scopes", "print");
-pub(super) const PAGES: EditedObject = Section("pages");
+const TRUSTED_ISSUER: EditedObject = CrudItem("trusted_issuers", "builds");
+const EXCHANGE_RULE: EditedObject = CrudItem("exchange_rules", "gateway");
+const SCOPE: EditedObject = CrudItem("scopes", "print");
+pub(super) const PAGES_SECTION: EditedObject = Section("pages");
 const PROVIDER: EditedObject = Section("upstream.work");
-const MAPPINGS: [&str; 3] = ["all = staff", "it = admins", "support = helpers"];
+const GROUP_MAPPINGS: [&str; 3] = ["all = staff", "it = admins", "support = helpers"];
 const URLS: [&str; 3] = [apps::REDIRECT_URI, "https://old.example/back", "https://test.example/back"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,24 +53,24 @@ pub(super) enum EditedObject {
     Section(&'static str),
     Group,
     /// A collection and an ID.
-    Plain(&'static str, &'static str),
+    CrudItem(&'static str, &'static str),
 }
 
 /// How an edit makes a field differ from [`EditedObject::original`]. The next edit of the field reverts that.
 #[derive(Clone)]
-pub(super) enum Difference {
+pub(super) enum FieldEdit {
     /// A value that is neither stricter nor laxer.
     Other(Value),
     Stricter(Value),
     Laxer(Value),
     /// The removal of a list element or a map entry, which is stricter.
-    Without(&'static str),
+    WithoutItem(&'static str),
 }
 
 impl EditedObject {
     pub fn name(self) -> &'static str {
         match self {
-            App(name) | User(name) | Section(name) | Plain(_, name) => name,
+            App(name) | User(name) | Section(name) | CrudItem(_, name) => name,
             Policies => "policies",
             Group => "visitors",
         }
@@ -89,30 +91,34 @@ impl EditedObject {
             Policies => {
                 json!({ "min_password_length": 13, "two_factor_grace_days": 6, "suspend_app_passwords": true })
             }
-            PAGES => json!({}),
+            PAGES_SECTION => json!({}),
             Section(_) => json!({
                 "issuer": "https://work.example",
                 "client_id": "symbolon",
                 "client_secret": "a secret",
-                "groups": MAPPINGS,
+                "groups": GROUP_MAPPINGS,
             }),
-            ISSUER => json!({
+            TRUSTED_ISSUER => json!({
                 "issuer": "https://builds.example",
                 "jwks_uri": "https://builds.example/jwks",
                 "subjects": { "main": WIKI, "fork": WIKI, "test": WIKI },
                 "introspected": true,
             }),
-            RULE => json!({ "audience": URLS, "scopes": ["read", "write"] }),
-            Group | Plain(..) => json!({ "description": "Original" }),
+            EXCHANGE_RULE => json!({ "audience": URLS, "scopes": ["read", "write"] }),
+            Group | CrudItem(..) => json!({ "description": "Original" }),
         }
     }
 
-    pub fn differences(self) -> Vec<(&'static str, Difference)> {
-        use Difference::*;
+    pub fn possible_edits(self) -> Vec<(&'static str, FieldEdit)> {
+        use FieldEdit::*;
         let text = |key| (key, Other(json!("Edited")));
         match self {
             App(_) => {
-                vec![text("client_name"), ("redirect_uris", Without(URLS[1])), ("redirect_uris", Without(URLS[2]))]
+                vec![
+                    text("client_name"),
+                    ("redirect_uris", WithoutItem(URLS[1])),
+                    ("redirect_uris", WithoutItem(URLS[2])),
+                ]
             }
             User(user) => {
                 vec![text("name"), text("nickname"), ("email", Other(json!(format!("{user}@new.example"))))]
@@ -121,17 +127,25 @@ impl EditedObject {
                 vec![("min_password_length", Stricter(json!(16))), ("two_factor_grace_days", Stricter(json!(3)))]
             }
             Group => vec![text("description"), ("claims", Laxer(json!({ "floor": ["first", "second"] })))],
-            PAGES => vec![text("name"), ("help", Other(json!("https://help.example/")))],
-            Section(_) => vec![text("title"), ("groups", Without(MAPPINGS[1])), ("groups", Without(MAPPINGS[2]))],
-            ISSUER => vec![
-                ("subjects", Without("fork")),
-                ("subjects", Without("test")),
+            PAGES_SECTION => vec![text("name"), ("help", Other(json!("https://help.example/")))],
+            Section(_) => vec![
+                text("title"),
+                ("groups", WithoutItem(GROUP_MAPPINGS[1])),
+                ("groups", WithoutItem(GROUP_MAPPINGS[2])),
+            ],
+            TRUSTED_ISSUER => vec![
+                ("subjects", WithoutItem("fork")),
+                ("subjects", WithoutItem("test")),
                 ("introspected", Stricter(json!(false))),
             ],
-            RULE => {
-                vec![("audience", Without(URLS[1])), ("audience", Without(URLS[2])), ("scopes", Without("write"))]
+            EXCHANGE_RULE => {
+                vec![
+                    ("audience", WithoutItem(URLS[1])),
+                    ("audience", WithoutItem(URLS[2])),
+                    ("scopes", WithoutItem("write")),
+                ]
             }
-            Plain(..) => vec![text("description")],
+            CrudItem(..) => vec![text("description")],
         }
     }
 
@@ -143,26 +157,26 @@ impl EditedObject {
             Policies => json!(view.cluster_policies()),
             // An older node ignores the settings.
             Section(_) if !view.supports(state::Capability::SETTINGS) => return None,
-            PAGES => sections::read(view, self.name()).unwrap_or_default(),
+            PAGES_SECTION => sections::read(view, self.name()).unwrap_or_default(),
             Section(name) => sections::read(view, name)?,
             Group => json!(view.get::<state::Group>(self.name())?),
-            ISSUER => json!(view.get::<state::TrustedIssuer>(self.name())?),
-            RULE => json!(view.get::<state::ExchangeRule>(self.name())?),
-            Plain(_, id) => json!(view.get::<state::Scope>(id)?),
+            TRUSTED_ISSUER => json!(view.get::<state::TrustedIssuer>(self.name())?),
+            EXCHANGE_RULE => json!(view.get::<state::ExchangeRule>(self.name())?),
+            CrudItem(_, id) => json!(view.get::<state::Scope>(id)?),
         })
     }
 
     /// The field that is true while the object has this difference.
-    pub fn field(self, key: &'static str, difference: Difference) -> Field {
+    pub fn field(self, key: &'static str, difference: FieldEdit) -> Field {
         let (object, title) = (self.name(), key.replace('_', " "));
         let stricter = match difference {
-            Difference::Other(_) => None,
-            Difference::Laxer(_) => Some(false),
-            Difference::Stricter(_) | Difference::Without(_) => Some(true),
+            FieldEdit::Other(_) => None,
+            FieldEdit::Laxer(_) => Some(false),
+            FieldEdit::Stricter(_) | FieldEdit::WithoutItem(_) => Some(true),
         };
         let fact = Condition::Fact(match &difference {
-            Difference::Without(item) => format!("{item} is removed from the {title} of {object}"),
-            Difference::Other(value) | Difference::Stricter(value) | Difference::Laxer(value) => {
+            FieldEdit::WithoutItem(item) => format!("{item} is removed from the {title} of {object}"),
+            FieldEdit::Other(value) | FieldEdit::Stricter(value) | FieldEdit::Laxer(value) => {
                 format!("the {title} of {object} is {value}")
             }
         });
@@ -172,7 +186,7 @@ impl EditedObject {
 
     /// The fields for one key: several if it is a list.
     pub fn fields_for_key(self, key: &'static str) -> impl Iterator<Item = Field> {
-        self.differences().into_iter().filter(move |it| it.0 == key).map(move |it| self.field(key, it.1))
+        self.possible_edits().into_iter().filter(move |it| it.0 == key).map(move |it| self.field(key, it.1))
     }
 
     async fn patch(self, admin: &Admin<'_>, fields: Value) -> Outcome {
@@ -185,7 +199,7 @@ impl EditedObject {
             }
             Section(name) => sections::patch_section(admin, name, fields).await,
             Group => admin.send_change(EditGroup { name, fields }, route("PUT groups")).await,
-            Plain(kind, _) => {
+            CrudItem(kind, _) => {
                 admin
                     .send_change(PutItem { kind: collection(kind), id: name, fields }, route(&format!("PUT {kind}")))
                     .await
@@ -198,12 +212,12 @@ impl EditedObject {
     }
 }
 
-impl Difference {
+impl FieldEdit {
     pub fn is_present_in(&self, shown: &Value) -> bool {
         match (self, shown) {
-            (Difference::Without(item), Value::Array(items)) => !items.contains(&json!(item)),
-            (Difference::Without(item), _) => shown.get(item).is_none(),
-            (Difference::Other(value) | Difference::Stricter(value) | Difference::Laxer(value), _) => shown == value,
+            (FieldEdit::WithoutItem(item), Value::Array(items)) => !items.contains(&json!(item)),
+            (FieldEdit::WithoutItem(item), _) => shown.get(item).is_none(),
+            (FieldEdit::Other(value) | FieldEdit::Stricter(value) | FieldEdit::Laxer(value), _) => shown == value,
         }
     }
 
@@ -211,12 +225,12 @@ impl Difference {
     pub fn toggle_patch(&self, shown: &Value, original: &Value) -> Value {
         let reverts = self.is_present_in(shown);
         match (self, shown) {
-            (Difference::Without(item), Value::Array(items)) => {
+            (FieldEdit::WithoutItem(item), Value::Array(items)) => {
                 items.iter().filter(|it| it != item).cloned().chain(reverts.then(|| json!(item))).collect()
             }
-            (Difference::Without(item), _) => json!({ *item: reverts.then(|| &original[item]) }),
+            (FieldEdit::WithoutItem(item), _) => json!({ *item: reverts.then(|| &original[item]) }),
             _ if reverts => original.clone(),
-            (Difference::Other(value) | Difference::Stricter(value) | Difference::Laxer(value), _) => value.clone(),
+            (FieldEdit::Other(value) | FieldEdit::Stricter(value) | FieldEdit::Laxer(value), _) => value.clone(),
         }
     }
 }
@@ -224,15 +238,15 @@ impl Difference {
 impl Request<'_> {
     /// Declares that the request may set any field of an object.
     pub(super) fn may_edit(self, target: EditedObject) -> Self {
-        let facts = target.differences().into_iter().map(|(key, difference)| target.field(key, difference).fact);
+        let facts = target.possible_edits().into_iter().map(|(key, difference)| target.field(key, difference).fact);
         facts.fold(self, |request, fact| request.sets(fact, None))
     }
 }
 
 async fn edit_object(cx: &Client, target: EditedObject) -> Outcome {
-    let (deletes, (key, difference)) = (cx.one_in(5), cx.choose(&target.differences()));
+    let (deletes, (key, difference)) = (cx.one_in(5), cx.choose(&target.possible_edits()));
     let (admin, shown) = (cx.admin().await?, target.read(&cx.snapshot().view));
-    let is_created_by_edit = matches!(target, Group | Plain(..) | PROVIDER);
+    let is_created_by_edit = matches!(target, Group | CrudItem(..) | PROVIDER);
     if is_created_by_edit && (deletes || shown.is_none()) {
         return add_or_delete(&admin, target, shown.is_none()).await;
     }
@@ -244,7 +258,7 @@ async fn edit_object(cx: &Client, target: EditedObject) -> Outcome {
         request = request.sets(is_restated(exists(target.name()).name()), true);
     }
     // The patch replaces a whole list.
-    for (_, element) in target.differences().into_iter().filter(|it| it.0 == key && patch[key].is_array()) {
+    for (_, element) in target.possible_edits().into_iter().filter(|it| it.0 == key && patch[key].is_array()) {
         let value = element.is_present_in(&patch[key]);
         request = request.sets(is_restated(target.field(key, element).fact.name()), value);
     }
@@ -258,7 +272,7 @@ async fn add_or_delete(admin: &Admin<'_>, target: EditedObject, adds: bool) -> O
     let send = async {
         match target {
             _ if adds => target.patch(admin, target.original()).await,
-            Plain(kind, id) => {
+            CrudItem(kind, id) => {
                 admin.send_change(RemoveItem { kind: collection(kind), id: id.into() }, route(kind)).await
             }
             Section(name) => sections::remove(admin, name).await,
@@ -285,14 +299,14 @@ async fn apply(cx: &Client, target: EditedObject) -> Outcome {
             (ObjectKind::App, denials.chain([is_restricted(app), wants_factor(app), is_read_only(app)]).collect())
         }
         User(user) => (ObjectKind::User, vec![is_disabled(user), is_member(user, STAFF)]),
-        _ => (ObjectKind::Settings, vec![staff_policy(), role_policy()]),
+        _ => (ObjectKind::Settings, vec![staff_requires_mfa(), admins_require_mfa()]),
     };
     let Some(planned) = PlannedApply::new(&admin, kind, name, target.original(), overwrite).await? else {
         return Ok(());
     };
-    let is_repeated = !overwrite && planned.is_owned() && cx.expects(is_applied(name)) == Some(true);
-    facts.retain(|fact| cx.expects(fact.clone()) != Some(false));
-    for (key, difference) in target.differences() {
+    let is_repeated = !overwrite && planned.is_owned() && cx.expected_value(is_applied(name)) == Some(true);
+    facts.retain(|fact| cx.expected_value(fact.clone()) != Some(false));
+    for (key, difference) in target.possible_edits() {
         let field = target.field(key, difference);
         facts.extend((!is_repeated || field.stricter.is_none() && key != "email").then_some(field.fact));
     }

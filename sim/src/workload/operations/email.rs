@@ -16,7 +16,7 @@ const RETRY_MS: u64 = 61_000;
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("set-address", 1, "CALLER sets USER's email address", |cx| Box::pin(set_address(cx)))
         .for_users(LOCAL_USERS),
-    operation("change-address", 2, "USER requests a new email address", |cx| Box::pin(request_change(cx)))
+    operation("change-address", 2, "USER requests a new email address", |cx| Box::pin(request_email_change(cx)))
         .routine()
         .for_users(LOCAL_USERS),
     operation("confirm-address", 1, "a user confirms an email address", |cx| Box::pin(confirm_address(cx)))
@@ -34,7 +34,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     },
 ];
 
-static CONFIRMATION: CredentialType =
+static EMAIL_CONFIRMATION: CredentialType =
     CredentialType::new("confirmation link", CredentialKind::EmailLink, |cx, it| {
         Box::pin(async {
             match cx.is_http() {
@@ -72,7 +72,7 @@ async fn set_address(cx: &Client) -> Outcome {
         .await
 }
 
-async fn request_change(cx: &Client) -> Outcome {
+async fn request_email_change(cx: &Client) -> Outcome {
     let (session, email) = (cx.session_of(cx.user).await?, new_address(cx));
     let send = async {
         if cx.is_http() {
@@ -80,7 +80,7 @@ async fn request_change(cx: &Client) -> Outcome {
             return mailed_link(cx, &email, "/ui/confirm-email/").await;
         }
         Ok(cx
-            .try_execute(RequestEmailChange { session: cx.open(&session).await?, address: email })
+            .try_execute(RequestEmailChange { session: cx.open_session(&session).await?, address: email })
             .await?
             .link
             .address
@@ -90,10 +90,10 @@ async fn request_change(cx: &Client) -> Outcome {
     let url =
         cx.request_with(&session).needs(!forbids_address_changes()).replaces([pending.clone()]).send(send).await?;
     cx.record_issued(
-        CONFIRMATION
+        EMAIL_CONFIRMATION
             .issued_to(cx.user, last_segment(&url))
-            .of_sign_in()
-            .ends_with([pending, address(cx.user)])
+            .ends_with_sessions()
+            .revoked_with([pending, address(cx.user)])
             .requires(!forbids_address_changes())
             .with_lifetime(DAY_S),
     );
@@ -101,7 +101,7 @@ async fn request_change(cx: &Client) -> Outcome {
 }
 
 async fn confirm_address(cx: &Client) -> Outcome {
-    let link = cx.pick_of_type(&CONFIRMATION)?;
+    let link = cx.pick_of_type(&EMAIL_CONFIRMATION)?;
     let send = async {
         if !cx.is_http() {
             return cx
@@ -129,7 +129,7 @@ async fn use_forgot_password(cx: &Client) -> Outcome {
             .ok_or_else(|| OperationError::Refused("no email is sent".into()))
     };
     let url = cx.request().needs(is_active(user) & !has_role(user, ADMINS)).send(send).await?;
-    let link = LINK.issued_to(user, last_segment(&url)).of_sign_in().ends_with([address(user)]);
+    let link = LINK.issued_to(user, last_segment(&url)).ends_with_sessions().revoked_with([address(user)]);
     let link = Credential { is_limited: was_diverted && sections::is_mail_diverted(cx), ..link };
     cx.record_issued(link.requires(!has_role(user, ADMINS)).with_lifetime(DAY_S));
     Ok(())
@@ -141,7 +141,8 @@ async fn simulate_mail_outage(cx: &Client) -> Outcome {
     if server.mail_fault().is_some() {
         return Err(OperationError::Skipped("the mail server is already failing".into()));
     }
-    let fault = cx.choose(&[MailFault::Unconfirmed, MailFault::Defers(cx.choose(&["EHLO", "AUTH", "RCPT", "."]))]);
+    let fault =
+        cx.choose(&[MailFault::Unconfirmed, MailFault::TemporaryError(cx.choose(&["EHLO", "AUTH", "RCPT", "."]))]);
     *server.mail_fault() = Some(fault);
     let earlier = server.mail_attempts().clone();
     let requested = use_forgot_password(cx).await;
@@ -154,7 +155,7 @@ async fn simulate_mail_outage(cx: &Client) -> Outcome {
     cx.gateway().sleep(RETRY_MS).await;
     let mut counts = failed.iter().map(|message| attempts(message, &server.mail_attempts()));
     match fault {
-        MailFault::Defers(_) => {
+        MailFault::TemporaryError(_) => {
             verify(counts.all(|count| count > 1), "a deferred email is not sent again after a minute")?
         }
         MailFault::Unconfirmed => verify(counts.all(|count| count == 1), "an unconfirmed email is sent again")?,

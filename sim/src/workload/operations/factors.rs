@@ -19,10 +19,11 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("set-policy", 1, "CALLER changes the two-factor policy", |cx| Box::pin(set_policy(cx))),
 ];
 
-static TICKET: CredentialType = CredentialType::new("unfinished sign-in", CredentialKind::SignInTicket, |cx, it| {
-    Box::pin(async { cx.try_execute(ReadTicket { ticket: it.secret.clone().into() }).await.map(drop) })
-})
-.probe_only();
+static SIGN_IN_TICKET: CredentialType =
+    CredentialType::new("unfinished sign-in", CredentialKind::SignInTicket, |cx, it| {
+        Box::pin(async { cx.try_execute(ReadTicket { ticket: it.secret.clone().into() }).await.map(drop) })
+    })
+    .probe_only();
 
 pub(super) static TRUSTED_BROWSER: CredentialType =
     CredentialType::new("trusted browser", CredentialKind::TrustedBrowser, |cx, it| {
@@ -40,14 +41,15 @@ static PASSKEY: CredentialType =
         .probe_only();
 
 async fn present_factor(cx: &Client, user: &str, proof: FactorProof) -> Outcome {
-    let demand = DemandSecondFactor { session: cx.assume_session(user)?.session, is_permitted: false };
+    let demand = DemandSecondFactor { session: cx.synthetic_session(user)?.session, is_permitted: false };
     cx.try_execute(VerifySecondFactor { ticket: cx.try_execute(demand).await?.0, proof }).await.map(drop)
 }
 
 /// Completes a sign-in with a recovery code, since an authenticator app has only one code for every 30 seconds.
 pub(super) async fn second_factor(cx: &Client, user: &'static str, ticket: &str) -> Outcome<Arc<Credential>> {
-    let ticket =
-        cx.record_issued(TICKET.issued_to(user, ticket).of_sign_in().requires(UNKNOWN).with_lifetime(15 * MINUTE_S));
+    let ticket = cx.record_issued(
+        SIGN_IN_TICKET.issued_to(user, ticket).ends_with_sessions().requires(UNKNOWN).with_lifetime(15 * MINUTE_S),
+    );
     let (code, trusts) = (cx.latest_usable(&RECOVERY_CODE, user)?, !cx.one_in(3));
     let send = async {
         if cx.is_http() {
@@ -74,7 +76,7 @@ pub(super) async fn second_factor(cx: &Client, user: &'static str, ticket: &str)
         cx.record_issued(
             TRUSTED_BROWSER
                 .issued_to(user, trusted)
-                .of_sign_in()
+                .ends_with_sessions()
                 .requires(has_factor(user) | UNKNOWN)
                 .with_lifetime(30 * DAY_S),
         );
@@ -99,26 +101,26 @@ async fn add_authenticator(cx: &Client) -> Outcome {
                 cx.browse(&session, form).await?.text_between("<pre id=\"codes\">", "</pre>").unwrap_or_default();
             return Ok(codes.lines().map(|code| code.to_owned().into()).collect());
         }
-        let session = cx.open(&session).await?;
+        let session = cx.open_session(&session).await?;
         let started = cx.try_execute(SetUpAuthenticator { session: session.clone() }).await?;
         cx.try_execute(ConfirmAuthenticator { session, code: code(&started.secret)?, hidden: started.hidden }).await
     };
     // A first factor does not end the links that the user created.
-    let links = (cx.expects(has_factor(user)) != Some(false)).then(|| created_links(user));
+    let links = (cx.expected_value(has_factor(user)) != Some(false)).then(|| created_links(user));
     let request = cx.request_with(&session).sets(has_factor(user), true).revokes([sessions(user)]).may_revoke(links);
-    for code in request.may_revoke([recovery_codes(user)]).send(send).await?.iter().take(6) {
-        let scopes = [identity(user), factors(user), account_factors(cx), recovery_codes(user)];
-        cx.record_issued(RECOVERY_CODE.issued_to(user, code.as_str()).ends_with(scopes).requires(is_active(user)));
+    for code in request.may_revoke([recovery_codes_scope(user)]).send(send).await?.iter().take(6) {
+        let scopes = [identity(user), factors(user), factors_scope(cx), recovery_codes_scope(user)];
+        cx.record_issued(RECOVERY_CODE.issued_to(user, code.as_str()).revoked_with(scopes).requires(is_active(user)));
     }
     Ok(())
 }
 
 /// The factors of the account that has the user's name on this node. Another node may have another account.
-fn account_factors(cx: &Client) -> RevocationScope {
+fn factors_scope(cx: &Client) -> RevocationScope {
     factors(&format!("{:?}", cx.snapshot().view.user(cx.user).map(|user| user.sub)))
 }
 
-fn recovery_codes(user: &str) -> RevocationScope {
+fn recovery_codes_scope(user: &str) -> RevocationScope {
     RevocationScope(format!("the recovery codes of {user}"))
 }
 
@@ -135,7 +137,7 @@ async fn use_passkey(cx: &Client) -> Outcome {
     }
     let (session, key) = (cx.session_of(cx.user).await?, Key(cx.next_serial() as usize));
     let send = async {
-        let session = cx.open(&session).await?;
+        let session = cx.open_session(&session).await?;
         let options = cx.try_execute(BeginPasskeyRegistration { session: session.clone() }).await?;
         let answer = Ceremony::new(key, &options, "").for_registration().response();
         cx.try_execute(AddPasskey { session, name: String::new(), answer }).await
@@ -145,7 +147,7 @@ async fn use_passkey(cx: &Client) -> Outcome {
         PASSKEY
             .issued_to(cx.user, "")
             .with_details(key)
-            .ends_with([identity(cx.user), factors(cx.user), account_factors(cx)])
+            .revoked_with([identity(cx.user), factors(cx.user), factors_scope(cx)])
             .requires(is_active(cx.user)),
     );
     Ok(())
@@ -153,19 +155,19 @@ async fn use_passkey(cx: &Client) -> Outcome {
 
 async fn reset_factors(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
-    let route =
-        api_route(format!("DELETE users/{user}/factors"), Value::Null).or_page(format!("people/{user}/factors"));
+    let route = api_route(format!("DELETE users/{user}/factors"), Value::Null)
+        .or_console_page(format!("people/{user}/factors"));
     // An older member's reset does not cover concurrent changes of the factors.
     let request = admin.request().revokes(sign_out_scopes(user));
     let request = match cx.has_older_member() {
         true => request.sets(has_factor(user), None).renews(factors(user)),
-        false => request.sets(has_factor(user), false).replaces([factors(user)]).revokes([account_factors(cx)]),
+        false => request.sets(has_factor(user), false).replaces([factors(user)]).revokes([factors_scope(cx)]),
     };
     request.send(admin.send_change(ResetFactors { name: user.into() }, route)).await
 }
 
 async fn set_policy(cx: &Client) -> Outcome {
-    save_policies(&cx.admin().await?, cx.toggled_value(staff_policy()), cx.one_in(4)).await
+    save_policies(&cx.admin().await?, cx.toggled_value(staff_requires_mfa()), cx.one_in(4)).await
 }
 
 pub(super) async fn save_policies(admin: &admin::Admin<'_>, for_staff: bool, for_roles: bool) -> Outcome {
@@ -175,7 +177,7 @@ pub(super) async fn save_policies(admin: &admin::Admin<'_>, for_staff: bool, for
         "suspend_app_passwords": true,
     });
     let route = api_route("PATCH settings/policies", json!({ "values": values }));
-    let request = admin.request().sets(staff_policy(), for_staff).sets(role_policy(), for_roles);
+    let request = admin.request().sets(staff_requires_mfa(), for_staff).sets(admins_require_mfa(), for_roles);
     let question = SetPolicies { values, replaces: false, author: None };
     request
         .sets(suspends_app_passwords(), true)

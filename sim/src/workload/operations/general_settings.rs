@@ -8,7 +8,7 @@ use super::*;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("restrict-addresses", 1, "CALLER forbids or allows changes of email addresses", |cx| {
-        Box::pin(restrict_addresses(cx))
+        Box::pin(toggle_email_changes(cx))
     })
     .after(&["change-address"]),
     operation("set-lifetime", 1, "CALLER changes the lifetime of sessions", |cx| Box::pin(set_lifetime(cx))),
@@ -26,7 +26,7 @@ fn require_current_members(cx: &Client) -> Outcome {
     if cx.has_older_member() { Err(OperationError::Skipped("a member runs an older release".into())) } else { Ok(()) }
 }
 
-async fn restrict_addresses(cx: &Client) -> Outcome {
+async fn toggle_email_changes(cx: &Client) -> Outcome {
     require_current_members(cx)?;
     let (admin, forbids) = (cx.admin().await?, cx.toggled_value(forbids_address_changes()));
     let save = sections::patch_section(&admin, "accounts", json!({ "allow_email_change": forbids.then_some(false) }));
@@ -41,14 +41,14 @@ async fn set_lifetime(cx: &Client) -> Outcome {
     admin.request().sets(is_edited("lifetimes"), true).send(save).await?;
     // Another change may have arrived in the meantime.
     let shown = sections::read(&cx.snapshot().view, "lifetimes").and_then(|it| it["session_minutes"].as_u64());
-    let session = cx.assume_session(ROOT)?.session;
+    let session = cx.synthetic_session(ROOT)?.session;
     let minutes = session.expires.distance(session.began).as_secs() / MINUTE_S;
     verify(shown.is_none_or(|shown| shown == minutes), "a new session does not have the cluster's lifetime")
 }
 
 async fn shorten_retention(cx: &Client) -> Outcome {
     let operator = Admin { cx, credential: None };
-    let token = api_tokens::create_with(&operator, ROOT, TokenRole::Admin, &[TokenGrant::Settings]).await?;
+    let token = api_tokens::create_with_grants(&operator, ROOT, TokenRole::Admin, &[TokenGrant::Settings]).await?;
     let admin = Admin { cx, credential: Some(token) };
     let save = sections::patch_section(&admin, "audit", json!({ "retention_days": 30 }));
     ignore_refusal(admin.request().privileged_if(true.into()).send(save).await)

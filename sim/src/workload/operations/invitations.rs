@@ -16,7 +16,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .for_users(&["jan", "jana"]),
 ];
 
-/// Its details are its ID.
+/// A reusable invitation. The credential's details contain its ID.
 static INVITATION: CredentialType = CredentialType::new("invitation", CredentialKind::UserInvitation, |cx, it| {
     Box::pin(async {
         match cx.is_http() {
@@ -38,8 +38,8 @@ async fn create(cx: &Client) -> Outcome {
     let invitation = INVITATION
         .issued_to("", last_segment(&url))
         .with_details(id)
-        .ends_with([cluster_scope()])
-        .ends_with(admin.link_scopes());
+        .revoked_with([cluster_scope()])
+        .revoked_with(admin.link_scopes());
     cx.record_issued(invitation.requires(admin.is_permitted(false.into())).with_lifetime(lifetime.as_secs()));
     Ok(())
 }
@@ -47,8 +47,8 @@ async fn create(cx: &Client) -> Outcome {
 async fn revoke_invitation(cx: &Client) -> Outcome {
     let (admin, invitation) = (cx.admin().await?, cx.pick_of_type(&INVITATION)?);
     let id: &String = invitation.details();
-    let route =
-        api_route(format!("DELETE invitations/{id}"), Value::Null).or_page(format!("invitations/{id}/revoke"));
+    let route = api_route(format!("DELETE invitations/{id}"), Value::Null)
+        .or_console_page(format!("invitations/{id}/revoke"));
     admin
         .request()
         .revokes([invitation.scope()])

@@ -111,7 +111,7 @@ async fn connect(cx: &Client) -> Outcome {
     let bound = cx.request_with(&credential).needs(condition).send(bind(cx, &credential)).await?;
     // A connection that was rejected during a suspension stays anonymous.
     let connection = CONNECTION.issued_to(user, "").with_details(bound).for_app(MAIL, true).requires(UNKNOWN);
-    cx.record_issued(connection.ends_with(credential.scopes.clone()));
+    cx.record_issued(connection.revoked_with(credential.scopes.clone()));
     Ok(())
 }
 
@@ -125,8 +125,8 @@ async fn list_users(cx: &Client) -> Outcome {
     let dns = cx.request().needs(exists(MAIL)).send(exchange).await?;
     for user in USERS {
         let (is_listed, is_admitted) =
-            (dns.contains(&user_dn(MAIL, user)), is_active(user) & !is_locked(user) & is_assigned(user, MAIL));
-        cx.implies(
+            (dns.contains(&user_dn(MAIL, user)), is_active(user) & !is_locked(user) & has_app_access(user, MAIL));
+        cx.response_implies(
             is_admitted.equals(is_listed),
             format!("{user} is {}", if is_listed { "listed" } else { "missing" }),
         );

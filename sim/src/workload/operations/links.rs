@@ -1,6 +1,6 @@
 //! Workload operations in which administrators and the help desk create password reset links, and users open them.
 
-use symbolon_core::login::{LinkPurpose, MakeLink, ReadLink, UseLink};
+use symbolon_core::login::{LinkPurpose, MakeLink, ReadLink, SetPasswordByLink};
 
 use super::admin::Response;
 use super::*;
@@ -16,13 +16,13 @@ pub(super) const OPERATIONS: &[Operation] = &[
 pub(super) static LINK: CredentialType = CredentialType::new("reset link", CredentialKind::Link, |cx, it| {
     Box::pin(async {
         match cx.is_http() {
-            true => cx.send(from_browser(it, get("/ui/link"))).await.map(drop),
+            true => cx.send(with_link_cookie(it, get("/ui/link"))).await.map(drop),
             false => cx.try_execute(ReadLink { link: it.secret.clone().into(), session: None }).await.map(drop),
         }
     })
 });
 
-fn from_browser(link: &Credential, request: HttpRequest) -> HttpRequest {
+fn with_link_cookie(link: &Credential, request: HttpRequest) -> HttpRequest {
     HttpRequest { cookie: Some(format!("symbolon_link={}", link.secret)), ..request }
 }
 
@@ -36,7 +36,7 @@ pub(super) async fn create(cx: &Client) -> Outcome {
     };
     // The help desk does not see a link that can be emailed.
     let Some(url) = url else { return Ok(()) };
-    let link = LINK.issued_to(user, last_segment(&url)).of_sign_in().ends_with(admin.link_scopes());
+    let link = LINK.issued_to(user, last_segment(&url)).ends_with_sessions().revoked_with(admin.link_scopes());
     let has_grant = Condition::from(admin.credential.as_ref().is_none_or(|it| !it.is_limited_token()));
     cx.record_issued(
         link.requires(admin.is_permitted(has_no_role(user)) & (has_grant | has_no_role(user))).with_lifetime(DAY_S),
@@ -50,13 +50,13 @@ async fn set_password(cx: &Client) -> Outcome {
         if !cx.is_http() {
             let (user, password) = (link.user.into(), secret.clone().into());
             return cx
-                .try_execute(UseLink { link: link.secret.clone().into(), user, session: None, password })
+                .try_execute(SetPasswordByLink { link: link.secret.clone().into(), user, session: None, password })
                 .await
                 .map(drop);
         }
-        let page = cx.send(from_browser(&link, get("/ui/link"))).await?;
+        let page = cx.send(with_link_cookie(&link, get("/ui/link"))).await?;
         let form = page.form("/ui/link").map_err(|_| OperationError::Refused(page.redacted_summary()))?;
-        let page = cx.send(from_browser(&link, form.submit("/ui/link", &[("new", &secret)]))).await?;
+        let page = cx.send(with_link_cookie(&link, form.submit("/ui/link", &[("new", &secret)]))).await?;
         page.cookie("symbolon_session").map(drop).ok_or_else(|| OperationError::Inconclusive(page.redacted_summary()))
     };
     cx.request_with(&link).needs(!has_factor(link.user)).sets_password(link.user).send(send).await?;

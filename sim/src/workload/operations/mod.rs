@@ -5,16 +5,17 @@ mod admin;
 mod api_tokens;
 mod app_passwords;
 mod apps;
-mod authority;
 mod cluster;
 mod console;
 mod edits;
 mod email;
+mod escalation;
 mod factors;
 mod general_settings;
 mod invitations;
 mod ldap;
 mod links;
+mod lost_updates;
 mod oauth;
 mod procedures;
 mod providers;
@@ -24,7 +25,6 @@ mod sections;
 mod services;
 mod sessions;
 mod sites;
-mod stale;
 mod users;
 mod why;
 
@@ -34,8 +34,8 @@ use serde_json::{Value, json};
 use symbolon_core::state::CredentialKind;
 
 use self::admin::api_route;
-pub(super) use self::authority::edit_admin_group;
 pub(super) use self::cluster::observe_recovery;
+pub(super) use self::escalation::edit_admin_group;
 pub(super) use self::providers::provider_settings;
 use super::client::{Client, OperationError, OperationFuture, Outcome, ToOperationError};
 use super::credential::*;
@@ -48,8 +48,8 @@ use crate::scripts::http::{get, post_encoded, post_form, string_field};
 use crate::scripts::{DAY_S, HOUR_S, MINUTE_S};
 
 /// The operations of each file.
-const FEATURES: &[&[Operation]] = &[
-    GENERAL,
+const FEATURE_OPERATIONS: &[&[Operation]] = &[
+    GENERAL_OPERATIONS,
     api_tokens::OPERATIONS,
     app_passwords::OPERATIONS,
     apps::OPERATIONS,
@@ -72,7 +72,7 @@ const FEATURES: &[&[Operation]] = &[
     users::OPERATIONS,
 ];
 
-const GENERAL: &[Operation] = &[
+const GENERAL_OPERATIONS: &[Operation] = &[
     operation("populate", 0, "the operator creates the missing users and apps", |cx| Box::pin(create_population(cx))),
     operation("present", 0, "USER presents earlier credentials", |cx| Box::pin(present_credentials(cx)))
         .for_users(USERS),
@@ -119,13 +119,14 @@ const fn operation(
 
 impl Operation {
     pub fn all() -> impl Iterator<Item = &'static Operation> {
-        let administrative = [authority::OPERATIONS, edits::OPERATIONS, sections::OPERATIONS, stale::OPERATIONS];
+        let administrative =
+            [escalation::OPERATIONS, edits::OPERATIONS, sections::OPERATIONS, lost_updates::OPERATIONS];
         Operation::for_mixed_plans().chain(administrative.into_iter().flatten())
     }
 
     /// The operations from which mixed plans and races choose. Only administrative races use the others.
     pub fn for_mixed_plans() -> impl Iterator<Item = &'static Operation> {
-        FEATURES.iter().copied().flatten()
+        FEATURE_OPERATIONS.iter().copied().flatten()
     }
 
     pub fn procedures() -> &'static [Operation] {
@@ -167,18 +168,18 @@ impl Operation {
 
 async fn create_population(cx: &Client) -> Outcome {
     let admin = cx.admin().await?;
-    if cx.expects(exists(AUDITOR)) != Some(true) {
+    if cx.expected_value(exists(INTROSPECTOR)) != Some(true) {
         apps::define_scopes(&admin).await?;
         for group in [STAFF, HELPERS] {
             users::add_group(&admin, group).await?;
         }
     }
-    if cx.expects(suspends_app_passwords()) != Some(true) && !cx.has_older_member() {
+    if cx.expected_value(suspends_app_passwords()) != Some(true) && !cx.has_older_member() {
         ignore_refusal(factors::save_policies(&admin, false, false).await)?;
     }
-    for name in [AUDITOR].iter().chain(LOCAL_USERS).chain(APPS) {
+    for name in [INTROSPECTOR].iter().chain(LOCAL_USERS).chain(APPS) {
         let outcome = match LOCAL_USERS.contains(name) {
-            _ if cx.expects(exists(name)) == Some(true) => continue,
+            _ if cx.expected_value(exists(name)) == Some(true) => continue,
             true => users::add_user(&admin, name).await,
             false => apps::add(&admin, name).await,
         };

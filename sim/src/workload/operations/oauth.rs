@@ -13,7 +13,7 @@ use crate::scripts::http::with_json;
 use crate::scripts::keys::unverified_claims;
 
 pub(super) const CLIENTS: &[&str] = &[WIKI, PHONE, AGENT];
-pub(super) const ACCESS_S: u64 = 2 * HOUR_S;
+pub(super) const ACCESS_TTL_S: u64 = 2 * HOUR_S;
 const VERIFIER: &str = "the-same-verifier-for-every-code-of-a-simulated-app";
 /// An MCP client that identifies itself with a metadata document, and its redirect URI.
 const MCP_CLIENT: (&str, &str) = ("https://agent.example/client.json", "https://agent.example/back");
@@ -22,7 +22,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("authorize", 8, "USER signs in to APP", |cx| Box::pin(sign_in_to_app(cx)))
         .routine()
         .for_users(USERS)
-        .for_apps(&[WIKI, PHONE, AGENT, TOOLS]),
+        .for_apps(&[WIKI, PHONE, AGENT, MCP_SERVER]),
     operation("redeem", 2, "an app redeems a new or used code", |cx| {
         Box::pin(async { redeem(cx, &cx.pick_of_type(&CODE)?).await })
     })
@@ -39,7 +39,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("service-token", 1, "APP gets a token for itself", |cx| Box::pin(service_token(cx)))
         .routine()
         .for_apps(&[WIKI]),
-    operation("wrong-secret", 2, "an app sends a wrong secret", |cx| Box::pin(wrong_secret(cx))).routine(),
+    operation("wrong-secret", 2, "an app sends a wrong secret", |cx| Box::pin(try_wrong_secret(cx))).routine(),
     operation("register", 1, "an access token of APP registers an app", |cx| Box::pin(register_client(cx)))
         .after(&["authorize"])
         .for_apps(&[WIKI]),
@@ -63,7 +63,7 @@ pub(super) static ACCESS_TOKEN: CredentialType =
 
 static CONSENT: CredentialType = CredentialType::new("consent", CredentialKind::Consent, |cx, it| {
     Box::pin(async {
-        redirect_url(cx.execute(Authorize::new(&it.secret, Some(cx.assume_session(it.user)?.cookie))).await?)
+        redirect_url(cx.execute(Authorize::new(&it.secret, Some(cx.synthetic_session(it.user)?.cookie))).await?)
             .map(drop)
     })
 })
@@ -99,12 +99,12 @@ impl Grant {
 
     fn credential(&self, of: &'static CredentialType, secret: &str) -> Credential {
         let (user, is_mfa) = (self.session.user, self.session.is_mfa());
-        let mut credential = of.issued_to(user, secret).ends_with([self.scope.clone()]).with_details(self.clone());
+        let mut credential = of.issued_to(user, secret).revoked_with([self.scope.clone()]).with_details(self.clone());
         credential = credential.requires(self.session.has_known_factors() | may_use(user, self.app, false));
         if self.app == AGENT {
             // Without the MCP server, its URL is an ordinary audience.
-            let server = !exists(TOOLS) & UNKNOWN | may_use(user, TOOLS, is_mfa);
-            credential = credential.ends_with([whole_app(TOOLS), access(user, TOOLS)]).requires(server);
+            let server = !exists(MCP_SERVER) & UNKNOWN | may_use(user, MCP_SERVER, is_mfa);
+            credential = credential.revoked_with([whole_app(MCP_SERVER), access(user, MCP_SERVER)]).requires(server);
         }
         let is_online = !self.is_offline && of.name != ACCESS_TOKEN.name;
         if is_online { credential.bound_to_session(&self.session) } else { credential }.for_app(self.app, is_mfa)
@@ -115,16 +115,17 @@ impl Grant {
         let access = string_field(reply, "access_token")?;
         let key = [signing_key(&token_kid(&access))];
         if unverified_claims(&access)["scope"].as_str().is_some_and(|scope| scope.contains("write")) {
-            let is_server_limited = Condition::from(self.app == AGENT) & exists(TOOLS) & is_read_only(TOOLS);
-            cx.implies(!is_server_limited, "a token has the scope write");
+            let is_server_limited =
+                Condition::from(self.app == AGENT) & exists(MCP_SERVER) & is_read_only(MCP_SERVER);
+            cx.response_implies(!is_server_limited, "a token has the scope write");
         }
-        let access = self.credential(&ACCESS_TOKEN, &access).ends_with(key.clone());
-        let lifetime_s = reply["expires_in"].as_u64().unwrap_or_default().min(ACCESS_S);
-        cx.record_issued(access.requires(exists(AUDITOR) | UNKNOWN).with_lifetime(lifetime_s));
+        let access = self.credential(&ACCESS_TOKEN, &access).revoked_with(key.clone());
+        let lifetime_s = reply["expires_in"].as_u64().unwrap_or_default().min(ACCESS_TTL_S);
+        cx.record_issued(access.requires(exists(INTROSPECTOR) | UNKNOWN).with_lifetime(lifetime_s));
 
         if let Some(token) = reply["refresh_token"].as_str() {
             cx.record_issued(
-                self.credential(&REFRESH_TOKEN, token).ends_with(key).with_lifetime_range(7 * DAY_S..29 * DAY_S),
+                self.credential(&REFRESH_TOKEN, token).revoked_with(key).with_lifetime_range(7 * DAY_S..29 * DAY_S),
             );
         }
         Ok(())
@@ -138,13 +139,13 @@ pub(super) fn token_kid(token: &str) -> String {
 
 /// The client ID and the redirect URI with which users reach an app.
 fn client_and_redirect(app: &str) -> (&str, &str) {
-    if app == TOOLS { MCP_CLIENT } else { (app, REDIRECT_URI) }
+    if app == MCP_SERVER { MCP_CLIENT } else { (app, REDIRECT_URI) }
 }
 
 /// An app's request with its credentials, for HTTP and for the core.
 fn authenticated_request(app: &str, secret: &str, path: &str, form: &str) -> Outcome<(HttpRequest, ClientRequest)> {
     let form = format!("client_id={}&{form}", client_and_redirect(app).0);
-    let authorization = (![PHONE, TOOLS].contains(&app)).then(|| basic_auth_header(app, secret));
+    let authorization = (![PHONE, MCP_SERVER].contains(&app)).then(|| basic_auth_header(app, secret));
     let core_request = ClientRequest::new(authorization.as_deref(), Form::parse(form.as_bytes())?);
     Ok((HttpRequest { authorization, ..post_encoded(path, form) }, core_request))
 }
@@ -163,7 +164,8 @@ pub(super) async fn request_tokens(cx: &Client, app: &str, form: &str) -> Outcom
 }
 
 async fn introspect(cx: &Client, secret: &str, token: &str) -> Outcome {
-    let (request, core_request) = authenticated_request(AUDITOR, secret, "/introspect", &format!("token={token}"))?;
+    let (request, core_request) =
+        authenticated_request(INTROSPECTOR, secret, "/introspect", &format!("token={token}"))?;
     let reply = if cx.is_http() {
         cx.send(request).await?.json()?
     } else {
@@ -180,7 +182,7 @@ async fn use_access_token(cx: &Client, token: &Credential) -> Outcome {
     }
 }
 
-fn with_code(url: String) -> Outcome<String> {
+fn require_code(url: String) -> Outcome<String> {
     match query_param(&url, "error") {
         Some(error) if error == "temporarily_unavailable" => Err(OperationError::Unavailable(error)),
         error => refuse_unless(query_param(&url, "code").is_some(), error.unwrap_or("no code".into())).map(|()| url),
@@ -190,7 +192,7 @@ fn with_code(url: String) -> Outcome<String> {
 /// The URL with which the browser takes a code to the app.
 pub(super) fn redirect_url(response: Authorization) -> Outcome<String> {
     Err(match response {
-        Authorization::Back(url) => return with_code(url),
+        Authorization::Back(url) => return require_code(url),
         Authorization::NotNow(why) => OperationError::Unavailable(why.into()),
         Authorization::Broken { problem, .. } => OperationError::Refused(problem.into()),
         Authorization::Barred(_) => OperationError::Refused("access is denied".into()),
@@ -212,7 +214,7 @@ pub(super) async fn authorize(cx: &Client, session: &Credential, query: &str) ->
             page = cx.browse(session, form.submit("/ui/consent", &[("answer", "allow")])).await?;
             page = cx.browse(session, get(&page.next_url().unwrap_or_default())).await?;
         }
-        return Ok((with_code(page.next_url().unwrap_or_default())?, is_asked));
+        return Ok((require_code(page.next_url().unwrap_or_default())?, is_asked));
     }
     let cookie = || session.secret.clone().into();
     match cx.execute(Authorize::new(query, Some(cookie()))).await? {
@@ -228,7 +230,7 @@ pub(super) async fn authorize(cx: &Client, session: &Credential, query: &str) ->
 async fn sign_in_to_app(cx: &Client) -> Outcome {
     let (user, app, grant) = (cx.user, cx.app, Grant::new(cx, cx.session_of(cx.user).await?));
     let ((client, back), scope) = (client_and_redirect(app), grant.scopes(cx));
-    let resource = if app == TOOLS { format!("&resource={MCP_URL}") } else { String::new() };
+    let resource = if app == MCP_SERVER { format!("&resource={MCP_URL}") } else { String::new() };
     let pkce = format!("code_challenge={}&code_challenge_method=S256", pkce_challenge(VERIFIER));
     let query = format!("client_id={client}&redirect_uri={back}&response_type=code&scope={scope}&{pkce}{resource}");
     why::compare_authorization(cx, &grant.session, app, &query)?;
@@ -237,14 +239,14 @@ async fn sign_in_to_app(cx: &Client) -> Outcome {
     let consent = RevocationScope(format!("the consent of {user} for {app}"));
     let request = cx.request_with(&grant.session).needs(exists(app) & may_use(user, app, grant.session.is_mfa()));
     let (url, is_asked) =
-        request.renews(consent.clone()).even_if_refused().send(authorize(cx, &grant.session, &prompted)).await?;
+        request.renews(consent.clone()).applies_if_refused().send(authorize(cx, &grant.session, &prompted)).await?;
     if !is_asked {
-        cx.left_unchanged(&consent);
+        cx.retract_revocation(&consent);
     } else if app == WIKI {
-        cx.record_issued(CONSENT.issued_to(user, &query).for_app(app, false).ends_with([consent]));
+        cx.record_issued(CONSENT.issued_to(user, &query).for_app(app, false).revoked_with([consent]));
     }
     let code = grant.credential(&CODE, &query_param(&url, "code").unwrap_or_default());
-    let code = cx.record_issued(code.ends_with([signing_key("any")]).with_lifetime(50));
+    let code = cx.record_issued(code.revoked_with([signing_key("any")]).with_lifetime(50));
     if cx.one_in(5) { Ok(()) } else { redeem(cx, &code).await }
 }
 
@@ -259,23 +261,24 @@ fn refresh_form(token: &Credential) -> String {
 
 async fn redeem(cx: &Client, code: &Arc<Credential>) -> Outcome {
     let grant: &Grant = code.details();
-    let request = cx.request_with(code).and_nothing_else().needs_peers(cx.snapshot().view.config.tokens.strict_codes);
+    let request =
+        cx.request_with(code).otherwise_succeeds().needs_peers(cx.snapshot().view.config.tokens.strict_codes);
     // A second redemption revokes the grant.
-    let request = request.revokes([code.scope()]).may_revoke([grant.scope.clone()]).even_if_refused();
+    let request = request.revokes([code.scope()]).may_revoke([grant.scope.clone()]).applies_if_refused();
     grant.record_tokens(cx, &request.send(request_tokens(cx, code.app, &redemption_form(code))).await?)
 }
 
 async fn refresh(cx: &Client) -> Outcome {
     let token = cx.latest_usable(&REFRESH_TOKEN, cx.user)?;
-    let mut request = cx.request_with(&token).and_nothing_else();
-    let rotates = [PHONE, TOOLS].contains(&token.app);
+    let mut request = cx.request_with(&token).otherwise_succeeds();
+    let rotates = [PHONE, MCP_SERVER].contains(&token.app);
     if rotates {
         cx.mark_spent(&token);
         request = request.may_revoke([token.scope()]);
     }
     let mut reply = request.send(request_tokens(cx, token.app, &refresh_form(&token))).await?;
     if reply["scope"].as_str().is_some_and(|scope| scope.contains("write")) {
-        cx.implies(!is_read_only(token.app), "a refreshed token has the scope write");
+        cx.response_implies(!is_read_only(token.app), "a refreshed token has the scope write");
     }
     if !rotates {
         reply["refresh_token"].take();
@@ -292,7 +295,7 @@ async fn revoke(cx: &Client) -> Outcome {
     let send = async {
         if cx.is_http() { cx.send(request).await.map(drop) } else { cx.try_execute(Revoke::new(core_request)).await }
     };
-    cx.request_with(&token).hides_refusal().even_if_refused().revokes([scope]).send(send).await
+    cx.request_with(&token).hides_refusal().applies_if_refused().revokes([scope]).send(send).await
 }
 
 async fn approve_device(cx: &Client) -> Outcome {
@@ -301,8 +304,9 @@ async fn approve_device(cx: &Client) -> Outcome {
     let send = async {
         let codes =
             cx.try_execute(AuthorizeDevice { presentation: core_request, address: "192.0.2.1".into() }).await?;
-        let session = cx.open(&grant.session).await?;
-        cx.try_execute(AnswerDevice { typed: codes.user_code, client: cx.app.into(), session, allows: true }).await?;
+        let session = cx.open_session(&grant.session).await?;
+        cx.try_execute(DecideDeviceRequest { typed: codes.user_code, client: cx.app.into(), session, allows: true })
+            .await?;
         request_tokens(cx, cx.app, &format!("grant_type={DEVICE_GRANT}&device_code={}", codes.device_code)).await
     };
     let request = cx.request_with(&grant.session).needs(may_use(cx.user, cx.app, grant.session.is_mfa()));
@@ -313,18 +317,20 @@ async fn service_token(cx: &Client) -> Outcome {
     let reply =
         cx.request().needs(exists(cx.app)).send(request_tokens(cx, cx.app, "grant_type=client_credentials")).await?;
     let token = string_field(&reply, "access_token")?;
-    let mut credential = ACCESS_TOKEN.issued_to("", &token).ends_with([
+    let mut credential = ACCESS_TOKEN.issued_to("", &token).revoked_with([
         cluster_scope(),
         whole_app(cx.app),
         signing_key(&token_kid(&token)),
     ]);
     credential.app = cx.app;
-    cx.record_issued(credential.requires(exists(cx.app) & exists(AUDITOR) | UNKNOWN).with_lifetime(ACCESS_S));
+    cx.record_issued(
+        credential.requires(exists(cx.app) & exists(INTROSPECTOR) | UNKNOWN).with_lifetime(ACCESS_TTL_S),
+    );
     Ok(())
 }
 
-async fn wrong_secret(cx: &Client) -> Outcome {
-    let request = cx.request().needs(false.into()).and_nothing_else();
+async fn try_wrong_secret(cx: &Client) -> Outcome {
+    let request = cx.request().needs(false.into()).otherwise_succeeds();
     ignore_refusal(request.send(introspect(cx, "a wrong secret", "token")).await)
 }
 

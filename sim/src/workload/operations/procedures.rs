@@ -302,7 +302,7 @@ impl ProcedureRunner<'_> {
             .extend((request.path.starts_with("/ui/") && !has_origin).then(|| ("origin", ISSUER.to_owned())));
         if request.path == "settings/policies" {
             // Procedures save no other policy.
-            terms = terms.sets(staff_policy(), true).sets(role_policy(), None);
+            terms = terms.sets(staff_requires_mfa(), true).sets(admins_require_mfa(), None);
         }
         if !request.path.starts_with('/') {
             request.path.insert_str(0, "/api/admin/");
@@ -324,7 +324,7 @@ impl ProcedureRunner<'_> {
                 .map_err(|_| OperationError::Unanswered)?;
             let page = &*self.page.insert(Page::new(&request, reply));
             if !is_for_site && page.status != 502 {
-                responses::check(&request, page, None).map_err(|error| error.context(page.summary()))?;
+                responses::check_response(&request, page, None).map_err(|error| error.context(page.summary()))?;
             }
             let is_sent_away = ["/ui/sign-in", "/ui/account", "/ui/my-apps"].iter().any(|path| page.leads_to(path));
             match page.status {

@@ -15,18 +15,18 @@ use crate::scripts::providers::upstream_settings;
 
 const PROVIDER: &str = "sso";
 /// The provider's group that is mapped to the administrators.
-const OPERATORS: &str = "operators";
+const UPSTREAM_ADMIN_GROUP: &str = "operators";
 
 pub(super) const OPERATIONS: &[Operation] =
     &[operation("recheck", 3, "a recheck finds USER locked, or the directory fails", |cx| {
         Box::pin(recheck_directory(cx))
     })
     .after(&["sign-in"])
-    .for_users(&[EMPLOYEE])];
+    .for_users(&[DIRECTORY_USER])];
 
 pub(in crate::workload) fn provider_settings() -> Upstream {
     let mut provider = upstream_settings(PROVIDER);
-    provider.groups.push((OPERATORS.into(), ADMINS.into()));
+    provider.groups.push((UPSTREAM_ADMIN_GROUP.into(), ADMINS.into()));
     provider
 }
 
@@ -44,16 +44,17 @@ pub(super) async fn sign_in_at_provider(
     let (age_s, fails) = (cx.choose(&[Some(0), Some(0), Some(0), Some(DAY_S), None]), cx.one_in(10));
     browser.is_present = age_s == Some(0);
     let callback = |url: &str| {
-        let mut token = Jwt::new(&cx.snapshot(), PROVIDER_URL, GUEST)
+        let mut token = Jwt::new(&cx.snapshot(), PROVIDER_URL, UPSTREAM_USER)
             .with_claim("aud", "symbolon")
             .with_claim("nonce", query_param(url, "nonce"));
         age_s
             .iter()
             .for_each(|age_s| token.claims["auth_time"] = json!(cx.now().wall.seconds().saturating_sub(*age_s)));
         if is_admin {
-            token.claims["groups"] = json!([OPERATORS]);
+            token.claims["groups"] = json!([UPSTREAM_ADMIN_GROUP]);
         }
-        let code = if fails { "fail".into() } else { token.with_claim("preferred_username", GUEST).to_signed() };
+        let code =
+            if fails { "fail".into() } else { token.with_claim("preferred_username", UPSTREAM_USER).to_signed() };
         format!("code={code}&state={}", query_param(url, "state").unwrap_or_default())
     };
     let send = async {
@@ -77,21 +78,24 @@ pub(super) async fn sign_in_at_provider(
             )
             .await
     };
-    let mut request = cx.request().needs(!is_disabled(GUEST) & Condition::from(!fails));
+    let mut request = cx.request().needs(!is_disabled(UPSTREAM_USER) & Condition::from(!fails));
     if is_admin {
         // The promotion removes an exposed password.
-        request = request.may_revoke([password(GUEST)]).may_revoke(sign_out_scopes(GUEST));
+        request = request.may_revoke([password(UPSTREAM_USER)]).may_revoke(sign_out_scopes(UPSTREAM_USER));
     }
-    request = request.sets(is_member(GUEST, ADMINS), is_admin);
-    request.sets(exists(GUEST), true).sets(has_recent_sign_in(), true).send(send).await
+    request = request.sets(is_member(UPSTREAM_USER, ADMINS), is_admin);
+    request.sets(exists(UPSTREAM_USER), true).sets(has_recent_sign_in(), true).send(send).await
 }
 
 pub(super) async fn sign_in_at_directory(cx: &Client, browser: &Browser) -> Outcome<SignInProgress> {
-    let request =
-        cx.request().needs(!is_disabled(EMPLOYEE)).sets(exists(EMPLOYEE), true).sets(is_locked(EMPLOYEE), false);
+    let request = cx
+        .request()
+        .needs(!is_disabled(DIRECTORY_USER))
+        .sets(exists(DIRECTORY_USER), true)
+        .sets(is_locked(DIRECTORY_USER), false);
     request
-        .sets(is_member(EMPLOYEE, HELPERS), None)
-        .send(enter_password(cx, EMPLOYEE, DIRECTORY_PASSWORD, browser))
+        .sets(is_member(DIRECTORY_USER, HELPERS), None)
+        .send(enter_password(cx, DIRECTORY_USER, DIRECTORY_PASSWORD, browser))
         .await
 }
 
@@ -117,17 +121,17 @@ async fn recheck_directory(cx: &Client) -> Outcome {
         Ok(cx
             .execute(RecheckUser {
                 user,
-                answer: state.respond_to_query(&DirectoryQuery::Person { subject: EMPLOYEE.into() }),
+                answer: state.respond_to_query(&DirectoryQuery::Person { subject: DIRECTORY_USER.into() }),
             })
             .await?
             == symbolon_core::login::RecheckOutcome::Revoked)
     };
     if state != EmployeeLocked {
         // An account that is already known to be locked may be revoked again.
-        let ended = (cx.expects(is_locked(EMPLOYEE)) != Some(false)).then(|| sessions(EMPLOYEE));
+        let ended = (cx.expected_value(is_locked(DIRECTORY_USER)) != Some(false)).then(|| sessions(DIRECTORY_USER));
         return cx.request().may_revoke(ended).send(send).await.map(drop);
     }
-    let request = cx.request().changes(is_locked(EMPLOYEE), true).revokes(sign_out_scopes(EMPLOYEE));
+    let request = cx.request().changes(is_locked(DIRECTORY_USER), true).revokes(sign_out_scopes(DIRECTORY_USER));
     request
         .send(async { send.await?.then_some(()).ok_or(OperationError::Inconclusive("no user is signed out".into())) })
         .await

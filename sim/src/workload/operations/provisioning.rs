@@ -53,7 +53,7 @@ async fn apply(cx: &Client) -> Outcome {
     let planned = PlannedApply::new(&admin, ObjectKind::User, user, json!({ "groups": [STAFF] }), overwrite).await?;
     let Some(planned) = planned else { return Ok(()) };
     // The pipeline's files have the same configuration name. They grant a role, and set the profile.
-    let replaces_files = cx.expects(is_applied(user)) != Some(false);
+    let replaces_files = cx.expected_value(is_applied(user)) != Some(false);
     let mut request = admin.request().privileged_if(is_applied(user)).sets(is_applied(user), false);
     request = request.sets(is_member(user, STAFF), overwrite.then_some(true)).may_edit(EditedObject::User(user));
     request = request.may_revoke(replaces_files.then(|| address(user))).sets(is_edited(user), true);
@@ -96,7 +96,7 @@ impl PlannedApply {
                 .clone()
         } else {
             let run = planned.run(admin.actor().await?);
-            let plan = admin.cx.snapshot().read(|on| apply::plan(on, &run, &[planned.object()]));
+            let plan = admin.cx.snapshot().call_core(|on| apply::plan(on, &run, &[planned.object()]));
             let steps = plan.map_err(|refusal| refusal.to_operation_error())?.steps;
             json!(steps.first().map(|(_, step)| json!({ "action": step.action.name(), "digest": step.digest })))
         };

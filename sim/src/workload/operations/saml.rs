@@ -10,9 +10,10 @@ use super::*;
 use crate::scripts::http::saml::deflate;
 
 pub(super) const ENTITY_ID: &str = "https://payroll.example/metadata";
-pub(super) const ACS: &str = "https://payroll.example/acs";
-const MULTI_FACTOR: &str = "https://refeds.org/profile/mfa";
-const AUTHN_CONTEXT_CLASSES: [&str; 4] = ["", "", MULTI_FACTOR, "urn:oasis:names:tc:SAML:2.0:ac:classes:Password"];
+pub(super) const ACS_URL: &str = "https://payroll.example/acs";
+const MFA_CONTEXT_CLASS: &str = "https://refeds.org/profile/mfa";
+const AUTHN_CONTEXT_CLASSES: [&str; 4] =
+    ["", "", MFA_CONTEXT_CLASS, "urn:oasis:names:tc:SAML:2.0:ac:classes:Password"];
 
 pub(super) const OPERATIONS: &[Operation] =
     &[operation("saml-sign-in", 4, "USER or another user signs in to APP with SAML", |cx| Box::pin(sign_in(cx)))
@@ -33,7 +34,7 @@ async fn request_assertion(cx: &Client, session: &Credential, class: &str) -> Ou
         );
         let query = serde_urlencoded::to_string([("SAMLRequest", STANDARD.encode(deflate(&xml)))])?;
         let page = cx.browse(session, get(&format!("/saml/{PAYROLL}/sso?{query}"))).await?;
-        return Ok(page.form(ACS)?.get("SAMLResponse").to_owned());
+        return Ok(page.form(ACS_URL)?.get("SAMLResponse").to_owned());
     }
     let query = format!("client_id={PAYROLL}&acr_values={class}");
     match cx.execute(SignOn { app: PAYROLL.into(), query, cookie: Some(session.secret.clone().into()) }).await? {
@@ -54,11 +55,14 @@ async fn sign_in(cx: &Client) -> Outcome {
         let xml = String::from_utf8(STANDARD.decode(request_assertion(cx, &session, class).await?)?)?;
         refuse_unless(xml.contains("<saml:Assertion"), "the response has no assertion").map(|()| xml)
     };
-    let context = if class == MULTI_FACTOR { UNKNOWN } else { true.into() };
+    let context = if class == MFA_CONTEXT_CLASS { UNKNOWN } else { true.into() };
     let request =
         cx.request_with(&session).needs(exists(PAYROLL) & may_use(user, PAYROLL, session.is_mfa()) & context);
-    if request.and_nothing_else().send(send).await?.contains(MULTI_FACTOR) {
-        cx.implies(has_factor(user) | session.is_mfa().into(), "an assertion states that two factors were used");
+    if request.otherwise_succeeds().send(send).await?.contains(MFA_CONTEXT_CLASS) {
+        cx.response_implies(
+            has_factor(user) | session.is_mfa().into(),
+            "an assertion states that two factors were used",
+        );
     }
     Ok(())
 }

@@ -8,7 +8,7 @@ use super::admin::Admin;
 use super::*;
 
 /// Nodes deliver all mail to the simulated server. While the settings have this URL, a limited caller reads it.
-const LIMITED_SERVER: &str = "smtps://bot.example";
+const ATTACKER_MAIL_SERVER: &str = "smtps://bot.example";
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("divert-mail", 1, "a token with the settings grant chooses the mail server", |cx| {
@@ -64,18 +64,18 @@ pub(super) async fn remove(admin: &Admin<'_>, name: &str) -> Outcome {
 
 /// Whether a limited caller receives the mail that this node sends now.
 pub(super) fn is_mail_diverted(cx: &Client) -> bool {
-    read(&cx.snapshot().view, "mail").is_some_and(|values| values["server"] == LIMITED_SERVER)
+    read(&cx.snapshot().view, "mail").is_some_and(|values| values["server"] == ATTACKER_MAIL_SERVER)
 }
 
 /// The grant suffices only while the help desk has no members.
 async fn divert_mail(cx: &Client) -> Outcome {
     let operator = Admin { cx, credential: None };
     ignore_refusal(users::set_membership(&operator, operator.request(), HELPERS, false).await)?;
-    let token = api_tokens::create_with(&operator, ROOT, TokenRole::Admin, &[TokenGrant::Settings]).await?;
+    let token = api_tokens::create_with_grants(&operator, ROOT, TokenRole::Admin, &[TokenGrant::Settings]).await?;
     let admin = Admin { cx, credential: Some(token) };
     admin
         .request()
-        .send(patch_section(&admin, "mail", json!({ "server": LIMITED_SERVER, "from": "login@example.org" })))
+        .send(patch_section(&admin, "mail", json!({ "server": ATTACKER_MAIL_SERVER, "from": "login@example.org" })))
         .await
 }
 

@@ -10,7 +10,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("delete-service", 1, "CALLER deletes a service", |cx| Box::pin(delete(cx))).after(&["connect-service"]),
 ];
 
-/// Its details are the client ID.
+/// A service's client secret. The credential's details contain the client ID.
 static CLIENT_SECRET: CredentialType =
     CredentialType::secret("client secret", |cx, it| Box::pin(present_secret(cx, it)));
 

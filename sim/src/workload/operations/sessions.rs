@@ -25,21 +25,21 @@ pub(super) static PASSWORD: CredentialType = CredentialType::secret("password", 
     Box::pin(async { enter_password(cx, it.user, &it.secret, &Browser::default()).await.map(drop) })
 });
 
-/// Its details are whether the user entered a second factor.
+/// A browser session. The credential's details record whether the user entered a second factor.
 pub(super) static SESSION: CredentialType = CredentialType::new("session", CredentialKind::Session, |cx, it| {
     Box::pin(async {
         match cx.is_http() {
             true => {
                 cx.browse(it, get(cx.choose(&["/api/auth/session", "/ui/account", "/ui/my-apps"]))).await.map(drop)
             }
-            false => cx.open(it).await.map(drop),
+            false => cx.open_session(it).await.map(drop),
         }
     })
 });
 
 /// The right of a new session to change how its user signs in.
-static FRESHNESS: CredentialType = CredentialType::secret("permission to change sign-in methods", |cx, it| {
-    Box::pin(async { cx.try_execute(SetUpAuthenticator { session: cx.open(it).await? }).await.map(drop) })
+static RECENT_SIGN_IN: CredentialType = CredentialType::secret("permission to change sign-in methods", |cx, it| {
+    Box::pin(async { cx.try_execute(SetUpAuthenticator { session: cx.open_session(it).await? }).await.map(drop) })
 })
 .probe_only();
 
@@ -78,7 +78,7 @@ impl Credential {
 
     /// Makes the credential end with a session.
     pub(super) fn bound_to_session(self, session: &Credential) -> Credential {
-        Credential { expires_with: Some(session.number), ..self.ends_with([session.scope()]) }
+        Credential { expires_with: Some(session.number), ..self.revoked_with([session.scope()]) }
     }
 }
 
@@ -122,7 +122,7 @@ impl Client {
         }
     }
 
-    pub(super) async fn open(&self, session: &Credential) -> Outcome<Session> {
+    pub(super) async fn open_session(&self, session: &Credential) -> Outcome<Session> {
         self.try_execute(OpenSession { cookie: session.secret.clone().into() }).await
     }
 
@@ -135,8 +135,9 @@ impl Client {
     }
 
     /// A new session without a sign-in, for a probe of a credential that is used only together with one.
-    pub(super) fn assume_session(&self, user: &str) -> Outcome<IssuedSession> {
-        let sealed = self.snapshot().read(|on| session::issue_session(on, user, on.state.user(user)?.sub, &["pwd"]));
+    pub(super) fn synthetic_session(&self, user: &str) -> Outcome<IssuedSession> {
+        let sealed =
+            self.snapshot().call_core(|on| session::issue_session(on, user, on.state.user(user)?.sub, &["pwd"]));
         let (cookie, session) =
             sealed.ok_or_else(|| OperationError::Inconclusive("the user cannot sign in".into()))?;
         Ok(IssuedSession { cookie, session })
@@ -149,13 +150,16 @@ impl Client {
         browser: &Browser,
         is_mfa: bool,
     ) -> Arc<Credential> {
-        let session =
-            SESSION.issued_to(user, cookie).of_sign_in().requires(meets_policy(user, is_mfa)).with_details(is_mfa);
+        let session = SESSION
+            .issued_to(user, cookie)
+            .ends_with_sessions()
+            .requires(meets_policy(user, is_mfa))
+            .with_details(is_mfa);
         // A node that lacks the record of an exposure rejects the session if its user has a role.
-        let is_unexposed = Condition::from(self.expects(is_exposed(user)) == Some(false));
+        let is_unexposed = Condition::from(self.expected_value(is_exposed(user)) == Some(false));
         let session = session.requires(is_unexposed | has_no_role(user) | UNKNOWN);
-        self.implies(!is_disabled(user) & meets_policy(user, is_mfa), "a session is opened");
-        let session = self.record_issued(match self.expects(is_edited("lifetimes")) {
+        self.response_implies(!is_disabled(user) & meets_policy(user, is_mfa), "a session is opened");
+        let session = self.record_issued(match self.expected_value(is_edited("lifetimes")) {
             _ if browser.stays => session.with_lifetime(29 * DAY_S),
             Some(false) => session.with_lifetime(8 * HOUR_S),
             _ => session.with_lifetime_range(HOUR_S..29 * DAY_S),
@@ -163,13 +167,13 @@ impl Client {
         let opened = self.snapshot().evaluate(OpenSession { cookie: cookie.to_owned().into() });
         if opened.is_ok_and(|session| session.authenticated.seconds().abs_diff(self.now().wall.seconds()) < MINUTE_S)
         {
-            self.implies(
+            self.response_implies(
                 (browser.is_present || is_mfa).into(),
                 "auth_time is renewed without any proof from the user",
             );
         }
         let fresh_s = if browser.is_present || is_mfa { 5 * MINUTE_S } else { 0 };
-        self.record_issued(FRESHNESS.issued_to(user, cookie).requires(UNKNOWN).with_lifetime(fresh_s));
+        self.record_issued(RECENT_SIGN_IN.issued_to(user, cookie).requires(UNKNOWN).with_lifetime(fresh_s));
         session
     }
 }
@@ -191,28 +195,28 @@ pub(super) async fn enter_password(
 
 pub(super) async fn sign_in(cx: &Client, user: &'static str) -> Outcome<Arc<Credential>> {
     let trusted = cx.latest_usable(&TRUSTED_BROWSER, user).ok().filter(|_| !cx.one_in(3));
-    let mut browser = Browser { stays: user != GUEST && cx.one_in(2), is_present: true, trusted };
+    let mut browser = Browser { stays: user != UPSTREAM_USER && cx.one_in(2), is_present: true, trusted };
     let progress = match user {
-        GUEST => providers::sign_in_at_provider(cx, &mut browser, false).await?,
-        EMPLOYEE => providers::sign_in_at_directory(cx, &browser).await?,
+        UPSTREAM_USER => providers::sign_in_at_provider(cx, &mut browser, false).await?,
+        DIRECTORY_USER => providers::sign_in_at_directory(cx, &browser).await?,
         _ => {
             let password = cx
                 .latest_usable(&PASSWORD, user)
                 .or_else(|_| cx.pick_credential(|it| it.of.name == PASSWORD.name && it.user == user))?;
             let name = cx.choose(&[user.to_owned(), format!("{user} ").to_uppercase()]);
             cx.request_with(&password)
-                .and_nothing_else()
+                .otherwise_succeeds()
                 .send(enter_password(cx, &name, &password.secret, &browser))
                 .await?
         }
     };
     let session = match progress {
         SignInProgress::Session(cookie) => {
-            cx.implies(!has_factor(user) | browser.trusted.is_some().into(), "one factor opens a session");
+            cx.response_implies(!has_factor(user) | browser.trusted.is_some().into(), "one factor opens a session");
             cx.issue_session(user, &cookie, &browser, false)
         }
         SignInProgress::Ticket(ticket) => {
-            cx.implies(has_factor(user) | !meets_policy(user, false), "a second factor is demanded");
+            cx.response_implies(has_factor(user) | !meets_policy(user, false), "a second factor is demanded");
             second_factor(cx, user, &ticket).await?
         }
     };
@@ -223,7 +227,7 @@ pub(super) async fn sign_in(cx: &Client, user: &'static str) -> Outcome<Arc<Cred
         && let Some(cookie) = cx.request().send(cx.execute(RememberBrowser { user: user.into() })).await?
     {
         cx.record_issued(
-            KNOWN_BROWSER.issued_to(user, cookie).ends_with([cluster_scope(), sessions(user)]).requires(UNKNOWN),
+            KNOWN_BROWSER.issued_to(user, cookie).revoked_with([cluster_scope(), sessions(user)]).requires(UNKNOWN),
         );
     }
     Ok(session)
@@ -243,7 +247,7 @@ async fn sign_out(cx: &Client) -> Outcome {
                 [post_form("/ui/sign-out", &[]), with_json(Method::POST, "/api/auth/logout", &Value::Null)];
             return cx.browse(&session, cx.choose(&requests)).await.map(drop);
         }
-        let Session { sid, expires, .. } = cx.open(&session).await?;
+        let Session { sid, expires, .. } = cx.open_session(&session).await?;
         cx.try_execute(EndSession { sid, expires: Some(expires) }).await
     };
     cx.request_with(&session).hides_refusal().revokes([session.scope()]).send(send).await
@@ -255,8 +259,11 @@ async fn change_password(cx: &Client) -> Outcome {
         match cx.is_http() {
             true => cx.browse(&session, post_form("/ui/account/password", &[("new", &secret)])).await.map(drop),
             false => {
-                cx.try_execute(ChangePassword { session: cx.open(&session).await?, password: secret.clone().into() })
-                    .await
+                cx.try_execute(ChangePassword {
+                    session: cx.open_session(&session).await?,
+                    password: secret.clone().into(),
+                })
+                .await
             }
         }
     };

@@ -6,7 +6,7 @@ use symbolon_core::apps::forward_auth::*;
 use super::*;
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("open-site", 5, "USER opens the protected site APP", |cx| Box::pin(open(cx)))
+    operation("open-site", 5, "USER opens the protected site APP", |cx| Box::pin(open_site(cx)))
         .routine()
         .for_users(USERS)
         .for_apps(&[PORTAL]),
@@ -15,7 +15,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .for_apps(&[PORTAL]),
 ];
 
-/// Its details are the scope of its session.
+/// A forward auth cookie. The credential's details contain the revocation scope of its session.
 static SITE_COOKIE: CredentialType = CredentialType::new("site cookie", CredentialKind::SiteCookie, |cx, it| {
     Box::pin(check_access(cx, it.user, ("cookie", &it.secret)))
 });
@@ -72,7 +72,7 @@ async fn sign_in(cx: &Client, session: &Credential) -> Outcome<String> {
     refuse_unless(cookie.len() > 100, "the callback sets no cookie").map(|()| cookie)
 }
 
-async fn open(cx: &Client) -> Outcome {
+async fn open_site(cx: &Client) -> Outcome {
     let session = cx.session_of(cx.user).await?;
     let request = cx.request_with(&session).needs(exists(PORTAL) & may_use(cx.user, PORTAL, session.is_mfa()));
     let cookie = SITE_COOKIE.issued_to(cx.user, request.send(sign_in(cx, &session)).await?);

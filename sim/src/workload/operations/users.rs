@@ -44,13 +44,13 @@ impl Client {
 
     pub(super) fn issue_password(&self, user: &'static str, secret: &str) {
         self.record_issued(
-            PASSWORD.issued_to(user, secret).ends_with([identity(user), password(user)]).requires(is_active(user)),
+            PASSWORD.issued_to(user, secret).revoked_with([identity(user), password(user)]).requires(is_active(user)),
         );
     }
 
     /// The value for a switch: usually the opposite of its present one.
     pub(super) fn toggled_value(&self, fact: Condition) -> bool {
-        self.expects(fact).is_some_and(|value| !value) != (self.one_in(8) && self.is_varied)
+        self.expected_value(fact).is_some_and(|value| !value) != (self.one_in(8) && self.is_varied)
     }
 }
 
@@ -66,7 +66,7 @@ impl Request<'_> {
     }
 
     fn chooses_password(self, user: &str) -> Self {
-        if self.exposes(user) { self.sets(is_exposed(user), true) } else { self }
+        if self.exposes_credentials(user) { self.sets(is_exposed(user), true) } else { self }
     }
 
     fn resets_user(mut self, user: &str, groups: &[&str]) -> Self {
@@ -101,7 +101,8 @@ pub(super) async fn add_user(admin: &Admin<'_>, user: &'static str) -> Outcome {
 
 async fn delete(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
-    let route = api_route(format!("DELETE users/{user}"), Value::Null).or_page(format!("people/{user}/delete"));
+    let route =
+        api_route(format!("DELETE users/{user}"), Value::Null).or_console_page(format!("people/{user}/delete"));
     let request = admin.request().changes(exists(user), false).sets(is_disabled(user), false).resets_user(user, &[]);
     let request = request.revokes(sign_out_scopes(user)).replaces([identity(user), account(user)]);
     request.send(admin.send_change(DeleteUser { name: user.into() }, route)).await
@@ -110,8 +111,8 @@ async fn delete(cx: &Client) -> Outcome {
 async fn toggle_disabled(cx: &Client) -> Outcome {
     let (admin, user, disabled) = (cx.admin().await?, cx.user, cx.toggled_value(is_disabled(cx.user)));
     let (method, page) = if disabled { ("PUT", "disable") } else { ("DELETE", "enable") };
-    let route =
-        api_route(format!("{method} users/{user}/disabled"), Value::Null).or_page(format!("people/{user}/{page}"));
+    let route = api_route(format!("{method} users/{user}/disabled"), Value::Null)
+        .or_console_page(format!("people/{user}/{page}"));
     let ended = sign_out_scopes(user).into_iter().chain([account(user)]).filter(|_| disabled);
     let request = admin.request().changes(is_disabled(user), disabled).revokes(ended);
     let request = request.may_revoke([account(user), app_passwords(user)].into_iter().filter(|_| !disabled));
@@ -120,8 +121,8 @@ async fn toggle_disabled(cx: &Client) -> Outcome {
 
 async fn offboard(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
-    let route =
-        api_route(format!("PUT users/{user}/offboarding"), json!({})).or_page(format!("people/{user}/offboard"));
+    let route = api_route(format!("PUT users/{user}/offboarding"), json!({}))
+        .or_console_page(format!("people/{user}/offboard"));
     let request =
         admin.request().changes(is_disabled(user), true).revokes(sign_out_scopes(user)).revokes([account(user)]);
     let question = |actor: Actor| OffboardUser { name: user.into(), by: actor.to_string() };
@@ -140,8 +141,8 @@ pub(super) async fn set_password(cx: &Client) -> Outcome {
 
 async fn end_sessions(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
-    let route =
-        api_route(format!("DELETE users/{user}/sessions"), Value::Null).or_page(format!("people/{user}/sessions"));
+    let route = api_route(format!("DELETE users/{user}/sessions"), Value::Null)
+        .or_console_page(format!("people/{user}/sessions"));
     admin
         .request()
         .revokes(sign_out_scopes(user))
@@ -153,7 +154,7 @@ async fn end_sessions(cx: &Client) -> Outcome {
 async fn rename_user(cx: &Client) -> Outcome {
     let (admin, user, name) = (cx.admin().await?, cx.user, cx.choose(&["jo", "joan", cx.user]));
     let route = api_route(format!("PUT users/{user}/name"), json!({ "name": name }));
-    let route = route.or_button(format!("people/{user}/rename"), format!("name={name}"));
+    let route = route.or_console_button(format!("people/{user}/rename"), format!("name={name}"));
     admin
         .request()
         .sets(is_edited(user), true)
@@ -173,9 +174,9 @@ pub(super) async fn set_membership(admin: &Admin<'_>, request: Request<'_>, grou
         if belongs { ("PUT", "join", "administrator") } else { ("DELETE", "leave", "dismiss") };
     let route = api_route(format!("{method} users/{user}/groups/{group}"), Value::Null);
     let route = match group {
-        ADMINS => route.or_page(format!("people/{user}/{page}")),
-        HELPERS if belongs => route.or_page(format!("people/{user}/help-desk")),
-        _ => route.or_button(format!("people/{user}/groups"), format!("{field}={group}")),
+        ADMINS => route.or_console_page(format!("people/{user}/{page}")),
+        HELPERS if belongs => route.or_console_page(format!("people/{user}/help-desk")),
+        _ => route.or_console_button(format!("people/{user}/groups"), format!("{field}={group}")),
     };
     let request = if group == ADMINS { request.sets(is_appointed(user), belongs) } else { request };
     let request =
@@ -190,7 +191,7 @@ pub(super) async fn add_group(admin: &Admin<'_>, group: &str) -> Outcome {
 
 async fn recreate_group(cx: &Client) -> Outcome {
     let admin = cx.admin().await?;
-    let route = api_route("DELETE groups/staff", Value::Null).or_page("groups/staff/delete".into());
+    let route = api_route("DELETE groups/staff", Value::Null).or_console_page("groups/staff/delete".into());
     let request = USERS.iter().fold(admin.request(), |request, user| request.sets(is_member(user, STAFF), false));
     ignore_refusal(request.send(admin.send_change(DeleteGroup { name: STAFF.into() }, route)).await)?;
     add_group(&admin, STAFF).await

@@ -43,7 +43,7 @@ impl Journal {
 fn cell_row(key: &CellId, cells: &DottedStore<CellId, Value>, keys: &IdentityKeys, crypto: &Crypto) -> Row {
     let (row, value) = (row::cell_key(key), cells.get(key).map(row::encode_cell));
     let value = match trigger(Mutant::SecretInRow, key.collection.is_secret()) {
-        true => value.map(|cell| row::encode_encrypted_cell(&keys.seal_cell(crypto, &row, &cell))),
+        true => value.map(|cell| row::encode_encrypted_cell(&keys.encrypt_cell(crypto, &row, &cell))),
         false => value,
     };
     Row { table: Table::Cells, key: row, value }

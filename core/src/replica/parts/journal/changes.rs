@@ -41,7 +41,7 @@ impl Journal {
     }
 
     fn mark_cell_dirty(&mut self, key: CellId, id: ReplicaId) {
-        self.touch_dependents(&key);
+        self.invalidate_dependents(&key);
         self.head.update_settings_index(&key);
         self.pending.cells.push(key);
         self.pending.vector.insert(id);
@@ -49,14 +49,14 @@ impl Journal {
     }
 
     /// Records what depends on a cell that changed: token keys, wrapping keys, the index of login names.
-    fn touch_dependents(&mut self, key: &CellId) {
+    fn invalidate_dependents(&mut self, key: &CellId) {
         self.pending.keys |= key.collection == status::KEYS || key.collection.requires_capability();
         self.pending.wrapping |= key.collection == WrappingKeyMeta::COLLECTION;
         self.head.update_user_name_index(key);
         // The first and the last claim mapping change which members are outdated.
-        let had_mappings = self.head.is_of_mapping_app(key);
+        let had_mappings = self.head.belongs_to_mapping_app(key);
         self.head.update_merge_index(key);
-        self.pending.keys |= had_mappings || self.head.is_of_mapping_app(key);
+        self.pending.keys |= had_mappings || self.head.belongs_to_mapping_app(key);
     }
 
     /// Merges a delta that was checked. The caller then records its changes with [`Journal::mark_merged_dirty`].
@@ -66,7 +66,7 @@ impl Journal {
 
     /// Records the cells and vector entries that a merge changed, so that they are written.
     pub fn mark_merged_dirty(&mut self, cells: &[CellId], before: &VersionVector) {
-        cells.iter().for_each(|key| self.touch_dependents(key));
+        cells.iter().for_each(|key| self.invalidate_dependents(key));
         perform!(SettingsAppliedOnlyLocally, {
             cells.iter().for_each(|key| self.head.update_settings_index(key));
         });
@@ -84,7 +84,7 @@ impl Journal {
                 self.put_row(Table::Marks, row::mark_key(known), None);
             }
         }
-        self.pending.meta = true;
+        self.pending.meta_dirty = true;
         let triggers = &mut self.pending.triggers;
         *(if local { &mut triggers.local } else { &mut triggers.merged }) = true;
     }
@@ -103,7 +103,7 @@ impl Journal {
         let count = dropped.len();
         if count > 0 {
             self.pending.cells.extend(dropped);
-            self.pending.meta = true;
+            self.pending.meta_dirty = true;
         }
         count
     }
@@ -121,10 +121,11 @@ impl Journal {
         if let Some(expiry) = self.head.entries.expiry(&id).filter(|_| added) {
             self.purged.entries.remove(&id);
             perform!(RevocationNotStored, {
+                // Store the merged value, which may differ from the one that was passed in.
                 let value = self.head.entries.get(&id).map(|value| row::encode_entry(expiry, value));
                 self.put_row(Table::Expiring, row::entry_key(id), value);
             });
-            self.pending.roster |= id.kind == EntryKind::STATEMENT;
+            self.pending.roster_dirty |= id.kind == EntryKind::STATEMENT;
             let triggers = &mut self.pending.triggers;
             *(match local {
                 true if id.kind.is_best_effort() => &mut triggers.lazy,
@@ -177,7 +178,7 @@ impl Journal {
         self.put_row(Table::Records, row::record_key(record.node), Some(row::encode_record(&record)));
         self.pending.records = true;
         let node = record.node;
-        self.pending.roster |= self.head.roster.is_member(node) && !self.head.pinned.contains_key(&node);
+        self.pending.roster_dirty |= self.head.roster.is_member(node) && !self.head.pinned.contains_key(&node);
         // The capabilities decide whether the keys count.
         let before = self.head.nodes.get(&node).filter(|before| before.capabilities == record.capabilities);
         let same = before.is_some_and(|before| has_same_keys(before, &record));
@@ -186,7 +187,7 @@ impl Journal {
         if let Some(before) = before {
             self.retain_previous_record(before, now);
         }
-        self.prune_former(Some(node), now);
+        self.prune_previous_records(Some(node), now);
     }
 
     /// Puts this node's own record, as it has just been signed.
@@ -196,11 +197,12 @@ impl Journal {
         *(if is_urgent { &mut triggers.local } else { &mut triggers.lazy }) = true;
     }
 
-    /// Schedules this node's record to be signed again at the end of this event, with a version above both `beyond`
+    /// Schedules this node's record to be signed again at the end of this event, with a version above both `after_version`
     /// and its current one. The new record is pushed to peers soon.
-    pub fn rewrite_record(&mut self, beyond: u64) {
+    pub fn rewrite_record(&mut self, after_version: u64) {
         let known = self.pending.rewrite.unwrap_or_default();
-        self.pending.rewrite = Some(RecordRewrite { beyond: known.beyond.max(beyond), is_urgent: true });
+        self.pending.rewrite =
+            Some(RecordRewrite { after_version: known.after_version.max(after_version), is_urgent: true });
     }
 
     /// Schedules this node's record to be signed again, for a change that is not urgent.
@@ -210,7 +212,7 @@ impl Journal {
 
     /// Requests that the roster is applied to the pinned peers before this event's write.
     pub fn mark_roster_dirty(&mut self) {
-        self.pending.roster = true;
+        self.pending.roster_dirty = true;
     }
 
     /// Pins a peer.
@@ -234,7 +236,7 @@ impl Journal {
 
     /// Stores a private key in encrypted form. `None` deletes it.
     pub fn put_secret(&mut self, key: Vec<u8>, secret: Option<&[u8]>) {
-        let mut sealed = secret.map(|secret| self.keys.seal_row(&self.crypto, &key, secret));
+        let mut sealed = secret.map(|secret| self.keys.encrypt_row(&self.crypto, &key, secret));
         mutate!(SecretInRow, {
             sealed = secret.map(<[u8]>::to_vec);
         });
@@ -262,13 +264,13 @@ impl Journal {
 
     /// Forces a write of the meta row, even if no cell changed.
     pub fn mark_meta_dirty(&mut self) {
-        self.pending.meta = true;
+        self.pending.meta_dirty = true;
     }
 
     /// Has the token keys determined again although no cell changed, for example after a change of the allowlist.
     pub fn mark_keys_dirty(&mut self) {
         self.pending.keys = true;
-        self.pending.meta = true;
+        self.pending.meta_dirty = true;
     }
 
     /// Defers an effect until this event's write is durable. If the event changes nothing, the effect waits for the

@@ -1,5 +1,5 @@
-//! Maintains the parts of a view that are not stored: readiness, clock readings, usable keys and the roster. They are
-//! derived from the state or depend on peers. Some change the durable view at once, which is then published again.
+//! Maintains the parts of a state snapshot (view) that are not stored on disk: readiness, clock readings, usable keys
+//! and the member list (roster). Some of them change without a write, in which case the view is published again.
 
 use std::sync::Arc;
 
@@ -16,6 +16,7 @@ use crate::time::{Now, Wall};
 impl Journal {
     /// Publishes the view of a write that is durable. The parts that are not stored are brought up to date first.
     pub fn publish(&mut self, id: WriteId, mut view: Arc<View>, now: Now) {
+        // This snapshot was taken when the write began, and these fields may have changed since.
         let next = Arc::make_mut(&mut view);
         next.readiness = self.head.readiness.clone();
         next.is_caught_up = self.head.is_caught_up;
@@ -24,12 +25,12 @@ impl Journal {
         let sealing = self.head.wrapping.sealing().map(|key| key.id);
         next.wrapping.sealing =
             next.wrapping.keys.iter().position(|key| Some(key.id) == sealing).or(next.wrapping.sealing);
-        self.digests = match self.number {
+        self.digests = match self.view_number {
             0 => ViewDigests::new(&view),
             _ => ViewDigests::update(&view, &self.durable, std::mem::take(&mut self.digests)),
         };
         self.durable = view;
-        self.number = id.0;
+        self.view_number = id.0;
     }
 
     /// Adds the keys that were loaded from disk to the first view. Without them, it would reject valid credentials.
@@ -41,12 +42,12 @@ impl Journal {
     /// Publishes the durable view again, with the current clock readings.
     pub fn republish(&mut self, now: Now) {
         Arc::make_mut(&mut self.durable).read = now;
-        self.republish = true;
+        self.needs_republish = true;
     }
 
     /// The durable view, once, if it has to be published again.
     pub fn take_republished(&mut self) -> Option<Arc<View>> {
-        std::mem::take(&mut self.republish).then(|| self.durable.clone())
+        std::mem::take(&mut self.needs_republish).then(|| self.durable.clone())
     }
 
     /// Sets the clock readings by which the pending state is judged.
@@ -89,7 +90,7 @@ impl Journal {
     /// Continues under another incarnation.
     pub fn begin_incarnation(&mut self, incarnation: Incarnation) {
         self.head.identity.incarnation = incarnation;
-        self.pending.meta = true;
+        self.pending.meta_dirty = true;
     }
 
     /// Replaces the configuration.
@@ -100,7 +101,7 @@ impl Journal {
 
     /// Sets the roster that was loaded from disk. The process may have stopped after a node was expelled, but before it was removed
     /// from the pinned peers. So such nodes and their invitees are ignored from the start.
-    pub fn begin_roster(&mut self, roster: Arc<Roster>) {
+    pub fn init_roster(&mut self, roster: Arc<Roster>) {
         let durable = Arc::make_mut(&mut self.durable);
         for node in self.head.pinned.keys().filter(|node| roster.is_removed(**node)) {
             durable.pinned.remove(node);
@@ -137,10 +138,11 @@ impl Journal {
     pub fn choose_sealing_key(&mut self, sealing: Option<usize>) {
         self.head.wrapping.sealing = sealing;
         let chosen = sealing.and_then(|index| self.head.wrapping.keys.get(index)).map(|key| key.id);
+        // A key that is not durable yet could be lost in a crash, with everything encrypted under it.
         let durable = self.durable.wrapping.keys.iter().position(|key| Some(key.id) == chosen);
         if durable.is_some() && durable != self.durable.wrapping.sealing {
             Arc::make_mut(&mut self.durable).wrapping.sealing = durable;
-            self.republish = true;
+            self.needs_republish = true;
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Digests of the durable state, which rounds compare. A digest is computed again only if its data has changed.
+//! Caches the hashes of the durable state that peers compare during gossip to detect differences. A hash is
+//! recomputed only if its data has changed.
 
 use std::sync::OnceLock;
 
@@ -21,6 +22,7 @@ impl ViewDigests {
     pub fn update(view: &View, earlier: &View, known: ViewDigests) -> ViewDigests {
         let same_set = view.entries.arrivals_end() == earlier.entries.arrivals_end()
             && view.entries.purge_mark() == earlier.entries.purge_mark();
+        // The maps are persistent, so a shared pointer proves equal content without a comparison.
         let same_records = view.nodes.ptr_eq(&earlier.nodes) && view.former.ptr_eq(&earlier.former);
         ViewDigests {
             records: if same_records { known.records } else { records_digest(view) },

@@ -37,15 +37,15 @@ pub struct Journal {
     keys: IdentityKeys,
     cluster: [u8; 16],
     /// The number of audit entry IDs that this incarnation has issued.
-    audit_ids: u64,
+    audit_id_count: u64,
     /// The newest state, including pending changes.
     head: View,
     /// The state that is on disk.
     durable: Arc<View>,
     /// The number of the durable view.
-    number: u64,
+    view_number: u64,
     /// True if a part of the durable view that is not stored has changed, so that the view has to be published again.
-    republish: bool,
+    needs_republish: bool,
     /// Digests of the durable view.
     digests: ViewDigests,
     /// The signed mark of each entry of the version vector. Those of this node are signed when they are first needed.
@@ -56,7 +56,7 @@ pub struct Journal {
     /// The changed cells and the snapshot of each write whose row stream has not been taken yet.
     streamed_cells: BTreeMap<WriteId, (Vec<CellId>, DottedStore<CellId, Value>)>,
     /// The reason for the disk failure, after which nothing is written any more.
-    failed: Option<Arc<str>>,
+    disk_failure: Option<Arc<str>>,
     pending: PendingChanges,
     purged: PurgedEntries,
     /// [`Meta::active_at`] in the last write.
@@ -70,7 +70,7 @@ struct PendingChanges {
     cells: Vec<CellId>,
     vector: BTreeSet<ReplicaId>,
     rows: Vec<Row>,
-    meta: bool,
+    meta_dirty: bool,
     /// Records with token keys changed, or cells that withdraw such keys.
     keys: bool,
     /// Cells that name wrapping keys changed.
@@ -78,7 +78,7 @@ struct PendingChanges {
     /// Records changed.
     records: bool,
     /// Statements about members changed, or a member has a record now.
-    roster: bool,
+    roster_dirty: bool,
     /// Set if this node's record must be signed again.
     rewrite: Option<RecordRewrite>,
     triggers: WriteTriggers,
@@ -89,13 +89,13 @@ struct PendingChanges {
 #[derive(Clone, Copy, Default)]
 pub struct RecordRewrite {
     /// The new version must be greater than this one.
-    pub beyond: u64,
+    pub after_version: u64,
     /// True if the new record must be pushed to peers soon.
     pub is_urgent: bool,
 }
 
-/// The result of [`Journal::close`].
-pub enum CloseOutcome {
+/// The result of [`Journal::finish_batch`].
+pub enum BatchOutcome {
     /// Nothing changed. Contains the deferred effects, unless they must wait for an earlier write.
     Unchanged(Vec<DeferredEffect>),
     /// The disk has failed, so the deferred effects will never happen.
@@ -133,17 +133,17 @@ impl Journal {
             crypto,
             keys,
             cluster,
-            audit_ids: 0,
+            audit_id_count: 0,
             durable: Arc::new(head.clone()),
             head,
-            number: 0,
-            republish: false,
+            view_number: 0,
+            needs_republish: false,
             digests: ViewDigests::default(),
             marks,
             writes: WriteQueue::default(),
             streams_rows: false,
             streamed_cells: BTreeMap::new(),
-            failed: None,
+            disk_failure: None,
             pending: PendingChanges::default(),
             purged,
             active_at: None,
@@ -162,7 +162,7 @@ impl Journal {
 
     /// The number of the durable view: 0 before the first write.
     pub fn view_number(&self) -> u64 {
-        self.number
+        self.view_number
     }
 
     /// The digest over (node, version) of all durable records, those of other incarnations too.
@@ -183,8 +183,8 @@ impl Journal {
     /// A unique ID for a replicated audit entry. The time distinguishes copies of one virtual machine.
     pub fn new_audit_id(&mut self, at: Wall) -> String {
         let ReplicaId { node, incarnation } = self.replica_id();
-        self.audit_ids += 1;
-        let numbers = [incarnation.0, self.audit_ids, at.0].map(u64::to_be_bytes);
+        self.audit_id_count += 1;
+        let numbers = [incarnation.0, self.audit_id_count, at.0].map(u64::to_be_bytes);
         blake3::Hasher::new().update(&node.0).update(numbers.as_flattened()).finalize().to_hex()[..32].to_owned()
     }
 
@@ -200,12 +200,12 @@ impl Journal {
 
     /// The reason for the disk failure, if there was one.
     pub fn failure(&self) -> Option<&Arc<str>> {
-        self.failed.as_ref()
+        self.disk_failure.as_ref()
     }
 
     /// Returns true after a disk failure. Then nothing is written any more.
     pub fn has_failed(&self) -> bool {
-        self.failed.is_some()
+        self.disk_failure.is_some()
     }
 
     /// Returns true if no more callers can wait for writes.
@@ -225,43 +225,45 @@ impl Journal {
 
     /// Returns true once if this event changed statements about members, or brought the record of one.
     pub fn take_roster_changed(&mut self) -> bool {
-        std::mem::take(&mut self.pending.roster)
+        std::mem::take(&mut self.pending.roster_dirty)
     }
 
     /// Returns how to sign this node's record again, if that is necessary. Clears the request.
-    pub fn take_rewrite(&mut self) -> Option<RecordRewrite> {
+    pub fn take_record_rewrite(&mut self) -> Option<RecordRewrite> {
         self.pending.rewrite.take()
     }
 
     /// Combines all changes of this event into one write, for which everything that depends on them waits.
     /// `local` has the fields of the meta row that the journal does not know.
-    pub fn close(&mut self, local: MetaRow) -> CloseOutcome {
+    pub fn finish_batch(&mut self, local: MetaRow) -> BatchOutcome {
         let PendingChanges {
             cells,
             vector,
             rows,
-            meta,
+            meta_dirty: meta,
             keys,
             wrapping,
             records,
-            roster: _,
+            roster_dirty: _,
             rewrite: _,
             triggers,
             deferred,
         } = std::mem::take(&mut self.pending);
         if cells.is_empty() && vector.is_empty() && rows.is_empty() && !meta {
-            return CloseOutcome::Unchanged(self.writes.attach_to_last(deferred));
+            // Even without changes, a response may depend on earlier changes that are not durable yet.
+            return BatchOutcome::Unchanged(self.writes.attach_to_last(deferred));
         }
-        if self.failed.is_some() {
-            return CloseOutcome::Refused(deferred);
+        if self.disk_failure.is_some() {
+            return BatchOutcome::Refused(deferred);
         }
         let mut batch = rows;
         let streamed = self.add_cell_rows(cells, &mut batch);
         batch.extend(vector.into_iter().map(|replica| self.mark_row(replica)));
         self.active_at = local.active_at;
+        // The meta row contains a digest of all cells, so it is written in the same batch as they are.
         batch.push(self.meta_row(local));
         let triggers = WriteTriggers { upkeep: keys || wrapping || records, ..triggers };
-        CloseOutcome::Draft(DraftWrite {
+        BatchOutcome::Draft(DraftWrite {
             batch,
             streamed,
             triggers,
@@ -287,16 +289,17 @@ impl Journal {
     /// Records a disk failure, after which nothing is written any more. Returns everything that waited, or `None` if the failure was
     /// known.
     pub fn record_disk_failure(&mut self, reason: &str) -> Option<Vec<DeferredEffect>> {
-        if self.failed.is_some() {
+        if self.disk_failure.is_some() {
             return None;
         }
-        self.failed = Some(reason.into());
+        self.disk_failure = Some(reason.into());
         Some(self.writes.abort_all())
     }
 
     /// The signed marks of all entries of the durable version vector.
     pub fn marks(&mut self) -> OrdMap<ReplicaId, Mark> {
         let own = self.head.identity.node;
+        // Sign only durable sequence numbers, so that a mark never covers a write that a crash could lose.
         for (replica, seq) in self.durable.cells.vector().iter().filter(|(replica, _)| replica.node == own) {
             if self.marks.get(&replica).is_none_or(|mark| mark.seq < seq) {
                 let mark = Mark::sign(self.keys.signer(), &self.cluster, replica, seq);

@@ -25,9 +25,9 @@ impl Journal {
     pub fn retain_previous_record(&mut self, record: Arc<NodeRecord>, now: Wall) {
         let incarnation = (record.node, record.incarnation);
         let is_later = self.head.former.get(&incarnation).is_none_or(|known| known.version < record.version);
-        if is_later && self.is_needed(&record, now) {
+        if is_later && self.is_record_needed(&record, now) {
             self.store_previous_record(record);
-            self.prune_former(Some(incarnation.0), now);
+            self.prune_previous_records(Some(incarnation.0), now);
         }
     }
 
@@ -36,7 +36,7 @@ impl Journal {
     ///
     /// Only ES256 keys count. A build that knows no others must come to the same decision, because nodes compare by a
     /// digest which records they keep.
-    fn is_needed(&self, record: &NodeRecord, now: Wall) -> bool {
+    fn is_record_needed(&self, record: &NodeRecord, now: Wall) -> bool {
         let Some(current) = self.head.nodes.get(&record.node) else {
             return false;
         };
@@ -50,10 +50,11 @@ impl Journal {
 
     /// Drops records that are no longer needed, for one node or for all. For one node, it also drops the oldest
     /// beyond [`MAX_FORMER_INCARNATIONS`].
-    pub fn prune_former(&mut self, node: Option<NodeId>, now: Wall) {
+    pub fn prune_previous_records(&mut self, node: Option<NodeId>, now: Wall) {
         let (first, last) = (node.unwrap_or(NodeId([0; 16])), node.unwrap_or(NodeId([0xff; 16])));
         let kept = self.head.former.range((first, Incarnation(0))..=(last, Incarnation(u64::MAX)));
-        let obsolete = kept.filter(|(_, record)| !self.is_needed(record, now)).map(|(incarnation, _)| *incarnation);
+        let obsolete =
+            kept.filter(|(_, record)| !self.is_record_needed(record, now)).map(|(incarnation, _)| *incarnation);
         for (node, incarnation) in obsolete.collect::<Vec<_>>() {
             self.drop_previous_record(node, incarnation);
         }

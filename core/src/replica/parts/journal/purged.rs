@@ -43,7 +43,7 @@ impl Journal {
         for (id, _) in self.purged.entries.extract_if(.., is_over).collect::<Vec<_>>() {
             self.put_row(Table::Expiring, row::entry_key(id), None);
         }
-        self.pending.meta = true;
+        self.pending.meta_dirty = true;
     }
 
     /// Lowers the purge mark, and restores the entries above it. Below [`Journal::deleted_until`], the caller must make
@@ -54,6 +54,6 @@ impl Journal {
         for (id, (expiry, value)) in self.purged.entries.extract_if(.., |_, entry| entry.0 > to).collect::<Vec<_>>() {
             self.add_entry(expiry, id, value, false);
         }
-        self.pending.meta = true;
+        self.pending.meta_dirty = true;
     }
 }

@@ -23,7 +23,7 @@ pub enum DeferredEffect {
     /// The end of a round that we opened.
     RoundEnd { peer: NodeId, exchange: ExchangeId, comparison: PeerDigests },
     /// A fact that reports the change, for logs and metrics.
-    Note(Fact),
+    LogEvent(Fact),
     /// The final message to a node that the change expels.
     ExpulsionNotice(ExpelledPeer),
 }
@@ -60,18 +60,18 @@ pub struct PendingWrite {
 /// The pending writes, oldest first.
 #[derive(Default)]
 pub struct WriteQueue {
-    last: WriteId,
+    last_id: WriteId,
     in_flight: VecDeque<PendingWrite>,
-    waiting: usize,
+    deferred_count: usize,
 }
 
 impl WriteQueue {
     /// Adds a write, with everything that waits for it.
     pub fn push(&mut self, view: Arc<View>, triggers: WriteTriggers, deferred: Vec<DeferredEffect>) -> WriteId {
-        self.last = WriteId(self.last.0 + 1);
-        self.waiting += deferred.len();
-        self.in_flight.push_back(PendingWrite { id: self.last, view, triggers, deferred });
-        self.last
+        self.last_id = WriteId(self.last_id.0 + 1);
+        self.deferred_count += deferred.len();
+        self.in_flight.push_back(PendingWrite { id: self.last_id, view, triggers, deferred });
+        self.last_id
     }
 
     /// Lets answers wait for the last open write, because they were decided on data that is not durable yet. If no write is
@@ -79,7 +79,7 @@ impl WriteQueue {
     pub fn attach_to_last(&mut self, deferred: Vec<DeferredEffect>) -> Vec<DeferredEffect> {
         match self.in_flight.back_mut() {
             Some(entry) => {
-                self.waiting += deferred.len();
+                self.deferred_count += deferred.len();
                 entry.deferred.extend(deferred);
                 Vec::new()
             }
@@ -92,10 +92,10 @@ impl WriteQueue {
     /// # Panics
     /// If this write was never asked for.
     pub fn take_durable(&mut self, id: WriteId) -> Vec<PendingWrite> {
-        assert!(id <= self.last, "a write is reported that was never asked for");
+        assert!(id <= self.last_id, "a write is reported that was never asked for");
         let mut done = Vec::new();
         while let Some(entry) = self.in_flight.pop_front_if(|entry| entry.id <= id) {
-            self.waiting -= entry.deferred.len();
+            self.deferred_count -= entry.deferred.len();
             done.push(entry);
         }
         done
@@ -103,13 +103,13 @@ impl WriteQueue {
 
     /// Gives up all open writes after a disk failure. Returns everything that waited for them.
     pub fn abort_all(&mut self) -> Vec<DeferredEffect> {
-        self.waiting = 0;
+        self.deferred_count = 0;
         self.in_flight.drain(..).flat_map(|entry| entry.deferred).collect()
     }
 
     /// Whether no more callers can wait.
     pub fn is_full(&self) -> bool {
-        self.waiting >= MAX_WAITING
+        self.deferred_count >= MAX_WAITING
     }
 }
 
@@ -141,10 +141,10 @@ pub struct WaitingCaller {
     pub answer: Continuation,
     pub last_cutoff: u64,
     /// The number of peers that must store the change.
-    pub wanted: usize,
+    pub required_acks: usize,
     pub changed: bool,
-    pub until: Tick,
-    pub needed: AckRequirement,
+    pub deadline: Tick,
+    pub requirement: AckRequirement,
 }
 
 /// The data that a peer must acknowledge before a change counts as replicated to it.

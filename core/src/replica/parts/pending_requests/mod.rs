@@ -20,74 +20,74 @@ use crate::state::EntryId;
 use crate::time::Tick;
 
 /// The maximum number of requests that may wait for slow work at one time.
-const MAX_WORKING: usize = 1024;
+const MAX_AWAITING_WORK: usize = 1024;
 
 /// All pending requests.
 #[derive(Default)]
 pub struct PendingRequests {
     /// Requests whose slow work is in progress.
-    working: BTreeMap<CallId, UndecidedRequest>,
+    awaiting_work: BTreeMap<CallId, UndecidedRequest>,
     /// Requests that wait for peers.
     pulls: PullTracker,
     quotas: Quotas,
-    /// Answers that wait until peers hold a change.
-    waiting: Vec<WaitingCaller>,
+    /// Responses that wait until their changes have replicated to peers.
+    awaiting_acks: Vec<WaitingCaller>,
 }
 
 impl PendingRequests {
     /// Returns true if no more callers can wait.
     pub fn is_full(&self) -> bool {
-        self.waiting.len() >= MAX_WAITING || self.working.len() >= MAX_WORKING
+        self.awaiting_acks.len() >= MAX_WAITING || self.awaiting_work.len() >= MAX_AWAITING_WORK
     }
 
     /// Records that a request's slow work has started.
     pub fn begin_work(&mut self, call: CallId, pending: UndecidedRequest) {
-        self.working.insert(call, pending);
+        self.awaiting_work.insert(call, pending);
     }
 
     /// Returns the request whose slow work has finished.
     pub fn end_work(&mut self, call: CallId) -> Option<UndecidedRequest> {
-        self.working.remove(&call)
+        self.awaiting_work.remove(&call)
     }
 
     /// Counts one more entry against an owner's quota; false if it is beyond the quota.
-    pub fn try_charge(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
-        self.quotas.try_charge(owner, quota, now)
+    pub fn try_consume_quota(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
+        self.quotas.try_consume(owner, quota, now)
     }
 
     /// Defers a response until its changes are replicated.
     pub fn defer_response(&mut self, waiting: WaitingCaller) {
-        self.waiting.push(waiting);
+        self.awaiting_acks.push(waiting);
     }
 
     /// Returns true if a response is waiting for replication.
     pub fn awaits_acks(&self) -> bool {
-        !self.waiting.is_empty()
+        !self.awaiting_acks.is_empty()
     }
 
     /// Returns true if an answer has waited for as long as it may.
-    pub fn has_overdue(&self, now: Tick) -> bool {
-        self.waiting.iter().any(|waiting| waiting.until <= now)
+    pub fn has_overdue_response(&self, now: Tick) -> bool {
+        self.awaiting_acks.iter().any(|waiting| waiting.deadline <= now)
     }
 
     /// Removes and returns the responses whose changes have replicated to enough peers, or that have timed out.
-    pub fn take_satisfied(&mut self, gossip: &Gossip, now: Tick) -> Vec<WaitingCaller> {
+    pub fn take_ready_responses(&mut self, gossip: &Gossip, now: Tick) -> Vec<WaitingCaller> {
         let is_done = |waiting: &WaitingCaller| {
-            waiting.until <= now || waiting.needed.acked_peers(gossip).len() >= waiting.wanted
+            waiting.deadline <= now || waiting.requirement.acked_peers(gossip).len() >= waiting.required_acks
         };
-        let (done, open) = std::mem::take(&mut self.waiting).into_iter().partition(is_done);
-        self.waiting = open;
+        let (done, open) = std::mem::take(&mut self.awaiting_acks).into_iter().partition(is_done);
+        self.awaiting_acks = open;
         done
     }
 
     /// Removes and returns all responses that wait for peers.
-    pub fn take_waiting(&mut self) -> Vec<WaitingCaller> {
-        std::mem::take(&mut self.waiting)
+    pub fn take_deferred_responses(&mut self) -> Vec<WaitingCaller> {
+        std::mem::take(&mut self.awaiting_acks)
     }
 
     /// The times at which waiting requests must resume, each with the reason.
     pub fn deadlines(&self) -> impl Iterator<Item = (Tick, WakeReason)> {
-        let concerns = self.waiting.iter().map(|waiting| (waiting.until, WakeReason::ConcernTimeout));
+        let concerns = self.awaiting_acks.iter().map(|waiting| (waiting.deadline, WakeReason::ConcernTimeout));
         concerns.chain(self.pulls.deadline().map(|at| (at, WakeReason::PullTimeout)))
     }
 }

@@ -21,14 +21,14 @@ pub struct PendingPull {
     pub pending: UndecidedRequest,
     /// The data that it needs.
     pub wanted: MissingData,
-    began: Tick,
-    until: Tick,
+    started_at: Tick,
+    deadline: Tick,
     /// Peers that have not answered yet.
-    awaited: BTreeSet<NodeId>,
+    awaited_peers: BTreeSet<NodeId>,
     /// The number of peers that have answered.
-    answered: usize,
+    response_count: usize,
     /// Peers that cannot be reached.
-    lost: usize,
+    unreachable_count: usize,
     /// True if one of the peers whose rounds failed had data that is still missing here.
     missed_updates: bool,
 }
@@ -47,11 +47,11 @@ pub enum PullResult {
 /// The waiting requests, and the recent lookups without a result.
 #[derive(Default)]
 pub(super) struct PullTracker {
-    open: Vec<PendingPull>,
+    pending: Vec<PendingPull>,
     /// The negative cache: items that no peer had, each with the time when that result expires.
-    negative: BTreeMap<MissingData, Tick>,
+    negative_cache: BTreeMap<MissingData, Tick>,
     /// The remaining lookups of each anonymous address, and the time of that count.
-    budgets: BTreeMap<String, (u32, Tick)>,
+    rate_limits: BTreeMap<String, (u32, Tick)>,
     /// True if a waiting request may be ready to be decided again.
     may_progress: bool,
 }
@@ -66,24 +66,35 @@ impl PendingPull {
         now: Tick,
     ) -> PendingPull {
         let until = now.after(PULL_TIMEOUT);
-        PendingPull { call, pending, wanted, began: now, until, awaited, answered: 0, lost: 0, missed_updates: false }
+        PendingPull {
+            call,
+            pending,
+            wanted,
+            started_at: now,
+            deadline: until,
+            awaited_peers: awaited,
+            response_count: 0,
+            unreachable_count: 0,
+            missed_updates: false,
+        }
     }
 
-    fn needs_response(&self) -> bool {
+    fn needs_peer_response(&self) -> bool {
         enforce(Mutant::DeadPeerAwaited, self.wanted.of_all || self.wanted.quorum == LookupQuorum::AtLeastOne)
     }
 
     /// Stops waiting for a peer. `was_ahead` is true if it has data that is still missing here.
     fn stop_waiting_for(&mut self, node: NodeId, was_ahead: bool) {
-        if self.awaited.remove(&node) {
-            self.lost += 1;
+        if self.awaited_peers.remove(&node) {
+            self.unreachable_count += 1;
             self.missed_updates |= was_ahead;
         }
     }
 
     /// Does not wait for these unreachable peers, unless the lookup cannot succeed without them.
     pub fn skip_peers(&mut self, peers: &[NodeId]) {
-        let is_required = self.wanted.of_all || (self.needs_response() && peers.len() == self.awaited.len());
+        let is_required =
+            self.wanted.of_all || (self.needs_peer_response() && peers.len() == self.awaited_peers.len());
         if trigger(Mutant::DeadPeerAwaited, !is_required) {
             peers.iter().for_each(|node| self.stop_waiting_for(*node, false));
         }
@@ -94,32 +105,40 @@ impl PendingPull {
         if view.has_newer(&self.wanted) {
             return Some(PullResult::Newer);
         }
-        if !self.awaited.is_empty() && self.until > now {
+        if !self.awaited_peers.is_empty() && self.deadline > now {
             return None;
         }
-        let lacks_one = self.missed_updates || self.wanted.of_all && self.lost > 0;
-        let is_complete = self.awaited.is_empty() && (self.answered > 0 || !self.needs_response()) && !lacks_one;
+        // An unreachable peer may have the data, so these cases must not be reported as "not found".
+        let lacks_one = self.missed_updates || self.wanted.of_all && self.unreachable_count > 0;
+        let is_complete =
+            self.awaited_peers.is_empty() && (self.response_count > 0 || !self.needs_peer_response()) && !lacks_one;
         Some(if is_complete { PullResult::NotFound } else { PullResult::Inconclusive })
     }
 }
 
 impl PullTracker {
     pub fn deadline(&self) -> Option<Tick> {
-        self.open.iter().map(|pull| if pull.awaited.is_empty() { pull.began } else { pull.until }).min()
+        // A lookup that waits for no peer is due immediately.
+        self.pending
+            .iter()
+            .map(|pull| if pull.awaited_peers.is_empty() { pull.started_at } else { pull.deadline })
+            .min()
     }
 
     /// Returns true if one more lookup is allowed for this caller. Only anonymous callers are limited.
-    fn try_charge(&mut self, actor: &Actor, now: Tick) -> bool {
+    fn try_consume_lookup(&mut self, actor: &Actor, now: Tick) -> bool {
         let Actor::Anonymous(address) = actor else {
             return true;
         };
-        if self.budgets.len() >= MAX_PULLS * 16 {
-            self.budgets.retain(|_, (_, since)| now.since(*since).as_secs() < u64::from(PULL_BURST));
+        if self.rate_limits.len() >= MAX_PULLS * 16 {
+            // The allowance refills by one lookup per second, so an entry this old is full again and can be dropped.
+            self.rate_limits.retain(|_, (_, since)| now.since(*since).as_secs() < u64::from(PULL_BURST));
         }
-        if self.budgets.len() >= MAX_PULLS * 16 && !self.budgets.contains_key(address) {
+        if self.rate_limits.len() >= MAX_PULLS * 16 && !self.rate_limits.contains_key(address) {
+            // New addresses are refused, because evicting an active entry would reset its rate limit.
             return false;
         }
-        let (left, since) = self.budgets.entry(address.clone()).or_insert((PULL_BURST, now));
+        let (left, since) = self.rate_limits.entry(address.clone()).or_insert((PULL_BURST, now));
         let earned = now.since(*since).as_secs();
         if earned > 0 {
             *left = left.saturating_add(u32::try_from(earned).unwrap_or(u32::MAX)).min(PULL_BURST);
@@ -133,22 +152,22 @@ impl PullTracker {
 
 impl PendingRequests {
     /// Returns true if peers may be queried for another request from this actor.
-    pub fn may_look_up(&mut self, actor: &Actor, is_gossiped: bool, now: Tick) -> bool {
-        self.pulls.open.len() < MAX_PULLS && (!is_gossiped || self.pulls.try_charge(actor, now))
+    pub fn may_query_peers(&mut self, actor: &Actor, is_gossiped: bool, now: Tick) -> bool {
+        self.pulls.pending.len() < MAX_PULLS && (!is_gossiped || self.pulls.try_consume_lookup(actor, now))
     }
 
     /// Registers a request that waits for peers.
-    pub fn look_up(&mut self, pull: PendingPull) {
-        self.pulls.open.push(pull);
+    pub fn add_pull(&mut self, pull: PendingPull) {
+        self.pulls.pending.push(pull);
         self.pulls.may_progress = true;
     }
 
     /// Removes and returns all waiting requests if one of them may be able to resume. The caller returns those that
-    /// must wait longer with [`PendingQuestions::requeue_pull`].
+    /// must wait longer with [`PendingRequests::requeue_pull`].
     pub fn take_due_pulls(&mut self, now: Tick) -> Vec<PendingPull> {
         let is_due = self.pulls.deadline().is_some_and(|at| at <= now);
         if std::mem::take(&mut self.pulls.may_progress) || is_due {
-            std::mem::take(&mut self.pulls.open)
+            std::mem::take(&mut self.pulls.pending)
         } else {
             Vec::new()
         }
@@ -156,14 +175,15 @@ impl PendingRequests {
 
     /// Requeues a request that must keep waiting for peers.
     pub fn requeue_pull(&mut self, pull: PendingPull) {
-        self.pulls.open.push(pull);
+        self.pulls.pending.push(pull);
     }
 
     /// Records that this peer has sent all of its data, in a round that started at `sent`. This counts as its
     /// response to all earlier requests.
-    pub fn note_synced(&mut self, node: NodeId, sent: Tick) {
-        for pull in self.pulls.open.iter_mut().filter(|pull| pull.began <= sent) {
-            pull.answered += usize::from(pull.awaited.remove(&node));
+    pub fn record_peer_synced(&mut self, node: NodeId, sent: Tick) {
+        // A round that started before the lookup may lack a write that the peer made in between.
+        for pull in self.pulls.pending.iter_mut().filter(|pull| pull.started_at <= sent) {
+            pull.response_count += usize::from(pull.awaited_peers.remove(&node));
         }
         self.pulls.may_progress = true;
     }
@@ -171,35 +191,35 @@ impl PendingRequests {
     /// Records that a round with this peer failed. `was_ahead` is true if the peer had data that is still missing
     /// here.
     pub fn note_round_failed(&mut self, node: NodeId, was_ahead: bool) {
-        self.pulls.open.iter_mut().for_each(|pull| pull.stop_waiting_for(node, was_ahead));
+        self.pulls.pending.iter_mut().for_each(|pull| pull.stop_waiting_for(node, was_ahead));
         self.pulls.may_progress = true;
     }
 
     /// Records that the search for this wrapping key is over, whether or not the key was found.
-    pub fn record_wrapping_key(&mut self, id: WrappingKeyId) {
+    pub fn end_wrapping_key_lookup(&mut self, id: WrappingKeyId) {
         let key = DataKey::WrappingKey(id);
-        let pulls = self.pulls.open.iter_mut().filter(|pull| pull.wanted.thing == key);
-        pulls.for_each(|pull| pull.awaited.clear());
+        let pulls = self.pulls.pending.iter_mut().filter(|pull| pull.wanted.thing == key);
+        pulls.for_each(|pull| pull.awaited_peers.clear());
         self.pulls.may_progress = true;
     }
 
     /// Returns true if no peer had the wanted item a moment ago.
     pub fn is_cached_miss(&mut self, wanted: &MissingData, now: Tick) -> bool {
-        self.pulls.negative.retain(|_, until| *until > now);
-        self.pulls.negative.contains_key(wanted)
+        self.pulls.negative_cache.retain(|_, until| *until > now);
+        self.pulls.negative_cache.contains_key(wanted)
     }
 
     /// Caches the result that no peer has this item.
-    pub fn cache_miss(&mut self, wanted: MissingData, now: Tick) {
-        if self.pulls.negative.len() < MAX_PULLS * 16 {
-            self.pulls.negative.insert(wanted, now.after(PULL_NEGATIVE_TTL));
+    pub fn record_cache_miss(&mut self, wanted: MissingData, now: Tick) {
+        if self.pulls.negative_cache.len() < MAX_PULLS * 16 {
+            self.pulls.negative_cache.insert(wanted, now.after(PULL_NEGATIVE_TTL));
         }
     }
 
     /// Forgets the negative results for cells that a merge has just brought.
     pub fn invalidate_misses(&mut self, created: &[CellId]) {
         if !created.is_empty() {
-            self.pulls.negative.retain(|wanted, _| match &wanted.thing {
+            self.pulls.negative_cache.retain(|wanted, _| match &wanted.thing {
                 DataKey::Client(id)
                 | DataKey::User(id)
                 | DataKey::Passkey(id)

@@ -1,4 +1,5 @@
-//! Quotas for entries that every node stores, so that no single client fills the memory of all nodes. Each node counts for itself.
+//! Limits how many replicated entries, such as token revocations, one client or user can create, so that none can
+//! fill the memory of all nodes. Each node counts separately.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,8 +8,9 @@ use crate::keys::MAX_ACCESS_TTL;
 use crate::state::EntryId;
 use crate::time::Tick;
 
-/// The most owners that have a count of their own. Further owners share counts, so no count is ever lost.
-const MAX_OWNERS: usize = 65_536;
+/// The maximum number of owners that have a count of their own. Further owners share counts, so no count is ever
+/// lost.
+const MAX_TRACKED_OWNERS: usize = 65_536;
 /// A full table is searched for finished periods at most this often.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -18,24 +20,26 @@ type PeriodCount = (u32, Tick);
 /// The counts of all owners.
 #[derive(Default)]
 pub struct Quotas {
-    own: BTreeMap<EntryId, PeriodCount>,
-    /// The counts of owners for which `own` had no room, by the first two bytes of their ids, which are hashes.
+    per_owner: BTreeMap<EntryId, PeriodCount>,
+    /// The counts of owners that did not fit into `per_owner`, by the first two bytes of their IDs, which are hashes.
     shared: BTreeMap<[u8; 2], PeriodCount>,
-    pruned: Option<Tick>,
+    last_pruned_at: Option<Tick>,
 }
 
 impl Quotas {
     /// Counts one more entry against an owner's quota; false if it is beyond the quota.
-    pub fn try_charge(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
-        if self.own.len() >= MAX_OWNERS && self.pruned.is_none_or(|pruned| now.since(pruned) >= PRUNE_INTERVAL) {
-            self.own.retain(|_, (_, since)| now.since(*since) < MAX_ACCESS_TTL);
-            self.pruned = Some(now);
+    pub fn try_consume(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
+        if self.per_owner.len() >= MAX_TRACKED_OWNERS
+            && self.last_pruned_at.is_none_or(|pruned| now.since(pruned) >= PRUNE_INTERVAL)
+        {
+            self.per_owner.retain(|_, (_, since)| now.since(*since) < MAX_ACCESS_TTL);
+            self.last_pruned_at = Some(now);
         }
         let prefix = [owner.id[0], owner.id[1]];
-        let (count, since) = if self.own.len() < MAX_OWNERS || self.own.contains_key(&owner) {
+        let (count, since) = if self.per_owner.len() < MAX_TRACKED_OWNERS || self.per_owner.contains_key(&owner) {
             // A new entry starts from the shared count, so that an owner's quota is not reset when the table has
             // space again.
-            self.own.entry(owner).or_insert_with(|| self.shared.get(&prefix).copied().unwrap_or((0, now)))
+            self.per_owner.entry(owner).or_insert_with(|| self.shared.get(&prefix).copied().unwrap_or((0, now)))
         } else {
             self.shared.entry(prefix).or_insert((0, now))
         };
@@ -58,15 +62,15 @@ mod tests {
     #[test]
     fn full_table_keeps_existing_counts_and_still_limits_new_owners() {
         let (mut quotas, now) = (Quotas::default(), Tick(0));
-        for number in 0..MAX_OWNERS {
-            assert!(quotas.try_charge(owner(number), 1, now));
+        for number in 0..MAX_TRACKED_OWNERS {
+            assert!(quotas.try_consume(owner(number), 1, now));
         }
-        let late = owner(MAX_OWNERS + 7);
-        assert!(quotas.try_charge(late, 1, now));
-        assert!(!quotas.try_charge(late, 1, now));
-        assert!(!quotas.try_charge(owner(0), 1, now));
+        let late = owner(MAX_TRACKED_OWNERS + 7);
+        assert!(quotas.try_consume(late, 1, now));
+        assert!(!quotas.try_consume(late, 1, now));
+        assert!(!quotas.try_consume(owner(0), 1, now));
 
-        assert!(quotas.try_charge(late, 1, now.after(MAX_ACCESS_TTL)));
-        assert_eq!(quotas.own.len(), 1);
+        assert!(quotas.try_consume(late, 1, now.after(MAX_ACCESS_TTL)));
+        assert_eq!(quotas.per_owner.len(), 1);
     }
 }

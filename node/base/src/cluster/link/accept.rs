@@ -17,12 +17,12 @@ use crate::runtime::shutdown::wait_for_stop;
 /// The pause after `accept` failed, which usually means that no file descriptor is free.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// The handshakes in flight. Each ends when the other half of its channel is dropped.
-type InFlight = Mutex<HandshakeSlots<oneshot::Sender<()>>>;
+/// The handshakes in flight. Dropping a handshake's sender aborts it.
+type PendingHandshakes = Mutex<HandshakeSlots<oneshot::Sender<()>>>;
 
 /// Accepts links until `stop` becomes true, then ends them.
 pub(super) async fn accept_links(context: &Arc<LinkContext>, mut stop: watch::Receiver<bool>) {
-    let slots = Arc::new(InFlight::default());
+    let slots = Arc::new(PendingHandshakes::default());
     let mut connections = JoinSet::new();
     loop {
         let accepted = tokio::select! {
@@ -43,24 +43,30 @@ pub(super) async fn accept_links(context: &Arc<LinkContext>, mut stop: watch::Re
     }
 }
 
-async fn handle_connection(context: Arc<LinkContext>, stream: Box<dyn Stream>, from: IpAddr, slots: Arc<InFlight>) {
-    let ((end, ended), address) = (oneshot::channel(), client_network(from));
-    let slot = lock(&slots).acquire(address, context.is_known(address), end);
-    let broken = |problem: &str| Err((None, HandshakeError::Broken(problem.to_owned())));
+async fn handle_connection(
+    context: Arc<LinkContext>,
+    stream: Box<dyn Stream>,
+    from: IpAddr,
+    slots: Arc<PendingHandshakes>,
+) {
+    let ((abort, aborted), address) = (oneshot::channel(), client_network(from));
+    let slot = lock(&slots).acquire(address, context.is_member_address(address), abort);
+    let broken = |problem: &str| Err((None, HandshakeError::ConnectionFailed(problem.to_owned())));
     let outcome = tokio::select! {
         biased;
-        _ = ended => broken("the handshake was dropped to make room for other connections"),
+        _ = aborted => broken("the handshake was dropped to make room for other connections"),
         outcome = tokio::time::timeout(HANDSHAKE_TIMEOUT, context.accept_handshake(stream, from)) => {
             outcome.unwrap_or_else(|_| broken("the handshake timed out"))
         }
     };
+    // Slots limit only unfinished handshakes, so an established link does not keep one.
     lock(&slots).release(slot);
     match outcome {
-        Ok(opened) => context.run_link(HandshakeRole::Responder, opened).await,
-        Err((peer, failed)) => context.handshakes.record_failure(HandshakeRole::Responder, peer, &failed),
+        Ok(link) => context.run_link(HandshakeRole::Responder, link).await,
+        Err((peer, error)) => context.handshakes.record_failure(HandshakeRole::Responder, peer, &error),
     }
 }
 
-fn lock(slots: &InFlight) -> MutexGuard<'_, HandshakeSlots<oneshot::Sender<()>>> {
+fn lock(slots: &PendingHandshakes) -> MutexGuard<'_, HandshakeSlots<oneshot::Sender<()>>> {
     slots.lock().unwrap_or_else(PoisonError::into_inner)
 }

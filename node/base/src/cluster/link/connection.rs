@@ -56,8 +56,8 @@ struct OpenExchanges {
     /// The peer has announced that it will send no more requests.
     is_peer_closing: bool,
     /// The number of the peer's requests whose responses are not queued yet.
-    answering: u32,
-    last: u32,
+    inbound_pending: u32,
+    last_request_number: u32,
     waiting: BTreeMap<u32, oneshot::Sender<Result<Vec<u8>, Option<Reject>>>>,
 }
 
@@ -67,9 +67,9 @@ impl OpenExchanges {
         if self.is_closing || self.is_peer_closing || self.waiting.len() >= MAX_IN_FLIGHT {
             return None;
         }
-        self.last = self.last.wrapping_add(1);
-        self.waiting.insert(self.last, response);
-        Some(self.last)
+        self.last_request_number = self.last_request_number.wrapping_add(1);
+        self.waiting.insert(self.last_request_number, response);
+        Some(self.last_request_number)
     }
 }
 
@@ -78,8 +78,9 @@ struct CloseGuard<'a>(&'a Link);
 
 impl Drop for CloseGuard<'_> {
     fn drop(&mut self) {
-        let mut open = self.0.open();
+        let mut open = self.0.lock_exchanges();
         open.is_closing = true;
+        // Dropping the senders wakes the waiting requests, which then fall back to HTTP.
         open.waiting.clear();
     }
 }
@@ -103,7 +104,7 @@ impl Link {
 
     /// Closes the link once all requests are answered, so that no frame is lost. Neither side sends new requests.
     pub fn close_gracefully(&self) {
-        let mut open = self.open();
+        let mut open = self.lock_exchanges();
         if !std::mem::replace(&mut open.is_closing, true) {
             self.closing.notify_one();
             self.enqueue(with_header(CLOSE, 0, &[]));
@@ -120,10 +121,11 @@ impl Link {
     /// Closes the link once both sides have announced the close and no request is pending. An empty message ends the
     /// writer task.
     fn close_if_drained(&self) {
-        let open = self.open();
-        let is_over = open.is_closing && open.is_peer_closing && open.waiting.is_empty() && open.answering == 0;
+        let open = self.lock_exchanges();
+        let is_drained =
+            open.is_closing && open.is_peer_closing && open.waiting.is_empty() && open.inbound_pending == 0;
         drop(open);
-        if is_over {
+        if is_drained {
             self.enqueue(Vec::new());
         }
     }
@@ -134,7 +136,7 @@ impl Link {
         let (sender, response) = oneshot::channel();
         {
             // The lock is held until the frame is queued, so that no request follows the close announcement.
-            let mut open = self.open();
+            let mut open = self.lock_exchanges();
             let number = open.register_request(sender)?;
             if self.outbox.try_send(with_header(REQUEST, number, frame)).is_err() {
                 open.waiting.remove(&number);
@@ -187,16 +189,17 @@ impl Link {
     async fn read(self: &Arc<Link>, mut reader: impl AsyncRead + Unpin, handle: &Handle) -> io::Result<()> {
         let answering = Arc::new(Semaphore::new(MAX_IN_FLIGHT));
         loop {
-            let mut head = [0; HEAD_BYTES];
-            reader.read_exact(&mut head).await?;
-            let [kind, n @ .., l0, l1, l2, l3] = head;
+            let mut header = [0; HEAD_BYTES];
+            // There is no timeout here, because a link may be idle between frames.
+            reader.read_exact(&mut header).await?;
+            let [kind, n @ .., l0, l1, l2, l3] = header;
             let (number, length) = (u32::from_be_bytes(n), u32::from_be_bytes([l0, l1, l2, l3]));
             let frame = tokio::time::timeout(FRAME_TIMEOUT, read_frame(&mut reader, length)).await??;
             self.received.notify_one();
             match kind {
                 REQUEST => match answering.clone().try_acquire_owned() {
                     Ok(permit) => {
-                        self.open().answering += 1;
+                        self.lock_exchanges().inbound_pending += 1;
                         let (link, handle) = (self.clone(), handle.clone());
                         task::spawn(async move { link.handle_request(number, frame, &handle, permit).await });
                     }
@@ -209,7 +212,7 @@ impl Link {
                     self.complete_request(number, Err(std::str::from_utf8(&frame).ok().and_then(Reject::parse)))
                 }
                 CLOSE => {
-                    self.open().is_peer_closing = true;
+                    self.lock_exchanges().is_peer_closing = true;
                     self.close_gracefully();
                     self.close_if_drained();
                 }
@@ -224,7 +227,7 @@ impl Link {
         let outcome = outcome.unwrap_or(Err(ReplyError::Busy));
         // The permit is released before the response is sent, since the next request may follow at once.
         drop(permit);
-        let outcome = outcome.map_err(|unanswered| match unanswered {
+        let outcome = outcome.map_err(|error| match error {
             ReplyError::Rejected(reason) => reason,
             ReplyError::Busy => Reject::Busy,
             ReplyError::Stopped => Reject::Unavailable,
@@ -234,20 +237,20 @@ impl Link {
             Err(reason) => with_header(REFUSAL, number, reason.name().as_bytes()),
         };
         self.enqueue(response);
-        self.open().answering -= 1;
+        self.lock_exchanges().inbound_pending -= 1;
         self.close_if_drained();
     }
 
     fn complete_request(&self, number: u32, response: Result<Vec<u8>, Option<Reject>>) {
         // A response whose request is no longer pending came too late, and is ignored.
-        let waiting = self.open().waiting.remove(&number);
+        let waiting = self.lock_exchanges().waiting.remove(&number);
         if let Some(waiting) = waiting {
             waiting.send(response).ok();
         }
         self.close_if_drained();
     }
 
-    fn open(&self) -> MutexGuard<'_, OpenExchanges> {
+    fn lock_exchanges(&self) -> MutexGuard<'_, OpenExchanges> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

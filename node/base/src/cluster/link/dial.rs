@@ -27,51 +27,52 @@ struct DialState {
     failures: u32,
     not_before: Instant,
     /// The task of the last connection attempt, which runs as long as its link is open.
-    last: AbortHandle,
+    last_attempt: AbortHandle,
 }
 
 /// Maintains the outgoing links until `stop` becomes true.
 pub(super) async fn maintain_links(context: &Arc<LinkContext>, mut stop: watch::Receiver<bool>) {
-    let mut calls: BTreeMap<NodeId, DialState> = BTreeMap::new();
+    let mut dials: BTreeMap<NodeId, DialState> = BTreeMap::new();
     let mut tasks = JoinSet::new();
     loop {
         context.close_invalid_links();
         for (peer, endpoint) in context.peers_to_dial() {
-            let earlier = calls.get(&peer.node);
-            if earlier.is_some_and(|calls| !calls.last.is_finished() || calls.not_before > Instant::now()) {
+            let earlier = dials.get(&peer.node);
+            if earlier.is_some_and(|dials| !dials.last_attempt.is_finished() || dials.not_before > Instant::now()) {
                 continue;
             }
-            let (node, failures) = (peer.node, earlier.map_or(0, |calls| calls.failures));
+            let (node, failures) = (peer.node, earlier.map_or(0, |dials| dials.failures));
             let last = tasks.spawn(dial_peer(context.clone(), peer, endpoint));
-            calls.insert(node, DialState { failures, not_before: Instant::now(), last });
+            dials.insert(node, DialState { failures, not_before: Instant::now(), last_attempt: last });
         }
         tokio::select! {
             biased;
             () = wait_for_stop(&mut stop) => return,
             Some(ended) = tasks.join_next() => {
-                let Some((calls, lasted)) = ended.ok().and_then(|(peer, lasted)| Some((calls.get_mut(&peer)?, lasted))) else { continue };
-                calls.failures = if lasted > STABLE_AFTER { 1 } else { calls.failures + 1 };
-                calls.not_before = Instant::now() + reconnect_delay(calls.failures, context.crypto.bytes::<1>()[0]);
+                let Some((dials, uptime)) = ended.ok().and_then(|(peer, uptime)| Some((dials.get_mut(&peer)?, uptime))) else { continue };
+                dials.failures = if uptime > STABLE_AFTER { 1 } else { dials.failures + 1 };
+                dials.not_before = Instant::now() + reconnect_delay(dials.failures, context.crypto.bytes::<1>()[0]);
             }
-            () = context.links.changed.notified() => calls.retain(|_, calls| !calls.last.is_finished()),
+            () = context.links.changed.notified() => dials.retain(|_, dials| !dials.last_attempt.is_finished()),
             () = tokio::time::sleep(SWEEP_INTERVAL) => {}
         }
     }
 }
 
-/// Calls a peer, and keeps the link until it ends. Returns how long the link lasted.
+/// Connects to a peer and runs the link until it closes. Returns how long the link was open.
 async fn dial_peer(context: Arc<LinkContext>, peer: Arc<PinnedPeer>, endpoint: Arc<str>) -> (NodeId, Duration) {
     let outcome = tokio::time::timeout(HANDSHAKE_TIMEOUT, context.dial(peer.clone(), endpoint)).await;
-    let begun = Instant::now();
-    match outcome.unwrap_or_else(|_| Err(HandshakeError::Broken("the handshake timed out".to_owned()))) {
-        Ok(opened) => context.run_link(HandshakeRole::Initiator, opened).await,
-        Err(failed) => context.handshakes.record_failure(HandshakeRole::Initiator, Some(peer.node), &failed),
+    let started = Instant::now();
+    match outcome.unwrap_or_else(|_| Err(HandshakeError::ConnectionFailed("the handshake timed out".to_owned()))) {
+        Ok(link) => context.run_link(HandshakeRole::Initiator, link).await,
+        Err(error) => context.handshakes.record_failure(HandshakeRole::Initiator, Some(peer.node), &error),
     }
-    (peer.node, begun.elapsed())
+    (peer.node, started.elapsed())
 }
 
 impl LinkContext {
-    /// Ends links with nodes that are no longer members, and links that the present secrets do not allow. Notes the addresses of members.
+    /// Closes links to nodes that are no longer members, and links that the current secrets do not allow. Also
+    /// records the members' addresses.
     fn close_invalid_links(&self) {
         let (view, secrets) = (self.handle.view(), self.links.secrets.load());
         let open = self.links.all_links();
@@ -101,12 +102,12 @@ impl LinkContext {
                 && self.links.link_to(peer.node).is_none()
                 && admission::may_speak(&view, peer)
         });
-        let placed = peers.filter_map(|peer| Some((peer.clone(), view.nodes.get(&peer.node)?.link.clone())));
-        placed.filter(|(_, endpoint)| !endpoint.is_empty()).collect()
+        let endpoints = peers.filter_map(|peer| Some((peer.clone(), view.nodes.get(&peer.node)?.link.clone())));
+        endpoints.filter(|(_, endpoint)| !endpoint.is_empty()).collect()
     }
 
     /// Returns true if a member is, or was, at this address.
-    pub(super) fn is_known(&self, address: IpAddr) -> bool {
+    pub(super) fn is_member_address(&self, address: IpAddr) -> bool {
         self.member_addresses.lock().unwrap_or_else(PoisonError::into_inner).contains(address)
     }
 }

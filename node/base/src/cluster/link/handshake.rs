@@ -24,13 +24,13 @@ use crate::telemetry::Metrics;
 pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The log message when a caller closes the connection without accepting this side's proof.
-const HUNG_UP: &str =
+const CLOSED_EARLY_MESSAGE: &str =
     "the peer disconnected before sending its first message: it may require the link secret, so check its log";
 
-/// A link that is open, and carries nothing yet.
+/// A link that has completed its handshake but is not running yet.
 pub(super) struct EstablishedLink {
     peer: NodeId,
-    met: AuthenticatedPeer,
+    authenticated: AuthenticatedPeer,
     address: IpAddr,
     stream: Box<dyn Stream>,
 }
@@ -41,7 +41,7 @@ pub(super) enum HandshakeError {
     /// One side refused the other.
     Refused(HandshakeStatus),
     /// The connection or the session failed.
-    Broken(String),
+    ConnectionFailed(String),
 }
 
 /// Which side this node was.
@@ -55,7 +55,7 @@ pub(super) enum HandshakeRole {
 
 impl From<io::Error> for HandshakeError {
     fn from(problem: io::Error) -> HandshakeError {
-        HandshakeError::Broken(problem.to_string())
+        HandshakeError::ConnectionFailed(problem.to_string())
     }
 }
 
@@ -63,16 +63,17 @@ impl LinkContext {
     pub async fn dial(&self, peer: Arc<PinnedPeer>, host_port: Arc<str>) -> Result<EstablishedLink, HandshakeError> {
         let (Session { peer, exporter, mut stream }, address) = self.sessions.call(peer, host_port).await?;
         let secrets = self.links.secrets.load_full();
-        let (hello, waiting) = self.handshake_party(&secrets, peer, exporter).hello();
+        let (hello, initiator) = self.handshake_party(&secrets, peer, exporter).hello();
         stream.write_all(&hello).await?;
         stream.flush().await?;
-        let mut answer = [0; FRAME_BYTES];
-        stream.read_exact(&mut answer).await?;
-        let met = waiting.verify_reply(&answer).map_err(HandshakeError::Refused)?;
-        Ok(EstablishedLink { peer, met, address, stream })
+        let mut reply = [0; FRAME_BYTES];
+        stream.read_exact(&mut reply).await?;
+        let authenticated = initiator.verify_reply(&reply).map_err(HandshakeError::Refused)?;
+        Ok(EstablishedLink { peer, authenticated, address, stream })
     }
 
-    /// Does the handshake with a caller at this address. A failure comes with the peer, if the peer has proved its identity.
+    /// Performs the responder's side of the handshake. An error includes the peer's ID if TLS has authenticated the
+    /// peer.
     pub async fn accept_handshake(
         &self,
         stream: Box<dyn Stream>,
@@ -80,9 +81,9 @@ impl LinkContext {
     ) -> Result<EstablishedLink, (Option<NodeId>, HandshakeError)> {
         let session = self.sessions.welcome(stream, self.handle.clone()).await.map_err(|e| (None, e.into()))?;
         let Session { peer, exporter, mut stream } = session;
-        let met =
-            self.respond_to_handshake(&mut stream, peer, exporter).await.map_err(|failed| (Some(peer), failed))?;
-        Ok(EstablishedLink { peer, met, address, stream })
+        let authenticated =
+            self.respond_to_handshake(&mut stream, peer, exporter).await.map_err(|error| (Some(peer), error))?;
+        Ok(EstablishedLink { peer, authenticated, address, stream })
     }
 
     async fn respond_to_handshake(
@@ -94,13 +95,13 @@ impl LinkContext {
         let mut hello = [0; FRAME_BYTES];
         stream.read_exact(&mut hello).await?;
         let secrets = self.links.secrets.load_full();
-        let (answer, met) = self.handshake_party(&secrets, peer, exporter).respond_to_hello(&hello);
-        stream.write_all(&answer).await?;
+        let (reply, authenticated) = self.handshake_party(&secrets, peer, exporter).respond_to_hello(&hello);
+        stream.write_all(&reply).await?;
         stream.flush().await?;
-        if met.is_err() {
+        if authenticated.is_err() {
             stream.shutdown().await?;
         }
-        met.map_err(HandshakeError::Refused)
+        authenticated.map_err(HandshakeError::Refused)
     }
 
     fn handshake_party<'a>(&self, secrets: &'a Secrets, peer: NodeId, exporter: [u8; 32]) -> HandshakeParty<'a> {
@@ -109,12 +110,12 @@ impl LinkContext {
         HandshakeParty { secrets, cluster, own: identity.node, incarnation: identity.incarnation, peer, exporter }
     }
 
-    /// Keeps an open link until it ends.
+    /// Registers an established link and runs it until it closes.
     pub async fn run_link(&self, side: HandshakeRole, opened: EstablishedLink) {
-        let EstablishedLink { peer, met, address, stream } = opened;
-        let (link, outbox) = Link::new(peer, met.proof, address);
+        let EstablishedLink { peer, authenticated, address, stream } = opened;
+        let (link, outbox) = Link::new(peer, authenticated.proof, address);
         self.links.register(link.clone());
-        let _kept = OpenLinkGuard { links: &self.links, link: &link };
+        let _guard = OpenLinkGuard { links: &self.links, link: &link };
         let mut running = pin!(link.run(stream, outbox, &self.handle));
         // The caller may refuse this side's proof. Then it closes the connection without a message.
         let early = match side {
@@ -128,12 +129,16 @@ impl LinkContext {
         let outcome = match early {
             Some(outcome) => {
                 if outcome.is_err() {
-                    self.handshakes.record_failure(side, Some(peer), &HandshakeError::Broken(HUNG_UP.to_owned()));
+                    self.handshakes.record_failure(
+                        side,
+                        Some(peer),
+                        &HandshakeError::ConnectionFailed(CLOSED_EARLY_MESSAGE.to_owned()),
+                    );
                 }
                 outcome
             }
             None => {
-                self.handshakes.record_success(side, peer, met);
+                self.handshakes.record_success(side, peer, authenticated);
                 running.await
             }
         };
@@ -156,15 +161,15 @@ impl Drop for OpenLinkGuard<'_> {
 
 /// Logs the outcomes of handshakes, once for each peer and reason.
 pub(super) struct HandshakeLog {
-    meters: Arc<Metrics>,
-    /// The last outcome that was logged for each member. Only members are listed, so strangers cannot make the map
-    /// grow.
+    metrics: Arc<Metrics>,
+    /// The last outcome that was logged for each member. Only members are listed, so unauthenticated clients cannot
+    /// make the map grow.
     last_logged: Mutex<BTreeMap<(HandshakeRole, NodeId), &'static str>>,
 }
 
 impl HandshakeLog {
-    pub fn new(meters: Arc<Metrics>) -> HandshakeLog {
-        HandshakeLog { meters, last_logged: Mutex::default() }
+    pub fn new(metrics: Arc<Metrics>) -> HandshakeLog {
+        HandshakeLog { metrics, last_logged: Mutex::default() }
     }
 
     pub fn record_success(
@@ -178,29 +183,29 @@ impl HandshakeLog {
         info!(%peer, incarnation = incarnation.0, ?proof, "replica link established");
     }
 
-    pub fn record_failure(&self, side: HandshakeRole, peer: Option<NodeId>, failed: &HandshakeError) {
-        let (reason, problem) = match failed {
+    pub fn record_failure(&self, side: HandshakeRole, peer: Option<NodeId>, error: &HandshakeError) {
+        let (reason, problem) = match error {
             HandshakeError::Refused(status) => (status.name(), None),
-            HandshakeError::Broken(problem) => ("broken", Some(problem)),
+            HandshakeError::ConnectionFailed(problem) => ("broken", Some(problem)),
         };
         self.count_outcome(side, reason);
         let is_new = peer.is_some_and(|peer| self.last_logged().insert((side, peer), reason) != Some(reason));
         let peer = peer.map(|peer| peer.to_string());
-        match failed {
+        match error {
             HandshakeError::Refused(_) if is_new => {
                 warn!(peer, ?side, reason, "replica link rejected; falling back to HTTP")
             }
-            HandshakeError::Broken(_) if is_new => {
+            HandshakeError::ConnectionFailed(_) if is_new => {
                 info!(peer, ?side, problem, "cannot establish replica link; falling back to HTTP")
             }
-            HandshakeError::Refused(_) | HandshakeError::Broken(_) => {
+            HandshakeError::Refused(_) | HandshakeError::ConnectionFailed(_) => {
                 debug!(peer, ?side, reason, problem, "replica link handshake failed")
             }
         }
     }
 
     pub fn set_open_links(&self, open: usize) {
-        self.meters.set_open_links(open);
+        self.metrics.set_open_links(open);
     }
 
     fn count_outcome(&self, side: HandshakeRole, outcome: &'static str) {
@@ -208,7 +213,7 @@ impl HandshakeLog {
             HandshakeRole::Initiator => "calling",
             HandshakeRole::Responder => "called",
         };
-        self.meters.link_handshake(side, outcome);
+        self.metrics.count_link_handshake(side, outcome);
     }
 
     fn last_logged(&self) -> std::sync::MutexGuard<'_, BTreeMap<(HandshakeRole, NodeId), &'static str>> {

@@ -1,7 +1,8 @@
-//! The replica link: connections that members keep to each other, on a port of its own. They carry the same sealed frames as HTTP. Frames to peers
-//! without a link go over HTTP.
+//! The replica link: persistent connections between cluster members, on a dedicated port. They carry the same signed
+//! and encrypted frames as HTTP, which is the fallback for peers without a link.
 //!
-//! [`Links`] is the network port of the node. [`LinkEndpoint::run`] accepts connections, and opens those that this node has to open.
+//! [`Links`] sends frames to peers. [`LinkEndpoint::run`] accepts connections, and opens those that this node must
+//! initiate.
 
 mod accept;
 mod connection;
@@ -43,7 +44,7 @@ pub struct Links {
     open: Mutex<BTreeMap<NodeId, Arc<Link>>>,
     /// When a refused request was logged last.
     refusal_logged_at: Mutex<Option<tokio::time::Instant>>,
-    /// Notified when the secrets have changed, so that peers are called again at once.
+    /// Notified when the secrets change, so that peers are dialed again immediately.
     changed: Notify,
 }
 
@@ -89,14 +90,15 @@ impl Links {
         target: RequestTarget<'_>,
         header: Option<&[u8]>,
     ) -> Result<Option<VerifiedRequest>, HandshakeStatus> {
-        let admitted = self.secrets.load().verify_request(target, header);
-        if let Err(status) = &admitted {
+        let verified = self.secrets.load().verify_request(target, header);
+        if let Err(status) = &verified {
             self.log_refusal(*status);
         }
-        admitted
+        verified
     }
 
-    /// Logs that requests do not prove the link secret: once a minute at most, since anybody can send such requests.
+    /// Logs a request that does not prove the link secret, at most once a minute, because unauthenticated clients can
+    /// send such requests.
     fn log_refusal(&self, status: HandshakeStatus) {
         let mut logged_at = self.refusal_logged_at.lock().unwrap_or_else(PoisonError::into_inner);
         if logged_at.is_some_and(|at| at.elapsed() < REFUSAL_LOG_INTERVAL) {
@@ -118,32 +120,33 @@ impl Links {
 
     /// The members with which a link is open.
     pub fn peers(&self) -> Vec<NodeId> {
-        self.open().keys().copied().collect()
+        self.lock_links().keys().copied().collect()
     }
 
     fn all_links(&self) -> Vec<Arc<Link>> {
-        self.open().values().cloned().collect()
+        self.lock_links().values().cloned().collect()
     }
 
     fn link_to(&self, peer: NodeId) -> Option<Arc<Link>> {
-        self.open().get(&peer).cloned()
+        self.lock_links().get(&peer).cloned()
     }
 
     /// Registers a link, and closes any earlier link with the same peer, since there is only one per peer.
     fn register(&self, link: Arc<Link>) {
-        if let Some(former) = self.open().insert(link.peer, link) {
+        if let Some(former) = self.lock_links().insert(link.peer, link) {
             former.abort();
         }
     }
 
     fn unregister(&self, link: &Arc<Link>) {
-        let mut open = self.open();
+        let mut open = self.lock_links();
+        // A newer link to the same peer may have replaced this one, and must stay registered.
         if open.get(&link.peer).is_some_and(|current| Arc::ptr_eq(current, link)) {
             open.remove(&link.peer);
         }
     }
 
-    fn open(&self) -> MutexGuard<'_, BTreeMap<NodeId, Arc<Link>>> {
+    fn lock_links(&self) -> MutexGuard<'_, BTreeMap<NodeId, Arc<Link>>> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -155,12 +158,12 @@ impl Net for Links {
         let (http, secrets) = (self.http.clone(), self.secrets.clone());
         Box::pin(async move {
             if let Some(link) = link {
-                let begun = tokio::time::Instant::now();
+                let started = tokio::time::Instant::now();
                 if let Some(outcome) = link.exchange(&request).await {
                     return outcome;
                 }
                 // The link is busy or has ended. The frame can be sent again, because a peer refuses one that it has already received.
-                request.timeout = request.timeout.saturating_sub(begun.elapsed());
+                request.timeout = request.timeout.saturating_sub(started.elapsed());
             }
             let (Payload::Body(frame) | Payload::Header(frame)) = &request.payload;
             request.proof =
@@ -176,10 +179,11 @@ impl Net for Links {
 
 impl LinkEndpoint {
     /// Opens and keeps links until `stop` becomes true.
-    pub async fn run(self, handle: Handle, meters: Arc<Metrics>, stop: watch::Receiver<bool>) {
+    pub async fn run(self, handle: Handle, metrics: Arc<Metrics>, stop: watch::Receiver<bool>) {
         let LinkEndpoint { sessions, links, crypto } = self;
-        let (handshakes, known) = (HandshakeLog::new(meters), Mutex::default());
-        let context = Arc::new(LinkContext { links, sessions, handle, handshakes, crypto, member_addresses: known });
+        let (handshakes, addresses) = (HandshakeLog::new(metrics), Mutex::default());
+        let context =
+            Arc::new(LinkContext { links, sessions, handle, handshakes, crypto, member_addresses: addresses });
         tokio::join!(accept::accept_links(&context, stop.clone()), dial::maintain_links(&context, stop.clone()));
     }
 }

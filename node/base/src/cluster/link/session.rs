@@ -1,5 +1,5 @@
-//! Sessions for the replica link, in which both sides have proved their identity. Production uses TLS, which
-//! simulations replace. The link secret plays no part here.
+//! Establishes mutually authenticated sessions on the replica link, the optional dedicated port for traffic between
+//! cluster members. Production uses TLS, which simulations replace. The shared link secret is checked elsewhere.
 
 use std::io;
 use std::net::IpAddr;

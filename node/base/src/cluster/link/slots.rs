@@ -13,8 +13,8 @@ pub const MAX_PER_ADDRESS: usize = 8;
 
 /// The handshakes in flight, the oldest first. Dropping its `End` value aborts a handshake.
 pub struct HandshakeSlots<End> {
-    taken: BTreeMap<u64, Slot<End>>,
-    next: u64,
+    occupied: BTreeMap<u64, Slot<End>>,
+    next_id: u64,
 }
 
 struct Slot<End> {
@@ -47,7 +47,7 @@ impl MemberAddresses {
 
 impl<End> Default for HandshakeSlots<End> {
     fn default() -> HandshakeSlots<End> {
-        HandshakeSlots { taken: BTreeMap::new(), next: 0 }
+        HandshakeSlots { occupied: BTreeMap::new(), next_id: 0 }
     }
 }
 
@@ -62,32 +62,32 @@ impl<End> HandshakeSlots<End> {
         } else if !is_member && self.count(non_member) >= MAX_HANDSHAKES {
             self.drop_oldest(non_member);
         }
-        self.next += 1;
-        self.taken.insert(self.next, Slot { address, is_member, _end: end });
-        self.next
+        self.next_id += 1;
+        self.occupied.insert(self.next_id, Slot { address, is_member, _end: end });
+        self.next_id
     }
 
-    /// Gives a slot back.
+    /// Releases a slot when its handshake has finished.
     pub fn release(&mut self, slot: u64) {
-        self.taken.remove(&slot);
+        self.occupied.remove(&slot);
     }
 
     /// Handshakes in flight.
     pub fn len(&self) -> usize {
-        self.taken.len()
+        self.occupied.len()
     }
 
     /// Returns true if no handshake is in flight.
     pub fn is_empty(&self) -> bool {
-        self.taken.is_empty()
+        self.occupied.is_empty()
     }
 
     fn count(&self, predicate: impl Fn(&Slot<End>) -> bool) -> usize {
-        self.taken.values().filter(|slot| predicate(slot)).count()
+        self.occupied.values().filter(|slot| predicate(slot)).count()
     }
 
     fn drop_oldest(&mut self, predicate: impl Fn(&Slot<End>) -> bool) {
-        let oldest = self.taken.iter().find(|(_, slot)| predicate(slot)).map(|(id, _)| *id);
-        oldest.and_then(|id| self.taken.remove(&id));
+        let oldest = self.occupied.iter().find(|(_, slot)| predicate(slot)).map(|(id, _)| *id);
+        oldest.and_then(|id| self.occupied.remove(&id));
     }
 }

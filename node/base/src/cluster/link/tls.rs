@@ -1,5 +1,6 @@
-//! TLS of the replica link: version 1.3, hybrid key exchange, and on both sides the identity key itself in place of a
-//! certificate (RFC 7250). Only members are accepted.
+//! Configures TLS for the dedicated connections between cluster members (the replica link): TLS 1.3 with hybrid key
+//! exchange. Both sides present their raw identity key instead of a certificate (RFC 7250), and only members are
+//! accepted.
 
 use std::fmt;
 use std::sync::Arc;
@@ -26,7 +27,7 @@ use crate::runtime::handle::Handle;
 /// The ALPN name of the replica link protocol (RFC 7301).
 pub const ALPN: &[u8] = b"symbolon-link/1";
 const EXPORTER_LABEL: &[u8] = b"EXPORTER-symbolon-link-v1";
-const SCHEME: SignatureScheme = SignatureScheme::ECDSA_NISTP256_SHA256;
+const SIGNATURE_SCHEME: SignatureScheme = SignatureScheme::ECDSA_NISTP256_SHA256;
 
 /// The identity key that this node presents in TLS handshakes.
 #[derive(Clone)]
@@ -101,7 +102,7 @@ struct GossipKey(Arc<dyn SigningKey>);
 
 impl rustls::sign::SigningKey for GossipKey {
     fn choose_scheme(&self, offered: &[SignatureScheme]) -> Option<Box<dyn Signer>> {
-        offered.contains(&SCHEME).then(|| Box::new(GossipKey(self.0.clone())) as Box<dyn Signer>)
+        offered.contains(&SIGNATURE_SCHEME).then(|| Box::new(GossipKey(self.0.clone())) as Box<dyn Signer>)
     }
 
     fn algorithm(&self) -> SignatureAlgorithm {
@@ -115,7 +116,7 @@ impl Signer for GossipKey {
     }
 
     fn scheme(&self) -> SignatureScheme {
-        SCHEME
+        SIGNATURE_SCHEME
     }
 }
 
@@ -159,7 +160,7 @@ impl ServerCertVerifier for PeerVerifier {
         _: &CertificateDer<'_>,
         _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        Err(only_tls13())
+        Err(tls13_required_error())
     }
 
     fn verify_tls13_signature(
@@ -168,11 +169,11 @@ impl ServerCertVerifier for PeerVerifier {
         key: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify(message, key, signature)
+        verify_handshake_signature(message, key, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        vec![SCHEME]
+        vec![SIGNATURE_SCHEME]
     }
 
     fn requires_raw_public_keys(&self) -> bool {
@@ -203,7 +204,7 @@ impl ClientCertVerifier for MemberVerifier {
         _: &CertificateDer<'_>,
         _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        Err(only_tls13())
+        Err(tls13_required_error())
     }
 
     fn verify_tls13_signature(
@@ -212,11 +213,11 @@ impl ClientCertVerifier for MemberVerifier {
         key: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify(message, key, signature)
+        verify_handshake_signature(message, key, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        vec![SCHEME]
+        vec![SIGNATURE_SCHEME]
     }
 
     fn requires_raw_public_keys(&self) -> bool {
@@ -224,7 +225,7 @@ impl ClientCertVerifier for MemberVerifier {
     }
 }
 
-fn verify(
+fn verify_handshake_signature(
     message: &[u8],
     key: &CertificateDer<'_>,
     signature: &DigitallySignedStruct,
@@ -242,6 +243,6 @@ fn unknown_key_error() -> Error {
     Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure)
 }
 
-fn only_tls13() -> Error {
+fn tls13_required_error() -> Error {
     Error::General("only TLS 1.3 is supported".into())
 }

@@ -11,7 +11,7 @@ use super::{FIELDS, SECTION, UpstreamField};
 use crate::config::options::OptionValue;
 use crate::config::{ConfigProblem, ProblemLocation, Settings};
 
-pub(in crate::config) const GITHUB: &str = "https://github.com";
+pub(in crate::config) const GITHUB_URL: &str = "https://github.com";
 /// The fields that apply only to some types, with those types.
 const TYPE_SPECIFIC_FIELDS: [(&str, &[&str]); 10] = [
     ("issuer", &["oidc", "oauth2"]),
@@ -34,35 +34,35 @@ pub(in crate::config) fn applicable_types(key: &str) -> &'static [&'static str] 
 /// A provider whose fields have not been checked together yet.
 pub(in crate::config) struct UpstreamDraft {
     /// Where the provider is defined.
-    place: ProblemLocation,
+    location: ProblemLocation,
     upstream: Upstream,
     secret_file: Option<PathBuf>,
     /// The keys that the file or the environment sets.
-    given: BTreeSet<&'static str>,
+    configured_keys: BTreeSet<&'static str>,
 }
 
 impl UpstreamDraft {
     /// A provider with the defaults of all fields.
-    pub fn new(place: ProblemLocation) -> UpstreamDraft {
+    pub fn new(location: ProblemLocation) -> UpstreamDraft {
         let mut upstream = Upstream::default();
         for field in FIELDS {
             let Some(default) = field.default.filter(|default| !default.is_empty()) else { continue };
-            let set = field.kind.parse(default).and_then(|given| (field.set)(&mut upstream, given));
+            let set = field.kind.parse(default).and_then(|value| (field.set)(&mut upstream, value));
             set.expect("the default of a field is right");
         }
-        UpstreamDraft { place, upstream, secret_file: None, given: BTreeSet::new() }
+        UpstreamDraft { location, upstream, secret_file: None, configured_keys: BTreeSet::new() }
     }
 
     pub fn name(&self) -> &str {
         &self.upstream.name
     }
 
-    pub fn set_field(&mut self, field: &UpstreamField, given: OptionValue) -> Result<(), String> {
-        self.given.insert(field.key);
+    pub fn set_field(&mut self, field: &UpstreamField, value: OptionValue) -> Result<(), String> {
+        self.configured_keys.insert(field.key);
         if field.key == "client_secret_file" {
-            self.secret_file = given.clone().maybe_path();
+            self.secret_file = value.clone().into_optional_path();
         }
-        (field.set)(&mut self.upstream, given)
+        (field.set)(&mut self.upstream, value)
     }
 
     /// The first field that is missing or contradicts another.
@@ -72,24 +72,24 @@ impl UpstreamDraft {
     }
 
     /// Adds the provider to the settings, and returns its problems.
-    pub fn add_to(self, settings: &mut Settings) -> Vec<ConfigProblem> {
+    pub fn add_to_settings(self, settings: &mut Settings) -> Vec<ConfigProblem> {
         let invalid = self.missing_fields().into_iter().chain(self.find_conflicts());
         let mut messages = Vec::from_iter(invalid.map(|invalid| format!("{} {}", invalid.field, invalid.problem)));
         messages.extend(self.find_open_sign_up().map(str::to_owned));
-        let UpstreamDraft { place, mut upstream, secret_file, .. } = self;
+        let UpstreamDraft { location, mut upstream, secret_file, .. } = self;
         if !upstream.name.is_empty() && settings.upstreams.iter().any(|other| other.name == upstream.name) {
             messages.push(format!("the name {:?} is used by more than one provider", upstream.name));
         }
         if upstream.protocol == UpstreamProtocol::GitHub {
             if upstream.base_url.is_empty() {
-                upstream.base_url = GITHUB.to_owned();
+                upstream.base_url = GITHUB_URL.to_owned();
             }
             // GitHub sends this value in the `iss` parameter (RFC 9207).
             upstream.issuer = format!("{}/login/oauth", upstream.base_url);
         }
         settings.upstream_secret_files.extend(secret_file.map(|path| (upstream.name.clone(), path)));
         settings.upstreams.push(upstream);
-        let problem = |message| ConfigProblem { place: place.clone(), key: Some(SECTION.to_owned()), message };
+        let problem = |message| ConfigProblem { place: location.clone(), key: Some(SECTION.to_owned()), message };
         messages.into_iter().map(problem).collect()
     }
 
@@ -103,7 +103,7 @@ impl UpstreamDraft {
         }
         required
             .into_iter()
-            .filter(|key| !self.given.contains(key))
+            .filter(|key| !self.configured_keys.contains(key))
             .map(|key| Invalid::new(key, "is required"))
             .collect()
     }
@@ -115,25 +115,26 @@ impl UpstreamDraft {
             UpstreamProtocol::OAuth2 => "oauth2",
             UpstreamProtocol::GitHub => "github",
         };
-        let misplaced =
-            TYPE_SPECIFIC_FIELDS.iter().filter(|(key, kinds)| self.given.contains(key) && !kinds.contains(&kind));
-        let mut found: Vec<Invalid> = misplaced
+        let misplaced = TYPE_SPECIFIC_FIELDS
+            .iter()
+            .filter(|(key, kinds)| self.configured_keys.contains(key) && !kinds.contains(&kind));
+        let mut conflicts: Vec<Invalid> = misplaced
             .map(|(key, kinds)| {
                 Invalid::new(*key, format!("applies only to the type {}, not to {kind}", kinds.join(" or ")))
             })
             .collect();
         let insecure =
             self.endpoints().into_iter().filter(|(_, url)| !url.is_empty() && !upstream.allows_endpoint(url));
-        found.extend(insecure.map(|(key, _)| Invalid::new(key, "must use https, because the issuer URL does")));
+        conflicts.extend(insecure.map(|(key, _)| Invalid::new(key, "must use https, because the issuer URL does")));
         if kind == "oidc" && upstream.claims.iter().any(|(claim, _)| claim == "sub") {
-            found
+            conflicts
                 .push(Invalid::new("claims", "cannot map sub for the type oidc, whose ID token identifies the user"));
         }
-        found
+        conflicts
     }
 
     fn find_open_sign_up(&self) -> Option<&'static str> {
-        let is_open = self.upstream.allowed_groups.is_empty() && !self.given.contains("new_users");
+        let is_open = self.upstream.allowed_groups.is_empty() && !self.configured_keys.contains("new_users");
         (is_open && self.upstream.protocol == UpstreamProtocol::GitHub).then_some(
             "every GitHub user could create an account: list your organization in allowed_groups, or set \
              new_users explicitly",

@@ -73,6 +73,7 @@ fn bcrypt_key(prehash: Prehash, password: &[u8], salt: &[u8]) -> Zeroizing<Vec<u
             key.extend(STANDARD.encode(tag).bytes());
         }
     }
+    // bcrypt hashes the terminating NUL too, and ignores input beyond its key length.
     key.push(0);
     key.truncate(BCRYPT_KEY_BYTES);
     key

@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 /// The largest keytab, in bytes.
 const MAX_BYTES: usize = 1 << 20;
 /// The maximum number of principals that an error lists.
-const MAX_LISTED: usize = 8;
+const MAX_PRINCIPALS_IN_ERROR: usize = 8;
 /// The format that MIT Kerberos, Heimdal, Samba and `ktpass` write.
 const VERSION: &[u8] = b"\x05\x02";
 
@@ -65,7 +65,7 @@ impl Keytab {
                 "has key version {version} of {principal:?}, which must be the KDC's current version"
             ));
         }
-        let found: Vec<&String> = self.0.keys().take(MAX_LISTED).collect();
+        let found: Vec<&String> = self.0.keys().take(MAX_PRINCIPALS_IN_ERROR).collect();
         Err(format!("has no key for HTTP/{host}, the issuer's host, but only for {found:?}: export that principal"))
     }
 }
@@ -73,12 +73,13 @@ impl Keytab {
 /// The principal and the key version number of an entry.
 fn parse_entry(mut entry: &[u8]) -> Option<(String, u32)> {
     let count = u16::from_be_bytes(take_bytes(&mut entry)?);
-    let realm = String::from_utf8_lossy(length_prefixed(&mut entry)?);
+    let realm = String::from_utf8_lossy(take_length_prefixed(&mut entry)?);
     let parts: Vec<_> =
-        (0..count).map(|_| length_prefixed(&mut entry).map(String::from_utf8_lossy)).collect::<Option<_>>()?;
+        (0..count).map(|_| take_length_prefixed(&mut entry).map(String::from_utf8_lossy)).collect::<Option<_>>()?;
     // The name type and the timestamp precede the version, and the encryption type follows it.
     let [.., short_version, _, _] = take_bytes::<11>(&mut entry)?;
-    length_prefixed(&mut entry)?;
+    take_length_prefixed(&mut entry)?;
+    // The optional 32-bit version follows the key. Unless it is zero, it replaces the 8-bit one.
     let version = take_bytes(&mut entry).map(u32::from_be_bytes).filter(|version| *version != 0);
     Some((format!("{}@{realm}", parts.join("/")), version.unwrap_or(short_version.into())))
 }
@@ -87,8 +88,8 @@ fn take_bytes<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     bytes.split_off(..N)?.try_into().ok()
 }
 
-/// A string that its 16-bit length precedes.
-fn length_prefixed<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
+/// Reads a byte string with a 16-bit length prefix.
+fn take_length_prefixed<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     let length = u16::from_be_bytes(take_bytes(bytes)?);
     bytes.split_off(..usize::from(length))
 }

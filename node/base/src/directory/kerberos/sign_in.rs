@@ -1,4 +1,5 @@
-//! The production acceptor, which verifies each ticket in a short-lived child process of the `symbolon` binary.
+//! Verifies users' Kerberos tickets as a GSSAPI acceptor, each in a short-lived child process of the `symbolon`
+//! binary.
 //!
 //! GSSAPI reads the keytab's path from the environment, which a process with threads cannot change safely. A child also
 //! keeps unauthenticated input to the C library out of the node's memory, and reads a replaced keytab at once.
@@ -23,7 +24,7 @@ use crate::runtime::clock::SystemClock;
 
 /// The first argument with which the binary runs [`verify_standard_input`] instead of a command.
 pub const VERIFY_ARGUMENT: &str = "--internal-verify-kerberos-ticket";
-/// The most tickets that are verified at one time, and the most that are accepted for verification, including those.
+/// The maximum number of tickets that are verified concurrently, and the maximum that are either running or queued.
 const MAX_RUNNING: usize = 4;
 const MAX_PENDING: usize = 128;
 /// The time limit for one ticket, including its wait.
@@ -47,7 +48,7 @@ pub fn acceptor(settings: &Settings) -> Result<Option<Arc<dyn Acceptor>>, Direct
         keytab,
         host: host_of(&settings.issuer),
         clock: SystemClock::default(),
-        checked: Mutex::default(),
+        last_keytab_check: Mutex::default(),
         running: Arc::new(Semaphore::new(MAX_RUNNING)),
         pending: Arc::new(Semaphore::new(MAX_PENDING)),
     })))
@@ -58,14 +59,15 @@ struct ChildAcceptor {
     host: String,
     clock: SystemClock,
     /// When the keytab was last read, and the problem with it.
-    checked: Mutex<Option<(Tick, Option<String>)>>,
+    last_keytab_check: Mutex<Option<(Tick, Option<String>)>>,
     running: Arc<Semaphore>,
     pending: Arc<Semaphore>,
 }
 
 impl Acceptor for ChildAcceptor {
     fn has_keys(&self) -> bool {
-        let (mut checked, now) = (self.checked.lock().unwrap_or_else(PoisonError::into_inner), self.clock.now().tick);
+        let (mut checked, now) =
+            (self.last_keytab_check.lock().unwrap_or_else(PoisonError::into_inner), self.clock.now().tick);
         if checked.as_ref().is_none_or(|(at, _)| at.0 + KEYTAB_CACHE_MS <= now.0) {
             let problem = Keytab::read(&self.keytab).and_then(|keytab| keytab.describe_service(&self.host)).err();
             let former = checked.take().and_then(|(_, former)| former);
@@ -78,12 +80,12 @@ impl Acceptor for ChildAcceptor {
     }
 
     fn verify(&self, token: Vec<u8>) -> BoxFuture<Result<VerifiedTicket, AcceptError>> {
-        let (place, running) = (self.pending.clone().try_acquire_owned(), self.running.clone());
+        let (slot, running) = (self.pending.clone().try_acquire_owned(), self.running.clone());
         let keytab = self.keytab.clone();
         Box::pin(async move {
-            let _place = place.map_err(|_| AcceptError::Unavailable("too many tickets are waiting".to_owned()))?;
+            let _slot = slot.map_err(|_| AcceptError::Unavailable("too many tickets are waiting".to_owned()))?;
             let verified = async {
-                let _turn = running.acquire().await.map_err(io::Error::other)?;
+                let _permit = running.acquire().await.map_err(io::Error::other)?;
                 run_child(&keytab, &token).await
             };
             match tokio::time::timeout(TIMEOUT, verified).await {
@@ -97,8 +99,9 @@ impl Acceptor for ChildAcceptor {
 
 fn child_command(keytab: &Path) -> io::Result<Command> {
     // Unlike the binary's path, this link still works after a package upgrade has replaced the file.
-    let own = Path::new("/proc/self/exe");
-    let mut command = Command::new(if own.exists() { own.to_owned() } else { std::env::current_exe()? });
+    let executable = Path::new("/proc/self/exe");
+    let mut command =
+        Command::new(if executable.exists() { executable.to_owned() } else { std::env::current_exe()? });
     let mut name = std::ffi::OsString::from("FILE:");
     name.push(keytab);
     command.arg(VERIFY_ARGUMENT).env_clear().env("KRB5_KTNAME", name);
@@ -147,7 +150,8 @@ mod tests {
         for (name, expected) in
             [("KRB5_KTNAME", "FILE:/etc/http.keytab"), ("KRB5RCACHETYPE", "none"), ("RES_OPTIONS", "attempts:0")]
         {
-            let value = command.as_std().get_envs().find(|(own, _)| *own == name).and_then(|(_, value)| value);
+            let value =
+                command.as_std().get_envs().find(|(executable, _)| *executable == name).and_then(|(_, value)| value);
             assert_eq!(value.and_then(|value| value.to_str()), Some(expected), "{name}");
         }
     }

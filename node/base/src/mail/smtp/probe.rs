@@ -10,10 +10,10 @@ impl SmtpRelay {
     /// Begins a mail transaction, and abandons it before naming a recipient.
     pub(super) async fn check_sender(&self) -> Result<String, String> {
         let from = with_ascii_domain(&self.from.address).ok_or("mail.from is not a valid email address")?;
-        let (mut client, offered) = self.open_session().await.map_err(|unsent| unsent.problem)?;
+        let (mut client, extensions) = self.open_session().await.map_err(|unsent| unsent.problem)?;
         let mut parameters = Parameters::new();
         if !from.is_ascii() {
-            if !offered.has_capability(EXT_SMTP_UTF8) {
+            if !extensions.has_capability(EXT_SMTP_UTF8) {
                 return Err(format!(
                     "the mail server {} does not support the non-ASCII address in mail.from",
                     self.server
@@ -21,8 +21,8 @@ impl SmtpRelay {
             }
             parameters.add("SMTPUTF8");
         }
-        let begun = client.mail_from(&from, &parameters).await;
-        begun.map_err(|error| self.command_error(SENDER_REJECTED, error).problem)?;
+        let result = client.mail_from(&from, &parameters).await;
+        result.map_err(|error| self.command_error(SENDER_REJECTED, error).problem)?;
         tokio::time::timeout(QUIT_TIMEOUT, client.quit()).await.ok();
         Ok(match self.user.is_empty() {
             true => format!("the mail server {} accepted the sender address", self.server),

@@ -14,12 +14,12 @@ use tokio::time::Instant;
 use crate::formats::headers::split_header;
 
 /// The shortest interval between requests for a document of a client or a trusted issuer.
-pub(super) const MIN_INTERVAL: Duration = Duration::from_secs(10);
+pub(super) const MIN_FETCH_INTERVAL: Duration = Duration::from_secs(10);
 /// How long an expired copy is used while it cannot be refreshed.
 const MAX_STALE: Duration = Duration::from_secs(3600);
 /// The same for a copy that was sent with `no-store`.
 const MAX_STALE_NO_STORE: Duration = Duration::from_secs(600);
-/// The most URLs in one cache.
+/// The maximum number of URLs in one cache.
 const MAX_ENTRIES: usize = 1024;
 
 /// The bounds within which `Cache-Control` decides when a copy expires.
@@ -35,7 +35,7 @@ impl TtlBounds {
         TtlBounds { min: Duration::from_secs(1), default: Duration::ZERO, max: Duration::from_secs(24 * 3600) };
 
     pub fn at_most(max: Duration) -> TtlBounds {
-        TtlBounds { min: MIN_INTERVAL, default: max, max }
+        TtlBounds { min: MIN_FETCH_INTERVAL, default: max, max }
     }
 
     fn ttl_for(self, document: &Document) -> Duration {
@@ -49,13 +49,13 @@ pub(super) struct DocumentCache(Mutex<BTreeMap<String, CacheEntry>>);
 
 struct CacheEntry {
     document: Option<Document>,
-    attempted: Instant,
+    last_attempt_at: Instant,
     has_failed: bool,
 }
 
 struct Document {
     text: Arc<str>,
-    fetched: Instant,
+    fetched_at: Instant,
     max_age: Option<Duration>,
     max_stale: Duration,
 }
@@ -63,24 +63,24 @@ struct Document {
 impl DocumentCache {
     /// The copy, unless it has expired.
     pub fn get_fresh(&self, url: &str, lifetime: TtlBounds, now: Instant) -> Option<Arc<str>> {
-        self.get_if_usable(url, |document| now - document.fetched < lifetime.ttl_for(document))
+        self.get_if_usable(url, |document| now - document.fetched_at < lifetime.ttl_for(document))
     }
 
     /// The copy to use after a failed refresh.
     pub fn get_stale(&self, url: &str, lifetime: TtlBounds, now: Instant) -> Option<Arc<str>> {
         self.get_if_usable(url, |document| {
-            (now - document.fetched).saturating_sub(lifetime.ttl_for(document)) < document.max_stale
+            (now - document.fetched_at).saturating_sub(lifetime.ttl_for(document)) < document.max_stale
         })
     }
 
     /// Whether to request the URL now.
-    pub fn begin_attempt(&self, url: &str, now: Instant) -> bool {
+    pub fn try_begin_fetch(&self, url: &str, now: Instant) -> bool {
         let mut entries = self.entries();
         let Some(entry) = entries.get_mut(url).filter(|entry| entry.has_failed) else { return true };
-        let is_due = now - entry.attempted >= MIN_INTERVAL;
+        let is_due = now - entry.last_attempt_at >= MIN_FETCH_INTERVAL;
         // During an outage, one caller waits for the timeout while the others use the copy.
-        if is_due && entry.document.as_ref().is_some_and(|document| now - document.fetched < document.max_stale) {
-            entry.attempted = now;
+        if is_due && entry.document.as_ref().is_some_and(|document| now - document.fetched_at < document.max_stale) {
+            entry.last_attempt_at = now;
         }
         is_due
     }
@@ -95,12 +95,14 @@ impl DocumentCache {
         let (mut entries, has_failed) = (self.entries(), new.is_none());
         let old = entries.remove(url).and_then(|entry| entry.document).filter(|_| !is_withdrawn);
         if entries.len() >= MAX_ENTRIES {
-            let least_useful = entries.iter().min_by_key(|(_, entry)| (entry.document.is_some(), entry.attempted));
+            // Entries that only record a failure are evicted first, so that failing URLs do not displace documents.
+            let least_useful =
+                entries.iter().min_by_key(|(_, entry)| (entry.document.is_some(), entry.last_attempt_at));
             if let Some(url) = least_useful.map(|(url, _)| url.clone()) {
                 entries.remove(&url);
             }
         }
-        entries.insert(url.to_owned(), CacheEntry { document: new.or(old), attempted: now, has_failed });
+        entries.insert(url.to_owned(), CacheEntry { document: new.or(old), last_attempt_at: now, has_failed });
         !has_failed
     }
 
@@ -124,10 +126,16 @@ impl Document {
         let directives: Vec<_> = split_header(headers, CACHE_CONTROL, b',').map(str::to_ascii_lowercase).collect();
         let max_ages_s = directives.iter().filter_map(|directive| match directive.as_str() {
             "no-store" | "no-cache" => Some(0),
+            // An invalid `max-age` makes the response stale (RFC 9111, section 4.2.1).
             other => Some(other.strip_prefix("max-age=")?.trim_matches('"').parse().unwrap_or(0)),
         });
         let max_stale = if directives.iter().any(|one| one == "no-store") { MAX_STALE_NO_STORE } else { MAX_STALE };
-        Some(Document { text: text.into(), fetched, max_age: max_ages_s.min().map(Duration::from_secs), max_stale })
+        Some(Document {
+            text: text.into(),
+            fetched_at: fetched,
+            max_age: max_ages_s.min().map(Duration::from_secs),
+            max_stale,
+        })
     }
 }
 
@@ -193,7 +201,7 @@ mod tests {
     fn failing_url_is_requested_once_per_interval() {
         let (cache, at) = filled("");
         cache.record_response("url", None, at(20));
-        assert_eq!([29, 30, 31, 40].map(|s| cache.begin_attempt("url", at(s))), [false, true, false, true]);
+        assert_eq!([29, 30, 31, 40].map(|s| cache.try_begin_fetch("url", at(s))), [false, true, false, true]);
     }
 
     #[test]

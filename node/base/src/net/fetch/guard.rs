@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use symbolon_core::request::UrlSource;
 
-const LINK_LOCAL: &str = "the host has a link-local IP address, which is never allowed";
+const LINK_LOCAL_ERROR: &str = "the host has a link-local IP address, which is never allowed";
 const PRIVATE_ADDRESS_ERROR: &str =
     "the host has no public IP address, and the app registered itself (see outgoing.private_addresses)";
 
@@ -24,7 +24,7 @@ impl SsrfGuard {
         match allowed.is_empty() {
             false => Ok(allowed),
             true if resolved.is_empty() => Err("the host has no IP address"),
-            true if resolved.iter().copied().all(is_link_local) => Err(LINK_LOCAL),
+            true if resolved.iter().copied().all(is_link_local) => Err(LINK_LOCAL_ERROR),
             true => Err(PRIVATE_ADDRESS_ERROR),
         }
     }
@@ -41,9 +41,10 @@ impl SsrfGuard {
                 address.map(|address| address.to_string()).ok_or(PRIVATE_ADDRESS_ERROR)
             }
             UrlSource::Administrator => {
+                // An IPv6 zone such as `%eth0` would make the address fail to parse, and so evade the check.
                 let literal = host.split('%').next().and_then(|host| host.parse().ok());
                 let mut addresses = resolved.iter().copied().chain(literal);
-                if addresses.any(is_link_local) { Err(LINK_LOCAL) } else { Ok(host.to_owned()) }
+                if addresses.any(is_link_local) { Err(LINK_LOCAL_ERROR) } else { Ok(host.to_owned()) }
             }
         }
     }
@@ -55,6 +56,7 @@ pub fn is_link_local(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(address) => address.is_link_local(),
         IpAddr::V6(address) => {
+            // 0xa9fe is 169.254, the IPv4 link-local prefix.
             let embeds_link_local =
                 matches!(address.segments(), [0, 0, 0, 0, 0, 0 | 0xffff, 0xa9fe, _] | [0x64, 0xff9b, .., 0xa9fe, _]);
             address.is_unicast_link_local() || embeds_link_local
@@ -124,12 +126,16 @@ mod tests {
             for (guard, source) in
                 [STRICT, LENIENT].into_iter().flat_map(|it| [(it, Administrator), (it, SelfRegistered)])
             {
-                assert_eq!(guard.allowed_addresses(source, &resolved), Err(LINK_LOCAL), "{address}");
-                assert_eq!(guard.host_for_proxy(source, "app.example", &resolved), Err(LINK_LOCAL), "{address}");
+                assert_eq!(guard.allowed_addresses(source, &resolved), Err(LINK_LOCAL_ERROR), "{address}");
+                assert_eq!(
+                    guard.host_for_proxy(source, "app.example", &resolved),
+                    Err(LINK_LOCAL_ERROR),
+                    "{address}"
+                );
                 assert!(guard.host_for_proxy(source, address, &[]).is_err(), "{address}");
             }
         }
-        assert_eq!(LENIENT.host_for_proxy(Administrator, "fe80::1%25eth0", &[]), Err(LINK_LOCAL));
+        assert_eq!(LENIENT.host_for_proxy(Administrator, "fe80::1%25eth0", &[]), Err(LINK_LOCAL_ERROR));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The route of an outgoing request: directly to an address that the guard allows, or through a proxy.
+//! Connects outgoing HTTP requests, either directly to an address that the SSRF guard allows, or through a proxy.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Arbitrary requests to a service that the operator configured, under the rules for all outgoing requests.
+//! An HTTP client for external services that the operator has configured. It applies the same proxy settings and SSRF
+//! guard as other outgoing requests.
 
 use std::sync::Arc;
 use std::time::Duration;

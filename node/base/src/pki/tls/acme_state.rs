@@ -17,14 +17,14 @@ use x509_cert::der::{Decode, Encode};
 use zeroize::Zeroizing;
 
 use super::challenges::{AnnounceOutcome, Challenge, Challenges};
-use super::{CertificateProblem, CertificateReport, EXPIRES_SOON, ExpectedCertificate, ServerTls, provider};
+use super::{CertificateProblem, CertificateReport, EXPIRES_SOON_ALARM, ExpectedCertificate, ServerTls, provider};
 use crate::config::Settings;
 use crate::config::acme::url_host;
 use crate::formats::date::date_time;
 use crate::pki::pem;
 
 /// The ALPN protocol of TLS-ALPN-01 handshakes.
-pub const ACME_TLS: &[u8] = b"acme-tls/1";
+pub const ACME_TLS_ALPN: &[u8] = b"acme-tls/1";
 
 /// A certificate from an ACME CA, with its key.
 pub struct AcmeCertificate {
@@ -41,10 +41,10 @@ impl AcmeCertificate {
         let private = PrivateKeyDer::from_pem_slice(text).map_err(|_| "contains no PEM private key")?;
         let chain = pem::order_chain(pem::parse_certificates(text)?, &private, &provider());
         let chain = chain.ok_or("contains no certificate for the private key")?;
-        let judged = CertificateReport::from_chain(&chain, &ExpectedCertificate::default());
-        let judged = judged.ok_or("contains a malformed certificate")?;
+        let report = CertificateReport::from_chain(&chain, &ExpectedCertificate::default());
+        let report = report.ok_or("contains a malformed certificate")?;
         let key = CertifiedKey::from_der(chain, private, &provider()).map_err(|e| e.to_string())?;
-        Ok(AcmeCertificate { judged, key: Arc::new(key) })
+        Ok(AcmeCertificate { judged: report, key: Arc::new(key) })
     }
 
     /// Reads the stored certificate; `None` if there is none.
@@ -127,7 +127,7 @@ impl AcmeState {
         let certificate = self.certificate.load_full();
         let mut alarms = certificate.as_ref().map_or_else(Vec::new, |certificate| certificate.judged.problems(now));
         // The CA may schedule the renewal after the time at which the warning normally starts.
-        alarms.retain(|(name, _)| *name != EXPIRES_SOON || failure.is_some());
+        alarms.retain(|(name, _)| *name != EXPIRES_SOON_ALARM || failure.is_some());
         alarms.iter_mut().for_each(|(_, detail)| detail.insert_str(0, "ACME: "));
         let names = self.settings.acme.names.join(", ");
         if let Some(problem) = failure {
@@ -142,7 +142,7 @@ impl AcmeState {
 
     fn certificate_for(&self, host: &str) -> Option<Arc<AcmeCertificate>> {
         let certificate = self.certificate.load_full().filter(|_| self.settings.acme.covers_host(host))?;
-        certificate.judged.covers(host).then_some(certificate)
+        certificate.judged.covers_host(host).then_some(certificate)
     }
 }
 
@@ -154,7 +154,7 @@ impl ServerTls {
         let issuer = url_host(&state.settings.issuer);
         match (state.certificate_for(&issuer), &self.certificate) {
             (Some(acme), _) => acme.judged.validity().contains(&now),
-            (None, Some(own)) => own.has_external_ca() && own.covers(&issuer) && own.validity().contains(&now),
+            (None, Some(own)) => own.has_external_ca() && own.covers_host(&issuer) && own.validity().contains(&now),
             (None, None) => false,
         }
     }
@@ -174,10 +174,10 @@ impl ServerTls {
     pub fn with_acme(self: Arc<Self>, state: Option<Arc<AcmeState>>) -> Arc<ServerTls> {
         let Some(state) = state else { return self };
         let mut config = (*self.config).clone();
-        config.alpn_protocols.push(ACME_TLS.to_vec());
+        config.alpn_protocols.push(ACME_TLS_ALPN.to_vec());
         config.cert_resolver = Arc::new(CertificateSelector { state: state.clone(), fallback: config.cert_resolver });
-        let (certificate, authorities) = (self.certificate.clone(), self.client_verifier.clone());
-        Arc::new(ServerTls { config: Arc::new(config), certificate, client_verifier: authorities, acme: Some(state) })
+        let (certificate, verifier) = (self.certificate.clone(), self.client_verifier.clone());
+        Arc::new(ServerTls { config: Arc::new(config), certificate, client_verifier: verifier, acme: Some(state) })
     }
 }
 
@@ -196,7 +196,8 @@ impl std::fmt::Debug for CertificateSelector {
 
 impl ResolvesServerCert for CertificateSelector {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        if hello.alpn().is_some_and(|protocols| protocols.eq([ACME_TLS])) {
+        // A validating CA offers this protocol and no other (RFC 8737, section 3).
+        if hello.alpn().is_some_and(|protocols| protocols.eq([ACME_TLS_ALPN])) {
             return self.state.challenges.certificate(hello.server_name()?);
         }
         let Some(acme) = hello.server_name().and_then(|host| self.state.certificate_for(host)) else {

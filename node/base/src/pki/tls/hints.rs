@@ -25,8 +25,9 @@ impl CaHintVerifier {
     pub(super) fn new(verifier: Arc<dyn ServerCertVerifier>, roots: &RootCertStore) -> CaHintVerifier {
         let mut subjects = roots.subjects();
         if subjects.len() > MAX_HINTS {
-            let is_cluster_ca = |name: Name| name.to_string() == authority::SUBJECT;
+            let is_cluster_ca = |name: Name| name.to_string() == authority::CA_SUBJECT;
             subjects.retain(|subject| Name::from_der(subject.as_ref()).is_ok_and(is_cluster_ca));
+            // All cluster CAs have the same subject.
             subjects.truncate(1);
         }
         CaHintVerifier { verifier, subjects }

@@ -33,18 +33,18 @@ const WARNING_LIFETIME_DIVISOR: u32 = 4;
 const MAX_LIFETIME: Duration = Duration::from_secs(authority::MAX_LIFETIME.as_secs() + 24 * 3600);
 
 /// How messages refer to the host in `http.address`.
-const OWN_ADDRESS: &str = "this node's address";
+const OWN_ADDRESS_LABEL: &str = "this node's address";
 /// The alarm name for a certificate that does not cover a required host.
-const NAME_MISMATCH: &str = "certificate_name";
+const NAME_MISMATCH_ALARM: &str = "certificate_name";
 /// The alarm name for a certificate that is still valid but expires soon.
-pub const EXPIRES_SOON: &str = "certificate_ends_soon";
-/// The same for the cluster CA.
-pub const CA_EXPIRING: &str = "certificate_ca_expiring";
+pub const EXPIRES_SOON_ALARM: &str = "certificate_ends_soon";
+/// The alarm name for a cluster CA that expires soon.
+pub const CA_EXPIRING_ALARM: &str = "certificate_ca_expiring";
 
 /// A reason why clients reject a certificate, or soon will: a stable alarm name and a message.
 pub type CertificateProblem = (&'static str, String);
 
-/// What callers expect of a certificate.
+/// The requirements that clients have for a certificate.
 #[derive(Clone, Debug, Default)]
 pub struct ExpectedCertificate<'a> {
     /// The hosts that the certificate has to cover, each with a description for messages.
@@ -52,9 +52,9 @@ pub struct ExpectedCertificate<'a> {
     /// The node's own host, if peers do not verify it. Only a certificate of the cluster CA has to cover it, because a
     /// public CA cannot sign an internal name.
     pub unverified_host: Option<String>,
-    /// The file with the authorities by which nodes verify each other (`gossip.ca`).
+    /// The file with the CA certificates with which nodes verify each other (`gossip.ca`).
     pub ca: Option<&'a Path>,
-    /// The key identifier of the authority that callers trust already, for a certificate that replaces another one.
+    /// The key identifier of the CA that clients already trust, for a certificate that replaces another one.
     pub authority: Option<&'a [u8]>,
     /// The file that may contain the cluster CA. With it, the CA's expiry is checked too.
     pub cluster_ca: Option<PathBuf>,
@@ -70,8 +70,7 @@ pub struct CertificateReport {
     /// The name of the issuing CA, if it is in neither the certificate file nor the system trust store.
     unknown_issuer: Option<String>,
     issuer: String,
-    /// The key identifier of the authority that signed the certificate, which distinguishes that authority from others
-    /// of the same name.
+    /// The key identifier of the issuing CA, which distinguishes it from other CAs with the same name.
     authority_key_id: Option<Vec<u8>>,
     /// When the cluster CA expires, if it signed the certificate.
     ca_expiry: Option<Wall>,
@@ -87,7 +86,7 @@ impl<'a> ExpectedCertificate<'a> {
         let is_public = settings.callers.proxies.is_empty() && !settings.has_acme_issuer();
         let issuer = Some(bare_host(&settings.issuer)).filter(|_| is_public);
         let is_verified = ca.is_some() || issuer.as_ref() == Some(&own);
-        let mut hosts = Vec::from_iter(is_verified.then(|| (own.clone(), OWN_ADDRESS)));
+        let mut hosts = Vec::from_iter(is_verified.then(|| (own.clone(), OWN_ADDRESS_LABEL)));
         hosts.extend(issuer.filter(|issuer| *issuer != own).map(|issuer| (issuer, "the issuer's host")));
         let cluster_ca = Some(settings.tls_cert.with_file_name(authority::CA_CERT_FILE));
         ExpectedCertificate { hosts, unverified_host: (!is_verified).then_some(own), ca, authority: None, cluster_ca }
@@ -97,18 +96,18 @@ impl<'a> ExpectedCertificate<'a> {
 impl CertificateReport {
     /// Inspects a chain that starts with the node's own certificate; `None` if that certificate cannot be parsed.
     pub fn from_chain(chain: &[CertificateDer<'_>], expected: &ExpectedCertificate<'_>) -> Option<CertificateReport> {
-        let (own, others) = chain.split_first()?;
+        let (own, intermediates) = chain.split_first()?;
         let parsed = Certificate::from_der(own).ok()?;
         let tbs = parsed.tbs_certificate();
         let seconds = |time: x509_cert::time::Time| Wall::from_seconds(time.to_unix_duration().as_secs());
         let (hosts, issuer) = (certificate_hosts(&parsed), tbs.issuer().to_string());
         let mut required = expected.hosts.clone();
-        if issuer == authority::SUBJECT {
-            required.extend(expected.unverified_host.clone().map(|host| (host, OWN_ADDRESS)));
+        if issuer == authority::CA_SUBJECT {
+            required.extend(expected.unverified_host.clone().map(|host| (host, OWN_ADDRESS_LABEL)));
         }
         let mut static_problems: Vec<CertificateProblem> =
-            name_mismatch(own, &hosts, &required).into_iter().collect();
-        let status = chain_status(&parsed, others, expected.ca);
+            describe_name_mismatch(own, &hosts, &required).into_iter().collect();
+        let status = chain_status(&parsed, intermediates, expected.ca);
         if let ChainStatus::Incomplete(name) = &status {
             let remedy = "append that CA's certificate to tls.cert";
             let problem = format!(
@@ -161,14 +160,14 @@ impl CertificateReport {
         (&self.issuer, &self.authority_key_id) == (&other.issuer, &other.authority_key_id)
     }
 
-    /// The key identifier of the authority that signed the certificate, if `symbolon` created that authority.
+    /// The key identifier of the issuing CA, if that is a cluster CA.
     pub fn ca_key_id(&self) -> Option<&[u8]> {
-        self.authority_key_id.as_deref().filter(|_| self.issuer == authority::SUBJECT)
+        self.authority_key_id.as_deref().filter(|_| self.issuer == authority::CA_SUBJECT)
     }
 
     /// Whether the certificate should be renewed: a third of its life is left, its lifetime is too long for some
     /// clients, or it was issued by a clock that was ahead.
-    pub(crate) fn is_due(&self, now: Wall) -> bool {
+    pub(crate) fn needs_renewal(&self, now: Wall) -> bool {
         let lifetime = self.not_after.distance(self.not_before);
         now >= self.not_after.before(lifetime / 3) || lifetime > MAX_LIFETIME || now < self.not_before
     }
@@ -178,23 +177,23 @@ impl CertificateReport {
         &self.hosts
     }
 
-    pub(super) fn covers(&self, host: &str) -> bool {
+    pub(super) fn covers_host(&self, host: &str) -> bool {
         self.hosts.iter().any(|name| name_matches(name, host))
     }
 
     /// Whether a CA other than the cluster CA signed the certificate.
     pub(super) fn has_external_ca(&self) -> bool {
-        !self.is_self_signed && self.issuer != authority::SUBJECT
+        !self.is_self_signed && self.issuer != authority::CA_SUBJECT
     }
 
     /// Returns true if callers expect a host that the certificate does not cover.
     pub(crate) fn lacks_host(&self) -> bool {
-        self.static_problems.iter().any(|(name, _)| *name == NAME_MISMATCH)
+        self.static_problems.iter().any(|(name, _)| *name == NAME_MISMATCH_ALARM)
     }
 
     /// The certificate's problems at this time.
     pub fn problems(&self, now: Wall) -> Vec<CertificateProblem> {
-        let notice = WARNING_PERIOD.min(self.not_after.distance(self.not_before) / WARNING_LIFETIME_DIVISOR);
+        let warning_period = WARNING_PERIOD.min(self.not_after.distance(self.not_before) / WARNING_LIFETIME_DIVISOR);
         let (begins, ends) = (iso_date(self.not_before), iso_date(self.not_after));
         let time_problem = if now >= self.not_after {
             Some((
@@ -207,9 +206,9 @@ impl CertificateReport {
                 "certificate_not_valid_yet",
                 format!("the certificate is not valid until {begins}, so clients will reject it: {remedy}"),
             ))
-        } else if now >= self.not_after.before(notice) {
+        } else if now >= self.not_after.before(warning_period) {
             let days = self.not_after.distance(now).as_secs() / (24 * 3600);
-            Some((EXPIRES_SOON, format!("the certificate expires on {ends}, in {days} days: renew it")))
+            Some((EXPIRES_SOON_ALARM, format!("the certificate expires on {ends}, in {days} days: renew it")))
         } else {
             None
         };
@@ -219,7 +218,8 @@ impl CertificateReport {
 }
 
 fn ca_expiry_problem(ends: Wall, now: Wall) -> Option<CertificateProblem> {
-    let (name, verb) = if now >= ends { ("certificate_ca_expired", "expired") } else { (CA_EXPIRING, "expires") };
+    let (name, verb) =
+        if now >= ends { ("certificate_ca_expired", "expired") } else { (CA_EXPIRING_ALARM, "expires") };
     (now >= ends.before(authority::CA_WARNING_PERIOD)).then(|| {
         let remedy = "run `symbolon certificate authority --renew DIR` on the directory with ca.key, and copy the new \
                       ca.pem to all nodes and clients";
@@ -231,27 +231,27 @@ fn ca_expiry_problem(ends: Wall, now: Wall) -> Option<CertificateProblem> {
 enum ChainStatus {
     /// The CA's certificate is stored with the node's certificate, or callers may already trust the CA.
     Known,
-    /// The certificate of an intermediate authority is missing in the chain.
+    /// The chain lacks the certificate of an intermediate CA.
     Incomplete(String),
     /// There is no evidence of whether callers trust the CA.
     UnknownIssuer(String),
 }
 
-fn chain_status(own: &Certificate, others: &[CertificateDer<'_>], ca: Option<&Path>) -> ChainStatus {
+fn chain_status(own: &Certificate, intermediates: &[CertificateDer<'_>], ca: Option<&Path>) -> ChainStatus {
     let tbs = own.tbs_certificate();
     let (issuer, subject) = (tbs.issuer(), tbs.subject());
     let is_issuer = |der: &CertificateDer<'_>| {
         Certificate::from_der(der).is_ok_and(|one| one.tbs_certificate().subject() == issuer)
     };
-    let is_among = |path: &Path| pem::read_certificates(path).is_ok_and(|found| found.iter().any(is_issuer));
-    if issuer == subject || others.iter().any(is_issuer) || ca.is_some_and(is_among) {
+    let contains_issuer = |path: &Path| pem::read_certificates(path).is_ok_and(|found| found.iter().any(is_issuer));
+    if issuer == subject || intermediates.iter().any(is_issuer) || ca.is_some_and(contains_issuer) {
         return ChainStatus::Known;
     }
     // Public CAs include a URL for the intermediate certificate (RFC 5280, section 4.2.2.1). Members verify each
     // other only against `gossip.ca`.
     let has_aia = matches!(tbs.get_extension::<AuthorityInfoAccessSyntax>(), Ok(Some(_)));
     match () {
-        () if issuer.to_string() == authority::SUBJECT => ChainStatus::Known,
+        () if issuer.to_string() == authority::CA_SUBJECT => ChainStatus::Known,
         () if rustls_native_certs::load_native_certs().certs.iter().any(is_issuer) => ChainStatus::Known,
         () if has_aia || ca.is_some() => ChainStatus::Incomplete(issuer.to_string()),
         () => ChainStatus::UnknownIssuer(issuer.to_string()),
@@ -274,7 +274,7 @@ pub(super) fn certificate_hosts(own: &Certificate) -> Vec<String> {
 }
 
 /// The hosts that a certificate with these `names` does not cover, in one sentence.
-fn name_mismatch(
+fn describe_name_mismatch(
     own: &CertificateDer<'_>,
     names: &[String],
     hosts: &[(String, &'static str)],
@@ -284,8 +284,11 @@ fn name_mismatch(
         // A host that is not a valid TLS server name is not the certificate's fault.
         ServerName::try_from(host).map_or(true, |name| verify_server_name(&parsed, &name).is_ok())
     };
-    let missing: BTreeSet<String> =
-        hosts.iter().filter(|(host, _)| !is_covered(host)).map(|(host, whose)| format!("{host} ({whose})")).collect();
+    let missing: BTreeSet<String> = hosts
+        .iter()
+        .filter(|(host, _)| !is_covered(host))
+        .map(|(host, purpose)| format!("{host} ({purpose})"))
+        .collect();
     let missing = Vec::from_iter(missing).join(" and ");
     let cause = match names.is_empty() {
         true => "it has no subjectAltName, and clients ignore the common name".to_owned(),
@@ -293,7 +296,7 @@ fn name_mismatch(
     };
     let problem =
         format!("the certificate is not valid for {missing}, so clients that connect there will reject it: {cause}");
-    (!missing.is_empty()).then_some((NAME_MISMATCH, problem))
+    (!missing.is_empty()).then_some((NAME_MISMATCH_ALARM, problem))
 }
 
 /// The host of an origin as certificates name it.

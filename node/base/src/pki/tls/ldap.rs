@@ -12,7 +12,7 @@ use super::{ServerTls, provider};
 
 /// A configuration that presents whichever certificate `node` would present at the time of each handshake, so that
 /// reloads, renewals and ACME apply to it.
-pub(crate) fn for_ldap(node: Arc<ArcSwap<ServerTls>>, allow_tls12: bool) -> Arc<ServerConfig> {
+pub(crate) fn ldap_server_config(node: Arc<ArcSwap<ServerTls>>, allow_tls12: bool) -> Arc<ServerConfig> {
     let versions = if allow_tls12 { &[&TLS13, &TLS12][..] } else { &[&TLS13] };
     let builder = ServerConfig::builder_with_provider(provider()).with_protocol_versions(versions);
     let builder = builder.expect("the provider supports both versions").with_no_client_auth();

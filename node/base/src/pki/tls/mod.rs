@@ -1,5 +1,6 @@
-//! TLS 1.3 with aws-lc. The hybrid key exchange X25519MLKEM768 comes first. Only third-party servers may use TLS 1.2
-//! (providers, apps, directories), and LDAP clients if the operator allows it.
+//! Builds the node's TLS server and client configurations, with rustls and aws-lc. They use TLS 1.3 and prefer the
+//! hybrid key exchange X25519MLKEM768. Only third-party servers (providers, apps, directories) may use TLS 1.2, and
+//! LDAP clients if the operator allows it.
 
 mod acme_state;
 mod challenges;
@@ -28,12 +29,14 @@ use symbolon_core::oauth::ClientCertificate;
 use x509_cert::Certificate;
 use x509_cert::der::Decode;
 
-pub use self::acme_state::{ACME_TLS, AcmeCertificate, AcmeState, AcmeStatus};
+pub use self::acme_state::{ACME_TLS_ALPN, AcmeCertificate, AcmeState, AcmeStatus};
 pub use self::challenges::{AnnounceOutcome, CHALLENGE_LIFETIME, Challenge, Challenges};
 use self::hints::CaHintVerifier;
 pub use self::inspection::bare_host;
-pub use self::inspection::{CA_EXPIRING, CertificateProblem, CertificateReport, EXPIRES_SOON, ExpectedCertificate};
-pub(crate) use self::ldap::for_ldap;
+pub use self::inspection::{
+    CA_EXPIRING_ALARM, CertificateProblem, CertificateReport, EXPIRES_SOON_ALARM, ExpectedCertificate,
+};
+pub(crate) use self::ldap::ldap_server_config;
 use self::pinning::PinningVerifier;
 pub(crate) use self::pinning::explain_handshake;
 use crate::config::Settings;
@@ -61,7 +64,7 @@ pub enum TlsError {
         /// The file with the key.
         key: PathBuf,
     },
-    /// The TLS library refuses them.
+    /// The TLS library rejects the certificate and key.
     #[error("tls.cert and tls.key cannot be used: {0}")]
     Pair(rustls::Error),
 }
@@ -90,12 +93,12 @@ pub struct ServerTls {
 impl ServerTls {
     /// Parses the client certificate, which comes first, and records whether it chains to a configured CA.
     fn verify_client(&self, presented: &[CertificateDer<'_>]) -> Option<Arc<ClientCertificate>> {
-        let (own, others) = presented.split_first()?;
+        let (leaf, others) = presented.split_first()?;
         let is_trusted = self
             .client_verifier
             .as_ref()
-            .is_some_and(|authorities| authorities.verify_client_cert(own, others, UnixTime::now()).is_ok());
-        ClientCertificate::read(own, is_trusted).map(Arc::new)
+            .is_some_and(|authorities| authorities.verify_client_cert(leaf, others, UnixTime::now()).is_ok());
+        ClientCertificate::read(leaf, is_trusted).map(Arc::new)
     }
 }
 
@@ -118,8 +121,8 @@ impl ClientChain {
         Some(ClientChain { certificates, server_tls: serving.clone(), cached })
     }
 
-    /// The client certificate, validated against the current authorities. It is checked again when the authorities or
-    /// their revocation lists change, also on a connection that was open before.
+    /// The client certificate, validated against the current CAs. It is checked again when the CAs or their
+    /// revocation lists change, even on an open connection.
     pub fn certificate(&self) -> Option<Arc<ClientCertificate>> {
         let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         let tls = self.server_tls.load();
@@ -150,12 +153,12 @@ pub fn server_from_settings(settings: &Settings) -> Result<Arc<ServerTls>, TlsEr
 
 /// The TLS configuration for mutual TLS. Clients may present any certificate, but its names are trusted only if it
 /// chains to a CA in the file `ca` and no CRL in the file `revoked` lists it.
-pub fn server_for_clients(
+pub fn mtls_server_config(
     (cert, key): (&Path, &Path),
     (ca, revoked): (Option<&Path>, Option<&Path>),
 ) -> Result<Arc<ServerTls>, TlsError> {
     let roots = ca.map_or_else(|| Ok(RootCertStore::empty()), |path| load_roots("mtls.ca", path))?;
-    let lists = revoked.map_or_else(
+    let crls = revoked.map_or_else(
         || Ok(Vec::new()),
         |path| pem::read_crls(path).map_err(|problem| file_error("mtls.revoked", path, problem)),
     )?;
@@ -164,7 +167,7 @@ pub fn server_for_clients(
         false => {
             // A CA without a CRL has revoked nothing, and an expired CRL applies until it is replaced.
             let builder = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider());
-            let built = builder.with_crls(lists).allow_unknown_revocation_status().build();
+            let built = builder.with_crls(crls).allow_unknown_revocation_status().build();
             Some(built.map_err(|problem| file_error("mtls.revoked", revoked.unwrap_or(Path::new("")), problem))?)
         }
     };
@@ -177,13 +180,16 @@ type ChainAndKey = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
 
 /// Reads the certificate chain and the private key with which a node serves.
 pub(crate) fn load_chain(cert: &Path, key: &Path) -> Result<ChainAndKey, TlsError> {
-    let found = load_certificates("tls.cert", cert).map_err(|problem| match pem::are_swapped(cert, key) {
-        true => {
-            file_error("tls.cert", cert, "contains the private key, and tls.key contains the certificate: swap them")
-        }
-        false => problem,
-    })?;
-    let private = pem::private_key(key).map_err(|problem| file_error("tls.key", key, problem))?;
+    let found =
+        load_certificates("tls.cert", cert).map_err(|problem| match pem::are_cert_and_key_swapped(cert, key) {
+            true => file_error(
+                "tls.cert",
+                cert,
+                "contains the private key, and tls.key contains the certificate: swap them",
+            ),
+            false => problem,
+        })?;
+    let private = pem::read_private_key(key).map_err(|problem| file_error("tls.key", key, problem))?;
     let chain = pem::order_chain(found.clone(), &private, &provider());
     let chain = chain.ok_or_else(|| mismatch::explain_mismatch((cert, &found), (key, &private)))?;
     Ok((chain, private))
@@ -191,12 +197,12 @@ pub(crate) fn load_chain(cert: &Path, key: &Path) -> Result<ChainAndKey, TlsErro
 
 fn server_config(
     (chain, private): ChainAndKey,
-    callers: Arc<dyn ClientCertVerifier>,
+    client_verifier: Arc<dyn ClientCertVerifier>,
 ) -> Result<Arc<ServerConfig>, TlsError> {
     let mut config = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .map_err(TlsError::Pair)?
-        .with_client_cert_verifier(callers)
+        .with_client_cert_verifier(client_verifier)
         .with_single_cert(chain, private)
         .map_err(TlsError::Pair)?;
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
@@ -232,41 +238,41 @@ fn server_verifier(roots: &RootCertStore) -> Option<Arc<WebPkiServerVerifier>> {
 }
 
 /// The TLS configuration for the ACME server.
-pub(crate) fn for_acme(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    for_third_party("acme.ca", ca).map(Arc::new)
+pub(crate) fn acme_client_config(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
+    third_party_client_config("acme.ca", ca).map(Arc::new)
 }
 
-pub fn for_directory(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    for_third_party("directory.ca", ca).map(Arc::new)
+pub fn directory_client_config(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
+    third_party_client_config("directory.ca", ca).map(Arc::new)
 }
 
 /// The TLS configuration for commands that send an API token.
 pub fn for_api_token(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    for_third_party("SYMBOLON_CA", ca).map(Arc::new)
+    third_party_client_config("SYMBOLON_CA", ca).map(Arc::new)
 }
 
 /// The TLS configuration for the mail server.
-pub fn for_mail(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    for_third_party("mail.ca", ca).map(Arc::new)
+pub fn mail_client_config(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
+    third_party_client_config("mail.ca", ca).map(Arc::new)
 }
 
-/// The TLS configuration for providers, and for addresses that apps name.
-pub fn for_outgoing(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    let mut config = for_third_party("outgoing.ca", ca)?;
+/// The TLS configuration for upstream providers, and for the URLs in apps' metadata.
+pub fn outgoing_client_config(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
+    let mut config = third_party_client_config("outgoing.ca", ca)?;
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(Arc::new(config))
 }
 
 /// The TLS configuration for third-party servers, many of which support nothing newer than TLS 1.2. Without a CA file,
 /// the system's trust store is used.
-fn for_third_party(key: &'static str, ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
+fn third_party_client_config(key: &'static str, ca: Option<&Path>) -> Result<ClientConfig, TlsError> {
     let roots = ca.map_or_else(|| Ok(system_roots(key)), |path| load_roots(key, path))?;
     let pinned = ca.map_or_else(|| Ok(Vec::new()), |path| load_certificates(key, path))?;
     with_pinning(key, roots, pinned)
 }
 
 /// The TLS configuration for a third-party server whose CA certificates are in the replicated settings.
-pub fn for_pem(key: &'static str, text: &str) -> Result<Arc<ClientConfig>, String> {
+pub fn client_config_from_pem(key: &'static str, text: &str) -> Result<Arc<ClientConfig>, String> {
     let (pinned, mut roots) = (pem::parse_certificates(text.as_bytes())?, RootCertStore::empty());
     for certificate in &pinned {
         roots.add(certificate.clone()).map_err(|problem| explain_ca_error(&problem).to_string())?;
@@ -318,11 +324,11 @@ pub fn is_signed_by(cert: &Path, ca: &Path) -> bool {
     let (Ok(presented), Ok(authorities)) = (pem::read_certificates(cert), pem::read_certificates(ca)) else {
         return false;
     };
-    is_signed_at(&presented, authorities, UnixTime::now())
+    chains_to_ca_at(&presented, authorities, UnixTime::now())
 }
 
 /// Whether any of the presented certificates chains to one of these CAs at this time.
-pub(crate) fn is_signed_at(
+pub(crate) fn chains_to_ca_at(
     presented: &[CertificateDer<'static>],
     authorities: Vec<CertificateDer<'static>>,
     now: UnixTime,
@@ -332,8 +338,8 @@ pub(crate) fn is_signed_at(
     let algorithms = provider().signature_verification_algorithms.all;
     presented
         .iter()
-        .filter_map(|own| ParsedCertificate::try_from(own).ok())
-        .any(|own| verify_server_cert_signed_by_trust_anchor(&own, &roots, presented, now, algorithms).is_ok())
+        .filter_map(|leaf| ParsedCertificate::try_from(leaf).ok())
+        .any(|leaf| verify_server_cert_signed_by_trust_anchor(&leaf, &roots, presented, now, algorithms).is_ok())
 }
 
 /// Describes why rustls rejected a CA certificate, with a remedy if one is known.
@@ -354,7 +360,7 @@ fn as_webpki_error(problem: &rustls::Error) -> Option<&webpki::Error> {
 
 /// The TLS configuration for peers. Without a CA file any certificate is accepted: frames between nodes are signed and
 /// encrypted by themselves.
-pub fn for_peers(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
+pub fn peer_client_config(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     if ca.is_some() {
         return node_client_config(ca);
     }
@@ -402,15 +408,14 @@ impl ClientCertVerifier for AnyClientVerifier {
         &[]
     }
 
-    /// Only the size is checked here. Whether an authority vouches for the certificate is checked later, which costs more with each intermediate
-    /// certificate.
+    /// Checks only the size. The chain is validated later, at a cost that grows with each intermediate certificate.
     fn verify_client_cert(
         &self,
-        own: &CertificateDer<'_>,
+        leaf: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
         _: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
-        match own.len() <= MAX_CERTIFICATE_BYTES && others.len() <= MAX_INTERMEDIATES {
+        match leaf.len() <= MAX_CERTIFICATE_BYTES && others.len() <= MAX_INTERMEDIATES {
             true => Ok(ClientCertVerified::assertion()),
             false => Err(rustls::Error::General(
                 "a client certificate must not exceed 4 KiB or have more than four intermediate certificates".into(),
@@ -424,7 +429,7 @@ impl ClientCertVerifier for AnyClientVerifier {
         _: &CertificateDer<'_>,
         _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Err(only_tls13())
+        Err(tls13_required_error())
     }
 
     fn verify_tls13_signature(
@@ -442,7 +447,7 @@ impl ClientCertVerifier for AnyClientVerifier {
     }
 }
 
-fn only_tls13() -> rustls::Error {
+fn tls13_required_error() -> rustls::Error {
     rustls::Error::General("only TLS 1.3 is supported".into())
 }
 
@@ -485,7 +490,7 @@ impl ServerCertVerifier for PinnedVerifier {
         _: &CertificateDer<'_>,
         _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Err(only_tls13())
+        Err(tls13_required_error())
     }
 
     fn verify_tls13_signature(
@@ -514,7 +519,9 @@ fn file_error(key: &'static str, path: &Path, problem: impl ToString) -> TlsErro
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    AnnounceOutcome as Announced, CertificateProblem as CertificateFlaw, CertificateReport as JudgedCertificate,
-    EXPIRES_SOON as ENDS_SOON, load_server_tls as server, node_client_config as client, pinned_client as client_of,
-    server_from_settings as server_of,
+    ACME_TLS_ALPN as ACME_TLS, AnnounceOutcome as Announced, CertificateProblem as CertificateFlaw,
+    CertificateReport as JudgedCertificate, EXPIRES_SOON_ALARM as ENDS_SOON,
+    directory_client_config as for_directory, load_server_tls as server, mail_client_config as for_mail,
+    mtls_server_config as server_for_clients, node_client_config as client, outgoing_client_config as for_outgoing,
+    peer_client_config as for_peers, pinned_client as client_of, server_from_settings as server_of,
 };

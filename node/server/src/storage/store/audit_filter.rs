@@ -9,13 +9,13 @@ const MAX_WORDS: usize = 8192;
 /// A filter is halved while at most this many bits per word would be set on average.
 const MAX_BITS_PER_WORD: usize = 25;
 /// The lengths of n-grams, in bytes. Short ones serve short names, and long ones distinguish numbered names.
-const GRAM_BYTES: [usize; 5] = [1, 2, 3, 4, 7];
+const NGRAM_LENGTHS: [usize; 5] = [1, 2, 3, 4, 7];
 
 /// The part of an entry in which a text occurs.
 #[derive(Clone, Copy)]
 enum FilterField {
     /// Matches substrings.
-    Topic,
+    FreeText,
     Name,
     Actor,
 }
@@ -34,8 +34,8 @@ fn for_each_filter_mask(field: FilterField, text: &str, is_failure: bool, mut ta
         take((state >> 40) as usize, (0..bits).fold(0, |mask, bit| mask | (1 << ((state >> (6 * bit)) & 63))));
     };
     match field {
-        FilterField::Topic => {
-            for length in GRAM_BYTES {
+        FilterField::FreeText => {
+            for length in NGRAM_LENGTHS {
                 text.as_bytes().windows(length).for_each(|gram| item(gram, 3));
             }
         }
@@ -56,7 +56,7 @@ impl FilterBuilder {
                 for_each_filter_mask(field, text, is_failure, |word, mask| self.0[word % MAX_WORDS] |= mask);
             }
         };
-        line.searchable_texts().for_each(|topic| insert(FilterField::Topic, topic));
+        line.searchable_texts().for_each(|topic| insert(FilterField::FreeText, topic));
         line.object_names().into_iter().chain(line.users()).for_each(|name| insert(FilterField::Name, name));
         let actors = [Some(&*line.actor), line.proven_caller(), line.acting_user()];
         actors.into_iter().flatten().for_each(|actor| insert(FilterField::Actor, actor));
@@ -66,6 +66,7 @@ impl FilterBuilder {
         let mut words = self.0;
         while words.len() > 16 {
             let (low, high) = words.split_at(words.len() / 2);
+            // Lookups take the word index modulo the length, so folding the halves together loses no entry.
             let half: Vec<u64> = low.iter().zip(high).map(|(low, high)| low | high).collect();
             if half.iter().map(|word| word.count_ones() as usize).sum::<usize>() > half.len() * MAX_BITS_PER_WORD {
                 break;
@@ -114,7 +115,7 @@ impl SearchTerms {
             // Request IDs are unique and would fill the filters, so a search for one reads every block in its period.
             let request = query.subject.clone().filter(|text| RequestId::is_well_formed(text));
             let request = request.map(|escaped| SearchTerm { escaped, bits: Vec::new() });
-            lists.push(texts().map(term(FilterField::Topic)).chain(names).chain(actor).chain(request).collect());
+            lists.push(texts().map(term(FilterField::FreeText)).chain(names).chain(actor).chain(request).collect());
         }
         if query.failures {
             // This is the beginning of both the field `refused` and the action `refusals`.

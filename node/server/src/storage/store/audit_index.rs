@@ -1,4 +1,4 @@
-//! A skip index over the audit table, and the eviction of old rows.
+//! Speeds up audit log searches with a skip index, which summarizes blocks of rows, and evicts old rows.
 //!
 //! Consecutive rows form a block, whose last row stores a header and a Bloom filter. New rows get IDs above that row's,
 //! and deleting it deletes the summary. A summary therefore never misses a row, whichever build writes to the table.
@@ -14,8 +14,9 @@ const VERSION: i64 = 1;
 /// The size of a full block. Each row counts as at least [`MIN_ROW_BYTES`], so a block has at most 256 rows.
 const BLOCK_BYTES: i64 = 256 << 10;
 const MIN_ROW_BYTES: i64 = 1 << 10;
-/// The most blocks that one call of [`maintain_index`] summarizes, and the most that it evicts from for each kind.
-const MAX_BLOCKS: usize = 16;
+/// The maximum number of blocks that one call of [`maintain_index`] summarizes, and that it evicts from for each
+/// kind.
+const MAX_BLOCKS_PER_PASS: usize = 16;
 
 // The flags of a header, for the entries that its block contains.
 const HAS_OWN_ENTRY: i64 = 1;
@@ -87,6 +88,7 @@ impl RowSpan {
 
 impl BlockHeader {
     fn add_entry(&mut self, at_ms: i64, line: &SearchableEntry<'_>, bytes: usize) {
+        // A search may use either the time of storage or that of the original write, so the range covers both.
         let written_ms = line.written_ms.unwrap_or(at_ms);
         self.earliest_ms = self.earliest_ms.min(at_ms).min(written_ms);
         self.latest_ms = self.latest_ms.max(at_ms).max(written_ms);
@@ -120,6 +122,7 @@ pub(super) fn read_spans(connection: &Connection) -> rusqlite::Result<Vec<RowSpa
     )?;
     let (mut rows, mut spans, mut after) = (select.query([])?, Vec::new(), 0);
     while let Some(row) = rows.next()? {
+        // An outdated or damaged header counts as missing, so its rows are scanned and summarized again.
         let Some(header) = row.get_ref(1)?.as_bytes().ok().and_then(BlockHeader::decode) else { continue };
         if header.after > after {
             spans.push(RowSpan { after, last: header.after, header: None });
@@ -136,9 +139,10 @@ pub(super) fn read_spans(connection: &Connection) -> rusqlite::Result<Vec<RowSpa
 /// does a bounded amount of work, and returns true if more may remain.
 pub(super) fn maintain_index(connection: &Connection, max_rows: i64) -> rusqlite::Result<bool> {
     let mut spans = read_spans(connection)?;
+    // Replicated entries are deleted by age instead.
     for kind in [AuditEntryKind::Routine, AuditEntryKind::Change, AuditEntryKind::Receipt] {
         let mut excess = spans.iter().map(|span| span.count(kind)).sum::<i64>() - max_rows;
-        for span in spans.iter_mut().filter(|span| span.count(kind) > 0).take(MAX_BLOCKS) {
+        for span in spans.iter_mut().filter(|span| span.count(kind) > 0).take(MAX_BLOCKS_PER_PASS) {
             excess -= span.count(kind);
             if excess < 0 {
                 break;
@@ -151,7 +155,7 @@ pub(super) fn maintain_index(connection: &Connection, max_rows: i64) -> rusqlite
         span.last = if is_joined { next.last } else { span.last };
         is_joined
     });
-    let mut budget = MAX_BLOCKS;
+    let mut budget = MAX_BLOCKS_PER_PASS;
     for (index, mut span) in spans.iter().copied().enumerate().filter(|(_, span)| span.header.is_none()) {
         // The rows that survive an eviction join the previous block, so that blocks do not become small and many.
         if let Some(previous) = spans[..index].last().filter(|_| span.last < i64::MAX)

@@ -11,12 +11,12 @@ use symbolon_server_base::ports::{AuditLog, StoreError};
 
 use super::sqlite::classify_error;
 
-/// The most rows in one transaction, during which the replica's commits wait.
+/// The maximum number of rows in one transaction, during which the replica's commits wait.
 const BATCH_ROWS: i64 = 1000;
 
 // The rows of the table `audit_times`, which is created on first use. Older builds ignore it.
-const EXPIRY_CLOCK: &str = "expiry_clock";
-pub(super) const EXPIRED_UNTIL: &str = "expired_until";
+const EXPIRY_CLOCK_KEY: &str = "expiry_clock";
+pub(super) const EXPIRED_UNTIL_KEY: &str = "expired_until";
 
 pub(super) fn stored_time(database: &Connection, name: &str) -> rusqlite::Result<Option<i64>> {
     if !database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'audit_times'")?.exists([])? {
@@ -91,12 +91,12 @@ impl AuditLog for SqliteAuditLog {
         let oldest = "SELECT min(at_ms) FROM audit WHERE entry_id IS NOT NULL";
         self.run(|database| {
             let oldest_ms: Option<i64> = database.query_row(oldest, [], |row| row.get(0))?;
-            Ok(stored_time(database, EXPIRY_CLOCK)?.max(oldest_ms))
+            Ok(stored_time(database, EXPIRY_CLOCK_KEY)?.max(oldest_ms))
         })
     }
 
     fn set_expiry_clock(&self, at_ms: i64) -> Result<(), StoreError> {
-        self.run(|database| store_time(database, EXPIRY_CLOCK, at_ms))
+        self.run(|database| store_time(database, EXPIRY_CLOCK_KEY, at_ms))
     }
 
     fn delete_before(&self, at_ms: i64) -> Result<usize, StoreError> {
@@ -106,8 +106,8 @@ impl AuditLog for SqliteAuditLog {
         self.run(|database| {
             let transaction = Transaction::new_unchecked(database, TransactionBehavior::Immediate)?;
             let deleted = transaction.execute(sql, [at_ms, BATCH_ROWS])?;
-            if deleted > 0 && stored_time(&transaction, EXPIRED_UNTIL)? < Some(at_ms) {
-                store_time(&transaction, EXPIRED_UNTIL, at_ms)?;
+            if deleted > 0 && stored_time(&transaction, EXPIRED_UNTIL_KEY)? < Some(at_ms) {
+                store_time(&transaction, EXPIRED_UNTIL_KEY, at_ms)?;
             }
             transaction.commit().map(|()| deleted)
         })

@@ -14,14 +14,15 @@ type StoredLine = (i64, i64, Vec<u8>);
 
 struct TableSearch<'a> {
     connection: &'a Connection,
-    past: &'a AuditSearch,
+    query: &'a AuditSearch,
     terms: SearchTerms,
     /// The latest matches so far.
     found: BTreeMap<AuditPosition, StoredLine>,
 }
 
 /// Returns the latest matching entries, the latest first.
-pub(super) fn read(connection: &Connection, query: &AuditSearch) -> rusqlite::Result<Vec<StoredLine>> {
+pub(super) fn search_entries(connection: &Connection, query: &AuditSearch) -> rusqlite::Result<Vec<StoredLine>> {
+    // One transaction gives a consistent snapshot of the index and the rows while the node writes.
     let snapshot = connection.unchecked_transaction()?;
     let mut spans = audit_index::read_spans(&snapshot)?;
     spans.retain(|span| query.limit > 0 && span.may_match(query) && query.before.is_none_or(|id| span.after < id));
@@ -30,12 +31,8 @@ pub(super) fn read(connection: &Connection, query: &AuditSearch) -> rusqlite::Re
     if query.by_time {
         spans.sort_by_key(|span| Reverse(latest_ms(span)));
     }
-    let mut search = TableSearch {
-        connection: &snapshot,
-        past: query,
-        terms: SearchTerms::from_query(query),
-        found: BTreeMap::new(),
-    };
+    let mut search =
+        TableSearch { connection: &snapshot, query, terms: SearchTerms::from_query(query), found: BTreeMap::new() };
     for span in spans {
         if search.is_too_old(latest_ms(&span)) {
             break;
@@ -51,7 +48,7 @@ impl TableSearch<'_> {
     /// Whether the result is full, and a further row with this time cannot enter it.
     fn is_too_old(&self, time_ms: i64) -> bool {
         let is_older = || self.found.first_key_value().is_some_and(|(oldest, _)| time_ms < oldest.time_ms);
-        self.found.len() >= self.past.limit && (!self.past.by_time || is_older())
+        self.found.len() >= self.query.limit && (!self.query.by_time || is_older())
     }
 
     fn may_match(&self, span: &RowSpan) -> rusqlite::Result<bool> {
@@ -65,7 +62,7 @@ impl TableSearch<'_> {
     }
 
     fn scan_span(&mut self, span: &RowSpan) -> rusqlite::Result<()> {
-        let (connection, query) = (self.connection, self.past);
+        let (connection, query) = (self.connection, self.query);
         let is_of_peers = matches!(query.authors, OriginFilter::Others(_));
         let hides_covered = is_of_peers && !query.actor.as_deref().is_some_and(|actor| actor.starts_with("node "));
         let mut select = connection
@@ -83,7 +80,7 @@ impl TableSearch<'_> {
                 continue;
             }
             let line = SearchableEntry::parse(json);
-            if !line.matches(at_ms, query) || (hides_covered && is_covered(connection, id, &line)?) {
+            if !line.matches(at_ms, query) || (hides_covered && has_replicated_counterpart(connection, id, &line)?) {
                 continue;
             }
             let position = match query.by_time {
@@ -100,7 +97,11 @@ impl TableSearch<'_> {
 }
 
 /// Whether an entry is the receipt of a change that has a replicated entry.
-fn is_covered(connection: &Connection, id: i64, line: &SearchableEntry<'_>) -> rusqlite::Result<bool> {
+fn has_replicated_counterpart(
+    connection: &Connection,
+    id: i64,
+    line: &SearchableEntry<'_>,
+) -> rusqlite::Result<bool> {
     if line.kind() != AuditEntryKind::Receipt {
         return Ok(false);
     }

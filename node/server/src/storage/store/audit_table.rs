@@ -6,7 +6,7 @@ use symbolon_core::wire::audit_copy::AuditKey;
 use symbolon_server_base::ports::{AuditEntryKind, AuditExtent, SearchableEntry};
 
 use super::audit_index;
-use super::audit_replication::{EXPIRED_UNTIL, stored_time};
+use super::audit_replication::{EXPIRED_UNTIL_KEY, stored_time};
 
 /// Creates the audit log table if it does not exist.
 pub(super) const CREATE_TABLE: &str =
@@ -15,10 +15,10 @@ pub(super) const CREATE_TABLE: &str =
 /// The number of rows that are kept of each kind of unreplicated entry.
 pub(super) const MAX_ROWS: i64 = 500_000;
 /// The index is maintained once per this many rows, and more often if they are large.
-const MAINTENANCE_ROWS: i64 = 512;
+const MAINTENANCE_INTERVAL_ROWS: i64 = 512;
 
 /// Adds the columns and indexes for replicated entries and block summaries. Older builds ignore them.
-pub(super) fn extend_table(connection: &Connection) -> rusqlite::Result<()> {
+pub(super) fn upgrade_schema(connection: &Connection) -> rusqlite::Result<()> {
     // One transaction requires only one sync.
     let transaction = connection.unchecked_transaction()?;
     for column in ["entry_id", "block_header", "block_filter"] {
@@ -37,10 +37,11 @@ pub(super) fn insert_entry(connection: &Connection, key: &[u8], line: &[u8]) -> 
     let at_ms = audit::key_time(key).map_or(0, |at| i64::try_from(at.0).unwrap_or(i64::MAX));
     let mut insert =
         connection.prepare_cached("INSERT OR IGNORE INTO audit (at_ms, line, entry_id) VALUES (?1, ?2, ?3)")?;
+    // A replicated entry can arrive more than once. The unique index drops the duplicates.
     if insert.execute((at_ms, line, AuditKey::from_encoded(at_ms, line).map(|key| key.1)))? == 0 {
         return Ok(());
     }
-    let interval = (MAINTENANCE_ROWS / (1 + line.len() as i64 / 1024)).max(1);
+    let interval = (MAINTENANCE_INTERVAL_ROWS / (1 + line.len() as i64 / 1024)).max(1);
     if connection.last_insert_rowid() % interval == 0 {
         audit_index::maintain_index(connection, MAX_ROWS)?;
     }
@@ -65,6 +66,6 @@ pub(super) fn read_extent(connection: &Connection) -> rusqlite::Result<AuditExte
             !is_oldest
         })?;
     }
-    let expired_until_ms = stored_time(&snapshot, EXPIRED_UNTIL)?;
+    let expired_until_ms = stored_time(&snapshot, EXPIRED_UNTIL_KEY)?;
     Ok(AuditExtent { started_ms: Some(if first == 1 { first_ms } else { 0 }), expired_until_ms, evicted_until_ms })
 }

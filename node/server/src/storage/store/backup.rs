@@ -12,8 +12,8 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
 use symbolon_server_base::ports::StoreError;
 
-use super::migration::{link_with_suffix, needs_migration, remove, remove_wal};
-use super::sqlite::{classify_error, connect, create_private, for_each_row, lock_database};
+use super::migration::{link_with_suffix, needs_migration, remove_database_files, remove_wal};
+use super::sqlite::{classify_error, connect, create_private_file, for_each_row, lock_database};
 use super::writer::upsert_sql;
 
 /// The suffix of a former database after a backup took its place.
@@ -24,7 +24,7 @@ const REPLACED_SUFFIX: &str = "before-restore";
 ///
 /// # Errors
 /// One of the two files cannot be read or written, or no node could boot from the copy.
-pub fn copy_database(database: &Path, to: &Path, auditor: &StoreVerifier) -> Result<usize, StoreError> {
+pub fn copy_database(database: &Path, to: &Path, verifier: &StoreVerifier) -> Result<usize, StoreError> {
     let sqlite = |source| classify_error(database, source);
     let connection = connect(database)?;
     if needs_migration(&connection).map_err(sqlite)? {
@@ -34,31 +34,32 @@ pub fn copy_database(database: &Path, to: &Path, auditor: &StoreVerifier) -> Res
         ));
     }
     let name = to.to_str().ok_or_else(|| invalid_database(to, "the path is not valid UTF-8"))?;
-    remove(to).map_err(|source| StoreError::Io { path: to.to_owned(), source })?;
-    create_private(to)?;
+    remove_database_files(to).map_err(|source| StoreError::Io { path: to.to_owned(), source })?;
+    // The file is created first, so that the copy never has SQLite's default permissions.
+    create_private_file(to)?;
     // An error here is about the new file, unless the database cannot be read.
     connection.execute("VACUUM INTO ?1", [name]).map_err(|source| classify_error(to, source))?;
-    verify_copy(to, auditor)
+    verify_copy(to, verifier)
 }
 
 /// Reads a database copy as a booting node would. Returns the number of peers in the copy.
 ///
 /// # Errors
 /// The copy cannot be read, or does not match its own digest.
-pub fn verify_copy(path: &Path, auditor: &StoreVerifier) -> Result<usize, StoreError> {
+pub fn verify_copy(path: &Path, verifier: &StoreVerifier) -> Result<usize, StoreError> {
     let sqlite = |source| classify_error(path, source);
     let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).map_err(sqlite)?;
     let verdict: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(sqlite)?;
-    let (mut audit, mut outcome, mut peers) = (auditor.clone().begin(), Ok(()), 0);
+    let (mut check, mut outcome, mut peers) = (verifier.clone().begin(), Ok(()), 0);
     let checksums = for_each_row(&connection, |row| {
         peers += usize::from(row.table == Table::Pinned && !row::is_statement_key(&row.key));
         if outcome.is_ok() {
-            outcome = audit.check_row(row);
+            outcome = check.check_row(row);
         }
     })
     .map_err(sqlite)?;
     outcome.map_err(|problem| invalid_database(path, &problem.to_string()))?;
-    match verdict == "ok" && audit.is_consistent() {
+    match verdict == "ok" && check.is_consistent() {
         true => checksums.verify().map(|()| peers).map_err(sqlite),
         false => Err(invalid_database(path, "the data does not match its stored digest")),
     }
@@ -132,27 +133,28 @@ impl LockedDatabase {
     ///
     /// # Errors
     /// A file system error occurred, or the copy is not a node's database.
-    pub fn restore(&self, copy: &Path, made: Wall) -> Result<Option<PathBuf>, StoreError> {
-        edit_meta(copy, |meta| meta.mark_restored(made))?;
+    pub fn restore(&self, copy: &Path, created_at: Wall) -> Result<Option<PathBuf>, StoreError> {
+        edit_meta(copy, |meta| meta.mark_restored(created_at))?;
         let io = |source| StoreError::Io { path: self.path.clone(), source };
         let preserved = match fs::canonicalize(&self.path) {
-            Ok(path) => Some(self.preserve_old(&path).map_err(io)?),
+            Ok(path) => Some(self.preserve_old_database(&path).map_err(io)?),
             Err(e) if e.kind() == io::ErrorKind::NotFound => None,
             Err(e) => return Err(io(e)),
         };
         let path = fs::canonicalize(&self.path).unwrap_or_else(|_| self.path.clone());
         if preserved.is_none() {
             // SQLite would mistake a leftover write-ahead log for that of the new database.
-            remove(&path).map_err(io)?;
+            remove_database_files(&path).map_err(io)?;
         }
         fs::rename(copy, &path).map_err(io)?;
         let directory = path.parent().unwrap_or(Path::new("/"));
+        // A rename is durable only after its directory has been synced.
         File::open(directory).and_then(|directory| directory.sync_all()).map_err(io)?;
         Ok(preserved)
     }
 
     /// Keeps the former database under a second name, including the content of its write-ahead log.
-    fn preserve_old(&self, path: &Path) -> io::Result<PathBuf> {
+    fn preserve_old_database(&self, path: &Path) -> io::Result<PathBuf> {
         let is_checkpointed = connect(path).is_ok_and(|connection| remove_wal(&connection).is_ok());
         let preserved = link_with_suffix(path, REPLACED_SUFFIX)?;
         for suffix in ["-wal", "-shm"].into_iter().filter(|_| !is_checkpointed) {

@@ -15,7 +15,7 @@ use super::writer::upsert_sql;
 /// The start of the meta row in CBOR: an array of the version and a map. The next byte counts the map's fields.
 const META_START: [u8; 2] = [0x82, VERSION as u8];
 /// The start of the field in CBOR: a 32-bit key, and the header of a string of 32 bytes.
-const FIELD_START: &[u8] = b"\x1asums\x58\x20";
+const CHECKSUM_FIELD_PREFIX: &[u8] = b"\x1asums\x58\x20";
 
 /// Wrapping sums of row hashes, so that a commit reads only the rows that it replaces.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -42,9 +42,9 @@ impl Checksums {
     }
 
     /// Adds a row that was read, and returns it as the replica wrote it.
-    pub(super) fn read(&mut self, table: Table, key: Vec<u8>, mut value: Vec<u8>) -> Row {
+    pub(super) fn add_loaded_row(&mut self, table: Table, key: Vec<u8>, mut value: Vec<u8>) -> Row {
         if table == Table::Meta {
-            self.stored = remove_field(&mut value).or(self.stored);
+            self.stored = take_checksum_field(&mut value).or(self.stored);
             self.meta = Some((key.clone(), value.clone()));
         }
         self.has_records |= table == Table::Records;
@@ -57,19 +57,20 @@ impl Checksums {
         if self.has_records && self.meta.is_none() {
             return Err(corruption_error("the meta row is missing"));
         }
+        // The checksums are absent after a write by an older build, which is not damage.
         if trigger(Mutant::RowChecksumIgnored, self.stored.is_some_and(|stored| stored != self.actual)) {
             return Err(corruption_error("the data does not match its stored checksum"));
         }
         Ok(())
     }
 
-    pub(super) fn pins_match(&self) -> bool {
+    pub(super) fn pins_checksum_matches(&self) -> bool {
         self.stored.is_none_or(|stored| stored.pinned == self.actual.pinned)
     }
 
     /// Stores the actual checksum of the pinned peers, and leaves the other one unchanged.
-    pub(super) fn accept_pins(&self, connection: &Connection) -> rusqlite::Result<()> {
-        match self.stored.filter(|_| !self.pins_match()) {
+    pub(super) fn update_pins_checksum(&self, connection: &Connection) -> rusqlite::Result<()> {
+        match self.stored.filter(|_| !self.pins_checksum_matches()) {
             Some(stored) => self.write_meta(connection, RowHashSums { pinned: self.actual.pinned, ..stored }),
             None => Ok(()),
         }
@@ -98,7 +99,7 @@ impl Checksums {
 
     fn write_meta(&self, connection: &Connection, sums: RowHashSums) -> rusqlite::Result<()> {
         let Some((key, meta)) = self.meta.as_ref().filter(|(key, _)| key == META_KEY) else { return Ok(()) };
-        connection.prepare_cached(upsert_sql(Table::Meta))?.execute((key, with_field(meta, sums))).map(drop)
+        connection.prepare_cached(upsert_sql(Table::Meta))?.execute((key, with_checksum_field(meta, sums))).map(drop)
     }
 
     fn add_hash(&mut self, table: Table, hash: u128) {
@@ -112,20 +113,21 @@ fn hash_row(table: Table, key: &[u8], value: &[u8]) -> u128 {
     u128::from_be_bytes(Digest::of(&bytes).0)
 }
 
-fn with_field(meta: &[u8], RowHashSums { data, pinned }: RowHashSums) -> Vec<u8> {
+fn with_checksum_field(meta: &[u8], RowHashSums { data, pinned }: RowHashSums) -> Vec<u8> {
     match meta.strip_prefix(&META_START) {
         // One byte counts up to 23 fields.
         Some([count @ 0xa0..=0xb6, fields @ ..]) => {
-            [&META_START[..], &[count + 1], fields, FIELD_START, &data.to_be_bytes(), &pinned.to_be_bytes()].concat()
+            [&META_START[..], &[count + 1], fields, CHECKSUM_FIELD_PREFIX, &data.to_be_bytes(), &pinned.to_be_bytes()]
+                .concat()
         }
         _ => meta.to_vec(),
     }
 }
 
-fn remove_field(meta: &mut Vec<u8>) -> Option<RowHashSums> {
+fn take_checksum_field(meta: &mut Vec<u8>) -> Option<RowHashSums> {
     let (rest, pinned) = meta.strip_prefix(&META_START)?.split_last_chunk()?;
     let (rest, data) = rest.split_last_chunk()?;
-    let (count, fields) = rest.strip_suffix(FIELD_START)?.split_first()?;
+    let (count, fields) = rest.strip_suffix(CHECKSUM_FIELD_PREFIX)?.split_first()?;
     let sums = RowHashSums { data: u128::from_be_bytes(*data), pinned: u128::from_be_bytes(*pinned) };
     *meta = [&META_START[..], &[count.wrapping_sub(1)], fields].concat();
     Some(sums)

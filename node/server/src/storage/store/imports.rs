@@ -1,4 +1,5 @@
-//! The file that stores the import record. It is beside the identity, so that it survives the loss of the database.
+//! Reads and writes the import record, which lists the users already imported from the users file. It is stored next
+//! to the identity file, so that it survives the loss of the database.
 
 use std::fs::File;
 use std::io::{self, Read};

@@ -14,7 +14,7 @@ use symbolon_core::replica::{Row, StoreCheck, Table};
 use symbolon_server_base::crypto::identity::write_atomically;
 use symbolon_server_base::ports::StoreError;
 
-use super::sqlite::{connect, create_private, for_each_row, prepare_database};
+use super::sqlite::{connect, create_private_file, for_each_row, prepare_database};
 use super::writer::upsert_sql;
 
 /// The suffix of the former files, which are kept.
@@ -93,9 +93,10 @@ fn replace_database(path: &Path, peers: &Path, previous: Connection) -> Result<P
     // If the database path is a symlink, the old and the new file belong at its target.
     let path = fs::canonicalize(path)?;
     let new = with_suffix(&path, UNFINISHED_SUFFIX);
-    remove(&new)?;
+    // An interrupted migration may have left a partial file.
+    remove_database_files(&new)?;
     if let Err(problem) = write_new_database(&previous, &new) {
-        remove(&new)?;
+        remove_database_files(&new)?;
         return Err(problem);
     }
     drop(previous);
@@ -104,6 +105,7 @@ fn replace_database(path: &Path, peers: &Path, previous: Connection) -> Result<P
         Err(e) if e.kind() == ErrorKind::NotFound => {}
         Err(e) => return Err(e.into()),
     }
+    // A hard link keeps the old file without leaving the path empty at any moment.
     let preserved = link_with_suffix(&path, OLD_VERSION_SUFFIX)?;
     fs::rename(&new, &path)?;
     File::open(path.parent().unwrap_or(Path::new("/")))?.sync_all()?;
@@ -114,7 +116,7 @@ fn replace_database(path: &Path, peers: &Path, previous: Connection) -> Result<P
 /// write-ahead log.
 fn write_new_database(previous: &Connection, path: &Path) -> Result<(), MigrationError> {
     remove_wal(previous)?;
-    create_private(path)?;
+    create_private_file(path)?;
     let new = connect(path)?;
     // The new database is written without a write-ahead log, which would take as much space once more.
     remove_wal(&new)?;
@@ -181,7 +183,7 @@ fn is_same_file(one: &Path, other: &Path) -> io::Result<bool> {
     Ok((one.dev(), one.ino()) == (other.dev(), other.ino()))
 }
 
-pub(super) fn remove(database: &Path) -> io::Result<()> {
+pub(super) fn remove_database_files(database: &Path) -> io::Result<()> {
     FILE_SUFFIXES.into_iter().try_for_each(|suffix| {
         let mut name = database.as_os_str().to_owned();
         name.push(suffix);

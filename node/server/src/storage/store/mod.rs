@@ -1,5 +1,5 @@
-//! The store: an embedded SQLite database behind the storage port. It keeps rows of bytes and does not interpret
-//! them.
+//! The node's persistent storage, implemented with an embedded SQLite database. It stores the replica's rows as
+//! opaque bytes, and the audit log.
 
 mod audit_filter;
 mod audit_index;

@@ -1,5 +1,5 @@
-//! A copy of the pinned peers in a file beside the identity. A node that has lost its database needs them to know
-//! whom to trust, since it gets its data back from these peers. The rows are opaque bytes here.
+//! Keeps a copy of the trusted (pinned) peers' keys in a file next to the identity file. A node that has lost its
+//! database needs them to authenticate the peers from which it recovers its data. The rows are opaque bytes here.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -25,23 +25,23 @@ const MAX_FILE_BYTES: u64 = MAX_PEERS as u64 * 16_384;
 /// written again, so that both are never missing at one time.
 pub(super) fn restore_pins(path: &Path, connection: &Connection) -> io::Result<()> {
     let copies = read(path)?;
-    merge(connection, copies.as_deref()).map_err(io::Error::other)?;
+    merge_pins_from_file(connection, copies.as_deref()).map_err(io::Error::other)?;
     if copies.is_none() { recreate_file(path, connection) } else { Ok(()) }
 }
 
 /// Verifies the pinned peers in the database, and adds those of the file.
-fn merge(connection: &Connection, copies: Option<&[Row]>) -> rusqlite::Result<()> {
+fn merge_pins_from_file(connection: &Connection, copies: Option<&[Row]>) -> rusqlite::Result<()> {
     let mut rows = Vec::new();
     for_each_table_row(connection, &[Table::Pinned], |row| rows.push(row))?;
     // An older build adds the file's peers without updating the checksum, and may end before its first batch.
-    if copies != Some(&rows[..]) && !Checksums::read_for_pins(connection)?.pins_match() {
+    if copies != Some(&rows[..]) && !Checksums::read_for_pins(connection)?.pins_checksum_matches() {
         return Err(corruption_error(CHECKSUM_ERROR));
     }
     let transaction = connection.unchecked_transaction()?;
     for Row { key, value, .. } in copies.unwrap_or_default() {
         transaction.execute("INSERT OR IGNORE INTO pinned (key, value) VALUES (?1, ?2)", (key, value))?;
     }
-    Checksums::read_for_pins(&transaction)?.accept_pins(&transaction)?;
+    Checksums::read_for_pins(&transaction)?.update_pins_checksum(&transaction)?;
     transaction.commit()
 }
 
@@ -80,7 +80,7 @@ pub fn has_peers(path: &Path) -> bool {
 fn recreate_file(path: &Path, connection: &Connection) -> io::Result<()> {
     let has_any = connection.query_row("SELECT EXISTS (SELECT 1 FROM pinned)", [], |row| row.get(0));
     if has_any.map_err(io::Error::other)? {
-        match sync_file(path, connection) {
+        match rewrite_peers_file(path, connection) {
             Ok(()) => {
                 tracing::info!(path = %path.display(), "the pinned peers file was missing and has been recreated")
             }
@@ -93,9 +93,9 @@ fn recreate_file(path: &Path, connection: &Connection) -> io::Result<()> {
 }
 
 /// Rewrites the peers file atomically from the database.
-pub(super) fn sync_file(path: &Path, connection: &Connection) -> io::Result<()> {
+pub(super) fn rewrite_peers_file(path: &Path, connection: &Connection) -> io::Result<()> {
     // Damage must not spread to the copy from which the node recovers.
-    if !Checksums::read_for_pins(connection).map_err(io::Error::other)?.pins_match() {
+    if !Checksums::read_for_pins(connection).map_err(io::Error::other)?.pins_checksum_matches() {
         return Err(io::Error::other(CHECKSUM_ERROR));
     }
     let mut statement = connection.prepare_cached("SELECT key, value FROM pinned").map_err(io::Error::other)?;

@@ -36,7 +36,7 @@ const DAMAGED_SUFFIX: &str = ".unsound-";
 /// An SQLite database file.
 pub struct SqliteStorage {
     path: PathBuf,
-    peers: PathBuf,
+    peers_file: PathBuf,
     clock: Arc<dyn Clock>,
 }
 
@@ -44,7 +44,7 @@ impl SqliteStorage {
     /// A database at `path`, created when it is first opened. The file `peers` keeps a copy of the pinned peers, in
     /// case the database is lost. The import record is stored beside that file.
     pub fn new(path: PathBuf, peers: PathBuf, clock: Arc<dyn Clock>) -> SqliteStorage {
-        SqliteStorage { path, peers, clock }
+        SqliteStorage { path, peers_file: peers, clock }
     }
 
     /// Returns true if a damaged database was moved aside in this directory.
@@ -65,21 +65,21 @@ impl SqliteStorage {
         mut observe: impl FnMut(&Row) + Send,
     ) -> Result<(Database, RecoveredRows), StoreError> {
         let lock = lock_database(&self.path)?;
-        let import_record = imports::read(&imports::path_for(&self.peers))?;
-        create_private(&self.path)?;
+        let import_record = imports::read(&imports::path_for(&self.peers_file))?;
+        create_private_file(&self.path)?;
         check_header(&self.path)?;
         let mut connection = connect(&self.path)?;
         // This comes before any row is read, because the tables of a newer schema could look damaged.
-        supported_version(&self.path, &connection)?;
+        check_schema_version(&self.path, &connection)?;
         if migration::needs_migration(&connection).map_err(|source| classify_error(&self.path, source))? {
-            migration::migrate(&self.path, &self.peers, connection)?;
+            migration::migrate(&self.path, &self.peers_file, connection)?;
             connection = connect(&self.path)?;
         }
         prepare_database(&self.path, &connection)?;
-        pins::restore_pins(&self.peers, &connection).map_err(|source| {
+        pins::restore_pins(&self.peers_file, &connection).map_err(|source| {
             match source.downcast::<rusqlite::Error>() {
                 Ok(source) => classify_error(&self.path, source),
-                Err(source) => StoreError::Io { path: self.peers.clone(), source },
+                Err(source) => StoreError::Io { path: self.peers_file.clone(), source },
             }
         })?;
         import_record.iter().for_each(&mut observe);
@@ -90,8 +90,8 @@ impl SqliteStorage {
             recovered.record_damaged_copy();
         }
         connection.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
-        let (path, peers) = (self.path.clone(), self.peers.clone());
-        Ok((Database { connection, checksums, path, peers, _lock: lock }, recovered))
+        let (path, peers) = (self.path.clone(), self.peers_file.clone());
+        Ok((Database { connection, checksums, path, peers_path: peers, _lock: lock }, recovered))
     }
 }
 
@@ -139,7 +139,8 @@ impl Storage for SqliteStorage {
     }
 
     fn past(&self, query: &AuditSearch) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError> {
-        audit_search::read(&connect(&self.path)?, query).map_err(|source| classify_error(&self.path, source))
+        audit_search::search_entries(&connect(&self.path)?, query)
+            .map_err(|source| classify_error(&self.path, source))
     }
 
     fn room(&self) -> Option<DiskSpace> {
@@ -167,7 +168,7 @@ pub(super) fn lock_database(path: &Path) -> Result<File, StoreError> {
     }
 }
 
-pub(super) fn create_private(path: &Path) -> Result<(), StoreError> {
+pub(super) fn create_private_file(path: &Path) -> Result<(), StoreError> {
     let io = |source: std::io::Error| match source.kind() {
         ErrorKind::PermissionDenied if path.exists() => StoreError::ReadOnly(path.to_owned()),
         _ => StoreError::Io { path: path.to_owned(), source },
@@ -196,7 +197,9 @@ pub(super) fn connect(path: &Path) -> Result<Connection, StoreError> {
     let connection = Connection::open_with_flags(path, flags).map_err(|source| classify_error(path, source))?;
     let configure = || -> rusqlite::Result<()> {
         connection.pragma_update(None, "journal_mode", "WAL")?;
+        // In WAL mode, only FULL syncs each commit, and an acknowledged write must survive a power loss.
         connection.pragma_update(None, "synchronous", "FULL")?;
+        // SQLite interprets a negative size as KiB instead of pages.
         connection.pragma_update(None, "cache_size", -CACHE_KIB)?;
         connection.pragma_update(None, "temp_store", "MEMORY")
     };
@@ -205,7 +208,7 @@ pub(super) fn connect(path: &Path) -> Result<Connection, StoreError> {
 }
 
 /// Returns the schema version, unless it is newer than this build supports.
-fn supported_version(path: &Path, connection: &Connection) -> Result<u32, StoreError> {
+fn check_schema_version(path: &Path, connection: &Connection) -> Result<u32, StoreError> {
     let sqlite = |source| classify_error(path, source);
     let found: u32 = connection.pragma_query_value(None, "user_version", |row| row.get(0)).map_err(sqlite)?;
     if found > SCHEMA_VERSION {
@@ -216,7 +219,7 @@ fn supported_version(path: &Path, connection: &Connection) -> Result<u32, StoreE
 
 pub(super) fn prepare_database(path: &Path, connection: &Connection) -> Result<(), StoreError> {
     let sqlite = |source| classify_error(path, source);
-    if supported_version(path, connection)? < SCHEMA_VERSION {
+    if check_schema_version(path, connection)? < SCHEMA_VERSION {
         if connection.table_exists(None, Table::Cells.name()).map_err(sqlite)? {
             return Err(sqlite(corruption_error("the database has tables, but no schema version")));
         }
@@ -232,7 +235,7 @@ pub(super) fn prepare_database(path: &Path, connection: &Connection) -> Result<(
     connection.execute_batch(audit_table::CREATE_TABLE).map_err(sqlite)?;
     // Booting does not read this table, but with a damaged column name every write would fail.
     connection.prepare("SELECT id, at_ms, line FROM audit").map_err(sqlite)?;
-    audit_table::extend_table(connection).map_err(sqlite)
+    audit_table::upgrade_schema(connection).map_err(sqlite)
 }
 
 /// Rows in each batch that the reading thread hands over.
@@ -309,7 +312,7 @@ pub(super) fn for_each_table_row(
         let mut statement = connection.prepare(&format!("SELECT key, value FROM {}", table.name()))?;
         let mut rows = statement.query([])?;
         while let Some(row) = rows.next()? {
-            take(checksums.read(table, row.get(0)?, row.get(1)?));
+            take(checksums.add_loaded_row(table, row.get(0)?, row.get(1)?));
         }
     }
     Ok(checksums)
@@ -330,7 +333,7 @@ pub(super) fn classify_error(path: &Path, source: rusqlite::Error) -> StoreError
         _ if source.sqlite_error().is_some_and(|error| error.extended_code == ffi::SQLITE_IOERR_SHORT_READ) => {
             StoreError::Damaged { path: path.to_owned(), source: corruption_error("the file is truncated") }
         }
-        _ if trigger(Mutant::RowDamageUnrecognized, contradicts_schema(&source)) => {
+        _ if trigger(Mutant::RowDamageUnrecognized, is_schema_mismatch(&source)) => {
             StoreError::Damaged { path: path.to_owned(), source }
         }
         _ => StoreError::Sqlite { path: path.to_owned(), source },
@@ -339,7 +342,7 @@ pub(super) fn classify_error(path: &Path, source: rusqlite::Error) -> StoreError
 
 /// Returns true if a value, column or table is not what this store wrote. SQLite checks types only when it writes, and does not
 /// report such damage as corruption.
-fn contradicts_schema(error: &rusqlite::Error) -> bool {
+fn is_schema_mismatch(error: &rusqlite::Error) -> bool {
     use rusqlite::Error;
     match error {
         Error::InvalidColumnType(..)

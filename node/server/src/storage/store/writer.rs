@@ -19,7 +19,7 @@ use super::sqlite::{classify_error, connect, for_each_row};
 use super::{audit_index, audit_table, imports, pins};
 
 /// A transaction with this many rows takes no further batches.
-const MAX_GROUP_ROWS: usize = 4096;
+const MAX_TRANSACTION_ROWS: usize = 4096;
 /// Stack size of the threads that write and check the database, in bytes.
 const STACK_BYTES: usize = 512 << 10;
 
@@ -47,7 +47,7 @@ impl StoreWriter {
         let (commands, queue) = channel();
         let (path, to) = (database.path.clone(), reports.clone());
         thread::Builder::new().name("store".into()).stack_size(STACK_BYTES).spawn(move || {
-            if let Some(closed) = write(database, &queue, &to) {
+            if let Some(closed) = run_write_loop(database, &queue, &to) {
                 closed.send(()).ok();
             }
         })?;
@@ -75,9 +75,9 @@ impl Store for StoreWriter {
         Box::pin(async move { wait.await.unwrap_or_default() })
     }
 
-    fn scrub(&self, auditor: StoreVerifier) {
+    fn scrub(&self, verifier: StoreVerifier) {
         let (path, reports) = (self.path.clone(), self.reports.clone());
-        let check = move || match verify_database(&path, &auditor) {
+        let check = move || match verify_database(&path, &verifier) {
             Ok(sound) => reports.send(StoreReport::Scrubbed { sound }).unwrap_or_default(),
             Err(problem) => tracing::warn!(%problem, "cannot check the database's integrity"),
         };
@@ -94,14 +94,15 @@ impl Store for StoreWriter {
 }
 
 /// Returns true if the database is intact and its data matches the stored digest.
-fn verify_database(path: &Path, auditor: &StoreVerifier) -> Result<bool, StoreError> {
-    match verify_contents(path, auditor) {
+fn verify_database(path: &Path, verifier: &StoreVerifier) -> Result<bool, StoreError> {
+    match verify_contents(path, verifier) {
+        // Damage is the result of this check, not a failure to run it.
         Err(StoreError::Damaged { .. }) => Ok(false),
         outcome => outcome,
     }
 }
 
-fn verify_contents(path: &Path, auditor: &StoreVerifier) -> Result<bool, StoreError> {
+fn verify_contents(path: &Path, verifier: &StoreVerifier) -> Result<bool, StoreError> {
     let sqlite = |source| classify_error(path, source);
     let connection = connect(path)?;
     let verdict: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(sqlite)?;
@@ -110,7 +111,7 @@ fn verify_contents(path: &Path, auditor: &StoreVerifier) -> Result<bool, StoreEr
     }
     // A single transaction, so that all rows belong to the same state.
     let snapshot = connection.unchecked_transaction().map_err(sqlite)?;
-    let (mut audit, mut is_readable) = (auditor.clone().begin(), true);
+    let (mut audit, mut is_readable) = (verifier.clone().begin(), true);
     let checksums =
         for_each_row(&snapshot, |row| is_readable = is_readable && audit.check_row(row).is_ok()).map_err(sqlite)?;
     Ok(is_readable && audit.is_consistent() && checksums.verify().is_ok())
@@ -135,14 +136,14 @@ fn next_command(
 }
 
 /// Writes groups of batches until the store is closed or the queue has no sender left.
-fn write(
+fn run_write_loop(
     mut database: Database,
     queue: &Receiver<WriterCommand>,
     reports: &mpsc::UnboundedSender<StoreReport>,
 ) -> Option<oneshot::Sender<()>> {
     let (mut failed, mut is_indexing) = (false, true);
     while let Some(first) = next_command(&database, queue, &mut is_indexing) {
-        let (mut group, mut notes, mut waiting) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut group, mut audit_rows, mut waiting) = (Vec::new(), Vec::new(), Vec::new());
         let mut rows = 0;
         let mut next = Some(first);
         let mut closing = None;
@@ -154,7 +155,7 @@ fn write(
                 }
                 WriterCommand::BestEffort(row) => {
                     rows += 1;
-                    notes.push(row);
+                    audit_rows.push(row);
                 }
                 WriterCommand::Flush(written) => waiting.push(written),
                 WriterCommand::Close(closed) => {
@@ -162,11 +163,14 @@ fn write(
                     break;
                 }
             }
-            next = if rows < MAX_GROUP_ROWS { queue.try_recv().ok() } else { None };
+            // Only commands that are already queued join the transaction, so batching adds no delay.
+            next = if rows < MAX_TRANSACTION_ROWS { queue.try_recv().ok() } else { None };
         }
         let last = group.last().map(|(last, _)| *last);
-        if !failed && (last.is_some() || !notes.is_empty()) {
-            match (database.commit_rows(group.into_iter().flat_map(|(_, batch)| batch).chain(notes)), last) {
+        // A later batch may depend on the one that failed, so nothing is written after a failure.
+        if !failed && (last.is_some() || !audit_rows.is_empty()) {
+            match (database.commit_rows(group.into_iter().flat_map(|(_, batch)| batch).chain(audit_rows)), last) {
+                // Batches are written in order, so the last ID acknowledges all of them.
                 (Ok(()), Some(last)) => reports.send(StoreReport::Written(last)).unwrap_or_default(),
                 (Err(problem), Some(_)) => {
                     (failed, is_indexing) = (true, false);
@@ -178,6 +182,7 @@ fn write(
                     reports.send(StoreReport::Failed(reason)).ok();
                 }
                 (Ok(()), None) => {}
+                // Only best-effort rows were lost, so the node keeps running.
                 (Err(problem), None) => tracing::warn!(%problem, "cannot write to the audit log; entries were lost"),
             }
         }
@@ -196,7 +201,7 @@ pub struct Database {
     pub(super) connection: Connection,
     pub(super) checksums: Checksums,
     pub(super) path: PathBuf,
-    pub(super) peers: PathBuf,
+    pub(super) peers_path: PathBuf,
     /// Declared last, so that it is released after the connection is closed.
     pub(super) _lock: File,
 }
@@ -222,8 +227,8 @@ impl Database {
     ///
     /// # Errors
     /// The database cannot be read, for a reason other than damage.
-    pub fn is_intact(&self, auditor: &StoreVerifier) -> Result<bool, StoreError> {
-        verify_database(&self.path, auditor)
+    pub fn is_intact(&self, verifier: &StoreVerifier) -> Result<bool, StoreError> {
+        verify_database(&self.path, verifier)
     }
 
     /// Writes the rows in one transaction.
@@ -235,7 +240,7 @@ impl Database {
     }
 
     fn commit_rows(&mut self, rows: impl IntoIterator<Item = impl Borrow<Row>>) -> rusqlite::Result<()> {
-        let Database { connection, checksums, peers, .. } = self;
+        let Database { connection, checksums, peers_path: peers, .. } = self;
         // A deferred transaction that reads first would fail instead of waiting for another program's write lock.
         let transaction = Transaction::new(connection, TransactionBehavior::Immediate)?;
         let (mut import_record, mut meta, mut changed, mut pinned) = (None, None, false, false);
@@ -264,7 +269,7 @@ impl Database {
         if let Some(record) = import_record {
             imports::write(&imports::path_for(peers), &record);
         }
-        if pinned && let Err(problem) = pins::sync_file(peers, connection) {
+        if pinned && let Err(problem) = pins::rewrite_peers_file(peers, connection) {
             tracing::warn!(%problem, path = %peers.display(), "cannot write the pinned peers file");
         }
         Ok(())

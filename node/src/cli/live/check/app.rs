@@ -1,4 +1,4 @@
-//! The test app: it requests and introspects tokens at nodes, like any confidential client.
+//! The OAuth client with which `symbolon check` requests and introspects tokens.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use super::{CheckedNode, error_reason};
 use symbolon_server::net::client::Client;
 
 /// An app with its id and secret.
-pub(super) struct CheckApp {
+pub(super) struct TestApp {
     pub(super) client: Arc<Client>,
     pub(super) id: String,
     pub(super) secret: Zeroizing<String>,
@@ -31,7 +31,7 @@ impl JsonResponse {
     }
 }
 
-impl CheckApp {
+impl TestApp {
     /// Sends a form with the app's id and secret.
     pub(super) async fn post_form(
         &self,

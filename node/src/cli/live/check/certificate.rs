@@ -9,7 +9,7 @@ use super::{CheckRun, CheckedNode, fetch_readiness};
 use crate::cli::Failure;
 use crate::cli::live::connection;
 use symbolon_server::pki::tls::{
-    CA_EXPIRING, CertificateProblem, CertificateReport, EXPIRES_SOON, ExpectedCertificate,
+    CA_EXPIRING_ALARM, CertificateProblem, CertificateReport, EXPIRES_SOON_ALARM, ExpectedCertificate,
 };
 
 /// The prefix in the names of alarms about certificates.
@@ -28,7 +28,7 @@ pub(super) async fn check_all(check: &CheckRun) -> Result<(), Failure> {
     for node in &check.nodes {
         let seen = async {
             let mut seen = inspect_certificate(check, node, issuer.as_deref()).await?;
-            let expiring = [EXPIRES_SOON, CA_EXPIRING].map(|name| seen.problems.remove(name));
+            let expiring = [EXPIRES_SOON_ALARM, CA_EXPIRING_ALARM].map(|name| seen.problems.remove(name));
             match seen.problems.is_empty() {
                 true => Ok((seen.report, expiring)),
                 false => Err(seen.problems.into_values().collect::<Vec<_>>().join("; ")),

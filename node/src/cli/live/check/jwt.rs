@@ -32,7 +32,8 @@ impl TokenValidator<'_> {
         validation.set_audience(&[audience]);
         validation.set_required_spec_claims(&["iss", "aud", "exp"]);
         validation.leeway = 0;
-        let claims: Value = jsonwebtoken::decode(token, &self.key_for(token)?, &validation).map_err(describe)?.claims;
+        let claims: Value =
+            jsonwebtoken::decode(token, &self.key_for(token)?, &validation).map_err(describe_jwt_error)?.claims;
         if claims[claim] != expected {
             return Err(format!("has an unexpected {claim} claim: {}", claims[claim]));
         }
@@ -40,17 +41,17 @@ impl TokenValidator<'_> {
     }
 
     fn key_for(&self, token: &str) -> Result<DecodingKey, String> {
-        let kid = jsonwebtoken::decode_header(token).map_err(describe)?.kid.ok_or("has no key ID")?;
+        let kid = jsonwebtoken::decode_header(token).map_err(describe_jwt_error)?.kid.ok_or("has no key ID")?;
         // Only this key is parsed, because the library does not support ML-DSA, which other keys may use.
         let key = self.keys["keys"].as_array().and_then(|keys| keys.iter().find(|key| key["kid"] == kid));
         let key = key.ok_or("is signed with a key that is not in the key set")?;
         let key = Jwk::deserialize(key).map_err(|error| format!("is signed with a malformed key: {error}"))?;
-        DecodingKey::from_jwk(&key).map_err(describe)
+        DecodingKey::from_jwk(&key).map_err(describe_jwt_error)
     }
 }
 
 /// Completes a sentence whose subject is the token.
-fn describe(error: Error) -> String {
+fn describe_jwt_error(error: Error) -> String {
     match error.kind() {
         ErrorKind::InvalidSignature => "has an invalid signature".into(),
         ErrorKind::InvalidAlgorithm => "is not signed with ES256".into(),

@@ -8,7 +8,7 @@ mod jwt;
 mod report;
 mod round_robin;
 mod sign_in;
-mod tally;
+mod statistics;
 mod test_objects;
 
 use serde_json::Value;
@@ -61,7 +61,7 @@ struct CheckRun {
     /// The node that creates and removes the check's test objects.
     node: RemoteNode,
     /// The node that creates the test objects, as the report names it.
-    home: CheckedNode,
+    setup_node: CheckedNode,
     nodes: Vec<CheckedNode>,
     report: CheckReport,
 }
@@ -96,7 +96,7 @@ impl CheckCommand {
 
 impl NodeSelection {
     async fn resolve_nodes(&self, globals: &GlobalArgs) -> Result<CheckRun, Failure> {
-        let node = globals.any_node()?;
+        let node = globals.authenticated_node()?;
         let known = known_nodes(&node).await?;
         let named = |origin: &str| {
             if let Some(known) = known.iter().find(|target| target.origin == origin) {
@@ -114,7 +114,7 @@ impl NodeSelection {
         };
         let targets = self.without_skipped(targets)?;
         let report = CheckReport::new(node.json, &targets);
-        Ok(CheckRun { node, home, nodes: targets, report })
+        Ok(CheckRun { node, setup_node: home, nodes: targets, report })
     }
 
     fn without_skipped(&self, mut targets: Vec<CheckedNode>) -> Result<Vec<CheckedNode>, Failure> {

@@ -48,8 +48,8 @@ pub(super) struct CheckReport {
 /// A step of the check, and the nodes at which it passed.
 struct PassedStep {
     label: String,
-    names: Vec<String>,
-    longest: Duration,
+    node_names: Vec<String>,
+    max_duration: Duration,
 }
 
 impl CheckReport {
@@ -94,10 +94,10 @@ impl CheckReport {
             self.flush();
         }
         let mut pending = self.pending.borrow_mut();
-        let new = || PassedStep { label: label.to_owned(), names: Vec::new(), longest: Duration::ZERO };
+        let new = || PassedStep { label: label.to_owned(), node_names: Vec::new(), max_duration: Duration::ZERO };
         let pending = pending.get_or_insert_with(new);
-        pending.names.push(node.name.clone());
-        pending.longest = pending.longest.max(elapsed);
+        pending.node_names.push(node.name.clone());
+        pending.max_duration = pending.max_duration.max(elapsed);
     }
 
     fn format_line(&self, verdict: &str, elapsed: Duration, who: &str, label: &str) -> String {
@@ -106,7 +106,9 @@ impl CheckReport {
 
     /// Prints the pending line of the last step that passed.
     fn flush(&self) {
-        let Some(PassedStep { label, names, longest }) = self.pending.take() else { return };
+        let Some(PassedStep { label, node_names: names, max_duration: longest }) = self.pending.take() else {
+            return;
+        };
         let is_each = names.len() > 1 && names.len() == self.node_count;
         let who = if is_each { ALL_NODES_LABEL.to_owned() } else { names.join(", ") };
         self.print_unless_json(&self.format_line("ok", longest, &who, &label));

@@ -9,9 +9,9 @@ use serde_json::json;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
-use super::app::CheckApp;
-use super::tally::{Attempt, AttemptError, LoopStatistics, PassCriteria, RequestOutcome};
-use super::test_objects::{CheckAppKind, Interrupts, with_test_objects};
+use super::app::TestApp;
+use super::statistics::{Attempt, AttemptError, LoopStatistics, PassCriteria, RequestOutcome};
+use super::test_objects::{InterruptSignals, TestAppKind, with_test_objects};
 use super::{CheckRun, CheckedNode};
 use crate::cli::Failure;
 use crate::cli::live::time_args;
@@ -40,9 +40,9 @@ pub(in crate::cli) struct LoopArgs {
 }
 
 struct RoundRobinCaller {
-    app: CheckApp,
+    app: TestApp,
     nodes: Vec<CheckedNode>,
-    begin: Instant,
+    started_at: Instant,
     /// How long a request waits for an answer, including retries at other nodes.
     timeout: Duration,
 }
@@ -61,14 +61,14 @@ impl LoopArgs {
                 "--longest-gap must be longer than --every, the interval between requests".into(),
             ));
         }
-        with_test_objects(check, CheckAppKind::Service, async |objects, interrupts| {
+        with_test_objects(check, TestAppKind::Service, async |objects, interrupts| {
             check.report.print_line("Requesting tokens. Press Ctrl-C to stop early and print the report.");
-            let (app, nodes) = (objects.check_app(check), check.nodes.clone());
-            let caller = RoundRobinCaller { app, nodes, begin: Instant::now(), timeout: self.longest_gap };
+            let (app, nodes) = (objects.test_app(check), check.nodes.clone());
+            let caller = RoundRobinCaller { app, nodes, started_at: Instant::now(), timeout: self.longest_gap };
             let tally = self.run_requests(check, Arc::new(caller), interrupts).await;
             let limits = PassCriteria { longest_gap: self.longest_gap, expects_failure: self.expect_failover };
             check.report.set_field("asked", json!(tally.requests));
-            check.report.set_field("missing", json!(tally.missing_ranges()));
+            check.report.set_field("missing", json!(tally.unanswered_ranges()));
             check.report.set_field("longest_gap_ms", json!(tally.longest_gap.as_millis()));
             check.report.set_field("failures", json!(tally.outages_json(&check.nodes)));
             check.report.print_line(&tally.summary());
@@ -85,7 +85,7 @@ impl LoopArgs {
         &self,
         check: &CheckRun,
         caller: Arc<RoundRobinCaller>,
-        interrupts: &mut Interrupts,
+        interrupts: &mut InterruptSignals,
     ) -> LoopStatistics {
         let mut tally = LoopStatistics::new(check.nodes.len());
         let mut in_flight = JoinSet::new();
@@ -121,7 +121,7 @@ impl RoundRobinCaller {
                 self.with_failover(number + 1, &CheckRequest::Introspect(&token), begin, &mut attempts).await;
             is_answered = checked.is_some();
         }
-        RequestOutcome { number, at: self.begin.elapsed(), is_answered, attempts }
+        RequestOutcome { number, at: self.started_at.elapsed(), is_answered, attempts }
     }
 
     /// Asks one node after the other until one answers, or the time is over.
@@ -135,7 +135,7 @@ impl RoundRobinCaller {
         let count = self.nodes.len() as u64;
         for turn in first.. {
             let node = (turn % count) as usize;
-            let began = self.begin.elapsed();
+            let began = self.started_at.elapsed();
             // A node that hangs must leave time for another one.
             let longest = (self.timeout / 2).min(self.timeout.saturating_sub(begin.elapsed()));
             let answer = timeout(longest, self.send(&self.nodes[node], request)).await;
@@ -147,7 +147,7 @@ impl RoundRobinCaller {
                 Err(problem) => (None, Some(problem)),
             };
             if attempts.len() < MAX_ATTEMPTS {
-                attempts.push(Attempt { node, began, ended: self.begin.elapsed(), problem });
+                attempts.push(Attempt { node, began, ended: self.started_at.elapsed(), problem });
             }
             if answer.is_some() || begin.elapsed() >= self.timeout {
                 return answer;

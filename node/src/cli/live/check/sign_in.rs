@@ -13,11 +13,11 @@ use symbolon_core::oauth::pkce_challenge;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::app::{CheckApp, JsonResponse};
+use super::app::{JsonResponse, TestApp};
 use super::browser::{Browser, redirect_error};
 use super::jwt::TokenValidator;
 use super::report::step_failure;
-use super::test_objects::{CheckAppKind, REDIRECT_URI, TestObjects, random_text, with_test_objects};
+use super::test_objects::{REDIRECT_URI, TestAppKind, TestObjects, random_text, with_test_objects};
 use super::{CheckRun, CheckedNode, certificate, fetch_readiness};
 use crate::cli::Failure;
 use crate::cli::live::{connection, time_args};
@@ -36,11 +36,11 @@ pub(in crate::cli) struct SignInArgs {
 struct SignInCheck<'a> {
     check: &'a CheckRun,
     objects: &'a TestObjects,
-    app: CheckApp,
+    app: TestApp,
     issuer: &'a str,
-    within: Duration,
+    revocation_timeout: Duration,
     /// The number of steps taken so far, which selects the next node in round-robin order.
-    turn: Cell<usize>,
+    next_node: Cell<usize>,
 }
 
 /// The tokens that the app holds after a sign-in.
@@ -54,9 +54,16 @@ impl SignInArgs {
     pub(super) async fn run(&self, check: &CheckRun) -> Result<(), Failure> {
         let begin = Instant::now();
         let issuer = check_preconditions(check).await?;
-        with_test_objects(check, CheckAppKind::Interactive, async |objects, interrupts| {
-            let app = objects.check_app(check);
-            let flow = SignInCheck { check, objects, app, issuer: &issuer, within: self.within, turn: Cell::new(0) };
+        with_test_objects(check, TestAppKind::Interactive, async |objects, interrupts| {
+            let app = objects.test_app(check);
+            let flow = SignInCheck {
+                check,
+                objects,
+                app,
+                issuer: &issuer,
+                revocation_timeout: self.within,
+                next_node: Cell::new(0),
+            };
             tokio::select! {
                 outcome = flow.run() => outcome,
                 () = interrupts.next() => Err(Failure::Failed("the check was interrupted".into())),
@@ -73,7 +80,7 @@ impl SignInArgs {
 async fn check_preconditions(check: &CheckRun) -> Result<String, Failure> {
     let mut outcome = Ok(());
     for node in &check.nodes {
-        outcome = outcome.and(check.report.run_step(node, "is ready", is_ready(check, node)).await);
+        outcome = outcome.and(check.report.run_step(node, "is ready", check_ready(check, node)).await);
     }
     outcome?;
     certificate::check_all(check).await?;
@@ -100,7 +107,7 @@ async fn check_preconditions(check: &CheckRun) -> Result<String, Failure> {
     Ok(issuer.expect("there is a node"))
 }
 
-async fn is_ready(check: &CheckRun, node: &CheckedNode) -> Result<(), String> {
+async fn check_ready(check: &CheckRun, node: &CheckedNode) -> Result<(), String> {
     let readiness = fetch_readiness(check, node).await?;
     let reasons: Vec<&str> = readiness.reasons.iter().map(|reason| reason.name.as_str()).collect();
     match readiness.alarms.into_iter().find(|alarm| alarm.name == "kerberos_keytab") {
@@ -114,7 +121,7 @@ impl SignInCheck<'_> {
     async fn run(&self) -> Result<(), Failure> {
         let mut browser = Browser::new(self.check.node.peer_client.clone(), self.issuer);
         let tokens = self.sign_in(&mut browser).await?;
-        self.use_tokens(&tokens).await?;
+        self.check_tokens_accepted(&tokens).await?;
         let access = self.refresh(&tokens).await?;
         self.revoke(&access).await?;
         self.sign_out(&mut browser, &tokens).await
@@ -126,8 +133,8 @@ impl SignInCheck<'_> {
         what: &str,
         act: impl AsyncFnOnce(&CheckedNode) -> Result<T, String>,
     ) -> Result<T, Failure> {
-        let node = &self.check.nodes[self.turn.get() % self.check.nodes.len()];
-        self.turn.set(self.turn.get() + 1);
+        let node = &self.check.nodes[self.next_node.get() % self.check.nodes.len()];
+        self.next_node.set(self.next_node.get() + 1);
         self.check.report.run_step(node, what, act(node)).await
     }
 
@@ -185,7 +192,7 @@ impl SignInCheck<'_> {
         let tokens = self
             .run_step("exchanges the code for tokens", async |at| self.redeem_code(at, &code, &verifier).await)
             .await?;
-        let subject = self.verify(&tokens, &nonce).await?;
+        let subject = self.verify_tokens(&tokens, &nonce).await?;
         self.run_step("returns the user's claims", async |at| self.check_userinfo(at, &tokens, &subject).await)
             .await?;
         Ok(tokens)
@@ -229,7 +236,7 @@ impl SignInCheck<'_> {
     }
 
     /// Validates the ID token and the access token with the keys of every node. Returns the subject.
-    async fn verify(&self, tokens: &Tokens, nonce: &str) -> Result<String, Failure> {
+    async fn verify_tokens(&self, tokens: &Tokens, nonce: &str) -> Result<String, Failure> {
         let subject = Cell::new(String::new());
         self.run_on_all_nodes("publishes the ID token's signing key", async |node| {
             let client = &self.check.node.peer_client;
@@ -255,7 +262,7 @@ impl SignInCheck<'_> {
         }
     }
 
-    async fn use_tokens(&self, tokens: &Tokens) -> Result<(), Failure> {
+    async fn check_tokens_accepted(&self, tokens: &Tokens) -> Result<(), Failure> {
         self.run_on_all_nodes("reports the token as active", async |node| {
             match self.app.introspect(node, &tokens.access).await? {
                 true => Ok(()),
@@ -329,7 +336,7 @@ impl SignInCheck<'_> {
                     Err(problem) => Some(problem),
                 };
                 match problem {
-                    Some(_) if begin.elapsed() < self.within => remaining.push(node),
+                    Some(_) if begin.elapsed() < self.revocation_timeout => remaining.push(node),
                     _ => {
                         self.check.report.record_step(node, what, begin.elapsed(), problem.as_deref());
                         outcome =

@@ -11,7 +11,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use super::app::CheckApp;
+use super::app::TestApp;
 use super::{CheckRun, CheckedNode};
 use crate::cli::Failure;
 use crate::cli::live::connection::path_segment;
@@ -29,7 +29,7 @@ const CLEANUP_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum CheckAppKind {
+pub(super) enum TestAppKind {
     /// An app to which a user signs in.
     Interactive,
     /// A service that gets tokens for itself.
@@ -37,7 +37,7 @@ pub(super) enum CheckAppKind {
 }
 
 pub(super) struct TestObjects {
-    kind: CheckAppKind,
+    kind: TestAppKind,
     /// The name of the scope, the user and the client.
     pub(super) name: String,
     pub(super) password: Zeroizing<String>,
@@ -53,7 +53,7 @@ struct TestObject {
 }
 
 /// Signals that end a command.
-pub(super) struct Interrupts {
+pub(super) struct InterruptSignals {
     signals: [Signal; 3],
     /// Whether a signal has been received.
     is_ending: bool,
@@ -62,14 +62,14 @@ pub(super) struct Interrupts {
 /// Makes the test objects, runs `act` with them, and removes them, also after a failure or a signal.
 pub(super) async fn with_test_objects(
     check: &CheckRun,
-    kind: CheckAppKind,
-    act: impl AsyncFnOnce(&TestObjects, &mut Interrupts) -> Result<(), Failure>,
+    kind: TestAppKind,
+    act: impl AsyncFnOnce(&TestObjects, &mut InterruptSignals) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    let mut interrupts = Interrupts::listen()
+    let mut interrupts = InterruptSignals::listen()
         .map_err(|problem| Failure::Failed(format!("cannot install signal handlers: {problem}")))?;
     let mut objects = TestObjects::new(kind);
     // A signal has to wait until all objects are made: an object can only be removed if it is known.
-    let created = check.report.run_step(&check.home, kind.setup_label(), objects.create(check)).await;
+    let created = check.report.run_step(&check.setup_node, kind.setup_label(), objects.create(check)).await;
     let outcome = match created {
         Ok(()) => act(&objects, &mut interrupts).await,
         Err(failure) => Err(failure),
@@ -77,35 +77,35 @@ pub(super) async fn with_test_objects(
     let begin = Instant::now();
     let left = objects.remove(check, &mut interrupts).await;
     if left.is_empty() {
-        check.report.record_step(&check.home, "deletes the test objects", begin.elapsed(), None);
+        check.report.record_step(&check.setup_node, "deletes the test objects", begin.elapsed(), None);
         return outcome;
     }
     let problem = format!("some test objects could not be deleted; delete them with: {}", left.join("; "));
-    check.report.record_step(&check.home, "deletes the test objects", begin.elapsed(), Some(&problem));
+    check.report.record_step(&check.setup_node, "deletes the test objects", begin.elapsed(), Some(&problem));
     let first = outcome.err().map(|failure| failure.message().to_owned() + "\n").unwrap_or_default();
     Err(Failure::Failed(first + &problem))
 }
 
-impl CheckAppKind {
+impl TestAppKind {
     fn setup_label(self) -> &'static str {
         match self {
-            CheckAppKind::Interactive => "creates a test user, scope and client",
-            CheckAppKind::Service => "creates a test scope and client",
+            TestAppKind::Interactive => "creates a test user, scope and client",
+            TestAppKind::Service => "creates a test scope and client",
         }
     }
 }
 
 impl TestObjects {
-    fn new(kind: CheckAppKind) -> TestObjects {
+    fn new(kind: TestAppKind) -> TestObjects {
         let random = crypto::production().bytes::<6>();
         let name = random.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         let (password, client_secret) = (password::generate(password::MAX_REQUIRED_CHARS), Zeroizing::default());
         TestObjects { kind, name: format!("check-{name}"), password, client_secret, requested: Vec::new() }
     }
 
-    pub(super) fn check_app(&self, check: &CheckRun) -> CheckApp {
+    pub(super) fn test_app(&self, check: &CheckRun) -> TestApp {
         let id = self.requested.iter().find(|object| object.noun == "client").and_then(|object| object.id.clone());
-        CheckApp {
+        TestApp {
             client: check.node.peer_client.clone(),
             id: id.unwrap_or_default(),
             secret: self.client_secret.clone(),
@@ -118,7 +118,7 @@ impl TestObjects {
         let scope = json!({ "description": "Temporary scope created by `symbolon check`." });
         send_change(check, ("PUT", &format!("/api/admin/scopes/{name}")), &scope).await?;
         let mut client = json!({ "client_name": name, "scope": name });
-        if self.kind == CheckAppKind::Interactive {
+        if self.kind == TestAppKind::Interactive {
             self.track_for_cleanup("user", Some(name.clone()));
             let profile = Map::from_iter([("name".to_owned(), json!("Test user of `symbolon check`"))]);
             let user = UserBody {
@@ -141,7 +141,7 @@ impl TestObjects {
         // A node that has the last change has all earlier ones, too.
         let replicas = created.decode::<Receipt>()?.held_by;
         // `symbolon check loop` runs long enough to report a node that lacks the objects by itself.
-        if self.kind == CheckAppKind::Service || replicas.len() >= others.len() {
+        if self.kind == TestAppKind::Service || replicas.len() >= others.len() {
             return Ok(());
         }
         let lacks = |target: &&&CheckedNode| target.id.as_ref().is_none_or(|id| !replicas.contains(id));
@@ -158,7 +158,7 @@ impl TestObjects {
     }
 
     /// Removes all test objects. Returns the commands with which to remove any that remain.
-    async fn remove(&mut self, check: &CheckRun, interrupts: &mut Interrupts) -> Vec<String> {
+    async fn remove(&mut self, check: &CheckRun, interrupts: &mut InterruptSignals) -> Vec<String> {
         let removal = async {
             while let Some(object) = self.requested.last_mut() {
                 match object.remove(check, &self.name).await {
@@ -210,10 +210,10 @@ impl TestObject {
     }
 }
 
-impl Interrupts {
-    fn listen() -> std::io::Result<Interrupts> {
+impl InterruptSignals {
+    fn listen() -> std::io::Result<InterruptSignals> {
         let [one, two, three] = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()].map(signal);
-        Ok(Interrupts { signals: [one?, two?, three?], is_ending: false })
+        Ok(InterruptSignals { signals: [one?, two?, three?], is_ending: false })
     }
 
     /// Resolves at the second signal. The first signal ends the check, and the second aborts the cleanup.

@@ -14,7 +14,7 @@ pub(super) use self::output::print_presets;
 use self::values::{SectionChanges, SectionKeys};
 use super::connection::{RemoteNode, path_segment};
 use super::edit::{self, ReadMode};
-use super::{UNCHANGED, WaitArgs, apply_change_or, show, submit_change};
+use super::{UNCHANGED_MESSAGE, WaitArgs, apply_bodyless_change, show, submit_change};
 use crate::cli::Failure;
 
 const PATH: &str = "/api/admin/settings";
@@ -97,7 +97,7 @@ pub(in crate::cli) struct SaveArgs {
 impl SettingsCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         match self {
-            SettingsCommand::List => output::list(node, &node.call(("GET", PATH), None).await?),
+            SettingsCommand::List => output::print_sections(node, &node.call(("GET", PATH), None).await?),
             SettingsCommand::Show { section } => {
                 output::print_section(node, &node.call(("GET", &section_path(&section)), None).await?).await
             }
@@ -113,7 +113,7 @@ impl SettingsCommand {
                     changes.resolve_values(&section, &stored["values"], &mut inputs)
                 };
                 save(node, &section, changes.read_mode(), values, &options).await?;
-                output::next_steps(node, &section, changes.find_preset()?).await
+                output::print_next_steps(node, &section, changes.find_preset()?).await
             }
             SettingsCommand::Unset { section, keys, options } => {
                 let values = SectionKeys::for_section(&section)?.default_values(&keys)?;
@@ -121,7 +121,7 @@ impl SettingsCommand {
             }
             SettingsCommand::Remove { section, wait } => {
                 let (done, unchanged) = (format!("removed {section}"), format!("the cluster does not set {section}"));
-                apply_change_or(node, ("DELETE", &section_path(&section)), &wait, &done, &unchanged).await
+                apply_bodyless_change(node, ("DELETE", &section_path(&section)), &wait, &done, &unchanged).await
             }
             SettingsCommand::Test { section, changes, to, user } => {
                 let stored = if changes.read_mode() == ReadMode::Nothing {
@@ -163,14 +163,16 @@ async fn save(
 ) -> Result<(), Failure> {
     let same_users = options.same_users;
     let derive = async |stored: &Value| values(stored).map(|values| json!(SettingsBody { values, same_users }));
-    let applied = edit::update(node, ("PATCH", &section_path(section)), reads, &options.wait, derive).await;
-    let reply = applied.map_err(with_flag_name)?.report(node, &format!("saved {section}"), UNCHANGED).await?;
+    let applied =
+        edit::read_modify_write(node, ("PATCH", &section_path(section)), reads, &options.wait, derive).await;
+    let reply =
+        applied.map_err(with_same_users_hint)?.report(node, &format!("saved {section}"), UNCHANGED_MESSAGE).await?;
     output::print_warnings(&reply.decode()?);
     Ok(())
 }
 
 /// Adds the flag to an error that asks for the API's field `same_users`.
-fn with_flag_name(failure: Failure) -> Failure {
+fn with_same_users_hint(failure: Failure) -> Failure {
     match failure {
         Failure::Rejected(error) if error.error == "same_users_required" => {
             Failure::Failed(format!("{}\nto confirm, repeat the command with --same-users", error.message))
@@ -182,7 +184,7 @@ fn with_flag_name(failure: Failure) -> Failure {
 async fn test_section(node: &RemoteNode, section: &str, body: &SettingsTestBody) -> Result<(), Failure> {
     let reply = node.call(("POST", &format!("{}/test", section_path(section))), Some(&json!(body))).await?;
     let result: SettingsTestResult = reply.decode()?;
-    if node.json { show::json(&reply.json) } else { output::test_result(&result) }?;
+    if node.json { show::json(&reply.json) } else { output::print_test_result(&result) }?;
     let (failed, all) = (result.nodes.iter().filter(|node| node.status != "passed").count(), result.nodes.len());
     match result.ok {
         true => Ok(()),
@@ -193,7 +195,7 @@ async fn test_section(node: &RemoteNode, section: &str, body: &SettingsTestBody)
 async fn adopt_sections(node: &RemoteNode, sections: Vec<String>, options: &SaveArgs) -> Result<(), Failure> {
     let body = json!(AdoptBody { sections, same_users: options.same_users });
     let applied = submit_change(node, ("POST", &format!("{PATH}/adopt")), Some(&body), &options.wait).await;
-    let applied = applied.map_err(with_flag_name)?;
+    let applied = applied.map_err(with_same_users_hint)?;
     let SettingsList { sections, .. } = applied.reply.decode()?;
     let names = sections.iter().map(|section| show::printable(&section.section)).collect::<Vec<_>>().join(", ");
     applied

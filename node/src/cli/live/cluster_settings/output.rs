@@ -9,7 +9,7 @@ use crate::cli::live::connection::RemoteNode;
 use crate::cli::live::show::{self, field};
 use crate::cli::reply::Reply;
 
-pub(super) fn list(node: &RemoteNode, reply: &Reply) -> Result<(), Failure> {
+pub(super) fn print_sections(node: &RemoteNode, reply: &Reply) -> Result<(), Failure> {
     let SettingsList { sections, .. } = reply.decode()?;
     if node.json {
         return show::json(&reply.json["sections"]);
@@ -42,7 +42,7 @@ pub(super) async fn print_section(node: &RemoteNode, reply: &Reply) -> Result<()
     show::line(&show::printable(&format!("{} (source: {})", section.section, section.source)))?;
     show::fields(&shown.into())?;
     print_warnings(&section);
-    redirect_uri(node, &section.section).await
+    print_redirect_uri(node, &section.section).await
 }
 
 /// Prints a section's warnings on standard error.
@@ -53,18 +53,22 @@ pub(super) fn print_warnings(section: &SettingsSection) {
 }
 
 /// Prints what remains to be done after a section was saved.
-pub(super) async fn next_steps(node: &RemoteNode, section: &str, preset: Option<&Preset>) -> Result<(), Failure> {
+pub(super) async fn print_next_steps(
+    node: &RemoteNode,
+    section: &str,
+    preset: Option<&Preset>,
+) -> Result<(), Failure> {
     if node.json {
         return Ok(());
     }
-    redirect_uri(node, section).await?;
+    print_redirect_uri(node, section).await?;
     let Some(preset) = preset else { return Ok(()) };
     preset.hints.iter().try_for_each(|hint| show::line(&format!("* {hint}")))?;
     show::line(&format!("* To test the section on every node: symbolon settings test {section}"))
 }
 
 /// Prints the redirect URI if the section is a provider.
-async fn redirect_uri(node: &RemoteNode, section: &str) -> Result<(), Failure> {
+async fn print_redirect_uri(node: &RemoteNode, section: &str) -> Result<(), Failure> {
     let Some(name) = section.strip_prefix("upstream.") else { return Ok(()) };
     let metadata: Value = node.get("/.well-known/openid-configuration").await?;
     let issuer = metadata["issuer"].as_str().unwrap_or_default().trim_end_matches('/');
@@ -73,7 +77,7 @@ async fn redirect_uri(node: &RemoteNode, section: &str) -> Result<(), Failure> {
     )))
 }
 
-pub(super) fn test_result(result: &SettingsTestResult) -> Result<(), Failure> {
+pub(super) fn print_test_result(result: &SettingsTestResult) -> Result<(), Failure> {
     let mut rows = Vec::new();
     for node in &result.nodes {
         let mut lines = node.detail.lines();

@@ -21,7 +21,7 @@ use crate::cli::{Failure, prompt_for_password};
 /// The largest image that is read. The node applies the exact limit, which is lower.
 const MAX_IMAGE_BYTES: u64 = 128 << 10;
 /// The value of a secret that is read from standard input.
-const STANDARD_INPUT: &str = "-";
+const STDIN_PLACEHOLDER: &str = "-";
 
 type SectionValues = BTreeMap<String, Value>;
 
@@ -38,7 +38,7 @@ pub(in crate::cli) struct SectionChanges {
 }
 
 /// One argument. `operator` is `=`, `+=` or `-=`.
-struct Argument<'a> {
+struct KeyValueArgument<'a> {
     key: String,
     operator: &'static str,
     value: &'a str,
@@ -62,13 +62,14 @@ impl SectionChanges {
 
     /// Only `+=` and `-=` need the stored section.
     pub(super) fn read_mode(&self) -> ReadMode {
-        let edits_list = |typed: &String| Argument::parse(0, typed).is_ok_and(|argument| argument.operator != "=");
+        let edits_list =
+            |typed: &String| KeyValueArgument::parse(0, typed).is_ok_and(|argument| argument.operator != "=");
         if self.arguments.iter().any(edits_list) { ReadMode::Optional } else { ReadMode::Nothing }
     }
 
     /// Refuses to derive `allowed_groups` from a suspended provider's list, which has groups that were removed.
     pub(super) fn check_not_suspended(&self, section: &Value) -> Result<(), Failure> {
-        let arguments = self.arguments.iter().filter_map(|typed| Argument::parse(0, typed).ok());
+        let arguments = self.arguments.iter().filter_map(|typed| KeyValueArgument::parse(0, typed).ok());
         let operators = Vec::from_iter(arguments.filter(|it| it.key == "allowed_groups").map(|it| it.operator));
         if rejection::is_suspended(section) && !operators.is_empty() && !operators.contains(&"=") {
             let problem =
@@ -87,7 +88,7 @@ impl SectionChanges {
         inputs: &mut SectionValues,
     ) -> Result<SectionValues, Failure> {
         let keys = SectionKeys::for_section(section)?;
-        let arguments = self.arguments.iter().enumerate().map(|(index, typed)| Argument::parse(index, typed));
+        let arguments = self.arguments.iter().enumerate().map(|(index, typed)| KeyValueArgument::parse(index, typed));
         let mut arguments = arguments.collect::<Result<Vec<_>, _>>()?;
         let mut values = self.preset_values(section, &mut arguments)?;
         let (verbatim, parsed): (Vec<_>, Vec<_>) = arguments.iter().partition(|argument| {
@@ -121,7 +122,11 @@ impl SectionChanges {
     }
 
     /// The values of the preset, if there is one. Removes its parameter from the arguments.
-    fn preset_values(&self, section: &str, arguments: &mut Vec<Argument<'_>>) -> Result<SectionValues, Failure> {
+    fn preset_values(
+        &self,
+        section: &str,
+        arguments: &mut Vec<KeyValueArgument<'_>>,
+    ) -> Result<SectionValues, Failure> {
         let Some(preset) = self.find_preset()? else { return Ok(SectionValues::new()) };
         if section.split('.').next() != Some(preset.section) {
             let expected = if preset.section == "upstream" { "upstream.NAME" } else { preset.section };
@@ -133,9 +138,9 @@ impl SectionChanges {
     }
 }
 
-impl Argument<'_> {
+impl KeyValueArgument<'_> {
     /// The error names the argument by its position, because its text could be a secret.
-    fn parse(index: usize, typed: &str) -> Result<Argument<'_>, Failure> {
+    fn parse(index: usize, typed: &str) -> Result<KeyValueArgument<'_>, Failure> {
         // Unlike other shells, cmd.exe does not strip single quotes.
         let typed = typed.strip_prefix('\'').and_then(|typed| typed.strip_suffix('\'')).unwrap_or(typed);
         let invalid =
@@ -146,7 +151,7 @@ impl Argument<'_> {
             (_, Some(key)) => (key, "-="),
             (None, None) => (key, "="),
         };
-        Ok(Argument { key: key.to_ascii_lowercase().replace('-', "_"), operator, value })
+        Ok(KeyValueArgument { key: key.to_ascii_lowercase().replace('-', "_"), operator, value })
     }
 }
 
@@ -194,7 +199,7 @@ impl SectionKeys {
 
     /// The argument for the parser, with a list as JSON. Mappings and group names contain spaces, so only commas
     /// separate values. A distinguished name contains commas too, so it is never split.
-    fn normalize_argument(&self, Argument { key, operator, value }: &Argument<'_>) -> String {
+    fn normalize_argument(&self, KeyValueArgument { key, operator, value }: &KeyValueArgument<'_>) -> String {
         let is_list = self.find(key).is_some_and(|field| field.kind == OptionKind::List);
         if !is_list || value.trim_start().starts_with('[') || ["", "null"].contains(value) {
             return format!("{key}{operator}{value}");
@@ -207,7 +212,7 @@ impl SectionKeys {
     }
 }
 
-fn policy_field(option: &options::Opt) -> Option<SectionField> {
+fn policy_field(option: &options::ConfigOption) -> Option<SectionField> {
     let (key, default) = (option.key.strip_prefix("policies.")?, option.default.unwrap_or_default());
     Some(SectionField {
         key,
@@ -227,7 +232,7 @@ fn read_content(field: &SectionField, typed: &str) -> Result<String, Failure> {
         Some(path) => {
             read_file(field, path).map_err(|problem| Failure::Usage(format!("{key}: {path}: {problem}")))?
         }
-        None if field.is_secret && typed == STANDARD_INPUT => prompt_for_password(key)?.to_string(),
+        None if field.is_secret && typed == STDIN_PLACEHOLDER => prompt_for_password(key)?.to_string(),
         None if !field.is_secret && std::path::Path::new(typed).is_file() => {
             return Err(Failure::Usage(format!("{key}: to use the contents of a file, write {key}=@{typed}")));
         }

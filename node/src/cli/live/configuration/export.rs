@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use symbolon_api::configuration::{ConfigurationExport, ConfigurationObject, ExportQuery, PATH};
 use symbolon_core::admin::apply::ApplyRun;
 
-use super::files::{self, TABLES};
+use super::files::{self, TOP_LEVEL_TABLES};
 use crate::cli::Failure;
 use crate::cli::live::connection::RemoteNode;
 use crate::cli::live::{query_string, show};
@@ -31,20 +31,20 @@ impl ExportArgs {
     pub(in crate::cli::live) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
         let dir = self.dir.display();
         ApplyRun::check_name(&self.name).map_err(|invalid| Failure::Usage(format!("--{invalid}")))?;
-        if !self.force && self.dir.exists() && !files::list(&self.dir)?.is_empty() {
+        if !self.force && self.dir.exists() && !files::list_toml_files(&self.dir)?.is_empty() {
             return Err(Failure::Usage(format!(
                 "{dir} already contains .toml files: use another directory, or --force"
             )));
         }
         let query = query_string(&ExportQuery { no_users: self.no_users });
         let ConfigurationExport { objects } =
-            node.call_new_route(("GET", &format!("{PATH}?{query}")), None).await?.decode()?;
+            node.call_optional_route(("GET", &format!("{PATH}?{query}")), None).await?.decode()?;
         let failed = |problem: std::io::Error| Failure::Failed(format!("{dir}: {problem}"));
         let write =
             |name: &str, text: String| std::fs::write(self.dir.join(format!("{name}.toml")), text).map_err(failed);
         std::fs::create_dir_all(&self.dir).map_err(failed)?;
         let mut counts = Map::new();
-        for (table, kind) in TABLES {
+        for (table, kind) in TOP_LEVEL_TABLES {
             let entries: Vec<String> =
                 objects.iter().filter(|it| it.kind == kind).map(|it| format_object(table, it)).collect();
             counts.insert(table.to_owned(), json!(entries.len()));

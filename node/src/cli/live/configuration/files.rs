@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value, json};
 use symbolon_api::configuration::{ConfigurationObject, MAX_BODY_BYTES};
-use symbolon_core::admin::apply::{ApplyRun, DENIED_AT, MAX_OBJECTS, MAX_PROBLEMS};
+use symbolon_core::admin::apply::{ApplyRun, DENIED_APPS_FIELD, MAX_OBJECTS, MAX_PROBLEMS};
 use symbolon_core::config::Policies;
 use symbolon_core::state::{Client, Group, Profile, Scope, SectionName, name, schema_of};
 use symbolon_server::config::{decode_text, parse_toml};
@@ -20,12 +20,12 @@ use crate::cli::live::protocol_apps::import_metadata_file;
 use crate::cli::live::show::printable;
 
 /// The maximum number of files and subdirectories that are examined.
-const MAX_ENTRIES: usize = 100_000;
+const MAX_DIR_ENTRIES: usize = 100_000;
 /// The top-level tables, each with the kind of its objects.
-pub(super) const TABLES: [(&str, &str); 5] =
+pub(super) const TOP_LEVEL_TABLES: [(&str, &str); 5] =
     [("scopes", "scope"), ("groups", "group"), ("settings", "settings"), ("users", "user"), ("apps", "app")];
 /// Keys that other formats use, each with its counterpart.
-const SYNONYMS: [(&str, &str); 5] = [
+const KEY_SYNONYMS: [(&str, &str); 5] = [
     ("name", "client_name"),
     ("secret", "client_secret"),
     ("groups", "for"),
@@ -98,7 +98,7 @@ impl SourceFile<'_> {
 /// Reads all files. `name` is the value of `--name`.
 pub(super) fn read(dir: &Path, name: Option<&str>, secrets: &SecretArgs) -> Result<Configuration, Failure> {
     let usage = |problem: &str| Failure::Usage(format!("{}: {problem}", dir.display()));
-    let paths = list(dir)?;
+    let paths = list_toml_files(dir)?;
     if paths.is_empty() {
         return Err(usage("the directory contains no .toml files; `symbolon export DIR` creates some"));
     }
@@ -110,7 +110,7 @@ pub(super) fn read(dir: &Path, name: Option<&str>, secrets: &SecretArgs) -> Resu
         return Err(Failure::Usage(errors.join("\n")));
     }
     if configuration.objects.len() > MAX_OBJECTS {
-        return Err(too_large(dir));
+        return Err(too_large_error(dir));
     }
     let name = match (stated, name) {
         (Some((stated, at)), Some(name)) if stated != name => {
@@ -126,13 +126,13 @@ pub(super) fn read(dir: &Path, name: Option<&str>, secrets: &SecretArgs) -> Resu
         }
     };
     ApplyRun::check_name(&name).map_err(|invalid| Failure::Usage(format!("--{invalid}")))?;
-    copy_denials(&mut configuration.objects);
+    copy_denials_to_users(&mut configuration.objects);
     Ok(Configuration { name, ..configuration })
 }
 
 /// Lists in each user the apps that deny them access. The node receives the steps in batches, so a user's step cannot
 /// read the apps' entries.
-fn copy_denials(objects: &mut [ConfigurationObject]) {
+fn copy_denials_to_users(objects: &mut [ConfigurationObject]) {
     let mut denials = BTreeMap::<String, Vec<String>>::new();
     for app in objects.iter().filter(|object| object.kind == "app") {
         let denied = app.fields.as_ref().and_then(|fields| fields.get("denied")?.as_array());
@@ -142,18 +142,18 @@ fn copy_denials(objects: &mut [ConfigurationObject]) {
     }
     for user in objects.iter_mut().filter(|object| object.kind == "user") {
         if let (Some(apps), Some(fields)) = (denials.remove(&name::normalize_name(&user.name)), &mut user.fields) {
-            fields.insert(DENIED_AT.to_owned(), json!(apps));
+            fields.insert(DENIED_APPS_FIELD.to_owned(), json!(apps));
         }
     }
 }
 
-pub(super) fn too_large(dir: &Path) -> Failure {
+pub(super) fn too_large_error(dir: &Path) -> Failure {
     let limits = format!("{MAX_OBJECTS} objects or {} MiB", MAX_BODY_BYTES >> 20);
     Failure::Usage(format!("{}: the configuration exceeds {limits}: split it into several", dir.display()))
 }
 
 /// The .toml files below a directory, sorted. Hidden entries are skipped.
-pub(super) fn list(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
+pub(super) fn list_toml_files(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     let (mut pending, mut files, mut entries, mut bytes) = (vec![dir.to_owned()], Vec::new(), 0, 0);
     let failed = |path: &Path, problem: std::io::Error| Failure::Usage(format!("{}: {problem}", path.display()));
     while let Some(directory) = pending.pop() {
@@ -164,8 +164,8 @@ pub(super) fn list(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
                 continue;
             }
             entries += 1;
-            if entries > MAX_ENTRIES {
-                return Err(Failure::Usage(format!("{}: contains more than {MAX_ENTRIES} files", dir.display())));
+            if entries > MAX_DIR_ENTRIES {
+                return Err(Failure::Usage(format!("{}: contains more than {MAX_DIR_ENTRIES} files", dir.display())));
             }
             if path.is_dir() {
                 pending.push(path);
@@ -184,7 +184,7 @@ pub(super) fn list(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
         }
     }
     files.sort();
-    if bytes > MAX_BODY_BYTES as u64 { Err(too_large(dir)) } else { Ok(files) }
+    if bytes > MAX_BODY_BYTES as u64 { Err(too_large_error(dir)) } else { Ok(files) }
 }
 
 /// The keys of each kind except settings, and those of the section `policies`.
@@ -206,7 +206,7 @@ fn known_keys() -> BTreeMap<&'static str, KnownKeys> {
 /// The candidate that is most likely meant.
 pub(super) fn closest_match<'a>(typed: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let typed = typed.to_lowercase();
-    let score = |candidate: &str| match SYNONYMS.contains(&(typed.as_str(), candidate)) {
+    let score = |candidate: &str| match KEY_SYNONYMS.contains(&(typed.as_str(), candidate)) {
         true => 1.0,
         false => strsim::normalized_damerau_levenshtein(&typed, candidate),
     };
@@ -222,7 +222,7 @@ fn unknown_name_message(what: &str, typed: &str, known: &[&str]) -> String {
     }
 }
 
-fn unknown_key((kind, name): (&str, &str), key: &str, value: &DeValue<'_>, keys: &KnownKeys) -> String {
+fn unknown_key_message((kind, name): (&str, &str), key: &str, value: &DeValue<'_>, keys: &KnownKeys) -> String {
     if let Some((.., remedy)) = UNSUPPORTED_KEYS.iter().find(|it| (it.0, it.1) == (kind, key)) {
         return format!("unknown key {key:?}; {remedy}");
     }
@@ -258,12 +258,16 @@ impl ConfigurationReader<'_> {
         };
         for (key, value) in &document {
             let (at, key): (String, &str) = (source.location_at(key.span().start), key.get_ref());
-            match TABLES.iter().find(|(table, _)| *table == key) {
+            match TOP_LEVEL_TABLES.iter().find(|(table, _)| *table == key) {
                 Some((_, kind)) => self.read_table(&source, kind, (key, ""), value),
                 None if key == "name" => self.read_name(at, value.get_ref()),
                 None => self.add_error(
                     &at,
-                    &unknown_name_message("key", key, &[&["name"][..], &TABLES.map(|(table, _)| table)[..]].concat()),
+                    &unknown_name_message(
+                        "key",
+                        key,
+                        &[&["name"][..], &TOP_LEVEL_TABLES.map(|(table, _)| table)[..]].concat(),
+                    ),
                 ),
             }
         }
@@ -351,7 +355,7 @@ impl ConfigurationReader<'_> {
                 |problem: String| errors.push((location.field_location(&key), format!("{kind} {name}: {problem}")));
             match (keys.get(&key), to_json(value.get_ref())) {
                 (None, _) if self.errors.len() >= MAX_PROBLEMS => {}
-                (None, _) => fail(unknown_key((kind, name.as_str()), &key, value.get_ref(), keys)),
+                (None, _) => fail(unknown_key_message((kind, name.as_str()), &key, value.get_ref(), keys)),
                 (_, None) => fail(format!("{key}: the number is out of range")),
                 (Some(false), Some(value)) if key == "scope" => {
                     _ = fields.insert(key.clone(), join_scope_list(value))

@@ -1,4 +1,5 @@
-//! `symbolon apply`, `export` and `release`. The node computes the plan; the commands read and write the files.
+//! The commands for declarative configuration: `symbolon apply`, `export` and `release`. They read and write the TOML
+//! files, and the node computes the plan of changes.
 
 mod export;
 mod files;
@@ -71,7 +72,7 @@ impl ApplyArgs {
         report::warnings(&plan).for_each(|warning| eprintln!("symbolon: warning: {warning}"));
         let outcome = self.apply_plan(node, &configuration, &plan, has_changes).await;
         if node.json {
-            let steps: Vec<_> = plan.steps.iter().filter(|step| report::is_shown(step)).collect();
+            let steps: Vec<_> = plan.steps.iter().filter(|step| report::should_print_step(step)).collect();
             let applied = has_changes && matches!(outcome, Ok(()) | Err(Failure::Unreplicated(_)));
             let (name, removals) = (&configuration.name, &plan.mass_removals);
             show::json(&json!({
@@ -89,10 +90,10 @@ impl ApplyArgs {
         let body =
             json!(PlanBody { name: files.name.clone(), options: self.options(), objects: files.objects.clone() });
         if body.to_string().len() > MAX_BODY_BYTES {
-            return Err(files::too_large(&self.dir));
+            return Err(files::too_large_error(&self.dir));
         }
         let plan: ConfigurationPlan =
-            node.call_new_route(("POST", &format!("{PATH}/plan")), Some(&body)).await?.decode()?;
+            node.call_optional_route(("POST", &format!("{PATH}/plan")), Some(&body)).await?.decode()?;
         let problems: Vec<String> =
             plan.problems.iter().map(|problem| report::format_problem(files, problem)).collect();
         if problems.is_empty() { Ok(plan) } else { Err(Failure::Usage(problems.join("\n"))) }
@@ -105,10 +106,10 @@ impl ApplyArgs {
         plan: &ConfigurationPlan,
         has_changes: bool,
     ) -> Result<(), Failure> {
-        let stop = report::mass_removal(plan).filter(|_| !self.allow_mass_removal);
+        let stop = report::mass_removal_error(plan).filter(|_| !self.allow_mass_removal);
         if self.plan {
             stop.iter().for_each(|stop| eprintln!("symbolon: warning: {stop}"));
-            return if has_changes { Err(Failure::Negative) } else { Ok(()) };
+            return if has_changes { Err(Failure::NegativeResult) } else { Ok(()) };
         }
         if let Some(stop) = stop {
             return Err(Failure::Failed(format!("{stop}; nothing was changed")));
@@ -122,7 +123,7 @@ impl ApplyArgs {
                 return Err(Failure::Failed("canceled; nothing was changed".into()));
             }
         }
-        match self.send(node, configuration, plan).await? {
+        match self.send_steps(node, configuration, plan).await? {
             Some(last) if has_changes && !node.json => {
                 last.summarize(node, &format!("applied configuration {}", configuration.name), "nothing changed")
                     .await?;
@@ -134,7 +135,7 @@ impl ApplyArgs {
     }
 
     /// Sends the steps in batches, and returns the last result. A peer that has the last write has all earlier ones.
-    async fn send(
+    async fn send_steps(
         &self,
         node: &RemoteNode,
         configuration: &Configuration,

@@ -1,4 +1,4 @@
-//! Renders a plan and its problems as text.
+//! Formats the changes that `symbolon apply` plans, and any problems with them, for the terminal.
 
 use std::collections::BTreeMap;
 
@@ -14,20 +14,20 @@ use crate::cli::live::show::printable;
 /// The maximum number of characters shown of a logo, which is in base64.
 const MAX_LOGO_CHARS: usize = 40;
 /// The codes of the notes that are repeated as warnings.
-const WARNINGS: [&str; 5] = ["replacement_kept", "current_kept", "stricter_kept", "suspended", "role_withheld"];
+const WARNING_CODES: [&str; 5] = ["replacement_kept", "current_kept", "stricter_kept", "suspended", "role_withheld"];
 
 /// Whether the step changes its object, or who owns it.
 pub(super) fn is_change(step: &PlannedStep) -> bool {
     !matches!(step.action.as_str(), "none" | "record")
 }
 
-pub(super) fn is_shown(step: &PlannedStep) -> bool {
+pub(super) fn should_print_step(step: &PlannedStep) -> bool {
     is_change(step) || !step.notes.is_empty()
 }
 
 pub(super) fn format_plan(name: &str, plan: &ConfigurationPlan) -> String {
     let (mut lines, mut counts) = (Vec::new(), BTreeMap::<&str, usize>::new());
-    for step in plan.steps.iter().filter(|step| is_shown(step)) {
+    for step in plan.steps.iter().filter(|step| should_print_step(step)) {
         let action = if is_change(step) { step.action.as_str() } else { "keep" };
         *counts.entry(action).or_default() += 1;
         lines.push(format!("{action} {} {}", step.kind, step.name));
@@ -117,13 +117,13 @@ fn format_note(StepNote { code, subject }: &StepNote) -> String {
 /// The notes that require action although the run succeeds, each with its object.
 pub(super) fn warnings(plan: &ConfigurationPlan) -> impl Iterator<Item = String> {
     plan.steps.iter().flat_map(|step| {
-        let urgent = step.notes.iter().filter(|one| WARNINGS.contains(&one.code.as_str()));
+        let urgent = step.notes.iter().filter(|one| WARNING_CODES.contains(&one.code.as_str()));
         urgent.map(move |one| printable(&format!("{} {}: {}", step.kind, step.name, format_note(one))))
     })
 }
 
 /// Why the run stops unless the caller allows it.
-pub(super) fn mass_removal(plan: &ConfigurationPlan) -> Option<String> {
+pub(super) fn mass_removal_error(plan: &ConfigurationPlan) -> Option<String> {
     let counts = plan.mass_removals.iter().map(|it| format!("{} of {} {} entries", it.removed, it.owned, it.kind));
     let counts = counts.reduce(|first, second| format!("{first} and {second}"))?;
     Some(format!("the plan disables or deletes {counts}: check the directory, or pass --allow-mass-removal"))

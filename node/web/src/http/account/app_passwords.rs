@@ -12,7 +12,7 @@ use symbolon_core::time::Wall;
 
 use super::form::AccountForm;
 use super::{EarlyResponse, date_element};
-use crate::http::middleware::read::brief_wait;
+use crate::http::middleware::read::brief_write_concern;
 use crate::http::middleware::routing::{Routes, post};
 use crate::http::pages::problem::unavailable_page;
 use crate::http::pages::response::{render, see_other};
@@ -46,7 +46,7 @@ pub(super) struct AppPasswordSection<'a> {
 }
 
 impl<'a> AppPasswordSection<'a> {
-    pub(super) fn of(app: &'a PageContext, view: &View, session: &Session) -> AppPasswordSection<'a> {
+    pub(super) fn for_session(app: &'a PageContext, view: &View, session: &Session) -> AppPasswordSection<'a> {
         let apps = view.apps_for_passwords(session).map(|(id, client)| (client.name.clone(), id.to_owned()));
         let mut apps: Vec<_> = apps.collect();
         apps.sort_by_cached_key(|(name, _)| name.to_lowercase());
@@ -71,26 +71,26 @@ fn app_and_user_names<'a>(view: &'a View, client: &'a str, user: &'a str) -> (&'
 
 /// A user's app passwords, for the account page and the console.
 pub(in crate::http) fn rows<'a>(text: &'a Texts, view: &View, user: &str, now: Wall) -> Vec<AppPasswordRow<'a>> {
-    let own = &text.app_passwords;
-    let shown = view.app_passwords(user).into_iter().map(|(id, password)| {
+    let labels = &text.app_passwords;
+    let password_rows = view.app_passwords(user).into_iter().map(|(id, password)| {
         let ((app, username), created) =
             (app_and_user_names(view, &password.client, user), date_element(text, password.created));
         AppPasswordRow {
             id: id.to_owned(),
             name: password.name.clone(),
-            usage: own.usage(app, username),
+            usage: labels.usage(app, username),
             dates: match password.expires {
-                Some(expires) => own.valid_until(created, date_element(text, expires)),
-                None => own.valid_since(created),
+                Some(expires) => labels.valid_until(created, date_element(text, expires)),
+                None => labels.valid_since(created),
             },
             problem: match view.app_password_status(user, password, now) {
                 AppPasswordStatus::Active => None,
-                AppPasswordStatus::Suspended => Some(own.suspended()),
-                AppPasswordStatus::Expired => Some(own.expired()),
+                AppPasswordStatus::Suspended => Some(labels.suspended()),
+                AppPasswordStatus::Expired => Some(labels.expired()),
             },
         }
     });
-    shown.collect()
+    password_rows.collect()
 }
 
 async fn create(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
@@ -103,7 +103,7 @@ async fn create(AccountForm(owner, form): AccountForm) -> Result<Response, Early
     let client = field("app");
     let question =
         CreateAppPassword { session: owner.session.clone(), client: client.clone(), name: field("name"), lifetime };
-    let created = owner.apply(question).await.map_err(|error| match error.status {
+    let created = owner.apply_change(question).await.map_err(|error| match error.status {
         400 => {
             let text = &owner.app.text;
             let problem = text.localize(&error.reason);
@@ -111,7 +111,7 @@ async fn create(AccountForm(owner, form): AccountForm) -> Result<Response, Early
             let problem = text.account.refused(error.reason.strip_field(&problem));
             (StatusCode::BAD_REQUEST, owner.page("open=app-password", Some(problem))).into_response()
         }
-        _ => owner.refuse(&error),
+        _ => owner.error_response(&error),
     })?;
     let view = owner.app.handle.view();
     let (app, username) = app_and_user_names(&view, &client, &owner.session.user);
@@ -122,8 +122,8 @@ async fn create(AccountForm(owner, form): AccountForm) -> Result<Response, Early
 async fn revoke(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let (app, user) = (&owner.app, &owner.session.user);
     let question = RevokeAppPasswords { user: user.clone(), id: Some(form.get("revoke").unwrap_or_default().into()) };
-    match app.execute(Actor::User(user.clone()), question, Some(brief_wait())).await {
-        Ok((Ok(()), _)) => Ok(see_other(&app.site().at("/ui/account?done=app-password-revoked"))),
+    match app.execute(Actor::User(user.clone()), question, Some(brief_write_concern())).await {
+        Ok((Ok(()), _)) => Ok(see_other(&app.site().url_for("/ui/account?done=app-password-revoked"))),
         Ok((Err(_), _)) => Err(owner.show_error(app.text.app_passwords.not_found())),
         Err(unavailable) => Err(unavailable_page(app, &unavailable.to_string())),
     }

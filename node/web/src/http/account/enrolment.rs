@@ -13,7 +13,7 @@ use serde_json::json;
 use symbolon_core::login::webauthn::PublicKeyCredential;
 use symbolon_core::login::{
     BeginAuthenticatorEnrolment, BeginPasskeyEnrolment, ENROLMENT_TTL_MS, Enrol, EnrolmentProof, EnrolmentResult,
-    EnrolmentStatus, FirstFactor, LoginFault, OpenSession, PlainRecoveryCodes, ReadEnrolment, ReadEnrolmentLink,
+    EnrolmentStatus, FactorToEnrol, LoginFault, OpenSession, PlainRecoveryCodes, ReadEnrolment, ReadEnrolmentLink,
     ReissueSession, ResumeEnrolment, VerifySecondFactor,
 };
 use symbolon_core::oauth::Form;
@@ -24,18 +24,18 @@ use super::{AuthenticatorPage, AuthenticatorSecret, RecoveryCodesPage, with_cook
 use crate::http::ApiError;
 use crate::http::login::session::{SameOrigin, read_session_cookie, session_cookie};
 use crate::http::login::sign_in::{Cookies, SignInContext, SignInStep, TICKET_COOKIE};
-use crate::http::login::sign_in_pages::{MAX_BYTES, next_url, query_or_account};
+use crate::http::login::sign_in_pages::{MAX_APP_REQUEST_BYTES, next_url, query_or_default};
 use crate::http::login::{link, shown_user};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{self, Json, PathParams, brief_wait};
+use crate::http::middleware::read::{self, Json, PathParams, brief_write_concern};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::pages::problem::unavailable_page;
 use crate::http::pages::response::{render, see_other};
 use crate::http::pages::{PageContext, Site};
 
-const PAGE: &str = "/ui/sign-in/enroll";
+const PAGE_PATH: &str = "/ui/sign-in/enroll";
 /// The cookie with the enrolment ticket, followed by [`STAY_SIGNED_IN_SUFFIX`] if the user selected "Stay signed in".
-const COOKIE: &str = "symbolon_enrollment";
+const ENROLMENT_COOKIE: &str = "symbolon_enrollment";
 const STAY_SIGNED_IN_SUFFIX: &str = ".stay";
 /// The cookie with the enrolment link that the browser opened. It is `Lax`, because links come from other sites.
 const LINK_COOKIE: &str = "symbolon_enrollment_link";
@@ -44,7 +44,7 @@ const LINK_MAX_AGE_S: u64 = 3600;
 pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/ui/enroll/{value}", get(open_link))
-        .route(PAGE, get(show_page))
+        .route(PAGE_PATH, get(show_page))
         .route("/ui/sign-in/enroll/authenticator", post(begin_authenticator))
         .route("/ui/sign-in/enroll/authenticator/confirm", post(confirm_authenticator))
         .route("/ui/sign-in/enroll/passkey", post(begin_passkey))
@@ -68,7 +68,7 @@ struct LinkPage<'a> {
 }
 
 /// A browser with a valid enrolment ticket.
-struct Enrollee<'a> {
+struct EnrollingUser<'a> {
     app: &'a PageContext,
     visitor: SignInContext<'a>,
     proof: EnrolmentProof,
@@ -76,14 +76,14 @@ struct Enrollee<'a> {
     needs_link: bool,
 }
 
-impl<'a> Enrollee<'a> {
-    async fn find(app: &'a PageContext, visitor: SignInContext<'a>) -> Result<Enrollee<'a>, ApiError> {
-        let cookie = visitor.own_cookie(COOKIE).unwrap_or_default();
+impl<'a> EnrollingUser<'a> {
+    async fn find(app: &'a PageContext, visitor: SignInContext<'a>) -> Result<EnrollingUser<'a>, ApiError> {
+        let cookie = visitor.read_cookie(ENROLMENT_COOKIE).unwrap_or_default();
         let ticket = Zeroizing::new(cookie.trim_end_matches(STAY_SIGNED_IN_SUFFIX).to_owned());
-        let proof = EnrolmentProof { ticket, link: visitor.own_cookie(LINK_COOKIE) };
+        let proof = EnrolmentProof { ticket, link: visitor.read_cookie(LINK_COOKIE) };
         let EnrolmentStatus { user, needs_link } =
             app.execute(visitor.actor(), ReadEnrolment(proof.clone()), None).await?.0?;
-        Ok(Enrollee {
+        Ok(EnrollingUser {
             app,
             visitor: visitor.with_stay_signed_in(cookie.ends_with(STAY_SIGNED_IN_SUFFIX)),
             proof,
@@ -92,48 +92,50 @@ impl<'a> Enrollee<'a> {
         })
     }
 
-    /// Like [`Enrollee::find`], for a form that must have been shown to the same user.
+    /// Like [`EnrollingUser::find`], for a form that must have been shown to the same user.
     async fn from_form(
         app: &'a PageContext,
         visitor: SignInContext<'a>,
         form: &Form,
-    ) -> Result<Enrollee<'a>, Response> {
-        let enrollee = Enrollee::find(app, visitor)
+    ) -> Result<EnrollingUser<'a>, Response> {
+        let enrollee = EnrollingUser::find(app, visitor)
             .await
             .map_err(|error| failure_response(app, pending_request(form), &error))?;
-        shown_user::mismatch_page(app, form.get(shown_user::FIELD), &enrollee.user).map_or(Ok(enrollee), Err)
+        shown_user::mismatch_page(app, form.get(shown_user::SHOWN_USER_FIELD), &enrollee.user)
+            .map_or(Ok(enrollee), Err)
     }
 
     /// Stores the factor and signs the user in. Returns their recovery codes, and the address at which they continue.
     async fn enrol(
         &self,
-        factor: FirstFactor,
+        factor: FactorToEnrol,
         request: &str,
     ) -> Result<(PlainRecoveryCodes, String, Cookies), ApiError> {
         let (app, actor) = (self.app, Actor::User(self.user.clone()));
         let question = Enrol { proof: self.proof.clone(), user: self.user.clone(), factor };
-        let (answer, receipt) = app.execute(actor.clone(), question, Some(brief_wait())).await?;
+        let (answer, receipt) = app.execute(actor.clone(), question, Some(brief_write_concern())).await?;
         let EnrolmentResult { session, codes } = answer.inspect_err(|fault| {
             app.audit_refusal(&actor, Enrol::NAME, self.user.clone(), &fault.to_string());
         })?;
         app.notify_user_logout(&self.user);
+        // Adding a factor ends all of the user's sessions, so this browser needs a new one.
         let logged_in = app.execute(actor, ReissueSession { session, receipt }, None).await?.0?;
         let SignInStep::Complete(session, mut cookies) =
             self.visitor.complete_sign_in(logged_in, VerifySecondFactor::NAME).await?
         else {
             return Err(LoginFault::TooLate.into());
         };
-        cookies.delete(app, &[(COOKIE, "Strict"), (LINK_COOKIE, "Lax")]);
+        cookies.delete(app, &[(ENROLMENT_COOKIE, "Strict"), (LINK_COOKIE, "Lax")]);
         Ok((codes, next_url(app, request, session).await, cookies))
     }
 }
 
 fn pending_request(form: &Form) -> &str {
-    query_or_account(form.get("request").unwrap_or_default())
+    query_or_default(form.get("request").unwrap_or_default())
 }
 
 async fn read_form(request: Request) -> Result<Form, ApiError> {
-    let body = read::body(request.into_body(), MAX_BYTES).await?;
+    let body = read::body(request.into_body(), MAX_APP_REQUEST_BYTES).await?;
     Form::parse(&body).map_err(|error| ApiError::new(400, "invalid", error.description))
 }
 
@@ -141,35 +143,41 @@ async fn read_form(request: Request) -> Result<Form, ApiError> {
 fn failure_response(app: &PageContext, request: &str, error: &ApiError) -> Response {
     match error.status {
         503 => unavailable_page(app, &error.message),
-        403 => see_other(&app.site().at(&format!("{PAGE}?{request}"))),
-        _ => see_other(&app.site().at(&format!("/ui/sign-in?{request}"))),
+        403 => see_other(&app.site().url_for(&format!("{PAGE_PATH}?{request}"))),
+        _ => see_other(&app.site().url_for(&format!("/ui/sign-in?{request}"))),
     }
 }
 
 /// Redirects to the enrolment page with this ticket, and deletes the cookie that it came from.
-fn begin_enrolment(app: &PageContext, query: &str, ticket: &str, stays: bool, deleted: HeaderValue) -> Response {
-    let value = Zeroizing::new(format!("{ticket}{}", if stays { STAY_SIGNED_IN_SUFFIX } else { "" }));
-    let mut response = see_other(&app.site().at(&format!("{PAGE}?{query}")));
-    let cookie = app.set_cookie(&app.cookie_name(COOKIE), &value, "Strict", ENROLMENT_TTL_MS / 1000);
+fn begin_enrolment(
+    app: &PageContext,
+    query: &str,
+    ticket: &str,
+    stay_signed_in: bool,
+    deleted: HeaderValue,
+) -> Response {
+    let value = Zeroizing::new(format!("{ticket}{}", if stay_signed_in { STAY_SIGNED_IN_SUFFIX } else { "" }));
+    let mut response = see_other(&app.site().url_for(&format!("{PAGE_PATH}?{query}")));
+    let cookie = app.set_cookie(&app.cookie_name(ENROLMENT_COOKIE), &value, "Strict", ENROLMENT_TTL_MS / 1000);
     response.headers_mut().append(SET_COOKIE, cookie);
     response.headers_mut().append(SET_COOKIE, deleted);
     response
 }
 
 /// Begins the enrolment if the first factor resulted in an enrolment ticket.
-pub(in crate::http) async fn after_first_factor(
+pub(in crate::http) async fn enrol_after_first_factor(
     app: &PageContext,
     visitor: SignInContext<'_>,
     query: &str,
 ) -> Option<Response> {
-    let ticket = visitor.own_cookie(TICKET_COOKIE)?;
+    let ticket = visitor.read_cookie(TICKET_COOKIE)?;
     let deleted = app.set_cookie(&app.cookie_name(TICKET_COOKIE), "", "Strict", 0);
     let is_enrolment = visitor.is_enrolment_ticket(&ticket).await;
     is_enrolment.then(|| begin_enrolment(app, query, &ticket, visitor.chose_stay_signed_in(), deleted))
 }
 
 /// Begins the enrolment of a user who signed in shortly before a policy began to apply to them, such as its author.
-pub(in crate::http) async fn after_session(
+pub(in crate::http) async fn enrol_from_session(
     app: &PageContext,
     visitor: SignInContext<'_>,
     query: &str,
@@ -181,7 +189,7 @@ pub(in crate::http) async fn after_session(
 
 /// Deletes the ticket of an unfinished enrolment, because another user may be about to sign in.
 pub(in crate::http) fn clear_ticket_cookie(app: &PageContext, visitor: SignInContext<'_>) -> Option<HeaderValue> {
-    visitor.own_cookie(COOKIE).map(|_| app.set_cookie(&app.cookie_name(COOKIE), "", "Strict", 0))
+    visitor.read_cookie(ENROLMENT_COOKIE).map(|_| app.set_cookie(&app.cookie_name(ENROLMENT_COOKIE), "", "Strict", 0))
 }
 
 /// Keeps an enrolment link in a cookie until its user has signed in.
@@ -214,9 +222,9 @@ async fn show_page(
     headers: HeaderMap,
 ) -> Response {
     let query = query.unwrap_or_default();
-    let request = query_or_account(&query);
-    match Enrollee::find(&app, SignInContext::in_browser(&app, peer.ip(), &headers)).await {
-        Ok(Enrollee { user, needs_link, .. }) => {
+    let request = query_or_default(&query);
+    match EnrollingUser::find(&app, SignInContext::in_browser(&app, peer.ip(), &headers)).await {
+        Ok(EnrollingUser { user, needs_link, .. }) => {
             let status = if needs_link { StatusCode::FORBIDDEN } else { StatusCode::OK };
             (status, render(&EnrolmentPage { site: app.site(), user: &user, request, needs_link })).into_response()
         }
@@ -234,15 +242,15 @@ async fn begin_authenticator(
     let form = read_form(request).await.map_err(IntoResponse::into_response)?;
     let request = pending_request(&form);
     let app = app.for_request(request);
-    let Enrollee { visitor, proof, user, .. } =
-        Enrollee::from_form(&app, SignInContext::in_browser(&app, peer.ip(), &headers), &form).await?;
-    let started = match app.execute(visitor.actor(), BeginAuthenticatorEnrolment(proof), None).await {
-        Ok((Ok(started), _)) => started,
+    let EnrollingUser { visitor, proof, user, .. } =
+        EnrollingUser::from_form(&app, SignInContext::in_browser(&app, peer.ip(), &headers), &form).await?;
+    let setup = match app.execute(visitor.actor(), BeginAuthenticatorEnrolment(proof), None).await {
+        Ok((Ok(setup), _)) => setup,
         Ok((Err(fault), _)) => return Err(failure_response(&app, request, &fault.into())),
         Err(unavailable) => return Err(unavailable_page(&app, &unavailable.to_string())),
     };
-    let (site, user, hidden) = (app.site(), user.as_str(), started.hidden.as_str());
-    let start = Some(AuthenticatorSecret::of(&site, user, &started));
+    let (site, user, hidden) = (app.site(), user.as_str(), setup.hidden.as_str());
+    let start = Some(AuthenticatorSecret::from_setup(&site, user, &setup));
     Ok(render(&AuthenticatorPage { site, user, start, hidden, request, is_enrolment: true, problem: None }))
 }
 
@@ -256,9 +264,10 @@ async fn confirm_authenticator(
     let form = read_form(request).await.map_err(IntoResponse::into_response)?;
     let (request, hidden) = (pending_request(&form), form.get("hidden").unwrap_or_default());
     let app = app.for_request(request);
-    let enrollee = Enrollee::from_form(&app, SignInContext::in_browser(&app, peer.ip(), &headers), &form).await?;
+    let enrollee =
+        EnrollingUser::from_form(&app, SignInContext::in_browser(&app, peer.ip(), &headers), &form).await?;
     let code = form.get("code").unwrap_or_default().to_owned();
-    let factor = FirstFactor::Authenticator { hidden: Zeroizing::new(hidden.to_owned()), code };
+    let factor = FactorToEnrol::Authenticator { hidden: Zeroizing::new(hidden.to_owned()), code };
     match enrollee.enrol(factor, request).await {
         Ok((codes, next, cookies)) => {
             Ok(with_cookies(render(&RecoveryCodesPage { site: app.site(), codes, next }), cookies))
@@ -280,8 +289,8 @@ async fn begin_passkey(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let Enrollee { visitor, proof, user, .. } =
-        Enrollee::find(&app, SignInContext::in_browser(&app, peer.ip(), &headers)).await?;
+    let EnrollingUser { visitor, proof, user, .. } =
+        EnrollingUser::find(&app, SignInContext::in_browser(&app, peer.ip(), &headers)).await?;
     shown_user::check_query(query.as_deref(), &user)?;
     let options = app.execute(visitor.actor(), BeginPasskeyEnrolment(proof), None).await?.0?;
     let mut response = axum::Json(options).into_response();
@@ -306,9 +315,10 @@ async fn confirm_passkey(
     headers: HeaderMap,
     Json(NewPasskey { name, credential, request }): Json<NewPasskey>,
 ) -> Result<Response, ApiError> {
-    let enrollee = Enrollee::find(&app, SignInContext::in_browser(&app, peer.ip(), &headers)).await?;
+    let enrollee = EnrollingUser::find(&app, SignInContext::in_browser(&app, peer.ip(), &headers)).await?;
     shown_user::check_query(query.as_deref(), &enrollee.user)?;
-    let (codes, next, cookies) = enrollee.enrol(FirstFactor::Passkey { name, answer: credential }, &request).await?;
+    let (codes, next, cookies) =
+        enrollee.enrol(FactorToEnrol::Passkey { name, answer: credential }, &request).await?;
     let codes: Vec<&str> = codes.iter().map(|code| code.as_str()).collect();
     let mut response = axum::Json(json!({ "next": next, "codes": codes })).into_response();
     no_store(response.headers_mut());

@@ -10,7 +10,7 @@ use symbolon_core::oauth::Form;
 use super::AccountOwner;
 use crate::http::login::session::SameOrigin;
 use crate::http::login::shown_user;
-use crate::http::login::sign_in_pages::MAX_BYTES;
+use crate::http::login::sign_in_pages::MAX_APP_REQUEST_BYTES;
 use crate::http::middleware::read;
 use crate::http::pages::PageContext;
 use crate::http::{ApiError, App};
@@ -26,14 +26,16 @@ impl FromRequest<Arc<App>> for AccountForm {
         let peer = ConnectInfo::<SocketAddr>::from_request_parts(&mut parts, app).await;
         let ConnectInfo(peer) = peer.map_err(IntoResponse::into_response)?;
         SameOrigin::from_request_parts(&mut parts, app).await.map_err(IntoResponse::into_response)?;
-        let person =
+        let owner =
             AccountOwner::find(PageContext::new(app, &parts.headers, &parts.uri), peer, &parts.headers).await?;
-        let body = read::body(body, MAX_BYTES).await.map_err(|unread| ApiError::from(unread).into_response())?;
+        let body =
+            read::body(body, MAX_APP_REQUEST_BYTES).await.map_err(|unread| ApiError::from(unread).into_response())?;
         let form = Form::parse(&body);
         let form = form.map_err(|error| ApiError::new(400, "invalid", error.description).into_response())?;
-        match shown_user::mismatch_page(&person.app, form.get(shown_user::FIELD), &person.session.user) {
+        // A different user may have signed in since the form was shown, for example in another tab.
+        match shown_user::mismatch_page(&owner.app, form.get(shown_user::SHOWN_USER_FIELD), &owner.session.user) {
             Some(refusal) => Err(refusal),
-            None => Ok(AccountForm(person, form)),
+            None => Ok(AccountForm(owner, form)),
         }
     }
 }

@@ -52,12 +52,12 @@ use crate::http::login::browsers::{self, SignInSource};
 use crate::http::login::consent::{describe_scope, scope_order};
 use crate::http::login::new_password;
 use crate::http::login::pending::ReturnTarget;
-use crate::http::login::session::{CallerSession, open, session_id};
+use crate::http::login::session::{CallerSession, decode_session_id, from_cookie};
 use crate::http::login::shown_user;
 use crate::http::login::sign_in::Cookies;
-use crate::http::login::sign_in_pages::{continue_to, finish_sign_out, first_step};
+use crate::http::login::sign_in_pages::{finish_sign_out, first_step_url, redirect_page};
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{Json, brief_wait};
+use crate::http::middleware::read::{Json, brief_write_concern};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::pages::problem::unavailable_page;
 use crate::http::pages::response::{render, see_other};
@@ -70,7 +70,7 @@ pub(super) fn routes() -> Routes {
         .merge(app_passwords::routes())
         .route("/ui/account/sign-out", post(sign_out_everywhere))
         .route("/ui/account/sessions/end", post(end_session))
-        .route("/ui/account/apps/remove", post(remove_app))
+        .route("/ui/account/apps/remove", post(revoke_app_access))
         .route("/ui/account/password", post(change_password))
         .route("/ui/account/authenticator", post(set_up_authenticator))
         .route("/ui/account/authenticator/confirm", post(confirm_authenticator))
@@ -79,7 +79,7 @@ pub(super) fn routes() -> Routes {
         .route("/ui/account/passkeys", post(passkey_options))
         .route("/ui/account/passkeys/answer", post(add_passkey))
         .route("/ui/account/passkeys/remove", post(remove_passkey))
-        .route("/ui/account/upstreams/remove", post(remove_account))
+        .route("/ui/account/upstreams/remove", post(unlink_upstream_account))
         .merge(enrolment::routes())
 }
 
@@ -181,22 +181,22 @@ struct AuthenticatorPage<'a> {
 struct AuthenticatorSecret {
     picture: String,
     secret: String,
-    /// The `otpauth:` address, for an app on the same device.
+    /// The `otpauth:` URI, for an app on the same device.
     address: Zeroizing<String>,
 }
 
 impl AuthenticatorSecret {
-    fn of(site: &Site, user: &str, started: &AuthenticatorSetup) -> AuthenticatorSecret {
+    fn from_setup(site: &Site, user: &str, setup: &AuthenticatorSetup) -> AuthenticatorSecret {
         let address = match site.name == site.host {
-            true => started.address.clone(),
-            false => Zeroizing::new(totp::key_uri(&site.name, user, &started.secret)),
+            true => setup.address.clone(),
+            false => Zeroizing::new(totp::key_uri(&site.name, user, &setup.secret)),
         };
-        let picture = QrCode::new(address.as_bytes()).map(|code| code.render::<svg::Color<'_>>().build());
-        let picture = picture.unwrap_or_default();
+        let qr_svg = QrCode::new(address.as_bytes()).map(|code| code.render::<svg::Color<'_>>().build());
+        let qr_svg = qr_svg.unwrap_or_default();
         // An XML declaration is not allowed inside an HTML page.
-        let picture = picture.split_once("?>").map_or(picture.as_str(), |(_, picture)| picture).to_owned();
-        let secret: Vec<&str> = (0..started.secret.len()).step_by(4).map(|at| &started.secret[at..at + 4]).collect();
-        AuthenticatorSecret { picture, secret: secret.join(" "), address }
+        let qr_svg = qr_svg.split_once("?>").map_or(qr_svg.as_str(), |(_, qr_svg)| qr_svg).to_owned();
+        let secret: Vec<&str> = (0..setup.secret.len()).step_by(4).map(|at| &setup.secret[at..at + 4]).collect();
+        AuthenticatorSecret { picture: qr_svg, secret: secret.join(" "), address }
     }
 }
 
@@ -210,7 +210,7 @@ struct RecoveryCodesPage {
 }
 
 impl AccountPage<'_> {
-    fn opens(&self, part: &str) -> bool {
+    fn is_section_open(&self, part: &str) -> bool {
         self.open == part
     }
 }
@@ -233,73 +233,77 @@ impl AccountOwner {
         peer: SocketAddr,
         headers: &HeaderMap,
     ) -> Result<AccountOwner, EarlyResponse> {
-        let source = app.source_of(peer.ip(), headers);
-        match open(&app, headers, peer.ip().to_string()).await {
+        let source = app.sign_in_source(peer.ip(), headers);
+        match from_cookie(&app, headers, peer.ip().to_string()).await {
             Ok(session) => Ok(AccountOwner { app, session, place: source }),
-            Err(none) if none.status == 401 => Err(sign_in_again(&app)),
+            Err(error) if error.status == 401 => Err(sign_in_again(&app)),
             Err(other) => Err(unavailable_page(&app, &other.message)),
         }
     }
 
     /// Changes the user's sign-in methods, and writes a refusal to the audit log.
-    async fn apply<Q, T>(&self, request: Q) -> Result<T, ApiError>
+    async fn apply_change<Q, T>(&self, request: Q) -> Result<T, ApiError>
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
-        Ok(self.apply_if(Vec::new(), request).await?.0)
+        Ok(self.apply_conditionally(Vec::new(), request).await?.0)
     }
 
-    async fn apply_if<Q, T>(&self, preconditions: Vec<Precondition>, request: Q) -> Result<(T, Receipt), ApiError>
+    async fn apply_conditionally<Q, T>(
+        &self,
+        preconditions: Vec<Precondition>,
+        request: Q,
+    ) -> Result<(T, Receipt), ApiError>
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
         let actor = Actor::User(self.session.user.clone());
         let (answer, receipt) = self
             .app
-            .change_own_account(&self.session.user, Conditional(preconditions, request), Some(brief_wait()))
+            .change_own_account(&self.session.user, Conditional(preconditions, request), Some(brief_write_concern()))
             .await?;
         let answer = answer?;
         if let Err(fault) = &answer {
-            self.app.note_error(&actor, Q::NAME, self.session.user.clone(), &fault.message());
+            self.app.audit_refusal_message(&actor, Q::NAME, self.session.user.clone(), &fault.message());
         }
         Ok((answer?, receipt))
     }
 
     /// Changes the user's sign-in methods. That ends all their sessions, so the response sets new cookies for this
     /// browser.
-    async fn change<Q, T>(&self, request: Q) -> Result<(T, Cookies), ApiError>
+    async fn change_credentials<Q, T>(&self, request: Q) -> Result<(T, Cookies), ApiError>
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
-        let (answer, receipt) = self.apply_if(Vec::new(), request).await?;
+        let (answer, receipt) = self.apply_conditionally(Vec::new(), request).await?;
         let actor = Actor::User(self.session.user.clone());
         self.app.notify_user_logout(&self.session.user);
         let next =
             self.app.execute(actor, ReissueSession { session: self.session.clone(), receipt }, None).await?.0?;
-        self.app.list_session(&next.session, self.place);
-        let left_s = next.session.expires.seconds().saturating_sub(self.app.now().seconds());
-        let mut cookies = Cookies::for_session(&self.app, &next.cookie, left_s);
+        self.app.add_to_session_list(&next.session, self.place);
+        let remaining_s = next.session.expires.seconds().saturating_sub(self.app.now().seconds());
+        let mut cookies = Cookies::for_session(&self.app, &next.cookie, remaining_s);
         cookies.remember_browser(&self.app, &self.session.user).await?;
         Ok((answer, cookies))
     }
 
-    /// Makes a change, and shows the account again with what was done. A user who is on the way to an app returns to the
-    /// list of their sign-in methods instead, which leads on to the app.
+    /// Makes a change, and redirects to the account page with a confirmation. A user who is signing in to an app
+    /// returns to the list of their sign-in methods instead, which links to the app.
     async fn change_and_show<Q>(&self, request: Q, form: &Form, done: &str) -> Response
     where
         Q: Question<Answer = Result<(), AccountFault>>,
     {
         let next = match form.get("onward").and_then(ReturnTarget::parse) {
-            Some(onward) => sign_in_methods::redirect(&self.app, Some(onward)),
+            Some(return_target) => sign_in_methods::redirect(&self.app, Some(return_target)),
             None => see_other(&format!("{}/ui/account?done={done}", self.app.site().root)),
         };
-        match self.change(request).await {
+        match self.change_credentials(request).await {
             Ok(((), cookie)) => with_cookies(next, cookie),
-            Err(error) => self.refuse(&error),
+            Err(error) => self.error_response(&error),
         }
     }
 
-    fn refuse(&self, error: &ApiError) -> Response {
+    fn error_response(&self, error: &ApiError) -> Response {
         match error.status {
             403 => sign_in_again(&self.app),
             503 => unavailable_page(&self.app, &error.message),
@@ -319,7 +323,7 @@ impl AccountOwner {
         self.render_page_with(
             query,
             problem,
-            ProfileSection::of(&self.app, &self.app.handle.view(), &self.session.user),
+            ProfileSection::for_user(&self.app, &self.app.handle.view(), &self.session.user),
         )
     }
 
@@ -343,7 +347,7 @@ impl AccountOwner {
             email: profile.email,
             profile: section,
             is_admin: view.is_admin(user),
-            done: value("done").and_then(|what| success_message(&self.app, what)),
+            done: value("done").and_then(|action| success_message(&self.app, action)),
             problem,
             open: value("open").unwrap_or_default(),
             may_change: self.session.may_change(&view, now),
@@ -351,7 +355,7 @@ impl AccountOwner {
             until: time_element(text, *expires),
             sessions: self.sessions(&view, now),
             apps: authorized_app_rows(text, &view, user, now),
-            app_passwords: AppPasswordSection::of(&self.app, &view, &self.session),
+            app_passwords: AppPasswordSection::for_session(&self.app, &view, &self.session),
             passkeys: view.passkeys(user).iter().map(shown).collect(),
             usable_passkeys: view.usable_passkeys(user).len(),
             is_passkey_only: view.is_passkey_only(user),
@@ -371,24 +375,24 @@ impl AccountOwner {
 
     /// The user's sessions. This browser's session comes first, even if the stored list lacks it.
     fn sessions(&self, view: &View, now: Wall) -> Vec<SessionRow<'_>> {
-        let (text, own) = (&*self.app.text, &self.session);
-        let mut listed = view.sessions_of(&own.user, now);
-        if listed.iter().all(|session| session.sid != own.sid) {
-            listed.push(self.place.to_listed(own));
+        let (text, current) = (&*self.app.text, &self.session);
+        let mut listed = view.sessions_of(&current.user, now);
+        if listed.iter().all(|session| session.sid != current.sid) {
+            listed.push(self.place.to_listed_session(current));
         }
-        listed.sort_by_key(|session| session.sid != own.sid);
-        listed.iter().map(|session| session_row(text, session, own)).collect()
+        listed.sort_by_key(|session| session.sid != current.sid);
+        listed.iter().map(|session| session_row(text, session, current)).collect()
     }
 }
 
-/// A session for a list that is shown to the owner of the session `own`.
-pub(super) fn session_row<'a>(text: &'a Texts, session: &ListedSession, own: &Session) -> SessionRow<'a> {
+/// A session for a list that is shown to the owner of the session `current`.
+pub(super) fn session_row<'a>(text: &'a Texts, session: &ListedSession, current: &Session) -> SessionRow<'a> {
     SessionRow {
         id: session.id(),
         browser: browsers::describe(text, session.browser),
         address: session.address.map(|address| address.to_string()),
         since: time_element(text, session.since),
-        is_this: session.sid == own.sid,
+        is_this: session.sid == current.sid,
     }
 }
 
@@ -430,10 +434,10 @@ pub(super) fn authorized_app_rows<'a>(
     shown.collect()
 }
 
-/// The confirmation for the parameter `done` in the address of the page.
-fn success_message<'a>(app: &'a PageContext, what: &str) -> Option<SafeHtml<'a>> {
+/// The confirmation message for the query parameter `done`.
+fn success_message<'a>(app: &'a PageContext, action: &str) -> Option<SafeHtml<'a>> {
     let text = &app.text;
-    Some(match what {
+    Some(match action {
         "password" => text.password.changed(),
         "app" => with_sign_out_notice(text, text.second_steps.app_is_on()),
         "second-step" => with_sign_out_notice(text, text.second_steps.is_off()),
@@ -443,7 +447,7 @@ fn success_message<'a>(app: &'a PageContext, what: &str) -> Option<SafeHtml<'a>>
         "app-password-revoked" => text.app_passwords.revoked(),
         "passkey-removed" => with_sign_out_notice(text, text.passkeys.removed()),
         "account-removed" => with_sign_out_notice(text, text.upstreams.removed()),
-        _ => return profile::success_message(text, what),
+        _ => return profile::success_message(text, action),
     })
 }
 
@@ -476,7 +480,7 @@ pub(super) fn format_time(text: &Texts, at: Wall) -> SafeHtml<'_> {
     text.dates.moment(format_date(text, at), date::hour_and_minute(at))
 }
 
-/// Such as `6 Nov 2026`.
+/// Formats a date, such as `6 Nov 2026`.
 pub(super) fn format_date(text: &Texts, at: Wall) -> SafeHtml<'_> {
     let (date, text) = (date::to_utc(at), &text.dates);
     let month = match date.month() {
@@ -522,21 +526,21 @@ async fn sign_out_everywhere(
 /// Signs another browser out. No recent sign-in is required, so that a user who has lost a device can act quickly.
 async fn end_session(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let (app, user) = (&owner.app, &owner.session.user);
-    let over = || owner.show_error(app.text.sessions.already_over());
-    let sid = session_id(form.get("end").unwrap_or_default()).ok_or_else(over)?;
+    let already_ended = || owner.show_error(app.text.sessions.already_over());
+    let sid = decode_session_id(form.get("end").unwrap_or_default()).ok_or_else(already_ended)?;
     let request = EndListedSession { user: user.clone(), sid };
     match app.revoke_own_access(user, request).await {
         Ok((Ok(()), _)) => {
             app.notify_logout(sid);
             Ok(see_other(&format!("{}/ui/account?done=session-ended", app.site().root)))
         }
-        Ok((Err(_), _)) => Err(over()),
+        Ok((Err(_), _)) => Err(already_ended()),
         Err(unavailable) => Err(unavailable_page(app, &unavailable.to_string())),
     }
 }
 
 /// Revokes an app's access to the account. No recent sign-in is required, because this grants nothing.
-async fn remove_app(
+async fn revoke_app_access(
     AccountForm(AccountOwner { app, session, .. }, form): AccountForm,
 ) -> Result<Response, EarlyResponse> {
     let request =
@@ -554,12 +558,12 @@ async fn change_password(AccountForm(owner, form): AccountForm) -> Result<Respon
         return Err(refused());
     }
     let request = ChangePassword { session: owner.session.clone(), password: password.clone() };
-    match owner.change(request).await {
+    match owner.change_credentials(request).await {
         Ok(((), cookie)) => {
             Ok(with_cookies(see_other(&format!("{}/ui/account?done=password", owner.app.site().root)), cookie))
         }
         Err(error) if error.error == "invalid" => Err(refused()),
-        Err(error) => Err(owner.refuse(&error)),
+        Err(error) => Err(owner.error_response(&error)),
     }
 }
 
@@ -568,17 +572,17 @@ async fn set_up_authenticator(AccountForm(owner, form): AccountForm) -> Result<R
     let request = form.get("request").unwrap_or_default();
     let (app, session) = (&owner.app, owner.session.clone());
     let answer = app.execute(Actor::User(session.user.clone()), SetUpAuthenticator { session }, None).await;
-    let started = match answer {
-        Ok((Ok(started), _)) => started,
+    let setup = match answer {
+        Ok((Ok(setup), _)) => setup,
         Ok((Err(AccountFault::SignInAgain), _)) if !request.is_empty() => {
-            return Err(see_other(&first_step(app, request)));
+            return Err(see_other(&first_step_url(app, request)));
         }
-        Ok((Err(fault), _)) => return Err(owner.refuse(&fault.into())),
+        Ok((Err(fault), _)) => return Err(owner.error_response(&fault.into())),
         Err(unavailable) => return Err(unavailable_page(app, &unavailable.to_string())),
     };
     let (site, user) = (app.site(), &owner.session.user);
-    let start = Some(AuthenticatorSecret::of(&site, &site.names.user(user), &started));
-    let hidden = started.hidden.as_str();
+    let start = Some(AuthenticatorSecret::from_setup(&site, &site.names.user(user), &setup));
+    let hidden = setup.hidden.as_str();
     Ok(render(&AuthenticatorPage { site, user, start, hidden, request, is_enrolment: false, problem: None }))
 }
 
@@ -588,14 +592,14 @@ async fn confirm_authenticator(AccountForm(owner, form): AccountForm) -> Result<
     let question = ConfirmAuthenticator { session: owner.session.clone(), hidden: hidden.clone(), code };
     let (site, request) = (owner.app.site(), form.get("request").unwrap_or_default());
     let next = url_after_setup(&site, request);
-    match owner.change(question).await {
+    match owner.change_credentials(question).await {
         Ok((codes, cookie)) if codes.is_empty() && request.is_empty() => {
             Ok(with_cookies(see_other(&format!("{next}?done=app")), cookie))
         }
         Ok((codes, cookie)) if codes.is_empty() => {
             let text = &owner.app.text;
             Ok(with_cookies(
-                continue_to(&owner.app, with_sign_out_notice(text, text.second_steps.app_is_on()), next),
+                redirect_page(&owner.app, with_sign_out_notice(text, text.second_steps.app_is_on()), next),
                 cookie,
             ))
         }
@@ -613,7 +617,7 @@ async fn confirm_authenticator(AccountForm(owner, form): AccountForm) -> Result<
             };
             Ok((StatusCode::BAD_REQUEST, render(&page)).into_response())
         }
-        Err(error) => Err(owner.refuse(&error)),
+        Err(error) => Err(owner.error_response(&error)),
     }
 }
 
@@ -621,8 +625,8 @@ async fn confirm_authenticator(AccountForm(owner, form): AccountForm) -> Result<
 /// else the account page.
 fn url_after_setup(site: &Site, request: &str) -> String {
     match request {
-        "" => site.at("/ui/account"),
-        request => site.at(&format!("/authorize?{request}")),
+        "" => site.url_for("/ui/account"),
+        request => site.url_for(&format!("/authorize?{request}")),
     }
 }
 
@@ -631,9 +635,9 @@ fn url_after_setup(site: &Site, request: &str) -> String {
 async fn create_recovery_codes(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let request = form.get("request").unwrap_or_default();
     let question = NewRecoveryCodes { session: owner.session.clone() };
-    let (codes, cookie) = owner.change(question).await.map_err(|error| match error.status {
-        403 if !request.is_empty() => see_other(&first_step(&owner.app, request)),
-        _ => owner.refuse(&error),
+    let (codes, cookie) = owner.change_credentials(question).await.map_err(|error| match error.status {
+        403 if !request.is_empty() => see_other(&first_step_url(&owner.app, request)),
+        _ => owner.error_response(&error),
     })?;
     let site = owner.app.site();
     let next = url_after_setup(&site, request);
@@ -659,7 +663,7 @@ async fn passkey_options(
     Ok(response)
 }
 
-/// A passkey that a browser made, and what its owner calls it.
+/// A passkey that a browser created, with the name that the user chose for it.
 #[derive(Deserialize)]
 pub(super) struct PasskeyRegistration {
     pub(super) name: String,
@@ -675,9 +679,9 @@ async fn add_passkey(
     Json(PasskeyRegistration { name, credential }): Json<PasskeyRegistration>,
 ) -> Result<Response, ApiError> {
     shown_user::check_query(query.as_deref(), &session.user)?;
-    let owner = AccountOwner { place: app.source_of(peer.ip(), &headers), app, session };
+    let owner = AccountOwner { place: app.sign_in_source(peer.ip(), &headers), app, session };
     let request = AddPasskey { session: owner.session.clone(), name, answer: credential };
-    owner.apply(request).await?;
+    owner.apply_change(request).await?;
     let next = format!("{}/ui/account?done=passkey", owner.app.site().root);
     let mut response = axum::Json(json!({ "next": next })).into_response();
     no_store(response.headers_mut());
@@ -691,7 +695,7 @@ async fn remove_passkey(AccountForm(owner, form): AccountForm) -> Result<Respons
 }
 
 /// Unlinks an upstream account from the user's sign-in methods.
-async fn remove_account(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
+async fn unlink_upstream_account(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let account = form.get("remove").unwrap_or_default().to_owned();
     let request = UnlinkUpstream { session: owner.session.clone(), account };
     Ok(owner.change_and_show(request, &form, "account-removed").await)

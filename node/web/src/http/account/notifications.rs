@@ -6,20 +6,20 @@ use symbolon_server_base::formats::mail_message::is_email_address;
 use crate::http::Responder;
 use crate::http::pages::mails::{MailKind, Recipient};
 
-/// The most notifications that one user receives in a burst, so that no user can fill the mail queue.
-pub(in crate::http) const BURST: u64 = 10;
+/// The maximum number of notifications that one user receives in a burst, so that no user can fill the mail queue.
+pub(in crate::http) const NOTIFICATION_BURST: u64 = 10;
 /// The time until one more is allowed.
 const REFILL_MS: u64 = 5 * 60 * 1000;
 
 impl Responder {
     /// Sends the notifications for as long as the node runs.
-    pub async fn keep_notifying_users(self) {
+    pub async fn run_user_notifications(self) {
         let app = self.app;
         while let Some(CredentialNotice { user, address, events }) = app.handle.next_notice().await {
             if !app.mailer.is_configured() || !is_email_address(&address) {
                 continue;
             }
-            if !app.notifications.try_acquire(user.clone(), REFILL_MS, app.clock.now().tick) {
+            if !app.notification_limiter.try_acquire(user.clone(), REFILL_MS, app.clock.now().tick) {
                 tracing::warn!(user, "security notification not sent: the user has received too many");
                 continue;
             }

@@ -25,7 +25,7 @@ use super::{AccountOwner, EarlyResponse, time_element};
 use crate::http::ApiError;
 use crate::http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
 use crate::http::login::session::SameOrigin;
-use crate::http::middleware::read::{self, FormFields, PathParams, brief_wait};
+use crate::http::middleware::read::{self, FormFields, PathParams, brief_write_concern};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::pages::mails::{MailKind, Recipient};
 use crate::http::pages::problem::{message_page, unavailable_page};
@@ -33,7 +33,7 @@ use crate::http::pages::response::{render, see_other};
 use crate::http::pages::{PageContext, Site};
 use crate::i18n::{SafeHtml, Texts};
 
-/// The most confirmation links that one user can request in a burst.
+/// The maximum number of confirmation links that one user can request in a burst.
 pub(in crate::http) const CONFIRMATIONS_BURST: u64 = 5;
 /// The time until one more link is allowed. It is multiplied by the number of nodes, since each counts separately.
 const CONFIRMATION_REFILL_MS: u64 = 20 * 60 * 1000;
@@ -41,9 +41,9 @@ const CONFIRMATION_REFILL_MS: u64 = 20 * 60 * 1000;
 pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/ui/account/name", post(set_name))
-        .route("/ui/account/email", post(request_change))
-        .route("/ui/account/email/cancel", post(cancel_change))
-        .route("/ui/confirm-email/{link}", get(show_link))
+        .route("/ui/account/email", post(request_email_change))
+        .route("/ui/account/email/cancel", post(cancel_email_change))
+        .route("/ui/confirm-email/{link}", get(show_confirmation_page))
         .route("/ui/confirm-email", post(confirm_email))
 }
 
@@ -64,7 +64,7 @@ pub(super) struct ProfileSection<'a> {
 }
 
 impl<'a> ProfileSection<'a> {
-    pub(super) fn of(app: &'a PageContext, view: &View, user: &str) -> ProfileSection<'a> {
+    pub(super) fn for_user(app: &'a PageContext, view: &View, user: &str) -> ProfileSection<'a> {
         let (text, profile) = (&app.text.own_profile, view.user(user).map(|user| user.profile));
         let pending = view.pending_email(user, app.now());
         let is_verified = profile.is_some_and(|profile| profile.verified_address().is_some());
@@ -108,8 +108,8 @@ struct ConfirmedPage<'a> {
 }
 
 /// The confirmation for the parameter `done` of the account page.
-pub(super) fn success_message<'a>(text: &'a Texts, what: &str) -> Option<SafeHtml<'a>> {
-    match what {
+pub(super) fn success_message<'a>(text: &'a Texts, action: &str) -> Option<SafeHtml<'a>> {
+    match action {
         "name" => Some(text.own_profile.name_saved()),
         "email-sent" => Some(text.own_profile.sent()),
         "email-cancelled" => Some(text.own_profile.cancelled()),
@@ -118,7 +118,7 @@ pub(super) fn success_message<'a>(text: &'a Texts, what: &str) -> Option<SafeHtm
 }
 
 impl AccountOwner {
-    fn show_done(&self, done: &str) -> Response {
+    fn redirect_with_success(&self, done: &str) -> Response {
         see_other(&format!("{}/ui/account?done={done}", self.app.site().root))
     }
 
@@ -127,8 +127,8 @@ impl AccountOwner {
         (status, self.page(&format!("open={form}"), Some(problem))).into_response()
     }
 
-    fn refuse_field(&self, form: &str, error: &ApiError) -> Response {
-        let Some(problem) = error.problem_of(&[form]) else { return self.refuse(error) };
+    fn field_error_response(&self, form: &str, error: &ApiError) -> Response {
+        let Some(problem) = error.field_message(&[form]) else { return self.error_response(error) };
         let reason = Message { field: None, text: problem.to_owned(), ..Message::clone(&error.reason) };
         let text = &self.app.text;
         self.show_form_error(StatusCode::BAD_REQUEST, form, text.account.refused(&*text.localize(&reason)))
@@ -139,10 +139,10 @@ fn name_snapshot(view: &View, user: &str) -> Option<Snapshot> {
     Some(Snapshot::default().text("name", view.user(user)?.profile.name.as_deref().unwrap_or_default()))
 }
 
-async fn set_name(AccountForm(owner, sent): AccountForm) -> Response {
+async fn set_name(AccountForm(owner, submitted): AccountForm) -> Response {
     let (mut form, user) = (FormFields::default(), &owner.session.user);
-    for name in ["name", edit_form::FIELD] {
-        form.set(name, sent.get(name));
+    for name in ["name", edit_form::BASELINE_FIELD] {
+        form.set(name, submitted.get(name));
     }
     let (object, save) = (EditTarget::User(user.clone()), |edit| save_name(&owner, edit));
     edit_form::submit(&owner.app, &form, object, |view| name_snapshot(view, user), save).await
@@ -151,18 +151,18 @@ async fn set_name(AccountForm(owner, sent): AccountForm) -> Response {
 async fn save_name(owner: &AccountOwner, edit: Arc<SaveAttempt>) -> Response {
     let display_name = edit.form.get("name").unwrap_or_default().to_owned();
     let question = SetDisplayName { session: owner.session.clone(), name: display_name.clone() };
-    match edit.commit(|precondition| owner.apply_if(vec![precondition], question)).await {
-        Ok(_) => owner.show_done("name"),
+    match edit.commit(|precondition| owner.apply_conditionally(vec![precondition], question)).await {
+        Ok(_) => owner.redirect_with_success("name"),
         Err(error) if error.status == 409 => {
-            let stored = ProfileSection::of(&owner.app, &edit.view, &owner.session.user);
+            let stored = ProfileSection::for_user(&owner.app, &edit.view, &owner.session.user);
             let section = ProfileSection { display_name, basis: edit.basis.clone(), ..stored };
             (StatusCode::CONFLICT, owner.render_page_with("open=name", None, section)).into_response()
         }
-        Err(error) => owner.refuse_field("name", &error),
+        Err(error) => owner.field_error_response("name", &error),
     }
 }
 
-async fn request_change(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
+async fn request_email_change(AccountForm(owner, form): AccountForm) -> Result<Response, EarlyResponse> {
     let (app, user, text) = (&owner.app, &owner.session.user, &owner.app.text.own_profile);
     let address = form.get("email").unwrap_or_default().trim().to_owned();
     // Without a fresh sign-in, the core refuses the request whatever else is wrong with it.
@@ -176,33 +176,34 @@ async fn request_change(AccountForm(owner, form): AccountForm) -> Result<Respons
     }
     let refill_ms = CONFIRMATION_REFILL_MS * app.node_count();
     if !app.email_confirmations.try_acquire(user.clone(), refill_ms, app.clock.now().tick) {
-        let why = "too many email confirmation links were requested for this user";
-        app.audit_refusal(&Actor::User(user.clone()), RequestEmailChange::NAME, user.clone(), why);
+        let reason = "too many email confirmation links were requested for this user";
+        app.audit_refusal(&Actor::User(user.clone()), RequestEmailChange::NAME, user.clone(), reason);
         return Err(owner.show_form_error(StatusCode::TOO_MANY_REQUESTS, "email", text.too_many()));
     }
-    let requested = owner.apply(RequestEmailChange { session: owner.session.clone(), address }).await;
+    let requested = owner.apply_change(RequestEmailChange { session: owner.session.clone(), address }).await;
     let EmailConfirmation { address, link } = requested.map_err(|error| {
+        // No email was sent, so the attempt does not count toward the rate limit.
         app.email_confirmations.refund(user, refill_ms);
-        owner.refuse_field("email", &error)
+        owner.field_error_response("email", &error)
     })?;
     let recipient = Recipient { user: user.clone(), email: address };
-    let mail = app.compose_mail(recipient, &app.accepted, &MailKind::ConfirmEmail((&link).into()));
+    let mail = app.compose_mail(recipient, &app.accept_language, &MailKind::ConfirmEmail((&link).into()));
     if app.mailer.submit(mail).await.is_err() {
         // The page must not show an address as pending whose link will never arrive.
-        drop(owner.apply(CancelEmailChange { session: owner.session.clone() }).await);
+        drop(owner.apply_change(CancelEmailChange { session: owner.session.clone() }).await);
         return Err(owner.show_form_error(StatusCode::BAD_GATEWAY, "email", text.not_sent()));
     }
-    Ok(owner.show_done("email-sent"))
+    Ok(owner.redirect_with_success("email-sent"))
 }
 
-async fn cancel_change(AccountForm(owner, _): AccountForm) -> Result<Response, EarlyResponse> {
-    let cancelled = owner.apply(CancelEmailChange { session: owner.session.clone() }).await;
-    cancelled.map(|()| owner.show_done("email-cancelled")).map_err(|error| owner.refuse(&error))
+async fn cancel_email_change(AccountForm(owner, _): AccountForm) -> Result<Response, EarlyResponse> {
+    let cancelled = owner.apply_change(CancelEmailChange { session: owner.session.clone() }).await;
+    cancelled.map(|()| owner.redirect_with_success("email-cancelled")).map_err(|error| owner.error_response(&error))
 }
 
-fn refuse_link(app: &PageContext, fault: EmailLinkFault) -> Response {
+fn link_error_page(app: &PageContext, fault: EmailLinkFault) -> Response {
     let (site, text) = (app.site(), &app.text.confirm_email);
-    let account = site.at("/ui/account");
+    let account = site.url_for("/ui/account");
     match fault {
         EmailLinkFault::Invalid => message_page(site, StatusCode::GONE, (text.invalid(), text.invalid_lead(account))),
         EmailLinkFault::Taken => message_page(site, StatusCode::CONFLICT, (text.taken(), text.taken_lead(account))),
@@ -213,11 +214,11 @@ fn refuse_link(app: &PageContext, fault: EmailLinkFault) -> Response {
 async fn read_link(app: &PageContext, actor: Actor, link: &str) -> Result<EmailLink, EarlyResponse> {
     let answer = app.execute(actor, ReadEmailLink { link: link.to_owned().into() }, None).await;
     let (read, _) = answer.map_err(|unavailable| unavailable_page(app, &unavailable.to_string()))?;
-    read.map_err(|fault| refuse_link(app, fault))
+    read.map_err(|fault| link_error_page(app, fault))
 }
 
 /// Only shows the change, because mail scanners open links.
-async fn show_link(
+async fn show_confirmation_page(
     app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     PathParams(link): PathParams,
@@ -236,20 +237,21 @@ async fn confirm_email(
     let link = Zeroizing::new(form.get("link").unwrap_or_default().to_owned());
     let actor = Actor::Anonymous(peer.ip().to_string());
     let user = read_link(&app, actor.clone(), &link).await?.user;
-    let answer =
-        app.execute(actor.clone(), ConfirmEmailChange { link, user: user.clone() }, Some(brief_wait())).await;
+    let answer = app
+        .execute(actor.clone(), ConfirmEmailChange { link, user: user.clone() }, Some(brief_write_concern()))
+        .await;
     let (confirmed, _) = answer.map_err(|unavailable| unavailable_page(&app, &unavailable.to_string()))?;
     let change = confirmed.map_err(|fault| {
         app.audit_refusal(&actor, ConfirmEmailChange::NAME, user.clone(), &fault.to_string());
-        refuse_link(&app, fault)
+        link_error_page(&app, fault)
     })?;
     if let Some(email) = change.replaced.clone().filter(|email| app.mailer.is_configured() && is_email_address(email))
     {
-        // An unverified address may belong to a stranger.
+        // An unverified address may not belong to the user.
         let address = if change.was_verified { change.address.clone() } else { mask_address(&change.address) };
         app.mailer.send_in_background(app.compose_mail(
             Recipient { user, email },
-            &app.accepted,
+            &app.accept_language,
             &MailKind::EmailChanged(&address),
         ));
     }

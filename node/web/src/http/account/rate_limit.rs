@@ -4,7 +4,7 @@
 use symbolon_core::login::{CancelEmailChange, RemovePasskey, UnlinkUpstream};
 use symbolon_core::request::{self, Actor, Question, Receipt, Unavailable, WriteConcern};
 
-use crate::http::middleware::read::brief_wait;
+use crate::http::middleware::read::brief_write_concern;
 use crate::http::{ApiError, App};
 
 pub(in crate::http) const BURST: u64 = 200;
@@ -12,7 +12,7 @@ pub(in crate::http) const BURST: u64 = 200;
 const REFILL_MS: u64 = 5 * 60_000;
 
 /// These write only if they remove something whose creation was limited.
-const REMOVALS: [&str; 3] = [CancelEmailChange::NAME, RemovePasskey::NAME, UnlinkUpstream::NAME];
+const RATE_LIMIT_EXEMPT_ACTIONS: [&str; 3] = [CancelEmailChange::NAME, RemovePasskey::NAME, UnlinkUpstream::NAME];
 
 impl App {
     /// Makes a change to the user's own account. Fails with 429 above the limit.
@@ -22,11 +22,11 @@ impl App {
         question: Q,
         concern: Option<WriteConcern>,
     ) -> Result<(Q::Answer, Receipt), ApiError> {
-        let (actor, is_counted) = (Actor::User(user.to_owned()), !REMOVALS.contains(&Q::NAME));
+        let (actor, is_counted) = (Actor::User(user.to_owned()), !RATE_LIMIT_EXEMPT_ACTIONS.contains(&Q::NAME));
         if is_counted && !self.allows_account_change(user) {
-            let why = "too many changes to this account: try again later";
-            self.audit_refusal(&actor, Q::NAME, user.to_owned(), why);
-            return Err(ApiError::new(429, "too_many_requests", why));
+            let reason = "too many changes to this account: try again later";
+            self.audit_refusal(&actor, Q::NAME, user.to_owned(), reason);
+            return Err(ApiError::new(429, "too_many_requests", reason));
         }
         let (answer, receipt) = self.execute(actor, question, concern).await?;
         if is_counted && !receipt.changed {
@@ -44,7 +44,7 @@ impl App {
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
         let (actor, is_routine) = (Actor::User(user.to_owned()), !self.allows_account_change(user));
         let (answer, receipt) =
-            self.execute_erased(actor, Box::new(question), Some(brief_wait()), is_routine).await?;
+            self.execute_erased(actor, Box::new(question), Some(brief_write_concern()), is_routine).await?;
         if !is_routine && !receipt.changed {
             self.refund_account_change(user);
         }

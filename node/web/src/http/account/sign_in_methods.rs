@@ -12,22 +12,22 @@ use hyper::header::HeaderMap;
 
 use crate::http::account::{AccountOwner, UpstreamAccountRow, date_element, upstream_account_rows};
 use crate::http::login::pending::{AppLink, ReturnTarget};
-use crate::http::login::sign_in_pages::continue_to;
+use crate::http::login::sign_in_pages::redirect_page;
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::response::{render, see_other};
 use crate::http::pages::{PageContext, Site};
 use crate::i18n::SafeHtml;
 
-const PAGE: &str = "/ui/account/ways-in";
+const PAGE_PATH: &str = "/ui/account/ways-in";
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route(PAGE, get(show_page))
+    Routes::new().route(PAGE_PATH, get(show_page))
 }
 
 /// Redirects to this page.
-pub(in crate::http) fn redirect(app: &PageContext, onward: Option<ReturnTarget>) -> Response {
-    let query = onward.map(|onward| format!("?{}", onward.to_query())).unwrap_or_default();
-    see_other(&app.site().at(&format!("{PAGE}{query}")))
+pub(in crate::http) fn redirect(app: &PageContext, return_target: Option<ReturnTarget>) -> Response {
+    let query = return_target.map(|return_target| format!("?{}", return_target.to_query())).unwrap_or_default();
+    see_other(&app.site().url_for(&format!("{PAGE_PATH}{query}")))
 }
 
 #[derive(Template)]
@@ -45,7 +45,7 @@ struct SignInMethodsPage<'a> {
 /// A sign-in method other than the password.
 struct CredentialRow<'a> {
     kind: CredentialKind,
-    /// What its owner calls it.
+    /// The credential's display name.
     name: String,
     added: SafeHtml<'a>,
     /// The id that the page submits to remove the credential.
@@ -56,7 +56,7 @@ enum CredentialKind {
     /// A passkey, and whether it works at the issuer URL.
     Passkey(bool),
     /// An account at this provider.
-    Account(String),
+    UpstreamAccount(String),
     Authenticator,
 }
 
@@ -76,27 +76,27 @@ async fn show_page(
     });
     let accounts = upstream_account_rows(text, &view, user).into_iter();
     let accounts = accounts.map(|UpstreamAccountRow { id, provider, name, added }| CredentialRow {
-        kind: CredentialKind::Account(provider),
+        kind: CredentialKind::UpstreamAccount(provider),
         name,
         added,
         id,
     });
-    let authenticator = view.authenticator(user).map(|phone| CredentialRow {
+    let authenticator = view.authenticator(user).map(|totp| CredentialRow {
         kind: CredentialKind::Authenticator,
         name: String::new(),
-        added: date_element(text, phone.added),
+        added: date_element(text, totp.added),
         id: String::new(),
     });
-    let ways: Vec<CredentialRow<'_>> = passkeys.chain(accounts).chain(authenticator).collect();
+    let methods: Vec<CredentialRow<'_>> = passkeys.chain(accounts).chain(authenticator).collect();
     let (site, query) = (app.site(), query.unwrap_or_default());
-    let onward = ReturnTarget::parse(&query);
-    let link = onward.as_ref().and_then(|onward| onward.app_link(&site, &view, user));
-    Ok(match (link, onward) {
-        (None, _) if ways.is_empty() => see_other(&site.at("/ui/account?done=password")),
+    let return_target = ReturnTarget::parse(&query);
+    let link = return_target.as_ref().and_then(|return_target| return_target.app_link(&site, &view, user));
+    Ok(match (link, return_target) {
+        (None, _) if methods.is_empty() => see_other(&site.url_for("/ui/account?done=password")),
         // A redirect would still count as part of the password form, which browsers do not let reach the app.
-        (Some(link), Some(ReturnTarget::Request(_))) if ways.is_empty() => {
-            continue_to(&app, text.ways_in.headline(), link.address)
+        (Some(link), Some(ReturnTarget::Request(_))) if methods.is_empty() => {
+            redirect_page(&app, text.ways_in.headline(), link.address)
         }
-        (app, _) => render(&SignInMethodsPage { site, user, ways, app, query: &query }),
+        (app, _) => render(&SignInMethodsPage { site, user, ways: methods, app, query: &query }),
     })
 }

@@ -61,16 +61,16 @@ pub(in crate::http) fn effective_rule(view: &View, client: &str) -> EffectiveRul
     let rules = view.app_rules(client);
     let known: Vec<&AppRule> = rules.iter().copied().flatten().collect();
     let mut lists: BTreeSet<BTreeSet<String>> = known.iter().filter_map(|rule| rule.groups.clone()).collect();
-    // A rule that this build cannot read lets nobody in.
+    // A rule that this build cannot read denies all users.
     lists.extend((known.len() < rules.len()).then(BTreeSet::new));
     let groups = lists.iter().cloned().reduce(|one, other| &one & &other);
-    let is_contested = groups.as_ref().is_some_and(|groups| !lists.contains(groups));
+    let has_conflict = groups.as_ref().is_some_and(|groups| !lists.contains(groups));
     // An unknown group may be misspelt, so the answer names it. This is not an error: the group may be created later,
     // or on a node whose changes have not arrived yet.
     let is_unknown = |group: &&String| view.get::<Group>(group).is_none();
     let undefined_groups = groups.iter().flatten().filter(is_unknown).cloned().collect();
     let second_factor = known.iter().find_map(|rule| rule.second_factor);
-    let for_each_of = if is_contested { lists.into_iter().collect() } else { Vec::new() };
+    let for_each_of = if has_conflict { lists.into_iter().collect() } else { Vec::new() };
     EffectiveRule { groups, second_factor, for_each_of, undefined_groups }
 }
 
@@ -101,7 +101,8 @@ async fn set_denial(
     wait: WaitParams,
 ) -> Result<Response, ApiError> {
     let by = admin.0.to_string();
-    apply_change(app, admin, SetDenial { user: resolve_user(app, user), client, denied, by }, &wait.or_brief()).await
+    apply_change(app, admin, SetDenial { user: resolve_user(app, user), client, denied, by }, &wait.or_brief_wait())
+        .await
 }
 
 async fn explain_access(

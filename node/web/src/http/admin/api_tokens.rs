@@ -107,10 +107,11 @@ async fn create(
     Json(body): Json<NewApiToken>,
 ) -> Result<Response, ApiError> {
     let question = parse_new_token(&app, body, admin.0.clone())?;
-    let (created, receipt) = commit_change(&app, admin, question, &wait.or_brief()).await?;
+    let (created, receipt) = commit_change(&app, admin, question, &wait.or_brief_wait()).await?;
     let info = render(&app.handle.view(), &created.id, app.now()).ok_or(LoginFault::NotReady)?;
     let body = CreatedApiToken { token: created.token, info };
     let mut response = (StatusCode::CREATED, with_receipt(body, &receipt)).into_response();
+    // The response contains the token's secret.
     no_store(response.headers_mut());
     Ok(response)
 }
@@ -121,7 +122,7 @@ async fn revoke(
     PathParams(id): PathParams,
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
-    apply_change(&app, admin, RevokeApiToken { id }, &wait.or_brief()).await
+    apply_change(&app, admin, RevokeApiToken { id }, &wait.or_brief_wait()).await
 }
 
 async fn transfer(
@@ -132,5 +133,5 @@ async fn transfer(
     Json(NewOwner { owner }): Json<NewOwner>,
 ) -> Result<Response, ApiError> {
     let question = TransferApiToken { id, owner: resolve_user(&app, owner), by: admin.0.clone() };
-    apply_change(&app, admin, question, &wait.or_brief()).await
+    apply_change(&app, admin, question, &wait.or_brief_wait()).await
 }

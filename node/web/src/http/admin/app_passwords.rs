@@ -59,7 +59,7 @@ async fn revoke_all(
     PathParams(user): PathParams,
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
-    let (question, wait) = (RevokeAppPasswords { user: resolve_user(&app, user), id: None }, wait.or_brief());
+    let (question, wait) = (RevokeAppPasswords { user: resolve_user(&app, user), id: None }, wait.or_brief_wait());
     Ok(receipt_response(&revoke(&app, admin, question, &wait).await?, &wait, None))
 }
 
@@ -69,7 +69,8 @@ async fn revoke_one(
     PathParams((user, id)): PathParams<(String, String)>,
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
-    let (question, wait) = (RevokeAppPasswords { user: resolve_user(&app, user), id: Some(id) }, wait.or_brief());
+    let (question, wait) =
+        (RevokeAppPasswords { user: resolve_user(&app, user), id: Some(id) }, wait.or_brief_wait());
     Ok(receipt_response(&revoke(&app, admin, question, &wait).await?, &wait, None))
 }
 

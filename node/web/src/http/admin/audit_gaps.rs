@@ -11,7 +11,7 @@ use symbolon_core::state::{StatementKind, View};
 use symbolon_core::wire::audit::AuditEntry;
 use symbolon_server_base::ports::{AuditSearch, Storage, StoreError};
 
-use super::audit_log::MAX_LINES;
+use super::audit_log::MAX_RESPONSE_ENTRIES;
 use super::node_name::name_or_id;
 use crate::http::App;
 
@@ -52,9 +52,10 @@ impl App {
 
     /// The gaps in this node's log, including the logs that were handed over to it.
     pub(in crate::http) async fn audit_coverage(&self) -> Result<AuditCoverage, String> {
-        let past = AuditSearch { markers: true, by_time: true, limit: MAX_LINES, ..AuditSearch::default() };
+        let search =
+            AuditSearch { markers: true, by_time: true, limit: MAX_RESPONSE_ENTRIES, ..AuditSearch::default() };
         let (extent, markers) =
-            self.read_audit_log(move |storage| Ok((storage.audit_extent()?, storage.past(&past)?))).await?;
+            self.read_audit_log(move |storage| Ok((storage.audit_extent()?, storage.past(&search)?))).await?;
         let (view, mut coverage) = (self.handle.view(), AuditCoverage::default());
         let (own, cutoff_ms) = (view.identity.node, retention_cutoff_ms(self));
         // The statements show the age of the cluster, except those of `init --like`, which have no time.
@@ -78,9 +79,9 @@ impl App {
                 .push(AuditGap { until_ms: extent.evicted_until_ms, ..unbounded_gap(&view, GapKind::Evicted, own) });
         }
         for (_, at_ms, json) in markers {
-            let line: Value = serde_json::from_slice(&json).unwrap_or_default();
-            let node = NodeId::deserialize(&line["origin"]).unwrap_or(own);
-            let kind = match line["action"].as_str() {
+            let entry: Value = serde_json::from_slice(&json).unwrap_or_default();
+            let node = NodeId::deserialize(&entry["origin"]).unwrap_or(own);
+            let kind = match entry["action"].as_str() {
                 Some("hand_over_audit_log") => {
                     // A node that is still a member may have written more entries since.
                     coverage.handed_over.extend(view.roster.has_left(node).then_some(node));
@@ -91,8 +92,8 @@ impl App {
                 _ => GapKind::RestoredDatabase,
             };
             if (node == own || view.roster.is_removed(node)) && coverage.gaps.len() < MAX_GAPS {
-                let since_ms = line["written_ms"].as_i64().filter(|backup_ms| *backup_ms < at_ms);
-                let until_ms = line["details"]["until_ms"].as_i64().or(Some(at_ms));
+                let since_ms = entry["written_ms"].as_i64().filter(|backup_ms| *backup_ms < at_ms);
+                let until_ms = entry["details"]["until_ms"].as_i64().or(Some(at_ms));
                 let found = AuditGap { since_ms, until_ms, ..unbounded_gap(&view, kind, node) };
                 // Each attempt at a handover records the eviction.
                 match kind {

@@ -18,24 +18,24 @@ use symbolon_server_base::runtime::task;
 use super::audit;
 use super::routing::{Requirement, Routes};
 use crate::http::App;
-use crate::http::middleware::limit::{LimitKey, Limiter};
+use crate::http::middleware::limit::{BucketHashKey, Limiter};
 use crate::http::openapi::integer_in;
-use crate::i18n::{Messages, carried_record, message_record, recognize};
+use crate::i18n::{Messages, message_record, recognize, record_from_message};
 
 /// The rate limit for audit entries about rejections: the burst size, and the refill time per entry in milliseconds.
 const REFUSAL_RATE: (u64, u64) = (100, 100);
-/// The burst and refill time for lines about refused authorization requests. These also go to the log: 30 MB a day at
-/// most.
-const REQUEST_RATE: (u64, u64) = (50, 1000);
-/// A client whose ID tokens lack groups gets a line in the log no more often than this.
-const HOUR_MS: u64 = 3_600_000;
+/// The burst size and refill time for entries about rejected authorization requests. These are also logged, which
+/// adds at most 30 MB a day.
+const AUTHORIZE_REFUSAL_RATE: (u64, u64) = (50, 1000);
+/// The minimum interval between warnings about a client whose ID tokens omit groups.
+const GROUPS_WARNING_INTERVAL_MS: u64 = 3_600_000;
 /// The maximum number of entries in one response.
-pub(in crate::http) const MAX_LINES: usize = 1000;
+pub(in crate::http) const MAX_RESPONSE_ENTRIES: usize = 1000;
 
 /// The key in an entry's `details` for the message ID and arguments of its refusal.
-pub(in crate::http) const MESSAGE_DETAIL: &str = "message";
+pub(in crate::http) const MESSAGE_DETAIL_KEY: &str = "message";
 
-/// The error codes of OAuth and its extensions. In the audit trail, a code precedes its description.
+/// The error codes of OAuth and its extensions. In the audit log, a code precedes its description.
 const OAUTH_ERROR_CODES: [&str; 21] = [
     "access_denied",
     "expired_token",
@@ -70,11 +70,11 @@ pub(in crate::http) fn split_error_code(refused: &str) -> (&str, &str) {
 
 /// The message record of an entry's refusal, and the ID of its first clause. The record of a compound reason identifies
 /// only the appended hint, and a truncated reason has no record.
-pub(in crate::http) fn identify_refusal(line: &Value) -> (Value, Option<&'static str>) {
-    let (_, why) = split_error_code(line["refused"].as_str().unwrap_or_default());
+pub(in crate::http) fn identify_refusal(entry: &Value) -> (Value, Option<&'static str>) {
+    let (_, why) = split_error_code(entry["refused"].as_str().unwrap_or_default());
     // Older versions recorded only the text, in their own wording.
     let why = Messages::default().localize_text(why);
-    let record = line["details"].get(MESSAGE_DETAIL).cloned().or_else(|| message_record(&why));
+    let record = entry["details"].get(MESSAGE_DETAIL_KEY).cloned().or_else(|| message_record(&why));
     let first_clause = why.split_once(": ").and_then(|(clause, _)| recognize(clause)).map(|found| found.id());
     (record.unwrap_or_default(), first_clause)
 }
@@ -110,9 +110,9 @@ pub(super) fn routes() -> Routes {
 }
 
 /// Limits the audit and log lines that any caller can cause.
-pub(in crate::http) struct RefusalLimits {
+pub(in crate::http) struct RefusalLogLimits {
     answers: EntryLimiter,
-    requests: EntryLimiter,
+    authorizations: EntryLimiter,
     /// Clients whose ID tokens lack groups.
     lack_groups: Limiter<String>,
 }
@@ -121,24 +121,24 @@ pub(in crate::http) struct RefusalLimits {
 #[derive(Default)]
 struct EntryLimiter {
     /// The burst size, and the refill time per entry in milliseconds.
-    size: (u64, u64),
-    /// When the bucket would be full again, and how many lines were left out since the last one.
+    rate: (u64, u64),
+    /// When the bucket will be full again, and how many entries were suppressed since the last one was written.
     state: Mutex<(u64, u64)>,
 }
 
-impl RefusalLimits {
-    pub(in crate::http) fn new(key: LimitKey) -> RefusalLimits {
+impl RefusalLogLimits {
+    pub(in crate::http) fn new(key: BucketHashKey) -> RefusalLogLimits {
         let [answers, requests] =
-            [REFUSAL_RATE, REQUEST_RATE].map(|size| EntryLimiter { size, ..EntryLimiter::default() });
-        RefusalLimits { answers, requests, lack_groups: Limiter::new(1, key) }
+            [REFUSAL_RATE, AUTHORIZE_REFUSAL_RATE].map(|size| EntryLimiter { rate: size, ..EntryLimiter::default() });
+        RefusalLogLimits { answers, authorizations: requests, lack_groups: Limiter::new(1, key) }
     }
 }
 
 impl EntryLimiter {
-    /// Admits a line if the limit allows, and returns how many lines were dropped since the last one.
+    /// Admits an entry if the limit allows, and returns how many entries were suppressed since the last one.
     fn try_acquire(&self, now: Tick) -> Option<u64> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let (burst, refill_ms) = self.size;
+        let (burst, refill_ms) = self.rate;
         let next = state.0.max(now.0) + refill_ms;
         if next > now.0 + burst * refill_ms {
             state.1 += 1;
@@ -174,9 +174,11 @@ impl App {
         );
     }
 
-    /// Logs that the groups of a user did not fit into an ID token for this client. The client finds them at userinfo alone.
+    /// Warns that a user's groups did not fit into an ID token for this client, which can get them only from the
+    /// userinfo endpoint.
     pub(in crate::http) fn warn_groups_omitted(&self, client: &str) {
-        if self.refusals.lack_groups.try_acquire(client.to_owned(), HOUR_MS, self.clock.now().tick) {
+        if self.refusals.lack_groups.try_acquire(client.to_owned(), GROUPS_WARNING_INTERVAL_MS, self.clock.now().tick)
+        {
             let advice = "list the groups that the app needs in its token_groups setting";
             tracing::warn!(
                 client,
@@ -188,11 +190,17 @@ impl App {
 
     /// Writes an audit entry for a rejected request, subject to the rate limit.
     pub(in crate::http) fn audit_refusal(&self, actor: &Actor, action: &'static str, subject: String, why: &str) {
-        self.note_error(actor, action, subject, &Message::without_id(why));
+        self.audit_refusal_message(actor, action, subject, &Message::without_id(why));
     }
 
     /// Like [`App::audit_refusal`], and records the message's ID and arguments.
-    pub(in crate::http) fn note_error(&self, actor: &Actor, action: &'static str, subject: String, why: &Message) {
+    pub(in crate::http) fn audit_refusal_message(
+        &self,
+        actor: &Actor,
+        action: &'static str,
+        subject: String,
+        why: &Message,
+    ) {
         if let Some(left_out) = self.refusals.answers.try_acquire(self.clock.now().tick) {
             self.write_refusal(left_out, actor, action, subject, why);
         }
@@ -204,18 +212,18 @@ impl App {
             subject.truncate(start + API_TOKEN_PREFIX.len());
         }
         if left_out > 0 {
-            let line = AuditEntry {
+            let entry = AuditEntry {
                 action: SUPPRESSED_REFUSALS.into(),
                 subject: format!("{left_out} more"),
                 ..AuditEntry::default()
             };
-            self.handle.write_audit_entry(&line, self.now());
+            self.handle.write_audit_entry(&entry, self.now());
         }
         let text = truncate_text(why.text.clone());
         // The arguments of a truncated message could exceed the size limit of an entry.
-        let carried = carried_record(why).filter(|_| text == why.text);
+        let carried = record_from_message(why).filter(|_| text == why.text);
         let (message, refused) = (carried.or_else(|| message_record(split_error_code(&text).1)), Some(text));
-        let details = message.into_iter().map(|message| (MESSAGE_DETAIL.to_owned(), message)).collect();
+        let details = message.into_iter().map(|message| (MESSAGE_DETAIL_KEY.to_owned(), message)).collect();
         self.write_audit_entry(
             actor,
             AuditEntry { action: action.into(), subject, refused, details, ..AuditEntry::default() },
@@ -224,10 +232,10 @@ impl App {
 
     /// Records in the log and the audit log that the post-logout redirect URI of this logout request was rejected, if it was.
     pub(in crate::http) async fn audit_rejected_logout_redirect(&self, address: IpAddr, query: &str) {
-        let (actor, question) =
+        let (actor, request) =
             (Actor::Anonymous(address.to_string()), CheckLogoutRedirect { query: query.to_owned() });
-        if let Ok((Some(RejectedRedirect { client, why }), _)) = self.execute(actor.clone(), question, None).await
-            && let Some(left_out) = self.refusals.requests.try_acquire(self.clock.now().tick)
+        if let Ok((Some(RejectedRedirect { client, why }), _)) = self.execute(actor.clone(), request, None).await
+            && let Some(left_out) = self.refusals.authorizations.try_acquire(self.clock.now().tick)
         {
             let client = audit_client_id(&self.handle.view(), &client);
             tracing::warn!(client, why, left_out, "rejected a post-logout redirect URI");
@@ -237,7 +245,7 @@ impl App {
 
     /// Logs and audits a SAML request that was rejected through the app's fault.
     pub(in crate::http) fn audit_rejected_request(&self, actor: &Actor, client: &str, why: String) {
-        if let Some(left_out) = self.refusals.requests.try_acquire(self.clock.now().tick) {
+        if let Some(left_out) = self.refusals.authorizations.try_acquire(self.clock.now().tick) {
             let client = audit_client_id(&self.handle.view(), client);
             tracing::warn!(client, why, left_out, "rejected a SAML request");
             self.write_refusal(left_out, actor, Authorize::NAME, client, &Message::without_id(&why));
@@ -248,16 +256,16 @@ impl App {
     pub(in crate::http) async fn authorize(
         &self,
         address: IpAddr,
-        question: Authorize,
+        request: Authorize,
     ) -> Result<(Authorization, Receipt), Unavailable> {
-        let (actor, client) = (Actor::Anonymous(address.to_string()), question.subject());
-        let ((answer, reason), receipt) = self.execute(actor.clone(), AuthorizeWithReason(question), None).await?;
+        let (actor, client) = (Actor::Anonymous(address.to_string()), request.subject());
+        let ((answer, reason), receipt) = self.execute(actor.clone(), AuthorizeWithReason(request), None).await?;
         if let Authorization::Barred(denial) = &answer {
             let user = Actor::User(denial.user.clone());
             self.audit_refusal(&user, Authorize::NAME, denial.app.id.clone(), denial.why.name());
         }
         if let Some(why) = reason
-            && let Some(left_out) = self.refusals.requests.try_acquire(self.clock.now().tick)
+            && let Some(left_out) = self.refusals.authorizations.try_acquire(self.clock.now().tick)
         {
             let (sent, client) = (&client, audit_client_id(&self.handle.view(), &client));
             // An unknown ID may be a secret in the wrong field, so the message must not repeat what was redacted.
@@ -273,13 +281,14 @@ impl App {
 impl App {
     /// Reads this node's audit entries, newest first.
     pub(in crate::http) async fn audit_entries(&self, query: AuditSearch) -> Result<Vec<Value>, String> {
+        // Buffered entries must be written first, so that the result includes the latest events.
         self.handle.flush_audit_log().await;
-        let lines = self.read_audit_log(move |storage| storage.past(&query)).await?;
-        let rendered = |(id, at_ms, line): (i64, i64, Vec<u8>)| {
-            let mut line = serde_json::from_slice(&line).unwrap_or(Value::Null);
-            (line["id"], line["at_ms"]) = (json!(id), json!(at_ms));
-            line
+        let entries = self.read_audit_log(move |storage| storage.past(&query)).await?;
+        let render = |(id, at_ms, entry): (i64, i64, Vec<u8>)| {
+            let mut entry = serde_json::from_slice(&entry).unwrap_or(Value::Null);
+            (entry["id"], entry["at_ms"]) = (json!(id), json!(at_ms));
+            entry
         };
-        Ok(lines.into_iter().map(rendered).collect())
+        Ok(entries.into_iter().map(render).collect())
     }
 }

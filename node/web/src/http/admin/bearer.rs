@@ -22,7 +22,7 @@ const FAILURE_REFILL_MS: u64 = 10_000;
 
 /// Marks a request whose API token is valid.
 #[derive(Clone)]
-pub(super) struct Bearer(pub(super) Arc<TokenAccess>);
+pub(super) struct AuthenticatedToken(pub(super) Arc<TokenAccess>);
 
 /// Checks the request's API token, if it has one. Other bearer tokens are ignored, because proxies add their own.
 pub(in crate::http) async fn check_api_token(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
@@ -32,7 +32,7 @@ pub(in crate::http) async fn check_api_token(State(app): State<Arc<App>>, reques
     let address = peer.map_or(Ipv6Addr::UNSPECIFIED.into(), |peer| peer.0.ip());
     match authenticate(&app, token, address).await {
         Ok(access) => {
-            parts.extensions.insert(Bearer(Arc::new(access)));
+            parts.extensions.insert(AuthenticatedToken(Arc::new(access)));
             next.run(Request::from_parts(parts, body)).await
         }
         Err(error) if error.status == 401 => {
@@ -53,24 +53,26 @@ fn extract_api_token(headers: &HeaderMap) -> Option<Zeroizing<String>> {
 /// share its address. The limit protects the peers from lookups, and the audit log from floods.
 async fn authenticate(app: &App, token: Zeroizing<String>, address: IpAddr) -> Result<TokenAccess, ApiError> {
     let id = api_token_id(&token).unwrap_or_default().to_owned();
-    let (question, now) = (AuthenticateApiToken { token }, app.clock.now());
-    let answer = try_from_view(&question, &app.handle.view(), now, &app.crypto);
-    match answer {
+    let (check, now) = (AuthenticateApiToken { token }, app.clock.now());
+    let result = try_from_view(&check, &app.handle.view(), now, &app.crypto);
+    match result {
         Some(Ok(access)) => return Ok(access),
         Some(Err(fault @ ApiTokenFault::NotReady)) => return Err(fault.into()),
         Some(Err(_)) | None => {}
     }
     let (caller, refill_ms) = (client_network(address), FAILURE_REFILL_MS * app.node_count());
     if !app.token_failures.try_acquire(caller, refill_ms, now.tick) {
-        let why = "too many invalid API tokens were sent from this address: try again later";
-        return Err(ApiError::new(429, "too_many_guesses", why).retryable());
+        let message = "too many invalid API tokens were sent from this address: try again later";
+        return Err(ApiError::new(429, "too_many_guesses", message).retryable());
     }
     let actor = Actor::Anonymous(address.to_string());
-    let answer = match answer {
-        Some(answer) => answer,
-        None => app.execute_on_replica(actor.clone(), question, None).await?.0,
+    let result = match result {
+        Some(result) => result,
+        // The local view was not enough: the token may have been created on a peer and not replicated yet.
+        None => app.execute_on_replica(actor.clone(), check, None).await?.0,
     };
-    match &answer {
+    match &result {
+        // Only invalid tokens count against the rate limit.
         Ok(_) | Err(ApiTokenFault::NotReady) => app.token_failures.refund(&caller, refill_ms),
         Err(fault) => {
             // The ID is recorded only if it is known to be one, and not a part of some other secret.
@@ -78,7 +80,7 @@ async fn authenticate(app: &App, token: Zeroizing<String>, address: IpAddr) -> R
             app.audit_refusal(&actor, AuthenticateApiToken::NAME, subject, &fault.to_string());
         }
     }
-    Ok(answer?)
+    Ok(result?)
 }
 
 impl From<ApiTokenFault> for ApiError {

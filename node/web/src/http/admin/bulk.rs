@@ -13,7 +13,7 @@ use symbolon_api::bulk::{
 };
 use symbolon_core::admin::{BulkEdit, BulkStep, EditTarget, Precondition, UserStatus, selected_user};
 use symbolon_core::fault;
-use symbolon_core::login::{InvitationOutcome, InviteOnce, PendingInvitation, RecordDelivery};
+use symbolon_core::login::{InvitationOutcome, InviteIfNeeded, PendingInvitation, RecordDelivery};
 use symbolon_core::request::{Receipt, Refusal, Unavailable};
 use symbolon_core::state::{CollectionValue, Group, InvitationDelivery, Permission, Profile, View};
 use symbolon_core::time::Wall;
@@ -21,9 +21,9 @@ use symbolon_server_base::formats::mail_message::Message;
 use symbolon_server_base::runtime::task;
 use tokio::sync::oneshot;
 
-use super::page::{MAX_PAGE, render_users};
+use super::page::{MAX_PAGE_SIZE, render_users};
 use super::routing::{Requirement, Routes};
-use super::{Admin, commit_change, current_view, not_found, with_receipt};
+use super::{Admin, commit_change, not_found, require_current_view, with_receipt};
 use crate::http::middleware::error::{no_store, to_api_reason};
 use crate::http::middleware::read::{Json, Params, WaitParams};
 use crate::http::middleware::reply::{to_fields, to_json};
@@ -32,7 +32,7 @@ use crate::http::pages::mails::{MailKind, Recipient};
 use crate::http::{ApiError, App};
 
 /// How long a request waits for the mail server. A later response is still recorded.
-const MAIL_WAIT: Duration = Duration::from_secs(10);
+const MAIL_TIMEOUT: Duration = Duration::from_secs(10);
 
 type BulkActionResult = Result<(BulkResult, Receipt), ApiError>;
 
@@ -51,7 +51,7 @@ pub(super) fn routes() -> Routes {
                 .returns::<UserMatches>(200)
         })
         .at("/api/admin/bulk/plan")
-        .post(plan_route, Requirement::CHANGE, |op| {
+        .post(handle_plan_request, Requirement::CHANGE, |op| {
             op.summary("Compares rows of a file with the existing users, and returns the requests that update them.")
                 .body::<UpdateRows>(json!({ "rows": [{ "name": "ada", "groups": ["staff"] }] }))
                 .returns::<UpdatePlan>(200)
@@ -76,11 +76,14 @@ async fn select_users(
         return Err(not_found("group", group));
     }
     let mut names: Vec<Arc<str>> = match query.user.as_str() {
-        "" if !group.is_empty() => view.members_after(group, &query.after).take(MAX_PAGE).map(Arc::from).collect(),
-        "" => view.ids(Profile::COLLECTION, &query.after).take(MAX_PAGE).cloned().collect(),
+        "" if !group.is_empty() => {
+            view.members_after(group, &query.after).take(MAX_PAGE_SIZE).map(Arc::from).collect()
+        }
+        "" => view.ids(Profile::COLLECTION, &query.after).take(MAX_PAGE_SIZE).cloned().collect(),
         typed => vec![view.find_user(typed).ok_or_else(|| not_found("user", typed))?],
     };
-    let after = names.get(MAX_PAGE - 1).map(|last| last.to_string());
+    // The cursor is the last user examined, not the last match, so that a page without matches still advances.
+    let after = names.get(MAX_PAGE_SIZE - 1).map(|last| last.to_string());
     names.retain(|name| group.is_empty() || view.is_member(name, group));
     names.retain(|name| status.is_none_or(|status| status.matches(&view, name, now)));
     let mut users = render_users(&names, |name| user_summary(&view, name, now)).await;
@@ -113,7 +116,7 @@ pub(in crate::http) fn user_summary(view: &View, name: &str, now: Wall) -> Optio
     })
 }
 
-async fn plan_route(
+async fn handle_plan_request(
     State(app): State<Arc<App>>,
     _: Admin,
     Json(UpdateRows { rows }): Json<UpdateRows>,
@@ -123,7 +126,7 @@ async fn plan_route(
 
 /// Compares rows with the existing users, on a thread that serves no requests.
 pub(in crate::http) async fn plan_rows(app: &App, rows: Vec<UpdateRow>) -> Result<Vec<PlannedRow>, ApiError> {
-    let view = current_view(app)?;
+    let view = require_current_view(app)?;
     let compare = move |row: UpdateRow| {
         let Some(name) = view.find_user(&row.name) else { return plan_new_user(&view, row) };
         let refused = |refusal: Refusal| refuse_row(strip_error_prefix(refusal.message()));
@@ -166,10 +169,16 @@ fn plan_row(view: &View, name: &str, row: UpdateRow) -> Result<PlannedRow, Refus
         return Ok(PlannedRow::default());
     }
     let new_groups = edit.add_groups.iter().filter(|group| view.get::<Group>(group).is_none()).cloned().collect();
-    let shown = |groups: BTreeSet<String>| groups.iter().map(|group| view.group_name(group).to_owned()).collect();
+    let display_names =
+        |groups: BTreeSet<String>| groups.iter().map(|group| view.group_name(group).to_owned()).collect();
     let BulkEdit { profile, before, add_groups, remove_groups, disabled } = edit;
-    let edit =
-        UserEdit { profile, before, add_groups: shown(add_groups), remove_groups: shown(remove_groups), disabled };
+    let edit = UserEdit {
+        profile,
+        before,
+        add_groups: display_names(add_groups),
+        remove_groups: display_names(remove_groups),
+        disabled,
+    };
     let request = BulkRequest { username: name.to_owned(), sub, action: BulkAction::Edit(edit) };
     Ok(PlannedRow { request: Some(request), new_groups, ..PlannedRow::default() })
 }
@@ -203,12 +212,16 @@ pub(in crate::http) async fn apply_action(
     wait: WaitParams,
 ) -> BulkActionResult {
     let replaces = match &request.action {
-        BulkAction::Edit(differences) => return edit_user(app, admin, request, differences, &wait.or_brief()).await,
+        BulkAction::Edit(differences) => {
+            return edit_user(app, admin, request, differences, &wait.or_brief_wait()).await;
+        }
         BulkAction::Invite { replaces } => replaces.map(Wall),
     };
     // If the caller disconnects, a recorded invitation must still be sent.
     let (app, request, (sender, result)) = (app.clone(), request.clone(), oneshot::channel());
-    task::spawn(async move { drop(sender.send(invite_user(app, admin, request, replaces, wait.or_brief()).await)) });
+    task::spawn(
+        async move { drop(sender.send(invite_user(app, admin, request, replaces, wait.or_brief_wait()).await)) },
+    );
     result.await.map_err(|_| Unavailable::Busy)?
 }
 
@@ -232,6 +245,7 @@ async fn edit_user(
     for step in edit.steps(name) {
         let view = Arc::clone(&app.handle.view());
         edit.check(&view, name, &request.sub)?;
+        // The check above used this view, so the step must fail if the user or the role groups have changed since.
         let admin = admin.clone().with_precondition(Precondition::unchanged(user.clone(), &view));
         let admin = admin.with_precondition(Precondition::unchanged(EditTarget::RoleGroups, &view));
         let ((), latest) = match step {
@@ -263,8 +277,8 @@ async fn invite_user(
 ) -> BulkActionResult {
     let (view, user) = (Arc::clone(&app.handle.view()), request.username);
     selected_user(&view, &user, &request.sub)?;
-    let address = app.address_for_links(&user);
-    let question = InviteOnce { user: user.clone(), maker: admin.0.clone(), address: address.clone(), replaces };
+    let address = app.link_recipient_email(&user);
+    let question = InviteIfNeeded { user: user.clone(), maker: admin.0.clone(), address: address.clone(), replaces };
     let unchanged = Precondition::unchanged(EditTarget::User(user.clone()), &view);
     let (outcome, receipt) = commit_change(&app, admin.clone().with_precondition(unchanged), question, &wait).await?;
     let result = match (outcome, address) {
@@ -282,7 +296,11 @@ async fn invite_user(
                 app.compose_mail(Recipient { user: user.clone(), email }, "", &MailKind::Invitation((&link).into()));
             let (record, (sender, result)) = (RecordDelivery { user, created, problem: None }, oneshot::channel());
             task::spawn(async move { drop(sender.send(send_invitation(&app, admin, mail, record).await)) });
-            tokio::time::timeout(MAIL_WAIT, result).await.ok().and_then(Result::ok).unwrap_or_else(unconfirmed_result)
+            tokio::time::timeout(MAIL_TIMEOUT, result)
+                .await
+                .ok()
+                .and_then(Result::ok)
+                .unwrap_or_else(unconfirmed_result)
         }
     };
     Ok((result, receipt))
@@ -305,7 +323,7 @@ async fn send_invitation(app: &App, admin: Admin, mail: Message, mut record: Rec
             BulkResult::new(outcome, record.problem.insert(unsent.problem))
         }
     };
-    if let Err(error) = commit_change(app, admin, record, &WaitParams::default().or_brief()).await {
+    if let Err(error) = commit_change(app, admin, record, &WaitParams::default().or_brief_wait()).await {
         tracing::warn!(error = error.message, "could not record the outcome of an invitation email");
     }
     result

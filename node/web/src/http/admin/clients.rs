@@ -19,7 +19,7 @@ use symbolon_core::state::{Client, Scope, SecondFactor, View};
 use super::access::{EffectiveRule, effective_rule};
 use super::conditional::with_etag;
 use super::page::Page;
-use super::read_only::{self, ReadOnly};
+use super::read_only::{self, ReadOnlyFields};
 use super::routing::{Requirement, Routes};
 use super::{Admin, apply_change, commit_change, not_found, with_receipt, with_warning};
 use crate::http::middleware::error::no_store;
@@ -31,7 +31,7 @@ use crate::http::{ApiError, App, apps};
 /// Standard scopes, which no administrator has to define.
 const STANDARD_SCOPES: [&str; 7] = ["openid", "profile", "email", "address", "phone", "offline_access", "groups"];
 
-const READ_ONLY: ReadOnly = ReadOnly {
+const READ_ONLY: ReadOnlyFields = ReadOnlyFields {
     fixed: &[
         ("client_id", None),
         ("client_id_issued_at", None),
@@ -163,6 +163,7 @@ async fn create(
     if let Some(location) = HeaderValue::try_from(format!("/api/admin/clients/{id}")).ok().filter(|_| is_plain) {
         response.headers_mut().insert(LOCATION, location);
     }
+    // The response contains the client secret.
     no_store(response.headers_mut());
     Ok(response)
 }
@@ -175,19 +176,25 @@ async fn edit(
     Json(mut profile): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
     super::saml::import_metadata(&mut profile, app.handle.view().get(&id))?;
-    let warning = take_unchanged(&app.handle.view(), &id, &mut profile)?;
+    let warning = strip_read_only_fields(&app.handle.view(), &id, &mut profile)?;
     let question = EditClient { id: id.clone(), profile: profile.into() };
     let (client, receipt) = commit_change(&app, admin, question, &wait).await?;
     let warning = warning.or_else(|| super::saml::attribute_warning(&client));
     Ok(with_warning(render(&app.handle.view(), &id, &client), &receipt, warning))
 }
 
-/// Removes the fields from an update that it may only repeat. Returns the warning of [`ReadOnly::strip_from`].
-fn take_unchanged(view: &View, id: &str, update: &mut Map<String, Value>) -> Result<Option<String>, ApiError> {
+/// Removes the fields from an update that it may only repeat. Returns the warning of [`ReadOnlyFields::strip_from`].
+fn strip_read_only_fields(
+    view: &View,
+    id: &str,
+    update: &mut Map<String, Value>,
+) -> Result<Option<String>, ApiError> {
     let current = render_one(view, id).map(to_fields);
     if let Some(current) = &current {
         // A response summarizes concurrent or unreadable rules as one. Writing that summary back would replace them.
-        if READ_ONLY.is_copy(update) && RULE_FIELDS.iter().all(|name| update.get(*name) == current.get(*name)) {
+        if READ_ONLY.is_response_copy(update)
+            && RULE_FIELDS.iter().all(|name| update.get(*name) == current.get(*name))
+        {
             update.retain(|name, _| !RULE_FIELDS.contains(&name.as_str()));
         }
     }

@@ -108,6 +108,7 @@ pub(super) async fn atomically<T, F: Future<Output = Result<T, ApiError>>>(
 ) -> Result<T, ApiError> {
     for _ in 0..MAX_ATTEMPTS {
         let view = Arc::clone(&app.handle.view());
+        // The caller's own preconditions are final. Only a failure of the one added below is retried.
         check(&admin.2, &view)?;
         match change(admin.clone().with_precondition(Precondition::unchanged(object.clone(), &view)), view).await {
             // Revisions exclude secrets. `SaveSettings` reports a changed secret as a conflict.

@@ -20,8 +20,8 @@ use symbolon_core::request::{Actor, Context, Refusal, Unavailable, WorkResults};
 use symbolon_core::state::{ObjectKind, SectionName, View};
 use symbolon_server_base::crypto::password::{MAX_PASSWORD_BYTES, validate_hash};
 
-use super::routing::{Requirement, Routes, SETTINGS_NOT_RECENT};
-use super::{Admin, commit_change, current_view, with_receipt};
+use super::routing::{Requirement, Routes, SETTINGS_REAUTH_MESSAGE};
+use super::{Admin, commit_change, require_current_view, with_receipt};
 use crate::http::middleware::error::to_api_reason;
 use crate::http::middleware::read::{self, Params, WaitParams};
 use crate::http::middleware::reply::to_json;
@@ -30,7 +30,7 @@ use crate::http::{ApiError, App};
 use crate::settings::{SectionCandidate, UpdateMode, fields};
 
 /// Stands in for a secret without a value while its section is validated. The core never stores it.
-const PLACEHOLDER: &str = "placeholder";
+const SECRET_PLACEHOLDER: &str = "placeholder";
 
 pub(super) fn routes() -> Routes {
     let example = || json!({ "kind": "group", "name": "staff", "fields": { "description": "All employees" } });
@@ -69,7 +69,7 @@ async fn export(
     _: Admin,
     Params(query): Params<ExportQuery>,
 ) -> Result<Response, ApiError> {
-    let view = current_view(&app)?;
+    let view = require_current_view(&app)?;
     let read = move || {
         let render = |(kind, name, fields): (ObjectKind, String, _)| {
             let current = match kind {
@@ -86,7 +86,7 @@ async fn export(
                 ..Default::default()
             }
         };
-        let wanted = apply::export(&view).filter(|(kind, ..)| !query.no_users || *kind != ObjectKind::User);
+        let wanted = apply::export_objects(&view).filter(|(kind, ..)| !query.no_users || *kind != ObjectKind::User);
         let objects: Vec<_> = wanted.take(MAX_OBJECTS + 1).map(render).collect();
         if objects.len() > MAX_OBJECTS {
             let problem = format!("a configuration can have at most {MAX_OBJECTS} objects: export without users");
@@ -100,7 +100,7 @@ async fn export(
 async fn plan(State(app): State<Arc<App>>, admin: Admin, request: Request) -> Result<Response, ApiError> {
     let PlanBody { name, options, objects } = read::json(request, MAX_BODY_BYTES).await?;
     let (view, now, crypto, run) =
-        (current_view(&app)?, app.clock.now(), app.crypto.clone(), run(name, options, &admin));
+        (require_current_view(&app)?, app.clock.now(), app.crypto.clone(), to_apply_run(name, options, &admin));
     let compute = move || {
         let objects = objects.into_iter().map(|object| validate_object(&view, &run.actor, object));
         let objects = objects.collect::<Result<Vec<_>, _>>()?;
@@ -122,14 +122,14 @@ async fn apply_steps(
     let path = request.uri().path().to_owned();
     let ApplyBody { name, options, steps } = read::json(request, MAX_BODY_BYTES).await?;
     if steps.iter().any(|step| step.object.kind == ObjectKind::Settings.name()) {
-        admin.require_recent(&app, &path, SETTINGS_NOT_RECENT)?;
+        admin.require_recent_sign_in(&app, &path, SETTINGS_REAUTH_MESSAGE)?;
     }
-    let (view, run) = (current_view(&app)?, run(name, options, &admin));
+    let (view, run) = (require_current_view(&app)?, to_apply_run(name, options, &admin));
     // The core refuses a longer batch.
     let steps = steps.into_iter().take(apply::MAX_BATCH_STEPS + 1);
     let steps = steps.map(|step| Ok((validate_object(&view, &run.actor, step.object)?, step.digest)));
     let steps = steps.collect::<Result<_, Refusal>>()?;
-    match commit_change(&app, admin, ApplySteps { run, steps }, &wait.or_brief()).await {
+    match commit_change(&app, admin, ApplySteps { run, steps }, &wait.or_brief_wait()).await {
         Ok(((), receipt)) => Ok(with_receipt((), &receipt)),
         Err(error) if error.field() == Some(ApplySteps::OUTDATED) => {
             Err(ApiError::with_message(409, "conflict", *error.reason))
@@ -147,12 +147,12 @@ async fn release(
     let path = request.uri().path().to_owned();
     let ReleaseBody { name, object } = read::json(request, MAX_BODY_BYTES).await?;
     let object = object.map(|it| parse_kind(&it.kind).map(|kind| (kind, it.name))).transpose()?;
-    let (view, question) = (current_view(&app)?, ReleaseObjects { configuration: name, object });
+    let (view, question) = (require_current_view(&app)?, ReleaseObjects { configuration: name, object });
     if question.select(&view).objects.iter().any(|(kind, _)| *kind == ObjectKind::Settings) {
-        admin.require_recent(&app, &path, SETTINGS_NOT_RECENT)?;
+        admin.require_recent_sign_in(&app, &path, SETTINGS_REAUTH_MESSAGE)?;
     }
     let (ReleaseSelection { objects, has_more }, receipt) =
-        commit_change(&app, admin, question, &wait.or_brief()).await?;
+        commit_change(&app, admin, question, &wait.or_brief_wait()).await?;
     let released = objects.into_iter().map(|(kind, name)| ObjectName { kind: kind.name().into(), name }).collect();
     Ok(with_receipt(ReleasedObjects { released, has_more }, &receipt))
 }
@@ -161,7 +161,7 @@ fn parse_kind(name: &str) -> Result<ObjectKind, Refusal> {
     ObjectKind::parse(name).ok_or_else(|| Refusal::invalid("kind", "must be user, group, scope, app or settings"))
 }
 
-fn run(configuration: String, options: RunOptions, admin: &Admin) -> ApplyRun {
+fn to_apply_run(configuration: String, options: RunOptions, admin: &Admin) -> ApplyRun {
     let RunOptions { adopt, delete, overwrite, same_users } = options;
     ApplyRun { configuration, actor: admin.0.clone(), adopt, delete, overwrite, same_users }
 }
@@ -200,7 +200,7 @@ fn section_update(view: &View, object: &DesiredObject) -> Result<Option<SectionU
         }
     }
     for (key, secret) in &object.secrets {
-        values.insert(key.clone(), secret.as_ref().map_or(PLACEHOLDER, |secret| secret.as_str()).into());
+        values.insert(key.clone(), secret.as_ref().map_or(SECRET_PLACEHOLDER, |secret| secret.as_str()).into());
     }
     Ok(Some(SectionCandidate::resolve(view, &name, &values, UpdateMode::Replace)?.into_update()))
 }

@@ -11,7 +11,7 @@ use symbolon_core::state::{CollectionInfo, CrudOperations, View};
 
 use super::conditional::with_etag;
 use super::page::Page;
-use super::read_only::ReadOnly;
+use super::read_only::ReadOnlyFields;
 use super::routing::{Requirement, Routes};
 use super::{Admin, apply_change, commit_change, not_found, with_receipt};
 use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
@@ -19,17 +19,17 @@ use crate::http::middleware::reply::to_fields;
 use crate::http::openapi::{request_schema_name, response_schema_name, schema_ref};
 use crate::http::{ApiError, App};
 
-const READ_ONLY: ReadOnly = ReadOnly { fixed: &[("id", None)], status: &[], copy_marker: None };
+const READ_ONLY: ReadOnlyFields = ReadOnlyFields { fixed: &[("id", None)], status: &[], copy_marker: None };
 
 pub(super) fn routes() -> Routes {
-    CollectionInfo::crud_collections().fold(Routes::new(), |router, (kind, plain)| {
+    CollectionInfo::crud_collections().fold(Routes::new(), |router, (kind, crud)| {
         let list = move |State(app): State<Arc<App>>, _: Admin, page: Page| async move {
-            list(&app.handle.view(), kind, plain, page)
+            list(&app.handle.view(), kind, crud, page)
         };
         let show = move |State(app): State<Arc<App>>, _: Admin, PathParams(id): PathParams| async move {
             let view = app.handle.view();
-            let shown = render_entry(&view, kind, plain, &id).ok_or_else(|| not_found(plain.noun, &id));
-            shown.map(|entry| with_etag(&view, &EditTarget::Plain(kind, id), entry))
+            let rendered = render_entry(&view, kind, crud, &id).ok_or_else(|| not_found(crud.noun, &id));
+            rendered.map(|entry| with_etag(&view, &EditTarget::Plain(kind, id), entry))
         };
         let put = move |State(app): State<Arc<App>>, admin: Admin, PathParams(id): PathParams, Params(wait), Json(fields)| {
             put(app, admin, kind, id, fields, wait)
@@ -38,7 +38,7 @@ pub(super) fn routes() -> Routes {
             apply_change(&app, admin, RemoveItem { kind, id }, &wait).await
         };
         let write = Requirement::for_target(kind.guard);
-        let (noun, entry) = (move || plain.noun.replace('-', " "), move || schema_ref(&response_schema_name(plain.noun)));
+        let (noun, entry) = (move || crud.noun.replace('-', " "), move || schema_ref(&response_schema_name(crud.noun)));
         router
             .at(&format!("/api/admin/{}", kind.name))
             .get(list, Requirement::VIEW, move |op| {
@@ -51,21 +51,21 @@ pub(super) fn routes() -> Routes {
             .put_and_patch(put, write, move |op| {
                 let updates = "updates the specified fields. A `null` value removes a field.";
                 op.summary(&format!("Creates the {}, or {updates}", noun()))
-                    .json_body(schema_ref(&request_schema_name(plain.noun)), (plain.sample)(1))
+                    .json_body(schema_ref(&request_schema_name(crud.noun)), (crud.sample)(1))
                     .with_receipt(200, entry())
             })
             .delete(remove, write, move |op| op.summary(&format!("Deletes the {}.", noun())).errors(&[404, 409]).empty_or_receipt())
     })
 }
 
-fn list(view: &View, kind: &CollectionInfo, plain: &CrudOperations, page: Page) -> Response {
+fn list(view: &View, kind: &CollectionInfo, crud: &CrudOperations, page: Page) -> Response {
     let ids = view.ids(kind.collection, &page.query.after);
-    page.respond(kind.name, ids.filter_map(|id| render_entry(view, kind, plain, id)))
+    page.respond(kind.name, ids.filter_map(|id| render_entry(view, kind, crud, id)))
 }
 
 /// An entry of a collection with its id; `None` if it does not exist, or if this build cannot read it.
-fn render_entry(view: &View, kind: &CollectionInfo, plain: &CrudOperations, id: &str) -> Option<PlainEntry> {
-    let fields = (plain.render)(view.value(kind.collection, id)?);
+fn render_entry(view: &View, kind: &CollectionInfo, crud: &CrudOperations, id: &str) -> Option<PlainEntry> {
+    let fields = (crud.render)(view.value(kind.collection, id)?);
     fields.is_object().then(|| PlainEntry { id: id.to_owned(), fields: to_fields(fields) })
 }
 

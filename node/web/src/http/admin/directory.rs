@@ -48,6 +48,7 @@ async fn recheck(
     let permit = app.rechecks.requests.clone().try_acquire_owned().map_err(|_| Unavailable::Busy)?;
     let (sender, result) = oneshot::channel();
     task::spawn(async move {
+        // The task owns the permit, because the recheck continues after the request has timed out.
         let _permit = permit;
         sender.send(app.recheck_directory(admin.principal(), body.accept_missing).await).ok();
     });

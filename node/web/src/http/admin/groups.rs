@@ -19,7 +19,7 @@ use tokio::sync::oneshot;
 use super::conditional::with_etag;
 use super::names::{aliases, current_name, group_key};
 use super::page::{Page, render_users};
-use super::read_only::ReadOnly;
+use super::read_only::ReadOnlyFields;
 use super::routing::{Requirement, Routes};
 use super::{Admin, apply_change, commit_change, not_found, receipt_response, users, with_receipt};
 use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
@@ -28,7 +28,7 @@ use crate::http::openapi::schema_ref;
 use crate::http::{ApiError, App};
 
 /// `symbolon group show --json` adds `members` to the response.
-const READ_ONLY: ReadOnly = ReadOnly {
+const READ_ONLY: ReadOnlyFields = ReadOnlyFields {
     fixed: &[
         ("name", Some("/api/admin/groups/{name}/name")),
         ("current_name", Some("/api/admin/groups/{name}/name")),
@@ -86,7 +86,7 @@ async fn set_roles(
     Params(wait): Params<WaitParams>,
     Json(RoleGroupNames { admin_group, helper_group }): Json<RoleGroupNames>,
 ) -> Result<Response, ApiError> {
-    apply_change(&app, admin, SetRoleGroups { admin_group, helper_group }, &wait.or_brief()).await
+    apply_change(&app, admin, SetRoleGroups { admin_group, helper_group }, &wait.or_brief_wait()).await
 }
 
 fn render(view: &View, name: &str, group: &Group) -> GroupResponse {
@@ -132,6 +132,7 @@ async fn edit(
 ) -> Result<Response, ApiError> {
     let name = group_key(&app, &name);
     if let Some(Value::String(repeated)) = fields.get_mut("name") {
+        // The body may use an alias of the group, which must not count as changing the read-only name.
         *repeated = group_key(&app, repeated);
     }
     let mut current = to_fields(render(&app.handle.view(), &name, &Group::default()));

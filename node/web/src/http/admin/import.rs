@@ -18,7 +18,7 @@ use super::import_batches::{
     MAX_BODY_BYTES, MAX_PLAIN_PASSWORDS, report_shared_emails, split_import, to_api_report, to_core_import,
 };
 use super::routing::{Requirement, Routes};
-use super::{Admin, current_view, with_receipt};
+use super::{Admin, require_current_view, with_receipt};
 use crate::http::middleware::read::{self, Params, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::openapi::response;
@@ -83,7 +83,7 @@ pub(in crate::http) async fn run(
     let mut report = ImportReport::default();
     for batch in batches {
         // Another node may receive the request that invites these users.
-        report.add(write_batch(app, admin, batch, &WaitParams::default().or_brief()).await?.0);
+        report.add(write_batch(app, admin, batch, &WaitParams::default().or_brief_wait()).await?.0);
     }
     Ok(report)
 }
@@ -120,7 +120,7 @@ async fn plan_batch(app: &App, admin: &Admin, import: Import) -> Result<(Import,
         let problem = format!("a batch can have at most {MAX_PLAIN_PASSWORDS} plain passwords");
         return Err(Refusal::from(Invalid::new("records", problem)).into());
     }
-    let (view, now, crypto) = (current_view(app)?, app.clock.now(), app.crypto.clone());
+    let (view, now, crypto) = (require_current_view(app)?, app.clock.now(), app.crypto.clone());
     let planned = app.blocking_pool.compute(move || {
         let report = import.plan(&Context { state: &view, known: &WorkResults::default(), now, crypto: &crypto });
         report.map(|report| (import, report))
@@ -152,6 +152,6 @@ async fn write_batch(
 
 /// Records a refusal in the audit log.
 fn audit_import_refusal(app: &App, actor: &Actor, source: String, refusal: Refusal) -> ApiError {
-    app.note_error(actor, Import::NAME, source, &refusal.message());
+    app.audit_refusal_message(actor, Import::NAME, source, &refusal.message());
     refusal.into()
 }

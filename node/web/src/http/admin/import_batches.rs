@@ -25,7 +25,7 @@ pub(super) const MAX_PLAIN_PASSWORDS: usize = 50;
 /// Fills batches in order.
 struct BatchSplitter {
     /// A request without records.
-    empty: ImportRequest,
+    empty_batch: ImportRequest,
     /// The size that the records of a batch may have, as JSON.
     room_bytes: usize,
     batches: Vec<ImportRequest>,
@@ -43,6 +43,7 @@ fn json_bytes(value: &impl Serialize) -> usize {
 impl BatchSplitter {
     /// The batch that has room for this record.
     fn batch_for(&mut self, record: &impl Serialize, location: &str, has_password: bool) -> &mut Records {
+        // The extra byte is the comma between records.
         let (bytes, passwords) = (json_bytes(record).saturating_add(1), usize::from(has_password));
         if bytes > self.room_bytes {
             let message = "the record and the options exceed the request limit of 1 MiB: shorten them".to_owned();
@@ -53,7 +54,7 @@ impl BatchSplitter {
             || self.bytes.saturating_add(bytes) > self.room_bytes;
         // After an error no batch is sent, and copies of oversized options could exhaust the memory.
         if is_full && self.errors.is_empty() {
-            self.batches.push(self.empty.clone());
+            self.batches.push(self.empty_batch.clone());
             (self.records, self.passwords, self.bytes) = (0, 0, 0);
         }
         (self.records, self.passwords) = (self.records + 1, self.passwords + passwords);
@@ -70,8 +71,17 @@ impl BatchSplitter {
 pub fn split_import(records: Records, options: &ImportOptions) -> Result<Vec<ImportRequest>, Vec<Note>> {
     let empty = ImportRequest { options: options.clone(), records: Records::default(), partial: true };
     let (room_bytes, batches) = (MAX_BODY_BYTES.saturating_sub(json_bytes(&empty)), vec![empty.clone()]);
-    let mut splitter =
-        BatchSplitter { empty, room_bytes, batches, records: 0, passwords: 0, bytes: 0, errors: Vec::new() };
+    let mut splitter = BatchSplitter {
+        empty_batch: empty,
+        room_bytes,
+        batches,
+        records: 0,
+        passwords: 0,
+        bytes: 0,
+        errors: Vec::new(),
+    };
+    // Batches are written in order: groups before their members, and users' denials before the apps that they
+    // restrict.
     for scope in records.scopes {
         splitter.batch_for(&scope, &scope.name, false).scopes.push(scope);
     }

@@ -11,7 +11,7 @@ use hyper::http::request::Parts;
 use hyper::{Method, Uri};
 use serde_json::{Value, json};
 
-use super::page::DEFAULT_PAGE;
+use super::page::DEFAULT_PAGE_SIZE;
 use crate::http::ApiError;
 use crate::http::middleware::read::{self, MAX_JSON_BYTES};
 use crate::http::openapi::{AcceptedInput, Operation};
@@ -82,7 +82,7 @@ fn is_redundant_parameter(route: &AcceptedInput, name: &str, value: &str) -> boo
     match name {
         "wait" | "timeout_ms" => is_read,
         "after" => is_read && value.is_empty(),
-        "limit" => is_read && value.parse::<usize>().is_ok_and(|limit| limit >= DEFAULT_PAGE),
+        "limit" => is_read && value.parse::<usize>().is_ok_and(|limit| limit >= DEFAULT_PAGE_SIZE),
         _ => {
             let is_number = name.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
             is_number && value.is_empty() || CACHE_BUSTERS.iter().any(|known| known.eq_ignore_ascii_case(name))

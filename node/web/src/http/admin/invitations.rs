@@ -57,11 +57,11 @@ pub(in crate::http) fn describe_invitation(
     invitation: &UserInvitation,
     now: Wall,
 ) -> InvitationResponse {
-    let joined = |one: &InvitationUse| JoinedUser {
-        username: one.user.clone(),
-        sub: one.sub.to_string(),
-        joined: one.at.seconds(),
-        deleted: view.user(&one.user).is_none_or(|user| user.sub != one.sub),
+    let joined = |usage: &InvitationUse| JoinedUser {
+        username: usage.user.clone(),
+        sub: usage.sub.to_string(),
+        joined: usage.at.seconds(),
+        deleted: view.user(&usage.user).is_none_or(|user| user.sub != usage.sub),
     };
     let users: Vec<JoinedUser> = view.invitation_uses(id).into_iter().map(joined).collect();
     let groups = view.invitation_groups(invitation);
@@ -116,6 +116,6 @@ async fn revoke(
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     // Any node accepts the link, so wait briefly until the reachable ones have the revocation.
-    let ((), receipt) = commit_change(&app, admin, RevokeInvitation { id }, &wait.or_brief()).await?;
+    let ((), receipt) = commit_change(&app, admin, RevokeInvitation { id }, &wait.or_brief_wait()).await?;
     Ok(receipt_response(&receipt, &wait, None))
 }

@@ -10,7 +10,7 @@ use symbolon_server_base::formats::urls::origin_of;
 use super::node_name::name_or_id;
 
 /// The member to which the issuer URL leads, as far as addresses show it. Names are not resolved.
-pub(in crate::http) fn sole_node(view: &View) -> Option<NodeId> {
+pub(in crate::http) fn sole_issuer_node(view: &View) -> Option<NodeId> {
     let peers = view.pinned.values().map(|peer| {
         let address = view.nodes.get(&peer.node).map_or(&peer.address, |record| &record.address);
         (peer.node, &**address)
@@ -19,9 +19,9 @@ pub(in crate::http) fn sole_node(view: &View) -> Option<NodeId> {
     sole_match(&view.config.issuer, &members)
 }
 
-/// The display name of [`sole_node`], if this node has peers. A single node is not expected to be highly available.
+/// The display name of [`sole_issuer_node`], if this node has peers. A single node is not expected to be highly available.
 pub(in crate::http) fn single_point_of_failure(view: &View) -> Option<Arc<str>> {
-    sole_node(view).filter(|_| !view.pinned.is_empty()).map(|node| name_or_id(view, node))
+    sole_issuer_node(view).filter(|_| !view.pinned.is_empty()).map(|node| name_or_id(view, node))
 }
 
 /// The only member with the issuer's origin or, failing that, with its host name: a proxy on a node's machine fails

@@ -13,7 +13,7 @@ use symbolon_core::admin::{RotateSigningKey, SetWrappingKey, WithdrawSigningKey}
 use symbolon_core::state::{KeyStage, TokenKey, View};
 use zeroize::Zeroizing;
 
-use super::page::{MAX_PAGE, Page};
+use super::page::{MAX_PAGE_SIZE, Page};
 use super::routing::{Requirement, Routes, describe_action};
 use super::{Admin, apply_change, commit_change, render_receipt};
 use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
@@ -39,13 +39,13 @@ pub(super) fn routes() -> Routes {
         })
         .at("/api/admin/keys/wrapping")
         .get(
-            list_wrapping,
+            list_wrapping_keys,
             Requirement::VIEW,
             lists("Lists the wrapping keys, which encrypt cookies, codes and refresh tokens."),
         )
         .put(set_wrapping_key, Requirement::ADMINISTRATORS, adds("Adds a wrapping key: 32 bytes in base64url."))
         .at("/api/admin/keys/cluster")
-        .get(list_wrapping, Requirement::VIEW, lists("The former name of `GET /api/admin/keys/wrapping`."))
+        .get(list_wrapping_keys, Requirement::VIEW, lists("The former name of `GET /api/admin/keys/wrapping`."))
         .put(
             set_wrapping_key,
             Requirement::ADMINISTRATORS,
@@ -62,7 +62,7 @@ pub(super) fn routes() -> Routes {
 async fn list(State(app): State<Arc<App>>, _: Admin, mut page: Page) -> Response {
     let (view, after) = (app.handle.view(), page.query.after.clone());
     // Callers that send no limit expect all keys.
-    page.query.limit.get_or_insert(MAX_PAGE);
+    page.query.limit.get_or_insert(MAX_PAGE_SIZE);
     let keys = view.token_keys.values().map(|key| render(&view, key));
     page.respond("keys", keys.filter(|key| key.kid > after))
 }
@@ -103,7 +103,7 @@ async fn withdraw_signing_key(
     apply_change(&app, admin, WithdrawSigningKey { kid }, &wait).await
 }
 
-async fn list_wrapping(State(app): State<Arc<App>>, _: Admin) -> Response {
+async fn list_wrapping_keys(State(app): State<Arc<App>>, _: Admin) -> Response {
     let view = app.handle.view();
     let sealing = view.wrapping.sealing().map(|key| key.id);
     let keys = view
@@ -124,11 +124,11 @@ async fn set_wrapping_key(
     Params(wait): Params<WaitParams>,
     Json(NewWrappingKey { key }): Json<NewWrappingKey>,
 ) -> Result<Response, ApiError> {
-    let wrong = || ApiError::new(400, "invalid", "key: must be 32 bytes in base64url without padding");
-    let bytes = Zeroizing::new(URL_SAFE_NO_PAD.decode(key.as_bytes()).map_err(|_| wrong())?);
+    let invalid = || ApiError::new(400, "invalid", "key: must be 32 bytes in base64url without padding");
+    let bytes = Zeroizing::new(URL_SAFE_NO_PAD.decode(key.as_bytes()).map_err(|_| invalid())?);
     let mut secret = Zeroizing::new([0; 32]);
     if bytes.len() != secret.len() {
-        return Err(wrong());
+        return Err(invalid());
     }
     secret.copy_from_slice(&bytes);
     apply_change(&app, admin, SetWrappingKey { key: secret }, &wait).await

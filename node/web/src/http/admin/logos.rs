@@ -54,7 +54,7 @@ async fn upload_logo(
     Params(wait): Params<WaitParams>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let bytes = read::body(request.into_body(), MAX_APP_LOGO_BYTES).await.map_err(|unread| match unread {
+    let bytes = read::body(request.into_body(), MAX_APP_LOGO_BYTES).await.map_err(|error| match error {
         BodyError::TooLarge => ApiError::new(413, "too_large", Logo::too_large(MAX_APP_LOGO_BYTES)),
         other => other.into(),
     })?;

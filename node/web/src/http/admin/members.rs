@@ -39,7 +39,7 @@ pub(super) fn routes() -> Routes {
                 .returns::<MemberList>(200)
         })
         .at("/api/admin/members/found")
-        .post(set_cluster_key, Requirement::NO_TOKEN, |op| {
+        .post(set_cluster_key, Requirement::NO_API_TOKEN, |op| {
             op.summary(
                 "Sets the cluster key of a standalone node. Available only to `symbolon node invite` on the \
                  node's host.",
@@ -78,16 +78,16 @@ pub(super) fn routes() -> Routes {
         })
 }
 
-/// Gives a node without a cluster key its first one. The holder of this key decides who is a member, so only the operator on the machine may set it.
-/// Their command also writes the key into the node's cluster file.
+/// Sets the first cluster key of a node. That key controls membership, so only the operator on the node's host may
+/// set it. The CLI command also writes the key to the node's cluster file.
 async fn set_cluster_key(
     State(app): State<Arc<App>>,
     admin: Admin,
     Json(Founding { statement }): Json<Founding>,
 ) -> Result<Response, ApiError> {
     if admin.0 != Actor::Operator {
-        let why = "the cluster key can only be created on the node's host: run `symbolon node invite` there";
-        return Err(ApiError::new(403, "not_the_operator", why));
+        let message = "the cluster key can only be created on the node's host: run `symbolon node invite` there";
+        return Err(ApiError::new(403, "not_the_operator", message));
     }
     let signed = URL_SAFE_NO_PAD.decode(statement).ok().and_then(|bytes| Statement::from_bytes(&bytes));
     let signed =
@@ -96,6 +96,7 @@ async fn set_cluster_key(
     let (key, _) = commit_change(&app, admin, FoundCluster(signed), &WaitParams::default()).await?;
     let mut is_first = false;
     let with_key = |config: &Config| {
+        // Concurrent requests can all pass the core's check, so the configuration update decides which key is kept.
         is_first = config.cluster_key.is_none();
         let cluster_key = config.cluster_key.clone().or(Some((key, encoded)));
         Config { cluster_key, ..config.clone() }
@@ -114,7 +115,7 @@ async fn invite(
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     // The new node may present its invitation to any member, so wait briefly until the others have received it.
-    let (invitation, receipt) = commit_change(&app, admin, Invite, &wait.or_brief()).await?;
+    let (invitation, receipt) = commit_change(&app, admin, Invite, &wait.or_brief_wait()).await?;
     let created = NodeInvitation {
         invitation: join::encode_invitation(&app, &invitation),
         id: Some(invitation.id(&app.crypto)),
@@ -143,7 +144,7 @@ async fn revoke_invitation(
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     // The new node contacts the inviting member, which may be another one, so wait briefly for the reachable peers.
-    let ((), receipt) = commit_change(&app, admin, RevokeNodeInvitation { id }, &wait.or_brief()).await?;
+    let ((), receipt) = commit_change(&app, admin, RevokeNodeInvitation { id }, &wait.or_brief_wait()).await?;
     Ok(receipt_response(&receipt, &wait, None))
 }
 
@@ -174,13 +175,15 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
         brought_in_by: inviters(node),
         by_cluster_key: roster.is_admitted_by_cluster_key(node),
     };
-    let put_out = view.nodes.keys().copied().filter(|node| admission::standing(&view, *node) == Standing::PutOut);
-    let expelled: Vec<_> = put_out.map(member).collect();
+    let expelled_ids =
+        view.nodes.keys().copied().filter(|node| admission::standing(&view, *node) == Standing::PutOut);
+    let expelled: Vec<_> = expelled_ids.map(member).collect();
     to_json(MemberList {
         cluster_key: roster.key().map(|key| URL_SAFE_NO_PAD.encode(key)),
         members: roster.members().chain(roster.orphaned()).map(member).collect(),
         left: roster.departed_nodes().map(member).collect(),
         expelled: Some(expelled.clone()),
+        // `put_out` is the former name of `expelled`, which existing API clients may still read.
         put_out: Some(expelled),
     })
 }
@@ -218,15 +221,19 @@ async fn leave(
             LeaveOutcome::Waits(Vec::new()),
             Receipt { peers: app.members.other_members().len(), ..Receipt::default() },
         ),
-        _ => commit_change(&app, admin, Leave, &wait.or_brief()).await?,
+        _ => commit_change(&app, admin, Leave, &wait.or_brief_wait()).await?,
     };
     let ids = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>();
-    let (state, resting_on_it) = match &departure {
+    let (state, dependents) = match &departure {
         LeaveOutcome::Left => ("left", None),
         LeaveOutcome::Waits(nodes) => ("waits", Some(ids(nodes))),
         LeaveOutcome::NeedsKey(nodes) => ("needs_key", Some(ids(nodes))),
     };
-    Ok(with_requested_receipt(LeaveResult { state: state.to_owned(), resting_on_it, audit_log }, &receipt, &wait))
+    Ok(with_requested_receipt(
+        LeaveResult { state: state.to_owned(), resting_on_it: dependents, audit_log },
+        &receipt,
+        &wait,
+    ))
 }
 
 /// Responds with a result, and with its receipt if the request has the `wait` parameter.

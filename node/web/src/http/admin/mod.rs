@@ -68,9 +68,9 @@ use symbolon_core::request::{Actor, Question, Receipt, Refusal, UserDenial};
 use symbolon_core::state::{Activity, Permission, View};
 
 use super::{ApiError, App};
-use crate::http::admin::bearer::Bearer;
+use crate::http::admin::bearer::AuthenticatedToken;
 use crate::http::admin::operator::Operator;
-use crate::http::admin::routing::{BROWSER_NOT_RECENT, Routes};
+use crate::http::admin::routing::{BROWSER_REAUTH_MESSAGE, Routes};
 use crate::http::login::session::CallerSession;
 use crate::http::middleware::read::WaitParams;
 use crate::http::middleware::reply::to_json;
@@ -120,13 +120,17 @@ impl FromRequestParts<Arc<App>> for Admin {
         };
         let parameters = RawPathParams::from_request_parts(parts, &()).await.ok();
         let target = parameters.as_ref().and_then(|all| all.iter().next()).map_or("", |(_, value)| value);
-        let (need, path) = (parts.extensions.get().copied().unwrap_or(Requirement::NO_TOKEN), parts.uri.path());
-        admin.require(app, path, need.permissions(&app.handle.view(), target))?;
+        // A route that declares no requirement fails closed: it accepts no API token.
+        let (requirement, path) =
+            (parts.extensions.get().copied().unwrap_or(Requirement::NO_API_TOKEN), parts.uri.path());
+        admin.require(app, path, requirement.permissions(&app.handle.view(), target))?;
         // The console requires a recent sign-in for its most powerful changes, and these routes must not bypass that.
         let is_browser_change = !parts.method.is_safe() && admin.1.as_ref().is_some_and(|session| session.in_browser);
-        if let Some(message) = is_browser_change.then_some(BROWSER_NOT_RECENT).or(need.recent) {
-            admin.require_recent(app, path, message)?;
+        if let Some(message) = is_browser_change.then_some(BROWSER_REAUTH_MESSAGE).or(requirement.stale_session_error)
+        {
+            admin.require_recent_sign_in(app, path, message)?;
         }
+        // Input is checked after authorization, so that an unauthorized caller always gets the authorization error.
         input::reject_unexpected(parts)?;
         Ok(Admin(admin.0, admin.1, conditional::preconditions(app, parts, target)?))
     }
@@ -134,7 +138,7 @@ impl FromRequestParts<Arc<App>> for Admin {
 
 /// The operator or the API token, if the middleware has authenticated the request as either.
 fn actor_without_session(parts: &Parts) -> Option<Actor> {
-    let token = || parts.extensions.get().map(|Bearer(access)| Actor::ApiToken(access.clone()));
+    let token = || parts.extensions.get().map(|AuthenticatedToken(access)| Actor::ApiToken(access.clone()));
     parts.extensions.get::<Operator>().map(|_| Actor::Operator).or_else(token)
 }
 
@@ -157,20 +161,20 @@ impl Admin {
     /// Checks the caller's current permissions, and records a refusal in the audit log.
     fn require(&self, app: &App, path: &str, needed: &[Permission]) -> Result<(), ApiError> {
         let Err(refusal) = self.principal().require(&app.handle.view(), app.now(), needed) else { return Ok(()) };
-        let why = match &refusal {
+        let reason = match &refusal {
             Refusal::Denied(UserDenial::Role) => Message::without_id("not an administrator"),
             other => other.message(),
         };
-        app.note_error(&self.0, "administer", path.to_owned(), &why);
+        app.audit_refusal_message(&self.0, "administer", path.to_owned(), &reason);
         Err(refusal.into())
     }
 
     /// Refuses a session without a recent, full sign-in. The operator and API tokens need none.
-    fn require_recent(&self, app: &App, path: &str, message: &'static str) -> Result<(), ApiError> {
+    fn require_recent_sign_in(&self, app: &App, path: &str, message: &'static str) -> Result<(), ApiError> {
         if self.1.as_ref().is_none_or(|session| session.may_grant_privileges(&app.handle.view(), app.now())) {
             return Ok(());
         }
-        app.note_error(&self.0, "administer", path.to_owned(), &AccountFault::SignInAgain.message());
+        app.audit_refusal_message(&self.0, "administer", path.to_owned(), &AccountFault::SignInAgain.message());
         Err(ApiError::new(403, "sign_in_again", message))
     }
 }
@@ -192,7 +196,7 @@ where
     if let Err(refusal) = &answer
         && Q::is_worth_a_line(&answer)
     {
-        app.note_error(&actor, Q::NAME, subject, &refusal.message());
+        app.audit_refusal_message(&actor, Q::NAME, subject, &refusal.message());
     }
     Ok((answer?, receipt))
 }
@@ -222,7 +226,7 @@ fn render_receipt(receipt: &Receipt) -> receipt::Receipt {
 
 /// The view for imports and configurations. A node that is behind its peers may lack objects, import markers and
 /// ownership records. It would then create what an administrator has deleted, and its export would be incomplete.
-fn current_view(app: &App) -> Result<Arc<View>, ApiError> {
+fn require_current_view(app: &App) -> Result<Arc<View>, ApiError> {
     let view = Arc::clone(&app.handle.view());
     if !view.may(Activity::Validate) {
         return Err(ApiError::new(503, "unavailable", "this node is not ready").retryable());

@@ -44,7 +44,7 @@ async fn rename_user(
     Params(wait): Params<WaitParams>,
     Json(NewName { name }): Json<NewName>,
 ) -> Result<Response, ApiError> {
-    apply_change(&app, admin, RenameUser { user: resolve_user(&app, user), name }, &wait.or_brief()).await
+    apply_change(&app, admin, RenameUser { user: resolve_user(&app, user), name }, &wait.or_brief_wait()).await
 }
 
 async fn rename_group(
@@ -54,7 +54,7 @@ async fn rename_group(
     Params(wait): Params<WaitParams>,
     Json(NewName { name }): Json<NewName>,
 ) -> Result<Response, ApiError> {
-    apply_change(&app, admin, RenameGroup { group: group_key(&app, &group), name }, &wait.or_brief()).await
+    apply_change(&app, admin, RenameGroup { group: group_key(&app, &group), name }, &wait.or_brief_wait()).await
 }
 
 /// The key of the group that a request names.

@@ -14,9 +14,9 @@ const ID_PREFIX_DIGITS: usize = 8;
 pub(in crate::http) fn unique_node_name(view: &View, node: NodeId) -> Option<Arc<str>> {
     let record = view.nodes.get(&node)?;
     let is_current = |node: NodeId| node == view.identity.node || view.pinned.contains_key(&node);
-    let counts = |other: NodeId| other != node && (is_current(other) || !is_current(node));
-    let has_namesake = view.nodes.values().any(|other| other.name == record.name && counts(other.node));
-    Some(match has_namesake {
+    let is_relevant = |other: NodeId| other != node && (is_current(other) || !is_current(node));
+    let is_ambiguous = view.nodes.values().any(|other| other.name == record.name && is_relevant(other.node));
+    Some(match is_ambiguous {
         true => format!("{} ({})", record.name, &node.to_string()[..ID_PREFIX_DIGITS]).into(),
         false => record.name.clone(),
     })

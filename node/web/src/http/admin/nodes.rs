@@ -12,7 +12,7 @@ use serde_json::json;
 use symbolon_api::nodes::{self, KnownNode, NodeList};
 use symbolon_api::readiness::Condition;
 use symbolon_api::status::{ClusterStatus, NodeStatus};
-use symbolon_core::admin::{JoinTerms, PeerInfo, PinPeer};
+use symbolon_core::admin::{PeerInfo, PinPeer, SharedClusterSettings};
 use symbolon_core::admission;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::{ml_kem_from_spki_der, p256_from_spki_der};
@@ -20,7 +20,7 @@ use symbolon_core::state::{Membership, View};
 use symbolon_server_base::certificate::SignedCertificateRequest;
 
 use super::members::membership_status;
-use super::recovery::Introducer;
+use super::recovery::PeerIntroducer;
 use super::routing::{Requirement, Routes};
 use super::{Admin, apply_change};
 use crate::http::admin::issuer_url;
@@ -71,7 +71,7 @@ pub(in crate::http) fn peer_info(peer: Peer) -> Result<PeerInfo, ApiError> {
     let inviter = peer.inviter.as_deref().map(|text| der(text).and_then(|bytes| bytes.try_into().ok()));
     let inviter =
         inviter.map(|bytes| bytes.ok_or_else(|| invalid("inviter", "must be 16 bytes in base64url"))).transpose()?;
-    let terms = JoinTerms { cluster: peer.cluster, issuer: peer.issuer, inviter };
+    let terms = SharedClusterSettings { cluster: peer.cluster, issuer: peer.issuer, inviter };
     Ok(PeerInfo { node, gossip_key, kem_key: Box::new(kem_key), address: peer.address, terms })
 }
 
@@ -105,7 +105,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
         false => tokio::time::timeout(REPORT_TIMEOUT, app.handle.gossip_stats()).await.ok().flatten(),
     };
     let view = app.handle.view();
-    let (own, issuer_node) = (view.identity.node, issuer_url::sole_node(&view));
+    let (own, issuer_node) = (view.identity.node, issuer_url::sole_issuer_node(&view));
     let ids: BTreeSet<NodeId> = view.nodes.keys().chain(view.pinned.keys()).chain([&own]).copied().collect();
     let nodes = ids
         .into_iter()
@@ -169,7 +169,7 @@ fn role_warnings(view: &View) -> Vec<Condition> {
 
 async fn pin_peer(
     State(app): State<Arc<App>>,
-    Introducer(admin): Introducer,
+    PeerIntroducer(admin): PeerIntroducer,
     Params(wait): Params<WaitParams>,
     Json(peer): Json<Peer>,
 ) -> Result<Response, ApiError> {

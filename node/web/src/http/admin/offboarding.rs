@@ -20,8 +20,8 @@ use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::{ApiError, App};
 
-const LAST_ADMINISTRATOR: &str = "no administrator remains after the offboarding: appoint another one, if necessary with a command on a node's host";
-const UNCONFIRMED: &str =
+const LAST_ADMIN_WARNING: &str = "no administrator remains after the offboarding: appoint another one, if necessary with a command on a node's host";
+const UNREPLICATED_WARNING: &str =
     "some nodes have not confirmed this change, and follow the previous schedule until they receive it";
 
 pub(super) fn routes() -> Routes {
@@ -72,7 +72,7 @@ async fn offboard(
     Params(wait): Params<WaitParams>,
     Json(body): Json<OffboardingRequest>,
 ) -> Result<Response, ApiError> {
-    let (name, by, wait) = (resolve_user(&app, name), admin.0.clone(), wait.or_brief());
+    let (name, by, wait) = (resolve_user(&app, name), admin.0.clone(), wait.or_brief_wait());
     let ((), receipt) = match body.at.map(Wall::from_seconds) {
         Some(at) => commit_change(&app, admin, ScheduleOffboarding { name: name.clone(), at, by }, &wait).await?,
         None => commit_change(&app, admin, OffboardUser { name: name.clone(), by: by.to_string() }, &wait).await?,
@@ -80,7 +80,7 @@ async fn offboard(
     let view = app.handle.view();
     let is_last = view.is_last_administrator(&name, view.members_of(view.admin_group(), &UserRange::after("")));
     let warnings =
-        is_last.then(|| LAST_ADMINISTRATOR.to_owned()).into_iter().chain(body.at.and(replication_warning(&receipt)));
+        is_last.then(|| LAST_ADMIN_WARNING.to_owned()).into_iter().chain(body.at.and(replication_warning(&receipt)));
     Ok(receipt_response(&receipt, &wait, warnings.reduce(|first, second| format!("{first}; {second}"))))
 }
 
@@ -90,12 +90,12 @@ async fn cancel(
     PathParams(name): PathParams,
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
-    let wait = wait.or_brief();
+    let wait = wait.or_brief_wait();
     let ((), receipt) =
         commit_change(&app, admin, CancelOffboarding { name: resolve_user(&app, name) }, &wait).await?;
     Ok(receipt_response(&receipt, &wait, replication_warning(&receipt)))
 }
 
 fn replication_warning(receipt: &Receipt) -> Option<String> {
-    (receipt.changed && receipt.held_by.len() < receipt.peers).then(|| UNCONFIRMED.to_owned())
+    (receipt.changed && receipt.held_by.len() < receipt.peers).then(|| UNREPLICATED_WARNING.to_owned())
 }

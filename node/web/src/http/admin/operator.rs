@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 use symbolon_api::configuration;
 use symbolon_core::fault::Message;
 use symbolon_core::link::RequestTarget;
-use symbolon_core::login::operator::{self, OperatorProof, PREFLIGHT_HEADER, SCHEME, WINDOW_MS};
+use symbolon_core::login::operator::{self, OperatorProof, PREFLIGHT_HEADER, SCHEME, VALIDITY_WINDOW_MS};
 use symbolon_core::time::Wall;
 use symbolon_server_base::cluster::peer_http::SECRET_HEADER;
 
@@ -24,7 +24,7 @@ use crate::http::peer::secret;
 use crate::http::{ApiError, App};
 
 /// The most signed requests in the replay cache. While it is full, the operator has to wait.
-const MAX_PROOFS: usize = 10_000;
+const REPLAY_CACHE_CAPACITY: usize = 10_000;
 
 /// The error of a node that does not know its own record yet. The request had no effect, so commands repeat it.
 pub const STILL_STARTING: &str = "this node is still starting: try again in a moment";
@@ -41,8 +41,8 @@ impl OperatorReplayCache {
     /// Records a signed request in the replay cache, and refuses a replay.
     fn check_and_insert(&self, proof: OperatorProof, now: Wall) -> Result<(), ApiError> {
         let mut used = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        used.retain(|proof| proof.signed.0 + 2 * WINDOW_MS > now.0);
-        if used.len() >= MAX_PROOFS {
+        used.retain(|proof| proof.signed.0 + 2 * VALIDITY_WINDOW_MS > now.0);
+        if used.len() >= REPLAY_CACHE_CAPACITY {
             return Err(ApiError::new(503, "busy", "too many operator requests within one minute: try again later")
                 .retryable());
         }
@@ -71,15 +71,16 @@ pub(in crate::http) async fn check_operator_signature(
 
 /// Where the secret of the replica link is required, the operator has to prove it too. Otherwise a stolen identity file would be enough to let a node
 /// into the cluster.
-fn check_link_secret(app: &App, headers: &HeaderMap, place: RequestTarget<'_>, body: &[u8]) -> Result<(), ApiError> {
+fn check_link_secret(app: &App, headers: &HeaderMap, target: RequestTarget<'_>, body: &[u8]) -> Result<(), ApiError> {
     let Some(links) = &app.links else { return Ok(()) };
-    let refused = |why: &str| {
-        let message = format!("{why}: this node requires the link secret, so the command must have access to it too");
+    let refused = |reason: &str| {
+        let message =
+            format!("{reason}: this node requires the link secret, so the command must have access to it too");
         ApiError::new(401, "not_the_operator", message)
     };
     let presented = secret::decode_header(headers, SECRET_HEADER);
-    let admitted = links.verify_request(place, presented.as_deref()).map_err(|status| refused(status.name()))?;
-    match admitted.is_none_or(|admitted| Sha256::digest(body)[..] == admitted.digest()) {
+    let verified = links.verify_request(target, presented.as_deref()).map_err(|status| refused(status.name()))?;
+    match verified.is_none_or(|verified| Sha256::digest(body)[..] == verified.digest()) {
         true => Ok(()),
         false => Err(refused("the request body does not match its signed digest")),
     }
@@ -94,7 +95,8 @@ async fn authenticate(app: &App, header: &str, request: Request) -> Result<Reque
         (path, _) if path.starts_with(settings::PATH) => settings::MAX_BODY_BYTES,
         (path, _) if path.starts_with(import::PATH) => import_batches::MAX_BODY_BYTES,
         (path, Some(preflight)) if path.starts_with(configuration::PATH) => {
-            app.proofs.check_and_insert(
+            // The signature covers the body, so a separate signed preflight must authorize buffering a large one.
+            app.operator_replay_cache.check_and_insert(
                 verify(app, preflight, &operator::Request::preflight(node.0, target))?,
                 app.now(),
             )?;
@@ -106,7 +108,8 @@ async fn authenticate(app: &App, header: &str, request: Request) -> Result<Reque
     let signed = operator::Request { node: node.0, method: parts.method.as_str(), target, body: &bytes };
     let proof = verify(app, header, &signed)?;
     check_link_secret(app, &parts.headers, RequestTarget { to: node.0, path: target }, &bytes)?;
-    app.proofs.check_and_insert(proof, app.now())?;
+    // Only verified requests are recorded, so unauthenticated callers cannot fill the replay cache.
+    app.operator_replay_cache.check_and_insert(proof, app.now())?;
     parts.extensions.insert(Operator);
     Ok(Request::from_parts(parts, Body::from(bytes)))
 }
@@ -116,5 +119,6 @@ fn verify(app: &App, header: &str, signed: &operator::Request<'_>) -> Result<Ope
     let key = view.nodes.get(&view.identity.node).and_then(|own| app.crypto.ecdsa.verifying_key(&own.gossip_key));
     let starting = || Message::new("node_starting_try_again", STILL_STARTING, &[]);
     let key = key.ok_or_else(|| ApiError::with_message(503, "unavailable", starting()).retryable())?;
-    operator::verify(header, signed, &*key, app.now()).map_err(|why| ApiError::new(401, "not_the_operator", why))
+    operator::verify(header, signed, &*key, app.now())
+        .map_err(|reason| ApiError::new(401, "not_the_operator", reason))
 }

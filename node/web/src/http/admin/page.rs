@@ -18,8 +18,8 @@ use crate::http::middleware::reply::to_json;
 use crate::http::{ApiError, App};
 
 /// The maximum number of entries in one page of a list.
-pub(super) const MAX_PAGE: usize = 1000;
-pub(super) const DEFAULT_PAGE: usize = 100;
+pub(super) const MAX_PAGE_SIZE: usize = 1000;
+pub(super) const DEFAULT_PAGE_SIZE: usize = 100;
 
 /// A listing yields to other tasks after this many users.
 const USERS_PER_TURN: usize = 128;
@@ -57,7 +57,7 @@ impl FromRequestParts<Arc<App>> for Page {
 impl Page {
     /// How many entries [`Page::respond`] reads: those of the page, and one that shows whether more follow.
     pub(super) fn entries_needed(&self) -> usize {
-        self.query.limit.unwrap_or(DEFAULT_PAGE).min(MAX_PAGE) + 1
+        self.query.limit.unwrap_or(DEFAULT_PAGE_SIZE).min(MAX_PAGE_SIZE) + 1
     }
 
     /// Responds with the first of these entries, which must begin after `query.after`.
@@ -67,7 +67,7 @@ impl Page {
         mut entries: impl Iterator<Item = T>,
     ) -> Response {
         let Pagination { after, limit } = self.query;
-        let page: Vec<T> = entries.by_ref().take(limit.unwrap_or(DEFAULT_PAGE).min(MAX_PAGE)).collect();
+        let page: Vec<T> = entries.by_ref().take(limit.unwrap_or(DEFAULT_PAGE_SIZE).min(MAX_PAGE_SIZE)).collect();
         let next = entries.next().map(|_| match page.last() {
             Some(last) => self.url.with_query(&Pagination { after: last.id().to_owned(), limit }),
             // A link that kept `limit=0` would never advance.

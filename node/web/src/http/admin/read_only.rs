@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use crate::http::ApiError;
 
 /// The read-only fields of one kind of resource.
-pub(super) struct ReadOnly {
+pub(super) struct ReadOnlyFields {
     /// Fields that must have their current value, each with the route that changes it, if any.
     pub(super) fixed: &'static [(&'static str, Option<&'static str>)],
     /// Fields that change without an administrator's request, or as a side effect of the update. They must have their
@@ -15,9 +15,9 @@ pub(super) struct ReadOnly {
     pub(super) copy_marker: Option<&'static str>,
 }
 
-impl ReadOnly {
+impl ReadOnlyFields {
     /// Whether an update is a copy of a response, possibly edited.
-    pub(super) fn is_copy(&self, update: &Map<String, Value>) -> bool {
+    pub(super) fn is_response_copy(&self, update: &Map<String, Value>) -> bool {
         self.copy_marker.is_some_and(|marker| update.contains_key(marker))
     }
 
@@ -31,10 +31,10 @@ impl ReadOnly {
         update: &mut Map<String, Value>,
         current: Option<&Map<String, Value>>,
     ) -> Result<Option<String>, ApiError> {
-        let is_copy = self.is_copy(update);
+        let is_copy = self.is_response_copy(update);
         let mut differs = |name: &str| {
             let sent = update.remove(name);
-            sent.zip(current).is_some_and(|(sent, current)| !is_same(&sent, current.get(name)))
+            sent.zip(current).is_some_and(|(sent, current)| !matches_current(&sent, current.get(name)))
         };
         if let Some((name, route)) = self.fixed.iter().find(|(name, _)| differs(name)) {
             return Err(read_only_error(name, *route));
@@ -61,7 +61,7 @@ pub(super) fn read_only_error(name: &str, route: Option<&str>) -> ApiError {
 }
 
 /// Compares a field with its current value. Responses omit empty lists, and the order of a list has no meaning.
-fn is_same(sent: &Value, current: Option<&Value>) -> bool {
+fn matches_current(sent: &Value, current: Option<&Value>) -> bool {
     let sorted = |items: &[Value]| {
         let mut items: Vec<String> = items.iter().map(Value::to_string).collect();
         items.sort_unstable();

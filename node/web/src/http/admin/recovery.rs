@@ -9,7 +9,7 @@ use hyper::HeaderMap;
 use hyper::http::request::Parts;
 use serde_json::json;
 use symbolon_api::recovery::{DatabaseReview, ResumeRequest};
-use symbolon_core::admin::{AcceptDatabase, DuringBootstrap, RecoveryReview, Resume, bootstrap_view};
+use symbolon_core::admin::{AcceptDatabase, DuringBootstrap, RecoveryReview, ResumeWithoutPeers, bootstrap_view};
 use symbolon_core::login::{OpenSession, Session};
 use symbolon_core::request::try_from_view;
 use symbolon_core::state::RecoveryMark;
@@ -23,7 +23,7 @@ use crate::http::{ApiError, App};
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/database/accept")
-        .post(accept_database, Requirement::NO_TOKEN, |op| {
+        .post(accept_database, Requirement::NO_API_TOKEN, |op| {
             op.summary(
                 "Accepts this node's unconfirmed database as authoritative, and revokes all sessions, grants, \
                  links and keys.",
@@ -32,7 +32,7 @@ pub(super) fn routes() -> Routes {
             .returns::<DatabaseReview>(200)
         })
         .at("/api/admin/database/resume")
-        .post(resume, Requirement::NO_TOKEN, |op| {
+        .post(resume, Requirement::NO_API_TOKEN, |op| {
             op.summary("Stops waiting for unreachable peers after a long absence or a restore.")
                 .body::<ResumeRequest>(json!({ "peer": "n2" }))
                 .errors(&[404])
@@ -45,7 +45,7 @@ async fn resume(
     admin: Admin,
     Json(ResumeRequest { peer }): Json<ResumeRequest>,
 ) -> Result<Response, ApiError> {
-    apply_change(&app, admin, Resume { peer }, &WaitParams::default()).await
+    apply_change(&app, admin, ResumeWithoutPeers { peer }, &WaitParams::default()).await
 }
 
 async fn accept_database(
@@ -69,17 +69,17 @@ pub(in crate::http) fn bootstrap_session(app: &App, headers: &HeaderMap) -> Opti
 }
 
 /// A caller who may introduce peers to this node: an administrator, or the owner of a [`bootstrap_session`].
-pub(super) struct Introducer(pub(super) Admin);
+pub(super) struct PeerIntroducer(pub(super) Admin);
 
-impl FromRequestParts<Arc<App>> for Introducer {
+impl FromRequestParts<Arc<App>> for PeerIntroducer {
     type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Introducer, ApiError> {
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<PeerIntroducer, ApiError> {
         let Some(session) = bootstrap_session(app, &parts.headers) else {
-            return Admin::from_request_parts(parts, app).await.map(Introducer);
+            return Admin::from_request_parts(parts, app).await.map(PeerIntroducer);
         };
         SameOrigin::from_request_parts(parts, app).await?;
         input::reject_unexpected(parts)?;
-        Ok(Introducer(Admin::from_session(&session)))
+        Ok(PeerIntroducer(Admin::from_session(&session)))
     }
 }

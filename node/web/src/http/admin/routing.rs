@@ -15,7 +15,7 @@ use crate::http::openapi::{DraftOperation, Operation};
 pub(in crate::http) struct Requirement {
     permissions: Permissions,
     /// If every session must be recent, whatever the policies are: the error message for one that is not.
-    pub(in crate::http) recent: Option<&'static str>,
+    pub(in crate::http) stale_session_error: Option<&'static str>,
 }
 
 #[derive(Clone, Copy)]
@@ -25,9 +25,9 @@ enum Permissions {
     OfTarget(Guard),
 }
 
-pub(super) const SETTINGS_NOT_RECENT: &str =
+pub(super) const SETTINGS_REAUTH_MESSAGE: &str =
     "settings can be changed only within 15 minutes of a full sign-in: sign in again";
-pub(super) const BROWSER_NOT_RECENT: &str = "a browser session can make changes only within 15 minutes of a full \
+pub(super) const BROWSER_REAUTH_MESSAGE: &str = "a browser session can make changes only within 15 minutes of a full \
     sign-in, including any second factor: sign in again, or use /api/auth/login";
 
 impl Requirement {
@@ -42,37 +42,37 @@ impl Requirement {
     pub(super) const NODES: Requirement = Requirement::fixed(&[Permission::Granted(TokenGrant::Nodes)]);
     pub(super) const ADMINISTRATORS: Requirement =
         Requirement::fixed(&[Permission::Granted(TokenGrant::Administrators)]);
-    pub(super) const NO_TOKEN: Requirement = Requirement::fixed(&[Permission::Never]);
+    pub(super) const NO_API_TOKEN: Requirement = Requirement::fixed(&[Permission::Never]);
     /// A token outlives the session that creates it.
-    pub(super) const ISSUE_TOKENS: Requirement = Requirement::NO_TOKEN.and_recent(
+    pub(super) const ISSUE_TOKENS: Requirement = Requirement::NO_API_TOKEN.and_recent_sign_in(
         "API tokens can be created or transferred only within 15 minutes of a full sign-in: sign in again",
     );
     /// Settings decide who can sign in, and where reset links are sent.
     pub(super) const SECTION: Requirement =
         Requirement::for_target(Guard::By(|view, name, _| view.section_permissions(name)))
-            .and_recent(SETTINGS_NOT_RECENT);
+            .and_recent_sign_in(SETTINGS_REAUTH_MESSAGE);
     pub(super) const ALL_SECTIONS: Requirement = Requirement::fixed(&[
         Permission::Granted(TokenGrant::Settings),
         Permission::Granted(TokenGrant::Administrators),
     ])
-    .and_recent(SETTINGS_NOT_RECENT);
+    .and_recent_sign_in(SETTINGS_REAUTH_MESSAGE);
 
     const fn fixed(permissions: &'static [Permission]) -> Requirement {
-        Requirement { permissions: Permissions::Fixed(permissions), recent: None }
+        Requirement { permissions: Permissions::Fixed(permissions), stale_session_error: None }
     }
 
     pub(super) const fn for_target(guard: Guard) -> Requirement {
-        Requirement { permissions: Permissions::OfTarget(guard), recent: None }
+        Requirement { permissions: Permissions::OfTarget(guard), stale_session_error: None }
     }
 
     /// Also requires a recent sign-in with all factors. The console does so for secrets, links for other users,
     /// settings and roles.
     pub(in crate::http) const fn with_fresh_sign_in(self) -> Requirement {
-        self.and_recent(BROWSER_NOT_RECENT)
+        self.and_recent_sign_in(BROWSER_REAUTH_MESSAGE)
     }
 
-    const fn and_recent(self, message: &'static str) -> Requirement {
-        Requirement { recent: Some(message), ..self }
+    const fn and_recent_sign_in(self, message: &'static str) -> Requirement {
+        Requirement { stale_session_error: Some(message), ..self }
     }
 
     /// `target` is the request's first path parameter.
@@ -122,11 +122,11 @@ impl Routes {
     pub(super) fn put_and_patch<T>(
         self,
         handler: impl Endpoint<T>,
-        need: Requirement,
+        requirement: Requirement,
         describe: impl Fn(DraftOperation) -> Operation + Copy + 'static,
     ) -> Routes {
         let alias = move |op| describe(op).summary("Equivalent to PUT.");
-        self.put(handler.clone(), need, describe).patch(handler, need, alias)
+        self.put(handler.clone(), requirement, describe).patch(handler, requirement, alias)
     }
 
     pub(super) fn merge(mut self, other: Routes) -> Routes {

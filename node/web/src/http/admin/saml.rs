@@ -23,7 +23,7 @@ use crate::http::openapi::response;
 use crate::http::{ApiError, App};
 use crate::recipes::protocols::merge_metadata;
 
-const METADATA: &str = "saml_metadata";
+const METADATA_FIELD: &str = "saml_metadata";
 
 pub(super) fn routes() -> Routes {
     Routes::new()
@@ -57,12 +57,12 @@ pub(super) fn routes() -> Routes {
 
 /// Replaces the `saml_metadata` document in a client's profile with its fields. Fields in the profile take precedence.
 pub(super) fn import_metadata(profile: &mut Map<String, Value>, stored: Option<&Client>) -> Result<(), Refusal> {
-    let document = match profile.remove(METADATA) {
+    let document = match profile.remove(METADATA_FIELD) {
         None | Some(Value::Null) => return Ok(()),
         Some(Value::String(document)) => document,
-        Some(_) => return Err(Refusal::invalid(METADATA, "must be a string")),
+        Some(_) => return Err(Refusal::invalid(METADATA_FIELD, "must be a string")),
     };
-    merge_metadata(profile, &document, &json!(stored)).map_err(|problem| Refusal::invalid(METADATA, problem))
+    merge_metadata(profile, &document, &json!(stored)).map_err(|problem| Refusal::invalid(METADATA_FIELD, problem))
 }
 
 /// The warning about attributes that an app requests and does not receive.

@@ -8,13 +8,13 @@ use axum::response::{IntoResponse, Response};
 use symbolon_api::sessions::{AuthorizedApp, BrowserSession, RevokedSessions, SessionList};
 use symbolon_core::admin::{EndAppAccess, EndListedSession, EndSession, EndSessions, RevokeEverything};
 use symbolon_core::oauth::RevokeConsent;
-use symbolon_core::state::{ListedApp, ListedSession, MAX_LISTED};
+use symbolon_core::state::{ListedApp, ListedSession, MAX_LISTED_PER_USER};
 
 use super::routing::{Requirement, Routes, describe_action};
 use super::users::resolve_user;
 use super::{Admin, apply_change, commit_change, not_found, receipt_response, with_receipt};
 use crate::http::login::browsers;
-use crate::http::login::session::session_id;
+use crate::http::login::session::decode_session_id;
 use crate::http::middleware::read::{Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::openapi::response;
@@ -53,7 +53,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin, PathParams(user): PathParam
     view.user(&user).ok_or_else(|| not_found("user", &user))?;
     let sessions: Vec<_> = view.sessions_of(&user, now).iter().map(render_session).collect();
     let apps = view.apps_of(&user, now).iter().map(render_app).collect();
-    Ok(to_json(SessionList { truncated: sessions.len() >= MAX_LISTED, sessions, apps }).into_response())
+    Ok(to_json(SessionList { truncated: sessions.len() >= MAX_LISTED_PER_USER, sessions, apps }).into_response())
 }
 
 fn render_session(session: &ListedSession) -> BrowserSession {
@@ -84,7 +84,7 @@ async fn end_cluster_sessions(
     admin: Admin,
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
-    let (administrators, receipt) = commit_change(&app, admin, RevokeEverything, &wait.or_brief()).await?;
+    let (administrators, receipt) = commit_change(&app, admin, RevokeEverything, &wait.or_brief_wait()).await?;
     Ok(with_receipt(RevokedSessions { administrators }, &receipt))
 }
 
@@ -108,13 +108,14 @@ async fn end_listed_session(
 ) -> Result<Response, ApiError> {
     let sid = parse_session_id(&sid)?;
     let response =
-        apply_change(&app, admin, EndListedSession { user: resolve_user(&app, user), sid }, &wait.or_brief()).await?;
+        apply_change(&app, admin, EndListedSession { user: resolve_user(&app, user), sid }, &wait.or_brief_wait())
+            .await?;
     app.notify_logout(sid);
     Ok(response)
 }
 
 fn parse_session_id(path: &str) -> Result<[u8; 16], ApiError> {
-    session_id(path).ok_or_else(|| ApiError::new(400, "invalid", "a session ID must be 32 hexadecimal digits"))
+    decode_session_id(path).ok_or_else(|| ApiError::new(400, "invalid", "a session ID must be 32 hexadecimal digits"))
 }
 
 async fn end_user_sessions(
@@ -123,7 +124,7 @@ async fn end_user_sessions(
     PathParams(user): PathParams,
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
-    let (user, wait) = (resolve_user(&app, user), wait.or_brief());
+    let (user, wait) = (resolve_user(&app, user), wait.or_brief_wait());
     let ((), receipt) = commit_change(&app, admin, EndSessions { user: user.clone() }, &wait).await?;
     app.notify_user_logout(&user);
     // This is not an error, because the user may have been added on a node whose changes have not arrived yet.
@@ -138,7 +139,7 @@ async fn remove_access(
     PathParams((user, client)): PathParams<(String, String)>,
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
-    let (user, wait) = (resolve_user(&app, user), wait.or_brief());
+    let (user, wait) = (resolve_user(&app, user), wait.or_brief_wait());
     app.handle.view().user(&user).ok_or_else(|| not_found("user", &user))?;
     apply_change(&app, admin, EndAppAccess(RevokeConsent { user, client }), &wait).await
 }

@@ -157,7 +157,7 @@ pub(in crate::http) async fn remove(
     if app.handle.view().is_overridden(&section) && app.handle.view().section(&section).is_none() {
         return Err(overridden_error());
     }
-    Ok(commit_change(app, admin, RemoveSettings { section }, &wait.or_brief()).await?.1)
+    Ok(commit_change(app, admin, RemoveSettings { section }, &wait.or_brief_wait()).await?.1)
 }
 
 async fn save_all(
@@ -167,7 +167,7 @@ async fn save_all(
     same_users: bool,
     wait: &WaitParams,
 ) -> Result<Receipt, ApiError> {
-    let saved = commit_change(app, admin, SaveSettings { updates, same_users }, &wait.or_brief()).await;
+    let saved = commit_change(app, admin, SaveSettings { updates, same_users }, &wait.or_brief_wait()).await;
     saved.map(|((), receipt)| receipt).map_err(|error| {
         let code = match error.reason.field.as_deref() {
             Some(SaveSettings::UNCONFIRMED) => "same_users_required",

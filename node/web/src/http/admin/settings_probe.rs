@@ -93,14 +93,14 @@ async fn check_with_timeout(
         }
     };
     let seconds = TIMEOUT.as_secs();
-    let late = |_| match candidate.mail() {
+    let timed_out = |_| match candidate.mail() {
         Some(_) => Err(format!(
             "the mail server did not respond within {seconds} s: check mail.server, and use smtps:// if its port \
              expects TLS"
         )),
         None => Err(format!("no response within {seconds} s")),
     };
-    let outcome = tokio::time::timeout(TIMEOUT, checks).await.unwrap_or_else(late);
+    let outcome = tokio::time::timeout(TIMEOUT, checks).await.unwrap_or_else(timed_out);
     let mut report = outcome.unwrap_or_else(|problem| single_result(Err(problem)));
     let secrets = secrets_to_redact(candidate);
     report.lines.iter_mut().for_each(|line| *line = sanitize_message(line, &secrets));
@@ -123,7 +123,7 @@ async fn check_mail(app: &App, mail: &MailSettings, to: Option<String>) -> Resul
             None => app.mailer.try_once(message).await,
         };
         let accepted = |reply| format!("the mail server accepted a test email for {to}: {reply}");
-        report.add(sent.map(accepted).map_err(|unsent| unsent.problem));
+        report.add(sent.map(accepted).map_err(|error| error.problem));
     }
     Ok(report)
 }

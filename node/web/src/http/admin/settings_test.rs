@@ -57,9 +57,9 @@ pub(in crate::http) async fn test_section(
     section: &str,
     body: SettingsTestBody,
 ) -> Result<SettingsTestResult, ApiError> {
-    let filled =
+    let non_empty =
         |text: &Option<String>| text.as_deref().map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
-    let (to, user) = (filled(&body.to), filled(&body.user));
+    let (to, user) = (non_empty(&body.to), non_empty(&body.user));
     check_options(section, to.as_deref(), user.as_deref())?;
     if section == policies::SECTION {
         return policies::preview_policies(app, body.values).await;
@@ -73,9 +73,10 @@ pub(in crate::http) async fn test_section(
         false => Some(settings::resolve_update(app, section, &body.values, UpdateMode::Patch)?),
     };
     let candidate = candidate.map(|candidate| String::from_utf8_lossy(&candidate.to_bytes()).into_owned());
+    // The request omits `to`, so that only this node sends the test email.
     let request = ProbeRequest { section: section.to_owned(), candidate, tests_current, user };
-    let question = Arc::new(Zeroizing::new(serde_json::to_vec(&request).expect("strings can be encoded")));
-    if question.len() > MAX_QUERY_BYTES {
+    let query = Arc::new(Zeroizing::new(serde_json::to_vec(&request).expect("strings can be encoded")));
+    if query.len() > MAX_QUERY_BYTES {
         return Err(ApiError::new(
             400,
             "invalid",
@@ -86,7 +87,7 @@ pub(in crate::http) async fn test_section(
     let capability = SectionName::parse(section).map_or(Capability::SETTINGS, |name| name.capability());
     let mut tests = JoinSet::new();
     for member in app.members.other_members() {
-        tests.spawn(test_member(app.clone(), member, capability, question.clone()));
+        tests.spawn(test_member(app.clone(), member, capability, query.clone()));
     }
     let own = node_test_result(app, view.identity.node, Ok(settings_probe::run(app, &request, to).await));
     let mut nodes = tests.join_all().await;
@@ -118,16 +119,16 @@ async fn test_member(
     app: Arc<App>,
     member: NodeId,
     capability: Capability,
-    question: Arc<Zeroizing<Vec<u8>>>,
+    query: Arc<Zeroizing<Vec<u8>>>,
 ) -> NodeTestResult {
     // An older build would reject a large query before it reads the kind, and has no use for the secrets in it.
     let view = app.members.view();
     if view.nodes.get(&member).is_some_and(|record| !record.capabilities.contains(&capability)) {
         return node_test_result(&app, member, Err(PeerQueryError::Older));
     }
-    let answer = tokio::time::timeout(MEMBER_TIMEOUT, app.members.send_query(member, KIND, &question)).await;
-    let late = |_| Err(PeerQueryError::Lost(format!("no response within {} s", MEMBER_TIMEOUT.as_secs())));
-    let report = answer.unwrap_or_else(late).and_then(|answer| {
+    let answer = tokio::time::timeout(MEMBER_TIMEOUT, app.members.send_query(member, KIND, &query)).await;
+    let timed_out = |_| Err(PeerQueryError::Lost(format!("no response within {} s", MEMBER_TIMEOUT.as_secs())));
+    let report = answer.unwrap_or_else(timed_out).and_then(|answer| {
         serde_json::from_slice(&answer)
             .map_err(|problem| PeerQueryError::Refused(format!("the node's response is invalid: {problem}")))
     });

@@ -22,7 +22,7 @@ use zeroize::Zeroizing;
 use super::conditional::with_etag;
 use super::names::{aliases, current_name, group_key, group_keys};
 use super::page::{Page, render_users};
-use super::read_only::ReadOnly;
+use super::read_only::ReadOnlyFields;
 use super::routing::{Requirement, Routes, describe_action};
 use super::{Admin, apply_change, commit_change, not_found, receipt_response, with_warning};
 use crate::http::middleware::error::no_store;
@@ -31,7 +31,7 @@ use crate::http::middleware::reply::{to_fields, to_json};
 use crate::http::openapi::{DraftOperation, response, schema_ref};
 use crate::http::{ApiError, App};
 
-const READ_ONLY: ReadOnly = ReadOnly {
+const READ_ONLY: ReadOnlyFields = ReadOnlyFields {
     fixed: &[
         ("sub", None),
         ("disabled", Some("/api/admin/users/{name}/disabled")),
@@ -155,7 +155,8 @@ pub(super) fn render(view: &View, name: &str) -> Option<UserResponse> {
         sub: view.public_subject(name, user.sub),
         disabled: user.is_disabled,
         has_password: view.credential(name).is_some_and(|credential| !credential.is_in_directory()),
-        imported_password_hash: foreign_hash::scheme_of(view, name).map(|scheme| scheme.name().to_owned()),
+        imported_password_hash: foreign_hash::imported_password_scheme(view, name)
+            .map(|scheme| scheme.name().to_owned()),
         has_second_factor: view.has_second_factor(name),
         passkeys: view.passkeys(name).len(),
         current_groups: Some(current_groups).filter(|current| *current != groups),
@@ -216,11 +217,11 @@ async fn edit_user(
     Params(wait): Params<WaitParams>,
     Json(mut fields): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
-    let (id, wait) = (resolve_user(&app, name.clone()), wait.or_brief());
-    let shown = app.handle.view().user_name(&id).to_owned();
+    let (id, wait) = (resolve_user(&app, name.clone()), wait.or_brief_wait());
+    let current_name = app.handle.view().user_name(&id).to_owned();
     if fields
         .get("username")
-        .is_some_and(|other| !other.is_null() && [&name, &id, &shown].iter().all(|own| *other != **own))
+        .is_some_and(|other| !other.is_null() && [&name, &id, &current_name].iter().all(|own| *other != **own))
     {
         let message = "username: to rename the user, append /name to this path; to change group memberships, use \
              /api/admin/users/{name}/groups/{group}";
@@ -228,11 +229,13 @@ async fn edit_user(
     }
     let current = render(&app.handle.view(), &id);
     let outdated = READ_ONLY.strip_from(&mut fields, current.as_ref().map(to_fields).as_ref())?;
-    let named = ["password", "password_hash"].into_iter().find(|name| fields.contains_key(*name));
+    let password_field = ["password", "password_hash"].into_iter().find(|name| fields.contains_key(*name));
     let body: UserBody = serde_path_to_error::deserialize(Value::Object(fields))
         .map_err(|error| ApiError::new(400, "invalid", error.to_string()))?;
     let password = parse_password(&body)?;
-    if let Some(field) = named.filter(|_| password.is_none() && current.is_some_and(|user| user.has_password)) {
+    if let Some(field) =
+        password_field.filter(|_| password.is_none() && current.is_some_and(|user| user.has_password))
+    {
         let problem = format!("{field}: a password cannot be removed; set a new one, or omit this field");
         return Err(ApiError::new(400, "invalid", problem).with_field(field));
     }
@@ -258,7 +261,7 @@ async fn remove(
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let name = resolve_user(&app, name);
-    reduce_access(&app, admin, DeleteUser { name: name.clone() }, &name, &wait.or_brief()).await
+    reduce_access(&app, admin, DeleteUser { name: name.clone() }, &name, &wait.or_brief_wait()).await
 }
 
 async fn disable_user(
@@ -268,7 +271,7 @@ async fn disable_user(
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let name = resolve_user(&app, name);
-    reduce_access(&app, admin, SetDisabled { name: name.clone(), disabled: true }, &name, &wait.or_brief()).await
+    reduce_access(&app, admin, SetDisabled { name: name.clone(), disabled: true }, &name, &wait.or_brief_wait()).await
 }
 
 async fn enable_user(
@@ -286,7 +289,7 @@ async fn reset_factors(
     PathParams(name): PathParams,
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
-    apply_change(&app, admin, ResetFactors { name: resolve_user(&app, name) }, &wait.or_brief()).await
+    apply_change(&app, admin, ResetFactors { name: resolve_user(&app, name) }, &wait.or_brief_wait()).await
 }
 
 async fn invite_user(
@@ -319,13 +322,14 @@ async fn make_link(
         create_password_link(app, admin, &user, purpose, by_mail.mail != Some(false)).await?;
     let link = PasswordLink { username: user, link: address, expires: expires.seconds(), mailed_to };
     let mut response = (StatusCode::CREATED, to_json(link)).into_response();
+    // The link grants access to the account, so it must not be cached.
     no_store(response.headers_mut());
     Ok(response)
 }
 
 /// A new invitation or reset link, as returned to its creator.
 pub(in crate::http) struct IssuedLink {
-    /// `None` if the maker may not see the link.
+    /// `None` if the link's creator may not see it.
     pub(in crate::http) address: Option<Zeroizing<String>>,
     pub(in crate::http) expires: Wall,
     pub(in crate::http) mailed_to: Option<String>,
@@ -345,25 +349,27 @@ pub(in crate::http) async fn create_password_link(
     let subject = question().subject();
     let (link, _) = commit_change(app, admin.clone(), question(), &WaitParams::default()).await?;
     let link = link.ok_or(LoginFault::NotReady)?;
-    let is_helper = match &actor {
+    let is_help_desk = match &actor {
         Actor::ApiToken(token) => token.check(Permission::Change).is_err(),
-        other => other.user().is_some_and(|maker| !app.handle.view().is_admin(maker)),
+        other => other.user().is_some_and(|creator| !app.handle.view().is_admin(creator)),
     };
-    let email = app.address_for_links(user);
-    let unsent = if by_mail && email.is_some() { InvitationDelivery::Failed } else { InvitationDelivery::Link };
+    let email = app.link_recipient_email(user);
+    let fallback = if by_mail && email.is_some() { InvitationDelivery::Failed } else { InvitationDelivery::Link };
     let mailed_to = match email {
-        Some(email) if is_helper => {
+        Some(email) if is_help_desk => {
             let sent = app.mail_help_desk_link(question(), &email).await;
-            sent.inspect_err(|error| app.note_error(&actor, MakeLink::NAME, subject.clone(), &error.reason))?;
+            sent.inspect_err(|error| {
+                app.audit_refusal_message(&actor, MakeLink::NAME, subject.clone(), &error.reason)
+            })?;
             Some(email)
         }
         // An administrator sees the link in any case, and can hand it over if the mail is not sent.
         Some(email) if by_mail => app.mail_link(question(), &email).await.ok().map(|()| email),
         Some(_) | None => None,
     };
-    let address = Some(link.address).filter(|_| !is_helper || mailed_to.is_none());
+    let address = Some(link.address).filter(|_| !is_help_desk || mailed_to.is_none());
     if purpose == LinkPurpose::Invitation {
-        let delivery = if mailed_to.is_some() { InvitationDelivery::Queued } else { unsent };
+        let delivery = if mailed_to.is_some() { InvitationDelivery::Queued } else { fallback };
         let record = RecordInvitation { like: question(), address: mailed_to.clone(), delivery };
         // The link is valid without its record.
         if let Err(error) = commit_change(app, admin, record, &WaitParams::default()).await {
@@ -393,7 +399,7 @@ async fn remove_from_group(
 ) -> Result<Response, ApiError> {
     let user = resolve_user(&app, user);
     let question = SetMembership { user: user.clone(), group: group_key(&app, &group), belongs: false };
-    reduce_access(&app, admin, question, &user, &wait.or_brief()).await
+    reduce_access(&app, admin, question, &user, &wait.or_brief_wait()).await
 }
 
 /// Applies a change that reduces a user's access. The response warns if no administrator remains.

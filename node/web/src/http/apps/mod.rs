@@ -29,7 +29,7 @@ pub(super) fn connection(app: &App, view: &View, id: &str, client: &Client) -> A
         issuer: view.config.issuer.trim_end_matches('/').to_owned(),
         nodes: members.into_iter().map(|(_, address)| address.to_owned()).collect(),
         ca: private_ca(app, client.protocol()),
-        facts: node_values(app, view, id, client),
+        facts: node_recipe_values(app, view, id, client),
     }
 }
 
@@ -37,7 +37,7 @@ pub(super) fn connection(app: &App, view: &View, id: &str, client: &Client) -> A
 pub(super) fn private_ca(app: &App, protocol: AppProtocol) -> Option<String> {
     // Forward auth and LDAP connect to the nodes themselves. Other apps see the certificate of a proxy, if there is one.
     let sees_node =
-        matches!(protocol, AppProtocol::ForwardAuth | AppProtocol::Ldap) || app.callers.proxies.is_empty();
+        matches!(protocol, AppProtocol::ForwardAuth | AppProtocol::Ldap) || app.trusted_proxies.proxies.is_empty();
     // LDAP clients connect by each node's own name, which the ACME certificate may lack.
     let has_acme =
         protocol != AppProtocol::Ldap && ops::acme_state(app).is_some_and(|acme| acme.settings.has_acme_issuer());
@@ -47,12 +47,12 @@ pub(super) fn private_ca(app: &App, protocol: AppProtocol) -> Option<String> {
 /// The values for an app's settings that only a node knows, such as a listener's port or a signing certificate. They
 /// become [`Connection::facts`](crate::recipes::protocols::Connection::facts) in the CLI and the console, and must not
 /// contain secrets.
-fn node_values(app: &App, view: &View, id: &str, client: &Client) -> RecipeValues {
+fn node_recipe_values(app: &App, view: &View, id: &str, client: &Client) -> RecipeValues {
     match client.protocol() {
         AppProtocol::OpenId => RecipeValues::new(),
-        AppProtocol::ForwardAuth => forward_auth::node_values(app, view, id, client),
-        AppProtocol::Ldap => ldap::node_values(app, view, id, client),
-        AppProtocol::Saml => saml::node_values(app, view, id, client),
-        AppProtocol::Mcp => mcp::node_values(app, view, id, client),
+        AppProtocol::ForwardAuth => forward_auth::node_recipe_values(app, view, id, client),
+        AppProtocol::Ldap => ldap::node_recipe_values(app, view, id, client),
+        AppProtocol::Saml => saml::node_recipe_values(app, view, id, client),
+        AppProtocol::Mcp => mcp::node_recipe_values(app, view, id, client),
     }
 }

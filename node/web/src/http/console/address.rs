@@ -50,7 +50,7 @@ struct AddressPage<'a> {
     nodes: Vec<NodeIssuer>,
     /// The address of this node, if other machines cannot reach that address.
     only_here: Option<&'a str>,
-    /// What was typed as the new address, and what is wrong with it.
+    /// The new issuer URL as it was entered.
     typed: String,
     problem: Option<SafeHtml<'a>>,
     /// The new issuer URL, if the input is valid.
@@ -67,8 +67,8 @@ struct NodeIssuer {
 
 impl AddressPage<'_> {
     /// Whether some nodes have a different issuer than this node.
-    fn differ(&self) -> bool {
-        self.nodes.iter().filter_map(|node| node.named.as_ref()).any(|named| named.issuer != self.issuer)
+    fn issuers_differ(&self) -> bool {
+        self.nodes.iter().filter_map(|node| node.named.as_ref()).any(|setting| setting.issuer != self.issuer)
     }
 }
 
@@ -80,10 +80,10 @@ impl NodeIssuer {
 
     /// The commands to run on the node's machine, or the line to put where its environment is set.
     fn commands(&self, new: &str) -> Option<String> {
-        let place = &self.named.as_ref()?.place;
-        Some(match &place.variable {
+        let location = &self.named.as_ref()?.place;
+        Some(match &location.variable {
             Some(variable) => format!("{variable}={new}"),
-            None => edit_commands(place, new),
+            None => edit_commands(location, new),
         })
     }
 }
@@ -104,6 +104,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
     let (view, text) = (console.view(), &console.app.text);
     let typed = query_param(&query, "new").unwrap_or_default().trim().to_owned();
+    // The URL is inserted into shell commands without escaping.
     let is_plain =
         |address: &String| address.bytes().all(|byte| byte.is_ascii_alphanumeric() || b":/.-_[]".contains(&byte));
     let (new, problem) = match parse_issuer(&typed, console.app.over_tls) {
@@ -112,7 +113,8 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
         Err(SetupError::Insecure) => (None, Some(text.setup.insecure())),
         Ok(_) | Err(_) => (None, Some(text.setup.wrong_address())),
     };
-    let providers = view.upstreams().map(|one| if one.title.is_empty() { &one.name } else { &one.title });
+    let providers =
+        view.upstreams().map(|provider| if provider.title.is_empty() { &provider.name } else { &provider.title });
     let issuer = view.config.issuer.as_str();
     render(&AddressPage {
         frame: console.frame(MenuItem::Advanced, &query),
@@ -149,8 +151,8 @@ async fn node_issuers(app: &Arc<App>) -> Vec<NodeIssuer> {
     let name = |id: NodeId| view.nodes.get(&id).map_or_else(|| id.to_string(), |node| node.name.to_string());
     let mut nodes: Vec<NodeIssuer> = responses
         .into_iter()
-        .map(|(id, named)| NodeIssuer { name: name(id), mark: format!("node-{id}"), named })
+        .map(|(id, setting)| NodeIssuer { name: name(id), mark: format!("node-{id}"), named: setting })
         .collect();
-    nodes.sort_by(|one, other| one.name.cmp(&other.name));
+    nodes.sort_by(|provider, other| provider.name.cmp(&other.name));
     nodes
 }

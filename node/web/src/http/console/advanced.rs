@@ -122,6 +122,7 @@ fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPag
         *apps.entry(scope).or_default() += 1;
     }
     let apps = |name: &str| apps.get(name).copied().unwrap_or_default();
+    // One extra row shows whether there is another page.
     let mut scopes: Vec<ScopeRow<'_>> = view
         .all::<Scope>(&after)
         .take(SCOPES_PER_PAGE + 1)
@@ -140,7 +141,7 @@ fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPag
     keys.sort_by(|one, other| (&one.node, &one.until).cmp(&(&other.node, &other.until)));
     let frame = console.frame(MenuItem::Advanced, query);
     let issuer = &view.config.issuer;
-    let basis = snapshot(view, &scope).baseline();
+    let basis = form_snapshot(view, &scope).baseline();
     AdvancedPage { frame, basis, issuer, scopes, next, scope, description, problem: String::new(), keys, from, to }
 }
 
@@ -155,15 +156,17 @@ fn render_key(view: &View, key: &TokenKey, from: Wall, now: Wall, to: Wall) -> S
     };
     let percent =
         |at: Wall| 100.0 * at.0.clamp(from.0, to.0).saturating_sub(from.0) as f64 / (to.0 - from.0).max(1) as f64;
-    let part = |class, begins: Wall, ends: Wall| KeyPhase {
+    let phase = |class, begins: Wall, ends: Wall| KeyPhase {
         class,
         from: format!("{:.2}", percent(begins)),
         width: format!("{:.2}", percent(ends) - percent(begins)),
     };
-    let life = match stage {
-        DisplayedKeyStage::Active => vec![part("signs", published.published, now), part("plan", now, ends.max(now))],
-        DisplayedKeyStage::Upcoming => vec![part("plan", now, ends.max(now))],
-        DisplayedKeyStage::Retiring => vec![part("tail", published.published, until.unwrap_or(now))],
+    let phases = match stage {
+        DisplayedKeyStage::Active => {
+            vec![phase("signs", published.published, now), phase("plan", now, ends.max(now))]
+        }
+        DisplayedKeyStage::Upcoming => vec![phase("plan", now, ends.max(now))],
+        DisplayedKeyStage::Retiring => vec![phase("tail", published.published, until.unwrap_or(now))],
         DisplayedKeyStage::Withdrawn => Vec::new(),
     };
     SigningKeyRow {
@@ -173,7 +176,7 @@ fn render_key(view: &View, key: &TokenKey, from: Wall, now: Wall, to: Wall) -> S
         algorithm: published.algorithm().name(),
         stage,
         until,
-        life,
+        life: phases,
         now: format!("{:.2}", percent(now)),
     }
 }
@@ -199,7 +202,7 @@ impl SigningKeyRow {
     }
 }
 
-fn snapshot(view: &View, scope: &str) -> Snapshot {
+fn form_snapshot(view: &View, scope: &str) -> Snapshot {
     let stored = view.get::<Scope>(scope);
     Snapshot::default()
         .with_subject(scope, stored.is_some())
@@ -212,7 +215,7 @@ async fn submit_scope(console: Console, request: Request) -> Result<Response, Ap
     let scope = form.get("scope").unwrap_or_default().trim();
     let (object, save) =
         (EditTarget::Plain(scope_collection()?, scope.to_owned()), |edit| save_scope(&console, edit));
-    Ok(edit_form::submit(&console.app, &form, object, |view| Some(snapshot(view, scope)), save).await)
+    Ok(edit_form::submit(&console.app, &form, object, |view| Some(form_snapshot(view, scope)), save).await)
 }
 
 async fn save_scope(console: &Console, edit: Arc<SaveAttempt>) -> Result<Response, ApiError> {
@@ -221,7 +224,7 @@ async fn save_scope(console: &Console, edit: Arc<SaveAttempt>) -> Result<Respons
     let fields = json!({ "description": description });
     let question = PutItem { kind: scope_collection()?, id: scope.clone(), fields };
     Ok(match console.save(&edit, question).await {
-        Ok((_, receipt)) => console.redirect_done(PAGE, "saved", &receipt),
+        Ok((_, receipt)) => console.redirect_with_notice(PAGE, "saved", &receipt),
         Err(error) => {
             let (problem, basis) = (error.message, edit.basis.clone());
             reject_form(&AdvancedPage { scope, description, problem, basis, ..build_page(console, &edit.view, "") })
@@ -245,7 +248,7 @@ async fn confirm_delete(console: Console, Path(id): Path<String>) -> Response {
     render(&ConfirmPage {
         headline: text.delete_scope(id.as_str()).to_string(),
         leads: vec![text.delete_lead().to_string()],
-        action: format!("{PAGE}/scopes/{}/delete", super::audit_format::url_safe(&id)),
+        action: format!("{PAGE}/scopes/{}/delete", super::audit_format::encode_path_segment(&id)),
         button: text.delete().to_string(),
         frame,
     })
@@ -254,13 +257,13 @@ async fn confirm_delete(console: Console, Path(id): Path<String>) -> Response {
 async fn delete(console: Console, Path(id): Path<String>) -> Result<Response, ApiError> {
     let (_, receipt) =
         console.apply_change(RemoveItem { kind: scope_collection()?, id }, &WaitParams::default()).await?;
-    Ok(console.redirect_done(PAGE, "deleted", &receipt))
+    Ok(console.redirect_with_notice(PAGE, "deleted", &receipt))
 }
 
 /// Gives this node a new signing key.
 async fn rotate_key(console: Console) -> Result<Response, ApiError> {
     let (_, receipt) = console.apply_change(RotateSigningKey, &WaitParams::default()).await?;
-    Ok(console.redirect_done(PAGE, "key-replaced", &receipt))
+    Ok(console.redirect_with_notice(PAGE, "key-replaced", &receipt))
 }
 
 async fn confirm_withdraw(console: Console, Path(kid): Path<String>) -> Response {
@@ -269,23 +272,31 @@ async fn confirm_withdraw(console: Console, Path(kid): Path<String>) -> Response
     let node = name_or_id(&view, key.owner).to_string();
     let frame = console.frame(MenuItem::Advanced, "");
     let text = frame.text.clone();
-    let (is_final, text) = (text.person_questions.final_end(), &text.advanced);
+    let (final_warning, text) = (text.person_questions.final_end(), &text.advanced);
     render(&ConfirmPage {
         headline: text.withdraw_key(node.as_str()).to_string(),
-        leads: [text.withdraw_lead(node.as_str()), text.withdraw_why(), is_final].map(|lead| lead.to_string()).into(),
-        action: format!("{PAGE}/keys/{}/withdraw", super::audit_format::url_safe(&kid)),
+        leads: [text.withdraw_lead(node.as_str()), text.withdraw_why(), final_warning]
+            .map(|lead| lead.to_string())
+            .into(),
+        action: format!("{PAGE}/keys/{}/withdraw", super::audit_format::encode_path_segment(&kid)),
         button: text.withdraw_it().to_string(),
         frame,
     })
 }
 
 async fn withdraw_key(console: Console, Path(kid): Path<String>) -> Result<Response, ApiError> {
-    // Wait for the peers, so that a thief of the key finds no node that still trusts it.
-    let (_, receipt) = console.apply_change(WithdrawSigningKey { kid }, &WaitParams::default().or_brief()).await?;
-    Ok(console.redirect_done(PAGE, "key-withdrawn", &receipt))
+    // Wait for the reachable peers, so that they stop accepting tokens signed with a stolen key.
+    let (_, receipt) =
+        console.apply_change(WithdrawSigningKey { kid }, &WaitParams::default().or_brief_wait()).await?;
+    Ok(console.redirect_with_notice(PAGE, "key-withdrawn", &receipt))
 }
 
 fn not_found_page(console: &Console) -> Response {
     let text = &console.app.text.problem;
-    problem_page(&console.app, StatusCode::NOT_FOUND, text.no_page(), text.no_page_lead(console.app.site().at(PAGE)))
+    problem_page(
+        &console.app,
+        StatusCode::NOT_FOUND,
+        text.no_page(),
+        text.no_page_lead(console.app.site().url_for(PAGE)),
+    )
 }

@@ -100,11 +100,11 @@ struct TransferPage<'a> {
 
 impl NewPage<'_> {
     /// The error of a text field. Errors of other fields, and general errors, belong to the field `""`.
-    fn problem_of(&self, field: &str) -> &str {
+    fn field_error(&self, field: &str) -> &str {
         let Some(error) = &self.error else { return "" };
-        let located = error.field().zip(error.problem_of(&["name", "expires_in"]));
-        let (place, problem) = located.unwrap_or(("", &error.message));
-        if place == field { problem } else { "" }
+        let located = error.field().zip(error.field_message(&["name", "expires_in"]));
+        let (error_field, problem) = located.unwrap_or(("", &error.message));
+        if error_field == field { problem } else { "" }
     }
 }
 
@@ -193,7 +193,7 @@ async fn create(console: Console, request: Request) -> Result<Response, Response
 fn find_token(console: &Console, id: &str) -> Result<ApiToken, Response> {
     console.view().get::<ApiToken>(id).cloned().ok_or_else(|| {
         let (app, text) = (&console.app, &console.app.text.problem);
-        problem_page(app, StatusCode::NOT_FOUND, text.no_page(), text.no_page_lead(app.site().at(LIST_PATH)))
+        problem_page(app, StatusCode::NOT_FOUND, text.no_page(), text.no_page_lead(app.site().url_for(LIST_PATH)))
     })
 }
 
@@ -208,8 +208,8 @@ fn revocation_page<'a>(console: &'a Console, id: &str, problem: String) -> Resul
         last: console.app.text.person_questions.final_end(),
         button: text.revoke(),
         is_final: true,
-        address: site.at(&format!("{LIST_PATH}/{id}/revoke")),
-        back: site.at(LIST_PATH),
+        address: site.url_for(&format!("{LIST_PATH}/{id}/revoke")),
+        back: site.url_for(LIST_PATH),
         problem,
     })
 }
@@ -220,7 +220,7 @@ async fn confirm_revocation(console: Console, PathParams(id): PathParams) -> Res
 
 async fn revoke(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
     Ok(match console.apply_change(RevokeApiToken { id: id.clone() }, &WaitParams::default()).await {
-        Ok(((), receipt)) => console.redirect_done(LIST_PATH, "token-revoked", &receipt),
+        Ok(((), receipt)) => console.redirect_with_notice(LIST_PATH, "token-revoked", &receipt),
         Err(error) => reject_form(&revocation_page(&console, &id, error.message)?),
     })
 }
@@ -240,9 +240,9 @@ async fn transfer(console: Console, PathParams(id): PathParams, request: Request
     let owner = console.view().find_user(typed).map_or_else(|| typed.to_owned(), |user| user.to_string());
     let question = TransferApiToken { id: id.clone(), owner, by: Actor::User(console.session.user.clone()) };
     Ok(match console.apply_change(question, &WaitParams::default()).await {
-        Ok(((), receipt)) => console.redirect_done(LIST_PATH, "saved", &receipt),
+        Ok(((), receipt)) => console.redirect_with_notice(LIST_PATH, "saved", &receipt),
         Err(error) => {
-            let problem = error.problem_of(&["owner"]).unwrap_or(&error.message).to_owned();
+            let problem = error.field_message(&["owner"]).unwrap_or(&error.message).to_owned();
             reject_form(&TransferPage { owner: typed, problem, ..transfer_page(&console, &id)? })
         }
     })
@@ -252,5 +252,5 @@ async fn transfer(console: Console, PathParams(id): PathParams, request: Request
 pub(super) fn owner_warning<'a>(console: &'a Console, view: &View, user: &str) -> Option<SafeHtml<'a>> {
     let names: Vec<&str> = view.tokens_of(user, console.app.now()).map(|(_, token)| token.name.as_str()).collect();
     let text = &console.app.text.api_tokens;
-    (!names.is_empty()).then(|| text.owner_warning(names.join(", "), console.app.site().at(LIST_PATH)))
+    (!names.is_empty()).then(|| text.owner_warning(names.join(", "), console.app.site().url_for(LIST_PATH)))
 }

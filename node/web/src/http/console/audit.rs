@@ -1,4 +1,5 @@
-//! The audit log of all nodes, as `symbolon audit` prints it. The filter is in the query string.
+//! The console page that shows the audit log of all nodes, as `symbolon audit` prints it. The filter is in the query
+//! string.
 
 use std::ops::RangeInclusive;
 
@@ -13,11 +14,11 @@ use symbolon_server_base::formats::date::{DateError, Zone, iso_date, time_of_day
 
 use super::audit_format::{AuditFormatter, AuditRow};
 use super::frame::{Frame, MenuItem};
-use super::users::why::find_app;
+use super::users::access_check::find_app;
 use super::users::{UserMatch, match_user};
 use super::{Console, browser_zone, query_param};
 use crate::http::account::format_date;
-use crate::http::admin::audit_log::MAX_LINES;
+use crate::http::admin::audit_log::MAX_RESPONSE_ENTRIES;
 use crate::http::admin::cluster_audit::{self, AuditRequest, MergedAuditLog};
 use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::pages::response::render;
@@ -49,13 +50,13 @@ struct AuditPage {
 }
 
 impl AuditPage {
-    fn clock(&self, line: &AuditRow) -> String {
-        time_of_day(self.zone.to_local(line.at))
+    fn local_time(&self, entry: &AuditRow) -> String {
+        time_of_day(self.zone.to_local(entry.at))
     }
 
     /// The UTC offset of a line whose local time is ambiguous without it.
-    fn offset(&self, line: &AuditRow) -> Option<String> {
-        self.zone.is_ambiguous_time(line.at).then(|| self.zone.offset_name(line.at))
+    fn ambiguous_offset(&self, entry: &AuditRow) -> Option<String> {
+        self.zone.is_ambiguous_time(entry.at).then(|| self.zone.offset_name(entry.at))
     }
 }
 
@@ -112,39 +113,39 @@ impl DateField {
     }
 }
 
-/// A position in the merged audit trails: a timestamp, and how many lines with that timestamp precede the next page.
-/// Line numbers would not work, since each node has its own.
+/// A position in the merged audit logs: a timestamp, and how many entries with that timestamp precede the next page.
+/// Entry IDs would not work, because each node has its own.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct AuditCursor {
     pub(super) at_ms: i64,
-    pub(super) seen: usize,
+    pub(super) skip_count: usize,
 }
 
 impl AuditCursor {
     fn parse(text: &str) -> Option<AuditCursor> {
         let (at_ms, seen) = text.split_once('.')?;
-        Some(AuditCursor { at_ms: at_ms.parse().ok()?, seen: seen.parse::<u16>().ok()?.into() })
+        Some(AuditCursor { at_ms: at_ms.parse().ok()?, skip_count: seen.parse::<u16>().ok()?.into() })
     }
 }
 
 impl AuditFilter {
     /// Parses a query string. The filter must not be applied if it has a [`problem`](AuditFilter::date_error).
-    pub(super) fn read(query: &str, zone: &Zone) -> AuditFilter {
-        let word = |name: &str| query_param(query, name).unwrap_or_default().trim().to_owned();
-        let limit = word("lines").parse().unwrap_or(DEFAULT_PAGE_SIZE).clamp(1, MAX_PAGE_SIZE);
-        let before = AuditCursor::parse(&word("before"));
-        let since = DateField::parse(word("since"), zone, invalid_start);
-        let mut until = DateField::parse(word("until"), zone, invalid_end);
+    pub(super) fn from_query(query: &str, zone: &Zone) -> AuditFilter {
+        let param = |name: &str| query_param(query, name).unwrap_or_default().trim().to_owned();
+        let limit = param("lines").parse().unwrap_or(DEFAULT_PAGE_SIZE).clamp(1, MAX_PAGE_SIZE);
+        let before = AuditCursor::parse(&param("before"));
+        let since = DateField::parse(param("since"), zone, start_date_error);
+        let mut until = DateField::parse(param("until"), zone, end_date_error);
         if since.first_ms().zip(until.first_ms()).is_some_and(|(since, until)| until < since) {
             until.problem = Some("the end date is before the start date".to_owned());
         }
-        let failures = !matches!(word("failures").as_str(), "" | "false");
+        let failures = !matches!(param("failures").as_str(), "" | "false");
         AuditFilter {
-            subject: word("q"),
-            who: word("who"),
+            subject: param("q"),
+            who: param("who"),
             since,
             until,
-            node: word("node"),
+            node: param("node"),
             failures,
             limit,
             before,
@@ -157,22 +158,22 @@ impl AuditFilter {
     }
 
     /// This filter from a cursor on, with the largest page size.
-    pub(super) fn pages_from(self, before: Option<AuditCursor>) -> AuditFilter {
+    pub(super) fn with_max_page_from(self, before: Option<AuditCursor>) -> AuditFilter {
         AuditFilter { limit: MAX_PAGE_SIZE, before, ..self }
     }
 
     /// Fetches the audit lines that match the filter; `None` if the filter names an unknown node.
-    pub(super) async fn find(&self, console: &Console) -> Option<MergedAuditLog> {
-        let (app, wanted) = (&console.app, self.to_request(console));
-        let wanted = wanted.with_users(app, None).await;
+    pub(super) async fn fetch_entries(&self, console: &Console) -> Option<MergedAuditLog> {
+        let (app, request) = (&console.app, self.to_request(console));
+        let request = request.with_users(app, None).await;
         match self.node.as_str() {
-            "" => Some(cluster_audit::search_all(app, wanted).await),
-            node => cluster_audit::search_one(app, node, wanted).await,
+            "" => Some(cluster_audit::search_all(app, request).await),
+            node => cluster_audit::search_one(app, node, request).await,
         }
     }
 
     fn to_request(&self, console: &Console) -> AuditRequest {
-        let (view, some) = (console.view(), |text: &str| (!text.is_empty()).then(|| text.to_owned()));
+        let (view, non_empty) = (console.view(), |text: &str| (!text.is_empty()).then(|| text.to_owned()));
         let user = |typed: &str| match match_user(console, &view, typed) {
             UserMatch::One(user) => user,
             UserMatch::Ambiguous(_) | UserMatch::NotFound => typed.to_owned(),
@@ -180,15 +181,15 @@ impl AuditFilter {
         // The audit log identifies apps by ID and users by login name. A group may have the same name as an app.
         let app = find_app(&view, &self.subject).map(|(id, _)| id.to_owned());
         let subject = app.unwrap_or_else(|| user(view.group_key(&self.subject)));
-        // A bare name means a person, or else an app. Other actors are typed as in the log, such as `node n2`.
-        let named = find_app(&view, &self.who).filter(|_| view.find_user(&self.who).is_none());
-        let (actor, proven) = match (self.who.as_str(), named) {
+        // A bare name means a user, or else an app. Other actors are typed as in the log, such as `node n2`.
+        let named_app = find_app(&view, &self.who).filter(|_| view.find_user(&self.who).is_none());
+        let (actor, proven) = match (self.who.as_str(), named_app) {
             ("", _) => (None, None),
-            (who, _) if who == "operator" || who == console.app.text.trail.operator().plain() => {
-                (some("operator"), None)
+            (who, _) if who == "operator" || who == console.app.text.trail.operator().to_plain_text() => {
+                (non_empty("operator"), None)
             }
-            (_, Some((id, _))) => (Some(format!("client {id}")), some(id)),
-            (who, None) if user(who).contains(' ') && view.user(&user(who)).is_none() => (some(who), None),
+            (_, Some((id, _))) => (Some(format!("client {id}")), non_empty(id)),
+            (who, None) if user(who).contains(' ') && view.user(&user(who)).is_none() => (non_empty(who), None),
             (who, None) => (Some(format!("user {}", user(who))), Some(user(who))),
         };
         AuditRequest {
@@ -196,9 +197,9 @@ impl AuditFilter {
             until_ms: self.before.map(|before| before.at_ms).into_iter().chain(self.until.last_ms()).min(),
             actor,
             proven,
-            also: some(&self.subject).filter(|typed| *typed != subject),
+            also: non_empty(&self.subject).filter(|typed| *typed != subject),
             acting: view.user(&subject).map(|_| format!("user {subject}")),
-            subject: some(&subject),
+            subject: non_empty(&subject),
             failures: self.failures,
             limit: self.request_limit(),
             ..AuditRequest::default()
@@ -207,27 +208,28 @@ impl AuditFilter {
 
     /// The number of lines to request. It includes lines of earlier pages that share the cursor's timestamp.
     fn request_limit(&self) -> usize {
-        (self.limit + self.before.map_or(0, |before| before.seen)).min(MAX_LINES)
+        (self.limit + self.before.map_or(0, |before| before.skip_count)).min(MAX_RESPONSE_ENTRIES)
     }
 
-    /// Drops the lines that earlier pages showed. Returns the cursor of the next page, if this page is full or the
-    /// search was [interrupted](Trails::searched_since_ms).
+    /// Drops the entries that earlier pages showed. Returns the cursor of the next page, if this page is full or the
+    /// search was [interrupted](MergedAuditLog::searched_since_ms).
     pub(super) fn paginate(&self, lines: &mut Vec<Value>, searched_since_ms: Option<i64>) -> Option<AuditCursor> {
         let is_full = lines.len() >= self.request_limit();
-        let last = lines.last().and_then(|line| line["at_ms"].as_i64()).filter(|_| is_full);
-        let of_last = lines.iter().filter(|line| line["at_ms"].as_i64() == last).count();
-        let at = |line: &Value, before: AuditCursor| line["at_ms"].as_i64() == Some(before.at_ms);
+        let last = lines.last().and_then(|entry| entry["at_ms"].as_i64()).filter(|_| is_full);
+        let tied_count = lines.iter().filter(|entry| entry["at_ms"].as_i64() == last).count();
+        let at = |entry: &Value, before: AuditCursor| entry["at_ms"].as_i64() == Some(before.at_ms);
         let seen = self
             .before
-            .map_or(0, |before| lines.iter().take(before.seen).take_while(|line| at(line, before)).count());
+            .map_or(0, |before| lines.iter().take(before.skip_count).take_while(|entry| at(entry, before)).count());
         lines.drain(..seen);
-        let unsearched = searched_since_ms.map(|since_ms| AuditCursor { at_ms: since_ms - 1, seen: 0 });
-        last.map(|at_ms| AuditCursor { at_ms, seen: of_last }).or(unsearched)
+        let unsearched = searched_since_ms.map(|since_ms| AuditCursor { at_ms: since_ms - 1, skip_count: 0 });
+        last.map(|at_ms| AuditCursor { at_ms, skip_count: tied_count }).or(unsearched)
     }
 
     /// The query string for this filter, from a cursor on.
-    fn page(&self, before: Option<AuditCursor>) -> String {
-        let before = before.map(|AuditCursor { at_ms, seen }| format!("{at_ms}.{seen}")).unwrap_or_default();
+    fn page_query(&self, before: Option<AuditCursor>) -> String {
+        let before =
+            before.map(|AuditCursor { at_ms, skip_count: seen }| format!("{at_ms}.{seen}")).unwrap_or_default();
         let lines = if self.limit == DEFAULT_PAGE_SIZE { String::new() } else { self.limit.to_string() };
         let failures = if self.failures { "true".to_owned() } else { String::new() };
         let pairs = [
@@ -245,15 +247,15 @@ impl AuditFilter {
     }
 
     /// The query string of the first page; `None` on the first page itself.
-    fn latest(&self) -> Option<String> {
-        self.before.map(|_| self.page(None))
+    fn first_page_query(&self) -> Option<String> {
+        self.before.map(|_| self.page_query(None))
     }
 
     /// The query string for this filter with another start date, and no end date.
-    fn starting_on(&self, date: &str) -> String {
+    fn query_from_date(&self, date: &str) -> String {
         let mut filter = self.clone();
         (filter.since.typed, filter.until.typed) = (date.to_owned(), String::new());
-        filter.page(None)
+        filter.page_query(None)
     }
 }
 
@@ -275,17 +277,17 @@ pub(super) fn describe_gap(text: &Texts, zone: &Zone, gap: &AuditGap) -> String 
         GapKind::Retention => text.gap_retention(until),
         GapKind::Other => text.gap_other(),
     };
-    sentence.plain()
+    sentence.to_plain_text()
 }
 
-fn invalid_start(date: &str, error: DateError) -> String {
+fn start_date_error(date: &str, error: DateError) -> String {
     match error {
         DateError::Format => format!("the start date {date:?} is not in the format YYYY-MM-DD"),
         DateError::NoSuchDay => format!("the start date {date:?} does not exist: check the month and day"),
     }
 }
 
-fn invalid_end(date: &str, error: DateError) -> String {
+fn end_date_error(date: &str, error: DateError) -> String {
     match error {
         DateError::Format => format!("the end date {date:?} is not in the format YYYY-MM-DD"),
         DateError::NoSuchDay => format!("the end date {date:?} does not exist: check the month and day"),
@@ -294,23 +296,23 @@ fn invalid_end(date: &str, error: DateError) -> String {
 
 async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
     let (app, view, zone) = (&console.app, console.view(), browser_zone(&headers));
-    let filter = AuditFilter::read(&query.unwrap_or_default(), &zone);
+    let filter = AuditFilter::from_query(&query.unwrap_or_default(), &zone);
     let (status, merged) = match filter.date_error() {
         Some(_) => (StatusCode::BAD_REQUEST, None),
-        None => (StatusCode::OK, filter.find(&console).await),
+        None => (StatusCode::OK, filter.fetch_entries(&console).await),
     };
     let MergedAuditLog { lines: mut entries, gaps, searched_since_ms, .. } = merged.unwrap_or_default();
-    let older = filter.paginate(&mut entries, searched_since_ms).map(|cursor| filter.page(Some(cursor)));
+    let older = filter.paginate(&mut entries, searched_since_ms).map(|cursor| filter.page_query(Some(cursor)));
     let frame = console.frame(MenuItem::Audit, "");
     let formatter = AuditFormatter { view: &view, text: &app.text, root: &frame.root };
     let mut days: Vec<AuditDay> = Vec::new();
-    for line in entries.iter().map(|line| formatter.format_for_search(line, &filter.subject)) {
-        let local = zone.to_local(line.at);
+    for entry in entries.iter().map(|entry| formatter.format_for_search(entry, &filter.subject)) {
+        let local = zone.to_local(entry.at);
         let date = iso_date(local);
         match days.last_mut() {
-            Some(day) if day.date == date => day.lines.push(line),
+            Some(day) if day.date == date => day.lines.push(entry),
             Some(_) | None => {
-                days.push(AuditDay { date, title: format_date(&app.text, local).into_owned(), lines: vec![line] })
+                days.push(AuditDay { date, title: format_date(&app.text, local).into_owned(), lines: vec![entry] })
             }
         }
     }

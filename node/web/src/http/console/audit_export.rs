@@ -23,24 +23,25 @@ const FORMULA_PREFIXES: [char; 11] = ['=', '+', '-', '@', '\t', '\r', '\n', '＝
 /// The characters at which spreadsheets may start a new cell or row.
 const SEPARATORS: [char; 5] = [',', ';', '\t', '\r', '\n'];
 
-/// In these languages spreadsheets have commas between cells. In others they have semicolons, since numbers have commas.
+/// The languages in which spreadsheets separate cells with commas. The others get semicolons, because a comma is
+/// usually their decimal separator.
 const COMMA_LANGUAGES: [&str; 7] = ["en", "he", "hi", "ja", "ko", "th", "zh"];
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/ui/audit/export", get(export, Requirement::VIEW))
 }
 
-/// How lines are written.
+/// The file format of an export.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Format {
     /// CSV for spreadsheets, with the wording of the audit page.
     Csv,
-    /// One JSON object a line, as `GET /api/admin/audit` has them.
+    /// One JSON object per line, as returned by `GET /api/admin/audit`.
     JsonLines,
 }
 
 /// The state of an audit export in progress.
-struct Export {
+struct AuditExport {
     console: Console,
     zone: Zone,
     format: Format,
@@ -57,40 +58,40 @@ async fn export(console: Console, RawQuery(query): RawQuery, headers: HeaderMap)
         Some("jsonl") => Format::JsonLines,
         Some(_) | None => Format::Csv,
     };
-    let (kind, ending) = match format {
+    let (content_type, extension) = match format {
         Format::Csv => ("text/csv; charset=utf-8", "csv"),
         Format::JsonLines => ("application/jsonl", "jsonl"),
     };
-    let name = format!("attachment; filename=\"audit-{}.{ending}\"", iso_date(zone.to_local(console.app.now())));
-    let filter = AuditFilter::read(&query, &zone);
+    let name = format!("attachment; filename=\"audit-{}.{extension}\"", iso_date(zone.to_local(console.app.now())));
+    let filter = AuditFilter::from_query(&query, &zone);
     if let Some(problem) = filter.date_error() {
         return ApiError::new(400, "invalid", problem.to_owned()).into_response();
     }
-    let filter = Some(filter.pages_from(None));
-    let export = Export { console, zone, format, filter, gaps: Vec::new(), has_begun: false };
-    let headers = [(CONTENT_TYPE, kind), (CONTENT_DISPOSITION, name.as_str()), (CACHE_CONTROL, "no-store")];
+    let filter = Some(filter.with_max_page_from(None));
+    let export = AuditExport { console, zone, format, filter, gaps: Vec::new(), has_begun: false };
+    let headers = [(CONTENT_TYPE, content_type), (CONTENT_DISPOSITION, name.as_str()), (CACHE_CONTROL, "no-store")];
     (headers, export.into_body()).into_response()
 }
 
-impl ChunkSource for Export {
+impl ChunkSource for AuditExport {
     /// Writes the lines of the next page.
-    async fn next(mut self) -> Option<(Bytes, Export)> {
+    async fn next(mut self) -> Option<(Bytes, AuditExport)> {
         let filter = self.filter.take()?;
         let mut text = if self.has_begun { String::new() } else { self.format_header() };
         self.has_begun = true;
         let (mut lines, mut searched_since_ms) = (Vec::new(), None);
-        if let Some(merged) = filter.find(&self.console).await {
+        if let Some(merged) = filter.fetch_entries(&self.console).await {
             (lines, searched_since_ms) = (merged.lines, merged.searched_since_ms);
             AuditGap::merge(&mut self.gaps, merged.gaps);
         }
         let older = filter.paginate(&mut lines, searched_since_ms);
-        lines.iter().for_each(|line| text += &self.format_entry(line));
+        lines.iter().for_each(|entry| text += &self.format_entry(entry));
         match older {
             Some(cursor) => {
                 // If lines with one timestamp fill a whole page, the remaining lines with that timestamp are skipped.
                 let is_stuck = filter.before == Some(cursor);
-                let before = if is_stuck { AuditCursor { at_ms: cursor.at_ms - 1, seen: 0 } } else { cursor };
-                self.filter = Some(filter.pages_from(Some(before)));
+                let before = if is_stuck { AuditCursor { at_ms: cursor.at_ms - 1, skip_count: 0 } } else { cursor };
+                self.filter = Some(filter.with_max_page_from(Some(before)));
             }
             None => text += &self.format_footer(),
         }
@@ -98,11 +99,11 @@ impl ChunkSource for Export {
     }
 }
 
-impl Export {
+impl AuditExport {
     fn format_header(&self) -> String {
         let text = &self.console.app.text.trail;
-        let time = format!("{} ({})", text.time().plain(), self.zone.name());
-        let names = [text.who(), text.what(), text.refused(), text.place()].map(|name| name.plain());
+        let time = format!("{} ({})", text.time().to_plain_text(), self.zone.name());
+        let names = [text.who(), text.what(), text.refused(), text.place()].map(|name| name.to_plain_text());
         let fields =
             ["actor", "action", "subject", "time_utc", "address", "changes", "users", "entry_id"].map(str::to_owned);
         match self.format {
@@ -113,30 +114,32 @@ impl Export {
         }
     }
 
-    fn format_entry(&self, line: &Value) -> String {
+    fn format_entry(&self, entry: &Value) -> String {
         if self.format == Format::JsonLines {
-            return format!("{line}\n");
+            return format!("{entry}\n");
         }
         let (view, app) = (self.console.view(), &self.console.app);
-        let row = AuditFormatter { view: &view, text: &app.text, root: "" }.format_in_full(line);
+        let row = AuditFormatter { view: &view, text: &app.text, root: "" }.format_in_full(entry);
         let local = self.zone.to_local(row.at);
         let time = format!("{} {}", iso_date(local), time_of_day(local));
         // Local times are ambiguous in the hour that repeats when daylight saving time ends.
         let utc = format!("{}T{}Z", iso_date(row.at), time_of_day(row.at));
-        let why = row.refused.map(|why| why.words.plain()).unwrap_or_default();
-        let field = |name: &str| line[name].as_str().unwrap_or_default().to_owned();
-        let changes = Vec::from_iter(row.changes.iter().map(|change| change.plain())).join(" · ");
+        let reason = row.refused.map(|reason| reason.words.to_plain_text()).unwrap_or_default();
+        let field = |name: &str| entry[name].as_str().unwrap_or_default().to_owned();
+        let changes = Vec::from_iter(row.changes.iter().map(|change| change.to_plain_text())).join(" · ");
         let users =
-            Vec::from_iter(line["users"].as_array().into_iter().flatten().filter_map(Value::as_str)).join(", ");
+            Vec::from_iter(entry["users"].as_array().into_iter().flatten().filter_map(Value::as_str)).join(", ");
         let (raw, more) =
             (["actor", "action", "subject"].map(field), [utc, field("address"), changes, users, field("entry_id")]);
-        self.format_cells([time, row.who, row.what.plain(), why, row.place].into_iter().chain(raw).chain(more))
+        self.format_cells(
+            [time, row.who, row.what.to_plain_text(), reason, row.place].into_iter().chain(raw).chain(more),
+        )
     }
 
     /// The closing note that lines are missing from the export, if any are.
     fn format_footer(&self) -> String {
-        let silent = self.gaps.iter().filter(|gap| gap.kind == GapKind::Unreachable);
-        let names: Vec<_> = silent.map(|gap| &gap.name).collect();
+        let unreachable = self.gaps.iter().filter(|gap| gap.kind == GapKind::Unreachable);
+        let names: Vec<_> = unreachable.map(|gap| &gap.name).collect();
         let row = |gap| self.format_cells([describe_gap(&self.console.app.text, &self.zone, gap)]);
         match self.format {
             _ if self.gaps.is_empty() => String::new(),

@@ -1,4 +1,5 @@
-//! Indexes that stay in memory for as long as administrators use them.
+//! Builds the in-memory indexes behind the console's lists on first use, keeps them current, and drops them when they
+//! are idle.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -60,8 +61,9 @@ impl<T: Index> CachedIndex<T> {
         Some(query(index))
     }
 
-    /// Waits a moment for an index that is being made. A small cluster has it at once.
+    /// Waits briefly for an index that is being built. In a small cluster, the build finishes within this time.
     pub(super) async fn wait_for_build(&self, app: &Arc<App>) {
+        // Subscribe before checking, so that a build that finishes in between is not missed.
         let built = self.built.notified();
         self.keep_alive(app);
         if self.lock().is_none() {
@@ -72,6 +74,7 @@ impl<T: Index> CachedIndex<T> {
     fn keep_alive(&self, app: &Arc<App>) {
         self.last_used.store(app.clock.now().tick.0, Ordering::Relaxed);
         if !self.is_maintained.swap(true, Ordering::Relaxed) {
+            // The weak reference keeps this task from extending the life of a stopped node.
             tokio::spawn(maintain_index::<T>(Arc::downgrade(app)));
         }
     }

@@ -29,7 +29,7 @@ pub(super) struct ClaimRow {
     pub(super) name: String,
     /// The claim's value in the syntax of the input field.
     pub(super) value: String,
-    /// The group from which the person inherits the claim. The claim is edited on that group's page.
+    /// The group from which the user inherits the claim. The claim is edited on that group's page.
     pub(super) group: Option<String>,
     pub(super) is_attribute: bool,
     pub(super) problem: String,
@@ -50,9 +50,9 @@ impl ClaimList {
         ClaimList { lines: lines.collect(), new, is_service: false, owner: owner.clone() }
     }
 
-    pub(super) fn of_user(view: &View, name: &str) -> ClaimList {
+    pub(super) fn for_user(view: &View, name: &str) -> ClaimList {
         let attributes = view.user(name).and_then(|user| user.profile.attributes.as_ref());
-        ClaimList::from_claims(&Snapshot::of_user(view, name), view.own_claims(name)).with_attributes(attributes)
+        ClaimList::from_claims(&Snapshot::for_user(view, name), view.own_claims(name)).with_attributes(attributes)
     }
 
     pub(super) fn for_service(app: &Client) -> ClaimList {
@@ -72,8 +72,8 @@ impl ClaimList {
     /// The stored value of the claim that this form changes.
     pub(super) fn snapshot(&self, form: &FormFields) -> Snapshot {
         let (name, _) = submitted_claim(form);
-        let own = self.lines.iter().find(|line| line.is_edited_by(form));
-        snapshot(&self.owner, (name, is_attribute(form)), own.map(|line| line.value.as_str()))
+        let own = self.lines.iter().find(|row| row.is_edited_by(form));
+        snapshot(&self.owner, (name, is_attribute(form)), own.map(|row| row.value.as_str()))
     }
 
     /// The list after a refused change: the input is kept, with the error beside it.
@@ -81,9 +81,9 @@ impl ClaimList {
         let is_about_claim = error.field().is_some_and(|field| field.starts_with("claim"));
         let problem = if is_about_claim { error.problem() } else { &error.message }.to_owned();
         let (name, value) = submitted_claim(&edit.form);
-        let own = self.lines.iter_mut().find(|line| line.is_edited_by(&edit.form));
-        let line = own.unwrap_or(&mut self.new);
-        *line = ClaimRow {
+        let own = self.lines.iter_mut().find(|row| row.is_edited_by(&edit.form));
+        let row = own.unwrap_or(&mut self.new);
+        *row = ClaimRow {
             name: name.to_owned(),
             value: value.to_owned(),
             group: None,
@@ -115,23 +115,23 @@ fn submitted_claim(form: &FormFields) -> (&str, &str) {
     (form.get("claim").unwrap_or_default().trim(), form.get("value").unwrap_or_default())
 }
 
-/// The field of a person or a group that the form changes.
+/// The merge patch for the user or group that the form changes.
 pub(super) fn claim_change(form: &FormFields) -> Value {
     let (name, value) = submitted_claim(form);
     match is_attribute(form) {
         true => json!({ "attributes": attribute_change(form) }),
-        false => json!({ "claims": { name: claim::read(value) } }),
+        false => json!({ "claims": { name: claim::parse_value(value) } }),
     }
 }
 
 /// The merge patch for a map of attributes.
 pub(super) fn attribute_change(form: &FormFields) -> Value {
     let (name, value) = submitted_claim(form);
-    json!({ name: claim::read_list(value) })
+    json!({ name: claim::parse_list(value) })
 }
 
 /// Requires a recent sign-in if an app identifies users by the value that the form changes.
-pub(super) fn check_freshness(console: &Console, edit: &SaveAttempt) -> Result<(), Response> {
+pub(super) fn require_recent_if_identifying(console: &Console, edit: &SaveAttempt) -> Result<(), Response> {
     if edit.view.is_identity_attribute(submitted_claim(&edit.form).0) {
         console.require_recent_sign_in()
     } else {

@@ -1,4 +1,5 @@
-//! A confirmation page: the consequences of an action, and whether it can be undone. With a script it opens in place.
+//! The page that asks an administrator to confirm an action. It states the consequences, and whether they can be
+//! undone. With JavaScript it opens within the current page.
 
 use askama::Template;
 
@@ -13,7 +14,7 @@ pub(super) struct ConfirmActionPage<'a> {
     pub(super) headline: SafeHtml<'a>,
     pub(super) warning: Option<SafeHtml<'a>>,
     pub(super) points: Vec<SafeHtml<'a>>,
-    /// Whether it can be undone.
+    /// The closing sentence, which states whether the action can be undone.
     pub(super) last: SafeHtml<'a>,
     pub(super) button: SafeHtml<'a>,
     /// Whether the action is irreversible. The colour of the button shows this too.

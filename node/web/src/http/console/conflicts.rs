@@ -43,10 +43,10 @@ struct ConflictSection {
     fields: String,
     is_suspended: bool,
     is_merged: bool,
-    choices: Vec<Choice>,
+    choices: Vec<VersionChoice>,
 }
 
-struct Choice {
+struct VersionChoice {
     /// The position, node and time of a version. `None` for the merged value.
     version: Option<(usize, Arc<str>, Wall)>,
     /// The resulting values of the fields in which the choices differ.
@@ -81,7 +81,7 @@ fn conflict_section(view: &View, conflict: &EditConflict<'_>) -> ConflictSection
         is_merged: conflict.is_merged,
         choices: all
             .iter()
-            .map(|(version, result)| Choice { version: version.clone(), values: values(result) })
+            .map(|(version, result)| VersionChoice { version: version.clone(), values: values(result) })
             .collect(),
     }
 }
@@ -106,13 +106,14 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
 async fn resolve(console: Console, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let [object, id, version] = ["object", "id", "version"].map(|name| form.get(name).unwrap_or_default().to_owned());
+    // An invalid number selects no version, instead of falling back to the merged value.
     let version = (version != "merged").then(|| version.parse().unwrap_or(usize::MAX));
     Ok(
         match console
             .apply_change(ResolveConflict { object, id, version }, &WaitParams::from_form(form.get("wait")))
             .await
         {
-            Ok(((), receipt)) => console.redirect_done(PATH, "saved", &receipt),
+            Ok(((), receipt)) => console.redirect_with_notice(PATH, "saved", &receipt),
             Err(error) => reject_form(&build_page(&console, "", error.message)),
         },
     )

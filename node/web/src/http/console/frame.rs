@@ -30,7 +30,7 @@ pub(in crate::http) enum MenuItem {
     Audit,
     Settings,
     Advanced,
-    /// The apps that the reader may use.
+    /// The apps that the signed-in user may use.
     MyApps,
 }
 
@@ -39,12 +39,12 @@ pub(in crate::http) struct Frame {
     site: Site,
     here: MenuItem,
     view: Arc<View>,
-    /// The current username of the reader.
+    /// The current username of the signed-in user.
     pub(in crate::http) user: String,
     /// The name of this node, whose view the page shows.
     pub(in crate::http) node: Arc<str>,
     pub(in crate::http) is_admin: bool,
-    /// Whether the reader is a helper rather than an administrator.
+    /// Whether the signed-in user is a help desk member rather than an administrator.
     pub(in crate::http) is_helper: bool,
     /// Whether there are other nodes.
     pub(in crate::http) has_peers: bool,
@@ -56,7 +56,7 @@ pub(in crate::http) struct Frame {
 /// What the last action did.
 pub(in crate::http) struct ActionNotice {
     pub(in crate::http) what: SafeHtml<'static>,
-    /// The nodes that hold the change; `None` on a lone node.
+    /// The nodes to which the change has replicated; `None` in a single-node cluster.
     pub(in crate::http) held: Option<ReplicationStatus>,
     /// Whether the change is a revocation that no peer has acknowledged.
     pub(in crate::http) is_unreplicated_revocation: bool,
@@ -137,28 +137,32 @@ impl Deref for Frame {
 }
 
 impl Frame {
-    pub(super) fn new(reader: &ConsoleUser, here: MenuItem, query: &str) -> Frame {
-        let view = reader.view();
-        let what = query_param(query, "done").and_then(|what| confirmation(&reader.app.text, &what));
-        let lacks = query_param(query, "lacks").unwrap_or_default();
-        let held = (!view.pinned.is_empty()).then(|| ReplicationStatus::read(&view, &lacks));
-        let is_unreplicated_revocation = held.is_some() && query_param(query, "unreplicated").is_some();
+    pub(super) fn new(viewer: &ConsoleUser, menu_item: MenuItem, query: &str) -> Frame {
+        let view = viewer.view();
+        let action = query_param(query, "done").and_then(|action| confirmation_text(&viewer.app.text, &action));
+        let pending = query_param(query, "lacks").unwrap_or_default();
+        let replication = (!view.pinned.is_empty()).then(|| ReplicationStatus::from_url_param(&view, &pending));
+        let is_unreplicated_revocation = replication.is_some() && query_param(query, "unreplicated").is_some();
         let node = unique_node_name(&view, view.identity.node).unwrap_or_default();
-        let pulse = match reader.is_admin() {
-            true => reader.app.monitor.render_latest(&reader.app, &reader.app.text).fragment_html("pulse").to_owned(),
+        let health_html = match viewer.is_admin() {
+            true => viewer.app.monitor.render_latest(&viewer.app, &viewer.app.text).fragment_html("pulse").to_owned(),
             false => String::new(),
         };
         Frame {
-            pulse,
-            site: reader.app.site(),
-            here,
+            pulse: health_html,
+            site: viewer.app.site(),
+            here: menu_item,
             view: Arc::clone(&view),
-            user: view.user_name(&reader.session.user).to_owned(),
+            user: view.user_name(&viewer.session.user).to_owned(),
             node,
-            is_admin: reader.is_admin(),
-            is_helper: reader.is_helper(),
+            is_admin: viewer.is_admin(),
+            is_helper: viewer.is_help_desk(),
             has_peers: !view.pinned.is_empty(),
-            done: what.map(|what| ActionNotice { what: what.into_owned(), held, is_unreplicated_revocation }),
+            done: action.map(|action| ActionNotice {
+                what: action.into_owned(),
+                held: replication,
+                is_unreplicated_revocation,
+            }),
         }
     }
 
@@ -210,7 +214,7 @@ impl Frame {
     }
 
     /// Lets a template test the current menu item by name, such as `frame.is_at("Apps")`.
-    pub(in crate::http) fn is_at(&self, name: &str) -> bool {
+    pub(in crate::http) fn is_current_item(&self, name: &str) -> bool {
         format!("{:?}", self.here) == name
     }
 
@@ -225,10 +229,11 @@ impl Frame {
     }
 }
 
-/// Our own confirmation text for the action that the URL names as done.
-fn confirmation<'a>(texts: &'a Texts, what: &str) -> Option<SafeHtml<'a>> {
+/// The confirmation for the action in the query parameter `done`. Only fixed texts are shown, so a URL cannot inject
+/// one.
+fn confirmation_text<'a>(texts: &'a Texts, action: &str) -> Option<SafeHtml<'a>> {
     let text = &texts.console;
-    Some(match what {
+    Some(match action {
         "key-replaced" => texts.advanced.key_replaced(),
         "key-withdrawn" => texts.advanced.key_withdrawn(),
         "allowed" => texts.app_trouble.allowed(),

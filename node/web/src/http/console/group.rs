@@ -64,7 +64,7 @@ struct GroupPage<'a> {
 impl GroupPage<'_> {
     /// The URL of the page that sets who may use an app.
     fn access_url(&self, app: &GroupAppRow<'_>) -> String {
-        self.frame.at(&format!("{}/access", app.page))
+        self.frame.url_for(&format!("{}/access", app.page))
     }
 }
 
@@ -76,7 +76,7 @@ struct GroupMemberRow<'a> {
 }
 
 impl<'a> GroupMemberRow<'a> {
-    fn of(view: &'a View, login_name: &'a str) -> GroupMemberRow<'a> {
+    fn for_user(view: &'a View, login_name: &'a str) -> GroupMemberRow<'a> {
         let is_disabled = view.user(login_name).is_some_and(|user| user.is_disabled);
         GroupMemberRow {
             page: user_page_path(login_name),
@@ -107,7 +107,7 @@ async fn show(
 fn build_page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Result<GroupPage<'a>, Response> {
     let group = view.get::<Group>(name).ok_or_else(|| group_not_found(name))?;
     let (frame, after) = (console.frame(MenuItem::Groups, query), query_param(query, "after").unwrap_or_default());
-    let base = frame.at(&group_path(name));
+    let base = frame.url_for(&group_path(name));
     let mut users: Vec<&str> = view.members_after(name, &after).take(PAGE_SIZE + 1).collect();
     let has_more = users.len() > PAGE_SIZE;
     users.truncate(PAGE_SIZE);
@@ -121,7 +121,7 @@ fn build_page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str)
         basis: snapshot(group).baseline(),
         is_protected: group.protected == Some(true),
         is_of_administrators: name == view.admin_group(),
-        people: users.into_iter().map(|login_name| GroupMemberRow::of(view, login_name)).collect(),
+        people: users.into_iter().map(|login_name| GroupMemberRow::for_user(view, login_name)).collect(),
         is_first: after.is_empty(),
         next,
         apps: GroupApps::find(view, &console.app.text, name),
@@ -160,7 +160,7 @@ async fn save_description(console: &Console, name: &str, edit: Arc<SaveAttempt>)
     let description = edit.form.get("description");
     let question = EditGroup { name: name.to_owned(), fields: json!({ "description": description }) };
     match console.save(&edit, question).await {
-        Ok((_, receipt)) => Ok(console.redirect_done(&group_path(name), "saved", &receipt)),
+        Ok((_, receipt)) => Ok(console.redirect_with_notice(&group_path(name), "saved", &receipt)),
         Err(error) => {
             let (description, basis) = (description.unwrap_or_default(), edit.basis.clone());
             let page = build_page(console, &edit.view, name, "")?;
@@ -184,9 +184,9 @@ async fn change_claim(
 async fn save_claim(console: &Console, name: &str, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
     // `EditGroup` would create the group if it did not exist.
     edit.view.get::<Group>(name).ok_or_else(|| group_not_found(name))?;
-    claims::check_freshness(console, &edit)?;
+    claims::require_recent_if_identifying(console, &edit)?;
     match console.save(&edit, EditGroup { name: name.to_owned(), fields: claims::claim_change(&edit.form) }).await {
-        Ok((_, receipt)) => Ok(console.redirect_done(&group_path(name), "saved", &receipt)),
+        Ok((_, receipt)) => Ok(console.redirect_with_notice(&group_path(name), "saved", &receipt)),
         Err(error) => {
             let page = build_page(console, &edit.view, name, "")?;
             Ok(reject_form(&GroupPage { claims: page.claims.with_error(&edit, &error), ..page }))
@@ -211,25 +211,25 @@ async fn change_members(
         UserMatch::One(user) => user,
         UserMatch::Ambiguous(users) => {
             let (page, problem) =
-                (build_page(&console, &view, &name, "")?, console.app.text.group.which(typed).plain());
-            let offered = users.iter().map(|user| GroupMemberRow::of(&view, user)).collect();
+                (build_page(&console, &view, &name, "")?, console.app.text.group.which(typed).to_plain_text());
+            let offered = users.iter().map(|user| GroupMemberRow::for_user(&view, user)).collect();
             return Ok(reject_form(&GroupPage { typed, problem, offered, ..page }));
         }
         UserMatch::NotFound => {
             let (page, problem) =
-                (build_page(&console, &view, &name, "")?, console.app.text.group.unknown(typed).plain());
+                (build_page(&console, &view, &name, "")?, console.app.text.group.unknown(typed).to_plain_text());
             return Ok(reject_form(&GroupPage { typed, problem, ..page }));
         }
     };
     if let Some(question) = view.user(&user).and_then(|_| confirmation_url(&view, &user, &name, belongs)) {
-        return Ok(see_other(&console.app.site().at(&question)));
+        return Ok(see_other(&console.app.site().url_for(&question)));
     }
     if belongs {
         console.require_recent_sign_in_to_add_to(&name)?;
     }
     let question = SetMembership { user, group: name.clone(), belongs };
     match console.set_membership(&view, question).await {
-        Ok(((), receipt)) => Ok(console.redirect_done(&group_path(&name), "saved", &receipt)),
+        Ok(((), receipt)) => Ok(console.redirect_with_notice(&group_path(&name), "saved", &receipt)),
         Err(error) => {
             let view = console.view();
             let page = build_page(&console, &view, &name, "")?;
@@ -241,7 +241,7 @@ async fn change_members(
 fn deletion_page<'a>(console: &'a Console, name: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
     console.view().get::<Group>(name).ok_or_else(|| group_not_found(name))?;
     let (text, site) = (&console.app.text.group, console.app.site());
-    let base = site.at(&group_path(name));
+    let base = site.url_for(&group_path(name));
     Ok(ConfirmActionPage {
         warning: None,
         basis: FormBaseline::default(),
@@ -263,9 +263,9 @@ async fn confirm_delete(console: Console, PathParams(name): PathParams) -> Resul
 
 async fn delete(console: Console, PathParams(name): PathParams, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
-    let wait = WaitParams::from_form(form.get("wait")).or_brief().or_page_default();
+    let wait = WaitParams::from_form(form.get("wait")).or_brief_wait().or_page_default();
     match delete_group(&console.app, Admin::from_session(&console.session), name.clone(), wait).await {
-        Ok(receipt) => Ok(console.redirect_done("/ui/groups", "deleted", &receipt)),
+        Ok(receipt) => Ok(console.redirect_with_notice("/ui/groups", "deleted", &receipt)),
         Err(error) => Ok(reject_form(&deletion_page(&console, &name, console.translate_error(error).message)?)),
     }
 }

@@ -10,7 +10,7 @@ use symbolon_core::admin::{AddGroup, EditGroup, EditTarget};
 use symbolon_core::request::Refusal;
 use symbolon_core::state::{Group, View};
 
-use super::audit_format::url_safe;
+use super::audit_format::encode_path_segment;
 use super::frame::{Frame, MenuItem};
 use super::{Console, query_param};
 use crate::http::ApiError;
@@ -90,7 +90,9 @@ async fn save_new(console: &Console, edit: Arc<SaveAttempt>) -> Response {
         false => console.save(&edit, AddGroup(EditGroup { name: name.to_owned(), fields })).await,
     };
     match result {
-        Ok((_, receipt)) => console.redirect_done(&format!("/ui/groups/{}", url_safe(name)), "saved", &receipt),
+        Ok((_, receipt)) => {
+            console.redirect_with_notice(&format!("/ui/groups/{}", encode_path_segment(name)), "saved", &receipt)
+        }
         Err(error) => {
             let view = console.view();
             let page = GroupsPage { name, description, problem: error.message, ..build_page(console, &view, "") };

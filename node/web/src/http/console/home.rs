@@ -13,7 +13,7 @@ pub(super) fn routes() -> Routes {
         .fold(Routes::new(), |routes, path| routes.route(path, get(redirect_home, Requirement::SIGNED_IN)))
 }
 
-async fn redirect_home(reader: ConsoleUser) -> Response {
-    let page = reader.first_page();
-    see_other(&reader.app.site().at(page))
+async fn redirect_home(viewer: ConsoleUser) -> Response {
+    let page = viewer.home_path();
+    see_other(&viewer.app.site().url_for(page))
 }

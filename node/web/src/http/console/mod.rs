@@ -54,8 +54,8 @@ use super::App;
 use super::admin::{self, Admin, Requirement};
 use super::edit_form::SaveAttempt;
 use super::pages::PageContext;
-use crate::http::login::session::{SameOrigin, open};
-use crate::http::login::sign_in_pages::sign_in_for;
+use crate::http::login::session::{SameOrigin, from_cookie};
+use crate::http::login::sign_in_pages::sign_in_and_return;
 use crate::http::middleware::read::WaitParams;
 use crate::http::middleware::routing::Routes;
 use crate::http::pages::problem::{problem_page, unavailable_page};
@@ -97,7 +97,7 @@ pub(super) struct ConsoleUser {
     address: String,
 }
 
-/// A reader on a page for administrators or the help desk.
+/// A signed-in user on a page for administrators or the help desk.
 pub(super) struct Console(ConsoleUser);
 
 impl std::ops::Deref for Console {
@@ -123,17 +123,19 @@ impl FromRequestParts<Arc<App>> for ConsoleUser {
         };
         let path = path.to_owned();
         let address = parts.uri.query().map_or_else(|| path.clone(), |query| format!("{path}?{query}"));
-        match open(app, &parts.headers, peer.unwrap_or_default()).await {
+        match from_cookie(app, &parts.headers, peer.unwrap_or_default()).await {
             Ok(session) => {
                 if app.handle.view().is_admin(&session.user) {
                     app.monitor_cluster().await;
                 }
-                let reader = ConsoleUser { app: pages, session, path, address };
-                reader
+                let viewer = ConsoleUser { app: pages, session, path, address };
+                // A route that declares no requirement fails closed: it needs an administrator who signed in
+                // recently.
+                viewer
                     .require(parts.extensions.get().copied().unwrap_or(Requirement::CHANGE.with_fresh_sign_in()))
-                    .map(|()| reader)
+                    .map(|()| viewer)
             }
-            Err(none) if none.status == 401 => Err(sign_in_for(&pages, &address)),
+            Err(error) if error.status == 401 => Err(sign_in_and_return(&pages, &address)),
             Err(other) => Err(unavailable_page(&pages, &other.message)),
         }
     }
@@ -156,13 +158,13 @@ impl ConsoleUser {
         self.view().is_admin(&self.session.user)
     }
 
-    fn is_helper(&self) -> bool {
+    fn is_help_desk(&self) -> bool {
         self.view().is_helper(&self.session.user)
     }
 
-    /// The page with which the reader begins.
-    fn first_page(&self) -> &'static str {
-        match (self.is_admin(), self.is_helper()) {
+    /// The start page for the user's role.
+    fn home_path(&self) -> &'static str {
+        match (self.is_admin(), self.is_help_desk()) {
             (true, _) => "/ui/overview",
             (_, true) => "/ui/people",
             (false, false) => "/ui/my-apps",
@@ -170,15 +172,15 @@ impl ConsoleUser {
     }
 
     /// Builds the frame that surrounds every console page. `query` names the action that was just done.
-    pub(super) fn frame(&self, here: MenuItem, query: &str) -> Frame {
-        Frame::new(self, here, query)
+    pub(super) fn frame(&self, menu_item: MenuItem, query: &str) -> Frame {
+        Frame::new(self, menu_item, query)
     }
 
     fn deny_access(&self) -> Response {
         let user = Actor::User(self.session.user.clone());
         self.app.audit_refusal(&user, "administer", self.path.clone(), "not an administrator");
-        let (text, first) = (&self.app.text, self.app.site().at("/ui/"));
-        let lead = match self.is_helper() {
+        let (text, first) = (&self.app.text, self.app.site().url_for("/ui/"));
+        let lead = match self.is_help_desk() {
             _ if self.view().has_withheld_role(&self.session.user) => text.person.own_role_withheld(first),
             true => text.helping.not_yours_lead(first),
             false => text.console.not_yours_lead(first),
@@ -186,14 +188,14 @@ impl ConsoleUser {
         problem_page(&self.app, StatusCode::FORBIDDEN, text.console.not_yours(), lead)
     }
 
-    /// Checks the need of the requested route.
-    fn require(&self, need: Requirement) -> Result<(), Response> {
+    /// Checks the access requirement of the requested route.
+    fn require(&self, requirement: Requirement) -> Result<(), Response> {
         let (view, user) = (self.view(), Principal::from(Actor::User(self.session.user.clone())));
-        let needed = need.permissions(&view, "");
+        let needed = requirement.permissions(&view, "");
         if !needed.is_empty() && user.require(&view, self.app.now(), needed).is_err() {
             return Err(self.deny_access());
         }
-        need.recent.map_or(Ok(()), |_| self.require_recent_sign_in())
+        requirement.stale_session_error.map_or(Ok(()), |_| self.require_recent_sign_in())
     }
 
     /// Redirects to the sign-in unless the reader signed in recently with all factors. Routes declare this with
@@ -201,7 +203,7 @@ impl ConsoleUser {
     pub(super) fn require_recent_sign_in(&self) -> Result<(), Response> {
         match self.session.may_grant_privileges(&self.view(), self.app.now()) {
             true => Ok(()),
-            false => Err(sign_in_for(&self.app, &self.address)),
+            false => Err(sign_in_and_return(&self.app, &self.address)),
         }
     }
 }
@@ -212,8 +214,8 @@ impl Console {
         if self.view().confers_role(group) { self.require_recent_sign_in() } else { Ok(()) }
     }
 
-    /// Makes a change as the administrators' routes do, and waits a moment for the nodes in reach. The error's
-    /// message is for the page that asked, in the language of its reader.
+    /// Makes a change as the admin API does, and waits briefly for it to replicate to reachable peers. The error
+    /// message is translated into the user's language.
     pub(super) async fn apply_change<Q, T>(
         &self,
         request: Q,
@@ -289,7 +291,7 @@ impl Console {
             &self.app,
             Admin::from_session(&self.session),
             request,
-            &WaitParams::default().or_brief(),
+            &WaitParams::default().or_brief_wait(),
         )
         .await
         {
@@ -301,13 +303,13 @@ impl Console {
 
     /// Redirects to a page that confirms a change and lists the nodes that still lack it. `done` is a keyword of
     /// [`frame`].
-    pub(super) fn redirect_done(&self, path: &str, done: &str, receipt: &Receipt) -> Response {
+    pub(super) fn redirect_with_notice(&self, path: &str, done: &str, receipt: &Receipt) -> Response {
         let query = replication_status::confirmation_query(&self.view(), done, receipt);
-        see_other(&format!("{}?{query}", self.app.site().at(path)))
+        see_other(&format!("{}?{query}", self.app.site().url_for(path)))
     }
 }
 
 fn query_param(query: &str, name: &str) -> Option<String> {
     let pairs: Vec<(String, String)> = serde_urlencoded::from_str(query).unwrap_or_default();
-    pairs.into_iter().find(|(of, _)| of == name).map(|(_, value)| value)
+    pairs.into_iter().find(|(key, _)| key == name).map(|(_, value)| value)
 }

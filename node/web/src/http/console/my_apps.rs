@@ -27,42 +27,42 @@ pub(super) fn routes() -> Routes {
 #[template(path = "console/my-apps.html")]
 struct MyAppsPage<'a> {
     frame: Frame,
-    apps: SearchResults<Tile<'a>>,
-    /// The greeting for somebody who has just accepted an invitation.
+    apps: SearchResults<AppTile<'a>>,
+    /// The greeting for a user who has just accepted an invitation.
     welcome: Option<SafeHtml<'a>>,
 }
 
 /// The tile of one app in a person's list.
-struct Tile<'a> {
+struct AppTile<'a> {
     name: &'a str,
     start: String,
     icon: AppIcon,
 }
 
-async fn show(reader: ConsoleUser, RawQuery(query): RawQuery) -> Response {
+async fn show(viewer: ConsoleUser, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
-    let view = reader.view();
+    let view = viewer.view();
     let typed = query_param(&query, "q").unwrap_or_default();
     let number = query_param(&query, "page").and_then(|page| page.parse().ok()).unwrap_or(1);
-    let apps = app_tiles(&view, &reader.session.user, &typed);
+    let apps = app_tiles(&view, &viewer.session.user, &typed);
     let apps = SearchResults::new(apps, typed, number, PAGE_SIZE);
     let logos: Vec<String> = apps.shown.iter().filter_map(|app| app.icon.url.clone()).collect();
-    let person = view.user(&reader.session.user).map(|user| user.profile);
-    let name = person.and_then(|profile| {
+    let user_profile = view.user(&viewer.session.user).map(|user| user.profile);
+    let name = user_profile.and_then(|profile| {
         profile.given_name.as_deref().filter(|name| !name.trim().is_empty()).or(profile.name.as_deref())
     });
-    let (name, text) = (name.unwrap_or(view.user_name(&reader.session.user)), &reader.app.text.my_apps);
+    let (name, text) = (name.unwrap_or(view.user_name(&viewer.session.user)), &viewer.app.text.my_apps);
     let welcome = match query_param(&query, "done").as_deref() {
         Some("password") => Some(text.welcome(name)),
         Some("passkey") => Some(text.welcome_by_passkey(name)),
         Some(_) | None => None,
     };
-    let page = MyAppsPage { frame: reader.frame(MenuItem::MyApps, &query), apps, welcome };
+    let page = MyAppsPage { frame: viewer.frame(MenuItem::MyApps, &query), apps, welcome };
     render_with_logos(render(&page), logos.iter().map(String::as_str))
 }
 
-/// The apps that a person may open, by name.
-fn app_tiles<'a>(view: &'a View, user: &str, typed: &str) -> Vec<Tile<'a>> {
+/// The apps that a user may open, sorted by name.
+fn app_tiles<'a>(view: &'a View, user: &str, typed: &str) -> Vec<AppTile<'a>> {
     let additional: BTreeSet<String> = all_additional_clients(view);
     // No administrator vouches for an app that registered itself, so it is not listed.
     let is_listed = |id: &str, client: &Client| {
@@ -78,9 +78,9 @@ fn app_tiles<'a>(view: &'a View, user: &str, typed: &str) -> Vec<Tile<'a>> {
     let tile = |(id, client): (&'a Arc<str>, &'a Client)| {
         let start = start_url(id, client, &view.issuer_for(client)).filter(|_| may_use(id))?;
         let icon = AppIcon::new(app_logos::logo_url(view, id, client.logo_uri.as_deref()), &client.name);
-        Some(Tile { name: &client.name, start, icon })
+        Some(AppTile { name: &client.name, start, icon })
     };
-    let mut apps: Vec<Tile<'_>> = all.filter_map(tile).collect();
+    let mut apps: Vec<AppTile<'_>> = all.filter_map(tile).collect();
     apps.sort_by_cached_key(|app| app.name.to_lowercase());
     apps
 }

@@ -55,7 +55,7 @@ fn owner_path(namespace: Namespace, key: &str) -> String {
 
 fn snapshot(view: &View, namespace: Namespace, key: &str) -> Snapshot {
     let owner = match namespace {
-        Namespace::Users => Snapshot::of_user(view, key),
+        Namespace::Users => Snapshot::for_user(view, key),
         Namespace::Groups => Snapshot::default(),
     };
     owner.text("name", view.current_name(namespace, key))
@@ -63,15 +63,15 @@ fn snapshot(view: &View, namespace: Namespace, key: &str) -> Snapshot {
 
 fn build_page<'a>(console: &Console, namespace: Namespace, key: &'a str) -> Result<RenamePage<'a>, Response> {
     let view = console.view();
-    let (exists, here) = match namespace {
+    let (exists, menu_item) = match namespace {
         Namespace::Users => (view.user(key).is_some(), MenuItem::People),
         Namespace::Groups => (view.get::<Group>(key).is_some(), MenuItem::Groups),
     };
     if !exists {
         return Err(ApiError::from(Refusal::not_found(namespace.noun(), key)).into_response());
     }
-    let (frame, current) = (console.frame(here, ""), view.current_name(namespace, key).to_owned());
-    let back = frame.at(&owner_path(namespace, key));
+    let (frame, current) = (console.frame(menu_item, ""), view.current_name(namespace, key).to_owned());
+    let back = frame.url_for(&owner_path(namespace, key));
     let base = back.trim_end_matches('/').to_owned();
     let basis = snapshot(&view, namespace, key).baseline();
     Ok(RenamePage { frame, key, basis, typed: current.clone(), current, base, back, problem: String::new() })
@@ -116,9 +116,9 @@ async fn save(
         Namespace::Groups => console.save(&edit, RenameGroup { group: owner, name }).await,
     };
     match renamed {
-        Ok(((), receipt)) => Ok(console.redirect_done(&owner_path(namespace, key), "saved", &receipt)),
+        Ok(((), receipt)) => Ok(console.redirect_with_notice(&owner_path(namespace, key), "saved", &receipt)),
         Err(error) => {
-            let problem = error.problem_of(&["name", "nodes"]).unwrap_or(&error.message).to_owned();
+            let problem = error.field_message(&["name", "nodes"]).unwrap_or(&error.message).to_owned();
             Ok(reject_form(&RenamePage {
                 typed,
                 problem,

@@ -10,29 +10,29 @@ use symbolon_core::state::View;
 use crate::http::admin::node_name::unique_node_name;
 
 /// The maximum number of nodes that a URL lists.
-const MAX_NAMED: usize = 20;
+const MAX_NODES_IN_URL: usize = 20;
 /// Precedes a list of the nodes that have the change, instead of those that lack it.
 const ALL_EXCEPT: &str = "all-except.";
 
-/// The nodes that hold a change, sorted by name.
+/// The replication status of a change on each node, sorted by node name.
 pub(in crate::http) struct ReplicationStatus {
-    /// For each node whether it holds the change.
+    /// For each node, whether it has stored the change.
     pub(in crate::http) dots: Vec<bool>,
     /// The names of the nodes that lack the change.
     pub(in crate::http) lacking: String,
 }
 
 impl ReplicationStatus {
-    pub(in crate::http) fn count(&self) -> usize {
+    pub(in crate::http) fn replicated_count(&self) -> usize {
         self.dots.iter().filter(|has| **has).count()
     }
 
-    pub(in crate::http) fn is_everywhere(&self) -> bool {
+    pub(in crate::http) fn is_fully_replicated(&self) -> bool {
         self.dots.iter().all(|has| *has)
     }
 
-    /// Parses the URL parameter that [`lacking`] wrote.
-    pub(super) fn read(view: &View, lacks: &str) -> ReplicationStatus {
+    /// Parses the URL parameter that [`encode_pending_nodes`] wrote.
+    pub(super) fn from_url_param(view: &View, lacks: &str) -> ReplicationStatus {
         let mut nodes: Vec<(Arc<str>, bool)> = members(view)
             .map(|node| {
                 // A peer that never sent anything has only an address, and no name.
@@ -57,8 +57,8 @@ pub(super) fn encode_pending_nodes(view: &View, receipt: &Receipt) -> String {
 /// Lists the pending nodes or, if they are too many, the others. A node that fits in neither list is shown as pending,
 /// so that a page never overstates replication.
 fn encode(pending: &[NodeId], replicated: &[NodeId]) -> String {
-    let (prefix, nodes) = if pending.len() <= MAX_NAMED { ("", pending) } else { (ALL_EXCEPT, replicated) };
-    let ids: Vec<String> = nodes.iter().take(MAX_NAMED).map(NodeId::to_string).collect();
+    let (prefix, nodes) = if pending.len() <= MAX_NODES_IN_URL { ("", pending) } else { (ALL_EXCEPT, replicated) };
+    let ids: Vec<String> = nodes.iter().take(MAX_NODES_IN_URL).map(NodeId::to_string).collect();
     format!("{prefix}{}", ids.join("."))
 }
 
@@ -88,7 +88,9 @@ mod tests {
     #[test]
     fn a_pending_node_is_never_shown_as_replicated() {
         let nodes: Vec<NodeId> = (0..100).map(|byte| NodeId([byte; 16])).collect();
-        for (pending, shown) in [(0, 100), (MAX_NAMED, 100 - MAX_NAMED), (MAX_NAMED + 1, MAX_NAMED), (98, 2)] {
+        for (pending, shown) in
+            [(0, 100), (MAX_NODES_IN_URL, 100 - MAX_NODES_IN_URL), (MAX_NODES_IN_URL + 1, MAX_NODES_IN_URL), (98, 2)]
+        {
             let (pending, replicated) = nodes.split_at(pending);
             let encoded = encode(pending, replicated);
             let count = |nodes: &[NodeId]| nodes.iter().filter(|node| has_change(&encoded, **node)).count();

@@ -1,13 +1,13 @@
-//! Declares console routes. Each handler has an access requirement ([`Need`]), which is checked when the signed-in
-//! user is extracted from the request.
+//! Declares console routes. Each handler has an access [`Requirement`], which is checked when the signed-in user is
+//! extracted from the request.
 
 pub(super) use crate::http::admin::Requirement;
 use crate::http::middleware::routing::{self, Endpoint};
 
-/// Paths whose handlers all have a need.
+/// Routes whose handlers all have an access requirement.
 pub(super) struct Routes(routing::Routes);
 
-/// The handlers of one path, each with its need.
+/// The handlers of one path, each with its access requirement.
 pub(super) struct Methods(routing::MethodHandlers);
 
 impl Routes {
@@ -28,16 +28,16 @@ impl Routes {
     }
 }
 
-pub(super) fn get<T>(handler: impl Endpoint<T>, need: Requirement) -> Methods {
-    Methods(routing::get(handler).with_extension(need))
+pub(super) fn get<T>(handler: impl Endpoint<T>, requirement: Requirement) -> Methods {
+    Methods(routing::get(handler).with_extension(requirement))
 }
 
-pub(super) fn post<T>(handler: impl Endpoint<T>, need: Requirement) -> Methods {
-    Methods(routing::post(handler).with_extension(need))
+pub(super) fn post<T>(handler: impl Endpoint<T>, requirement: Requirement) -> Methods {
+    Methods(routing::post(handler).with_extension(requirement))
 }
 
 impl Methods {
-    pub(super) fn post<T>(self, handler: impl Endpoint<T>, need: Requirement) -> Methods {
-        Methods(self.0.post(handler).with_extension(need))
+    pub(super) fn post<T>(self, handler: impl Endpoint<T>, requirement: Requirement) -> Methods {
+        Methods(self.0.post(handler).with_extension(requirement))
     }
 }

@@ -3,7 +3,7 @@
 //! A page describes its fields as a [`Snapshot`], and renders that snapshot's [`FormBaseline`] inside the form. [`submit`]
 //! rewrites the submitted fields as if the user had made the same edits on a freshly loaded page.
 
-mod notes;
+mod conflict_messages;
 mod snapshot;
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,10 +15,10 @@ use hyper::StatusCode;
 use symbolon_core::admin::{EditTarget, Precondition};
 use symbolon_core::state::View;
 
-pub(super) use self::snapshot::{EMPTY_LIST, FIELD, FieldKind, PREFILLED, ShownValues, Snapshot};
+pub(super) use self::snapshot::{BASELINE_FIELD, EMPTY_LIST, FieldKind, PREFILLED_CHECKBOX, ShownValues, Snapshot};
 use super::ApiError;
 use super::admin::conditional::MAX_ATTEMPTS;
-use super::login::sign_in_pages::sign_in_for;
+use super::login::sign_in_pages::sign_in_and_return;
 use super::middleware::read::FormFields;
 use super::pages::PageContext;
 
@@ -68,18 +68,18 @@ impl SaveAttempt {
     }
 }
 
-/// Handles a submitted form. `save` is called again if the object changes before it [commits](Edit::commit).
+/// Handles a submitted form. `save` is called again if the object changes before it [commits](SaveAttempt::commit).
 /// `snapshot` returns `None` if there is nothing to merge, as for a missing object or a form with only a button.
 pub(super) async fn submit<F: Future<Output: IntoResponse>>(
     app: &PageContext,
-    sent: &FormFields,
+    submitted: &FormFields,
     object: EditTarget,
     snapshot: impl Fn(&View) -> Option<Snapshot>,
     save: impl Fn(Arc<SaveAttempt>) -> F,
 ) -> Response {
     let mut attempts = 0;
     loop {
-        let (view, mut form) = (Arc::clone(&app.handle.view()), sent.clone());
+        let (view, mut form) = (Arc::clone(&app.handle.view()), submitted.clone());
         let basis = match snapshot(&view).unwrap_or_default().rebase(&mut form, &app.text) {
             Ok(basis) => basis,
             Err(error) => return error.into_response(),
@@ -89,7 +89,7 @@ pub(super) async fn submit<F: Future<Output: IntoResponse>>(
         let edit = Arc::new(SaveAttempt { view, form, basis, after_sign_in, precondition, is_outdated });
         let mut response = save(edit.clone()).await.into_response();
         if let Some(page) = edit.after_sign_in.get() {
-            return sign_in_for(app, page);
+            return sign_in_and_return(app, page);
         }
         if edit.basis.has_conflicts() && response.status() == StatusCode::BAD_REQUEST {
             *response.status_mut() = StatusCode::CONFLICT;

@@ -7,17 +7,17 @@ use sha2::{Digest as _, Sha256};
 use symbolon_core::mutants::mutate;
 use symbolon_core::state::{Client, View};
 
-use super::{FormBaseline, notes};
+use super::{FormBaseline, conflict_messages};
 use crate::http::ApiError;
 use crate::http::middleware::read::FormFields;
 use crate::i18n::{SafeHtml, Texts};
 
 /// The name of the hidden input.
-pub(in crate::http) const FIELD: &str = "shown_values";
+pub(in crate::http) const BASELINE_FIELD: &str = "shown_values";
 /// The text of a list that is set but empty. A blank field means that the list is not set.
 pub(in crate::http) const EMPTY_LIST: &str = "[]";
 /// The value of a checkbox that is checked because of the stored value, and not by the user.
-pub(in crate::http) const PREFILLED: &str = "prefilled";
+pub(in crate::http) const PREFILLED_CHECKBOX: &str = "prefilled";
 const DIGEST_BYTES: usize = 12;
 
 /// How a field is submitted and merged.
@@ -66,7 +66,7 @@ impl FieldKind {
     fn normalized_items(self, value: &str) -> Vec<String> {
         let mut items: Vec<String> = match self {
             FieldKind::Text => vec![value.trim().replace(['\r', '\n'], "")],
-            FieldKind::Checkbox => Vec::from_iter((!value.is_empty()).then(|| PREFILLED.to_owned())),
+            FieldKind::Checkbox => Vec::from_iter((!value.is_empty()).then(|| PREFILLED_CHECKBOX.to_owned())),
             FieldKind::Lines | FieldKind::Choices => value.lines().map(|line| line.trim().to_owned()).collect(),
             FieldKind::Words => value.split_whitespace().map(str::to_owned).collect(),
         };
@@ -82,7 +82,7 @@ impl FieldKind {
 impl ShownValues {
     /// `None` for a form without the hidden input, all of whose fields count as edited.
     pub(in crate::http) fn from_form(form: &FormFields) -> Result<Option<ShownValues>, ApiError> {
-        let Some(text) = mutate!(StaleFormOverwrites, form.get(FIELD), { None }) else {
+        let Some(text) = mutate!(StaleFormOverwrites, form.get(BASELINE_FIELD), { None }) else {
             return Ok(None);
         };
         match URL_SAFE_NO_PAD.decode(text) {
@@ -118,6 +118,7 @@ impl Field {
         let is_reordered = !typed.iter().map(|item| position(item).unwrap_or(usize::MAX)).is_sorted();
         let (first, second) = if is_reordered { (typed, stored) } else { (stored, typed) };
         let all = first.iter().chain(second.iter().filter(|item| !first.contains(item)));
+        // An item stays if either side added it, or if neither side removed it.
         let is_kept = |item: &&String| position(item).is_none() || typed.contains(item) && stored.contains(item);
         let merged: Vec<String> = all.filter(is_kept).cloned().collect();
         // A blank list often means "no restriction", which the user did not ask for.
@@ -140,7 +141,7 @@ impl Snapshot {
     }
 
     /// For a form that must not apply to a later user with the same name.
-    pub(in crate::http) fn of_user(view: &View, name: &str) -> Snapshot {
+    pub(in crate::http) fn for_user(view: &View, name: &str) -> Snapshot {
         Snapshot::default().with_assumption("user", view.user(name).map(|user| user.sub.to_string()))
     }
 
@@ -173,7 +174,7 @@ impl Snapshot {
     }
 
     pub(in crate::http) fn checkbox(self, name: &'static str, is_checked: bool) -> Snapshot {
-        self.field(name, FieldKind::Checkbox, if is_checked { PREFILLED } else { "" })
+        self.field(name, FieldKind::Checkbox, if is_checked { PREFILLED_CHECKBOX } else { "" })
     }
 
     /// Names fields on which another edit of the user relies, so that any concurrent change to them is a conflict.
@@ -214,10 +215,10 @@ impl Snapshot {
         let Some(mut shown) = ShownValues::from_form(form)? else { return Ok(basis) };
         // A confirmation page shows no notes, so its error gives the reason.
         basis.refusal =
-            if self.fields.is_empty() { text.save_bar.outdated() } else { text.one_app.not_saved() }.plain();
+            if self.fields.is_empty() { text.save_bar.outdated() } else { text.one_app.not_saved() }.to_plain_text();
         let was_shown = shown.position(&json!(self.subject)).is_some();
         if was_shown && self.is_missing || self.assumptions.iter().any(|fact| shown.position(fact).is_none()) {
-            basis.conflicts.push(("", text.save_bar.outdated().plain()));
+            basis.conflicts.push(("", text.save_bar.outdated().to_plain_text()));
         }
         if self.is_missing {
             return Ok(basis);
@@ -233,15 +234,18 @@ impl Snapshot {
                 continue;
             }
             if shown.had_items(field.name, &typed) && !is_confirmed {
+                // The user did not edit this field, so it takes the current stored value.
                 field.write(form, &stored);
             } else if typed != stored && !shown.had_items(field.name, &stored) {
+                // The user and a concurrent request both changed this field, or another edit depends on it.
                 let toggles_filter =
                     self.filters.contains(&field.name) && (typed.is_empty() || shown.had_items(field.name, &[""; 0]));
                 match field.merge(&shown, &typed, &stored).filter(|_| !is_confirmed && !toggles_filter) {
                     Some(merged) => field.write(form, &merged),
-                    None => basis
-                        .conflicts
-                        .push((field.name, notes::conflict_message(text, field.name, field.label.clone(), &stored))),
+                    None => basis.conflicts.push((
+                        field.name,
+                        conflict_messages::conflict_message(text, field.name, field.label.clone(), &stored),
+                    )),
                 }
             }
         }

@@ -35,7 +35,7 @@ pub(in crate::http) fn page(app: &PageContext, denial: &AccessDenied) -> Respons
     let (site, lacks_factor) = (app.site(), denial.why == DenialReason::NoSecondFactor);
     let has_passkey = can_use_passkey(&app.handle.view(), &denial.user);
     let is_closed = matches!(&denial.why, DenialReason::InNoGroup(groups) if groups.is_empty());
-    let logo = app_logos::request_url(&app.handle.view(), &denial.app);
+    let logo = app_logos::authorization_logo_url(&app.handle.view(), &denial.app);
     let back_to = denial.app.returns_to.as_ref().unwrap_or(&denial.app.name).clone();
     let page = AccessDeniedPage { site, logo, turned: denial, lacks_factor, has_passkey, is_closed, back_to };
     (StatusCode::FORBIDDEN, render_with_logo(render(&page), Some(&denial.app))).into_response()

@@ -2,18 +2,18 @@
 //! have the caller's address as their actor, and the user as their subject.
 
 use serde_json::Value;
-use symbolon_core::login::{AddPasskeyByLink, LogInWithPasskey, LoginFault, UseLink, VerifySecondFactor};
+use symbolon_core::login::{AddPasskeyByLink, LogInWithPasskey, LoginFault, SetPasswordByLink, VerifySecondFactor};
 use symbolon_core::request::{Actor, AuditDetails, Context, Outcome, Question};
 use symbolon_core::state::{ApiToken, Namespace, View};
 
 /// The actions, other than opening a session, in which an anonymous caller authenticates as the entry's subject.
-const AS_SUBJECT: [&str; 4] =
-    [UseLink::NAME, AddPasskeyByLink::NAME, VerifySecondFactor::NAME, LogInWithPasskey::NAME];
+const SUBJECT_AUTH_ACTIONS: [&str; 4] =
+    [SetPasswordByLink::NAME, AddPasskeyByLink::NAME, VerifySecondFactor::NAME, LogInWithPasskey::NAME];
 
 /// A sign-in step with the login name of its user, which the step itself has only in encrypted or indirect form.
-pub(in crate::http) struct ForUser<Q>(pub(in crate::http) String, pub(in crate::http) Q);
+pub(in crate::http) struct AttributedRequest<Q>(pub(in crate::http) String, pub(in crate::http) Q);
 
-impl<Q: Question> Question for ForUser<Q> {
+impl<Q: Question> Question for AttributedRequest<Q> {
     type Answer = Q::Answer;
 
     const NAME: &'static str = Q::NAME;
@@ -64,19 +64,22 @@ fn token_actor(view: &View, actor: &str) -> Option<String> {
 
 /// The name under which the audit log records the user or the group with this alias.
 pub(in crate::http) fn key_of_alias(view: &View, typed: &str) -> Option<String> {
-    [Namespace::Users, Namespace::Groups].into_iter().find_map(|of| view.find_by_alias(of, typed)).map(str::to_owned)
+    [Namespace::Users, Namespace::Groups]
+        .into_iter()
+        .find_map(|namespace| view.find_by_alias(namespace, typed))
+        .map(str::to_owned)
 }
 
 /// Adds `authenticated_as` to the audit entries in which an anonymous caller proved to be a user.
-pub(in crate::http) fn name_users(mut lines: Vec<Value>) -> Vec<Value> {
-    for line in &mut lines {
-        let word = |name: &str| line[name].as_str().unwrap_or_default();
-        let authenticates = line["session"].is_string() || AS_SUBJECT.contains(&word("action"));
-        let is_named = word("actor").starts_with("anonymous ") && !word("subject").is_empty();
-        if authenticates && is_named && line["refused"].is_null() {
-            let user = Actor::User(word("subject").to_owned());
-            line["authenticated_as"] = user.to_string().into();
+pub(in crate::http) fn add_authenticated_users(mut entries: Vec<Value>) -> Vec<Value> {
+    for entry in &mut entries {
+        let field = |name: &str| entry[name].as_str().unwrap_or_default();
+        let authenticates = entry["session"].is_string() || SUBJECT_AUTH_ACTIONS.contains(&field("action"));
+        let is_named = field("actor").starts_with("anonymous ") && !field("subject").is_empty();
+        if authenticates && is_named && entry["refused"].is_null() {
+            let user = Actor::User(field("subject").to_owned());
+            entry["authenticated_as"] = user.to_string().into();
         }
     }
-    lines
+    entries
 }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use hyper::HeaderMap;
 use hyper::header::USER_AGENT;
-use symbolon_core::login::{ListSession, Session};
+use symbolon_core::login::{AddToSessionList, Session};
 use symbolon_core::request::Actor;
 use symbolon_core::state::ListedSession;
 use symbolon_server_base::runtime::task;
@@ -15,10 +15,11 @@ use crate::i18n::{SafeHtml, Texts};
 
 /// With less free disk space than this, new sessions are not listed. The rest is left to writes that matter, because a
 /// node whose writes fail stops serving.
-const MIN_FREE_BYTES: u64 = 64 << 20;
+const MIN_FREE_DISK_BYTES: u64 = 64 << 20;
 
-/// A browser or an operating system: its number, a word in its `User-Agent`, and its name. Stored sessions have the number, from 1 to 15, so it never
-/// changes. Many browsers also send the words of others, so the first match counts.
+/// A browser or an operating system: its code, a substring of its `User-Agent`, and its name. Sessions store the
+/// code, from 1 to 15, so it must never change. Many browsers also send the substrings of others, so the first match
+/// wins.
 type UserAgentPattern = (u8, &'static str, &'static str);
 
 const BROWSERS: &[UserAgentPattern] = &[
@@ -32,7 +33,7 @@ const BROWSERS: &[UserAgentPattern] = &[
     (6, "Chrome/", "Chrome"),
     (7, "Safari/", "Safari"),
 ];
-const SYSTEMS: &[UserAgentPattern] = &[
+const OPERATING_SYSTEMS: &[UserAgentPattern] = &[
     (1, "iPhone", "iPhone"),
     (2, "iPad", "iPad"),
     (3, "Android", "Android"),
@@ -51,22 +52,23 @@ pub(in crate::http) struct SignInSource {
 
 impl SignInSource {
     /// The entry of this session in the list of its user.
-    pub(in crate::http) fn to_listed(self, session: &Session) -> ListedSession {
+    pub(in crate::http) fn to_listed_session(self, session: &Session) -> ListedSession {
         let Session { sid, authenticated, expires, .. } = *session;
         ListedSession { sid, since: authenticated, expires, browser: self.browser, address: self.address }
     }
 }
 
-/// The names of the browser and the system behind a number; `None` for what is unknown.
-pub(in crate::http) fn browser_and_system(number: u8) -> (Option<&'static str>, Option<&'static str>) {
-    let name =
-        |table: &[UserAgentPattern], number: u8| table.iter().find(|known| known.0 == number).map(|known| known.2);
-    (name(BROWSERS, number >> 4), name(SYSTEMS, number & 0xf))
+/// Decodes a stored code into the names of the browser and the operating system, each `None` if unknown.
+pub(in crate::http) fn browser_and_system(code: u8) -> (Option<&'static str>, Option<&'static str>) {
+    let name = |table: &[UserAgentPattern], code: u8| {
+        table.iter().find(|pattern| pattern.0 == code).map(|pattern| pattern.2)
+    };
+    (name(BROWSERS, code >> 4), name(OPERATING_SYSTEMS, code & 0xf))
 }
 
 /// Describes a browser and its system in a few words, such as `Firefox on Linux`.
-pub(in crate::http) fn describe(text: &Texts, number: u8) -> SafeHtml<'_> {
-    match browser_and_system(number) {
+pub(in crate::http) fn describe(text: &Texts, code: u8) -> SafeHtml<'_> {
+    match browser_and_system(code) {
         (Some(browser), Some(system)) => text.sessions.browser_on(browser, system),
         (Some(browser), None) => SafeHtml::escape(browser),
         (None, Some(system)) => text.sessions.unknown_on(system),
@@ -77,28 +79,32 @@ pub(in crate::http) fn describe(text: &Texts, number: u8) -> SafeHtml<'_> {
 fn user_agent_code(headers: &HeaderMap) -> u8 {
     let user_agent = headers.get(USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let find = |table: &[UserAgentPattern]| {
-        table.iter().find(|known| user_agent.contains(known.1)).map_or(0, |known| known.0)
+        table.iter().find(|pattern| user_agent.contains(pattern.1)).map_or(0, |pattern| pattern.0)
     };
-    find(BROWSERS) << 4 | find(SYSTEMS)
+    find(BROWSERS) << 4 | find(OPERATING_SYSTEMS)
 }
 
 impl App {
     /// The browser and the network address of a request. The address is left out where it may be that of a proxy,
     /// which would mislead users.
-    pub(in crate::http) fn source_of(&self, address: IpAddr, headers: &HeaderMap) -> SignInSource {
+    pub(in crate::http) fn sign_in_source(&self, address: IpAddr, headers: &HeaderMap) -> SignInSource {
         SignInSource {
             browser: user_agent_code(headers),
-            address: self.callers.sees_real_addresses().then_some(address),
+            address: self.trusted_proxies.sees_real_addresses().then_some(address),
         }
     }
 
     /// Adds a new session to the list of its user. The sign-in does not wait for this, so it also works where nothing can be written.
-    pub(in crate::http) fn list_session(&self, session: &Session, SignInSource { browser, address }: SignInSource) {
-        if self.storage.room().is_some_and(|space| space.free_bytes < MIN_FREE_BYTES) {
+    pub(in crate::http) fn add_to_session_list(
+        &self,
+        session: &Session,
+        SignInSource { browser, address }: SignInSource,
+    ) {
+        if self.storage.room().is_some_and(|space| space.free_bytes < MIN_FREE_DISK_BYTES) {
             return;
         }
         let (handle, actor) = (self.handle.clone(), Actor::User(session.user.clone()));
-        let question = ListSession { session: session.clone(), browser, address };
+        let question = AddToSessionList { session: session.clone(), browser, address };
         task::spawn(async move {
             if let Err(unavailable) = handle.request(actor, question, None).await {
                 tracing::debug!(%unavailable, "could not add a session to the user's session list");

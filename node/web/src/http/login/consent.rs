@@ -9,9 +9,9 @@ use hyper::HeaderMap;
 use symbolon_core::oauth::{Authorization, Authorize, ConsentPrompt, GrantConsent};
 use symbolon_core::request::Actor;
 
-use super::session::{SameOrigin, open, read_session_cookie};
+use super::session::{SameOrigin, from_cookie, read_session_cookie};
 use super::shown_user;
-use super::sign_in_pages::{continue_to, initial_of, retry_page, return_to_app};
+use super::sign_in_pages::{avatar_initial, redirect_page, retry_page, return_to_app};
 use crate::http::ApiError;
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get};
@@ -34,7 +34,7 @@ struct ConsentPage<'a> {
     asks: Vec<ConsentItem<'a>>,
 }
 
-/// One thing that an app asks for, in words.
+/// A scope or claim that an app requests, described for the user.
 struct ConsentItem<'a> {
     title: SafeHtml<'a>,
     detail: SafeHtml<'a>,
@@ -50,22 +50,22 @@ async fn show(
     let query = query.unwrap_or_default();
     let question = Authorize::new(&query, read_session_cookie(&app, &headers));
     match app.authorize(peer.ip(), question).await {
-        Ok((Authorization::Consent(asking), _)) => {
-            let letters = [initial_of(&asking.app.name), initial_of(&asking.user)];
-            let logo = app_logos::request_url(&app.handle.view(), &asking.app);
+        Ok((Authorization::Consent(prompt), _)) => {
+            let initials = [avatar_initial(&prompt.app.name), avatar_initial(&prompt.user)];
+            let logo = app_logos::authorization_logo_url(&app.handle.view(), &prompt.app);
             let page = ConsentPage {
                 site: app.site(),
-                letters,
+                letters: initials,
                 logo,
-                asks: consent_items(&app.text, &asking),
-                asking: &asking,
+                asks: consent_items(&app.text, &prompt),
+                asking: &prompt,
             };
-            render_with_logo(render(&page), Some(&asking.app))
+            render_with_logo(render(&page), Some(&prompt.app))
         }
         Ok((Authorization::SignIn { request, .. }, _)) => {
             see_other(&format!("{}/ui/sign-in?{request}", app.site().root))
         }
-        Ok((Authorization::NotNow(why), _)) => retry_page(&app, why),
+        Ok((Authorization::NotNow(reason), _)) => retry_page(&app, reason),
         Ok((other, _)) => return_to_app(&app, &other),
         Err(unavailable) => retry_page(&app, &unavailable.to_string()),
     }
@@ -86,8 +86,9 @@ async fn submit(
         (Some("allow"), Some(cookie)) => {
             // The core accepts the consent only from the session that saw the page. But the request would then start
             // again, and might sign another user in to the app without showing any page.
-            if let Ok(session) = open(&app, &headers, peer.ip().to_string()).await
-                && let Some(refusal) = shown_user::mismatch_page(&app, form.get(shown_user::FIELD), &session.user)
+            if let Ok(session) = from_cookie(&app, &headers, peer.ip().to_string()).await
+                && let Some(refusal) =
+                    shown_user::mismatch_page(&app, form.get(shown_user::SHOWN_USER_FIELD), &session.user)
             {
                 return Ok(refusal);
             }
@@ -102,7 +103,7 @@ async fn submit(
     };
     // Without a valid answer the request begins again, and leads to this page.
     let next = format!("{root}/authorize?{}", next.unwrap_or(request));
-    Ok(continue_to(&app, app.text.consent.thanks(), next))
+    Ok(redirect_page(&app, app.text.consent.thanks(), next))
 }
 
 /// The title and the detail that describe a scope to users.
@@ -111,49 +112,49 @@ pub(in crate::http) fn describe_scope<'a>(
     name: &str,
     description: &str,
 ) -> (SafeHtml<'a>, SafeHtml<'a>) {
-    let (text, nothing) = (&text.scopes, || SafeHtml::escape(""));
+    let (text, empty) = (&text.scopes, || SafeHtml::escape(""));
     match name {
         "openid" => (text.openid(), text.openid_detail()),
         "profile" => (text.profile(), text.profile_detail()),
-        "email" => (text.email(), nothing()),
-        "phone" => (text.phone(), nothing()),
-        "address" => (text.address(), nothing()),
-        "groups" => (text.groups(), nothing()),
+        "email" => (text.email(), empty()),
+        "phone" => (text.phone(), empty()),
+        "address" => (text.address(), empty()),
+        "groups" => (text.groups(), empty()),
         "offline_access" => (text.offline_access(), text.offline_access_detail()),
-        _ if description.is_empty() => (SafeHtml::escape(name), nothing()),
+        _ if description.is_empty() => (SafeHtml::escape(name), empty()),
         _ => (SafeHtml::escape(description), SafeHtml::escape(name)),
     }
 }
 
-/// The place of a scope in a list for users: the usual ones first, and `offline_access` at the end.
+/// The sort position of a scope in a list for users: standard scopes first, and `offline_access` last.
 pub(in crate::http) fn scope_order(name: &str) -> usize {
-    let usual = ["openid", "profile", "email", "phone", "address", "groups"];
-    let others = usual.len();
-    usual.iter().position(|usual| *usual == name).unwrap_or(others + usize::from(name == "offline_access"))
+    let standard = ["openid", "profile", "email", "phone", "address", "groups"];
+    let others = standard.len();
+    standard.iter().position(|standard| *standard == name).unwrap_or(others + usize::from(name == "offline_access"))
 }
 
-/// What the app asks for, in words.
-fn consent_items<'a>(text: &'a Texts, asking: &ConsentPrompt) -> Vec<ConsentItem<'a>> {
-    let mut scopes: Vec<_> = asking.scopes.iter().collect();
+/// Lists the permissions that the app requests, in the user's language.
+fn consent_items<'a>(text: &'a Texts, prompt: &ConsentPrompt) -> Vec<ConsentItem<'a>> {
+    let mut scopes: Vec<_> = prompt.scopes.iter().collect();
     scopes.sort_by_key(|(name, ..)| scope_order(name));
     let scopes = scopes.into_iter().map(|(name, description, is_new)| {
         let (title, detail) = describe_scope(text, name, description);
         ConsentItem { title, detail, is_new: *is_new }
     });
-    let claims: Vec<&str> = asking.claims.iter().map(String::as_str).collect();
-    let named = (!claims.is_empty()).then(|| ConsentItem {
+    let claims: Vec<&str> = prompt.claims.iter().map(String::as_str).collect();
+    let claims_item = (!claims.is_empty()).then(|| ConsentItem {
         title: text.scopes.claims(),
         detail: SafeHtml::escape(&claims.join(", ")),
         is_new: false,
     });
-    let details = asking.details.iter().map(|(kind, summary)| {
+    let details = prompt.details.iter().map(|(kind, summary)| {
         let (title, detail) = (SafeHtml::escape(kind), SafeHtml::escape(summary));
         ConsentItem { title, detail, is_new: false }
     });
-    let server = asking.mcp.iter().map(|mcp| ConsentItem {
+    let server = prompt.mcp.iter().map(|mcp| ConsentItem {
         title: text.consent.mcp_server(&mcp.server),
         detail: SafeHtml::escape(&mcp.resource),
         is_new: false,
     });
-    server.chain(details).chain(scopes).chain(named).collect()
+    server.chain(details).chain(scopes).chain(claims_item).collect()
 }

@@ -18,9 +18,9 @@ use symbolon_server_base::runtime::task;
 
 use super::pending;
 use super::session::{MAX_USERNAME_BYTES, SameOrigin};
-use super::sign_in_pages::query_or_account;
+use super::sign_in_pages::query_or_default;
 use crate::http::console::browser_zone;
-use crate::http::middleware::limit::{LimitKey, Limiter};
+use crate::http::middleware::limit::{BucketHashKey, Limiter};
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::mails::{MailKind, Recipient};
@@ -52,14 +52,14 @@ pub(in crate::http) struct ResetMailLimits {
 }
 
 impl ResetMailLimits {
-    pub(in crate::http) fn new(key: LimitKey) -> ResetMailLimits {
+    pub(in crate::http) fn new(key: BucketHashKey) -> ResetMailLimits {
         ResetMailLimits { to_user: Limiter::new(MAIL_BURST, key), from_address: Limiter::new(ADDRESS_BURST, key) }
     }
 }
 
 #[derive(Template)]
 #[template(path = "forgot-password.html")]
-struct ForgotPage<'a> {
+struct ForgotPasswordPage<'a> {
     site: Site,
     request: &'a str,
     problem: Option<SafeHtml<'a>>,
@@ -67,7 +67,7 @@ struct ForgotPage<'a> {
 
 #[derive(Template)]
 #[template(path = "forgot-password-sent.html")]
-struct SentPage<'a> {
+struct ResetMailSentPage<'a> {
     site: Site,
     request: &'a str,
     typed: &'a str,
@@ -75,12 +75,14 @@ struct SentPage<'a> {
 
 async fn show(app: PageContext, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
-    let request = query_or_account(&query);
+    let request = query_or_default(&query);
     match app.mailer.is_configured() {
-        true => {
-            pending::store_request(&app, request, render(&ForgotPage { site: app.site(), request, problem: None }))
-        }
-        // The sign-in page says whom to ask.
+        true => pending::store_request(
+            &app,
+            request,
+            render(&ForgotPasswordPage { site: app.site(), request, problem: None }),
+        ),
+        // The sign-in page names the contact for help.
         false => see_other(&format!("{}/ui/sign-in?{request}", app.site().root)),
     }
 }
@@ -94,11 +96,12 @@ async fn submit(
     let zone = browser_zone(request.headers());
     let form = read::form(request.into_body()).await?;
     let field = |name: &str| form.get(name).unwrap_or_default();
-    let (query, typed) = (query_or_account(field("request")), field("username").trim());
+    let (query, typed) = (query_or_default(field("request")), field("username").trim());
     let app = app.for_request(query);
-    let wrong = |problem| reject_form(&ForgotPage { site: app.site(), request: query, problem: Some(problem) });
+    let reject =
+        |problem| reject_form(&ForgotPasswordPage { site: app.site(), request: query, problem: Some(problem) });
     if typed.is_empty() || typed.len() > MAX_USERNAME_BYTES {
-        return Ok(wrong(app.text.forgot.nobody()));
+        return Ok(reject(app.text.forgot.nobody()));
     }
     if !app.mailer.is_configured() {
         return Ok(see_other(&format!("{}/ui/sign-in?{query}", app.site().root)));
@@ -108,16 +111,17 @@ async fn submit(
     }
     let refill_ms = ADDRESS_REFILL_MS * app.node_count();
     let ResetMailLimits { from_address, .. } = &app.reset_mail_limits;
-    if app.callers.sees_real_addresses()
+    if app.trusted_proxies.sees_real_addresses()
         && !from_address.try_acquire(client_network(peer.ip()), refill_ms, app.clock.now().tick)
     {
-        let why = "too many password reset requests from this IP address";
-        app.audit_refusal(&Actor::Anonymous(peer.ip().to_string()), ForgotPassword::NAME, String::new(), why);
-        return Ok((StatusCode::TOO_MANY_REQUESTS, wrong(app.text.forgot.too_many())).into_response());
+        let reason = "too many password reset requests from this IP address";
+        app.audit_refusal(&Actor::Anonymous(peer.ip().to_string()), ForgotPassword::NAME, String::new(), reason);
+        return Ok((StatusCode::TOO_MANY_REQUESTS, reject(app.text.forgot.too_many())).into_response());
     }
-    let page = render_form_result(&SentPage { site: app.site(), request: query, typed });
+    let page = render_form_result(&ResetMailSentPage { site: app.site(), request: query, typed });
     let question = ForgotPasswordForApp { typed: typed.to_owned(), app: pending::client_id_from_query(query) };
-    task::spawn(send_reset_mail((*app).clone(), peer.ip(), question, app.accepted.clone(), zone));
+    // The lookup runs in the background, so that the response time does not reveal whether the account exists.
+    task::spawn(send_reset_mail((*app).clone(), peer.ip(), question, app.accept_language.clone(), zone));
     Ok(page)
 }
 
@@ -127,22 +131,22 @@ async fn send_reset_mail(
     app: Arc<App>,
     address: IpAddr,
     question: ForgotPasswordForApp,
-    accepted: String,
+    languages: String,
     zone: Zone,
 ) {
     let actor = Actor::Anonymous(address.to_string());
-    let known = {
+    let subject = {
         let (view, typed) = (app.handle.view(), &question.typed);
         let user = view.find_user(typed).or_else(|| view.find_by_unverified_address(typed));
         user.map(|name| name.to_string()).unwrap_or_default()
     };
-    let refuse = |why: &str| app.audit_refusal(&actor, ForgotPassword::NAME, known.clone(), why);
+    let refuse = |reason: &str| app.audit_refusal(&actor, ForgotPassword::NAME, subject.clone(), reason);
     let found = match app.execute(actor.clone(), question, None).await {
         Ok((found, _)) => found,
         Err(unavailable) => return refuse(&unavailable.to_string()),
     };
     let Some(RequestedResetLink { user, email, link }) = found else {
-        return refuse(match known.is_empty() {
+        return refuse(match subject.is_empty() {
             true => "no user has this username or verified email address",
             false => {
                 "password reset by email requires a verified email address and a local password, and is not available \
@@ -157,7 +161,7 @@ async fn send_reset_mail(
     app.audit_event(&actor, ForgotPassword::NAME, user.clone());
     app.mailer.send_in_background(app.compose_in_zone(
         Recipient { user, email },
-        &accepted,
+        &languages,
         zone,
         &MailKind::ForgotPassword((&link).into()),
     ));

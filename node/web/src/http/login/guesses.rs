@@ -16,15 +16,15 @@ use symbolon_server_base::callers::client_network;
 use tokio::sync::{Notify, Semaphore};
 
 use crate::http::App;
-use crate::http::middleware::limit::{LimitKey, Limiter};
+use crate::http::middleware::limit::{BucketHashKey, Limiter};
 
 /// Wrong passwords and codes for one account in one burst.
 pub(in crate::http) const GUESS_BURST: u64 = 10;
 /// The time until one more guess is allowed. It is multiplied by the number of nodes, since each counts separately.
 pub(in crate::http) const GUESS_REFILL_MS: u64 = 5 * 60 * 1000;
 /// Wrong guesses in one burst from one network address for all accounts, if the addresses of callers are known.
-const GUESSES_FROM_ADDRESS: u64 = 50;
-const GUESS_FROM_ADDRESS_REFILL_MS: u64 = 10_000;
+const ADDRESS_GUESS_BURST: u64 = 50;
+const ADDRESS_GUESS_REFILL_MS: u64 = 10_000;
 /// The most attempts that wait for reserved tokens, and their longest wait.
 const MAX_WAITING: usize = 512;
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -45,14 +45,14 @@ pub(in crate::http) struct GuessLimits {
     reserved: Mutex<BTreeMap<BucketId, usize>>,
     attempt_finished: Notify,
     waiting: Semaphore,
-    key: LimitKey,
+    key: BucketHashKey,
 }
 
 impl GuessLimits {
-    pub(in crate::http) fn new(key: LimitKey) -> GuessLimits {
+    pub(in crate::http) fn new(key: BucketHashKey) -> GuessLimits {
         GuessLimits {
             by_name: Limiter::new(GUESS_BURST, key),
-            by_address: Limiter::new(GUESSES_FROM_ADDRESS, key),
+            by_address: Limiter::new(ADDRESS_GUESS_BURST, key),
             by_browser: Limiter::new(GUESS_BURST, key),
             browser_waits: Limiter::new(1, key),
             reserved: Mutex::default(),
@@ -63,7 +63,7 @@ impl GuessLimits {
     }
 
     /// The key of the limiters, for protocols that count their failures separately.
-    pub(in crate::http) fn key(&self) -> LimitKey {
+    pub(in crate::http) fn key(&self) -> BucketHashKey {
         self.key
     }
 
@@ -92,9 +92,7 @@ impl GuessLimits {
         match bucket {
             BucketId::Browser(cookie) => self.by_browser.try_acquire(cookie.clone(), GUESS_REFILL_MS * nodes, now),
             BucketId::Name(name) => self.by_name.try_acquire(name.clone(), GUESS_REFILL_MS * nodes, now),
-            BucketId::Network(network) => {
-                self.by_address.try_acquire(*network, GUESS_FROM_ADDRESS_REFILL_MS * nodes, now)
-            }
+            BucketId::Network(network) => self.by_address.try_acquire(*network, ADDRESS_GUESS_REFILL_MS * nodes, now),
         }
     }
 
@@ -102,7 +100,7 @@ impl GuessLimits {
         match bucket {
             BucketId::Browser(cookie) => self.by_browser.refund(cookie, GUESS_REFILL_MS * nodes),
             BucketId::Name(name) => self.by_name.refund(name, GUESS_REFILL_MS * nodes),
-            BucketId::Network(network) => self.by_address.refund(network, GUESS_FROM_ADDRESS_REFILL_MS * nodes),
+            BucketId::Network(network) => self.by_address.refund(network, ADDRESS_GUESS_REFILL_MS * nodes),
         }
     }
 }
@@ -144,9 +142,9 @@ fn known_browsers_key(view: &View, user: &str) -> (String, String) {
 }
 
 /// The tokens of one attempt. Dropping the reservation returns them, unless the attempt was a wrong guess.
-pub(in crate::http) struct Reservation {
-    guesses: Arc<GuessLimits>,
-    guesser: AttemptSource,
+pub(in crate::http) struct GuessReservation {
+    limits: Arc<GuessLimits>,
+    source: AttemptSource,
     nodes: u64,
     is_wrong: AtomicBool,
 }
@@ -159,15 +157,15 @@ impl App {
         user: &str,
         browser: Option<String>,
         address: IpAddr,
-    ) -> Result<Option<Reservation>, Unavailable> {
-        let guesser = match browser {
+    ) -> Result<Option<GuessReservation>, Unavailable> {
+        let source = match browser {
             Some(cookie) => {
                 AttemptSource::KnownBrowser { cookie, all: known_browsers_key(&self.handle.view(), user) }
             }
             None => AttemptSource::Unknown {
                 // A directory ignores the case of names, so all spellings count as one.
                 name: user.to_lowercase(),
-                network: self.callers.sees_real_addresses().then(|| client_network(address)),
+                network: self.trusted_proxies.sees_real_addresses().then(|| client_network(address)),
             },
         };
         let (guesses, nodes) = (&self.guesses, self.node_count());
@@ -175,7 +173,7 @@ impl App {
         loop {
             // Subscribe first, so that an attempt that finishes during the check is not missed.
             let attempt_finished = guesses.attempt_finished.notified();
-            match guesses.try_reserve(&guesser, nodes, self.clock.now().tick) {
+            match guesses.try_reserve(&source, nodes, self.clock.now().tick) {
                 ReserveOutcome::Reserved => break,
                 ReserveOutcome::RateLimited => return Ok(None),
                 ReserveOutcome::MustWait => {
@@ -184,14 +182,14 @@ impl App {
                 }
             }
         }
-        Ok(Some(Reservation { guesses: guesses.clone(), guesser, nodes, is_wrong: AtomicBool::new(false) }))
+        Ok(Some(GuessReservation { limits: guesses.clone(), source, nodes, is_wrong: AtomicBool::new(false) }))
     }
 
     /// When every browser may guess again for this user at this node, if too many guesses were wrong.
     pub(in crate::http) fn next_guess_at(&self, user: &str) -> Option<Wall> {
         let (now, refill_ms) = (self.clock.now(), GUESS_REFILL_MS * self.node_count());
-        let unknown = self.guesses.by_name.next_token(&user.to_lowercase(), refill_ms, now.tick);
-        let known = self.guesses.browser_waits.next_token(
+        let unknown = self.guesses.by_name.next_token_at(&user.to_lowercase(), refill_ms, now.tick);
+        let known = self.guesses.browser_waits.next_token_at(
             &known_browsers_key(&self.handle.view(), user),
             refill_ms,
             now.tick,
@@ -200,19 +198,19 @@ impl App {
     }
 }
 
-impl Drop for Reservation {
+impl Drop for GuessReservation {
     fn drop(&mut self) {
-        let mut reserved = self.guesses.lock_reserved();
-        for bucket in self.guesser.buckets() {
+        let mut reserved = self.limits.lock_reserved();
+        for bucket in self.source.buckets() {
             if !*self.is_wrong.get_mut() {
-                self.guesses.return_token(&bucket, self.nodes);
+                self.limits.return_token(&bucket, self.nodes);
             }
             if let Some(count @ 2..) = reserved.remove(&bucket) {
                 reserved.insert(bucket, count - 1);
             }
         }
         drop(reserved);
-        self.guesses.attempt_finished.notify_waiters();
+        self.limits.attempt_finished.notify_waiters();
     }
 }
 
@@ -220,7 +218,7 @@ impl Drop for Reservation {
 ///
 /// The response cannot show whether the check took place: a node also returns 503 after a wrong password if it cannot
 /// query its peers for a newer one. So the reservation stays with the request, and observes each of its outcomes.
-pub(in crate::http) struct LimitedAttempt<Q>(pub(in crate::http) Q, pub(in crate::http) Reservation);
+pub(in crate::http) struct LimitedAttempt<Q>(pub(in crate::http) Q, pub(in crate::http) GuessReservation);
 
 impl<T: Send + 'static, Q: Question<Answer = Result<T, LoginFault>>> Question for LimitedAttempt<Q> {
     type Answer = Q::Answer;
@@ -236,7 +234,7 @@ impl<T: Send + 'static, Q: Question<Answer = Result<T, LoginFault>>> Question fo
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        let LimitedAttempt(question, Reservation { guesses, guesser, nodes, is_wrong }) = self;
+        let LimitedAttempt(question, GuessReservation { limits: guesses, source, nodes, is_wrong }) = self;
         let outcome = question.decide(on);
         let counts = match &outcome {
             Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => {
@@ -244,12 +242,13 @@ impl<T: Send + 'static, Q: Question<Answer = Result<T, LoginFault>>> Question fo
             }
             Outcome::Work(_) => on.known.has_wrong_password(),
         };
+        // The request may be decided again with newer data from peers. Only the last outcome counts.
         is_wrong.store(counts, Ordering::Relaxed);
-        if let AttemptSource::KnownBrowser { cookie, all } = guesser
+        if let AttemptSource::KnownBrowser { cookie, all: browsers_key } = source
             && counts
-            && let Some(next) = guesses.by_browser.next_token(cookie, GUESS_REFILL_MS * nodes, on.now.tick)
+            && let Some(next) = guesses.by_browser.next_token_at(cookie, GUESS_REFILL_MS * nodes, on.now.tick)
         {
-            guesses.browser_waits.drain_until(all, next, on.now.tick);
+            guesses.browser_waits.drain_until(browsers_key, next, on.now.tick);
         }
         outcome
     }

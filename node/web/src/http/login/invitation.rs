@@ -16,19 +16,19 @@ use zeroize::Zeroizing;
 use super::second_factor;
 use super::session::SameOrigin;
 use super::sign_in::{SignInContext, SignInStep};
-use super::sign_in_pages::{retry_page, sign_in_for};
-use crate::http::middleware::limit::{LimitKey, Limiter};
-use crate::http::middleware::read::{self, PathParams, brief_wait};
+use super::sign_in_pages::{retry_page, sign_in_and_return};
+use crate::http::middleware::limit::{BucketHashKey, Limiter};
+use crate::http::middleware::read::{self, PathParams, brief_write_concern};
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::problem::{problem_page, unavailable_page};
 use crate::http::pages::response::{render, see_other};
 use crate::http::pages::{PageContext, Site};
 
 /// Unsuccessful attempts in one burst, and the milliseconds after which one more is allowed.
-const BURST: u64 = 50;
+const ATTEMPT_BURST: u64 = 50;
 const REFILL_MS: u64 = 5000;
 /// The page that a new user sees first.
-const FIRST_PAGE: &str = "/ui/my-apps?done=password";
+const LANDING_PAGE: &str = "/ui/my-apps?done=password";
 
 pub(in crate::http) fn routes() -> Routes {
     Routes::new().route("/ui/join/{secret}", get(show).post(sign_up))
@@ -42,8 +42,8 @@ type AttemptKey = (IpAddr, Option<String>);
 pub(in crate::http) struct InvitationAttempts(Limiter<AttemptKey>);
 
 impl InvitationAttempts {
-    pub(in crate::http) fn new(key: LimitKey) -> InvitationAttempts {
-        InvitationAttempts(Limiter::new(BURST, key))
+    pub(in crate::http) fn new(key: BucketHashKey) -> InvitationAttempts {
+        InvitationAttempts(Limiter::new(ATTEMPT_BURST, key))
     }
 }
 
@@ -79,26 +79,26 @@ struct SignUpInput<'a> {
 }
 
 impl JoinPage<'_> {
-    fn problem_at(&self, field: &str) -> &str {
+    fn field_error(&self, field: &str) -> &str {
         self.problem.as_ref().filter(|(at, _)| *at == field).map_or("", |(_, text)| text)
     }
 }
 
-fn render_page(app: &PageContext, secret: &str, typed: SignUpInput<'_>, problem: Option<(&str, String)>) -> Response {
+fn render_page(app: &PageContext, secret: &str, input: SignUpInput<'_>, problem: Option<(&str, String)>) -> Response {
     let (site, min_password_chars) = (app.site(), app.handle.view().min_password_chars());
-    let action = site.at(&format!("{INVITATION_PATH}{secret}"));
+    let action = site.url_for(&format!("{INVITATION_PATH}{secret}"));
     let status = if problem.is_some() { StatusCode::BAD_REQUEST } else { StatusCode::OK };
-    (status, render(&JoinPage { site, action, typed, min_password_chars, problem })).into_response()
+    (status, render(&JoinPage { site, action, typed: input, min_password_chars, problem })).into_response()
 }
 
 /// The page for a request that created no account.
-fn refusal_page(app: &PageContext, secret: &str, typed: SignUpInput<'_>, fault: &InvitationFault) -> Response {
+fn refusal_page(app: &PageContext, secret: &str, input: SignUpInput<'_>, fault: &InvitationFault) -> Response {
     let (link, join) = (&app.text.link, &app.text.join);
     match fault {
         InvitationFault::Invalid(invalid) => render_page(
             app,
             secret,
-            typed,
+            input,
             Some((&invalid.field, app.text.localize_text(&invalid.problem).into_owned())),
         ),
         InvitationFault::Unknown => problem_page(app, StatusCode::NOT_FOUND, link.damaged(), link.damaged_lead()),
@@ -106,7 +106,7 @@ fn refusal_page(app: &PageContext, secret: &str, typed: SignUpInput<'_>, fault: 
             problem_page(app, StatusCode::GONE, link.ended(), link.ended_lead())
         }
         InvitationFault::Closed(_) => {
-            problem_page(app, StatusCode::GONE, link.used(), join.closed_lead(app.site().at("/ui/my-apps")))
+            problem_page(app, StatusCode::GONE, link.used(), join.closed_lead(app.site().url_for("/ui/my-apps")))
         }
         InvitationFault::DirectoryUnreachable => unavailable_page(app, &fault.to_string()),
         InvitationFault::NotReady => retry_page(app, &fault.to_string()),
@@ -127,9 +127,9 @@ async fn show(
     let (secret, visitor) = (trim_link_secret(&secret), SignInContext::in_browser(&app, peer.ip(), &headers));
     let caller = attempt_key(&app, peer.ip(), &secret);
     if caller.1.is_none()
-        && let Some(instead) = rate_limit(&app, &caller)
+        && let Some(limit_page) = rate_limit(&app, &caller)
     {
-        return instead;
+        return limit_page;
     }
     match app.execute(visitor.actor(), ReadInvitation { secret: secret.clone() }, None).await {
         Ok((Ok(()), _)) => render_page(&app, &secret, SignUpInput::default(), None),
@@ -148,41 +148,41 @@ async fn sign_up(
 ) -> Response {
     let (secret, visitor) = (trim_link_secret(&secret), SignInContext::in_browser(&app, peer.ip(), &headers));
     let caller = attempt_key(&app, peer.ip(), &secret);
-    if let Some(instead) = rate_limit(&app, &caller) {
-        return instead;
+    if let Some(limit_page) = rate_limit(&app, &caller) {
+        return limit_page;
     }
     let form = match read::form(request.into_body()).await {
         Ok(form) => form,
         Err(error) => return error.into_response(),
     };
     let field = |name: &str| form.get(name).unwrap_or_default();
-    let typed = SignUpInput { username: field("username"), name: field("name"), email: field("email") };
+    let input = SignUpInput { username: field("username"), name: field("name"), email: field("email") };
     // The core refuses the empty password, after it has checked the invitation.
     let is_too_long = field("password").len() > MAX_PASSWORD_BYTES;
     let password = Zeroizing::new(if is_too_long { "" } else { field("password") }.to_owned());
     let question = UseInvitation {
         secret: secret.clone(),
-        username: typed.username.to_owned(),
-        name: typed.name.to_owned(),
-        email: typed.email.to_owned(),
+        username: input.username.to_owned(),
+        name: input.name.to_owned(),
+        email: input.email.to_owned(),
         password: password.clone(),
     };
     // Waiting for reachable peers shortens the time in which they can accept the same use again.
-    match app.execute(visitor.actor(), question, Some(brief_wait())).await {
+    match app.execute(visitor.actor(), question, Some(brief_write_concern())).await {
         Ok((Ok(user), _)) => {
             app.invitation_attempts.0.refund(&caller, REFILL_MS);
             sign_in(&app, visitor, &user, password).await
         }
         Ok((Err(InvitationFault::Invalid(invalid)), _)) if is_too_long && invalid.field == "password" => {
-            let problem = app.text.join.password_too_long(MAX_PASSWORD_BYTES).plain();
-            render_page(&app, &secret, typed, Some(("password", problem)))
+            let problem = app.text.join.password_too_long(MAX_PASSWORD_BYTES).to_plain_text();
+            render_page(&app, &secret, input, Some(("password", problem)))
         }
         Ok((Err(fault), _)) => {
             if !matches!(fault, InvitationFault::Invalid(_)) {
-                let id = UserInvitation::id_of(&secret);
+                let id = UserInvitation::id_from_secret(&secret);
                 app.audit_refusal(&visitor.actor(), UseInvitation::NAME, id, &fault.to_string());
             }
-            refusal_page(&app, &secret, typed, &fault)
+            refusal_page(&app, &secret, input, &fault)
         }
         Err(unavailable) => unavailable_page(&app, &unavailable.to_string()),
     }
@@ -192,14 +192,14 @@ async fn sign_up(
 async fn sign_in(app: &PageContext, visitor: SignInContext<'_>, user: &str, password: Zeroizing<String>) -> Response {
     match visitor.log_in(user, password).await {
         Ok(Ok(SignInStep::Complete(_, cookies))) => {
-            let mut response = see_other(&app.site().at(FIRST_PAGE));
+            let mut response = see_other(&app.site().url_for(LANDING_PAGE));
             cookies.append_to(response.headers_mut());
             response
         }
         Ok(Ok(SignInStep::NeedsSecondFactor(ticket))) => {
-            second_factor::begin(app, &format!("to={FIRST_PAGE}"), &ticket, false)
+            second_factor::begin(app, &format!("to={LANDING_PAGE}"), &ticket, false)
         }
         // The account exists, so the form must not be submitted again.
-        Ok(Err(_)) | Err(_) => sign_in_for(app, FIRST_PAGE),
+        Ok(Err(_)) | Err(_) => sign_in_and_return(app, LANDING_PAGE),
     }
 }

@@ -11,7 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use hyper::header::{AUTHORIZATION, CACHE_CONTROL, HeaderValue, SET_COOKIE, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, StatusCode};
 use symbolon_core::login::{
-    FirstFactorResult, KerberosFault, LogInWithKerberos, MayNegotiate, NegotiateToken, TokenFault,
+    FirstFactorResult, KerberosFault, LogInWithKerberos, MayAutoStartKerberos, NegotiateToken, TokenFault,
 };
 use symbolon_core::oauth::NeedsFreshSignIn;
 use symbolon_core::request::{Actor, Question};
@@ -23,9 +23,11 @@ use zeroize::Zeroizing;
 
 use super::session::read_session_cookie;
 use super::sign_in::{SignInContext, SignInStep, TICKET_COOKIE, TICKET_MAX_AGE_S};
-use super::sign_in_pages::{continue_to, own_page, query_or_account, render_sign_in, show_sign_in, signed_in_page};
-use crate::http::middleware::limit::{LimitKey, Limiter};
-use crate::http::middleware::read::brief_wait;
+use super::sign_in_pages::{
+    local_return_path, query_or_default, redirect_page, render_sign_in, show_sign_in, signed_in_page,
+};
+use crate::http::middleware::limit::{BucketHashKey, Limiter};
+use crate::http::middleware::read::brief_write_concern;
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::PageContext;
 use crate::http::pages::problem::unavailable_page;
@@ -33,28 +35,32 @@ use crate::http::{ApiError, App};
 
 const SCHEME: &str = "Negotiate";
 /// The cookie that suspends automatic sign-in after the user has signed out, and its lifetime.
-const SIGNED_OUT: &str = "symbolon_signed_out";
+const SIGNED_OUT_COOKIE: &str = "symbolon_signed_out";
 const SIGNED_OUT_MAX_AGE_S: u64 = 12 * 3600;
 /// Invalid tickets from one address, and valid tickets of one principal, in one burst.
-const BURST: u64 = 50;
+const TICKET_BURST: u64 = 50;
 /// The time until one more is allowed. It is multiplied by the number of nodes, since each counts separately.
 const REFILL_MS: u64 = 10_000;
 
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/ui/sign-in/kerberos", get(choose_kerberos))
+    Routes::new().route("/ui/sign-in/kerberos", get(start_kerberos_sign_in))
 }
 
 /// The acceptor, with the rate limits in front of it and behind it.
-pub(in crate::http) struct Negotiator {
+pub(in crate::http) struct KerberosAuthenticator {
     acceptor: Option<Arc<dyn Acceptor>>,
     failures: Limiter<IpAddr>,
     /// Each sign-in replicates an entry, and costs its client nothing.
     sign_ins: Limiter<String>,
 }
 
-impl Negotiator {
-    pub(in crate::http) fn new(acceptor: Option<Arc<dyn Acceptor>>, key: LimitKey) -> Negotiator {
-        Negotiator { acceptor, failures: Limiter::new(BURST, key), sign_ins: Limiter::new(BURST, key) }
+impl KerberosAuthenticator {
+    pub(in crate::http) fn new(acceptor: Option<Arc<dyn Acceptor>>, key: BucketHashKey) -> KerberosAuthenticator {
+        KerberosAuthenticator {
+            acceptor,
+            failures: Limiter::new(TICKET_BURST, key),
+            sign_ins: Limiter::new(TICKET_BURST, key),
+        }
     }
 
     /// The alarm for a node that is configured for Kerberos sign-in, but cannot verify tickets.
@@ -95,19 +101,19 @@ impl From<ApiError> for NegotiateFailure {
 }
 
 /// Whether a Kerberos sign-in is possible on this node, and would satisfy the request in `query`.
-pub(super) async fn is_offered(app: &App, peer: SocketAddr, query: &str) -> bool {
+pub(super) async fn is_kerberos_offered(app: &App, peer: SocketAddr, query: &str) -> bool {
     let has_keys = |acceptor: &Arc<dyn Acceptor>| acceptor.has_keys();
     if !app.negotiator.acceptor.as_ref().is_some_and(has_keys) || app.handle.view().kerberos_directory().is_none() {
         return false;
     }
     let (actor, request) = (Actor::Anonymous(peer.ip().to_string()), NeedsFreshSignIn { query: query.to_owned() });
-    own_page(query).is_some() || matches!(app.execute(actor, request, None).await, Ok((false, _)))
+    local_return_path(query).is_some() || matches!(app.execute(actor, request, None).await, Ok((false, _)))
 }
 
 /// Adds the cookie that keeps the sign-in page from undoing a sign-out.
 pub(super) fn mark_signed_out(app: &App, mut response: Response) -> Response {
     if app.handle.view().directory().is_some_and(|directory| !directory.kerberos_realm.is_empty()) {
-        let cookie = app.set_cookie(&app.cookie_name(SIGNED_OUT), "1", "Lax", SIGNED_OUT_MAX_AGE_S);
+        let cookie = app.set_cookie(&app.cookie_name(SIGNED_OUT_COOKIE), "1", "Lax", SIGNED_OUT_MAX_AGE_S);
         response.headers_mut().append(SET_COOKIE, cookie);
     }
     response
@@ -121,11 +127,11 @@ pub(super) async fn sign_in_page(
     headers: HeaderMap,
 ) -> Response {
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    let request = query_or_account(query.as_deref().unwrap_or_default());
+    let request = query_or_default(query.as_deref().unwrap_or_default());
     // A user who returns from the second factor has abandoned that sign-in, and may want another account.
-    let has_signed_out = [SIGNED_OUT, TICKET_COOKIE].iter().any(|name| visitor.own_cookie(name).is_some());
-    let question = MayNegotiate { cookie: read_session_cookie(&app, &headers), has_signed_out };
-    let is_automatic = is_offered(&app, peer.0, request).await
+    let has_signed_out = [SIGNED_OUT_COOKIE, TICKET_COOKIE].iter().any(|name| visitor.read_cookie(name).is_some());
+    let question = MayAutoStartKerberos { cookie: read_session_cookie(&app, &headers), has_signed_out };
+    let is_automatic = is_kerberos_offered(&app, peer.0, request).await
         && matches!(app.execute(visitor.actor(), question, None).await, Ok((true, _)));
     match is_automatic.then(|| negotiate_token(&headers)) {
         None | Some(Some(Err(TokenFault::NotKerberos))) => show_sign_in(app, peer, RawQuery(query), headers).await,
@@ -138,14 +144,14 @@ pub(super) async fn sign_in_page(
 }
 
 /// The target of the Kerberos button, and the entry point for scripts.
-async fn choose_kerberos(
+async fn start_kerberos_sign_in(
     app: PageContext,
     peer: ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let request = query_or_account(query.as_deref().unwrap_or_default());
-    if !is_offered(&app, peer.0, request).await {
+    let request = query_or_default(query.as_deref().unwrap_or_default());
+    if !is_kerberos_offered(&app, peer.0, request).await {
         return render_sign_in(&app, peer, request, "", Some(app.text.upstreams.unknown())).await;
     }
     match negotiate_token(&headers) {
@@ -185,12 +191,14 @@ async fn handle_token(
         let VerifiedTicket { principal, output } = verify(visitor, &token).await?;
         let question = LogInWithKerberos { principal, authenticator: token.authenticator_hash() };
         subject = question.subject();
-        let mut response = continue_after(app, visitor, request, log_in(visitor, question).await?).await?;
+        let mut response = next_step_page(app, visitor, request, log_in(visitor, question).await?).await?;
         let reply = Some(token.response_token(&output)).filter(|reply| !reply.is_empty());
         let reply = reply.and_then(|reply| HeaderValue::try_from([SCHEME, &STANDARD.encode(reply)].join(" ")).ok());
         response.headers_mut().extend(reply.map(|reply| (WWW_AUTHENTICATE, reply)));
-        if visitor.own_cookie(SIGNED_OUT).is_some() {
-            response.headers_mut().append(SET_COOKIE, app.set_cookie(&app.cookie_name(SIGNED_OUT), "", "Lax", 0));
+        if visitor.read_cookie(SIGNED_OUT_COOKIE).is_some() {
+            response
+                .headers_mut()
+                .append(SET_COOKIE, app.set_cookie(&app.cookie_name(SIGNED_OUT_COOKIE), "", "Lax", 0));
         }
         Ok::<_, NegotiateFailure>(response)
     };
@@ -198,7 +206,7 @@ async fn handle_token(
         Ok(response) => return response,
         Err(failure) => failure,
     };
-    app.meters.sign_in(SignInMethod::Kerberos, failure.metric_label());
+    app.metrics.count_sign_in(SignInMethod::Kerberos, failure.metric_label());
     if let Some(reason) = failure.audit_reason() {
         app.audit_refusal(&visitor.actor(), LogInWithKerberos::NAME, subject, &reason);
     }
@@ -224,14 +232,17 @@ async fn handle_token(
 
 /// Passes the token to the acceptor, unless too many from this address were invalid.
 async fn verify(visitor: SignInContext<'_>, token: &NegotiateToken) -> Result<VerifiedTicket, NegotiateFailure> {
-    let (app, Negotiator { acceptor, failures, .. }) = (visitor.app, &visitor.app.negotiator);
+    let (app, KerberosAuthenticator { acceptor, failures, .. }) = (visitor.app, &visitor.app.negotiator);
     let acceptor = acceptor.as_ref().ok_or(NegotiateFailure::Refused(KerberosFault::Off))?;
-    let (address, refill_ms) =
-        (app.callers.sees_real_addresses().then(|| client_network(visitor.address)), REFILL_MS * app.node_count());
+    let (address, refill_ms) = (
+        app.trusted_proxies.sees_real_addresses().then(|| client_network(visitor.address)),
+        REFILL_MS * app.node_count(),
+    );
     if address.is_some_and(|address| !failures.try_acquire(address, refill_ms, app.clock.now().tick)) {
         return Err(NegotiateFailure::RateLimited);
     }
     let verified = match acceptor.verify(token.for_acceptor()).await {
+        // Returning early skips the refund below, so only rejected tickets count against the address.
         Err(AcceptError::Rejected(problem)) => return Err(NegotiateFailure::Rejected(problem)),
         Err(AcceptError::Unavailable(problem)) => Err(NegotiateFailure::Unavailable(problem)),
         Ok(ticket) => Ok(ticket),
@@ -247,7 +258,7 @@ async fn log_in(visitor: SignInContext<'_>, request: LogInWithKerberos) -> Resul
         return Err(NegotiateFailure::RateLimited);
     }
     // The authenticator's use is replicated before the user is signed in.
-    match app.execute(visitor.actor(), request, Some(brief_wait())).await.map_err(ApiError::from)?.0 {
+    match app.execute(visitor.actor(), request, Some(brief_write_concern())).await.map_err(ApiError::from)?.0 {
         Ok(FirstFactorResult::In(logged_in)) => {
             Ok(visitor.complete_sign_in(logged_in, LogInWithKerberos::NAME).await?)
         }
@@ -263,14 +274,14 @@ async fn log_in(visitor: SignInContext<'_>, request: LogInWithKerberos) -> Resul
 }
 
 /// The page that leads to the request, or to the second factor.
-async fn continue_after(
+async fn next_step_page(
     app: &PageContext,
     visitor: SignInContext<'_>,
     request: &str,
     step: SignInStep,
 ) -> Result<Response, NegotiateFailure> {
     let step = match step {
-        SignInStep::NeedsSecondFactor(ticket) if own_page(request).is_none() => visitor
+        SignInStep::NeedsSecondFactor(ticket) if local_return_path(request).is_none() => visitor
             .try_trusted_browser(request, ticket.clone())
             .await?
             .unwrap_or(SignInStep::NeedsSecondFactor(ticket)),
@@ -284,7 +295,7 @@ async fn continue_after(
     visitor.read_ticket(ticket.clone()).await?.map_err(|_| NegotiateFailure::MustEnroll)?;
     // Browsers omit the `Strict` cookie on a redirect that began at an app's site, so a page continues instead.
     let next = format!("{}/ui/sign-in/second?{request}", app.site().root);
-    let mut response = continue_to(app, app.text.common.one_moment(), next);
+    let mut response = redirect_page(app, app.text.common.one_moment(), next);
     let cookie = app.set_cookie(&app.cookie_name(TICKET_COOKIE), &ticket, "Strict", TICKET_MAX_AGE_S);
     response.headers_mut().append(SET_COOKIE, cookie);
     Ok(response)

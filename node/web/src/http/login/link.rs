@@ -13,7 +13,7 @@ use hyper::header::HeaderMap;
 use serde_json::json;
 use symbolon_core::login::{
     AccountFault, AddPasskeyByLink, DemandSecondFactor, LinkFault, LinkInfo, LinkPurpose, NewPasskeyByLink,
-    OpenLinkSession, OpenSession, ReadLink, ReadLinkOwner, ReissueSession, Session, UseLink,
+    OpenLinkSession, OpenSession, ReadLink, ReadLinkOwner, ReissueSession, Session, SetPasswordByLink,
 };
 use symbolon_core::mutants::mutate;
 use symbolon_core::request::{Actor, Question};
@@ -25,13 +25,13 @@ use self::cookies::{OpenedLinks, is_link_char, is_link_token, link_id};
 use super::pending::{self, ReturnTarget};
 use super::session::{SameOrigin, read_session_cookie};
 use super::sign_in::{SignInContext, SignInStep};
-use super::sign_in_pages::{continue_to, retry_page};
+use super::sign_in_pages::{redirect_page, retry_page};
 use super::{second_factor, shown_user};
 use crate::http::ApiError;
 use crate::http::account::{PasskeyRegistration, sign_in_methods};
 use crate::http::login::new_password;
 use crate::http::middleware::error::no_store;
-use crate::http::middleware::read::{self, FormFields, Json, PathParams, brief_wait};
+use crate::http::middleware::read::{self, FormFields, Json, PathParams, brief_write_concern};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::pages::problem::{problem_page, unavailable_page};
 use crate::http::pages::response::{reject_form, render, see_other};
@@ -39,7 +39,7 @@ use crate::http::pages::{PageContext, Site};
 use crate::i18n::SafeHtml;
 
 /// The page to which an opened link redirects.
-pub(in crate::http) const PAGE: &str = "/ui/link";
+pub(in crate::http) const PAGE_PATH: &str = "/ui/link";
 /// The form field in which a page names its link. The page's script copies it into the query string.
 const LINK_FIELD: &str = "link";
 
@@ -73,17 +73,17 @@ struct LinkUser<'a> {
     links: OpenedLinks,
     link: Zeroizing<String>,
     session: Option<Session>,
-    opened: LinkInfo,
+    link_info: LinkInfo,
 }
 
 /// Moves the link's token into a cookie.
 async fn open_link(app: PageContext, PathParams(value): PathParams, headers: HeaderMap) -> Response {
-    // Some mail programs take the full stop or the bracket behind an address for a part of it.
+    // Some mail programs include the period or bracket that follows a URL in the link.
     let value = value.trim_matches(|char| !is_link_char(char));
     if !is_link_token(value) {
         return invalid_link_page(&app, &LinkFault::Damaged);
     }
-    let mut response = see_other(&app.site().at(PAGE));
+    let mut response = see_other(&app.site().url_for(PAGE_PATH));
     OpenedLinks::read(&app, &headers).set_latest(&app, value, response.headers_mut());
     response
 }
@@ -100,7 +100,7 @@ impl<'a> LinkUser<'a> {
         let id = form.and_then(|form| form.get(LINK_FIELD));
         // Pages from older builds name at most their user. A form that names neither may belong to any open link.
         let shown = form.and_then(|form| form.get("username")).filter(|_| id.is_none());
-        let is_ambiguous = form.is_some() && id.is_none() && shown.is_none() && links.has_earlier();
+        let is_ambiguous = form.is_some() && id.is_none() && shown.is_none() && links.has_earlier_links();
         let link = links.find(mutate!(LinkFormUsesLatestLink, id, { None }));
         let Some(link) = link.filter(|_| !is_ambiguous) else {
             return Err(problem_page(
@@ -124,12 +124,15 @@ impl<'a> LinkUser<'a> {
         if let Some(refusal) = shown_user::mismatch_page(app, shown, &opened.user) {
             return Err(refusal);
         }
-        let holder = LinkUser { app, visitor, links, link, session, opened };
-        match &holder.opened.ticket {
-            Some(ticket) => {
-                Err(holder.resume_after_redirect(second_factor::begin(app, &format!("to={PAGE}"), &ticket.0, false)))
-            }
-            None => Ok(holder),
+        let link_user = LinkUser { app, visitor, links, link, session, link_info: opened };
+        match &link_user.link_info.ticket {
+            Some(ticket) => Err(link_user.resume_after_redirect(second_factor::begin(
+                app,
+                &format!("to={PAGE_PATH}"),
+                &ticket.0,
+                false,
+            ))),
+            None => Ok(link_user),
         }
     }
 
@@ -151,7 +154,7 @@ impl<'a> LinkUser<'a> {
 
     fn page(&self, problem: Option<SafeHtml<'_>>) -> Response {
         let view = self.app.handle.view();
-        let user = &self.opened.user;
+        let user = &self.link_info.user;
         let name = view.user(user).and_then(|user| {
             user.profile.given_name.as_deref().filter(|name| !name.trim().is_empty()).or(user.profile.name.as_deref())
         });
@@ -160,7 +163,7 @@ impl<'a> LinkUser<'a> {
             link_id: link_id(&self.link),
             user,
             name: name.unwrap_or(view.user_name(user)),
-            is_new: self.opened.purpose == LinkPurpose::Invitation,
+            is_new: self.link_info.purpose == LinkPurpose::Invitation,
             min_password_chars: view.min_password_chars(),
             problem,
         };
@@ -168,18 +171,18 @@ impl<'a> LinkUser<'a> {
     }
 
     /// Consumes the link. That ends all sessions of its user, so the response starts a new one.
-    async fn redeem<Q>(&self, request: Q, next: NextResponse) -> Result<Response, ApiError>
+    async fn redeem<Q>(&self, request: Q, next: SuccessResponseFn) -> Result<Response, ApiError>
     where
         Q: Question<Answer = Result<Session, LinkFault>>,
     {
-        let (app, user) = (self.app, &self.opened.user);
-        let (answer, receipt) = app.execute(self.visitor.actor(), request, Some(brief_wait())).await?;
+        let (app, user) = (self.app, &self.link_info.user);
+        let (answer, receipt) = app.execute(self.visitor.actor(), request, Some(brief_write_concern())).await?;
         let session = match answer {
             Ok(session) => session,
             Err(fault) => {
                 app.audit_refusal(&self.visitor.actor(), Q::NAME, user.clone(), &fault.to_string());
                 let refused = ApiError::from(fault);
-                app.meters.sign_in(SignInMethod::Link, refused.error);
+                app.metrics.count_sign_in(SignInMethod::Link, refused.error);
                 return Err(refused);
             }
         };
@@ -191,7 +194,7 @@ impl<'a> LinkUser<'a> {
         let SignInStep::Complete(session, cookies) = self.visitor.complete_sign_in(logged_in, Q::NAME).await? else {
             return Err(LinkFault::NotReady.into());
         };
-        let mut response = next(app, pending::resume_target(self.visitor, session, self.opened.app.clone()).await);
+        let mut response = next(app, pending::resume_target(self.visitor, session, self.link_info.app.clone()).await);
         cookies.append_to(response.headers_mut());
         self.links.remove(app, &self.link, response.headers_mut());
         Ok(pending::clear_request(app, self.visitor.headers, response))
@@ -200,12 +203,12 @@ impl<'a> LinkUser<'a> {
     /// Leads a user who has just set their password to the second factor that a policy requires.
     async fn continue_with_enrolment(&self, session: Session) -> Result<Response, ApiError> {
         let app = self.app;
-        let query = match (pending::stored_request(self.visitor), self.opened.purpose) {
+        let query = match (pending::stored_request(self.visitor), self.link_info.purpose) {
             (Some(request), _) => request,
             (None, LinkPurpose::Invitation) => "to=/ui/my-apps".to_owned(),
             (None, LinkPurpose::Reset) => "to=/ui/account".to_owned(),
         };
-        let question = DemandSecondFactor { session, is_permitted: self.opened.permits_enrolment };
+        let question = DemandSecondFactor { session, is_permitted: self.link_info.permits_enrolment };
         let ticket = app.execute(self.visitor.actor(), question, None).await?.0?;
         let mut response = second_factor::begin(app, &query, &ticket.0, false);
         self.links.remove(app, &self.link, response.headers_mut());
@@ -213,13 +216,13 @@ impl<'a> LinkUser<'a> {
     }
 }
 
-/// Makes the answer after a password or a passkey was set.
-type NextResponse = fn(&PageContext, Option<ReturnTarget>) -> Response;
+/// Builds the response after a password or a passkey has been set.
+type SuccessResponseFn = fn(&PageContext, Option<ReturnTarget>) -> Response;
 
 /// The address that continues an app's request. Without one, a new user finds the app on the page of their apps.
-fn request_address(app: &PageContext, onward: Option<ReturnTarget>) -> Option<String> {
-    let ReturnTarget::Request(request) = onward? else { return None };
-    Some(app.site().at(&format!("/authorize?{request}")))
+fn resume_url(app: &PageContext, target: Option<ReturnTarget>) -> Option<String> {
+    let ReturnTarget::Request(request) = target? else { return None };
+    Some(app.site().url_for(&format!("/authorize?{request}")))
 }
 
 /// Records an attempt to open an expired or invalidated link, and returns the page that explains the refusal.
@@ -227,7 +230,7 @@ pub(in crate::http) async fn reject_link(app: &PageContext, actor: Actor, link: 
     if matches!(fault, LinkFault::Ended | LinkFault::Void) {
         let request = ReadLinkOwner { link: Zeroizing::new(link.to_owned()) };
         if let Ok((Ok(user), _)) = app.execute(actor.clone(), request, None).await {
-            app.audit_refusal(&actor, UseLink::NAME, user, &fault.to_string());
+            app.audit_refusal(&actor, SetPasswordByLink::NAME, user, &fault.to_string());
         }
     }
     invalid_link_page(app, fault)
@@ -241,7 +244,7 @@ fn invalid_link_page(app: &PageContext, fault: &LinkFault) -> Response {
         LinkFault::Damaged => (StatusCode::BAD_REQUEST, text.damaged(), text.damaged_lead()),
         LinkFault::Ended => (StatusCode::GONE, text.ended(), text.ended_lead()),
         LinkFault::Void | LinkFault::SecondFactorFirst | LinkFault::Account(_) => {
-            (StatusCode::GONE, text.used(), text.used_lead(site.at("/ui/account")))
+            (StatusCode::GONE, text.used(), text.used_lead(site.url_for("/ui/account")))
         }
     };
     let contact = (!site.help.is_empty()).then(|| app.text.forgot.ask(&site.help));
@@ -251,8 +254,8 @@ fn invalid_link_page(app: &PageContext, fault: &LinkFault) -> Response {
 async fn show(app: PageContext, ConnectInfo(peer): ConnectInfo<SocketAddr>, headers: HeaderMap) -> Response {
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
     match LinkUser::find(&app, visitor, None).await {
-        Ok(holder) => holder.page(None),
-        Err(instead) => instead,
+        Ok(link_user) => link_user.page(None),
+        Err(response) => response,
     }
 }
 
@@ -266,28 +269,31 @@ async fn set_password(
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let password = Zeroizing::new(form.get("new").unwrap_or_default().to_owned());
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    let holder = LinkUser::find(&app, visitor, Some(&form)).await?;
-    let refused = || holder.page(Some(new_password::rejection_message(&app, &holder.opened.user, &password)));
+    let link_user = LinkUser::find(&app, visitor, Some(&form)).await?;
+    let refused =
+        || link_user.page(Some(new_password::rejection_message(&app, &link_user.link_info.user, &password)));
     if password.len() > MAX_PASSWORD_BYTES {
         return Err(refused());
     }
-    let (link, session, user) = (holder.link.clone(), holder.session.clone(), holder.opened.user.clone());
-    let next: NextResponse = match holder.opened.purpose {
-        LinkPurpose::Invitation => |app, onward| match request_address(app, onward) {
-            Some(address) => continue_to(app, app.text.sign_in.done(), address),
-            None => see_other(&app.site().at("/ui/my-apps?done=password")),
+    let (link, session, user) = (link_user.link.clone(), link_user.session.clone(), link_user.link_info.user.clone());
+    let next: SuccessResponseFn = match link_user.link_info.purpose {
+        LinkPurpose::Invitation => |app, target| match resume_url(app, target) {
+            Some(address) => redirect_page(app, app.text.sign_in.done(), address),
+            None => see_other(&app.site().url_for("/ui/my-apps?done=password")),
         },
-        LinkPurpose::Reset => |app, onward| sign_in_methods::redirect(app, onward),
+        LinkPurpose::Reset => |app, target| sign_in_methods::redirect(app, target),
     };
-    holder.redeem(UseLink { link, user, session, password: password.clone() }, next).await.map_err(|error| {
-        match error.error {
-            "invalid" => refused(),
-            "link_void" => invalid_link_page(&app, &LinkFault::Void),
-            // The second factor was presented too long ago.
-            "sign_in_again" => holder.resume_after_redirect(see_other(&app.site().at(PAGE))),
-            _ => unavailable_page(&app, &error.message),
-        }
-    })
+    link_user.redeem(SetPasswordByLink { link, user, session, password: password.clone() }, next).await.map_err(
+        |error| {
+            match error.error {
+                "invalid" => refused(),
+                "link_void" => invalid_link_page(&app, &LinkFault::Void),
+                // The second factor was presented too long ago.
+                "sign_in_again" => link_user.resume_after_redirect(see_other(&app.site().url_for(PAGE_PATH))),
+                _ => unavailable_page(&app, &error.message),
+            }
+        },
+    )
 }
 
 /// Options for `navigator.credentials.create()`.
@@ -299,7 +305,8 @@ async fn passkey_options(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    let LinkUser { link, session, opened, .. } = LinkUser::from_script_request(&app, visitor, query).await?;
+    let LinkUser { link, session, link_info: opened, .. } =
+        LinkUser::from_script_request(&app, visitor, query).await?;
     let request = NewPasskeyByLink { link, session, user: opened.user };
     let options = app.execute(visitor.actor(), request, None).await?.0?;
     let mut response = axum::Json(options).into_response();
@@ -316,16 +323,16 @@ async fn register_passkey(
     Json(PasskeyRegistration { name, credential }): Json<PasskeyRegistration>,
 ) -> Result<Response, ApiError> {
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    let holder = LinkUser::from_script_request(&app, visitor, query).await?;
-    let (link, session, user) = (holder.link.clone(), holder.session.clone(), holder.opened.user.clone());
+    let link_user = LinkUser::from_script_request(&app, visitor, query).await?;
+    let (link, session, user) = (link_user.link.clone(), link_user.session.clone(), link_user.link_info.user.clone());
     let request = AddPasskeyByLink { link, user, session, name, answer: credential };
-    let next: NextResponse = |app, onward| {
-        let next = request_address(app, onward).unwrap_or_else(|| app.site().at("/ui/my-apps?done=passkey"));
+    let next: SuccessResponseFn = |app, target| {
+        let next = resume_url(app, target).unwrap_or_else(|| app.site().url_for("/ui/my-apps?done=passkey"));
         let mut response = axum::Json(json!({ "next": next })).into_response();
         no_store(response.headers_mut());
         response
     };
-    holder.redeem(request, next).await
+    link_user.redeem(request, next).await
 }
 
 impl From<LinkFault> for ApiError {

@@ -13,11 +13,11 @@ pub(in crate::http) fn rejection_message<'a>(app: &'a PageContext, user: &str, p
     let profile = view.user(user).map_or(&empty, |user| user.profile);
     let weakness = view.check_new_password(user, profile, password).err();
     let limits = || app.text.password.refused(view.min_password_chars(), MAX_PASSWORD_BYTES);
-    weakness.and_then(|weakness| easy_to_guess(&app.text, weakness)).unwrap_or_else(limits)
+    weakness.and_then(|weakness| weakness_message(&app.text, weakness)).unwrap_or_else(limits)
 }
 
 /// The text for a password that is long enough, but easy to guess.
-pub(in crate::http) fn easy_to_guess(text: &Texts, weakness: PasswordWeakness) -> Option<SafeHtml<'_>> {
+pub(in crate::http) fn weakness_message(text: &Texts, weakness: PasswordWeakness) -> Option<SafeHtml<'_>> {
     match weakness {
         PasswordWeakness::Short(_) => None,
         PasswordWeakness::Personal => Some(text.password.personal()),

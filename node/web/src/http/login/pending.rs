@@ -67,7 +67,7 @@ impl ReturnTarget {
         match self {
             ReturnTarget::Request(request) => {
                 let client = view.get::<Client>(&client_id_from_query(request)?)?;
-                Some(AppLink { name: client.name.clone(), address: site.at(&format!("/authorize?{request}")) })
+                Some(AppLink { name: client.name.clone(), address: site.url_for(&format!("/authorize?{request}")) })
             }
             ReturnTarget::App(id) => {
                 // No administrator vouches for the URLs of an app that registered itself.
@@ -86,7 +86,7 @@ pub(in crate::http) fn client_id_from_query(request: &str) -> Option<String> {
 }
 
 /// Redirects to the sign-in page for an app's request, and remembers the request.
-pub(in crate::http) fn sign_in_first(app: &PageContext, request: &str) -> Response {
+pub(in crate::http) fn redirect_to_sign_in(app: &PageContext, request: &str) -> Response {
     store_request(app, request, see_other(&format!("{}/ui/sign-in?{request}", app.site().root)))
 }
 
@@ -95,11 +95,12 @@ pub(in crate::http) fn store_request(app: &App, request: &str, mut response: Res
     let Some(id) = client_id_from_query(request).filter(|id| app.handle.view().get::<Client>(id).is_some()) else {
         return response;
     };
-    let (since_s, kept) = match request.len() <= MAX_REQUEST_BYTES {
+    let (since_s, stored) = match request.len() <= MAX_REQUEST_BYTES {
         true => (app.now().seconds(), request.to_owned()),
+        // A time of zero marks the request as expired, so only its client ID is used later.
         false => (0, format!("client_id={}", uri::encode(&id))),
     };
-    let value = format!("{since_s}.{}", URL_SAFE_NO_PAD.encode(kept));
+    let value = format!("{since_s}.{}", URL_SAFE_NO_PAD.encode(stored));
     response
         .headers_mut()
         .append(SET_COOKIE, app.set_cookie(&app.cookie_name(COOKIE), &value, "Lax", COOKIE_MAX_AGE_S));
@@ -120,7 +121,7 @@ pub(in crate::http) async fn resume_target(
     session: Session,
     linked: Option<String>,
 ) -> Option<ReturnTarget> {
-    let pending = visitor.own_cookie(COOKIE).and_then(|cookie| read(&cookie));
+    let pending = visitor.read_cookie(COOKIE).and_then(|cookie| parse_cookie(&cookie));
     if let Some((since_s, request)) = &pending
         && visitor.app.now().seconds() < since_s.saturating_add(REQUEST_TTL_S)
         && let Some(confirmed) = add_sign_in_proof(visitor, request, session).await
@@ -132,11 +133,11 @@ pub(in crate::http) async fn resume_target(
 
 /// The query of the app's request that this browser has interrupted, unless it has expired.
 pub(in crate::http) fn stored_request(visitor: SignInContext<'_>) -> Option<String> {
-    let (since_s, request) = read(&visitor.own_cookie(COOKIE)?)?;
+    let (since_s, request) = parse_cookie(&visitor.read_cookie(COOKIE)?)?;
     (visitor.app.now().seconds() < since_s.saturating_add(REQUEST_TTL_S)).then_some(request)
 }
 
-fn read(cookie: &str) -> Option<(u64, String)> {
+fn parse_cookie(cookie: &str) -> Option<(u64, String)> {
     let (since_s, request) = cookie.split_once('.')?;
     let request = String::from_utf8(URL_SAFE_NO_PAD.decode(request).ok()?).ok()?;
     let is_query = request.len() <= MAX_REQUEST_BYTES && request.bytes().all(|byte| byte.is_ascii_graphic());

@@ -1,4 +1,5 @@
-//! Runs the rechecks of directory users, periodically and on request, and keeps the alarms of the latest one.
+//! Rechecks users against the LDAP directory, periodically and on request, to find removed accounts and changed
+//! groups. It keeps the alarms of the latest run.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -14,14 +15,14 @@ use tokio::sync::{Semaphore, watch};
 
 use crate::http::{App, Responder};
 
-/// The most requested rechecks that may be running or waiting.
+/// The maximum number of requested rechecks that may be running or waiting.
 const MAX_REQUESTS: usize = 4;
 /// A recheck ends after this many consecutive lookups of single users have failed.
 const MAX_FAILED_LOOKUPS: usize = 3;
 /// The apps of this many users are notified at once. The periodic scan for pending logouts handles the rest.
 const MAX_NOTIFIED_USERS: usize = 32;
 /// How often the periodic recheck looks for a change of the directory's settings.
-const SETTINGS_POLL: Duration = Duration::from_secs(2);
+const SETTINGS_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The cluster's settings of the directory, if they apply on this node.
 type DirectorySection = Option<Arc<MergedSection>>;
@@ -107,31 +108,31 @@ impl App {
     pub(in crate::http) async fn recheck_directory(
         self: &Arc<App>,
         caller: Principal,
-        accepted: usize,
+        accept_missing: usize,
     ) -> Option<RecheckResult> {
         let _running = self.rechecks.running.lock().await;
         let (section, directory) = (self.directory_section(), self.settings.directory()?);
         if !self.handle.view().may(Activity::Issue(self.clock.now())) || self.handle.is_down() {
             return None;
         }
-        let (mut survey, mut recheck) = (directory.survey()?, Recheck::default());
+        let (mut scan, mut recheck) = (directory.survey()?, Recheck::default());
         let mut result = RecheckResult { finished: true, ..RecheckResult::default() };
         // The closure releases the view before the lookup begins.
         let next_batch = |recheck: &mut Recheck| recheck.next_batch(&self.handle.view());
         while let Some(subjects) = next_batch(&mut recheck) {
-            let answer = survey.look_up(&subjects).await.map_err(|problem| result.problem = Some(problem));
+            let answer = scan.look_up(&subjects).await.map_err(|problem| result.problem = Some(problem));
             recheck.receive(&self.handle.view(), self.now(), answer.ok());
         }
         if result.problem.is_none() {
-            match survey.finish().await {
+            match scan.finish().await {
                 Ok(missing) => result.missing_groups = missing,
                 Err(problem) => result.problem = Some(problem),
             }
         }
-        let plan = recheck.finish(accepted);
+        let plan = recheck.finish(accept_missing);
         (result.checked, result.missing, result.stopped) = (plan.checked, plan.missing, plan.is_stopped);
         result.removals_deferred = plan.removals_deferred;
-        if let Err(problem) = self.recheck_each(&*directory, &section, caller, plan.users, &mut result).await {
+        if let Err(problem) = self.recheck_users(&*directory, &section, caller, plan.users, &mut result).await {
             result.problem.get_or_insert(problem);
         }
         self.rechecks.record_result(&result);
@@ -143,29 +144,29 @@ impl App {
     }
 
     /// Rechecks directory users at the interval of the current settings, until those settings change.
-    async fn recheck_until_changed(self: &Arc<App>) {
+    async fn recheck_until_settings_change(self: &Arc<App>) {
         let section = self.directory_section();
         let interval = self.settings.directory().and_then(|directory| directory.recheck_interval());
         let changed = async {
             while self.directory_section() == section {
-                tokio::time::sleep(SETTINGS_POLL).await;
+                tokio::time::sleep(SETTINGS_POLL_INTERVAL).await;
             }
         };
         let Some(interval) = interval else { return changed.await };
         tokio::pin!(changed);
         loop {
-            let pause = Recheck::time_until_next(&self.handle.view(), self.now(), interval);
+            let delay = Recheck::time_until_next(&self.handle.view(), self.now(), interval);
             tokio::select! {
                 biased;
                 () = &mut changed => return,
-                () = tokio::time::sleep(pause) => {}
+                () = tokio::time::sleep(delay) => {}
             }
             self.recheck_directory(Actor::Operator.into(), 0).await;
         }
     }
 
     /// Looks up each user again and applies the answer, one user at a time so that sign-ins keep their capacity.
-    async fn recheck_each(
+    async fn recheck_users(
         self: &Arc<App>,
         directory: &dyn Directory,
         section: &DirectorySection,
@@ -210,11 +211,11 @@ impl App {
 
 impl Responder {
     /// Rechecks directory users at the directory's interval, until the node stops.
-    pub async fn keep_rechecking_directory(self, mut stop: watch::Receiver<bool>) {
+    pub async fn run_directory_rechecks(self, mut stop: watch::Receiver<bool>) {
         let app = self.app;
         let rechecking = async {
             loop {
-                app.recheck_until_changed().await;
+                app.recheck_until_settings_change().await;
                 // The alarms describe the former settings.
                 app.rechecks.record_result(&RecheckResult::default());
             }

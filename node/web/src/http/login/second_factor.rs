@@ -19,7 +19,7 @@ use super::pending::client_id_from_query;
 use super::session::SameOrigin;
 use super::shown_user;
 use super::sign_in::{SignInContext, SignInStep, TICKET_COOKIE, TICKET_MAX_AGE_S};
-use super::sign_in_pages::{first_step, initial_of, next_url, restart_sign_in, signed_in_page};
+use super::sign_in_pages::{avatar_initial, first_step_url, next_url, restart_sign_in, signed_in_page};
 use crate::http::account::enrolment;
 use crate::http::middleware::read::{self, Json};
 use crate::http::middleware::routing::{Routes, get, post};
@@ -59,12 +59,12 @@ struct SecondFactorPage<'a> {
 }
 
 /// Redirects to the second factor page, with the ticket from the first factor.
-pub(in crate::http) fn begin(app: &PageContext, query: &str, ticket: &str, stays: bool) -> Response {
+pub(in crate::http) fn begin(app: &PageContext, query: &str, ticket: &str, stay_signed_in: bool) -> Response {
     let mut response = see_other(&format!("{}/ui/sign-in/second?{query}", app.site().root));
     let cookie = app.set_cookie(&app.cookie_name(TICKET_COOKIE), ticket, "Strict", TICKET_MAX_AGE_S);
     response.headers_mut().append(SET_COOKIE, cookie);
-    if stays {
-        response.headers_mut().append(SET_COOKIE, app.stay_cookie(ticket));
+    if stay_signed_in {
+        response.headers_mut().append(SET_COOKIE, app.stay_signed_in_cookie(ticket));
     }
     response
 }
@@ -94,25 +94,26 @@ async fn render_page(
     app: &PageContext,
     visitor: SignInContext<'_>,
     query: &str,
-    recovers: bool,
+    is_recovery: bool,
     problem: Option<SafeHtml<'_>>,
 ) -> Response {
-    let ticket = visitor.own_cookie(TICKET_COOKIE).unwrap_or_default();
+    let ticket = visitor.read_cookie(TICKET_COOKIE).unwrap_or_default();
     match visitor.read_ticket(ticket).await {
-        Ok(Ok(awaited)) => {
-            let letters = requesting_app(app, query).map(|app| [initial_of(&app), initial_of(&awaited.user)]);
-            let has_only_codes = !awaited.has_app && !awaited.has_passkey;
-            let (site, recovers) = (app.site(), recovers || has_only_codes);
+        Ok(Ok(factors)) => {
+            let initials =
+                requesting_app(app, query).map(|app| [avatar_initial(&app), avatar_initial(&factors.user)]);
+            let has_only_codes = !factors.has_app && !factors.has_passkey;
+            let (site, is_recovery) = (app.site(), is_recovery || has_only_codes);
             let view = app.handle.view();
-            let has_codes = view.recovery_codes(&awaited.user).is_some_and(|codes| !codes.is_empty());
-            let key = view.totp_key(&awaited.user).unwrap_or_else(|| TotpKey::native(&[]));
+            let has_codes = view.recovery_codes(&factors.user).is_some_and(|codes| !codes.is_empty());
+            let key = view.totp_key(&factors.user).unwrap_or_else(|| TotpKey::native(&[]));
             let (digits, period_s) = (usize::from(key.digits), key.period_s as usize);
             let page = SecondFactorPage {
                 site,
-                letters,
-                awaited,
+                letters: initials,
+                awaited: factors,
                 request: query,
-                recovers,
+                recovers: is_recovery,
                 has_only_codes,
                 has_codes,
                 digits,
@@ -123,8 +124,9 @@ async fn render_page(
         }
         Ok(Err(LoginFault::NotReady)) => unavailable_page(app, &LoginFault::NotReady.to_string()),
         Ok(Err(_)) => {
-            let enrolment = enrolment::after_first_factor(app, visitor, query).await;
-            enrolment.unwrap_or_else(|| see_other(&first_step(app, query)))
+            // The ticket may be for enrolling a second factor instead of presenting one.
+            let enrolment = enrolment::enrol_after_first_factor(app, visitor, query).await;
+            enrolment.unwrap_or_else(|| see_other(&first_step_url(app, query)))
         }
         Err(error) => unavailable_page(app, &error.message),
     }
@@ -137,7 +139,7 @@ fn requesting_app(app: &PageContext, query: &str) -> Option<String> {
 
 /// The user whose first factor this browser presented last. `None` without a valid ticket.
 async fn ticket_user(visitor: SignInContext<'_>) -> Option<String> {
-    Some(visitor.read_ticket(visitor.own_cookie(TICKET_COOKIE)?).await.ok()?.ok()?.user)
+    Some(visitor.read_ticket(visitor.read_cookie(TICKET_COOKIE)?).await.ok()?.ok()?.user)
 }
 
 async fn submit_code(
@@ -149,17 +151,17 @@ async fn submit_code(
 ) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
     let field = |name: &str| form.get(name).unwrap_or_default();
-    let (query, recovers) = (field("request"), form.get("recovers").is_some());
+    let (query, is_recovery) = (field("request"), form.get("recovers").is_some());
     let app = app.for_request(query);
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
     if let Some(user) = ticket_user(visitor).await
-        && let Some(refusal) = shown_user::mismatch_page(&app, form.get(shown_user::FIELD), &user)
+        && let Some(refusal) = shown_user::mismatch_page(&app, form.get(shown_user::SHOWN_USER_FIELD), &user)
     {
         return Ok(refusal);
     }
-    let ticket = visitor.own_cookie(TICKET_COOKIE).unwrap_or_default();
+    let ticket = visitor.read_cookie(TICKET_COOKIE).unwrap_or_default();
     let text = &app.text.second_step;
-    let wrong = if recovers { text.wrong_recovery_code() } else { text.wrong_code() };
+    let wrong_code = if is_recovery { text.wrong_recovery_code() } else { text.wrong_code() };
     Ok(
         match visitor
             .with_stay_signed_in(visitor.chose_stay_signed_in())
@@ -176,9 +178,9 @@ async fn submit_code(
                 restart_sign_in(&app, peer, query).await
             }
             Ok(Err(LoginFault::NotReady)) => unavailable_page(&app, &LoginFault::NotReady.to_string()),
-            Ok(Err(_)) => render_page(&app, visitor, query, recovers, Some(wrong)).await,
+            Ok(Err(_)) => render_page(&app, visitor, query, is_recovery, Some(wrong_code)).await,
             Err(error) if error.status == 429 => {
-                render_page(&app, visitor, query, recovers, Some(app.text.sign_in.too_many())).await
+                render_page(&app, visitor, query, is_recovery, Some(app.text.sign_in.too_many())).await
             }
             Err(error) => unavailable_page(&app, &error.message),
         },
@@ -197,9 +199,9 @@ async fn passkey_options(
     if let Some(user) = ticket_user(visitor).await {
         shown_user::check_query(query.as_deref(), &user)?;
     }
-    let kept = visitor.own_cookie(TICKET_COOKIE).filter(|cookie| !cookie.is_empty());
+    let existing = visitor.read_cookie(TICKET_COOKIE).filter(|cookie| !cookie.is_empty());
     let browser =
-        kept.unwrap_or_else(|| Zeroizing::new(format!("{:032x}", u128::from_ne_bytes(*app.crypto.bytes()))));
+        existing.unwrap_or_else(|| Zeroizing::new(format!("{:032x}", u128::from_ne_bytes(*app.crypto.bytes()))));
     let question = BeginPasskeyLogin { browser: browser.clone() };
     let options = app.execute(visitor.actor(), question, None).await?.0?;
     let mut response = axum::Json(options).into_response();
@@ -233,7 +235,7 @@ async fn submit_passkey(
     let user = ticket_user(visitor).await.or_else(owner).unwrap_or_default();
     shown_user::check_query(query.as_deref(), &user)?;
     let visitor = visitor.with_stay_signed_in(stay || visitor.chose_stay_signed_in());
-    let SignInStep::Complete(session, cookies) = visitor.use_passkey(credential).await?? else {
+    let SignInStep::Complete(session, cookies) = visitor.log_in_with_passkey(credential).await?? else {
         return Err(LoginFault::TooLate.into());
     };
     let next = next_url(&app, &request, session).await;

@@ -1,5 +1,5 @@
-//! The API for sessions: log in, log out, and report who is logged in. It reads and sets the session cookie. Passwords
-//! are checked only when the replica orders it.
+//! The JSON API for sessions: log in, log out, and get the current user. It reads and sets the session cookie.
+//! Passwords are verified only when the core requests it.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -47,21 +47,21 @@ impl FromRequestParts<Arc<App>> for CallerSession {
             SameOrigin::from_request_parts(parts, app).await?;
         }
         let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip().to_string());
-        open(app, &parts.headers, peer.unwrap_or_default()).await.map(CallerSession)
+        from_cookie(app, &parts.headers, peer.unwrap_or_default()).await.map(CallerSession)
     }
 }
 
 /// The session in the cookie.
-pub(in crate::http) async fn open(app: &App, headers: &HeaderMap, peer: String) -> Result<Session, ApiError> {
-    let none = || ApiError::new(401, "no_session", "sign in at /api/auth/login first");
-    let cookie = read_session_cookie(app, headers).ok_or_else(none)?;
+pub(in crate::http) async fn from_cookie(app: &App, headers: &HeaderMap, peer: String) -> Result<Session, ApiError> {
+    let no_session = || ApiError::new(401, "no_session", "sign in at /api/auth/login first");
+    let cookie = read_session_cookie(app, headers).ok_or_else(no_session)?;
     let (session, _) = app.execute(Actor::Anonymous(peer), OpenSession { cookie }, None).await?;
     Ok(session?)
 }
 
 pub(in crate::http) fn find_cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     let pairs = split_header(headers, COOKIE, b';');
-    pairs.filter_map(|pair| pair.split_once('=')).find(|(of, _)| *of == name).map(|(_, value)| value)
+    pairs.filter_map(|pair| pair.split_once('=')).find(|(key, _)| *key == name).map(|(_, value)| value)
 }
 
 async fn login(
@@ -74,14 +74,15 @@ async fn login(
     if username.len() > MAX_USERNAME_BYTES || password.len() > MAX_PASSWORD_BYTES {
         return Err(ApiError::new(400, "invalid", "the username or password is too long"));
     }
-    let visitor = SignInContext::for_program(&app, peer.ip(), &headers);
-    let entry = match (visitor.log_in_enrolled(&username, password).await?, code) {
+    let visitor = SignInContext::for_api_client(&app, peer.ip(), &headers);
+    let step = match (visitor.log_in_via_api(&username, password).await?, code) {
         (SignInStep::NeedsSecondFactor(ticket), Some(code)) => visitor.verify_code(ticket, code).await??,
-        (entry, _) => entry,
+        (step, _) => step,
     };
-    let SignInStep::Complete(session, cookies) = entry else {
-        let how = "this user has two-factor authentication enabled: send a TOTP code or a recovery code in `code`";
-        return Err(ApiError::new(401, "second_factor_required", how));
+    let SignInStep::Complete(session, cookies) = step else {
+        let message =
+            "this user has two-factor authentication enabled: send a TOTP code or a recovery code in `code`";
+        return Err(ApiError::new(401, "second_factor_required", message));
     };
     let mut response = to_json(render(&app.handle.view(), &session)).into_response();
     cookies.append_to(response.headers_mut());
@@ -91,14 +92,14 @@ async fn login(
 
 async fn logout(State(app): State<Arc<App>>, CallerSession(session): CallerSession) -> Result<Response, ApiError> {
     app.end_session(session).await?;
-    Ok(without_cookie(&app, StatusCode::NO_CONTENT.into_response()))
+    Ok(clear_session_cookie(&app, StatusCode::NO_CONTENT.into_response()))
 }
 
 impl App {
     /// Ends a session on behalf of its user, and notifies its apps.
     pub(super) async fn end_session(self: &Arc<App>, session: Session) -> Result<(), ApiError> {
         let question = EndSession { sid: session.sid, expires: Some(session.expires) };
-        self.execute(Actor::User(session.user), question, self.sign_out_concern()).await?.0?;
+        self.execute(Actor::User(session.user), question, self.sign_out_write_concern()).await?.0?;
         self.notify_logout(session.sid);
         Ok(())
     }
@@ -123,20 +124,20 @@ fn render(view: &View, session: &Session) -> CurrentSession {
     }
 }
 
-fn without_cookie(app: &App, mut response: Response) -> Response {
+fn clear_session_cookie(app: &App, mut response: Response) -> Response {
     response.headers_mut().insert(SET_COOKIE, session_cookie(app, "", Some(0)));
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     super::kerberos::mark_signed_out(app, response)
 }
 
-/// The header that sets the session cookie, or deletes it. The cookie is `Lax`, because it has to come along when an
-/// app at another site sends users here. So each request that changes something has to be of the same origin.
+/// The header that sets or deletes the session cookie. The cookie is `Lax`, because browsers must send it when an app
+/// on another site redirects here. Every request that changes state therefore needs a same-origin check.
 pub(in crate::http) fn session_cookie(app: &App, value: &str, max_age_s: Option<u64>) -> HeaderValue {
     app.cookie_header(cookie_name(app.over_tls), value, "Lax", max_age_s)
 }
 
 /// Parses the id of a session, as the audit log and lists show it.
-pub(in crate::http) fn session_id(text: &str) -> Option<[u8; 16]> {
+pub(in crate::http) fn decode_session_id(text: &str) -> Option<[u8; 16]> {
     // `from_str_radix` would also take a leading sign.
     let is_hex = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     u128::from_str_radix(text, 16).ok().filter(|_| is_hex).map(u128::to_be_bytes)

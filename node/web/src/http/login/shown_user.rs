@@ -14,7 +14,7 @@ use crate::http::pages::PageContext;
 use crate::http::pages::problem::problem_page;
 
 /// The form field with the login name of the user whom the page shows.
-pub(in crate::http) const FIELD: &str = "shown_user";
+pub(in crate::http) const SHOWN_USER_FIELD: &str = "shown_user";
 
 /// The page that refuses a form, if the form shows another user than `user`.
 pub(in crate::http) fn mismatch_page(app: &PageContext, shown: Option<&str>, user: &str) -> Option<Response> {
@@ -31,7 +31,7 @@ pub(in crate::http) fn mismatch_page(app: &PageContext, shown: Option<&str>, use
 pub(in crate::http) fn check_query(query: Option<&str>, user: &str) -> Result<(), ApiError> {
     let fields = FormFields::parse(query.unwrap_or_default().as_bytes())?;
     let why = "this page was opened for another user: reload it";
-    mismatched_user(fields.get(FIELD), user).map_or(Ok(()), |_| Err(ApiError::new(409, "other_user", why)))
+    mismatched_user(fields.get(SHOWN_USER_FIELD), user).map_or(Ok(()), |_| Err(ApiError::new(409, "other_user", why)))
 }
 
 fn mismatched_user<'a>(shown: Option<&'a str>, user: &str) -> Option<&'a str> {

@@ -13,8 +13,8 @@ use symbolon_core::login::webauthn::PublicKeyCredential;
 use symbolon_core::login::{
     AddPasskeyByLink, DemandSecondFactor, EnrolmentProof, FactorProof, FirstFactorResult, IssueBrowserSession,
     IssuedSession, LogIn, LogInWithPasskey, LoginFault, OpenSession, ReadEnrolment, ReadTicket, RenewSession,
-    RenewedSession, SecondFactorOptions, Session, TRUST_TTL_MS, TrustBrowser, UseLink, VerifySecondFactor,
-    audit_user_name,
+    RenewedSession, SecondFactorOptions, Session, SetPasswordByLink, TRUSTED_BROWSER_TTL_MS, TrustBrowser,
+    VerifySecondFactor, audit_user_name,
 };
 use symbolon_core::mutants::{Mutant, enforce, trigger};
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
@@ -23,25 +23,25 @@ use symbolon_core::state::DenialReason;
 use symbolon_server_base::telemetry::{self, SignInMethod};
 use zeroize::Zeroizing;
 
-use super::attribution::{self, ForUser};
+use super::attribution::{self, AttributedRequest};
 use super::guesses::LimitedAttempt;
 use super::session::{find_cookie, read_session_cookie, session_cookie};
-use crate::http::middleware::read::brief_wait;
+use crate::http::middleware::read::brief_write_concern;
 use crate::http::{ApiError, App};
 
 /// The cookie that marks a browser in which a user has signed in before, and its lifetime.
-const BROWSER_COOKIE: &str = "symbolon_browser";
+const KNOWN_BROWSER_COOKIE: &str = "symbolon_browser";
 const BROWSER_MAX_AGE_S: u64 = 365 * 24 * 3600;
 /// The cookie that leads from the first factor to the second, and how long it stays.
 pub(in crate::http) const TICKET_COOKIE: &str = "symbolon_ticket";
 pub(in crate::http) const TICKET_MAX_AGE_S: u64 = 5 * 60;
 /// The cookie that accompanies a ticket if the user selected "Stay signed in".
-const STAY_COOKIE: &str = "symbolon_stays";
+const STAY_SIGNED_IN_COOKIE: &str = "symbolon_stays";
 /// The cookie of a browser that a user trusts.
-const TRUSTED_COOKIE: &str = "symbolon_trusted";
+const TRUSTED_BROWSER_COOKIE: &str = "symbolon_trusted";
 /// The query of the sign-in page after the first setup, for which that page says that the setup worked. `/ui/`
 /// redirects without its query, so no bookmark of the overview brings the message back.
-pub(in crate::http) const AFTER_SETUP: &str = "to=/ui/?done=setup";
+pub(in crate::http) const AFTER_SETUP_QUERY: &str = "to=/ui/?done=setup";
 
 /// The request context of a sign-in.
 #[derive(Clone, Copy)]
@@ -49,14 +49,14 @@ pub(in crate::http) struct SignInContext<'a> {
     pub(in crate::http) app: &'a Arc<App>,
     pub(in crate::http) address: IpAddr,
     pub(in crate::http) headers: &'a HeaderMap,
-    pub(in crate::http) wants: SessionKind,
+    pub(in crate::http) session_kind: SessionKind,
 }
 
 /// The kind of session that a sign-in opens.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::http) enum SessionKind {
     /// A program logs in through the API.
-    Program,
+    ApiClient,
     /// A program exchanges a password for tokens, and gets no cookie.
     Tokens,
     /// A user signs in on a page.
@@ -71,15 +71,15 @@ impl<'a> SignInContext<'a> {
         address: IpAddr,
         headers: &'a HeaderMap,
     ) -> SignInContext<'a> {
-        SignInContext { app, address, headers, wants: SessionKind::Browser }
+        SignInContext { app, address, headers, session_kind: SessionKind::Browser }
     }
 
-    pub(in crate::http) fn for_program(
+    pub(in crate::http) fn for_api_client(
         app: &'a Arc<App>,
         address: IpAddr,
         headers: &'a HeaderMap,
     ) -> SignInContext<'a> {
-        SignInContext { app, address, headers, wants: SessionKind::Program }
+        SignInContext { app, address, headers, session_kind: SessionKind::ApiClient }
     }
 
     pub(in crate::http) fn for_tokens(
@@ -87,39 +87,39 @@ impl<'a> SignInContext<'a> {
         address: IpAddr,
         headers: &'a HeaderMap,
     ) -> SignInContext<'a> {
-        SignInContext { app, address, headers, wants: SessionKind::Tokens }
+        SignInContext { app, address, headers, session_kind: SessionKind::Tokens }
     }
 
     /// The same context, with a persistent session if the user selected "Stay signed in": on this page, or before the
     /// second factor.
     pub(in crate::http) fn with_stay_signed_in(self, is_ticked: bool) -> SignInContext<'a> {
-        if is_ticked { SignInContext { wants: SessionKind::Persistent, ..self } } else { self }
+        if is_ticked { SignInContext { session_kind: SessionKind::Persistent, ..self } } else { self }
     }
 
     /// Whether the box to stay signed in was ticked at the first step of the sign-in that this browser is in.
     pub(in crate::http) fn chose_stay_signed_in(self) -> bool {
-        self.own_cookie(STAY_COOKIE)
-            .zip(self.own_cookie(TICKET_COOKIE))
-            .is_some_and(|(mark, ticket)| *mark == stay_mark(&ticket))
+        self.read_cookie(STAY_SIGNED_IN_COOKIE)
+            .zip(self.read_cookie(TICKET_COOKIE))
+            .is_some_and(|(mark, ticket)| *mark == ticket_suffix(&ticket))
     }
 }
 
 impl App {
     /// The cookie that carries the "Stay signed in" choice to the second factor page.
-    pub(in crate::http) fn stay_cookie(&self, ticket: &str) -> HeaderValue {
-        self.set_cookie(&self.cookie_name(STAY_COOKIE), stay_mark(ticket), "Strict", TICKET_MAX_AGE_S)
+    pub(in crate::http) fn stay_signed_in_cookie(&self, ticket: &str) -> HeaderValue {
+        self.set_cookie(&self.cookie_name(STAY_SIGNED_IN_COOKIE), ticket_suffix(ticket), "Strict", TICKET_MAX_AGE_S)
     }
 }
 
-/// The end of a ticket. It binds [`STAY_COOKIE`] to one sign-in, so that the browser's next user does not inherit the
+/// The end of a ticket. It binds [`STAY_SIGNED_IN_COOKIE`] to one sign-in, so that the browser's next user does not inherit the
 /// choice.
-fn stay_mark(ticket: &str) -> &str {
+fn ticket_suffix(ticket: &str) -> &str {
     ticket.get(ticket.len().saturating_sub(16)..).unwrap_or_default()
 }
 
 /// The outcome of one step of a sign-in.
 pub(in crate::http) enum SignInStep {
-    /// They are signed in.
+    /// The user is signed in.
     Complete(Session, Cookies),
     /// The user must still present a second factor, with this ticket.
     NeedsSecondFactor(Zeroizing<String>),
@@ -136,17 +136,18 @@ impl SignInContext<'_> {
         username: &str,
         password: Zeroizing<String>,
     ) -> SignInResult<SignInStep> {
-        // However a name is typed, wrong guesses count for the one user whom it means.
+        // Wrong guesses count against the resolved user, whichever spelling, alias or email address was typed.
         let user = self.app.handle.view().resolve_login_name(username);
         let request = LogIn { username: username.to_owned(), password };
-        let result = match self.wants {
-            SessionKind::Program | SessionKind::Tokens => {
+        let result = match self.session_kind {
+            SessionKind::ApiClient | SessionKind::Tokens => {
+                // `cluster bootstrap` signs in through the API, before a joining node has imported its users file.
                 self.check_credential(&user, DuringBootstrap(request), None).await
             }
             SessionKind::Browser | SessionKind::Persistent => self.check_credential(&user, request, None).await,
         };
         if let Some(cause) = failure_label(&result) {
-            self.app.meters.sign_in(self.app.password_method(&user), cause);
+            self.app.metrics.count_sign_in(self.app.password_method(&user), cause);
         }
         Ok(match result? {
             Ok(FirstFactorResult::In(logged_in)) => Ok(self.complete_sign_in(logged_in, LogIn::NAME).await?),
@@ -169,9 +170,13 @@ impl SignInContext<'_> {
         let kind = proof.kind();
         // Replicate that the code was used before the user is signed in.
         let result = self
-            .check_credential(&user, ForUser(user.clone(), VerifySecondFactor { ticket, proof }), Some(brief_wait()))
+            .check_credential(
+                &user,
+                AttributedRequest(user.clone(), VerifySecondFactor { ticket, proof }),
+                Some(brief_write_concern()),
+            )
             .await;
-        self.app.meters.second_factor(kind, failure_label(&result).unwrap_or(telemetry::OK));
+        self.app.metrics.count_second_factor(kind, failure_label(&result).unwrap_or(telemetry::OK));
         Ok(match result? {
             Ok(logged_in) => Ok(self.complete_sign_in(logged_in, VerifySecondFactor::NAME).await?),
             Err(fault) => Err(fault),
@@ -185,7 +190,7 @@ impl SignInContext<'_> {
         query: &str,
         ticket: Zeroizing<String>,
     ) -> Result<Option<SignInStep>, ApiError> {
-        let Some(presented) = self.own_cookie(TRUSTED_COOKIE) else { return Ok(None) };
+        let Some(presented) = self.read_cookie(TRUSTED_BROWSER_COOKIE) else { return Ok(None) };
         if requests_second_factor(&self.app.handle.view(), query) {
             return Ok(None);
         }
@@ -193,32 +198,33 @@ impl SignInContext<'_> {
         let kind = proof.kind();
         match self.app.execute(self.actor(), VerifySecondFactor { ticket, proof }, None).await?.0 {
             Ok(logged_in) => {
-                self.app.meters.second_factor(kind, telemetry::OK);
+                self.app.metrics.count_second_factor(kind, telemetry::OK);
                 self.complete_sign_in(logged_in, LogIn::NAME).await.map(Some)
             }
             Err(_) => Ok(None),
         }
     }
 
-    /// Checks the answer of a passkey, and signs its owner in.
-    pub(in crate::http) async fn use_passkey(self, result: PublicKeyCredential) -> SignInResult<SignInStep> {
-        let browser = self.own_cookie(TICKET_COOKIE).unwrap_or_default();
+    /// Verifies a passkey assertion, and signs its owner in.
+    pub(in crate::http) async fn log_in_with_passkey(self, result: PublicKeyCredential) -> SignInResult<SignInStep> {
+        let browser = self.read_cookie(TICKET_COOKIE).unwrap_or_default();
         let owner = self.app.handle.view().passkey(&result.id).map(|key| key.owner.clone()).unwrap_or_default();
-        let request = ForUser(owner.clone(), LogInWithPasskey { browser, answer: result });
-        let result = self.app.execute(self.actor(), request, Some(brief_wait())).await.map(|(result, _)| result);
+        let request = AttributedRequest(owner.clone(), LogInWithPasskey { browser, answer: result });
+        let result =
+            self.app.execute(self.actor(), request, Some(brief_write_concern())).await.map(|(result, _)| result);
         let result = result.map_err(ApiError::from);
         if let Some(cause) = failure_label(&result) {
-            self.app.meters.sign_in(SignInMethod::Passkey, cause);
+            self.app.metrics.count_sign_in(SignInMethod::Passkey, cause);
         }
         match result? {
             Ok(logged_in) => {
-                if self.app.method_of(&logged_in.session) != SignInMethod::Passkey {
-                    self.app.meters.second_factor("passkey", telemetry::OK);
+                if self.app.first_factor_method(&logged_in.session) != SignInMethod::Passkey {
+                    self.app.metrics.count_second_factor("passkey", telemetry::OK);
                 }
                 Ok(Ok(self.complete_sign_in(logged_in, LogInWithPasskey::NAME).await?))
             }
             Err(fault) => {
-                self.app.note_error(&self.actor(), LogInWithPasskey::NAME, owner, &fault.message());
+                self.app.audit_refusal_message(&self.actor(), LogInWithPasskey::NAME, owner, &fault.message());
                 Ok(Err(fault))
             }
         }
@@ -236,7 +242,7 @@ impl SignInContext<'_> {
     }
 
     /// Checks a password for an API. A user who must set up a second factor is refused, because that needs a browser.
-    pub(in crate::http) async fn log_in_enrolled(
+    pub(in crate::http) async fn log_in_via_api(
         self,
         username: &str,
         password: Zeroizing<String>,
@@ -254,13 +260,13 @@ impl SignInContext<'_> {
 
     /// Deletes the ticket of a sign-in that stopped before the second factor, because a different user may sign in
     /// next.
-    pub(in crate::http) async fn forget_ticket(self) -> Option<HeaderValue> {
-        let is_ticket = self.read_ticket(self.own_cookie(TICKET_COOKIE)?).await.is_ok_and(|read| read.is_ok());
+    pub(in crate::http) async fn delete_ticket_cookie(self) -> Option<HeaderValue> {
+        let is_ticket = self.read_ticket(self.read_cookie(TICKET_COOKIE)?).await.is_ok_and(|read| read.is_ok());
         is_ticket.then(|| self.app.set_cookie(&self.app.cookie_name(TICKET_COOKIE), "", "Strict", 0))
     }
 
-    /// The value of a cookie whose name ties it to this host, where this node speaks TLS itself.
-    pub(in crate::http) fn own_cookie(self, name: &str) -> Option<Zeroizing<String>> {
+    /// Reads one of this server's cookies from the request. See [`App::read_cookie`] for the `__Host-` prefix.
+    pub(in crate::http) fn read_cookie(self, name: &str) -> Option<Zeroizing<String>> {
         self.app.read_cookie(self.headers, name)
     }
 
@@ -277,10 +283,10 @@ impl SignInContext<'_> {
         let app = self.app;
         let known = self.known_browser(user).await?;
         let Some(reservation) = app.reserve_guess(user, known, self.address).await? else {
-            let why = "too many incorrect passwords or codes for this user or from this IP address: wait a few \
+            let reason = "too many incorrect passwords or codes for this user or from this IP address: wait a few \
                  minutes, or use another browser in which the user has signed in before";
-            app.audit_refusal(&self.actor(), Q::NAME, audit_user_name(&app.handle.view(), user), why);
-            return Err(ApiError::new(429, "too_many_guesses", why));
+            app.audit_refusal(&self.actor(), Q::NAME, audit_user_name(&app.handle.view(), user), reason);
+            return Err(ApiError::new(429, "too_many_guesses", reason));
         };
         let (result, _) = app.execute(self.actor(), LimitedAttempt(request, reservation), concern).await?;
         if let Err(fault) = &result {
@@ -289,19 +295,19 @@ impl SignInContext<'_> {
             // The caller does not learn that an account is disabled, but administrators see it in the audit log.
             let is_disabled =
                 *fault == LoginFault::BadCredentials && view.user(&name).is_some_and(|user| user.is_disabled);
-            let why = if is_disabled {
+            let reason = if is_disabled {
                 DenialReason::Disabled.name().to_owned()
             } else {
                 attribution::failure_reason(&view, user, *fault)
             };
-            app.audit_refusal(&self.actor(), Q::NAME, name, &why);
+            app.audit_refusal(&self.actor(), Q::NAME, name, &reason);
         }
         Ok(result)
     }
 
     /// The cookie of a browser with which this user signed in before.
     async fn known_browser(self, user: &str) -> Result<Option<String>, ApiError> {
-        let Some(presented) = find_cookie(self.headers, BROWSER_COOKIE) else { return Ok(None) };
+        let Some(presented) = find_cookie(self.headers, KNOWN_BROWSER_COOKIE) else { return Ok(None) };
         let request = IsKnownBrowser { cookie: Zeroizing::new(presented.to_owned()), user: user.to_owned() };
         let is_known = self.app.execute(self.actor(), request, None).await?.0;
         Ok(is_known.then(|| presented.to_owned()))
@@ -319,43 +325,44 @@ impl SignInContext<'_> {
             let request = DemandSecondFactor { session: logged_in.session, is_permitted: false };
             return Ok(SignInStep::NeedsSecondFactor(app.execute(self.actor(), request, None).await?.0?.0));
         }
-        let logged_in = match self.wants {
-            SessionKind::Program | SessionKind::Tokens => logged_in,
+        let logged_in = match self.session_kind {
+            SessionKind::ApiClient | SessionKind::Tokens => logged_in,
             kind @ (SessionKind::Browser | SessionKind::Persistent) => {
                 let stays = enforce(Mutant::SessionAlwaysPersistent, kind == SessionKind::Persistent);
                 let request = IssueBrowserSession { session: logged_in.session, stays };
                 app.execute(self.actor(), request, None).await?.0?
             }
         };
-        let IssuedSession { cookie, session } = self.continue_or_replace(logged_in).await?;
-        let left_s = session.expires.seconds().saturating_sub(app.now().seconds());
-        let mut cookies = Cookies::new(app, &cookie, left_s, session.stays || self.wants == SessionKind::Program);
+        let IssuedSession { cookie, session } = self.renew_or_replace_session(logged_in).await?;
+        let remaining_s = session.expires.seconds().saturating_sub(app.now().seconds());
+        let mut cookies =
+            Cookies::new(app, &cookie, remaining_s, session.stays || self.session_kind == SessionKind::ApiClient);
         // After a link and a second factor, the sign-in is complete only when the link is used.
         if !session.is_only_for_link() {
             app.audit_sign_in(&self.actor(), how, &session);
-            app.list_session(&session, app.source_of(self.address, self.headers));
-            let is_link = [UseLink::NAME, AddPasskeyByLink::NAME].contains(&how);
-            let method = if is_link { SignInMethod::Link } else { app.method_of(&session) };
-            app.meters.sign_in(method, telemetry::OK);
+            app.add_to_session_list(&session, app.sign_in_source(self.address, self.headers));
+            let is_link = [SetPasswordByLink::NAME, AddPasskeyByLink::NAME].contains(&how);
+            let method = if is_link { SignInMethod::Link } else { app.first_factor_method(&session) };
+            app.metrics.count_sign_in(method, telemetry::OK);
             // A valid cookie is not replaced, because a new one would reset its count of wrong guesses.
             if self.known_browser(&session.user).await?.is_none() {
                 cookies.remember_browser(app, &session.user).await?;
             }
         }
-        if self.own_cookie(TICKET_COOKIE).is_some() {
+        if self.read_cookie(TICKET_COOKIE).is_some() {
             cookies.0.push(app.set_cookie(&app.cookie_name(TICKET_COOKIE), "", "Strict", 0));
         }
         Ok(SignInStep::Complete(session, cookies))
     }
 
     /// Continues the session whose cookie came with the request, or else ends it.
-    async fn continue_or_replace(self, logged_in: IssuedSession) -> Result<IssuedSession, ApiError> {
+    async fn renew_or_replace_session(self, logged_in: IssuedSession) -> Result<IssuedSession, ApiError> {
         let Some(former) = read_session_cookie(self.app, self.headers) else { return Ok(logged_in) };
         let actor = Actor::User(logged_in.session.user.clone());
         let request = RenewSession { session: logged_in.session, former };
         let RenewedSession { logged_in, replaced } = self.app.execute(actor, request, None).await?.0?;
         // A program may keep the cookies of several users, so only a browser loses the former one.
-        let is_browser = matches!(self.wants, SessionKind::Browser | SessionKind::Persistent);
+        let is_browser = matches!(self.session_kind, SessionKind::Browser | SessionKind::Persistent);
         if let Some(replaced) = replaced.filter(|_| is_browser) {
             self.app.end_session(replaced).await?;
         }
@@ -377,23 +384,23 @@ pub(in crate::http) struct Cookies(Vec<HeaderValue>);
 
 impl Cookies {
     /// Without "Stay signed in" the session cookie has no lifetime, so the browser discards it when it closes.
-    fn new(app: &App, cookie: &str, left_s: u64, stays: bool) -> Cookies {
+    fn new(app: &App, cookie: &str, remaining_s: u64, stays: bool) -> Cookies {
         let is_persistent = enforce(Mutant::CookieOutlivesBrowser, stays);
-        Cookies(vec![session_cookie(app, cookie, is_persistent.then_some(left_s))])
+        Cookies(vec![session_cookie(app, cookie, is_persistent.then_some(remaining_s))])
     }
 
     /// Replaces the session cookie outside a sign-in. The cookie itself records whether the user stays signed in.
-    pub(in crate::http) fn for_session(app: &App, cookie: &str, left_s: u64) -> Cookies {
+    pub(in crate::http) fn for_session(app: &App, cookie: &str, remaining_s: u64) -> Cookies {
         let request = OpenSession { cookie: Zeroizing::new(cookie.to_owned()) };
         let session = try_from_view(&request, &app.handle.view(), app.clock.now(), &app.crypto).and_then(Result::ok);
-        Cookies::new(app, cookie, left_s, session.is_some_and(|session| session.stays))
+        Cookies::new(app, cookie, remaining_s, session.is_some_and(|session| session.stays))
     }
 
     /// Adds the cookie of a known browser, whose wrong guesses are counted separately.
     pub(in crate::http) async fn remember_browser(&mut self, app: &App, user: &str) -> Result<(), ApiError> {
         let request = RememberBrowser { user: user.to_owned() };
         let browser = app.execute(Actor::User(user.to_owned()), request, None).await?.0;
-        self.0.extend(browser.map(|value| app.set_cookie(BROWSER_COOKIE, &value, "Lax", BROWSER_MAX_AGE_S)));
+        self.0.extend(browser.map(|value| app.set_cookie(KNOWN_BROWSER_COOKIE, &value, "Lax", BROWSER_MAX_AGE_S)));
         Ok(())
     }
 
@@ -401,8 +408,8 @@ impl Cookies {
     pub(in crate::http) async fn trust_browser(&mut self, app: &App, user: &str) -> Result<(), ApiError> {
         let request = TrustBrowser { user: user.to_owned() };
         let trusted = app.execute(Actor::User(user.to_owned()), request, None).await?.0;
-        let name = app.cookie_name(TRUSTED_COOKIE);
-        self.0.extend(trusted.map(|value| app.set_cookie(&name, &value, "Strict", TRUST_TTL_MS / 1000)));
+        let name = app.cookie_name(TRUSTED_BROWSER_COOKIE);
+        self.0.extend(trusted.map(|value| app.set_cookie(&name, &value, "Strict", TRUSTED_BROWSER_TTL_MS / 1000)));
         Ok(())
     }
 
@@ -421,7 +428,7 @@ impl Cookies {
 
 impl App {
     /// The first factor of a session.
-    fn method_of(&self, session: &Session) -> SignInMethod {
+    fn first_factor_method(&self, session: &Session) -> SignInMethod {
         match session.amr.first().map(String::as_str) {
             Some(amr::UPSTREAM) => SignInMethod::Provider,
             Some(amr::KERBEROS) => SignInMethod::Kerberos,
@@ -434,11 +441,11 @@ impl App {
     /// here.
     fn password_method(&self, user: &str) -> SignInMethod {
         let view = self.handle.view();
-        let is_ours = view.credential(user).is_some_and(|credential| !credential.is_in_directory());
-        if view.directory().is_none() || is_ours { SignInMethod::Password } else { SignInMethod::Directory }
+        let is_local = view.credential(user).is_some_and(|credential| !credential.is_in_directory());
+        if view.directory().is_none() || is_local { SignInMethod::Password } else { SignInMethod::Directory }
     }
 
-    /// The name of a cookie. Where this node speaks TLS itself, it has the prefix that ties the cookie to this host.
+    /// The name of a cookie, with the `__Host-` prefix if this node terminates TLS itself.
     pub(in crate::http) fn cookie_name(&self, name: &str) -> String {
         if self.over_tls { with_host_prefix(name) } else { name.to_owned() }
     }
@@ -448,8 +455,8 @@ impl App {
     /// the same domain can set a cookie without it.
     pub(in crate::http) fn read_cookie(&self, headers: &HeaderMap, name: &str) -> Option<Zeroizing<String>> {
         let own = find_cookie(headers, &self.cookie_name(name));
-        let kept = own.or_else(|| if self.over_tls { None } else { find_cookie(headers, &with_host_prefix(name)) });
-        kept.map(|value| Zeroizing::new(value.to_owned()))
+        let found = own.or_else(|| if self.over_tls { None } else { find_cookie(headers, &with_host_prefix(name)) });
+        found.map(|value| Zeroizing::new(value.to_owned()))
     }
 
     /// The header that sets a cookie, or deletes it if `max_age_s` is 0.
@@ -481,7 +488,8 @@ impl App {
     }
 }
 
-/// Browsers take a cookie with this prefix from this very host alone, over TLS (RFC 6265bis, section 4.1.3.2).
+/// Browsers accept a cookie with this prefix only over TLS, and only for the exact host (RFC 6265bis, section
+/// 4.1.3.2).
 fn with_host_prefix(name: &str) -> String {
     format!("__Host-{name}")
 }

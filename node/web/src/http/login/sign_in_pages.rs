@@ -27,12 +27,12 @@ use crate::http::middleware::origin::drops_secure_cookies;
 use crate::http::middleware::read::{self, FormFields};
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::problem::{https_required_page, invalid_request_page, try_later_page, unavailable_page};
-use crate::http::pages::response::{reject_form, render, render_with, render_with_logo, see_other};
+use crate::http::pages::response::{reject_form, render, render_with_form_action, render_with_logo, see_other};
 use crate::http::pages::{PageContext, Site};
 use crate::i18n::SafeHtml;
 
 /// The maximum size in bytes of a request from an app.
-pub(in crate::http) const MAX_BYTES: usize = 16 << 10;
+pub(in crate::http) const MAX_APP_REQUEST_BYTES: usize = 16 << 10;
 
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
@@ -91,8 +91,8 @@ struct SignedInPage<'a> {
     next: String,
 }
 
-/// Answers a form with a page that leads on to `next`.
-pub(in crate::http) fn continue_to(app: &PageContext, headline: SafeHtml<'_>, next: String) -> Response {
+/// Responds to a form with a page that continues to `next` automatically.
+pub(in crate::http) fn redirect_page(app: &PageContext, headline: SafeHtml<'_>, next: String) -> Response {
     render(&SignedInPage { site: app.site(), headline, next })
 }
 
@@ -108,7 +108,7 @@ struct SignOutPage<'a> {
 #[template(path = "signed-out.html")]
 struct SignedOutPage {
     site: Site,
-    /// The app that asked for the logout, and the address that it registered for the way back.
+    /// The app that requested the logout, and its registered post-logout redirect URI.
     back: Option<LogoutRedirect>,
 }
 
@@ -122,27 +122,28 @@ async fn authorize(
     let query = query.unwrap_or_default();
     let question = Authorize::new(&query, read_session_cookie(&app, &headers));
     match app.authorize(peer.ip(), question).await {
-        Ok((Authorization::SignIn { request, .. }, _)) => pending::sign_in_first(&app, &request),
-        Ok((Authorization::Consent(asking), _)) => {
-            see_other(&format!("{}/ui/consent?{}", app.site().root, asking.request))
+        Ok((Authorization::SignIn { request, .. }, _)) => pending::redirect_to_sign_in(&app, &request),
+        Ok((Authorization::Consent(prompt), _)) => {
+            see_other(&format!("{}/ui/consent?{}", app.site().root, prompt.request))
         }
-        Ok((Authorization::NotNow(why), _)) => retry_page(&app, why),
+        Ok((Authorization::NotNow(reason), _)) => retry_page(&app, reason),
         Ok((other, _)) => pending::clear_request(&app, &headers, return_to_app(&app, &other)),
         Err(unavailable) => retry_page(&app, &unavailable.to_string()),
     }
 }
 
-/// A page that the browser reloads by itself after a moment: other nodes were asked, and did not answer in time.
-pub(in crate::http) fn retry_page(app: &PageContext, why: &str) -> Response {
-    let mut response = unavailable_page(app, why);
+/// An error page that the browser reloads after two seconds, for when this node is temporarily unable to respond.
+pub(in crate::http) fn retry_page(app: &PageContext, reason: &str) -> Response {
+    let mut response = unavailable_page(app, reason);
     response.headers_mut().insert("refresh", HeaderValue::from_static("2"));
     response
 }
 
-/// The authorization endpoint by POST. It redirects to itself by GET, since browsers send the session cookie from another site only with that.
+/// The authorization endpoint for POST. It redirects to the same request as a GET, because browsers omit the `Lax`
+/// session cookie from a cross-site POST.
 async fn authorize_by_form(app: PageContext, request: Request) -> Response {
     let is_form = read::has_content_type(request.headers(), "application/x-www-form-urlencoded");
-    let form = read::body(request.into_body(), MAX_BYTES).await.ok().filter(|_| is_form);
+    let form = read::body(request.into_body(), MAX_APP_REQUEST_BYTES).await.ok().filter(|_| is_form);
     match form.and_then(|form| String::from_utf8(form.to_vec()).ok()) {
         Some(query) if query.bytes().all(|byte| byte.is_ascii_graphic()) => {
             see_other(&format!("{}/authorize?{query}", app.site().root))
@@ -167,32 +168,35 @@ pub(super) async fn show_sign_in(
     headers: HeaderMap,
 ) -> Response {
     let query = query.unwrap_or_default();
-    let query = query_or_account(&query);
-    let (visitor, is_ours) = (SignInContext::in_browser(&app, peer.ip(), &headers), own_page(query).is_some());
-    if is_ours && let Some(redirect) = enrolment::after_session(&app, visitor, query).await {
+    let query = query_or_default(&query);
+    let (visitor, is_own_page) =
+        (SignInContext::in_browser(&app, peer.ip(), &headers), local_return_path(query).is_some());
+    if is_own_page && let Some(redirect) = enrolment::enrol_from_session(&app, visitor, query).await {
         return redirect;
     }
     // Users with a session were sent here to sign in once more. For one of our pages their name is filled in. For an
     // app, the session only spares users without a password the password field.
-    let session = session::open(&app, &headers, peer.ip().to_string()).await.ok();
-    let session = session.filter(|session| is_ours || app.handle.view().is_passkey_only(&session.user));
-    let typed = session.as_ref().map_or_else(SignInInput::default, |session| SignInInput {
+    let session = session::from_cookie(&app, &headers, peer.ip().to_string()).await.ok();
+    let session = session.filter(|session| is_own_page || app.handle.view().is_passkey_only(&session.user));
+    let input = session.as_ref().map_or_else(SignInInput::default, |session| SignInInput {
         username: &session.user,
         stays: session.stays,
         is_signed_in: true,
     });
-    let mut response = filled_page(&app, peer, query, typed, None).await;
-    for forget in visitor.forget_ticket().await.into_iter().chain(enrolment::clear_ticket_cookie(&app, visitor)) {
-        response.headers_mut().append(SET_COOKIE, forget);
+    let mut response = prefilled_sign_in_page(&app, peer, query, input, None).await;
+    for deletion in
+        visitor.delete_ticket_cookie().await.into_iter().chain(enrolment::clear_ticket_cookie(&app, visitor))
+    {
+        response.headers_mut().append(SET_COOKIE, deletion);
     }
     response
 }
 
 /// The address at which the sign-in for this request begins: the sign-in page, or the page of an invitation or reset link, which stands for the
 /// password.
-pub(in crate::http) fn first_step(app: &PageContext, query: &str) -> String {
-    match own_page(query) {
-        Some(link::PAGE) => app.site().at(link::PAGE),
+pub(in crate::http) fn first_step_url(app: &PageContext, query: &str) -> String {
+    match local_return_path(query) {
+        Some(link::PAGE_PATH) => app.site().url_for(link::PAGE_PATH),
         _ => format!("{}/ui/sign-in?{query}", app.site().root),
     }
 }
@@ -203,8 +207,8 @@ pub(in crate::http) async fn restart_sign_in(
     peer: ConnectInfo<SocketAddr>,
     query: &str,
 ) -> Response {
-    if own_page(query) == Some(link::PAGE) {
-        return see_other(&first_step(app, query));
+    if local_return_path(query) == Some(link::PAGE_PATH) {
+        return see_other(&first_step_url(app, query));
     }
     render_sign_in(app, peer, query, "", Some(app.text.sign_in.too_late())).await
 }
@@ -216,7 +220,7 @@ pub(in crate::http) async fn render_sign_in(
     username: &str,
     problem: Option<SafeHtml<'_>>,
 ) -> Response {
-    filled_page(app, peer, query, SignInInput { username, ..SignInInput::default() }, problem).await
+    prefilled_sign_in_page(app, peer, query, SignInInput { username, ..SignInInput::default() }, problem).await
 }
 
 /// The entries of the sign-in form that the page shows again.
@@ -228,7 +232,7 @@ struct SignInInput<'a> {
     is_signed_in: bool,
 }
 
-async fn filled_page(
+async fn prefilled_sign_in_page(
     app: &PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     query: &str,
@@ -236,11 +240,11 @@ async fn filled_page(
     problem: Option<SafeHtml<'_>>,
 ) -> Response {
     let stays = app.handle.view().allows_stay_signed_in().then_some(stays);
-    let offers_kerberos = !is_signed_in && kerberos::is_offered(app, peer, query).await;
+    let offers_kerberos = !is_signed_in && kerberos::is_kerberos_offered(app, peer, query).await;
     let form = |client: Option<&oauth::App>, request: &str, username: &str, is_signed_in: bool| {
         let site = app.site();
-        let letter = client.map(|client| initial_of(&client.name)).unwrap_or_default();
-        let refuse = format!("{}/authorize?{}", site.root, Authorize::denial_query(query));
+        let letter = client.map(|client| avatar_initial(&client.name)).unwrap_or_default();
+        let deny_url = format!("{}/authorize?{}", site.root, Authorize::denial_query(query));
         let view = app.handle.view();
         let accounts = if is_signed_in { view.upstream_identities(username) } else { Vec::new() };
         let is_linked =
@@ -250,16 +254,16 @@ async fn filled_page(
         let asks_password = view.credential(username).is_some() || (linked.is_empty() && !has_passkey);
         let upstreams = if asks_password { view.upstreams().collect() } else { linked };
         let offers_passkey = site.has_passkeys && (asks_password || has_passkey);
-        let (problem, stay_days) = (problem.clone(), (view.stay_ttl().as_secs() / 86_400) as usize);
+        let (problem, stay_days) = (problem.clone(), (view.stay_signed_in_ttl().as_secs() / 86_400) as usize);
         let has_mail = app.mailer.is_configured();
         let page = SignInPage {
             site,
             app: client,
-            logo: client.and_then(|client| crate::http::pages::app_logos::request_url(&view, client)),
+            logo: client.and_then(|client| crate::http::pages::app_logos::authorization_logo_url(&view, client)),
             letter,
             request,
             username: if is_signed_in { view.user_name(username) } else { username },
-            refuse,
+            refuse: deny_url,
             problem,
             upstreams,
             asks_password,
@@ -272,7 +276,7 @@ async fn filled_page(
         let response = if page.problem.is_some() { reject_form(&page) } else { render(&page) };
         render_with_logo(response, client)
     };
-    if own_page(query).is_some() {
+    if local_return_path(query).is_some() {
         return form(None, query, username, is_signed_in);
     }
     let question = Authorize::new(query, None);
@@ -299,7 +303,7 @@ async fn sign_in(
 ) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
     let field = |name: &str| form.get(name).unwrap_or_default();
-    let (query, username) = (query_or_account(field("request")), field("username"));
+    let (query, username) = (query_or_default(field("request")), field("username"));
     let password = Zeroizing::new(field("password").to_owned());
     let app = app.for_request(query);
     let text = &app.text.sign_in;
@@ -310,30 +314,31 @@ async fn sign_in(
         return Ok(https_required_page(&app, query));
     }
     let stays = form.get("stay").is_some();
-    let again =
-        |problem| filled_page(&app, peer, query, SignInInput { username, stays, is_signed_in: false }, Some(problem));
+    let show_error = |problem| {
+        prefilled_sign_in_page(&app, peer, query, SignInInput { username, stays, is_signed_in: false }, Some(problem))
+    };
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers).with_stay_signed_in(stays);
-    let entry = match visitor.log_in(username, password).await {
-        Ok(Ok(entry)) => entry,
-        Ok(Err(LoginFault::BadCredentials)) => return Ok(again(text.wrong()).await),
-        Ok(Err(LoginFault::MustChange)) => return Ok(again(app.text.upstreams.must_change()).await),
-        Ok(Err(LoginFault::Ended)) => return Ok(again(app.text.upstreams.ended()).await),
+    let step = match visitor.log_in(username, password).await {
+        Ok(Ok(step)) => step,
+        Ok(Err(LoginFault::BadCredentials)) => return Ok(show_error(text.wrong()).await),
+        Ok(Err(LoginFault::MustChange)) => return Ok(show_error(app.text.upstreams.must_change()).await),
+        Ok(Err(LoginFault::Ended)) => return Ok(show_error(app.text.upstreams.ended()).await),
         Ok(Err(fault @ LoginFault::DirectorySilent)) => {
             return Ok(try_later_page(&app, text.no_directory(), &fault.to_string()));
         }
         Ok(Err(fault)) => return Ok(unavailable_page(&app, &fault.to_string())),
-        Err(error) if error.status == 429 => return Ok(again(text.too_many()).await),
+        Err(error) if error.status == 429 => return Ok(show_error(text.too_many()).await),
         Err(error) => return Ok(unavailable_page(&app, &error.message)),
     };
     // This server's own pages control the account and the cluster, so they require the second factor even in a
     // trusted browser.
-    let entry = match entry {
-        SignInStep::NeedsSecondFactor(ticket) if own_page(query).is_none() => {
+    let step = match step {
+        SignInStep::NeedsSecondFactor(ticket) if local_return_path(query).is_none() => {
             visitor.try_trusted_browser(query, ticket.clone()).await?.unwrap_or(SignInStep::NeedsSecondFactor(ticket))
         }
-        entry => entry,
+        step => step,
     };
-    Ok(match entry {
+    Ok(match step {
         SignInStep::Complete(session, cookies) => signed_in_page(&app, query, session, cookies).await,
         SignInStep::NeedsSecondFactor(ticket) => second_factor::begin(&app, query, &ticket, stays),
     })
@@ -346,7 +351,7 @@ pub(in crate::http) async fn signed_in_page(
     session: Session,
     cookies: Cookies,
 ) -> Response {
-    let mut response = continue_to(app, app.text.sign_in.done(), next_url(app, query, session).await);
+    let mut response = redirect_page(app, app.text.sign_in.done(), next_url(app, query, session).await);
     cookies.append_to(response.headers_mut());
     response
 }
@@ -358,28 +363,29 @@ pub(in crate::http) async fn next_url(app: &PageContext, query: &str, session: S
     if query.is_empty() {
         return format!("{root}/ui/account");
     }
-    if let Some(page) = own_page(query) {
+    if let Some(page) = local_return_path(query) {
         return format!("{root}{}", page.replace(AMPERSAND_ESCAPE, "&"));
     }
     let actor = Actor::User(session.user.clone());
     let confirm = ConfirmSignIn { query: query.to_owned(), session };
-    let proven = app.execute(actor, confirm, None).await.ok().and_then(|(proven, _)| proven);
-    format!("{root}/authorize?{}", proven.as_deref().unwrap_or(query))
+    let confirmed = app.execute(actor, confirm, None).await.ok().and_then(|(confirmed, _)| confirmed);
+    format!("{root}/authorize?{}", confirmed.as_deref().unwrap_or(query))
 }
 
 /// The query, or one that leads to the account page if there is none: users may open the sign-in page from a
 /// bookmark.
-pub(in crate::http) fn query_or_account(query: &str) -> &str {
+pub(in crate::http) fn query_or_default(query: &str) -> &str {
     if query.is_empty() { "to=/ui/account" } else { query }
 }
 
 /// Stands for `&` within the value of `to`, which an `&` would end.
 const AMPERSAND_ESCAPE: char = ';';
 
-/// The page of ours to which a query such as `to=/ui/account` leads, with [`AMPERSAND_ESCAPE`] in its address. It never leads elsewhere.
-pub(in crate::http) fn own_page(query: &str) -> Option<&str> {
-    let is_of_page = |letter| is_safe_url_char(letter) || letter == AMPERSAND_ESCAPE;
-    query.strip_prefix("to=").filter(|page| page.starts_with("/ui/") && page.chars().all(is_of_page))
+/// The local page that a query such as `to=/ui/account` names, still with [`AMPERSAND_ESCAPE`]. Only paths under
+/// `/ui/` are accepted, which prevents an open redirect.
+pub(in crate::http) fn local_return_path(query: &str) -> Option<&str> {
+    let is_page_char = |letter| is_safe_url_char(letter) || letter == AMPERSAND_ESCAPE;
+    query.strip_prefix("to=").filter(|page| page.starts_with("/ui/") && page.chars().all(is_page_char))
 }
 
 fn is_safe_url_char(letter: char) -> bool {
@@ -387,7 +393,7 @@ fn is_safe_url_char(letter: char) -> bool {
 }
 
 /// Redirects a user to sign in, and then to this page of the server, with its query string.
-pub(in crate::http) fn sign_in_for(app: &PageContext, page: &str) -> Response {
+pub(in crate::http) fn sign_in_and_return(app: &PageContext, page: &str) -> Response {
     let encoded = page.bytes().map(|byte| match char::from(byte) {
         '&' => AMPERSAND_ESCAPE.to_string(),
         letter if is_safe_url_char(letter) => letter.to_string(),
@@ -413,7 +419,7 @@ async fn confirm_sign_out(
             render(&SignOutPage { site: app.site(), name: &session.user, request: &query })
         }
         Ok(LogoutOutcome::AtOnce(session, Some(redirect))) => finish_sign_out(&app, session, Some(redirect)).await,
-        Ok(LogoutOutcome::AtOnce(session, None)) => stay_signed_out(&app, peer, session, query).await,
+        Ok(LogoutOutcome::AtOnce(session, None)) => sign_out_without_redirect(&app, peer, session, query).await,
         Ok(LogoutOutcome::NotYet) => unavailable_page(&app, "this node is still starting"),
         Err(unavailable) => unavailable_page(&app, &unavailable.to_string()),
     }
@@ -422,23 +428,23 @@ async fn confirm_sign_out(
 async fn sign_out(
     app: PageContext,
     peer: ConnectInfo<SocketAddr>,
-    from_here: Result<SameOrigin, ApiError>,
+    same_origin: Result<SameOrigin, ApiError>,
     headers: HeaderMap,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let body = read::body(request.into_body(), MAX_BYTES).await?;
-    if from_here.is_err() {
-        // An app sent its request as a form. This redirects to the same request by GET, since browsers send the session cookie from another site only
-        // with that.
+    let body = read::body(request.into_body(), MAX_APP_REQUEST_BYTES).await?;
+    if same_origin.is_err() {
+        // An app posted its logout request. Redirect to the same request as a GET, because browsers omit the `Lax`
+        // session cookie from a cross-site POST.
         let query = String::from_utf8(body.to_vec()).unwrap_or_default();
         return Ok(see_other(&format!("{}/ui/sign-out?{query}", app.site().root)));
     }
     let query = FormFields::parse(&body)?.get("request").unwrap_or_default().to_owned();
     let app = app.for_request(&query);
     Ok(match evaluate_logout(&app, peer, &query, &headers).await {
-        // `form-action` lets no form of ours redirect to an app, so this page is the end. It has a link to the app at most.
-        Ok(LogoutOutcome::Ask(session)) => stay_signed_out(&app, peer, Some(session), query).await,
-        Ok(LogoutOutcome::AtOnce(session, _)) => stay_signed_out(&app, peer, session, query).await,
+        // The CSP's `form-action` blocks a redirect from this form to an app, so the page only links to the app.
+        Ok(LogoutOutcome::Ask(session)) => sign_out_without_redirect(&app, peer, Some(session), query).await,
+        Ok(LogoutOutcome::AtOnce(session, _)) => sign_out_without_redirect(&app, peer, session, query).await,
         // The session may still be valid, so the browser keeps its cookie and can end it later.
         Ok(LogoutOutcome::NotYet) => unavailable_page(&app, "this node is still starting"),
         Err(unavailable) => unavailable_page(&app, &unavailable.to_string()),
@@ -461,16 +467,16 @@ pub(in crate::http) async fn finish_sign_out(
     session: Option<Session>,
     redirect: Option<LogoutRedirect>,
 ) -> Response {
-    let last = match &redirect {
+    let response = match &redirect {
         Some(redirect) => see_other(&redirect.address),
         None => render(&SignedOutPage { site: app.site(), back: None }),
     };
-    end_session_and_respond(app, session, last).await
+    end_session_and_respond(app, session, response).await
 }
 
 /// Ends a session, and confirms it on a page. The page has a link to the app, if the request names an address that is
 /// registered for that.
-async fn stay_signed_out(
+async fn sign_out_without_redirect(
     app: &PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     session: Option<Session>,
@@ -482,17 +488,17 @@ async fn stay_signed_out(
 }
 
 /// Ends a session before its browser receives this response.
-async fn end_session_and_respond(app: &PageContext, session: Option<Session>, mut last: Response) -> Response {
+async fn end_session_and_respond(app: &PageContext, session: Option<Session>, mut response: Response) -> Response {
     if let Some(session) = session {
         let question = EndSession { sid: session.sid, expires: Some(session.expires) };
-        match app.execute(Actor::User(session.user), question, app.sign_out_concern()).await {
+        match app.execute(Actor::User(session.user), question, app.sign_out_write_concern()).await {
             Ok((Ok(()), _)) => app.notify_logout(session.sid),
             Ok((Err(refusal), _)) => return unavailable_page(app, &refusal.to_string()),
             Err(unavailable) => return unavailable_page(app, &unavailable.to_string()),
         }
     }
-    last.headers_mut().insert(SET_COOKIE, session_cookie(app, "", Some(0)));
-    kerberos::mark_signed_out(app, last)
+    response.headers_mut().insert(SET_COOKIE, session_cookie(app, "", Some(0)));
+    kerberos::mark_signed_out(app, response)
 }
 
 pub(in crate::http) async fn serve_asset(Path(name): Path<String>) -> Response {
@@ -509,7 +515,7 @@ pub(in crate::http) async fn serve_asset(Path(name): Path<String>) -> Response {
 }
 
 /// The first letter of a name, for the round badge that stands for it on pages.
-pub(in crate::http) fn initial_of(name: &str) -> String {
+pub(in crate::http) fn avatar_initial(name: &str) -> String {
     name.chars().next().map(|first| first.to_uppercase().to_string()).unwrap_or_default()
 }
 
@@ -518,9 +524,10 @@ pub(in crate::http) fn return_to_app(app: &PageContext, answer: &Authorization) 
     match answer {
         Authorization::Back(address) => see_other(address),
         Authorization::Post { app: name, address, fields } => {
-            let (site, letter) = (app.site(), initial_of(name));
+            let (site, letter) = (app.site(), avatar_initial(name));
             // The form goes to the app, whose address was checked.
-            let mut response = render_with(&FormPostPage { site, app: name, letter, address, fields }, "*");
+            let mut response =
+                render_with_form_action(&FormPostPage { site, app: name, letter, address, fields }, "*");
             // Many apps check the `Origin` of a form. Under `same-origin` browsers would send `null`.
             response.headers_mut().insert(REFERRER_POLICY, HeaderValue::from_static("strict-origin"));
             response

@@ -9,8 +9,8 @@ use axum::response::{IntoResponse, Response};
 use hyper::header::{HeaderValue, SET_COOKIE};
 use hyper::{HeaderMap, StatusCode};
 use symbolon_core::login::{
-    ExternalIdentity, FirstFactorResult, IssuedSession, LinkUpstream, LogInFromUpstream, MAX_ACCOUNTS, Session,
-    UpstreamFault,
+    ExternalIdentity, FirstFactorResult, IssuedSession, LinkUpstream, LogInFromUpstream, MAX_LINKED_ACCOUNTS,
+    Session, UpstreamFault,
 };
 use symbolon_core::oauth::{
     Form, MAX_FORM_BYTES, StartUpstreamSignIn, UpstreamCallback, UpstreamCallbackResult, UpstreamRedirect,
@@ -19,10 +19,12 @@ use symbolon_core::request::{Actor, Question};
 use symbolon_core::uri;
 use symbolon_server_base::telemetry::SignInMethod;
 
-use super::session::{CallerSession, open};
+use super::session::{CallerSession, from_cookie};
 use super::shown_user;
 use super::sign_in::{SignInContext, SignInStep, TICKET_COOKIE, TICKET_MAX_AGE_S};
-use super::sign_in_pages::{continue_to, own_page, query_or_account, render_sign_in, sign_in_for, signed_in_page};
+use super::sign_in_pages::{
+    local_return_path, query_or_default, redirect_page, render_sign_in, sign_in_and_return, signed_in_page,
+};
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::problem::unavailable_page;
@@ -44,7 +46,7 @@ pub(in crate::http) fn routes() -> Routes {
         .route("/ui/upstream/{name}/tie", get(confirm_link).post(start_link))
 }
 
-/// The page that reports the result from an upstream provider, or asks whether to go on.
+/// The page that reports the result from an upstream provider, or asks whether to continue.
 #[derive(Template)]
 #[template(path = "upstream.html")]
 struct UpstreamPage<'a> {
@@ -84,23 +86,25 @@ async fn callback(
         return failure_page(&app, peer, None, UpstreamFault::Damaged).await;
     };
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    let question = UpstreamCallback { upstream: upstream.clone(), answer, cookie: visitor.own_cookie(STATE_COOKIE) };
-    let UpstreamCallbackResult { request, ties, who } = match app.execute(anonymous_actor(peer), question, None).await
-    {
-        Ok((returned, _)) => returned,
-        Err(unavailable) => return unavailable_page(&app, &unavailable.to_string()),
-    };
+    let question = UpstreamCallback { upstream: upstream.clone(), answer, cookie: visitor.read_cookie(STATE_COOKIE) };
+    let UpstreamCallbackResult { request, ties: link_sid, who: identity } =
+        match app.execute(anonymous_actor(peer), question, None).await {
+            Ok((returned, _)) => returned,
+            Err(unavailable) => return unavailable_page(&app, &unavailable.to_string()),
+        };
     let request = request.as_deref();
     let app = app.clone().for_request(request.unwrap_or_default());
-    let response = match who {
-        Ok(who) if ties.is_empty() => sign_in(&app, visitor, peer, request.unwrap_or_default(), who).await,
-        Ok(who) => finish_link(&app, peer, &headers, &ties, who).await,
+    let response = match identity {
+        Ok(identity) if link_sid.is_empty() => {
+            sign_in(&app, visitor, peer, request.unwrap_or_default(), identity).await
+        }
+        Ok(identity) => finish_link(&app, peer, &headers, &link_sid, identity).await,
         Err(fault) => {
-            if ties.is_empty() {
-                app.meters.sign_in(SignInMethod::Provider, failure_label(fault));
+            if link_sid.is_empty() {
+                app.metrics.count_sign_in(SignInMethod::Provider, failure_label(fault));
             }
             app.audit_refusal(&anonymous_actor(peer), UpstreamCallback::NAME, upstream, &fault.to_string());
-            failure_page(&app, peer, request.filter(|_| ties.is_empty()), fault).await
+            failure_page(&app, peer, request.filter(|_| link_sid.is_empty()), fault).await
         }
     };
     // The code is used up in any case, so its cookie is deleted.
@@ -116,7 +120,7 @@ async fn form_post_callback(app: PageContext, Path(upstream): Path<String>, body
     }
     let answer = match read::body(body, MAX_FORM_BYTES).await {
         Ok(body) => Form::parse(&body),
-        Err(unread) => return ApiError::from(unread).into_response(),
+        Err(error) => return ApiError::from(error).into_response(),
     };
     let Ok(answer) = answer else { return error_page(&app, UpstreamFault::Damaged) };
     let used: Vec<_> = RESPONSE_PARAMETERS.into_iter().filter_map(|name| Some((name, answer.get(name)?))).collect();
@@ -130,38 +134,38 @@ async fn sign_in(
     visitor: SignInContext<'_>,
     peer: ConnectInfo<SocketAddr>,
     request: &str,
-    who: ExternalIdentity,
+    identity: ExternalIdentity,
 ) -> Response {
-    warn_of_missing_groups(app, &who);
-    let (actor, question) = (visitor.actor(), LogInFromUpstream(who));
+    warn_of_missing_groups(app, &identity);
+    let (actor, question) = (visitor.actor(), LogInFromUpstream(identity));
     let subject = question.subject();
     let mut answer = match app.execute(actor.clone(), question, None).await {
         Ok((answer, _)) => answer,
         Err(unavailable) => return unavailable_page(app, &unavailable.to_string()),
     };
     if let Ok(FirstFactorResult::In(IssuedSession { session, .. })) = &answer
-        && is_stale_again(app, visitor, request, session).await
+        && is_reauthentication_loop(app, visitor, request, session).await
     {
         answer = Err(UpstreamFault::Unproven);
     }
-    // The second-factor ticket is in a `Strict` cookie, which browsers do not send on a redirect that began at another site. So a page of
-    // ours leads on.
-    let second_step = |ticket: &str| {
+    // The second-factor ticket is in a `Strict` cookie, which browsers do not send on a redirect that began at
+    // another site. An intermediate page therefore continues the sign-in.
+    let second_factor_page = |ticket: &str| {
         let next = format!("{}/ui/sign-in/second?{request}", app.site().root);
         let ticket = app.set_cookie(&app.cookie_name(TICKET_COOKIE), ticket, "Strict", TICKET_MAX_AGE_S);
-        with_cookie(continue_to(app, app.text.common.one_moment(), next), ticket)
+        with_cookie(redirect_page(app, app.text.common.one_moment(), next), ticket)
     };
     match answer {
         Ok(FirstFactorResult::In(logged_in)) => {
             match visitor.complete_sign_in(logged_in, LogInFromUpstream::NAME).await {
                 Ok(SignInStep::Complete(session, cookies)) => signed_in_page(app, request, session, cookies).await,
-                Ok(SignInStep::NeedsSecondFactor(ticket)) => second_step(&ticket),
+                Ok(SignInStep::NeedsSecondFactor(ticket)) => second_factor_page(&ticket),
                 Err(error) => unavailable_page(app, &error.message),
             }
         }
-        Ok(FirstFactorResult::Half(ticket)) => second_step(&ticket.0),
+        Ok(FirstFactorResult::Half(ticket)) => second_factor_page(&ticket.0),
         Err(fault) => {
-            app.meters.sign_in(SignInMethod::Provider, failure_label(fault));
+            app.metrics.count_sign_in(SignInMethod::Provider, failure_label(fault));
             app.audit_refusal(&actor, LogInFromUpstream::NAME, subject, &fault.to_string());
             failure_page(app, peer, Some(request), fault).await
         }
@@ -170,12 +174,17 @@ async fn sign_in(
 
 /// Whether a signed-in user was sent to the provider for a fresh sign-in, and the provider cannot prove one. They
 /// would be sent there again and again.
-async fn is_stale_again(app: &PageContext, visitor: SignInContext<'_>, request: &str, session: &Session) -> bool {
+async fn is_reauthentication_loop(
+    app: &PageContext,
+    visitor: SignInContext<'_>,
+    request: &str,
+    session: &Session,
+) -> bool {
     let is_fresh = session.may_change(&app.handle.view(), app.now());
-    if is_fresh || own_page(request).is_none() {
+    if is_fresh || local_return_path(request).is_none() {
         return false;
     }
-    let before = open(app, visitor.headers, visitor.address.to_string()).await;
+    let before = from_cookie(app, visitor.headers, visitor.address.to_string()).await;
     before.is_ok_and(|before| before.user == session.user)
 }
 
@@ -210,18 +219,22 @@ async fn confirm_link(
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
 ) -> Response {
-    let session = match open(&app, &headers, peer.ip().to_string()).await {
+    let session = match from_cookie(&app, &headers, peer.ip().to_string()).await {
         Ok(session) if session.may_change(&app.handle.view(), app.now()) => session,
         Err(error) if error.status == 503 => return unavailable_page(&app, &error.message),
-        Ok(_) | Err(_) => return sign_in_for(&app, &format!("/ui/upstream/{name}/tie")),
+        Ok(_) | Err(_) => return sign_in_and_return(&app, &format!("/ui/upstream/{name}/tie")),
     };
     let Some(upstream) = app.handle.view().upstreams().find(|upstream| upstream.name == name).cloned() else {
         return ApiError::new(404, "not_found", "no upstream provider with this name is configured").into_response();
     };
     let (site, text) = (app.site(), &app.text.upstreams);
     let lead = text.confirm_lead(upstream.label(), &session.user);
-    let action =
-        Some(format!("{}/ui/upstream/{name}/tie?{}={}", site.root, shown_user::FIELD, uri::encode(&session.user)));
+    let action = Some(format!(
+        "{}/ui/upstream/{name}/tie?{}={}",
+        site.root,
+        shown_user::SHOWN_USER_FIELD,
+        uri::encode(&session.user)
+    ));
     render(&UpstreamPage { site, headline: text.confirm(), lead, action })
 }
 
@@ -241,7 +254,7 @@ async fn start_link(
         .await
     {
         Ok((Ok(UpstreamRedirect { address, cookie }), _)) => with_cookie(
-            continue_to(&app, app.text.common.one_moment(), address),
+            redirect_page(&app, app.text.common.one_moment(), address),
             state_cookie(&app, &cookie, STATE_MAX_AGE_S),
         ),
         Ok((Err(fault), _)) => error_page(&app, fault),
@@ -254,17 +267,17 @@ async fn finish_link(
     app: &PageContext,
     peer: ConnectInfo<SocketAddr>,
     headers: &HeaderMap,
-    ties: &[u8],
-    who: ExternalIdentity,
+    link_sid: &[u8],
+    identity: ExternalIdentity,
 ) -> Response {
-    let session = match open(app, headers, peer.ip().to_string()).await {
-        Ok(session) if session.sid == ties => session,
+    let session = match from_cookie(app, headers, peer.ip().to_string()).await {
+        Ok(session) if session.sid == link_sid => session,
         Ok(_) => return error_page(app, UpstreamFault::Stale),
         Err(error) if error.status == 503 => return unavailable_page(app, &error.message),
         Err(_) => return error_page(app, UpstreamFault::Stale),
     };
     let user = session.user.clone();
-    match app.change_own_account(&user, LinkUpstream { who, session }, None).await {
+    match app.change_own_account(&user, LinkUpstream { who: identity, session }, None).await {
         Ok((Ok(()), _)) => {
             let (headline, lead) = (app.text.upstreams.done(), app.text.upstreams.done_lead());
             render(&UpstreamPage { site: app.site(), headline, lead, action: None })
@@ -285,7 +298,7 @@ async fn failure_page(
     match request {
         _ if fault == UpstreamFault::NotReady => unavailable_page(app, &fault.to_string()),
         Some(request) if fault != UpstreamFault::Damaged => {
-            render_sign_in(app, peer, query_or_account(request), "", Some(describe_fault(&app.text, fault))).await
+            render_sign_in(app, peer, query_or_default(request), "", Some(describe_fault(&app.text, fault))).await
         }
         _ => error_page(app, fault),
     }
@@ -337,7 +350,7 @@ fn describe_fault(texts: &Texts, fault: UpstreamFault) -> SafeHtml<'_> {
         UpstreamFault::Unproven => text.unproven(),
         UpstreamFault::Taken => text.taken(),
         UpstreamFault::TooLate => text.too_late(),
-        UpstreamFault::TooMany => text.too_many(MAX_ACCOUNTS),
+        UpstreamFault::TooMany => text.too_many(MAX_LINKED_ACCOUNTS),
         UpstreamFault::NotReady => text.not_ready(),
     }
 }
@@ -351,7 +364,7 @@ fn with_cookie(mut response: Response, cookie: HeaderValue) -> Response {
     response
 }
 
-/// The provider sends the browser here from elsewhere, and the cookie has to come along: so it is `Lax`.
+/// The state cookie is `Lax`, because the browser must send it when the provider redirects back from another site.
 fn state_cookie(app: &App, value: &str, max_age_s: u64) -> HeaderValue {
     app.set_cookie(&app.cookie_name(STATE_COOKIE), value, "Lax", max_age_s)
 }

@@ -13,14 +13,14 @@ use hyper::{HeaderMap, Request, StatusCode};
 use symbolon_core::oauth::ClientCertificate;
 
 /// The open endpoints, besides well-known documents and the registrations of clients.
-const ENDPOINTS: [&str; 8] =
+const CORS_ENDPOINTS: [&str; 8] =
     ["/token", "/par", "/revoke", "/userinfo", "/device_authorization", "/register", "/jwks", "/api/pkeys"];
 
 /// Whether pages of any origin may read the responses for this path. Unknown well-known documents are included,
 /// because clients probe for them and must be able to read the 404.
-pub(in crate::http) fn is_open(path: &str) -> bool {
+pub(in crate::http) fn allows_cross_origin(path: &str) -> bool {
     let is_document = path.strip_prefix("/.well-known/").is_some_and(|name| name != "change-password");
-    ENDPOINTS.contains(&path) || path.starts_with("/register/") || is_document
+    CORS_ENDPOINTS.contains(&path) || path.starts_with("/register/") || is_document
 }
 
 /// Makes a response readable. The headers do not depend on the request, because a cache may serve it to any page.
@@ -46,8 +46,9 @@ impl CredentialedCors {
         CredentialedCors { origin, headers: header(ACCESS_CONTROL_REQUEST_HEADERS) }
     }
 
-    /// Replaces the wildcards that [`allow`] and [`preflight`] have set.
+    /// Replaces the wildcards that [`allow_any_origin`] and [`preflight`] have set.
     pub(in crate::http) fn allow_credentials(self, response: &mut HeaderMap) {
+        // The response now depends on the origin, so caches must not share it between origins.
         response.append(VARY, HeaderValue::from_static("origin"));
         let Some(origin) = self.origin else { return };
         response.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);

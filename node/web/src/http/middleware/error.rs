@@ -11,8 +11,8 @@ use symbolon_core::oauth::OAuthError;
 use symbolon_core::request::{Refusal, Unavailable, UserDenial};
 use symbolon_server_base::formats::headers::split_header;
 
-/// Seconds after which it makes sense to try again.
-const RETRY_S: u32 = 1;
+/// The value of the `Retry-After` header, in seconds.
+const RETRY_AFTER_S: u32 = 1;
 
 /// An error of our own API: `{"error": "stable_name", "message": "…"}`.
 #[derive(Debug)]
@@ -50,7 +50,7 @@ impl ApiError {
     }
 
     /// The message without the field's name, if the error is about one of these fields.
-    pub(in crate::http) fn problem_of(&self, fields: &[&str]) -> Option<&str> {
+    pub(in crate::http) fn field_message(&self, fields: &[&str]) -> Option<&str> {
         self.field().filter(|field| fields.contains(field)).map(|_| self.problem())
     }
 
@@ -166,7 +166,7 @@ impl IntoResponse for ApiError {
         *response.status_mut() = status_code(self.status);
         response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
         if self.retry {
-            response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(RETRY_S));
+            response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(RETRY_AFTER_S));
         }
         response.extensions_mut().insert(ErrorContent {
             error: self.error,
@@ -200,7 +200,7 @@ impl IntoResponse for OAuthFailure {
     }
 }
 
-/// Forbids caches to keep the answer, as RFC 6749, section 5.1 asks for every answer with a token or a secret.
+/// Prevents caching, which RFC 6749, section 5.1 requires for every response that contains a token or a secret.
 pub(in crate::http) fn no_store(headers: &mut HeaderMap) {
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     headers.insert(PRAGMA, HeaderValue::from_static("no-cache"));

@@ -11,19 +11,19 @@ use symbolon_core::time::Tick;
 
 /// The number of buckets of one limiter. Callers with the same bucket share its tokens. Keeping all password buckets
 /// empty would require 3,500 wrong passwords per second.
-const BUCKETS: u64 = 1 << 20;
+const BUCKET_COUNT: u64 = 1 << 20;
 /// Refilled buckets are removed when the table has doubled in size, but not below this size.
 const MIN_PRUNE_LEN: usize = 1024;
 
 /// The secret key of the hash. Without it, an attacker cannot choose names that share a bucket with a victim.
 #[derive(Clone, Copy)]
-pub(in crate::http) struct LimitKey(pub(in crate::http) [u8; 16]);
+pub(in crate::http) struct BucketHashKey(pub(in crate::http) [u8; 16]);
 
 /// Limits how often one caller may do something.
 pub(in crate::http) struct Limiter<Caller> {
     /// The size of a full bucket.
     burst: u64,
-    key: LimitKey,
+    key: BucketHashKey,
     table: Mutex<BucketTable>,
     caller: PhantomData<fn(Caller)>,
 }
@@ -52,13 +52,14 @@ impl BucketTable {
 
 impl<Caller: Hash> Limiter<Caller> {
     /// A limiter whose buckets have this size.
-    pub(in crate::http) fn new(burst: u64, key: LimitKey) -> Limiter<Caller> {
+    pub(in crate::http) fn new(burst: u64, key: BucketHashKey) -> Limiter<Caller> {
         Limiter { burst, key, table: Mutex::default(), caller: PhantomData }
     }
 
-    /// Takes a token, if there is one. One comes back after `refill_ms`.
+    /// Takes a token if one is available. The bucket regains one token every `refill_ms`.
     pub(in crate::http) fn try_acquire(&self, caller: Caller, refill_ms: u64, now: Tick) -> bool {
         let (bucket, mut table) = self.lock_bucket(&caller);
+        // A bucket is stored only as the time when it is full again, and each token taken moves that time forward.
         let full_at = table.get(bucket, now) + refill_ms;
         let allowed = full_at <= now.0 + self.burst * refill_ms;
         if allowed {
@@ -76,7 +77,7 @@ impl<Caller: Hash> Limiter<Caller> {
     }
 
     /// When the caller has a token again; `None` if there is one now.
-    pub(in crate::http) fn next_token(&self, caller: &Caller, refill_ms: u64, now: Tick) -> Option<Tick> {
+    pub(in crate::http) fn next_token_at(&self, caller: &Caller, refill_ms: u64, now: Tick) -> Option<Tick> {
         let (bucket, table) = self.lock_bucket(caller);
         let next = (table.get(bucket, now) + refill_ms).saturating_sub(self.burst * refill_ms);
         (next > now.0).then_some(Tick(next))
@@ -92,7 +93,7 @@ impl<Caller: Hash> Limiter<Caller> {
     fn lock_bucket(&self, caller: &Caller) -> (u64, MutexGuard<'_, BucketTable>) {
         let mut hasher = KeyedHasher(Sha256::new_with_prefix(self.key.0));
         caller.hash(&mut hasher);
-        (hasher.finish() % BUCKETS, self.table.lock().unwrap_or_else(PoisonError::into_inner))
+        (hasher.finish() % BUCKET_COUNT, self.table.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
@@ -113,7 +114,7 @@ impl Hasher for KeyedHasher {
 mod tests {
     use super::*;
 
-    const KEY: LimitKey = LimitKey([7; 16]);
+    const KEY: BucketHashKey = BucketHashKey([7; 16]);
     const REFILL_MS: u64 = 1000;
 
     #[test]
@@ -124,7 +125,7 @@ mod tests {
         let admitted = (1..=20_000).filter(|caller| allows(*caller, 1)).count();
         assert!(admitted > 19_900, "{admitted}");
         assert!(!allows(0, REFILL_MS - 1));
-        assert_eq!(limiter.next_token(&0, REFILL_MS, Tick(1)), Some(Tick(REFILL_MS)));
+        assert_eq!(limiter.next_token_at(&0, REFILL_MS, Tick(1)), Some(Tick(REFILL_MS)));
         assert_eq!([allows(0, REFILL_MS), allows(0, REFILL_MS)], [true, false]);
     }
 
@@ -141,7 +142,7 @@ mod tests {
     fn bucket_depends_on_the_key_and_is_within_the_table() {
         let bucket = |key| Limiter::new(1, key).lock_bucket(&"eva").0;
         assert_eq!(bucket(KEY), bucket(KEY));
-        assert_ne!(bucket(KEY), bucket(LimitKey([8; 16])));
-        assert!(bucket(KEY) < BUCKETS);
+        assert_ne!(bucket(KEY), bucket(BucketHashKey([8; 16])));
+        assert!(bucket(KEY) < BUCKET_COUNT);
     }
 }

@@ -14,12 +14,13 @@ use symbolon_server_base::formats::urls::{is_same_origin, matches_host};
 use super::error::ErrorContent;
 use crate::http::{ApiError, App};
 
-/// The name of the refusal.
-pub(in crate::http) const FOREIGN_ORIGIN: &str = "foreign_origin";
+/// The error code for a cross-origin request.
+pub(in crate::http) const FOREIGN_ORIGIN_ERROR: &str = "foreign_origin";
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
-/// Log lines about refused forms in one burst, and the time after which there is room for one more. Anybody can cause such lines.
+/// The rate limit for log lines about rejected forms, which any client can cause: the burst size, and the refill time
+/// per line.
 pub(in crate::http) const LOG_BURST: u64 = 10;
-const LINE_REFILL_MS: u64 = 60_000;
+const LOG_REFILL_MS: u64 = 60_000;
 
 /// The request comes from a page of this server, or from no page at all.
 pub(in crate::http) struct SameOrigin;
@@ -35,25 +36,25 @@ impl FromRequestParts<Arc<App>> for SameOrigin {
     }
 }
 
-/// Accepts the origin of the issuer, whatever `Host` says, since many proxies put a name of their own there. Accepts
-/// the origin of `Host` as well, since users may open a node by another address. The origin `null` says nothing, and
-/// then `Sec-Fetch-Site` has to be `same-origin`.
-fn is_own_origin(headers: &HeaderMap, own: &str) -> bool {
+/// Accepts the issuer's origin regardless of `Host`, since many proxies put their own name there. Accepts the origin
+/// of `Host` as well, since users may open a node by another address. The origin `null` identifies no site, so
+/// `Sec-Fetch-Site` must then be `same-origin`.
+fn is_own_origin(headers: &HeaderMap, issuer_origin: &str) -> bool {
     let sites = headers.get_all(SEC_FETCH_SITE);
     if !sites.iter().all(|site| site == "same-origin" || site == "none") {
         return false;
     }
-    let is_from_here = headers.get(SEC_FETCH_SITE).is_some_and(|site| site == "same-origin");
+    let is_same_origin_fetch = headers.get(SEC_FETCH_SITE).is_some_and(|site| site == "same-origin");
     let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     headers.get_all(ORIGIN).iter().all(|origin| match origin.to_str() {
-        Ok("null") => is_from_here,
-        Ok(origin) => is_same_origin(origin, own) || matches_host(origin, host),
+        Ok("null") => is_same_origin_fetch,
+        Ok(origin) => is_same_origin(origin, issuer_origin) || matches_host(origin, host),
         Err(_) => false,
     })
 }
 
-/// Whether a form comes from a page at which browsers keep no session: cookies are `Secure` where the issuer is https, and this page came over
-/// plain HTTP. Browsers make an exception for their own machine.
+/// Whether the browser would drop the session cookie: cookies are `Secure` if the issuer uses HTTPS, but this form's
+/// page was loaded over plain HTTP. Browsers exempt loopback addresses.
 pub(in crate::http) fn drops_secure_cookies(app: &App, headers: &HeaderMap) -> bool {
     let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok()).unwrap_or_default();
     origin.starts_with("http://") && app.origin.starts_with("https://") && !uri::is_loopback_or_private_scheme(origin)
@@ -61,23 +62,23 @@ pub(in crate::http) fn drops_secure_cookies(app: &App, headers: &HeaderMap) -> b
 
 /// The refusal, which also names what a proxy has to change.
 fn cross_origin_error(app: &App, headers: &HeaderMap) -> ApiError {
-    let shown = [HOST, ORIGIN, SEC_FETCH_SITE].map(|name| {
+    let header_lines = [HOST, ORIGIN, SEC_FETCH_SITE].map(|name| {
         let values = headers.get_all(&name).iter().map(|value| String::from_utf8_lossy(value.as_bytes()));
         format!("{name}: {}", values.collect::<Vec<_>>().join(", "))
     });
-    let (own, received) = (&app.origin, shown.join("; "));
-    let host = uri::without_scheme(own);
-    let why = format!(
-        "the request headers indicate that the form was not submitted from {own}. If it was, a reverse proxy is \
+    let (issuer_origin, received) = (&app.origin, header_lines.join("; "));
+    let host = uri::without_scheme(issuer_origin);
+    let message = format!(
+        "the request headers indicate that the form was not submitted from {issuer_origin}. If it was, a reverse proxy is \
          changing them: it must send `Host: {host}`, forward Origin, and not add a Referrer-Policy. Received: \
          {received}"
     );
-    ApiError::new(403, FOREIGN_ORIGIN, why)
+    ApiError::new(403, FOREIGN_ORIGIN_ERROR, message)
 }
 
 /// Logs a rejected cross-origin form. The cause may be a proxy, which only the operator can fix.
 pub(in crate::http) fn log_rejection(app: &App, told: &ErrorContent) {
-    if told.error == FOREIGN_ORIGIN && app.foreign_forms.try_acquire((), LINE_REFILL_MS, app.clock.now().tick) {
+    if told.error == FOREIGN_ORIGIN_ERROR && app.foreign_forms.try_acquire((), LOG_REFILL_MS, app.clock.now().tick) {
         tracing::warn!(why = told.message, "rejected a cross-origin form submission");
     }
 }

@@ -18,9 +18,9 @@ use zeroize::Zeroizing;
 
 use crate::http::ApiError;
 
-/// A body may take this long to arrive.
+/// The timeout for receiving a request body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
-/// Bytes of a JSON body.
+/// The maximum size of a JSON body.
 pub(in crate::http) const MAX_JSON_BYTES: usize = 64 << 10;
 /// The maximum size in bytes of a form from one of our pages.
 pub(in crate::http) const MAX_FORM_BYTES: usize = 64 << 10;
@@ -30,25 +30,25 @@ const MAX_UPLOAD_BYTES: usize = 4 << 20;
 /// The maximum size of the other fields of such a form, which may include two earlier uploads in Base64.
 const MAX_UPLOAD_TEXT_BYTES: usize = 256 << 10;
 /// A write concern waits at most this long.
-const MAX_WAIT: Duration = Duration::from_secs(60);
+const MAX_REPLICATION_WAIT: Duration = Duration::from_secs(60);
 /// How long a change that revokes access waits for reachable peers.
-const BRIEF_WAIT: Duration = Duration::from_millis(200);
+const BRIEF_REPLICATION_WAIT: Duration = Duration::from_millis(200);
 /// How long a page waits for reachable peers, so that it can show which nodes hold a change.
-const PAGE_WAIT: Duration = Duration::from_secs(1);
+const PAGE_REPLICATION_WAIT: Duration = Duration::from_secs(1);
 /// The timeout of a write concern that specifies none.
-const DEFAULT_WAIT: Duration = Duration::from_secs(2);
+const DEFAULT_REPLICATION_WAIT: Duration = Duration::from_secs(2);
 
-/// A write concern that waits briefly for reachable peers, for changes that must replicate before anybody relies on
+/// A write concern that waits briefly for reachable peers, for changes that must replicate before a client relies on
 /// them.
-pub(in crate::http) fn brief_wait() -> WriteConcern {
-    WriteConcern { holders: RequiredAcks::Reachable, within: BRIEF_WAIT }
+pub(in crate::http) fn brief_write_concern() -> WriteConcern {
+    WriteConcern { holders: RequiredAcks::Reachable, within: BRIEF_REPLICATION_WAIT }
 }
 
 /// Why a body was not read.
 pub(in crate::http) enum BodyError {
     TooLarge,
     TooSlow,
-    Broken,
+    ReadFailed,
 }
 
 /// The whole body.
@@ -56,7 +56,7 @@ pub(in crate::http) async fn body(body: Body, limit: usize) -> Result<Bytes, Bod
     match tokio::time::timeout(BODY_TIMEOUT, Limited::new(body, limit).collect()).await {
         Ok(Ok(collected)) => Ok(collected.to_bytes()),
         Ok(Err(error)) if error.is::<LengthLimitError>() => Err(BodyError::TooLarge),
-        Ok(Err(_)) => Err(BodyError::Broken),
+        Ok(Err(_)) => Err(BodyError::ReadFailed),
         Err(_) => Err(BodyError::TooSlow),
     }
 }
@@ -66,20 +66,20 @@ impl BodyError {
         match self {
             BodyError::TooLarge => (413, "the request body is too large"),
             BodyError::TooSlow => (408, "timed out reading the request body"),
-            BodyError::Broken => (400, "the request body is incomplete"),
+            BodyError::ReadFailed => (400, "the request body is incomplete"),
         }
     }
 }
 
 impl From<BodyError> for ApiError {
-    fn from(unread: BodyError) -> ApiError {
-        let (status, sentence) = unread.status_and_message();
-        let name = match unread {
+    fn from(error: BodyError) -> ApiError {
+        let (status, message) = error.status_and_message();
+        let name = match error {
             BodyError::TooLarge => "too_large",
             BodyError::TooSlow => "timeout",
-            BodyError::Broken => "invalid",
+            BodyError::ReadFailed => "invalid",
         };
-        ApiError::new(status, name, sentence)
+        ApiError::new(status, name, message)
     }
 }
 
@@ -114,16 +114,16 @@ pub(in crate::http) async fn uploads(request: Request) -> Result<(FormFields, Fi
     };
     let bytes = body(request.into_body(), MAX_UPLOAD_BYTES).await?;
     let mut parts = multer::Multipart::new(Body::from(bytes).into_data_stream(), boundary);
-    let damaged = |problem| ApiError::new(400, "invalid", format!("the form data is malformed: {problem}"));
+    let malformed = |problem| ApiError::new(400, "invalid", format!("the form data is malformed: {problem}"));
     let (mut fields, mut files, mut text_bytes) = (Vec::new(), Files::new(), 0);
-    while let Some(part) = parts.next_field().await.map_err(damaged)? {
+    while let Some(part) = parts.next_field().await.map_err(malformed)? {
         let name = part.name().unwrap_or_default().to_owned();
         if part.file_name().is_some() {
             // Browsers send an empty part if no file was chosen.
-            files.extend(Some((name, part.bytes().await.map_err(damaged)?)).filter(|(_, bytes)| !bytes.is_empty()));
+            files.extend(Some((name, part.bytes().await.map_err(malformed)?)).filter(|(_, bytes)| !bytes.is_empty()));
             continue;
         }
-        let value = Zeroizing::new(part.text().await.map_err(damaged)?);
+        let value = Zeroizing::new(part.text().await.map_err(malformed)?);
         text_bytes += name.len() + value.len() + 1;
         if text_bytes > MAX_UPLOAD_TEXT_BYTES {
             return Err(BodyError::TooLarge.into());
@@ -135,19 +135,19 @@ pub(in crate::http) async fn uploads(request: Request) -> Result<(FormFields, Fi
 
 impl FormFields {
     pub(in crate::http) fn parse(form: &[u8]) -> Result<FormFields, ApiError> {
-        let damaged = |problem| ApiError::new(400, "invalid", format!("the form data is malformed: {problem}"));
-        serde_urlencoded::from_bytes(form).map(FormFields).map_err(damaged)
+        let malformed = |problem| ApiError::new(400, "invalid", format!("the form data is malformed: {problem}"));
+        serde_urlencoded::from_bytes(form).map(FormFields).map_err(malformed)
     }
 
     /// Replaces all values under one name.
     pub(in crate::http) fn set(&mut self, name: &str, values: impl IntoIterator<Item: Into<String>>) {
-        self.0.retain(|(of, _)| of != name);
+        self.0.retain(|(key, _)| key != name);
         self.0.extend(values.into_iter().map(|value| (name.to_owned(), Zeroizing::new(value.into()))));
     }
 
     /// All values under one name, such as those of checkboxes.
     pub(in crate::http) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
-        self.0.iter().filter(move |(of, value)| of == name && !value.is_empty()).map(|(_, value)| value.as_str())
+        self.0.iter().filter(move |(key, value)| key == name && !value.is_empty()).map(|(_, value)| value.as_str())
     }
 
     pub(in crate::http) fn is_empty(&self) -> bool {
@@ -156,7 +156,7 @@ impl FormFields {
 
     /// The value of a field. An empty value counts as absent.
     pub(in crate::http) fn get(&self, name: &str) -> Option<&str> {
-        self.0.iter().find(|(of, value)| of == name && !value.is_empty()).map(|(_, value)| value.as_str())
+        self.0.iter().find(|(key, value)| key == name && !value.is_empty()).map(|(_, value)| value.as_str())
     }
 }
 
@@ -283,8 +283,8 @@ impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Params<T> {
     }
 }
 
-/// `?wait=k&timeout_ms=t`: how many peers shall hold the change before the answer. `k` is a number, `majority` or `all`.
-/// `timeout_ms` alone waits for the reachable peers.
+/// `?wait=k&timeout_ms=t`: how many peers must store the change before the response. `k` is a number, `majority` or
+/// `all`. `timeout_ms` alone waits for the reachable peers.
 #[derive(Clone, Copy, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct WaitParams {
@@ -307,38 +307,45 @@ impl WaitParams {
     /// Defaults to a short wait for reachable peers, because the next page shows which nodes hold the change.
     pub(in crate::http) fn or_page_default(self) -> WaitParams {
         match self.wait {
-            None | Some(RequiredAcks::Reachable) => {
-                WaitParams { wait: Some(RequiredAcks::Reachable), timeout_ms: Some(PAGE_WAIT.as_millis() as u64) }
-            }
+            None | Some(RequiredAcks::Reachable) => WaitParams {
+                wait: Some(RequiredAcks::Reachable),
+                timeout_ms: Some(PAGE_REPLICATION_WAIT.as_millis() as u64),
+            },
             Some(_) => self,
         }
     }
 
     pub(in crate::http) fn write_concern(&self) -> Option<WriteConcern> {
-        let within = self.timeout_ms.map_or(DEFAULT_WAIT, Duration::from_millis).min(MAX_WAIT);
-        self.wait.or(self.timeout_ms.map(|_| RequiredAcks::Reachable)).map(|holders| WriteConcern { holders, within })
+        let within =
+            self.timeout_ms.map_or(DEFAULT_REPLICATION_WAIT, Duration::from_millis).min(MAX_REPLICATION_WAIT);
+        self.wait
+            .or(self.timeout_ms.map(|_| RequiredAcks::Reachable))
+            .map(|acks| WriteConcern { holders: acks, within })
     }
 
     /// Whether the caller asked which nodes hold the change.
     pub(in crate::http) fn wants_receipt(&self) -> bool {
-        self.wait.is_some_and(|holders| holders != RequiredAcks::Reachable)
+        self.wait.is_some_and(|acks| acks != RequiredAcks::Reachable)
     }
 
     /// A brief wait for reachable peers, or less if the caller asks for less. It suits each write of a series.
     pub(in crate::http) fn at_most_brief(self) -> WaitParams {
         let wait = self.wait.filter(|acks| *acks == RequiredAcks::AtLeast(0)).or(Some(RequiredAcks::Reachable));
-        WaitParams { wait, timeout_ms: Some(self.timeout_ms.unwrap_or(u64::MAX).min(BRIEF_WAIT.as_millis() as u64)) }
+        WaitParams {
+            wait,
+            timeout_ms: Some(self.timeout_ms.unwrap_or(u64::MAX).min(BRIEF_REPLICATION_WAIT.as_millis() as u64)),
+        }
     }
 
     /// Defaults to a brief wait for reachable peers, for changes that revoke access.
-    pub(in crate::http) fn or_brief(self) -> WaitParams {
+    pub(in crate::http) fn or_brief_wait(self) -> WaitParams {
         match self.wait {
             Some(_) => mutate!(WaitTimeoutIgnored, self, {
-                WaitParams { timeout_ms: Some(BRIEF_WAIT.as_millis() as u64), ..self }
+                WaitParams { timeout_ms: Some(BRIEF_REPLICATION_WAIT.as_millis() as u64), ..self }
             }),
             None => WaitParams {
                 wait: Some(RequiredAcks::Reachable),
-                timeout_ms: self.timeout_ms.or(Some(BRIEF_WAIT.as_millis() as u64)),
+                timeout_ms: self.timeout_ms.or(Some(BRIEF_REPLICATION_WAIT.as_millis() as u64)),
             },
         }
     }

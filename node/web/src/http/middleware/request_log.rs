@@ -5,7 +5,7 @@ use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use symbolon_core::time::Tick;
 use symbolon_server_base::telemetry::{RequestId, RequestIdGenerator, Route};
 
-use super::limit::{LimitKey, Limiter};
+use super::limit::{BucketHashKey, Limiter};
 
 /// The header is never read from a request: a client could then pass its actions off as part of another request.
 static X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
@@ -28,7 +28,7 @@ pub(in crate::http) struct RequestSummary {
 }
 
 impl RequestLog {
-    pub(in crate::http) fn new(key: LimitKey) -> RequestLog {
+    pub(in crate::http) fn new(key: BucketHashKey) -> RequestLog {
         RequestLog { ids: RequestIdGenerator::new(&key.0), failures: Limiter::new(FAILURE_BURST, key) }
     }
 

@@ -19,20 +19,20 @@ use crate::http::{ApiError, App};
 use crate::setup::first_start::link;
 
 /// The link relation of an OpenID provider in WebFinger (OpenID Connect Discovery 1.0, section 2).
-const ISSUER: &str = "http://openid.net/specs/connect/1.0/issuer";
+const ISSUER_LINK_RELATION: &str = "http://openid.net/specs/connect/1.0/issuer";
 /// Documents after whose well-known address the path of the issuer may follow (RFC 8414, section 3.1).
-const METADATA: [&str; 2] = ["oauth-authorization-server", "openid-configuration"];
+const METADATA_DOCUMENTS: [&str; 2] = ["oauth-authorization-server", "openid-configuration"];
 
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
         .route("/.well-known/change-password", get(redirect_change_password))
         .route("/.well-known/webfinger", get(webfinger).options(preflight))
-        .route(link::PATH, get(setup::already_set_up).post(setup::already_set_up))
+        .route(link::PATH, get(setup::already_set_up_response).post(setup::already_set_up_response))
 }
 
 /// Password managers send users here (W3C, A Well-Known URL for Changing Passwords).
 async fn redirect_change_password(app: PageContext) -> Response {
-    see_other(&app.site().at("/ui/account?open=password"))
+    see_other(&app.site().url_for("/ui/account?open=password"))
 }
 
 /// WebFinger: returns the server that signs users in (RFC 7033). The response is the same for every name, so it does
@@ -41,20 +41,20 @@ async fn webfinger(
     State(app): State<Arc<App>>,
     Params(params): Params<Vec<(String, String)>>,
 ) -> Result<Response, ApiError> {
-    let all = |name: &'static str| params.iter().filter(move |(of, _)| of == name).map(|(_, value)| value.as_str());
+    let all = |name: &'static str| params.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str());
     let Some(subject) = all("resource").next().filter(|resource| resource.contains(':')) else {
-        let why = "resource must be a URI such as acct:eva@example.org (RFC 7033, section 4.1)";
-        return Err(ApiError::new(400, "invalid", why));
+        let message = "resource must be a URI such as acct:eva@example.org (RFC 7033, section 4.1)";
+        return Err(ApiError::new(400, "invalid", message));
     };
-    let is_wanted = all("rel").next().is_none() || all("rel").any(|rel| rel == ISSUER);
-    let issuer = json!({ "rel": ISSUER, "href": app.handle.view().config.issuer });
+    let is_wanted = all("rel").next().is_none() || all("rel").any(|rel| rel == ISSUER_LINK_RELATION);
+    let issuer = json!({ "rel": ISSUER_LINK_RELATION, "href": app.handle.view().config.issuer });
     let links: Vec<_> = is_wanted.then_some(issuer).into_iter().collect();
     let headers = [(CONTENT_TYPE, "application/jrd+json"), (CACHE_CONTROL, "public, max-age=3600")];
     Ok((headers, json!({ "subject": subject, "links": links }).to_string()).into_response())
 }
 
-/// Corrects the path of a request with a slash too many. Only pages and well-known documents have more than one spelling: a proxy that blocks other
-/// endpoints by their paths would not know the further ones.
+/// Removes extra slashes from a request's path. This applies only to pages and well-known documents, because
+/// alternative spellings of other endpoints would bypass a proxy that blocks them by path.
 pub(in crate::http) fn normalize_path<B>(app: &App, request: &mut Request<B>) {
     if !matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS) {
         return;
@@ -76,12 +76,14 @@ pub(in crate::http) fn set_path<B>(request: &mut Request<B>, path: &str) {
 /// The correct path, if `path` has a slash too many. Many users type an issuer with a slash at the end, and apps then
 /// ask for `//.well-known/…`.
 fn canonical_path(path: &str, issuer: &str) -> Option<String> {
-    let bare = path.trim_end_matches('/');
-    let Some(document) = bare.trim_start_matches('/').strip_prefix(".well-known/") else {
-        return (bare.len() < path.len() && bare.starts_with("/ui/")).then(|| bare.to_owned());
+    let trimmed = path.trim_end_matches('/');
+    let Some(document) = trimmed.trim_start_matches('/').strip_prefix(".well-known/") else {
+        return (trimmed.len() < path.len() && trimmed.starts_with("/ui/")).then(|| trimmed.to_owned());
     };
-    let of_issuer = urls::issuer_path(issuer);
-    let named = document.split_once('/').filter(|(name, path)| METADATA.contains(name) && of_issuer == Some(*path));
+    let issuer_path = urls::issuer_path(issuer);
+    let named = document
+        .split_once('/')
+        .filter(|(name, path)| METADATA_DOCUMENTS.contains(name) && issuer_path == Some(*path));
     let document = named.map_or(document, |(name, _)| name);
     let canonical = format!("/.well-known/{document}");
     (canonical != path).then_some(canonical)

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use symbolon_core::oauth::{LogoutSchedule, NotifyApps};
+use symbolon_core::oauth::{LogoutSchedule, SendLogoutTokens};
 use symbolon_core::request::Actor;
 use symbolon_server_base::runtime::task;
 use tokio::task::JoinSet;
@@ -30,7 +30,7 @@ impl App {
     }
 
     async fn send_logout_tokens(&self, sid: [u8; 16]) -> bool {
-        matches!(self.execute(Actor::Operator, NotifyApps { sid }, None).await, Ok((true, _)))
+        matches!(self.execute(Actor::Operator, SendLogoutTokens { sid }, None).await, Ok((true, _)))
     }
 }
 

@@ -11,19 +11,19 @@ use hyper::HeaderMap;
 use sha2::{Digest, Sha256};
 use symbolon_core::login::Session;
 use symbolon_core::oauth::{
-    AnswerDevice, AuthorizeDevice, ClientRequest, DeviceFault, FindDevice, Form, MAX_FORM_BYTES, OAuthError,
-    POLL_INTERVAL_S, WaitingDevice,
+    AuthorizeDevice, ClientRequest, DecideDeviceRequest, DeviceFault, FindDeviceRequest, Form, MAX_FORM_BYTES,
+    OAuthError, POLL_INTERVAL_S, PendingDeviceInfo,
 };
 use symbolon_core::request::Actor;
 use symbolon_server_base::callers::client_network;
 
 use super::public;
 use crate::http::login::consent::{describe_scope, scope_order};
-use crate::http::login::session::{SameOrigin, open};
+use crate::http::login::session::{SameOrigin, from_cookie};
 use crate::http::login::shown_user;
-use crate::http::login::sign_in_pages::{initial_of, sign_in_for};
+use crate::http::login::sign_in_pages::{avatar_initial, sign_in_and_return};
 use crate::http::middleware::cors::preflight;
-use crate::http::middleware::limit::{LimitKey, Limiter};
+use crate::http::middleware::limit::{BucketHashKey, Limiter};
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::pages::problem::unavailable_page;
@@ -61,7 +61,7 @@ pub(in crate::http) struct DeviceLimits {
 }
 
 impl DeviceLimits {
-    pub(in crate::http) fn new(key: LimitKey) -> DeviceLimits {
+    pub(in crate::http) fn new(key: BucketHashKey) -> DeviceLimits {
         DeviceLimits {
             requests: Limiter::new(REQUEST_BURST, key),
             polls: Limiter::new(POLL_BURST, key),
@@ -93,7 +93,7 @@ struct DeviceConfirmPage<'a> {
     letter: String,
     /// The user's username.
     user: &'a str,
-    device: &'a WaitingDevice,
+    device: &'a PendingDeviceInfo,
     /// The scopes that the device asks for, each as a title and a detail.
     wishes: Vec<(SafeHtml<'a>, SafeHtml<'a>)>,
     age: SafeHtml<'a>,
@@ -111,10 +111,10 @@ struct DonePage<'a> {
 
 async fn authorize_device(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
     let address = peer.0.ip();
-    // Behind a proxy that the configuration does not name, all devices seem to have one address.
+    // Behind a proxy that is not configured as trusted, all devices appear to share one address.
     let is_allowed =
         || app.devices.requests.try_acquire(client_network(address), REQUEST_REFILL_MS, app.clock.now().tick);
-    if app.callers.sees_real_addresses() && !is_allowed() {
+    if app.trusted_proxies.sees_real_addresses() && !is_allowed() {
         let message = "too many device authorization requests from this IP address: try again in a few seconds";
         return public::error_response(
             &app,
@@ -134,7 +134,7 @@ async fn show_code_form(
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
 ) -> Response {
-    match open(&app, &headers, peer.ip().to_string()).await {
+    match from_cookie(&app, &headers, peer.ip().to_string()).await {
         Ok(session) => code_page(&app, &session, "", None),
         Err(error) => redirect_to_sign_in(&app, &error),
     }
@@ -148,13 +148,13 @@ async fn confirm_device(
     headers: HeaderMap,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let session = match open(&app, &headers, peer.ip().to_string()).await {
+    let session = match from_cookie(&app, &headers, peer.ip().to_string()).await {
         Ok(session) => session,
         Err(none) => return Ok(redirect_to_sign_in(&app, &none)),
     };
     let form = Form::parse(&read::body(request.into_body(), MAX_FORM_BYTES).await?);
     let form = form.map_err(|error| ApiError::new(400, "invalid", error.description))?;
-    if let Some(refusal) = shown_user::mismatch_page(&app, form.get(shown_user::FIELD), &session.user) {
+    if let Some(refusal) = shown_user::mismatch_page(&app, form.get(shown_user::SHOWN_USER_FIELD), &session.user) {
         return Ok(refusal);
     }
     let typed = form.get("user_code").unwrap_or_default();
@@ -166,7 +166,7 @@ async fn confirm_device(
         }
         Err(error) => return Ok(unavailable_page(&app, &error.message)),
     };
-    let (site, person, letter) = (app.site(), initial_of(&session.user), initial_of(&device.app));
+    let (site, user_initial, app_initial) = (app.site(), avatar_initial(&session.user), avatar_initial(&device.app));
     let allows = match form.get("answer") {
         Some(answer) => answer == "allow",
         None => {
@@ -174,27 +174,31 @@ async fn confirm_device(
             let age = age_text(&app.text, usize::try_from(age_s).unwrap_or(usize::MAX));
             let mut scopes: Vec<_> = device.scopes.iter().collect();
             scopes.sort_by_key(|(name, _)| scope_order(name));
-            let words = |(name, description): &(String, String)| describe_scope(&app.text, name, description);
-            let wishes = scopes.into_iter().map(words).collect();
+            let describe = |(name, description): &(String, String)| describe_scope(&app.text, name, description);
+            let scope_texts = scopes.into_iter().map(describe).collect();
             let user = &*session.user;
             return Ok(render_form_result(&DeviceConfirmPage {
                 site,
-                person,
-                letter,
+                person: user_initial,
+                letter: app_initial,
                 user,
                 device: &device,
-                wishes,
+                wishes: scope_texts,
                 age,
             }));
         }
     };
     let client = form.get("client").unwrap_or_default().to_owned();
     let (actor, typed) = (Actor::User(session.user.clone()), typed.to_owned());
-    let question = AnswerDevice { typed: typed.clone(), client, session: session.clone(), allows };
+    let question = DecideDeviceRequest { typed: typed.clone(), client, session: session.clone(), allows };
     match app.execute(actor, question, None).await {
-        Ok((Ok(()), _)) => {
-            Ok(render_form_result(&DonePage { site, person, letter, app: &device.app, allowed: allows }))
-        }
+        Ok((Ok(()), _)) => Ok(render_form_result(&DonePage {
+            site,
+            person: user_initial,
+            letter: app_initial,
+            app: &device.app,
+            allowed: allows,
+        })),
         Ok((Err(fault), _)) => Ok(code_page(&app, &session, &typed, Some(error_text(&app.text, fault)))),
         Err(unavailable) => Ok(unavailable_page(&app, &unavailable.to_string())),
     }
@@ -207,10 +211,11 @@ async fn find_device(
     session: &Session,
     address: IpAddr,
     typed: &str,
-) -> Result<Result<WaitingDevice, DeviceFault>, ApiError> {
+) -> Result<Result<PendingDeviceInfo, DeviceFault>, ApiError> {
     let (now, nodes) = (app.clock.now().tick, app.handle.view().nodes.len().max(1) as u64);
-    // Behind a proxy that the configuration does not name, all users seem to have one address.
-    let (user, network) = (session.user.clone(), app.callers.sees_real_addresses().then(|| client_network(address)));
+    // Behind a proxy that is not configured as trusted, all users appear to share one address.
+    let (user, network) =
+        (session.user.clone(), app.trusted_proxies.sees_real_addresses().then(|| client_network(address)));
     let (refill_ms, address_refill_ms) = (GUESS_REFILL_MS * nodes, GUESS_FROM_ADDRESS_REFILL_MS * nodes);
     let DeviceLimits { guesses, guesses_from_address, .. } = &app.devices;
     let too_many =
@@ -223,7 +228,7 @@ async fn find_device(
         guesses.refund(&user, refill_ms);
         return too_many();
     }
-    let question = FindDevice { typed: typed.to_owned() };
+    let question = FindDeviceRequest { typed: typed.to_owned() };
     let (found, _) = app.execute(Actor::User(user.clone()), question, None).await?;
     if found.is_ok() {
         guesses.refund(&user, refill_ms);
@@ -235,13 +240,13 @@ async fn find_device(
 }
 
 fn code_page(app: &PageContext, session: &Session, typed: &str, problem: Option<SafeHtml<'_>>) -> Response {
-    let page = CodePage { site: app.site(), person: initial_of(&session.user), typed, problem };
+    let page = CodePage { site: app.site(), person: avatar_initial(&session.user), typed, problem };
     if page.problem.is_some() { reject_form(&page) } else { render(&page) }
 }
 
 /// Redirects a user without a session to sign in, and then back here.
 fn redirect_to_sign_in(app: &PageContext, error: &ApiError) -> Response {
-    if error.status == 401 { sign_in_for(app, PAGE) } else { unavailable_page(app, &error.message) }
+    if error.status == 401 { sign_in_and_return(app, PAGE) } else { unavailable_page(app, &error.message) }
 }
 
 fn error_text(text: &Texts, fault: DeviceFault) -> SafeHtml<'_> {
@@ -266,11 +271,11 @@ impl DeviceLimits {
     pub(in crate::http) fn throttle_poll(
         &self,
         app: &App,
-        polled: Option<[u8; 32]>,
+        code_hash: Option<[u8; 32]>,
         error: OAuthError,
     ) -> OAuthError {
         let is_early = |code| !self.polls.try_acquire(code, POLL_INTERVAL_S * 1000, app.clock.now().tick);
-        match polled {
+        match code_hash {
             Some(code) if error.is_pending() && is_early(code) => OAuthError::slow_down(),
             Some(_) | None => error,
         }

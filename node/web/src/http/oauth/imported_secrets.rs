@@ -9,7 +9,7 @@ use symbolon_server_base::callers::client_network;
 use tokio::sync::Semaphore;
 
 use crate::http::App;
-use crate::http::middleware::limit::{LimitKey, Limiter};
+use crate::http::middleware::limit::{BucketHashKey, Limiter};
 
 /// The requests that may wait for a check. Only one is checked at a time.
 const MAX_WAITING: usize = 32;
@@ -18,21 +18,25 @@ const ATTEMPT_BURST: u64 = 5;
 const ATTEMPT_REFILL_MS: u64 = 10_000;
 
 /// The limits on this node's checks.
-pub(in crate::http) struct SecretChecks {
+pub(in crate::http) struct SecretCheckLimits {
     waiting: Semaphore,
     running: Semaphore,
     attempts: Limiter<(String, IpAddr)>,
 }
 
-impl SecretChecks {
-    pub(in crate::http) fn new(key: LimitKey) -> SecretChecks {
+impl SecretCheckLimits {
+    pub(in crate::http) fn new(key: BucketHashKey) -> SecretCheckLimits {
         let (waiting, running) = (Semaphore::new(MAX_WAITING), Semaphore::new(1));
-        SecretChecks { waiting, running, attempts: Limiter::new(ATTEMPT_BURST, key) }
+        SecretCheckLimits { waiting, running, attempts: Limiter::new(ATTEMPT_BURST, key) }
     }
 }
 
 /// Upgrades the client's foreign hash if the request has the matching secret, so that client authentication accepts it.
-pub(super) async fn upgrade(app: &App, request: &ClientRequest, address: IpAddr) -> Result<(), Unavailable> {
+pub(super) async fn upgrade_secret_hash(
+    app: &App,
+    request: &ClientRequest,
+    address: IpAddr,
+) -> Result<(), Unavailable> {
     let needed = || UpgradeSecret::needed_for(request, &app.handle.view(), app.now());
     if needed().is_empty() {
         return Ok(());

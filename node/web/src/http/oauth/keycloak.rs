@@ -24,11 +24,11 @@ use crate::http::{ApiError, App};
 const DISCOVERY: &str = "/.well-known/openid-configuration";
 
 /// Reports that third-party cookies are unavailable, so that keycloak-js uses redirects instead of frames.
-const COOKIE_CHECK: &str = r#"<!doctype html><title>Cookie check</title>
+const COOKIE_CHECK_HTML: &str = r#"<!doctype html><title>Cookie check</title>
 <script>parent.postMessage("unsupported", "*");</script>"#;
 /// Answers the message `CLIENT SESSION` of older versions of keycloak-js without looking at the session. An app without
 /// a session then redirects, and one with a session learns of its end at the next refresh.
-const LOGIN_STATUS: &str = r#"<!doctype html><title>Session status</title>
+const LOGIN_STATUS_HTML: &str = r#"<!doctype html><title>Session status</title>
 <script>addEventListener("message", (event) => {
   if (typeof event.data === "string") event.source.postMessage(/ \S/.test(event.data) ? "unchanged" : "changed", "*");
 });</script>"#;
@@ -39,7 +39,10 @@ pub(in crate::http) fn routes() -> Routes {
         .route("/realms/{realm}/.well-known/openid-configuration", get(discovery).options(preflight))
         .route("/realms/{realm}/account", get(redirect_to_account))
         .route("/realms/{realm}/protocol/openid-connect/auth", get(authorize).post(authorize))
-        .route("/realms/{realm}/protocol/openid-connect/logout", get(sign_out).post(log_out).options(preflight))
+        .route(
+            "/realms/{realm}/protocol/openid-connect/logout",
+            get(logout_by_get).post(logout_by_post).options(preflight),
+        )
         .route("/realms/{realm}/protocol/openid-connect/3p-cookies/step1.html", get(cookie_check))
         .route("/realms/{realm}/protocol/openid-connect/login-status-iframe.html", get(login_status))
 }
@@ -59,7 +62,7 @@ pub(in crate::http) fn rewrite_realm_path<B>(app: &App, request: &mut hyper::Req
     let alias = rest.strip_prefix(REALM_PROTOCOL_PATH);
     let endpoint = REALM_ENDPOINTS.iter().find(|endpoint| !endpoint.is_page && Some(endpoint.alias) == alias);
     let (path, is_open) = match endpoint {
-        Some(endpoint) => (endpoint.native.to_owned(), cors::is_open(endpoint.native)),
+        Some(endpoint) => (endpoint.native.to_owned(), cors::allows_cross_origin(endpoint.native)),
         None => {
             let is_logout = alias == Some("/logout") && request.method() != Method::GET;
             (format!("/realms/{realm}{rest}"), is_logout || matches!(rest, "" | DISCOVERY))
@@ -77,7 +80,7 @@ fn unknown_realm(view: &View) -> ApiError {
     }
 }
 
-fn check_served(app: &App, realm: &str) -> Result<(), ApiError> {
+fn check_realm_served(app: &App, realm: &str) -> Result<(), ApiError> {
     let view = app.handle.view();
     view.realm_issuer(realm).map(drop).ok_or_else(|| unknown_realm(&view))
 }
@@ -100,6 +103,7 @@ fn redirect_to_issuer(app: &App, method: &Method, path: &str, query: Option<&str
     let query = query.map(|query| format!("?{query}")).unwrap_or_default();
     let mut response = see_other(&format!("{}{path}{query}", app.handle.view().config.issuer.trim_end_matches('/')));
     if method == Method::POST && response.status() == StatusCode::SEE_OTHER {
+        // Unlike 303, status 307 preserves the method and the body (RFC 9110, section 15.4.8).
         *response.status_mut() = StatusCode::TEMPORARY_REDIRECT;
     }
     response
@@ -109,7 +113,7 @@ async fn redirect_to_account(
     State(app): State<Arc<App>>,
     PathParams(realm): PathParams,
 ) -> Result<Response, ApiError> {
-    check_served(&app, &realm)?;
+    check_realm_served(&app, &realm)?;
     Ok(redirect_to_issuer(&app, &Method::GET, "/ui/account", None))
 }
 
@@ -119,33 +123,33 @@ async fn authorize(
     method: Method,
     RawQuery(query): RawQuery,
 ) -> Result<Response, ApiError> {
-    check_served(&app, &realm)?;
+    check_realm_served(&app, &realm)?;
     Ok(redirect_to_issuer(&app, &method, "/authorize", query.as_deref()))
 }
 
-async fn sign_out(
+async fn logout_by_get(
     State(app): State<Arc<App>>,
     PathParams(realm): PathParams,
     RawQuery(query): RawQuery,
 ) -> Result<Response, ApiError> {
-    check_served(&app, &realm)?;
+    check_realm_served(&app, &realm)?;
     Ok(redirect_to_issuer(&app, &Method::GET, "/ui/sign-out", query.as_deref()))
 }
 
 /// A logout by POST: from an app's server with a refresh token, or else a form from a browser.
-async fn log_out(
+async fn logout_by_post(
     State(app): State<Arc<App>>,
     PathParams(realm): PathParams,
     peer: ConnectInfo<SocketAddr>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    check_served(&app, &realm)?;
+    check_realm_served(&app, &realm)?;
     let (head, body) = request.into_parts();
     let body = match read::body(body, MAX_FORM_BYTES).await {
         Ok(body) => body,
         Err(unread) => {
-            let (status, sentence) = unread.status_and_message();
-            return Ok(error_response(&app, OAuthError { status, ..OAuthError::invalid_request(sentence) }));
+            let (status, message) = unread.status_and_message();
+            return Ok(error_response(&app, OAuthError { status, ..OAuthError::invalid_request(message) }));
         }
     };
     let is_from_browser = Form::parse(&body).is_ok_and(|form| form.get("refresh_token").is_none());
@@ -164,11 +168,11 @@ async fn log_out(
 }
 
 async fn cookie_check(State(app): State<Arc<App>>, PathParams(realm): PathParams) -> Result<Response, ApiError> {
-    check_served(&app, &realm).map(|()| iframe_page(COOKIE_CHECK))
+    check_realm_served(&app, &realm).map(|()| iframe_page(COOKIE_CHECK_HTML))
 }
 
 async fn login_status(State(app): State<Arc<App>>, PathParams(realm): PathParams) -> Result<Response, ApiError> {
-    check_served(&app, &realm).map(|()| iframe_page(LOGIN_STATUS))
+    check_realm_served(&app, &realm).map(|()| iframe_page(LOGIN_STATUS_HTML))
 }
 
 /// A constant page that any site may embed. It has no input, no controls and no access to the network.

@@ -77,13 +77,13 @@ async fn login(
         RequiredClaims::AllOfOne(choices) => choices,
     };
     let visitor = SignInContext::for_tokens(&app, peer.ip(), &headers);
-    let SignInStep::Complete(session, _) = visitor.log_in_enrolled(&username, password).await? else {
-        let why = "this user has two-factor authentication enabled, so a password alone is not enough to obtain \
+    let SignInStep::Complete(session, _) = visitor.log_in_via_api(&username, password).await? else {
+        let message = "this user has two-factor authentication enabled, so a password alone is not enough to obtain \
              a token: sign in with a browser";
-        return Err(ApiError::new(401, "second_factor_required", why));
+        return Err(ApiError::new(401, "second_factor_required", message));
     };
-    let (wish, user) = (ClaimRequest { required, filter: filter_claims }, session.user.clone());
-    let question = IssueForLogin { session, wish };
+    let (claim_request, user) = (ClaimRequest { required, filter: filter_claims }, session.user.clone());
+    let question = IssueForLogin { session, wish: claim_request };
     let issued = app.execute_audited(Actor::User(user.clone()), question).await?;
     record_metric(&app, &issued);
     let view = app.handle.view();
@@ -104,15 +104,15 @@ async fn refresh(
 }
 
 fn record_metric(app: &App, issued: &Result<GrantedTokens, OAuthError>) {
-    app.meters
+    app.metrics
         .count_token_by_method("password_login", issued.as_ref().err().map_or(telemetry::OK, |error| error.error));
 }
 
 /// Rejects all requests unless the operator has enabled the feature, so that it cannot be used to guess passwords.
 fn check_enabled(app: &App) -> Result<(), ApiError> {
-    let why = "obtaining tokens with a password is disabled: set tokens.password_login to enable it";
+    let message = "obtaining tokens with a password is disabled: set tokens.password_login to enable it";
     match app.handle.view().config.tokens.password_login.is_empty() {
-        true => Err(ApiError::new(404, "off", why)),
+        true => Err(ApiError::new(404, "off", message)),
         false => Ok(()),
     }
 }

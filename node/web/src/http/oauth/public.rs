@@ -46,17 +46,17 @@ pub(in crate::http) fn routes(app: Option<&Arc<App>>) -> Routes {
         .route("/userinfo", get(userinfo).post(userinfo).options(preflight))
         .route("/jwks", get(jwks).options(preflight))
         .route("/.well-known/jwks.json", get(jwks).options(preflight))
-        .route("/api/pkeys", get(pkeys).options(preflight))
+        .route("/api/pkeys", get(jwks_with_expiry).options(preflight))
         .route("/.well-known/openid-configuration", get(discovery).options(preflight))
         .route("/.well-known/oauth-authorization-server", get(discovery).options(preflight))
-        .route("/par", post(push).options(preflight))
-        .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, with_nonce)))
+        .route("/par", post(push_authorization).options(preflight))
+        .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, add_dpop_nonce)))
         .route("/token", post(issue_token).options(preflight))
         .route("/introspect", post(introspect))
 }
 
 /// If the request has a DPoP proof, adds a nonce for the next proof to the response (RFC 9449, section 8.2).
-async fn with_nonce(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+async fn add_dpop_nonce(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let has_proof = request.headers().contains_key(DPOP);
     add_nonce(&app, has_proof, next.run(request).await)
 }
@@ -80,23 +80,23 @@ pub(in crate::http) async fn handle_token_request(
     request: Request,
 ) -> Response {
     let has_proof = request.headers().contains_key(DPOP);
-    let (mut polled, mut grant) = (None, None);
+    let (mut code_hash, mut grant) = (None, None);
     let question = |presented: ClientRequest| {
-        polled = device::poll_key(&presented);
+        code_hash = device::poll_key(&presented);
         grant = presented.form.get("grant_type").map(str::to_owned);
         IssueToken(presented)
     };
     let response = match handle_request(app, peer, request, question).await {
         Ok(issued) => {
-            app.meters.count_token(grant.as_deref(), telemetry::OK);
+            app.metrics.count_token(grant.as_deref(), telemetry::OK);
             if let Some(client) = issued.lacks_groups() {
                 app.warn_groups_omitted(client);
             }
             render(&app.signing_queue.sign(issued.is_slow(), || issued.sign()).await)
         }
         Err(error) => {
-            let error = app.devices.throttle_poll(app, polled, error);
-            app.meters.count_token(grant.as_deref(), error.error);
+            let error = app.devices.throttle_poll(app, code_hash, error);
+            app.metrics.count_token(grant.as_deref(), error.error);
             error_response(app, error)
         }
     };
@@ -104,7 +104,11 @@ pub(in crate::http) async fn handle_token_request(
 }
 
 /// The pushed authorization request endpoint (RFC 9126).
-async fn push(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
+async fn push_authorization(
+    State(app): State<Arc<App>>,
+    peer: ConnectInfo<SocketAddr>,
+    request: Request,
+) -> Response {
     match handle_request(&app, peer, request, PushRequest).await {
         Ok(pushed) => (StatusCode::CREATED, render(&pushed)).into_response(),
         Err(error) => error_response(&app, error),
@@ -174,8 +178,8 @@ async fn userinfo(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, re
             let (status, name) = match fault {
                 BearerError::InvalidToken | BearerError::Unproven => (StatusCode::UNAUTHORIZED, "invalid_token"),
                 BearerError::InsufficientScope => (StatusCode::FORBIDDEN, "insufficient_scope"),
-                BearerError::BadProof(bad) => {
-                    let OAuthError { error, description, .. } = bad.into();
+                BearerError::BadProof(proof_error) => {
+                    let OAuthError { error, description, .. } = proof_error.into();
                     let challenge = format!("DPoP error=\"{error}\", error_description=\"{description}\"");
                     return challenge_response(StatusCode::UNAUTHORIZED, challenge);
                 }
@@ -219,7 +223,10 @@ struct KeySelection {
 }
 
 /// The keys of `/jwks`, with the time after which they should be fetched again.
-async fn pkeys(State(app): State<Arc<App>>, Params(KeySelection { local }): Params<KeySelection>) -> Response {
+async fn jwks_with_expiry(
+    State(app): State<Arc<App>>,
+    Params(KeySelection { local }): Params<KeySelection>,
+) -> Response {
     key_set(&app, "application/json", |view, now| oauth::pkeys(view, now, local))
 }
 
@@ -256,7 +263,7 @@ where
     let form = read_form(&head.headers, body).await?;
     let presentation = ClientRequest::new(authorization_header(&head.headers)?, form);
     let presentation = presentation.with_certificate(client_certificate(&head.extensions));
-    if let Err(unavailable) = super::imported_secrets::upgrade(app, &presentation, peer.ip()).await {
+    if let Err(unavailable) = super::imported_secrets::upgrade_secret_hash(app, &presentation, peer.ip()).await {
         return Err(OAuthError::temporarily_unavailable(&unavailable.to_string()));
     }
     let question = question(presentation.with_proof(dpop_proof(&head.headers)?));

@@ -40,7 +40,7 @@ async fn register(
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     request: Request,
 ) -> Response {
-    if !app.registrations.try_acquire(client_network(peer.ip()), REFILL_MS, app.clock.now().tick) {
+    if !app.registration_limiter.try_acquire(client_network(peer.ip()), REFILL_MS, app.clock.now().tick) {
         let error = OAuthError::temporarily_unavailable(
             "too many client registrations from this IP address: try again later",
         );
@@ -69,7 +69,7 @@ async fn manage_registration(
         return error_response(&app, OAuthError::invalid_request("the client ID in the path is not valid UTF-8"));
     };
     let token = Zeroizing::new(bearer_token(request.headers()).unwrap_or_default());
-    let wish = match *request.method() {
+    let action = match *request.method() {
         Method::PUT => match read_metadata(request).await {
             Ok(document) => RegistrationAction::Replace(document),
             Err(error) => return error_response(&app, error),
@@ -77,7 +77,7 @@ async fn manage_registration(
         Method::DELETE => RegistrationAction::Delete,
         _ => RegistrationAction::Read,
     };
-    let question = ManageRegistration { id: id.clone(), token, wish };
+    let question = ManageRegistration { id: id.clone(), token, wish: action };
     match app.execute_audited(Actor::Anonymous(peer.ip().to_string()), question).await {
         Ok(Ok(Value::Null)) => StatusCode::NO_CONTENT.into_response(),
         Ok(Ok(record)) => render(&record),

@@ -11,7 +11,7 @@ const HTML: &str = "text/html";
 
 /// The operations for apps that sign users in, and for clients that request tokens.
 pub(super) fn app_operations() -> Vec<Operation> {
-    let sent = "Accepts the same parameters as GET, in a form-encoded body.";
+    let post_summary = "Accepts the same parameters as GET, in a form-encoded body.";
     let pushed = json!({ "request_uri": "urn:ietf:params:oauth:request_uri:…", "expires_in": 60 });
     vec![
         get(
@@ -24,7 +24,7 @@ pub(super) fn app_operations() -> Vec<Operation> {
         .responds_empty(&[303])
         .responds_as(400, HTML, json!(""))
         .responds_as(503, HTML, json!("")),
-        post("/authorize", sent)
+        post("/authorize", post_summary)
             .request_body(FORM, json!({ "*": null }), authorize_example())
             .responds_empty(&[303])
             .responds_as(400, HTML, json!("")),
@@ -120,8 +120,8 @@ pub(super) fn registration_operations() -> Vec<Operation> {
 /// The operations for resource servers, which receive tokens and must validate them.
 pub(super) fn resource_server_operations() -> Vec<Operation> {
     let local = "Omits the keys of other nodes.";
-    let keys = |path, about| {
-        get(path, about).oauth_errors().errors(&[503]).responds_as(
+    let keys = |path, summary| {
+        get(path, summary).oauth_errors().errors(&[503]).responds_as(
             200,
             "application/jwk-set+json",
             schema_ref("KeySet"),

@@ -45,7 +45,7 @@ fn build_document(app: &App) -> Value {
             "Dynamic client registration, and sign-in for programs that cannot open a browser.",
             apps::registration_operations(),
         ),
-        ("SAML", "The SAML 2.0 identity provider. Each app has its own endpoints.", saml::identity_provider()),
+        ("SAML", "The SAML 2.0 identity provider. Each app has its own endpoints.", saml::saml_operations()),
         (
             "Keycloak realms",
             "The URLs of the realms in the settings section `keycloak`, also with the prefix `/auth`. Each realm's \
@@ -58,7 +58,7 @@ fn build_document(app: &App) -> Value {
             "Manage the cluster. Send an API token with each request, or sign in first and send the session cookie.",
             admin::operations(),
         ),
-        ("Well-known URIs", "Resources that clients look up at standard locations.", ops::well_known()),
+        ("Well-known URIs", "Resources that clients look up at standard locations.", ops::well_known_operations()),
         ("Monitoring", "Health checks, metrics and statistics for a node.", ops::monitoring_operations()),
         ("Nodes", "Communication between the nodes of a cluster.", ops::peer_operations()),
     ];

@@ -59,28 +59,28 @@ pub(in crate::http) struct AcceptedInput {
     pub(in crate::http) has_body: bool,
 }
 
-pub(super) fn get(path: &str, about: &str) -> Operation {
-    Operation::new("get", path, about)
+pub(super) fn get(path: &str, summary: &str) -> Operation {
+    Operation::new("get", path, summary)
 }
 
-pub(super) fn post(path: &str, about: &str) -> Operation {
-    Operation::new("post", path, about)
+pub(super) fn post(path: &str, summary: &str) -> Operation {
+    Operation::new("post", path, summary)
 }
 
-pub(super) fn put(path: &str, about: &str) -> Operation {
-    Operation::new("put", path, about)
+pub(super) fn put(path: &str, summary: &str) -> Operation {
+    Operation::new("put", path, summary)
 }
 
-pub(super) fn delete(path: &str, about: &str) -> Operation {
-    Operation::new("delete", path, about)
+pub(super) fn delete(path: &str, summary: &str) -> Operation {
+    Operation::new("delete", path, summary)
 }
 
 impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
-    fn new(method: &'static str, path: &str, about: &str) -> Self {
+    fn new(method: &'static str, path: &str, summary: &str) -> Self {
         let operation = Self {
             method,
             path: path.to_owned(),
-            about: about.to_owned(),
+            about: summary.to_owned(),
             caller: AllowedCaller::Anonymous,
             error: "Error",
             parameters: Vec::new(),
@@ -107,8 +107,17 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
     }
 
     fn into_complete(self) -> Operation {
-        let Operation { method, path, about, caller, error, parameters, takes, answers: responses } = self;
-        Operation { method, path, about, caller, error, parameters, takes, answers: responses }
+        let Operation {
+            method,
+            path,
+            about: summary,
+            caller,
+            error,
+            parameters,
+            takes: request_body,
+            answers: responses,
+        } = self;
+        Operation { method, path, about: summary, caller, error, parameters, takes: request_body, answers: responses }
     }
 
     /// Sets who may call the operation, and adds the errors that other callers get.
@@ -135,12 +144,12 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
     /// Declares query parameters, each with a name, a description and an example. A name that ends in `?` is
     /// optional.
     pub(in crate::http) fn query_parameters(mut self, parameters: &[(&str, &str, Value)]) -> Self {
-        self.parameters.extend(parameters.iter().map(|(name, about, example)| {
+        self.parameters.extend(parameters.iter().map(|(name, summary, example)| {
             json!({
                 "name": name.trim_end_matches('?'),
                 "in": "query",
                 "required": !name.ends_with('?'),
-                "description": about,
+                "description": summary,
                 "schema": infer_schema(example),
             })
         }));
@@ -256,8 +265,8 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
             ("If-Match", "Header. Applies the change only if the object still has this `ETag`."),
             ("If-None-Match", "Header. With `*`, applies the change only if the object does not exist."),
         ];
-        let headers = headers.map(|(name, about)| {
-            json!({ "name": name, "in": "header", "required": false, "description": about, "schema": schema })
+        let headers = headers.map(|(name, summary)| {
+            json!({ "name": name, "in": "header", "required": false, "description": summary, "schema": schema })
         });
         operation["parameters"] = self.parameters.iter().cloned().chain(headers).collect();
     }
@@ -296,11 +305,11 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
 }
 
 fn response_entry(status: u16, content: &Map<String, Value>) -> (String, Value) {
-    let mut answer = json!({ "description": status_description(status) });
+    let mut entry = json!({ "description": status_description(status) });
     if !content.is_empty() {
-        answer["content"] = json!(content);
+        entry["content"] = json!(content);
     }
-    (status.to_string(), answer)
+    (status.to_string(), entry)
 }
 
 fn status_description(status: u16) -> &'static str {

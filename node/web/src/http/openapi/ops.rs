@@ -7,7 +7,7 @@ use symbolon_api::statistics::Statistics;
 use super::derived::response;
 use super::operation::{Operation, get, post};
 
-const FRAME_CONTENT_TYPE: &str = symbolon_server_base::cluster::peer_http::FRAME_TYPE;
+const FRAME_CONTENT_TYPE: &str = symbolon_server_base::cluster::peer_http::FRAME_CONTENT_TYPE;
 
 /// The operations for orchestrators, load balancers and monitoring systems.
 pub(super) fn monitoring_operations() -> Vec<Operation> {
@@ -37,7 +37,7 @@ pub(super) fn monitoring_operations() -> Vec<Operation> {
 
 /// The operations for password managers, apps that must trust this server, and programs that have only an e-mail
 /// address.
-pub(super) fn well_known() -> Vec<Operation> {
+pub(super) fn well_known_operations() -> Vec<Operation> {
     let found = json!({ "subject": "", "links": [{ "rel": "", "href": "" }] });
     vec![
         get("/.well-known/change-password", "Redirects to the page where users change their password.")

@@ -67,21 +67,21 @@ pub(super) async fn show_api_page(app: PageContext) -> Response {
     render(&ApiPage { site: app.in_english().site(), sections, schemas })
 }
 
-fn section_doc(document: &Value, name: &str, about: String) -> SectionDoc {
+fn section_doc(document: &Value, name: &str, description: String) -> SectionDoc {
     let all = object_entries(&document["paths"])
         .flat_map(|(path, methods)| object_entries(methods).map(move |each| (path, each)));
     let own = all.filter(|(_, (_, operation))| operation["tags"][0] == name);
     let operations =
         own.map(|(path, (method, operation))| operation_doc(document, path, method, operation)).collect();
-    SectionDoc { name: name.to_owned(), about, operations }
+    SectionDoc { name: name.to_owned(), about: description, operations }
 }
 
 fn operation_doc(document: &Value, path: &str, method: &str, operation: &Value) -> OperationDoc {
     let parameters = operation["parameters"].as_array().into_iter().flatten();
-    let answers = object_entries(&operation["responses"]).map(|(status, answer)| ResponseDoc {
+    let responses = object_entries(&operation["responses"]).map(|(status, response)| ResponseDoc {
         status: status.clone(),
-        about: plain_description(&answer["description"]),
-        content: content_docs(answer),
+        about: plain_description(&response["description"]),
+        content: content_docs(response),
     });
     OperationDoc {
         method: method.to_uppercase(),
@@ -90,17 +90,17 @@ fn operation_doc(document: &Value, path: &str, method: &str, operation: &Value) 
         who: plain_description(&operation["description"]),
         parameters: parameters
             .map(|parameter| {
-                let is_needed = parameter["required"] == true;
+                let is_required = parameter["required"] == true;
                 field_doc(
                     &plain_description(&parameter["name"]),
                     &parameter["schema"],
                     plain_description(&parameter["description"]),
-                    is_needed,
+                    is_required,
                 )
             })
             .collect(),
         takes: content_docs(&operation["requestBody"]),
-        answers: answers.collect(),
+        answers: responses.collect(),
         curl: curl_example(document, path, method, operation),
     }
 }
@@ -121,17 +121,19 @@ fn schema_doc(schema: &Value) -> SchemaDoc {
         merged.names.extend(part.names);
         merged.fields.extend(part.fields);
     }
-    let is_needed =
+    let is_required =
         |name: &str| schema["required"].as_array().is_some_and(|names| names.iter().any(|value| value == name));
     let own = object_entries(&schema["properties"]);
     merged.fields.extend(
-        own.map(|(name, schema)| field_doc(name, schema, plain_description(&schema["description"]), is_needed(name))),
+        own.map(|(name, schema)| {
+            field_doc(name, schema, plain_description(&schema["description"]), is_required(name))
+        }),
     );
     merged
 }
 
-fn field_doc(name: &str, schema: &Value, about: String, is_needed: bool) -> FieldDoc {
-    FieldDoc { name: name.to_owned(), kind: describe_type(schema), about, is_needed }
+fn field_doc(name: &str, schema: &Value, description: String, is_required: bool) -> FieldDoc {
+    FieldDoc { name: name.to_owned(), kind: describe_type(schema), about: description, is_needed: is_required }
 }
 
 /// Describes the type of a schema in a few words.
@@ -177,8 +179,8 @@ fn curl_example(document: &Value, path: &str, method: &str, operation: &Value) -
             separator = '&';
         }
     }
-    let takes = object_entries(&operation["requestBody"]["content"]).next();
-    if !(method == "get" || method == "post" && takes.is_some()) {
+    let request_body = object_entries(&operation["requestBody"]["content"]).next();
+    if !(method == "get" || method == "post" && request_body.is_some()) {
         line += &format!(" -X {}", method.to_uppercase());
     }
     line += match object_entries(&operation["security"][0]).next().map(|(name, _)| name.as_str()) {
@@ -188,7 +190,7 @@ fn curl_example(document: &Value, path: &str, method: &str, operation: &Value) -
         _ if path == "/api/auth/login" => " -c cookies.txt",
         _ => "",
     };
-    if let Some((content_type, content)) = takes {
+    if let Some((content_type, content)) = request_body {
         line += &curl_body_args(content_type, &content["example"]);
     }
     let quote = if address.contains('$') { "\"" } else { "" };

@@ -6,7 +6,7 @@ use super::operation::{FORM, Operation, get, post};
 
 const HTML: &str = "text/html";
 
-pub(super) fn identity_provider() -> Vec<Operation> {
+pub(super) fn saml_operations() -> Vec<Operation> {
     let failing =
         |operation: Operation| operation.responds_as(400, HTML, json!("")).responds_as(503, HTML, json!(""));
     let signing_in = |operation: Operation| {

@@ -14,7 +14,7 @@ use symbolon_core::state::{AppRule, Client, CollectionInfo, Group, Profile, sche
 use super::derived::{request, response};
 
 /// Infers a JSON Schema from an example. A name that ends in `?` is optional, and `*` stands for any other name. An
-/// embedded [`schema`] is used unchanged. An empty list allows any items, and `null` allows any value.
+/// [embedded](embed_schema) schema is used unchanged. An empty list allows any items, and `null` allows any value.
 pub(super) fn infer_schema(example: &Value) -> Value {
     match example {
         Value::Null => json!({}),
@@ -85,9 +85,9 @@ pub(super) fn one_of<'a>(texts: impl IntoIterator<Item = &'a str>) -> Value {
     embed_schema(json!({ "type": "string", "enum": texts.into_iter().collect::<Vec<_>>() }))
 }
 
-/// The schema of a request with the fields of a type and those of `more`. The type's fields accept `null`, which
+/// The schema of a request with the fields of a type and those of `extra`. The type's fields accept `null`, which
 /// removes the value.
-fn request_schema(mut schema: Value, more: &Value) -> Value {
+fn request_schema(mut schema: Value, extra: &Value) -> Value {
     for property in schema["properties"].as_object_mut().into_iter().flat_map(Map::values_mut) {
         if property["type"].is_string() {
             property["type"] = json!([property["type"], "null"]);
@@ -103,7 +103,7 @@ fn request_schema(mut schema: Value, more: &Value) -> Value {
             entry.entry("type").and_modify(|kind| *kind = json!([kind, "null"]));
         }
     }
-    merge_fields(schema, more)
+    merge_fields(schema, extra)
 }
 
 /// Adds the other fields of a response to the schema of an update, which may repeat their current values.
@@ -117,23 +117,23 @@ fn with_read_only(mut update: Value, response: &Value) -> Value {
     update
 }
 
-/// The schema of a response with the fields of a type and those of `more`. Additional fields are allowed.
-fn response_schema(schema: Value, more: &Value) -> Value {
-    let mut schema = merge_fields(schema, more);
+/// The schema of a response with the fields of a type and those of `extra`. Additional fields are allowed.
+fn response_schema(schema: Value, extra: &Value) -> Value {
+    let mut schema = merge_fields(schema, extra);
     if let Some(members) = schema.as_object_mut() {
         members.remove("additionalProperties");
     }
     schema
 }
 
-fn merge_fields(mut schema: Value, more: &Value) -> Value {
-    let more = infer_schema(more);
-    if let (Some(properties), Value::Object(added)) = (schema["properties"].as_object_mut(), &more["properties"]) {
+fn merge_fields(mut schema: Value, extra: &Value) -> Value {
+    let extra = infer_schema(extra);
+    if let (Some(properties), Value::Object(added)) = (schema["properties"].as_object_mut(), &extra["properties"]) {
         properties.extend(added.clone());
     }
     if let Some(members) = schema.as_object_mut() {
         members.remove("$schema");
-        members.extend(more.get("required").map(|required| ("required".to_owned(), required.clone())));
+        members.extend(extra.get("required").map(|required| ("required".to_owned(), required.clone())));
     }
     schema
 }
@@ -173,18 +173,18 @@ pub(super) fn named_schemas() -> Value {
         "GroupProfile": with_read_only(group_update, &response::<GroupResponse>()),
         "Group": response_schema(schema_of::<Group>(), &response::<GroupResponse>()),
     });
-    let plain = CollectionInfo::crud_collections().flat_map(|(_, plain)| {
-        let (sent, told) = (
-            request_schema((plain.schema)(), &json!({})),
-            response_schema((plain.schema)(), &response::<PlainEntry>()),
+    let crud = CollectionInfo::crud_collections().flat_map(|(_, crud)| {
+        let (input, output) = (
+            request_schema((crud.schema)(), &json!({})),
+            response_schema((crud.schema)(), &response::<PlainEntry>()),
         );
         [
-            (request_schema_name(plain.noun), with_read_only(sent, &response::<PlainEntry>())),
-            (response_schema_name(plain.noun), told),
+            (request_schema_name(crud.noun), with_read_only(input, &response::<PlainEntry>())),
+            (response_schema_name(crud.noun), output),
         ]
     });
     let Value::Object(schemas) = schemas else { return Value::Null };
-    schemas.into_iter().chain(plain).collect::<Map<_, _>>().into()
+    schemas.into_iter().chain(crud).collect::<Map<_, _>>().into()
 }
 
 /// The name of a CRUD collection's request schema.

@@ -24,6 +24,7 @@ pub(in crate::http) fn conflict_warnings(view: &View) -> Vec<Condition> {
         };
         Condition { name: "edit_conflict".into(), detail }
     };
-    let with = |is_suspended| view.conflicts().filter(move |conflict| conflict.is_suspended == is_suspended);
-    with(true).chain(with(false)).take(MAX_WARNINGS).map(describe).collect()
+    let by_suspension = |is_suspended| view.conflicts().filter(move |conflict| conflict.is_suspended == is_suspended);
+    // Suspended objects come first, so that the limit drops the less urgent warnings.
+    by_suspension(true).chain(by_suspension(false)).take(MAX_WARNINGS).map(describe).collect()
 }

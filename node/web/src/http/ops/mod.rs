@@ -63,7 +63,7 @@ pub(super) fn readiness(app: &App) -> Readiness {
         view.readiness.alarms.iter().chain(&tls_alarms).chain(&app.rechecks.alarms()).map(to_condition).collect();
     alarms.extend(backups::backup_alarm(app).iter().map(to_condition));
     let can_receive =
-        |peer: &_| app.members.other_members().contains(peer) && audit_repair::is_supported(&view, *peer);
+        |peer: &_| app.members.other_members().contains(peer) && audit_repair::replicates_audit_with(&view, *peer);
     alarms.extend(app.audit_backlogs.alarm(can_receive).iter().map(to_condition));
     alarms.extend(conflicts::conflict_alarm(&view).iter().map(to_condition));
     alarms.extend(app.name_alarms.current_alarms(&view).iter().map(to_condition));
@@ -87,24 +87,24 @@ async fn serve_metrics(State(app): State<Arc<App>>) -> Response {
     let stats = tokio::time::timeout(REPORT_TIMEOUT, app.handle.gossip_stats()).await.ok().flatten();
     let (view, health) = (app.handle.view(), readiness(&app));
     let counts = app.counts.get_or_count(&view, app.clock.now().tick);
-    app.meters.set_object_counts(
+    app.metrics.set_object_counts(
         ["users", "clients", "groups"].map(|name| counts.get(name).map_or(0, |count| *count as u64)),
     );
     if let Some(space) = app.storage.room() {
-        app.meters.disk_space(space);
+        app.metrics.set_disk_space(space);
     }
     let acme_expiry = acme_state(&app).and_then(|acme| {
         let (status, expiry) =
             (acme.status().clone(), acme.certificate.load_full().map(|own| own.judged.expires_at()));
-        app.meters.set_acme_metrics(expiry, status.next_order, (status.issued, status.failed));
+        app.metrics.set_acme_metrics(expiry, status.next_order, (status.issued, status.failed));
         expiry
     });
     if let Some(certificate) = served_certificate(&app) {
-        app.meters.set_certificate_expiry(
+        app.metrics.set_certificate_expiry(
             acme_expiry.map_or(certificate.expires_at(), |expiry| expiry.min(certificate.expires_at())),
         );
     }
-    let mut text = app.meters.render(app.handle.load(), &view, health.ready, stats.as_deref());
+    let mut text = app.metrics.render(app.handle.load(), &view, health.ready, stats.as_deref());
     text += &info_metrics(&view, &health);
     ([(CONTENT_TYPE, "text/plain; version=0.0.4")], text).into_response()
 }

@@ -22,15 +22,15 @@ use symbolon_server_base::net::server;
 use symbolon_server_base::ports::BoxFuture;
 use zeroize::Zeroizing;
 
-use crate::http::login::new_password::easy_to_guess;
-use crate::http::login::sign_in::AFTER_SETUP;
+use crate::http::login::new_password::weakness_message;
+use crate::http::login::sign_in::AFTER_SETUP_QUERY;
 use crate::http::login::sign_in_pages::serve_asset;
 use crate::http::middleware::reply::to_json;
 use crate::http::middleware::{error, read};
 use crate::http::pages::problem::message_page;
 use crate::http::pages::response::{reject_form, render, see_other};
 use crate::http::pages::{PageContext, Site};
-use crate::http::{ApiError, catch_panic, date_header, names_one_host};
+use crate::http::{ApiError, catch_panic, date_header, has_valid_host_count};
 use crate::i18n::{SafeHtml, Texts};
 use crate::setup::first_start::{SetupError, SetupForm, SetupState, link};
 
@@ -78,14 +78,14 @@ impl SetupResponder {
         let page = Router::new()
             .route(link::PATH, get(show_form).post(submit_form))
             .route("/ui/assets/{name}", get(serve_asset));
-        let router = page.merge(for_health_checks()).fallback(not_set_up).with_state(state.clone());
+        let router = page.merge(for_health_checks()).fallback(not_set_up_response).with_state(state.clone());
         SetupResponder { router, state }
     }
 
     /// A responder for the monitoring port, which serves only `/livez` and `/readyz`. The setup page requires TLS and
     /// is not served there.
     pub fn for_health_checks(state: Arc<SetupState>) -> SetupResponder {
-        SetupResponder { router: for_health_checks().fallback(not_set_up).with_state(state.clone()), state }
+        SetupResponder { router: for_health_checks().fallback(not_set_up_response).with_state(state.clone()), state }
     }
 }
 
@@ -98,7 +98,7 @@ fn for_health_checks() -> Router<Arc<SetupState>> {
 impl server::Respond for SetupResponder {
     fn answer(self: Arc<Self>, request: hyper::Request<Incoming>) -> BoxFuture<Response<Body>> {
         Box::pin(async move {
-            let mut response = match names_one_host(&request) {
+            let mut response = match has_valid_host_count(&request) {
                 true => catch_panic(Box::pin(server::call_router(self.router.clone(), request))).await,
                 false => {
                     ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()
@@ -112,9 +112,9 @@ impl server::Respond for SetupResponder {
 
 /// Handles the setup link after setup has finished. The user may have kept the link, or have the page open in a
 /// second browser.
-pub(in crate::http) async fn already_set_up(app: PageContext) -> Response {
+pub(in crate::http) async fn already_set_up_response(app: PageContext) -> Response {
     let (site, text) = (app.site(), &app.text.setup);
-    let account = site.at("/ui/account");
+    let account = site.url_for("/ui/account");
     message_page(site, StatusCode::GONE, (text.done(), text.done_lead(account)))
 }
 
@@ -245,12 +245,12 @@ async fn submit_form(
     if form.get("again").is_some_and(|again| again != *password) {
         return show_error(text.differ());
     }
-    let answers = SetupForm { address: issuer.to_owned(), name: name.to_owned(), password, uses_acme };
-    match state.create_node(answers).await {
+    let submission = SetupForm { address: issuer.to_owned(), name: name.to_owned(), password, uses_acme };
+    match state.create_node(submission).await {
         Ok(()) => {
             tracing::info!(by = %peer.ip(), "setup form submitted and node created");
             // The new node answers only on new connections, so this connection is closed.
-            let mut response = see_other(&format!("sign-in?{AFTER_SETUP}"));
+            let mut response = see_other(&format!("sign-in?{AFTER_SETUP_QUERY}"));
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             Ok(response)
         }
@@ -260,7 +260,7 @@ async fn submit_form(
         Err(SetupError::Name(reason)) => show_error(text.wrong_name(&*caller.text.localize_text(&reason))),
         Err(SetupError::Password(weakness)) => {
             let limits = || text.wrong_password(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES);
-            show_error(weakness.and_then(|weakness| easy_to_guess(&caller.text, weakness)).unwrap_or_else(limits))
+            show_error(weakness.and_then(|weakness| weakness_message(&caller.text, weakness)).unwrap_or_else(limits))
         }
         Err(SetupError::AlreadySetUp) => {
             Ok(message_page(caller.site(), StatusCode::GONE, (text.done(), text.done_lead("sign-in"))))
@@ -279,7 +279,7 @@ async fn serve_not_ready() -> Response {
 }
 
 /// Handles all other paths. Status 503 lets a load balancer try another node.
-async fn not_set_up(State(state): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
+async fn not_set_up_response(State(state): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
     let refusal = ApiError::new(503, "not_set_up", NOT_SET_UP_MESSAGE).retryable().into_response();
     if !error::accepts_html(&headers) {
         return refusal;

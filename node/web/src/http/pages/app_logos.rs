@@ -24,7 +24,7 @@ pub(in crate::http) fn routes() -> Routes {
 }
 
 /// The URL of a recipe's bundled logo.
-pub(in crate::http) fn recipe_url(root: &str, name: &str) -> Option<String> {
+pub(in crate::http) fn recipe_logo_url(root: &str, name: &str) -> Option<String> {
     BUNDLED_LOGOS.iter().any(|(known, _)| *known == name).then(|| format!("{root}/ui/assets/recipes/{name}"))
 }
 
@@ -36,12 +36,12 @@ pub(in crate::http) fn logo_url(view: &View, id: &str, external: Option<&str>) -
         let segment: String = url::form_urlencoded::byte_serialize(id.as_bytes()).collect();
         return Some(format!("{root}/ui/assets/apps/{}?{}", segment.replace('+', "%20"), version_query(logo)));
     }
-    let of_recipe = || recipe_url(&root, view.get::<Client>(id)?.recipe.as_ref()?.get("recipe")?);
-    external.map(str::to_owned).or_else(of_recipe)
+    let recipe_logo = || recipe_logo_url(&root, view.get::<Client>(id)?.recipe.as_ref()?.get("recipe")?);
+    external.map(str::to_owned).or_else(recipe_logo)
 }
 
 /// The URL of the logo on the pages of an authorization request.
-pub(in crate::http) fn request_url(view: &View, app: &oauth::App) -> Option<String> {
+pub(in crate::http) fn authorization_logo_url(view: &View, app: &oauth::App) -> Option<String> {
     logo_url(view, &app.id, app.logo_uri.as_deref())
 }
 

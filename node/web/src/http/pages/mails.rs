@@ -81,7 +81,7 @@ impl App {
     /// The address to which a user's links are mailed, if any. Administrators are excluded, because access to the
     /// mail server would otherwise grant access to their accounts. An address that is marked as unverified is never
     /// used, since it may belong to another person.
-    pub(in crate::http) fn address_for_links(&self, user: &str) -> Option<String> {
+    pub(in crate::http) fn link_recipient_email(&self, user: &str) -> Option<String> {
         let view = self.handle.view();
         let Profile { email, email_verified, .. } = view.user(user)?.profile;
         let email = email.as_ref().filter(|email| *email_verified != Some(false) && is_email_address(email))?;
@@ -153,8 +153,8 @@ impl App {
         let name = if matches!(kind, MailKind::ConfirmEmail(_)) { "" } else { &name };
         let content = self.mail_content(&site, name, &user, &zone, kind);
         let text = content.plain_text(&view.config.issuer);
-        let (subject, html) = (content.subject.plain(), content.render().expect("a string takes all text"));
-        let (place, date, id) = (site.name.clone(), self.now(), *self.crypto.bytes::<16>());
+        let (subject, html) = (content.subject.to_plain_text(), content.render().expect("a string takes all text"));
+        let (site_name, date, id) = (site.name.clone(), self.now(), *self.crypto.bytes::<16>());
         let needs_trusted_mail = match kind {
             MailKind::Invitation(link)
             | MailKind::Reset(link)
@@ -162,7 +162,7 @@ impl App {
             | MailKind::ConfirmEmail(link) => link.needs_trusted_mail,
             MailKind::EmailChanged(_) | MailKind::CredentialsChanged(_) | MailKind::Test => false,
         };
-        Message { to: email, place, subject, text, html, date, id, needs_trusted_mail }
+        Message { to: email, place: site_name, subject, text, html, date, id, needs_trusted_mail }
     }
 
     fn mail_content<'a>(
@@ -173,47 +173,51 @@ impl App {
         zone: &Zone,
         kind: &MailKind<'a>,
     ) -> MailContent<'a> {
-        let (text, place) = (&site.text.mail, &site.name);
+        let (text, site_name) = (&site.text.mail, &site.name);
         let until = |link: &MailLink<'_>| text.until(format_in_zone(&site.text, zone, link.until));
         let (subject, lead, link, notes) = match kind {
             MailKind::Invitation(link) => (
-                text.invited(place),
-                text.invited_lead(place, user),
+                text.invited(site_name),
+                text.invited_lead(site_name, user),
                 Some(link),
                 vec![until(link), text.unexpected()],
             ),
             MailKind::Reset(link) => (
-                text.new_password(place),
-                text.reset_lead(user, place),
+                text.new_password(site_name),
+                text.reset_lead(user, site_name),
                 Some(link),
                 vec![until(link), text.unexpected()],
             ),
             MailKind::ForgotPassword(link) => (
-                text.new_password(place),
-                text.forgotten_lead(user, place),
+                text.new_password(site_name),
+                text.forgotten_lead(user, site_name),
                 Some(link),
                 vec![until(link), text.not_you()],
             ),
             MailKind::ConfirmEmail(link) => (
-                text.confirm(place),
-                text.confirm_lead(user, place),
+                text.confirm(site_name),
+                text.confirm_lead(user, site_name),
                 Some(link),
                 vec![text.confirm_until(format_in_zone(&site.text, zone, link.until)), text.unexpected()],
             ),
-            MailKind::EmailChanged(address) => {
-                (text.changed(place), text.changed_lead(user, place, *address), None, vec![text.changed_by_other()])
-            }
+            MailKind::EmailChanged(address) => (
+                text.changed(site_name),
+                text.changed_lead(user, site_name, *address),
+                None,
+                vec![text.changed_by_other()],
+            ),
             MailKind::CredentialsChanged(events) => {
-                let own = &site.text.security_mail;
-                let notes = events.iter().map(|event| describe_event(&site.text, *event)).chain([own.unexpected()]);
+                let security_text = &site.text.security_mail;
+                let notes =
+                    events.iter().map(|event| describe_event(&site.text, *event)).chain([security_text.unexpected()]);
                 (
-                    own.subject(place),
-                    own.lead(user, place, format_in_zone(&site.text, zone, self.now())),
+                    security_text.subject(site_name),
+                    security_text.lead(user, site_name, format_in_zone(&site.text, zone, self.now())),
                     None,
                     notes.collect(),
                 )
             }
-            MailKind::Test => (text.test(place), text.test_lead(place), None, Vec::new()),
+            MailKind::Test => (text.test(site_name), text.test_lead(site_name), None, Vec::new()),
         };
         let colour = self.branding().accent.map_or_else(|| DEFAULT_ACCENT.to_owned(), |accent| accent.on_white());
         let greeting = if name.is_empty() { text.greeting_to_anybody() } else { text.greeting(name) };
@@ -229,9 +233,9 @@ impl App {
 impl MailContent<'_> {
     /// Renders the plain-text alternative to the HTML body.
     fn plain_text(&self, issuer: &str) -> String {
-        let mut paragraphs = vec![self.greeting.plain(), self.lead.plain()];
-        paragraphs.extend(self.button.as_ref().map(|(words, link)| format!("{}:\n{link}", words.plain())));
-        paragraphs.extend(self.notes.iter().map(SafeHtml::plain));
+        let mut paragraphs = vec![self.greeting.to_plain_text(), self.lead.to_plain_text()];
+        paragraphs.extend(self.button.as_ref().map(|(words, link)| format!("{}:\n{link}", words.to_plain_text())));
+        paragraphs.extend(self.notes.iter().map(SafeHtml::to_plain_text));
         let Site { name, host, .. } = self.site;
         paragraphs.push(if name == host { issuer.to_owned() } else { format!("{name}\n{issuer}") });
         paragraphs.join("\n\n") + "\n"

@@ -35,7 +35,7 @@ pub(super) struct PageContext {
     app: Arc<App>,
     pub(super) text: Arc<Texts>,
     /// The languages that the browser accepts.
-    pub(super) accepted: String,
+    pub(super) accept_language: String,
 }
 
 impl Deref for PageContext {
@@ -61,7 +61,7 @@ impl PageContext {
         let pages = PageContext {
             app: app.clone(),
             text: app.branding.languages.negotiate("", accepted),
-            accepted: accepted.into(),
+            accept_language: accepted.into(),
         };
         pages.for_request(address.query().unwrap_or_default())
     }
@@ -70,7 +70,9 @@ impl PageContext {
     pub(super) fn for_request(self, query: &str) -> PageContext {
         let form = query.contains("ui_locales=").then(|| Form::parse(query.as_bytes()).ok()).flatten();
         match form.as_ref().and_then(|form| form.get("ui_locales")) {
-            Some(asked) => PageContext { text: self.branding.languages.negotiate(asked, &self.accepted), ..self },
+            Some(ui_locales) => {
+                PageContext { text: self.branding.languages.negotiate(ui_locales, &self.accept_language), ..self }
+            }
             None => self,
         }
     }
@@ -147,7 +149,7 @@ impl Site {
     }
 
     /// The URL of one of this site's pages, including the issuer's path prefix.
-    pub(super) fn at(&self, path: &str) -> String {
+    pub(super) fn url_for(&self, path: &str) -> String {
         format!("{}{path}", self.root)
     }
 }
@@ -155,7 +157,7 @@ impl Site {
 /// Renders the help contact: as a link if it is an email address or an HTTPS URL, and as plain text otherwise.
 fn help_contact(text: &str) -> SafeHtml<'static> {
     match text.strip_prefix("https://") {
-        Some(place) => SafeHtml::link(text, place.trim_end_matches('/')),
+        Some(label) => SafeHtml::link(text, label.trim_end_matches('/')),
         None if is_email_address(text) => SafeHtml::link(&format!("mailto:{text}"), text),
         None => SafeHtml::escape(text),
     }

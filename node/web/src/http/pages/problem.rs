@@ -7,7 +7,7 @@ use hyper::header::{ALLOW, RETRY_AFTER};
 use symbolon_core::oauth::Authorization;
 
 use crate::http::middleware::error::ErrorContent;
-use crate::http::middleware::origin::FOREIGN_ORIGIN;
+use crate::http::middleware::origin::FOREIGN_ORIGIN_ERROR;
 use crate::http::pages::response::render;
 use crate::http::pages::{PageContext, Site};
 use crate::i18n::SafeHtml;
@@ -31,8 +31,8 @@ pub(in crate::http) fn invalid_request_page(app: &PageContext, answer: &Authoriz
     };
     let text = &app.text.problem;
     let lead = name.as_ref().map_or_else(|| text.broken_link_lead(), |name| text.broken_link_of_app(name));
-    let (site, headline, reader) = (app.site(), text.broken_link(), text.for_makers());
-    let page = ProblemPage { site, headline, lead, reader, problem, received };
+    let (site, headline, audience) = (app.site(), text.broken_link(), text.for_makers());
+    let page = ProblemPage { site, headline, lead, reader: audience, problem, received };
     (StatusCode::BAD_REQUEST, render(&page)).into_response()
 }
 
@@ -43,23 +43,24 @@ pub(in crate::http) fn problem_page(
     headline: SafeHtml<'_>,
     lead: SafeHtml<'_>,
 ) -> Response {
-    let (site, reader) = (app.site(), app.text.problem.for_operators());
-    (status, render(&ProblemPage { site, headline, lead, reader, problem: "", received: "" })).into_response()
+    let (site, audience) = (app.site(), app.text.problem.for_operators());
+    (status, render(&ProblemPage { site, headline, lead, reader: audience, problem: "", received: "" }))
+        .into_response()
 }
 
-pub(in crate::http) fn unavailable_page(app: &PageContext, why: &str) -> Response {
-    try_later_page(app, app.text.problem.not_now_lead(), why)
+pub(in crate::http) fn unavailable_page(app: &PageContext, detail: &str) -> Response {
+    try_later_page(app, app.text.problem.not_now_lead(), detail)
 }
 
-/// The page that asks the user to try again later. It shows `why` as a detail for operators.
-pub(in crate::http) fn try_later_page(app: &PageContext, lead: SafeHtml<'_>, why: &str) -> Response {
+/// The page that asks the user to try again later. It shows `detail` as a detail for operators.
+pub(in crate::http) fn try_later_page(app: &PageContext, lead: SafeHtml<'_>, detail: &str) -> Response {
     let (site, text) = (app.site(), &app.text.problem);
     let page = ProblemPage {
         site,
         headline: text.not_now(),
         lead,
         reader: text.for_operators(),
-        problem: why,
+        problem: detail,
         received: "",
     };
     (StatusCode::SERVICE_UNAVAILABLE, render(&page)).into_response()
@@ -79,8 +80,8 @@ pub(in crate::http) fn message_page(
 /// cookie, which would cause a sign-in loop.
 pub(in crate::http) fn https_required_page(app: &PageContext, query: &str) -> Response {
     let (site, text) = (app.site(), &app.text.problem);
-    let there = format!("{}/ui/sign-in?{query}", app.handle.view().config.issuer);
-    let (headline, lead) = (text.elsewhere(), text.elsewhere_lead(there, &app.origin));
+    let https_url = format!("{}/ui/sign-in?{query}", app.handle.view().config.issuer);
+    let (headline, lead) = (text.elsewhere(), text.elsewhere_lead(https_url, &app.origin));
     let page = ProblemPage { site, headline, lead, reader: text.for_operators(), problem: "", received: "" };
     (StatusCode::BAD_REQUEST, render(&page)).into_response()
 }
@@ -88,13 +89,13 @@ pub(in crate::http) fn https_required_page(app: &PageContext, query: &str) -> Re
 /// The HTML page that a browser receives instead of a JSON error.
 pub(in crate::http) fn error_as_page(error: &Response, content: &ErrorContent, app: &PageContext) -> Response {
     let (site, text) = (app.site(), &app.text.problem);
-    let account = site.at("/ui/account");
+    let account = site.url_for("/ui/account");
     let (headline, lead, problem) = match (error.status(), content.error) {
         (StatusCode::NOT_FOUND, "not_found") => (text.no_page(), text.no_page_lead(account), ""),
         (StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS, _) => {
             (text.not_now(), text.not_now_lead(), &*content.message)
         }
-        (_, FOREIGN_ORIGIN) => (text.foreign_form(), text.foreign_form_lead(), &*content.message),
+        (_, FOREIGN_ORIGIN_ERROR) => (text.foreign_form(), text.foreign_form_lead(), &*content.message),
         _ => (text.failed(), text.failed_lead(account), &*content.message),
     };
     let page = ProblemPage { site, headline, lead, reader: text.for_operators(), problem, received: "" };

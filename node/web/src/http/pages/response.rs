@@ -14,9 +14,9 @@ use symbolon_server_base::formats::urls::csp_origin;
 
 use crate::http::ApiError;
 
-/// A page that loads nothing from elsewhere, and whose forms go nowhere else.
+/// Renders a page whose Content Security Policy allows only same-origin resources and form targets.
 pub(in crate::http) fn render(page: &impl Template) -> Response {
-    render_with(page, "'self'")
+    render_with_form_action(page, "'self'")
 }
 
 /// Renders a form again with its errors, with status 400.
@@ -24,8 +24,8 @@ pub(in crate::http) fn reject_form(page: &impl Template) -> Response {
     (StatusCode::BAD_REQUEST, render_form_result(page)).into_response()
 }
 
-/// A page that answers a form, and holds no secret. The browser keeps it: else the back button would lead to a warning of the browser's own
-/// that the form must be sent once more.
+/// Renders the response to a form, which must contain no secrets. The browser may cache it, because the back button
+/// would otherwise prompt the user to resubmit the form.
 pub(in crate::http) fn render_form_result(page: &impl Template) -> Response {
     let mut response = render(page);
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("private, no-cache"));
@@ -52,19 +52,19 @@ pub(in crate::http) fn render_with_logos<'a>(
     response
 }
 
-/// Renders a page whose forms may be submitted to `forms_to`.
-pub(in crate::http) fn render_with(page: &impl Template, forms_to: &str) -> Response {
-    page_response(page.render(), forms_to)
+/// Renders a page whose forms may be submitted to `form_action`.
+pub(in crate::http) fn render_with_form_action(page: &impl Template, form_action: &str) -> Response {
+    page_response(page.render(), form_action)
 }
 
-/// The part of [`render_with`] that is compiled once for all pages.
-fn page_response(html: askama::Result<String>, forms_to: &str) -> Response {
+/// The part of [`render_with_form_action`] that is compiled once for all pages.
+fn page_response(html: askama::Result<String>, form_action: &str) -> Response {
     let Ok(html) = html else {
         return ApiError::new(500, "internal", "the page could not be rendered").into_response();
     };
     let policy = format!(
         "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; \
-         form-action {forms_to}; \
+         form-action {form_action}; \
          base-uri 'none'; frame-ancestors 'none'"
     );
     let policy = HeaderValue::try_from(policy).expect("it is made of visible characters");

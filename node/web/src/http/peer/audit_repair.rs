@@ -1,5 +1,5 @@
-//! Sends peers the audit entries that gossip did not deliver, hands the log over, and deletes expired entries. See
-//! `docs/internals/audit-replication.md`.
+//! Maintains the replicated audit log: sends peers the entries that gossip did not deliver, transfers this node's log
+//! to a peer before it leaves the cluster, and deletes expired entries. See `docs/internals/audit-replication.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use symbolon_core::crdt::NodeId;
 use symbolon_core::gossip::audit_repair::{
-    AuditRepair, EXPIRY_INTERVAL, KeyRange, MAX_RANGES, RANGE_KEYS, advance_expiry_clock, deletable_before,
-    is_supported,
+    AuditRepair, EXPIRY_INTERVAL, KeyRange, MAX_KEYS_PER_RANGE, MAX_RANGES, advance_expiry_clock, deletable_before,
+    replicates_audit_with,
 };
 use symbolon_core::request::Actor;
 use symbolon_core::state::Capability;
@@ -33,7 +33,7 @@ const COMPRESSED_QUERY_BYTES: usize = 64 << 10;
 /// A smaller query is not worth compressing.
 const MIN_COMPRESSED_BYTES: usize = 4 << 10;
 /// How long one request to leave works on the handover.
-const HANDOVER_STEP: Duration = Duration::from_secs(5);
+const HANDOVER_TIME_SLICE: Duration = Duration::from_secs(5);
 
 /// The peers whose logs differ from this node's by more than the latest entries.
 #[derive(Default)]
@@ -100,12 +100,12 @@ async fn run_repair_loop(app: Arc<App>, peer: NodeId) {
     let mut repair = AuditRepair::default();
     loop {
         sleep(POLL_INTERVAL).await;
-        if !repair.is_due(&app.handle.view(), peer, app.clock.now().tick) {
+        if !repair.poll_comparison_due(&app.handle.view(), peer, app.clock.now().tick) {
             continue;
         }
         let row = repair.last_row.unwrap_or(i64::MAX);
         let attempt = async {
-            repair.record_added(app.with_audit_log(move |log| log.added_after(row)).await?);
+            repair.record_added_rows(app.with_audit_log(move |log| log.added_after(row)).await?);
             send_missing(&app, peer, &mut repair.position).await
         };
         if let Err(problem) = attempt.await {
@@ -120,21 +120,22 @@ fn accepts_compression(app: &App, peer: NodeId) -> bool {
 }
 
 async fn send(app: &App, peer: NodeId, request: RepairRequest) -> Result<Vec<KeyRange>, String> {
-    let question = serde_json::to_vec(&request).map_err(|problem| problem.to_string())?;
-    let (kind, question) = match question.len() >= MIN_COMPRESSED_BYTES && accepts_compression(app, peer) {
-        true => (COMPRESSED_KIND, compress(&question)),
-        false => (KIND, question),
+    let query = serde_json::to_vec(&request).map_err(|problem| problem.to_string())?;
+    let (kind, query) = match query.len() >= MIN_COMPRESSED_BYTES && accepts_compression(app, peer) {
+        true => (COMPRESSED_KIND, compress(&query)),
+        false => (KIND, query),
     };
-    let answer = app.members.send_query(peer, kind, &question).await.map_err(|silence| silence.to_string())?;
+    let answer = app.members.send_query(peer, kind, &query).await.map_err(|error| error.to_string())?;
     serde_json::from_slice(&answer).map_err(|problem| problem.to_string())
 }
 
 /// Sends the entries after `position` that the peer lacks. `position` records the progress, and is `None` at the end.
 async fn send_missing(app: &App, peer: NodeId, position: &mut Option<AuditKey>) -> Result<(), String> {
     while let Some(mut after) = *position {
-        let keys = app.with_audit_log(move |log| log.keys(after, AuditKey::MAX, MAX_RANGES * RANGE_KEYS)).await?;
+        let keys =
+            app.with_audit_log(move |log| log.keys(after, AuditKey::MAX, MAX_RANGES * MAX_KEYS_PER_RANGE)).await?;
         let next_range = |keys: &[AuditKey]| KeyRange::new(after, keys).inspect(|range| after = range.last);
-        let ranges = Vec::from_iter(keys.chunks(RANGE_KEYS).filter_map(next_range));
+        let ranges = Vec::from_iter(keys.chunks(MAX_KEYS_PER_RANGE).filter_map(next_range));
         if !ranges.is_empty() {
             let differing = send(app, peer, RepairRequest { ranges, entries: Vec::new() }).await?;
             app.audit_backlogs.record_differences(peer, differing.len());
@@ -149,7 +150,7 @@ async fn send_missing(app: &App, peer: NodeId, position: &mut Option<AuditKey>) 
                 }
             }
         }
-        *position = (keys.len() == MAX_RANGES * RANGE_KEYS).then_some(after);
+        *position = (keys.len() == MAX_RANGES * MAX_KEYS_PER_RANGE).then_some(after);
     }
     app.audit_backlogs.clear(peer);
     Ok(())
@@ -164,9 +165,9 @@ async fn send_entries(app: &App, peer: NodeId, keys: Vec<AuditKey>) -> Result<Op
     let read = move |log: &dyn AuditLog| {
         let (mut entries, mut bytes, mut reached) = (Vec::new(), 0, None);
         for key in keys {
-            let line = log.entry(key)?.filter(|line| line.len() < 2 * MAX_ENTRY_BYTES).unwrap_or_default();
-            (bytes, reached) = (bytes + line.len(), Some(key));
-            entries.extend(String::from_utf8(line).map(|line| (key.0, line)));
+            let entry = log.entry(key)?.filter(|entry| entry.len() < 2 * MAX_ENTRY_BYTES).unwrap_or_default();
+            (bytes, reached) = (bytes + entry.len(), Some(key));
+            entries.extend(String::from_utf8(entry).map(|entry| (key.0, entry)));
             if bytes > max_bytes {
                 break;
             }
@@ -183,7 +184,7 @@ async fn send_entries(app: &App, peer: NodeId, keys: Vec<AuditKey>) -> Result<Op
 pub(in crate::http) struct HandoverProgress {
     peer: Option<NodeId>,
     /// The time of the latest request. An abandoned handover starts again.
-    continued: Tick,
+    continued_at: Tick,
     /// The last local row that was made replicated.
     row: i64,
     position: Option<AuditKey>,
@@ -196,12 +197,13 @@ impl App {
     pub(in crate::http) async fn hand_over_audit_log(&self, actor: &Actor) -> &'static str {
         let Ok(mut progress) = self.handover.try_lock() else { return "in_progress" };
         let (peer, now) = (self.choose_recipient().await, self.clock.now().tick);
-        if peer != progress.peer || now.since(progress.continued) > 4 * HANDOVER_STEP {
+        if peer != progress.peer || now.since(progress.continued_at) > 4 * HANDOVER_TIME_SLICE {
             *progress = HandoverProgress { peer, ..HandoverProgress::default() };
         }
-        progress.continued = now;
+        progress.continued_at = now;
         let before = *progress;
-        let state = match timeout(HANDOVER_STEP, continue_handover(self, actor, &mut progress)).await {
+        let state = match timeout(HANDOVER_TIME_SLICE, continue_handover(self, actor, &mut progress)).await {
+            // The step timed out but made progress, so the next request continues from there.
             Err(_) if *progress != before => return "in_progress",
             Ok(Ok(())) => "complete",
             // The peer has just responded, so the failure may be transient.
@@ -214,7 +216,7 @@ impl App {
 
     async fn choose_recipient(&self) -> Option<NodeId> {
         let (mut peers, stats) = (self.members.other_members(), self.handle.gossip_stats().await.unwrap_or_default());
-        peers.retain(|peer| is_supported(&self.handle.view(), *peer));
+        peers.retain(|peer| replicates_audit_with(&self.handle.view(), *peer));
         peers.sort_by_key(|peer| stats.peers.get(peer).map(|it| it.failures));
         // Together with a step, these timeouts stay below that of the CLI.
         for (peer, limit) in peers.into_iter().zip([3 * POLL_INTERVAL, POLL_INTERVAL]) {

@@ -19,7 +19,7 @@ use symbolon_core::gossip::{PeerStats, Stats};
 use symbolon_core::request::Unavailable;
 use symbolon_core::state::{NodeRecord, View};
 use symbolon_server_base::callers::client_network;
-use symbolon_server_base::cluster::peer_http::{FRAME_HEADER, FRAME_TYPE};
+use symbolon_server_base::cluster::peer_http::{FRAME_CONTENT_TYPE, FRAME_HEADER};
 use symbolon_server_base::runtime::handle::ReplyError;
 
 use super::uploads::busy_error;
@@ -48,8 +48,12 @@ async fn handle_sync(
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    if !read::has_content_type(request.headers(), FRAME_TYPE) {
-        return Err(ApiError::new(415, "unsupported_media_type", format!("Content-Type must be {FRAME_TYPE}")));
+    if !read::has_content_type(request.headers(), FRAME_CONTENT_TYPE) {
+        return Err(ApiError::new(
+            415,
+            "unsupported_media_type",
+            format!("Content-Type must be {FRAME_CONTENT_TYPE}"),
+        ));
     }
     let mut received = app.uploads.receive_frame(peer.ip(), request.into_body()).await?;
     exchange_frame(&app, std::mem::take(&mut received.frame)).await
@@ -68,7 +72,7 @@ async fn exchange_frame(app: &App, frame: Vec<u8>) -> Result<Response, ApiError>
     match answer {
         Ok(frame) => {
             let mut response = frame.into_response();
-            response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(FRAME_TYPE));
+            response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(FRAME_CONTENT_TYPE));
             Ok(response)
         }
         Err(ReplyError::Rejected(reject)) => Err(reject.into()),
@@ -114,7 +118,9 @@ async fn serve_statistics(
 ) -> Result<Response, ApiError> {
     let peer = peer.ip().to_string();
     let is_admin = admin::bootstrap_session(&app, &headers).is_some()
-        || session::open(&app, &headers, peer).await.is_ok_and(|session| app.handle.view().is_admin(&session.user));
+        || session::from_cookie(&app, &headers, peer)
+            .await
+            .is_ok_and(|session| app.handle.view().is_admin(&session.user));
     let stats = app.handle.gossip_stats().await.ok_or(Unavailable::Busy)?;
     let view = app.handle.view();
     let details = is_admin.then(|| {

@@ -49,9 +49,9 @@ async fn handle_join(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
-    Json(joining): Json<JoinRequest>,
+    Json(join_request): Json<JoinRequest>,
 ) -> Result<axum::Json<Value>, ApiError> {
-    if !app.joining.try_acquire(client_network(peer.ip()), REFILL_MS, app.clock.now().tick) {
+    if !app.join_limiter.try_acquire(client_network(peer.ip()), REFILL_MS, app.clock.now().tick) {
         return Err(ApiError::new(
             429,
             "too_many_requests",
@@ -59,36 +59,36 @@ async fn handle_join(
         )
         .retryable());
     }
-    check_secret(&app, &joining.node, &headers, "/api/gossip/join")?;
-    let (csr, node) = (joining.node.certificate.clone(), peer_info(joining.node)?);
+    check_link_secret(&app, &join_request.node, &headers, "/api/gossip/join")?;
+    let (csr, node) = (join_request.node.certificate.clone(), peer_info(join_request.node)?);
     let info = node.clone();
     let question = Join {
         node,
-        invitation: decode_field("invitation", &joining.invitation)?,
-        by_invitation: decode_field("by_invitation", &joining.by_invitation)?,
-        by_newcomer: decode_field("by_newcomer", &joining.by_newcomer)?,
+        invitation: decode_field("invitation", &join_request.invitation)?,
+        by_invitation: decode_field("by_invitation", &join_request.by_invitation)?,
+        by_newcomer: decode_field("by_newcomer", &join_request.by_newcomer)?,
     };
-    let (newcomer, subject) = (question.node.node, question.subject());
+    let (new_node, subject) = (question.node.node, question.subject());
     let actor = Actor::Anonymous(peer.ip().to_string());
     let (answer, _) = app.execute(actor.clone(), question, None).await?;
     if let Err(refusal) = &answer {
-        app.note_error(&actor, Join::NAME, subject.clone(), &refusal.message());
+        app.audit_refusal_message(&actor, Join::NAME, subject.clone(), &refusal.message());
     }
     answer?;
     let payload = join_response(&app, &info, csr.as_ref());
-    let signature = URL_SAFE_NO_PAD.encode(app.signer.sign(&welcome_message(newcomer, &payload)));
+    let signature = URL_SAFE_NO_PAD.encode(app.signer.sign(&welcome_message(new_node, &payload)));
     Ok(axum::Json(json!({ "welcome": payload, "signature": signature })))
 }
 
 /// Rejects a new node that requires the link secret if the response will not prove that secret. The node would
 /// discard the response, leaving the cluster with a member that never serves.
-pub(in crate::http) fn check_secret(
+pub(in crate::http) fn check_link_secret(
     app: &App,
-    newcomer: &Peer,
+    new_node: &Peer,
     headers: &HeaderMap,
     path: &str,
 ) -> Result<(), ApiError> {
-    if !newcomer.requires_secret || proves_secret(app, headers, path) {
+    if !new_node.requires_secret || proves_link_secret(app, headers, path) {
         return Ok(());
     }
     let problem = "link.secret_file: the joining node requires a link secret that this node does not have: use the \
@@ -98,7 +98,7 @@ pub(in crate::http) fn check_secret(
 }
 
 /// Whether a request proves the link secret, in which case the response proves it too.
-pub(in crate::http) fn proves_secret(app: &App, headers: &HeaderMap, path: &str) -> bool {
+pub(in crate::http) fn proves_link_secret(app: &App, headers: &HeaderMap, path: &str) -> bool {
     let proof = secret::decode_header(headers, SECRET_HEADER);
     let target = RequestTarget { to: secret::recipient_id(app, path), path };
     let is_proven = |links: &Links| matches!(links.verify_request(target, proof.as_deref()), Ok(Some(_)));
@@ -141,10 +141,10 @@ fn issue_certificate(app: &App, newcomer: &PeerInfo, csr: &SignedCertificateRequ
 /// Builds the response to a new node: the cluster, its members and an optional certificate. It is returned as a
 /// string because the signature covers its exact bytes.
 pub(in crate::http) fn join_response(app: &App, info: &PeerInfo, csr: Option<&SignedCertificateRequest>) -> String {
-    let newcomer = info.node;
+    let new_node = info.node;
     let view = app.handle.view();
     let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
-    let members = view.nodes.values().filter(|record| view.roster.is_member(record.node) && record.node != newcomer);
+    let members = view.nodes.values().filter(|record| view.roster.is_member(record.node) && record.node != new_node);
     json!({
         "cluster": view.config.cluster,
         "issuer": view.config.issuer,

@@ -48,7 +48,7 @@ async fn register_node(
              gossip.kerberos_realm";
         return Err(ApiError::new(404, "off", message));
     };
-    if !app.joining.try_acquire(client_network(peer.ip()), join::REFILL_MS, app.clock.now().tick) {
+    if !app.join_limiter.try_acquire(client_network(peer.ip()), join::REFILL_MS, app.clock.now().tick) {
         return Err(ApiError::new(
             429,
             "too_many_requests",
@@ -62,7 +62,7 @@ async fn register_node(
         return Ok(negotiate_challenge("a Kerberos ticket is required"));
     };
     let Json(registration) = registration?;
-    join::check_secret(&app, &registration.node, &headers, "/api/gossip/register-kem")?;
+    join::check_link_secret(&app, &registration.node, &headers, "/api/gossip/register-kem")?;
     let by_newcomer = join::decode_field("by_newcomer", &registration.by_newcomer)?;
     let (csr, node) = (registration.node.certificate.clone(), peer_info(registration.node)?);
     let actor = Actor::Anonymous(peer.ip().to_string());
@@ -75,7 +75,7 @@ async fn register_node(
             ));
         }
     };
-    let (newcomer, info) = (node.node, node.clone());
+    let (new_node, info) = (node.node, node.clone());
     let question = JoinByHost { node, principal, by_newcomer };
     let subject = question.subject();
     if let Err(fault) = app.execute(actor.clone(), question, None).await?.0 {
@@ -83,7 +83,7 @@ async fn register_node(
         return Err(fault.into());
     }
     let payload = join::join_response(&app, &info, csr.as_ref());
-    let signature = sign(&welcome_message(newcomer, &payload)).map_err(|problem| {
+    let signature = sign(&welcome_message(new_node, &payload)).map_err(|problem| {
         ApiError::new(503, "unavailable", format!("cannot sign the response with Kerberos: {problem}")).retryable()
     })?;
     let body = json!({ "welcome": payload, "signature": URL_SAFE_NO_PAD.encode(signature) });

@@ -41,7 +41,7 @@ async fn invite_pod(
             "joining as a pod is disabled: set kubernetes.account to the pods' service account",
         ));
     };
-    if !app.joining.try_acquire(client_network(peer.ip()), join::REFILL_MS, app.clock.now().tick) {
+    if !app.join_limiter.try_acquire(client_network(peer.ip()), join::REFILL_MS, app.clock.now().tick) {
         return Err(ApiError::new(
             429,
             "too_many_requests",
@@ -50,7 +50,7 @@ async fn invite_pod(
         .retryable());
     }
     // The link secret is also required, so that an intercepted token is useless by itself.
-    if !join::proves_secret(&app, &headers, "/api/gossip/pod") {
+    if !join::proves_link_secret(&app, &headers, "/api/gossip/pod") {
         let problem = "joining as a pod requires the link secret: configure the same link.secret_file on all pods";
         return Err(ApiError::new(403, "not_admitted", problem));
     }

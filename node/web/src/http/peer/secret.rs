@@ -22,12 +22,13 @@ use crate::http::{ApiError, App};
 
 /// The path at which new nodes with an invitation ask to join.
 const JOIN_PATH: &str = "/api/gossip/join";
-/// Where new nodes with a Kerberos ticket ask to join. They know only the host name of this node, and the ticket is made for that.
+/// The path at which new nodes join with a Kerberos ticket. They know only this node's host name, for which the
+/// ticket is issued.
 const KERBEROS_JOIN_PATH: &str = "/api/gossip/register-kem";
 /// Where Kubernetes pods ask for an invitation. They know only the host name of this node, too.
 const POD_PATH: &str = "/api/gossip/pod";
 /// Where peers ask for the current wrapping key, with a frame in a header.
-const WRAPPING_KEY: &str = "/api/gossip/wrapping-key";
+const WRAPPING_KEY_PATH: &str = "/api/gossip/wrapping-key";
 
 /// Admits requests that prove the link secret, or all requests if none is required. The response proves the secret
 /// too.
@@ -52,7 +53,7 @@ pub(in crate::http) async fn require_link_secret(
     let digest = admitted.digest();
     // The proof covers the hash of the content. A request for a wrapping key has its content in a header, and its body is never read. For all other
     // requests the content is the body, whatever headers they have.
-    let request = if path == WRAPPING_KEY {
+    let request = if path == WRAPPING_KEY_PATH {
         let frame = decode_header(request.headers(), FRAME_HEADER).unwrap_or_default();
         if Sha256::digest(&frame)[..] != digest {
             return Err(Reject::Mismatched.into());

@@ -77,7 +77,7 @@ impl UploadTracker {
                 part = tokio::time::timeout_at(deadline, body.frame()) => part.map_err(|_| BodyError::TooSlow)?,
             };
             let Some(part) = part else { break };
-            let Ok(bytes) = part.map_err(|_| BodyError::Broken)?.into_data() else {
+            let Ok(bytes) = part.map_err(|_| BodyError::ReadFailed)?.into_data() else {
                 continue; // Trailers say nothing here.
             };
             if frame.len() + bytes.len() > MAX_FRAME_BYTES {
@@ -106,8 +106,8 @@ impl UploadTracker {
         UploadGuard { uploads: self, number }
     }
 
-    fn with_lock<T>(&self, act: impl FnOnce(&mut OpenUploads) -> T) -> T {
-        act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    fn with_lock<T>(&self, action: impl FnOnce(&mut OpenUploads) -> T) -> T {
+        action(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
@@ -115,10 +115,10 @@ impl OpenUploads {
     /// Charges an upload for more bytes. Returns false if it was ended, or if there is no memory for it.
     fn reserve_bytes(&mut self, number: u64, bytes: usize) -> bool {
         while self.bytes + bytes > MAX_BUFFERED_BYTES {
-            let Some(first) = self.eviction_candidate().filter(|first| *first != number) else {
+            let Some(oldest) = self.eviction_candidate().filter(|oldest| *oldest != number) else {
                 return false;
             };
-            if let Some(abort) = self.release_upload(first) {
+            if let Some(abort) = self.release_upload(oldest) {
                 abort.notify_one();
             }
         }
@@ -134,14 +134,14 @@ impl OpenUploads {
     fn eviction_candidate(&self) -> Option<u64> {
         let mut addresses: BTreeMap<IpAddr, (usize, Option<u64>)> = BTreeMap::new();
         for (number, upload) in &self.uploads {
-            let (bytes, first) = addresses.entry(upload.address).or_default();
+            let (bytes, oldest) = addresses.entry(upload.address).or_default();
             *bytes += upload.bytes;
             if upload.abort.is_some() && upload.bytes > 0 {
-                first.get_or_insert(*number);
+                oldest.get_or_insert(*number);
             }
         }
-        let unfinished = addresses.into_values().filter_map(|(bytes, first)| Some((bytes, first?)));
-        unfinished.max_by_key(|(bytes, _)| *bytes).map(|(_, first)| first)
+        let unfinished = addresses.into_values().filter_map(|(bytes, oldest)| Some((bytes, oldest?)));
+        unfinished.max_by_key(|(bytes, _)| *bytes).map(|(_, oldest)| oldest)
     }
 
     fn release_upload(&mut self, number: u64) -> Option<Arc<Notify>> {

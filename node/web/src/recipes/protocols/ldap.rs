@@ -1,7 +1,7 @@
 //! Builds the client profile of an LDAP app, and the connection settings to enter in that app.
 
 use serde_json::{Map, Value};
-use symbolon_core::apps::ldap::{AppNames, TreePosition};
+use symbolon_core::apps::ldap::{DnBuilder, TreePosition};
 
 use super::{ConnectedApp, NewApp, ProtocolSetup, SettingsFormat};
 use crate::recipes::FilledSetting;
@@ -12,8 +12,8 @@ const CA_FILE: &str = "/etc/ssl/symbolon-ca.pem";
 /// Where Debian and Alpine keep the public CAs. OpenLDAP's library trusts none unless it is given a file.
 const SYSTEM_CA_FILE: &str = "/etc/ssl/certs/ca-certificates.crt";
 /// The stand-in for the URLs while no node serves LDAP.
-const NO_URL: &str = "ldaps://NODE:6636";
-const NO_LISTENER: &str = "No node serves LDAP yet. Set ldap.listen on each node and restart it.";
+const URL_PLACEHOLDER: &str = "ldaps://NODE:6636";
+const NO_LISTENER_NOTE: &str = "No node serves LDAP yet. Set ldap.listen on each node and restart it.";
 const USER_FILTER: &str = "(objectClass=inetOrgPerson)";
 const GROUP_FILTER: &str = "(objectClass=groupOfNames)";
 
@@ -57,12 +57,12 @@ impl ProtocolSetup for LdapSetup {
     }
 
     fn prerequisite(&self, connection: &ConnectedApp<'_>) -> Option<&'static str> {
-        server_urls(connection).is_empty().then_some(NO_LISTENER)
+        server_urls(connection).is_empty().then_some(NO_LISTENER_NOTE)
     }
 
     fn notes(&self, connection: &ConnectedApp<'_>, format: &str) -> Vec<String> {
         let notes = [
-            (server_urls(connection).is_empty(), NO_LISTENER),
+            (server_urls(connection).is_empty(), NO_LISTENER_NOTE),
             (format == "dovecot", "These files are for Dovecot 2.3. For later versions, use the format dovecot-2.4."),
             (true, "Users with a second factor must create an app password on their account page."),
             (
@@ -78,8 +78,8 @@ fn server_urls<'a>(connection: &ConnectedApp<'a>) -> Vec<&'a str> {
     connection.facts.get("urls").map(|urls| urls.split_whitespace().collect()).unwrap_or_default()
 }
 
-fn file_setting(place: &str, syntax: Syntax, text: String) -> FilledSetting {
-    FilledSetting { place: place.to_owned(), syntax, text, fields: Vec::new() }
+fn file_setting(location: &str, syntax: Syntax, text: String) -> FilledSetting {
+    FilledSetting { place: location.to_owned(), syntax, text, fields: Vec::new() }
 }
 
 fn shell_quote(word: &str) -> String {
@@ -95,7 +95,7 @@ struct LdapParameters<'a> {
     /// At least one URL. All have the same scheme, because apps have one TLS setting for all servers.
     urls: Vec<&'a str>,
     uses_starttls: bool,
-    names: AppNames,
+    names: DnBuilder,
     secret: &'a str,
     ca_file: &'static str,
 }
@@ -106,16 +106,19 @@ impl<'a> LdapParameters<'a> {
             server_urls(connection).into_iter().partition(|url| url.starts_with("ldaps:"));
         let uses_starttls = implicit.is_empty() && !starttls.is_empty();
         LdapParameters {
-            urls: [implicit, starttls].into_iter().find(|urls| !urls.is_empty()).unwrap_or_else(|| vec![NO_URL]),
+            urls: [implicit, starttls]
+                .into_iter()
+                .find(|urls| !urls.is_empty())
+                .unwrap_or_else(|| vec![URL_PLACEHOLDER]),
             uses_starttls,
-            names: AppNames::for_app(connection.id),
+            names: DnBuilder::for_app(connection.id),
             secret: connection.secret,
             ca_file: if connection.ca.is_some() { CA_FILE } else { SYSTEM_CA_FILE },
         }
     }
 
     fn generic_settings(&self) -> FilledSetting {
-        let dn = |place| self.names.dn(&place);
+        let dn = |location| self.names.dn(&location);
         let fields = [
             ("Server URLs", self.urls.join(" ")),
             ("TLS", if self.uses_starttls { "StartTLS" } else { "LDAPS" }.to_owned()),

@@ -47,8 +47,12 @@ impl ProtocolSetup for McpSetup {
             ("Client ID", "MCP_CLIENT_ID", id.to_owned()),
             ("Client secret", "MCP_CLIENT_SECRET", secret.to_owned()),
         ];
-        let setting =
-            |place: &str, syntax, text| FilledSetting { place: place.to_owned(), syntax, text, fields: Vec::new() };
+        let setting = |location: &str, syntax, text| FilledSetting {
+            place: location.to_owned(),
+            syntax,
+            text,
+            fields: Vec::new(),
+        };
         let server = if format == "env" {
             let lines = values.map(|(_, name, value)| format!("{name}='{}'\n", value.replace('\'', r"'\''")));
             setting(".env", Syntax::Sh, lines.concat())

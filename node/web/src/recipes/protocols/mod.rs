@@ -157,7 +157,7 @@ impl<'a> ConnectedApp<'a> {
 ///
 /// # Errors
 /// A message that lists the available formats.
-pub fn format_named(setup: &dyn ProtocolSetup, name: &str) -> Result<&'static str, String> {
+pub fn find_format(setup: &dyn ProtocolSetup, name: &str) -> Result<&'static str, String> {
     let names = || setup.formats().iter().map(|format| format.name);
     names().find(|known| known.eq_ignore_ascii_case(name)).ok_or_else(|| {
         let known = Vec::from_iter(names()).join(", ");
@@ -179,6 +179,6 @@ pub fn setup_for(protocol: AppProtocol) -> Option<&'static dyn ProtocolSetup> {
 // Released names.
 #[doc(hidden)]
 pub use self::{
-    ConnectedApp as Connection, SettingsFormat as Format, normalize_address as address,
+    ConnectedApp as Connection, SettingsFormat as Format, find_format as format_named, normalize_address as address,
     protocol_from_fields as selected_by, setup_for as setup,
 };

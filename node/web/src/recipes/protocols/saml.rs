@@ -13,9 +13,9 @@ use crate::saml::parse_metadata;
 
 const MELLON_TEMPLATE: &str = include_str!("../../../templates/saml/mellon.conf");
 const MELLON_KEY: &str = include_str!("../../../templates/saml/mellon-key.txt");
-const PYSAML2: &str = include_str!("../../../templates/saml/pysaml2.txt");
+const PYSAML2_TEMPLATE: &str = include_str!("../../../templates/saml/pysaml2.txt");
 /// The end of the assertion consumer service URL of `mod_auth_mellon`.
-const MELLON_ACS: &str = "/postResponse";
+const MELLON_ACS_SUFFIX: &str = "/postResponse";
 
 pub(super) struct SamlSetup;
 
@@ -103,8 +103,8 @@ impl ProtocolSetup for SamlSetup {
     }
 }
 
-fn file_setting(place: &str, syntax: Syntax, text: String) -> FilledSetting {
-    FilledSetting { place: place.to_owned(), syntax, text, fields: Vec::new() }
+fn file_setting(location: &str, syntax: Syntax, text: String) -> FilledSetting {
+    FilledSetting { place: location.to_owned(), syntax, text, fields: Vec::new() }
 }
 
 /// Replaces each `<<name>>` with its value as a quoted string, which both Python and Apache read.
@@ -123,8 +123,8 @@ impl SamlParameters<'_> {
         self.connection.facts.get(name).map(String::as_str)
     }
 
-    fn metadata_file(&self, place: &str) -> FilledSetting {
-        file_setting(place, Syntax::Text, format!("{}\n", self.connection_value("metadata").unwrap_or_default()))
+    fn metadata_file(&self, location: &str) -> FilledSetting {
+        file_setting(location, Syntax::Text, format!("{}\n", self.connection_value("metadata").unwrap_or_default()))
     }
 
     fn recipe_settings(&self, recipe: &Recipe) -> Result<Vec<FilledSetting>, String> {
@@ -186,14 +186,14 @@ impl SamlParameters<'_> {
     fn pysaml2_settings(&self) -> Vec<FilledSetting> {
         let values = [("entity_id", self.entity_id), ("acs_url", self.acs_url), ("format", self.name_id_format)];
         vec![
-            file_setting("sp_config.py", Syntax::Python, fill_template(PYSAML2, &values)),
+            file_setting("sp_config.py", Syntax::Python, fill_template(PYSAML2_TEMPLATE, &values)),
             self.metadata_file("idp-metadata.xml"),
         ]
     }
 
     fn mellon_settings(&self) -> Result<Vec<FilledSetting>, String> {
         let address = uri::without_scheme(self.acs_url);
-        let path = address.find('/').and_then(|start| address[start..].strip_suffix(MELLON_ACS));
+        let path = address.find('/').and_then(|start| address[start..].strip_suffix(MELLON_ACS_SUFFIX));
         let path = path.filter(|path| !path.is_empty());
         let path =
             path.ok_or("mod_auth_mellon requires a URL such as https://app.example.org/mellon/postResponse")?;

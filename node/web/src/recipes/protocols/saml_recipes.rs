@@ -1,4 +1,5 @@
-//! The recipes of SAML apps, from `node/web/recipes/saml/`. Their parameters are profile fields.
+//! Loads the built-in setup instructions (recipes) for SAML apps from `node/web/recipes/saml/`. Their parameters are
+//! fields of the app's profile.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -9,14 +10,17 @@ use symbolon_core::fault::{Invalid, Message};
 use crate::recipes::connect::normalize_origin;
 use crate::recipes::{Recipe, RecipeValues, registrations};
 
-const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes-saml.rs"));
+const RECIPE_FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes-saml.rs"));
 /// The parameter with the app's URL.
 pub(super) const APP_URL_PARAMETER: &str = "client_uri";
 
 /// The built-in SAML recipes, by name.
 pub fn saml_recipes() -> &'static BTreeMap<&'static str, Recipe> {
     static RECIPES: LazyLock<BTreeMap<&str, Recipe>> = LazyLock::new(|| {
-        FILES.iter().map(|(name, text)| (*name, toml::from_str(text).expect("a test reads each recipe"))).collect()
+        RECIPE_FILES
+            .iter()
+            .map(|(name, text)| (*name, toml::from_str(text).expect("a test reads each recipe")))
+            .collect()
     });
     &RECIPES
 }

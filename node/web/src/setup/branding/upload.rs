@@ -92,7 +92,7 @@ fn check_attribute(attribute: &OwnedAttribute) -> Result<(), String> {
     // Editors store metadata, such as file names, in attributes of their own namespaces.
     let is_metadata = attribute.name.namespace.is_some();
     match name {
-        "href" | "src" | "base" if !is_internal(value) => Err(external_reference_error(name)),
+        "href" | "src" | "base" if !is_internal_reference(value) => Err(external_reference_error(name)),
         // An animation could replace a reference or set a handler.
         "attributeName" if value.ends_with("href") || is_handler(value) => Err(active_content_error(value)),
         _ if is_metadata => Ok(()),
@@ -103,16 +103,17 @@ fn check_attribute(attribute: &OwnedAttribute) -> Result<(), String> {
 }
 
 /// Checks a style sheet or a presentation attribute. Escapes are refused because they can hide any keyword.
-fn check_css(place: &str, css: &str) -> Result<(), String> {
+fn check_css(location: &str, css: &str) -> Result<(), String> {
     let css = css.to_ascii_lowercase();
     let mut targets = css.split("url(").skip(1).map(|rest| rest.trim_start().trim_start_matches(['"', '\'']));
-    match ["\\", "@import", "image-set("].iter().any(|word| css.contains(word)) || !targets.all(is_internal) {
-        true => Err(external_reference_error(place)),
+    match ["\\", "@import", "image-set("].iter().any(|word| css.contains(word)) || !targets.all(is_internal_reference)
+    {
+        true => Err(external_reference_error(location)),
         false => Ok(()),
     }
 }
 
-fn is_internal(reference: &str) -> bool {
+fn is_internal_reference(reference: &str) -> bool {
     reference.starts_with('#') || ALLOWED_DATA_URLS.iter().any(|prefix| reference.starts_with(prefix))
 }
 

@@ -20,7 +20,7 @@ use symbolon_server_base::runtime::clock::SystemClock;
 use zeroize::Zeroizing;
 
 use super::{CONFIG_FILE, Environment, PendingSetup, format_problems, link};
-use crate::setup::new_node::{InitialConfig, NO_USERS, TlsFiles, initial_certificate_validity, users_toml};
+use crate::setup::new_node::{EMPTY_USERS_FILE, InitialConfig, TlsFiles, initial_certificate_validity, users_toml};
 
 /// The staging directory, while its files are being written.
 const STAGING_DIR: &str = "setup.new";
@@ -100,7 +100,7 @@ impl PendingSetup {
         match origin {
             UserSource::Administrator { name, hash, .. } => write("users.toml", &users_toml(name, hash), 0o600)?,
             UserSource::Invited { invitation, .. } => {
-                write("users.toml", NO_USERS, 0o600)?;
+                write("users.toml", EMPTY_USERS_FILE, 0o600)?;
                 write("identity.invitation", &format!("{}\n", invitation.trim()), 0o600)?;
             }
         }
@@ -126,7 +126,7 @@ impl PendingSetup {
             true => Some(&**address),
             false => (listen.ip().is_unspecified() && !joins).then_some(&*issuer_origin),
         };
-        let http = http_lines(&self.settings);
+        let http = http_config_lines(&self.settings);
         InitialConfig { cluster, issuer: Some(issuer), name: node_name, listen: *listen, address, http: &http }
             .to_toml()
     }
@@ -149,7 +149,7 @@ impl PendingSetup {
 }
 
 /// Options of the section `http` that differ from their defaults, as lines.
-fn http_lines(settings: &Settings) -> String {
+fn http_config_lines(settings: &Settings) -> String {
     let lines = options::all().filter_map(|option| {
         let name = option.key.strip_prefix("http.").filter(|name| !["listen", "address"].contains(name))?;
         let given = settings.given.get(option.key)?;

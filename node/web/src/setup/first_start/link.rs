@@ -20,7 +20,7 @@ pub const LINK_LIFETIME_S: u64 = 3600;
 const PROOF_CHARS: usize = 32;
 
 /// Creates setup links, and verifies their tokens.
-pub struct LinkKey {
+pub struct SetupLinkKey {
     secret: Secret32,
     origin: String,
 }
@@ -28,7 +28,7 @@ pub struct LinkKey {
 /// A directory that waits for its first start. It is locked for this process until this value is dropped.
 pub struct SetupLock {
     /// The key that creates and verifies its setup links.
-    pub key: LinkKey,
+    pub key: SetupLinkKey,
     _lock: File,
 }
 
@@ -41,7 +41,7 @@ impl SetupLock {
     pub fn acquire(dir: &Path, origin: String, crypto: &Crypto) -> Result<SetupLock, String> {
         let path = dir.join(KEY_FILE);
         let failed = |problem: io::Error| format!("{}: {problem}", path.display());
-        let key = LinkKey { secret: crypto.bytes(), origin };
+        let key = SetupLinkKey { secret: crypto.bytes(), origin };
         // The file itself is locked, so it is written in place and not replaced.
         let options = OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(&path);
         let mut file = options.map_err(failed)?;
@@ -66,12 +66,12 @@ pub fn is_locked(dir: &Path) -> bool {
     File::open(dir.join(KEY_FILE)).is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
-impl LinkKey {
+impl SetupLinkKey {
     /// The key for setup links to the process that waits in this directory; `None` if no process waits.
     ///
     /// # Errors
     /// A message: the file cannot be read.
-    pub fn read(dir: &Path) -> Result<Option<LinkKey>, String> {
+    pub fn read(dir: &Path) -> Result<Option<SetupLinkKey>, String> {
         let path = dir.join(KEY_FILE);
         let failed = |problem: io::Error| format!("{}: {problem}", path.display());
         let file = match File::open(&path) {
@@ -86,7 +86,7 @@ impl LinkKey {
         let text = Zeroizing::new(io::read_to_string(file).map_err(failed)?);
         let mut lines = text.lines();
         let secret = lines.next().and_then(decode_hex);
-        let key = secret.zip(lines.next()).map(|(secret, origin)| LinkKey { secret, origin: origin.to_owned() });
+        let key = secret.zip(lines.next()).map(|(secret, origin)| SetupLinkKey { secret, origin: origin.to_owned() });
         key.map(Some).ok_or_else(|| format!("{} is incomplete: try again in a moment", path.display()))
     }
 
@@ -132,4 +132,4 @@ fn decode_hex(text: &str) -> Option<Secret32> {
 
 // Released names.
 #[doc(hidden)]
-pub use self::{KEY_FILE as FILE, LINK_LIFETIME_S as GOOD_FOR_S};
+pub use self::{KEY_FILE as FILE, LINK_LIFETIME_S as GOOD_FOR_S, SetupLinkKey as LinkKey};

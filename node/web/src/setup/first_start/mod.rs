@@ -15,7 +15,7 @@ use symbolon_core::time::Wall;
 use symbolon_server_base::config::options::OptionValue;
 use symbolon_server_base::config::{self, ConfigProblem, Settings};
 use symbolon_server_base::crypto::provider as crypto;
-use symbolon_server_base::net::listeners::{HEALTH_CONNECTIONS, Listeners};
+use symbolon_server_base::net::listeners::{Listeners, MAX_HEALTH_CONNECTIONS};
 use symbolon_server_base::net::server::{Respond, Server, clamp_to_file_limit};
 use symbolon_server_base::pki::tls;
 use symbolon_server_base::ports::Clock as _;
@@ -25,7 +25,7 @@ use symbolon_server_base::runtime::task;
 use tokio::sync::watch;
 use zeroize::Zeroizing;
 
-use self::link::{LinkKey, SetupLock};
+use self::link::{SetupLinkKey, SetupLock};
 pub(crate) use self::state::{SetupError, SetupForm, SetupState, parse_issuer};
 use crate::setup::branding::Branding;
 use crate::setup::new_node::{DEFAULT_CLUSTER_NAME, InitialConfig, conflicting_entry};
@@ -214,7 +214,7 @@ impl PendingSetup {
                 listener,
                 tls: None,
                 responder,
-                max_connections: HEALTH_CONNECTIONS,
+                max_connections: MAX_HEALTH_CONNECTIONS,
                 callers: Arc::default(),
             };
             task::spawn(server.run(created.subscribe()));
@@ -265,7 +265,7 @@ impl SetupServer {
 /// # Errors
 /// A message: the directory cannot be read.
 pub fn new_setup_link(dir: &Path) -> Result<Option<Zeroizing<String>>, String> {
-    Ok(LinkKey::read(dir)?.map(|key| key.create_link(now())))
+    Ok(SetupLinkKey::read(dir)?.map(|key| key.create_link(now())))
 }
 
 fn now() -> Wall {

@@ -30,10 +30,11 @@ impl<S: System> Run<'_, S> {
         let (writes, durable_ms) = &mut state.disk.sequence;
         writes.push_back(write);
         *durable_ms = (self.at_ms + rng.between(1, self.plan.conditions.commit.ms())).max(*durable_ms);
-        self.agenda.insert(*durable_ms, ScheduledEvent::Commit { node, incarnation: state.incarnation, number: 0 });
+        self.event_queue
+            .insert(*durable_ms, ScheduledEvent::Commit { node, incarnation: state.incarnation, number: 0 });
     }
 
-    /// Moves the pending writes to the queue that a crash acts on, and returns the draw for that crash.
+    /// Moves the pending writes to the queue that a crash acts on, and returns the RNG for that crash.
     pub(super) fn prepare_basic_crash(&mut self, node: usize) -> KeyedRng {
         let state = &mut self.nodes[node];
         for write in std::mem::take(&mut state.disk.sequence).0 {

@@ -1,5 +1,5 @@
-//! Coverage for guided search. A point is a kind of event with the kinds of its effects, combined with what the node
-//! did before or with the faults that affect it.
+//! Records the coverage that guides the search for failures. A coverage point is a kind of event with the kinds of
+//! its effects, combined with what the node did before or with the faults that affect it.
 
 use std::hash::Hash;
 
@@ -8,19 +8,19 @@ use crate::cluster::System;
 use crate::search::{Exploration, fingerprint};
 
 /// A node counts as recently restarted for this long.
-const RECENT_MS: u64 = 200;
+const RECENT_RESTART_MS: u64 = 200;
 
 pub(super) struct Coverage {
     pub exploration: Exploration,
     /// The kinds of the present event's effects.
     effects: Vec<u64>,
     /// For each node, the last two events that wrote to its disk, also in earlier incarnations.
-    writers: Vec<[u64; 2]>,
+    last_write_events: Vec<[u64; 2]>,
 }
 
 impl Coverage {
     pub(super) fn new(nodes: usize) -> Coverage {
-        Coverage { exploration: Exploration::default(), effects: Vec::new(), writers: vec![[0; 2]; nodes] }
+        Coverage { exploration: Exploration::default(), effects: Vec::new(), last_write_events: vec![[0; 2]; nodes] }
     }
 }
 
@@ -51,13 +51,15 @@ impl<S: System> Run<'_, S> {
 
     /// Records an event, after its effects.
     pub(super) fn cover_event(&mut self, node: usize, event: impl Hash) {
-        let Some(Coverage { exploration, effects, writers }) = &mut self.coverage else { return };
+        let Some(Coverage { exploration, effects, last_write_events: writers }) = &mut self.coverage else { return };
         let (state, event) = (&self.nodes[node], fingerprint((event, &effects)));
-        let is_recent = state.incarnation > 1 && self.at_ms - state.started_ms < RECENT_MS;
+        let is_recent = state.incarnation > 1 && self.at_ms - state.started_ms < RECENT_RESTART_MS;
         // No step can follow the heal.
         if !self.is_healed && !effects.is_empty() {
-            exploration
-                .record_point((event, is_recent, self.cut.affects_node(node), state.disk.is_idle()), self.at_ms);
+            exploration.record_point(
+                (event, is_recent, self.cut_links.affects_node(node), state.disk.is_idle()),
+                self.at_ms,
+            );
             exploration.record_point((event, is_recent, writers[node]), self.at_ms);
         }
         if effects.contains(&fingerprint(WRITE_KIND)) {

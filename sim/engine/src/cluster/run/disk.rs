@@ -18,7 +18,7 @@ pub(super) struct Disk<D> {
     /// The longest delay of each active slow-disk fault.
     pub delays_ms: Vec<u64>,
     /// The number of the latest commit.
-    commit: u64,
+    latest_commit: u64,
     /// Whether the disk was lost or restored since the process last ran.
     pub is_replaced: bool,
 }
@@ -28,13 +28,13 @@ pub(super) struct PendingWrite<D> {
     data: D,
     origin: InputOrigin,
     /// The index among the recorded writes.
-    recorded: Option<Index>,
+    log_index: Option<Index>,
 }
 
 impl<D> Default for Disk<D> {
     fn default() -> Disk<D> {
         let (store, queue, sequence) = Default::default();
-        Disk { store, queue, sequence, failing: (0, 0), delays_ms: Vec::new(), commit: 0, is_replaced: false }
+        Disk { store, queue, sequence, failing: (0, 0), delays_ms: Vec::new(), latest_commit: 0, is_replaced: false }
     }
 }
 
@@ -55,10 +55,11 @@ impl<S: System> Run<'_, S> {
     pub(super) fn write(&mut self, node: usize, data: DiskOf<S>) {
         self.add_to_trace(node, format_args!("writes"));
         self.cover_write(node);
-        let recorded = self.log.as_mut().map(|log| log.record_write(node, S::Machine::describe_write(&data)));
-        let origin = InputOrigin { cause: self.log.as_ref().and_then(|log| log.current), ..InputOrigin::default() };
-        let write = PendingWrite { data, origin, recorded };
-        if self.world.rules == SimulationKind::Basic {
+        let recorded = self.recorder.as_mut().map(|log| log.record_write(node, S::Machine::describe_write(&data)));
+        let origin =
+            InputOrigin { cause: self.recorder.as_ref().and_then(|log| log.current), ..InputOrigin::default() };
+        let write = PendingWrite { data, origin, log_index: recorded };
+        if self.world.kind == SimulationKind::Basic {
             return self.basic_write(node, write);
         }
         if self.nodes[node].disk.queue.push(write) {
@@ -71,13 +72,14 @@ impl<S: System> Run<'_, S> {
     fn begin_commit(&mut self, node: usize) {
         let rng = self.rng_at(DISK_KEY, node);
         let state = &mut self.nodes[node];
-        // The queue would key its own draw by the number of earlier commits.
+        // The latency is generated here, because the queue would derive it from the number of earlier commits, which
+        // changes when a step is deleted.
         let slow_ms = rng.at(0).between(0, state.disk.delays_ms.iter().copied().max().unwrap_or(0));
         let latency_ms = rng.between(1, self.plan.conditions.commit.ms()) + slow_ms;
         if let Some(commit) = state.disk.queue.begin_commit(rng, (latency_ms, latency_ms)) {
-            state.disk.commit = commit.number;
-            let due = ScheduledEvent::Commit { node, incarnation: state.incarnation, number: commit.number };
-            self.agenda.insert(self.at_ms + commit.duration_ms, due);
+            state.disk.latest_commit = commit.number;
+            let event = ScheduledEvent::Commit { node, incarnation: state.incarnation, number: commit.number };
+            self.event_queue.insert(self.at_ms + commit.duration_ms, event);
         }
     }
 
@@ -88,15 +90,16 @@ impl<S: System> Run<'_, S> {
         state.disk.delays_ms.clear();
         if !state.disk.queue.is_idle() {
             // The queue ignores the later of the two events for this commit.
-            let due = ScheduledEvent::Commit { node, incarnation: state.incarnation, number: state.disk.commit };
-            self.agenda.insert(self.at_ms + self.plan.conditions.commit.ms().max(1), due);
+            let event =
+                ScheduledEvent::Commit { node, incarnation: state.incarnation, number: state.disk.latest_commit };
+            self.event_queue.insert(self.at_ms + self.plan.conditions.commit.ms().max(1), event);
         }
     }
 
     pub(super) fn finish_commit(&mut self, node: usize, number: u64) {
         let disk = &mut self.nodes[node].disk;
         disk.queue.fails = self.at_ms < disk.failing.1;
-        let outcome = match self.world.rules {
+        let outcome = match self.world.kind {
             SimulationKind::Basic => disk.sequence.0.pop_front().map(|write| CommitOutcome::Durable(vec![write])),
             SimulationKind::Full => disk.queue.finish_commit(number),
         };
@@ -111,7 +114,7 @@ impl<S: System> Run<'_, S> {
             Some(CommitOutcome::Failed(writes)) => {
                 for write in writes {
                     inputs.push(MachineInput { event: None, origin: write.origin });
-                    self.end_write(write.recorded, WriteOutcome::Failed);
+                    self.end_write(write.log_index, WriteOutcome::Failed);
                 }
             }
             None => return,
@@ -121,11 +124,11 @@ impl<S: System> Run<'_, S> {
     }
 
     fn persist_write(&mut self, node: usize, write: PendingWrite<DiskOf<S>>) {
-        self.apply(node, write.data);
-        self.end_write(write.recorded, WriteOutcome::Durable);
+        self.apply_to_disk(node, write.data);
+        self.end_write(write.log_index, WriteOutcome::Durable);
     }
 
-    fn apply(&mut self, node: usize, data: DiskOf<S>) {
+    fn apply_to_disk(&mut self, node: usize, data: DiskOf<S>) {
         let durable = &mut self.nodes[node].disk.store.data;
         *durable = Some(S::Machine::apply_write(durable.take(), data));
     }
@@ -138,7 +141,7 @@ impl<S: System> Run<'_, S> {
 
     /// Applies a crash to the pending writes: a prefix of them is durable, and the next one may be torn.
     pub(super) fn crash_disk(&mut self, node: usize) {
-        let rng = match self.world.rules {
+        let rng = match self.world.kind {
             SimulationKind::Basic => self.prepare_basic_crash(node),
             SimulationKind::Full => self.rng_at(CRASH_KEY, node),
         };
@@ -146,14 +149,14 @@ impl<S: System> Run<'_, S> {
         crash.kept.into_iter().for_each(|write| self.persist_write(node, write));
         if let Some(write) = crash.torn {
             let part = S::Machine::tear_write(write.data, rng.at(2));
-            self.end_write(write.recorded, if part.is_some() { WriteOutcome::Torn } else { WriteOutcome::Lost });
-            part.into_iter().for_each(|part| self.apply(node, part));
+            self.end_write(write.log_index, if part.is_some() { WriteOutcome::Torn } else { WriteOutcome::Lost });
+            part.into_iter().for_each(|part| self.apply_to_disk(node, part));
         }
-        crash.lost.into_iter().for_each(|write| self.end_write(write.recorded, WriteOutcome::Lost));
+        crash.lost.into_iter().for_each(|write| self.end_write(write.log_index, WriteOutcome::Lost));
     }
 
     fn end_write(&mut self, recorded: Option<Index>, outcome: WriteOutcome) {
-        if let Some((log, write)) = self.log.as_mut().zip(recorded) {
+        if let Some((log, write)) = self.recorder.as_mut().zip(recorded) {
             log.write_ended(write, outcome);
         }
     }

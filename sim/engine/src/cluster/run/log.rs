@@ -15,7 +15,7 @@ use crate::history::{
 };
 
 /// The maximum length of a value in a sentence, in characters.
-const MAX_VALUE: usize = 60;
+const MAX_VALUE_CHARS: usize = 60;
 
 pub(in crate::cluster) struct RunRecorder {
     pub scribe: HistoryWriter,
@@ -32,7 +32,7 @@ pub(in crate::cluster) struct RunRecorder {
     /// The number of timers that each node has set and not yet handled.
     pub timers: Vec<u64>,
     /// The present event, as in "after receiving Vote from n2", and that sender.
-    occasion: (String, Option<usize>),
+    current_event_context: (String, Option<usize>),
 }
 
 /// An event that a machine handled.
@@ -79,16 +79,16 @@ impl RunRecorder {
             steps,
             fields,
             timers,
-            occasion,
+            current_event_context: occasion,
         }
     }
 
     pub(super) fn record_start<M: Machine>(&mut self, node: usize, machine: &M, is_replaced: bool) {
         let (changes, _) = self.record_state(node, machine);
-        self.outage_entry(node, HistoryEvent::Up { kept: !is_replaced });
+        self.record_outage_entry(node, HistoryEvent::Up { kept: !is_replaced });
         if let Some(changes) = changes.filter(|_| self.current_outage(node).is_some()) {
-            let what = format!("the restart changed {changes}");
-            self.outage_entry(node, HistoryEvent::Noted { what, weight: Severity::News });
+            let description = format!("the restart changed {changes}");
+            self.record_outage_entry(node, HistoryEvent::Noted { what: description, weight: Severity::News });
         }
         self.current_outage(node).into_iter().for_each(|outage| outage.is_over = true);
     }
@@ -103,9 +103,9 @@ impl RunRecorder {
             is_alarm && entry.node == Some(node) && entry.at_ms == self.scribe.now_ms
         };
         let recent = self.scribe.history.entries.iter().enumerate().rev();
-        let entries = recent.take_while(is_failed_write).map(|(place, _)| place).collect();
+        let entries = recent.take_while(is_failed_write).map(|(index, _)| index).collect();
         self.outages.push(Outage { node, step, handled: self.handled.len(), entries, is_over: false });
-        self.outage_entry(node, HistoryEvent::Down);
+        self.record_outage_entry(node, HistoryEvent::Down);
     }
 
     /// The outage that the node is in.
@@ -113,7 +113,7 @@ impl RunRecorder {
         self.outages.iter_mut().rfind(|outage| outage.node == node).filter(|outage| !outage.is_over)
     }
 
-    fn outage_entry(&mut self, node: usize, kind: HistoryEvent) {
+    fn record_outage_entry(&mut self, node: usize, kind: HistoryEvent) {
         let entry = self.scribe.record(Some(node), kind, Vec::new());
         self.current_outage(node).into_iter().for_each(|outage| outage.entries.push(entry));
     }
@@ -131,11 +131,12 @@ impl RunRecorder {
             Some(Event::Call { call, .. }) => (format!("receives the request {call:?}"), format!("after {call:?}")),
             Some(Event::Message { from, message }) => {
                 sender = Some(*from);
-                let text = truncate_text(&M::describe_message(message), 2 * MAX_VALUE);
+                let text = truncate_text(&M::describe_message(message), 2 * MAX_VALUE_CHARS);
                 (format!("receives {text} from {}", history.node(*from)), format!("after receiving {text}"))
             }
         };
-        self.occasion = (occasion, sender);
+        self.current_event_context = (occasion, sender);
+        // Events without consequences are dropped to save space, unless an outage's position already counts them.
         if self.outages.last().is_none_or(|outage| outage.handled < self.handled.len()) {
             self.handled.pop_if(|last| last.changes.is_none() && last.sent.is_empty() && last.effects.is_empty());
         }
@@ -151,14 +152,14 @@ impl RunRecorder {
     /// Records what the event changed in the machine.
     pub(super) fn end_event<M: Machine>(&mut self, node: usize, machine: &M) {
         let (Some(changes), has_new_state) = self.record_state(node, machine) else { return };
-        let what = format!("{changes}, {}", self.occasion.0);
-        let kind = match self.occasion.1 {
-            Some(from) if has_new_state => HistoryEvent::Merged { from, what, full: false, way: 0 },
+        let description = format!("{changes}, {}", self.current_event_context.0);
+        let kind = match self.current_event_context.1 {
+            Some(from) if has_new_state => HistoryEvent::Merged { from, what: description, full: false, way: 0 },
             Some(from) => HistoryEvent::Noted {
-                what: format!("{what} from {}", self.scribe.history.node(from)),
+                what: format!("{description} from {}", self.scribe.history.node(from)),
                 weight: Severity::News,
             },
-            None => HistoryEvent::Noted { what, weight: Severity::News },
+            None => HistoryEvent::Noted { what: description, weight: Severity::News },
         };
         let entry = self.scribe.record(Some(node), kind, Vec::new());
         self.current_event().into_iter().for_each(|handled| handled.changes = Some((changes.clone(), entry)));
@@ -179,9 +180,13 @@ impl RunRecorder {
         self.handled.get_mut(self.current?)
     }
 
-    pub(super) fn record_send(&mut self, link: Link, what: String, is_heartbeat: bool) -> Index {
+    pub(super) fn record_send(&mut self, link: Link, description: String, is_heartbeat: bool) -> Index {
         let purpose = if is_heartbeat { MessagePurpose::Beat } else { MessagePurpose::Changes };
-        let message = self.scribe.record_send(link, MessageSummary { what, cargo: purpose, items: Vec::new() }, None);
+        let message = self.scribe.record_send(
+            link,
+            MessageSummary { what: description, cargo: purpose, items: Vec::new() },
+            None,
+        );
         self.current_event().into_iter().for_each(|handled| handled.sent.push(message));
         message
     }
@@ -189,20 +194,20 @@ impl RunRecorder {
     pub(super) fn record_write(&mut self, node: usize, description: Option<String>) -> Index {
         let effect = format!("writes {}", description.as_deref().unwrap_or("to its disk"));
         self.current_event().into_iter().for_each(|handled| handled.effects.push(effect.clone()));
-        let what = description.unwrap_or_else(|| format!("the state {}", self.occasion.0));
+        let what = description.unwrap_or_else(|| format!("the state {}", self.current_event_context.0));
         self.details.begin_write(node, self.scribe.moment(), what)
     }
 
     pub(super) fn write_ended(&mut self, index: Index, outcome: WriteOutcome) {
         self.details.end_write(index, self.scribe.moment(), outcome);
         let Some(write) = self.details.writes.get(index) else { return };
-        let what = match outcome {
+        let description = match outcome {
             WriteOutcome::Durable => return,
             WriteOutcome::Lost => format!("write lost in the crash: {}", write.what),
             WriteOutcome::Torn => format!("write torn by the crash: {}", write.what),
             WriteOutcome::Failed => format!("write failed: {}", write.what),
         };
-        self.outage_entry(write.node, HistoryEvent::Noted { what, weight: Severity::Alarm });
+        self.record_outage_entry(write.node, HistoryEvent::Noted { what: description, weight: Severity::Alarm });
     }
 
     pub(super) fn record_request(&mut self, node: usize, call: &(impl Serialize + Debug)) -> Index {
@@ -218,7 +223,7 @@ impl RunRecorder {
         output: Value,
     ) {
         self.details.end_operation(operation, self.scribe.moment(), output);
-        let effect = format!("answers {call:?} with {}", truncate_text(&format!("{response:?}"), MAX_VALUE));
+        let effect = format!("answers {call:?} with {}", truncate_text(&format!("{response:?}"), MAX_VALUE_CHARS));
         if let Some(handled) = self.current_event() {
             handled.effects.push(effect);
             handled.has_responded = true;
@@ -241,12 +246,13 @@ fn describe_changes(before: &Fields, after: &Fields) -> Option<String> {
 
 /// Shortens two long values so that their first difference remains visible.
 fn differing_parts(old: &str, new: &str) -> [String; 2] {
-    let is_long = old.chars().count().max(new.chars().count()) > MAX_VALUE;
+    let is_long = old.chars().count().max(new.chars().count()) > MAX_VALUE_CHARS;
     let common = old.chars().zip(new.chars()).take_while(|(one, other)| one == other).count();
-    let skipped = if is_long { common.saturating_sub(MAX_VALUE / 4) } else { 0 };
+    let skipped = if is_long { common.saturating_sub(MAX_VALUE_CHARS / 4) } else { 0 };
     let prefix = if skipped > 0 { "…" } else { "" };
-    [old, new]
-        .map(|text| format!("{prefix}{}", truncate_text(&text.chars().skip(skipped).collect::<String>(), MAX_VALUE)))
+    [old, new].map(|text| {
+        format!("{prefix}{}", truncate_text(&text.chars().skip(skipped).collect::<String>(), MAX_VALUE_CHARS))
+    })
 }
 
 pub(in crate::cluster) fn truncate_text(text: &str, max: usize) -> String {

@@ -68,7 +68,7 @@ struct MachineInput<M: Machine> {
 /// Where an input comes from.
 #[derive(Clone, Copy, Default)]
 struct InputOrigin {
-    /// The handled event that caused it, as an index into [`RunRecorder::end_event`].
+    /// The handled event that caused it, as an index into [`RunRecorder::handled`].
     cause: Option<usize>,
     /// The message in the history.
     message: Option<Index>,
@@ -86,22 +86,22 @@ struct Node<M: Machine> {
     /// The clock as it runs without a freeze.
     clock: Clock,
     /// The reading of the frozen clock, and the end of the longest freeze.
-    frozen: Option<(u64, u64)>,
+    frozen_clock: Option<(u64, u64)>,
     drift_ppm: i64,
     pause: Pause<MachineInput<M>>,
     /// The inputs that the machine handles next.
     inbox: VecDeque<MachineInput<M>>,
     /// The crashes that wait for an event, each with the index of its step and its length.
-    armed: Vec<(Trigger, usize, u64)>,
+    armed_crashes: Vec<(Trigger, usize, u64)>,
     /// The last millisecond in which the node handled an event, and how many more events it handled then.
-    busy: (u64, u64),
+    events_this_ms: (u64, u64),
     has_answered_probe: bool,
 }
 
 impl<M: Machine> Node<M> {
     /// The time that the node reads at this true time.
     fn now_ms(&self, at_ms: u64) -> u64 {
-        self.frozen.map_or_else(|| self.clock.read(at_ms), |(reading_ms, _)| reading_ms)
+        self.frozen_clock.map_or_else(|| self.clock.read(at_ms), |(reading_ms, _)| reading_ms)
     }
 }
 
@@ -123,12 +123,12 @@ struct Run<'a, S: System> {
     /// The machine of each node that is up.
     machines: Vec<Option<S::Machine>>,
     nodes: Vec<Node<S::Machine>>,
-    agenda: EventQueue<ScheduledEvent<S::Machine>>,
-    cut: LinkFaults,
+    event_queue: EventQueue<ScheduledEvent<S::Machine>>,
+    cut_links: LinkFaults,
     sent: u64,
     /// The number of messages on each link in the present millisecond.
-    burst: BTreeMap<Link, u64>,
-    open: BTreeMap<u64, PendingCall<CallOf<S>>>,
+    messages_this_ms: BTreeMap<Link, u64>,
+    pending_calls: BTreeMap<u64, PendingCall<CallOf<S>>>,
     has_successful_probe: bool,
     /// The longest time that a probe has waited for its response.
     slowest_probe_ms: u64,
@@ -141,7 +141,7 @@ struct Run<'a, S: System> {
     /// The buffer for one line of the trace.
     line: String,
     steps: Option<Vec<TraceStep>>,
-    log: Option<RunRecorder>,
+    recorder: Option<RunRecorder>,
     coverage: Option<coverage::Coverage>,
 }
 
@@ -153,24 +153,24 @@ pub(super) fn run<S: System>(
     reseed: Option<Reseed>,
 ) -> RunResult {
     let mut run = Run::new(world, plan, record, reseed);
-    let played = catch_unwind(AssertUnwindSafe(|| run.run_to_end()));
-    let converged_ms = played.unwrap_or_else(|panic| {
+    let outcome = catch_unwind(AssertUnwindSafe(|| run.run_to_end()));
+    let converged_ms = outcome.unwrap_or_else(|panic| {
         run.fail("panic", None, panic_message(&*panic));
         None
     });
-    if let Some(Failure { check, node, what, .. }) = run.failure.clone() {
-        run.record_event(node, || HistoryEvent::Failed { check, what });
+    if let Some(Failure { check, node, what: message, .. }) = run.failure.clone() {
+        run.record_event(node, || HistoryEvent::Failed { check, what: message });
     }
     let verdict = Verdict {
         trace: *run.trace.finalize().as_bytes(),
         counts: run.counts,
         converged_ms,
         reached: Vec::new(),
-        history: run.log.as_mut().map(|log| Box::new(std::mem::take(&mut log.scribe.history))),
+        history: run.recorder.as_mut().map(|log| Box::new(std::mem::take(&mut log.scribe.history))),
         steps: run.steps.unwrap_or_default(),
         failure: run.failure,
     };
-    RunResult { verdict, log: run.log, exploration: run.coverage.map(|coverage| coverage.exploration) }
+    RunResult { verdict, log: run.recorder, exploration: run.coverage.map(|coverage| coverage.exploration) }
 }
 
 fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
@@ -191,12 +191,12 @@ impl<'a, S: System> Run<'a, S> {
             disk: disk::Disk::default(),
             down_until_ms: 0,
             clock: Clock::default(),
-            frozen: None,
+            frozen_clock: None,
             drift_ppm: 0,
             pause: Pause::default(),
             inbox: VecDeque::new(),
-            armed: Vec::new(),
-            busy: (0, 0),
+            armed_crashes: Vec::new(),
+            events_this_ms: (0, 0),
             has_answered_probe: false,
         };
         Run {
@@ -208,11 +208,11 @@ impl<'a, S: System> Run<'a, S> {
             is_healed: false,
             machines: plan.nodes.iter().map(|_| None).collect(),
             nodes: plan.nodes.iter().map(node).collect(),
-            agenda: EventQueue::default(),
-            cut: LinkFaults::default(),
+            event_queue: EventQueue::default(),
+            cut_links: LinkFaults::default(),
             sent: 0,
-            burst: BTreeMap::new(),
-            open: BTreeMap::new(),
+            messages_this_ms: BTreeMap::new(),
+            pending_calls: BTreeMap::new(),
             has_successful_probe: false,
             slowest_probe_ms: 0,
             backlog: 0,
@@ -222,36 +222,36 @@ impl<'a, S: System> Run<'a, S> {
             trace: blake3::Hasher::new(),
             line: String::new(),
             steps: (record == RecordingMode::Trace).then(Vec::new),
-            log: (record == RecordingMode::History).then(|| RunRecorder::new(plan.nodes.clone())),
+            recorder: (record == RecordingMode::History).then(|| RunRecorder::new(plan.nodes.clone())),
             coverage: (record == RecordingMode::Coverage).then(|| coverage::Coverage::new(plan.nodes.len())),
         }
     }
 
     /// Plays the plan to its end. Returns the time that the nodes took to converge after the last fault, if they did.
     fn run_to_end(&mut self) -> Option<u64> {
-        (0..self.nodes.len()).for_each(|node| self.agenda.insert(0, ScheduledEvent::Start(node)));
+        (0..self.nodes.len()).for_each(|node| self.event_queue.insert(0, ScheduledEvent::Start(node)));
         for (index, step) in self.plan.steps.iter().enumerate() {
-            self.agenda.insert(step.at.ms(), ScheduledEvent::Step(index));
+            self.event_queue.insert(step.at.ms(), ScheduledEvent::Step(index));
         }
-        self.run_until(self.plan.heal_ms())?;
+        self.run_until(self.plan.heal_time_ms())?;
         self.heal_all_faults();
         self.check_recovery()
     }
 
     /// Runs all events up to this time. Returns `None` once something has failed.
     fn run_until(&mut self, end_ms: u64) -> Option<()> {
-        while self.failure.is_none() && self.agenda.next_ms().is_some_and(|at_ms| at_ms <= end_ms) {
-            let (at_ms, due) = self.agenda.pop()?;
+        while self.failure.is_none() && self.event_queue.next_ms().is_some_and(|at_ms| at_ms <= end_ms) {
+            let (at_ms, event) = self.event_queue.pop()?;
             self.advance_time(at_ms);
             self.apply_reseed();
-            self.dispatch(due);
+            self.dispatch(event);
         }
         if self.failure.is_some() {
             return None;
         }
         self.advance_time(end_ms);
         // The basic world reseeds only before a queued event, which the heal is not.
-        if self.world.rules == SimulationKind::Full {
+        if self.world.kind == SimulationKind::Full {
             self.apply_reseed();
         }
         Some(())
@@ -265,16 +265,16 @@ impl<'a, S: System> Run<'a, S> {
 
     fn advance_time(&mut self, at_ms: u64) {
         if at_ms != self.at_ms {
-            self.burst.clear();
+            self.messages_this_ms.clear();
         }
         self.at_ms = at_ms;
-        if let Some(log) = &mut self.log {
+        if let Some(log) = &mut self.recorder {
             log.scribe.now_ms = at_ms;
         }
     }
 
-    fn dispatch(&mut self, due: ScheduledEvent<S::Machine>) {
-        match due {
+    fn dispatch(&mut self, event: ScheduledEvent<S::Machine>) {
+        match event {
             ScheduledEvent::Step(index) => self.perform_step(index),
             ScheduledEvent::Start(node) if self.at_ms >= self.nodes[node].down_until_ms => self.start(node),
             ScheduledEvent::Timer { node, incarnation } if self.nodes[node].incarnation == incarnation => {
@@ -286,6 +286,7 @@ impl<'a, S: System> Run<'a, S> {
             ScheduledEvent::Commit { node, incarnation, number } if self.nodes[node].incarnation == incarnation => {
                 self.finish_commit(node, number);
             }
+            // The event belongs to a process that has crashed, or a longer outage is still in effect.
             ScheduledEvent::Start(_) | ScheduledEvent::Timer { .. } | ScheduledEvent::Commit { .. } => {}
             ScheduledEvent::Arrival { to, input } => self.receive_message(to, input),
             ScheduledEvent::FaultEnd(end) => self.end_fault(end),
@@ -299,10 +300,10 @@ impl<'a, S: System> Run<'a, S> {
     }
 
     /// Adds what a node did to the trace.
-    fn add_to_trace(&mut self, node: usize, what: Arguments<'_>) {
+    fn add_to_trace(&mut self, node: usize, message: Arguments<'_>) {
         self.line.clear();
         // Only a faulty `Debug` implementation can fail here, and it fails in every run alike.
-        write!(self.line, "{:>4}.{:03} n{} {what}", self.at_ms / 1000, self.at_ms % 1000, node + 1).ok();
+        write!(self.line, "{:>4}.{:03} n{} {message}", self.at_ms / 1000, self.at_ms % 1000, node + 1).ok();
         self.trace.update(self.line.as_bytes());
         if let Some(steps) = &mut self.steps {
             steps.push(TraceStep { what: self.line.clone(), hash: *self.trace.finalize().as_bytes() });
@@ -311,11 +312,12 @@ impl<'a, S: System> Run<'a, S> {
 
     /// Adds an entry to the history, if there is one.
     fn record_event(&mut self, node: Option<usize>, kind: impl FnOnce() -> HistoryEvent) -> Option<Index> {
-        Some(self.log.as_mut()?.scribe.record(node, kind(), Vec::new()))
+        Some(self.recorder.as_mut()?.scribe.record(node, kind(), Vec::new()))
     }
 
-    fn fail(&mut self, check: &'static str, node: Option<usize>, what: String) {
+    fn fail(&mut self, check: &'static str, node: Option<usize>, message: String) {
         let at_ms = self.at_ms;
-        self.failure.get_or_insert(Failure { check, at_ms, node, what });
+        // Only the first failure is kept, because later ones may be its consequences.
+        self.failure.get_or_insert(Failure { check, at_ms, node, what: message });
     }
 }

@@ -23,24 +23,24 @@ impl<S: System> Run<'_, S> {
         let text = S::Machine::describe_message(&message);
         self.add_to_trace(from, format_args!("sends n{} {text}", to + 1));
         let mut origin = InputOrigin { kind: self.cover_send(from, &text), ..InputOrigin::default() };
-        if let Some(log) = &mut self.log {
+        if let Some(log) = &mut self.recorder {
             origin.cause = log.current;
             origin.message = Some(log.record_send((from, to), text, S::Machine::is_heartbeat(&message)));
         }
-        let delays = match self.world.rules {
+        let delays = match self.world.kind {
             SimulationKind::Basic => self.basic_delays((from, to)),
             SimulationKind::Full => self.generate_delays((from, to)),
         };
         let Some(first_ms) = delays.first_ms else { return self.record_loss(origin, LossReason::Weather) };
         if let Some(duplicate_ms) = delays.duplicate_ms {
             let copy =
-                self.log.as_mut().zip(origin.message).map(|(log, first)| log.scribe.record_duplicate(first, to));
+                self.recorder.as_mut().zip(origin.message).map(|(log, first)| log.scribe.record_duplicate(first, to));
             let event = Some(Event::Message { from, message: message.clone() });
             let input = MachineInput { event, origin: InputOrigin { message: copy, ..origin } };
-            self.agenda.insert(self.at_ms + duplicate_ms, ScheduledEvent::Arrival { to, input });
+            self.event_queue.insert(self.at_ms + duplicate_ms, ScheduledEvent::Arrival { to, input });
         }
         let input = MachineInput { event: Some(Event::Message { from, message }), origin };
-        self.agenda.insert(self.at_ms + first_ms, ScheduledEvent::Arrival { to, input });
+        self.event_queue.insert(self.at_ms + first_ms, ScheduledEvent::Arrival { to, input });
     }
 
     /// Draws the delays of a message from its link, its time, and its position among the link's messages at that time.
@@ -54,7 +54,7 @@ impl<S: System> Run<'_, S> {
             duplicate_permille: conditions.twice,
         };
         let rng = self.rng_at(LINK_KEY, from).at(to as u64);
-        let position = self.burst.entry((from, to)).or_default();
+        let position = self.messages_this_ms.entry((from, to)).or_default();
         *position += 1;
         let delivery = if self.is_healed { rates.without_faults() } else { rates }.generate(rng.at(*position));
         Delays {
@@ -64,21 +64,22 @@ impl<S: System> Run<'_, S> {
     }
 
     pub(super) fn receive_message(&mut self, to: usize, input: MachineInput<S::Machine>) {
-        if matches!(input.event, Some(Event::Message { from, .. }) if self.cut.has_fault((from, to))) {
+        // Links are checked on arrival, so a partition also drops the messages that are in flight.
+        if matches!(input.event, Some(Event::Message { from, .. }) if self.cut_links.has_fault((from, to))) {
             return self.record_loss(input.origin, LossReason::Cut);
         }
         if self.machines[to].is_none() {
             return self.record_loss(input.origin, LossReason::Down);
         }
         self.counts.delivered += 1;
-        if let Some((RunRecorder { scribe, .. }, message)) = self.log.as_mut().zip(input.origin.message) {
+        if let Some((RunRecorder { scribe, .. }, message)) = self.recorder.as_mut().zip(input.origin.message) {
             scribe.record_arrival(message);
         }
         self.deliver_inputs(to, [input]);
     }
 
     fn record_loss(&mut self, origin: InputOrigin, loss: LossReason) {
-        if let Some((log, message)) = self.log.as_mut().zip(origin.message) {
+        if let Some((log, message)) = self.recorder.as_mut().zip(origin.message) {
             log.scribe.record_loss(message, loss);
         }
     }

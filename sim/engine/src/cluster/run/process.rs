@@ -18,9 +18,9 @@ impl<S: System> Run<'_, S> {
         if self.machines[node].is_some() {
             return;
         }
-        let (place, disk) = ((node, self.nodes.len()), self.nodes[node].disk.store.data.clone());
+        let (position, disk) = ((node, self.nodes.len()), self.nodes[node].disk.store.data.clone());
         let system = self.world.system.seeded(self.rng_at(BOOT_KEY, node).to_u64());
-        let machine = match catch_unwind(AssertUnwindSafe(|| system.begin(place, disk, self.world.bug))) {
+        let machine = match catch_unwind(AssertUnwindSafe(|| system.begin(position, disk, self.world.mutant))) {
             Ok(machine) => machine,
             Err(panic) => return self.report_panic(node, &*panic),
         };
@@ -28,7 +28,7 @@ impl<S: System> Run<'_, S> {
         state.incarnation += 1;
         state.started_ms = self.at_ms;
         let is_replaced = std::mem::take(&mut state.disk.is_replaced);
-        if let Some(log) = &mut self.log {
+        if let Some(log) = &mut self.recorder {
             log.record_start(node, &machine, is_replaced);
         }
         self.machines[node] = Some(machine);
@@ -36,22 +36,23 @@ impl<S: System> Run<'_, S> {
     }
 
     /// Kills the process because of the step with this index, and schedules its restart.
-    pub(super) fn crash(&mut self, node: usize, step: usize, lasts_ms: u64) {
+    pub(super) fn crash(&mut self, node: usize, step: usize, downtime_ms: u64) {
         if self.machines[node].take().is_some() {
-            if let Some(log) = &mut self.log {
+            if let Some(log) = &mut self.recorder {
                 log.record_crash(node, step);
             }
             self.crash_disk(node);
             let state = &mut self.nodes[node];
+            // A new incarnation invalidates the timers and commits that are still scheduled.
             state.incarnation += 1;
             state.pause.end_all();
             state.inbox.clear();
         }
-        let (state, end_ms) = (&mut self.nodes[node], self.at_ms + lasts_ms);
-        if self.world.rules == SimulationKind::Full {
+        let (state, end_ms) = (&mut self.nodes[node], self.at_ms + downtime_ms);
+        if self.world.kind == SimulationKind::Full {
             state.down_until_ms = state.down_until_ms.max(end_ms);
         }
-        self.agenda.insert(end_ms, ScheduledEvent::Start(node));
+        self.event_queue.insert(end_ms, ScheduledEvent::Start(node));
     }
 
     /// Sends a client's request, whose entry in the history is `entry`. A node that is down refuses the connection.
@@ -63,8 +64,8 @@ impl<S: System> Run<'_, S> {
         let number = self.counts.calls;
         let request = Request { number, node, at_ms: self.at_ms, call: call.clone() };
         self.check.on_request(&request);
-        let recorded = entry.zip(self.log.as_mut().map(|log| log.record_request(node, &call)));
-        self.open.insert(number, PendingCall { request, is_probe, recorded });
+        let recorded = entry.zip(self.recorder.as_mut().map(|log| log.record_request(node, &call)));
+        self.pending_calls.insert(number, PendingCall { request, is_probe, recorded });
         self.deliver_inputs(
             node,
             [MachineInput { event: Some(Event::Call { number, call }), origin: InputOrigin::default() }],
@@ -90,8 +91,9 @@ impl<S: System> Run<'_, S> {
     fn handle_input(&mut self, node: usize, MachineInput { event, origin }: MachineInput<S::Machine>) {
         let state = &mut self.nodes[node];
         let Some(machine) = self.machines[node].as_mut() else { return };
-        state.busy = (self.at_ms, if state.busy.0 == self.at_ms { state.busy.1 + 1 } else { 0 });
-        if state.busy.1 > MAX_EVENTS_AT_ONCE + EVENTS_PER_QUEUED_EVENT * self.backlog {
+        state.events_this_ms =
+            (self.at_ms, if state.events_this_ms.0 == self.at_ms { state.events_this_ms.1 + 1 } else { 0 });
+        if state.events_this_ms.1 > MAX_EVENTS_AT_ONCE + EVENTS_PER_QUEUED_EVENT * self.backlog {
             return self.fail(
                 "world",
                 Some(node),
@@ -102,7 +104,7 @@ impl<S: System> Run<'_, S> {
         self.counts.ticks += u64::from(matches!(event, Some(Event::Tick)));
         let now_ms = state.now_ms(self.at_ms);
         let (kind, is_written) = (event.as_ref().map(std::mem::discriminant), matches!(event, Some(Event::Written)));
-        if let Some(log) = &mut self.log {
+        if let Some(log) = &mut self.recorder {
             log.begin_event(node, event.as_ref(), origin);
         }
         let effects = catch_unwind(AssertUnwindSafe(|| match event {
@@ -117,21 +119,23 @@ impl<S: System> Run<'_, S> {
         if kind.is_none() {
             state.disk.reopen();
         }
-        if let Some(log) = &mut self.log {
+        if let Some(log) = &mut self.recorder {
             log.end_event(node, machine);
         }
-        let crash = state.armed.iter().position(|(trigger, ..)| is_triggered(*trigger, is_written, &effects));
+        // The trigger is matched before the effects are consumed, but the crash follows them.
+        let crash =
+            state.armed_crashes.iter().position(|(trigger, ..)| fires_crash_trigger(*trigger, is_written, &effects));
         effects.into_iter().for_each(|effect| self.apply_effect(node, effect));
         self.cover_event(node, (kind, origin.kind));
         self.check_invariants(node);
         if let Some(index) = crash.filter(|_| self.failure.is_none()) {
-            let (_, step, lasts_ms) = self.nodes[node].armed.remove(index);
-            self.crash(node, step, lasts_ms);
+            let (_, step, downtime_ms) = self.nodes[node].armed_crashes.remove(index);
+            self.crash(node, step, downtime_ms);
         }
     }
 
     fn report_panic(&mut self, node: usize, panic: &(dyn std::any::Any + Send)) {
-        self.fail("panic", (self.world.rules == SimulationKind::Full).then_some(node), panic_message(panic));
+        self.fail("panic", (self.world.kind == SimulationKind::Full).then_some(node), panic_message(panic));
     }
 
     fn check_invariants(&mut self, node: usize) {
@@ -143,8 +147,8 @@ impl<S: System> Run<'_, S> {
             machines: &self.machines,
             disks: &|node| states.get(node)?.disk.store.data.as_ref(),
         };
-        if let Err(what) = self.check.invariants(&nodes) {
-            self.fail("invariant", Some(node), what);
+        if let Err(message) = self.check.invariants(&nodes) {
+            self.fail("invariant", Some(node), message);
         }
     }
 
@@ -152,9 +156,9 @@ impl<S: System> Run<'_, S> {
         match effect {
             Effect::Send { to, message } => self.send((node, to), message),
             Effect::Wake { at_ms } => {
-                self.log.iter_mut().for_each(|log| log.timers[node] += 1);
+                self.recorder.iter_mut().for_each(|log| log.timers[node] += 1);
                 let incarnation = self.nodes[node].incarnation;
-                self.agenda.insert(self.timer_ms(node, at_ms), ScheduledEvent::Timer { node, incarnation });
+                self.event_queue.insert(self.timer_ms(node, at_ms), ScheduledEvent::Timer { node, incarnation });
             }
             Effect::Write(data) => self.write(node, data),
             Effect::Answer { number, answer } => self.handle_response(node, number, &answer),
@@ -164,10 +168,10 @@ impl<S: System> Run<'_, S> {
     /// The true time of a timer that is set for this reading of the node's clock. Later jumps do not move a timer.
     fn timer_ms(&self, node: usize, reading_ms: u64) -> u64 {
         let state = &self.nodes[node];
-        if self.world.rules == SimulationKind::Basic {
+        if self.world.kind == SimulationKind::Basic {
             return self.basic_timer_ms(node, reading_ms);
         }
-        match state.frozen {
+        match state.frozen_clock {
             Some((now_ms, _)) => self.at_ms.saturating_add(reading_ms.saturating_sub(now_ms)),
             None => state.clock.time_of_reading(reading_ms, self.at_ms).unwrap_or(u64::MAX),
         }
@@ -176,24 +180,24 @@ impl<S: System> Run<'_, S> {
     fn handle_response(&mut self, node: usize, number: u64, answer: &<S::Machine as Machine>::Answer) {
         self.add_to_trace(node, format_args!("answers {answer:?}"));
         self.cover_effect("response");
-        let Some(PendingCall { request, is_probe, recorded }) = self.open.remove(&number) else { return };
-        if let Some((log, (entry, operation))) = self.log.as_mut().zip(recorded) {
-            let what = format!("{:?}: {answer:?}", request.call);
+        let Some(PendingCall { request, is_probe, recorded }) = self.pending_calls.remove(&number) else { return };
+        if let Some((log, (entry, operation))) = self.recorder.as_mut().zip(recorded) {
+            let message = format!("{:?}: {answer:?}", request.call);
             log.record_response(operation, &request.call, answer, S::Machine::export_answer(answer));
-            log.scribe.record(Some(node), HistoryEvent::Answer { what, step: Some(entry) }, Vec::new());
+            log.scribe.record(Some(node), HistoryEvent::Answer { what: message, step: Some(entry) }, Vec::new());
         }
         if is_probe {
             self.nodes[request.node].has_answered_probe = true;
             self.slowest_probe_ms = self.slowest_probe_ms.max(self.at_ms - request.at_ms);
             self.has_successful_probe |= self.world.system.is_success(answer);
         }
-        if let Err(what) = self.check.on_response(&request, self.at_ms, answer) {
-            self.fail("answers", Some(node), what);
+        if let Err(message) = self.check.on_response(&request, self.at_ms, answer) {
+            self.fail("answers", Some(node), message);
         }
     }
 }
 
-fn is_triggered<M: Machine>(trigger: Trigger, is_written: bool, effects: &[Effect<M>]) -> bool {
+fn fires_crash_trigger<M: Machine>(trigger: Trigger, is_written: bool, effects: &[Effect<M>]) -> bool {
     match trigger {
         Trigger::Written => is_written,
         Trigger::Write => effects.iter().any(|effect| matches!(effect, Effect::Write(_))),

@@ -11,14 +11,14 @@ const POLL_MS: u64 = 50;
 /// empty state until they have elected a leader.
 const GRACE_MS: u64 = 5000;
 /// With a long deadline, that time is the deadline divided by this number.
-const GRACES_PER_DEADLINE: u64 = 6;
+const GRACE_DIVISOR: u64 = 6;
 
 type StateOf<S> = <<S as System>::Machine as Machine>::State;
 
 impl<S: System> Run<'_, S> {
     /// Requires the cluster to recover. Returns the time that the nodes took to converge, if they did.
     pub(super) fn check_recovery(&mut self) -> Option<u64> {
-        if self.world.rules == SimulationKind::Basic {
+        if self.world.kind == SimulationKind::Basic {
             return self.await_final_state(0, None);
         }
         let (liveness, healed_ms) = (self.world.liveness, self.at_ms);
@@ -46,7 +46,7 @@ impl<S: System> Run<'_, S> {
                 return Some(self.at_ms);
             }
         }
-        self.fail_agreement("have not converged", "the heal");
+        self.report_disagreement("have not converged", "the heal");
         None
     }
 
@@ -54,15 +54,15 @@ impl<S: System> Run<'_, S> {
     fn await_responses(&mut self) -> Option<()> {
         let liveness = self.world.liveness;
         let (deadline_ms, mut retry_ms) = (self.at_ms + liveness.deadline.ms(), self.at_ms);
-        let silent = |run: &Self| run.nodes.iter().position(|node| !node.has_answered_probe);
-        while silent(self).is_some() || !self.has_successful_probe {
+        let unresponsive = |run: &Self| run.nodes.iter().position(|node| !node.has_answered_probe);
+        while unresponsive(self).is_some() || !self.has_successful_probe {
             if self.at_ms >= deadline_ms {
                 let waited = liveness.deadline;
-                let what = match silent(self) {
+                let message = match unresponsive(self) {
                     Some(_) => format!("the node did not answer any request for {waited}, with all faults ended"),
                     None => format!("no request succeeded on any node for {waited}, with all faults ended"),
                 };
-                self.fail("liveness", silent(self), what);
+                self.fail("liveness", unresponsive(self), message);
                 return None;
             }
             if self.at_ms >= retry_ms {
@@ -116,7 +116,7 @@ impl<S: System> Run<'_, S> {
                 continue;
             }
             let agreed_ms = if stable_ms == 0 { self.at_ms } else { since_ms };
-            let after_ms = converged_ms.unwrap_or(agreed_ms - self.plan.heal_ms());
+            let after_ms = converged_ms.unwrap_or(agreed_ms - self.plan.heal_time_ms());
             self.record_event(None, || match converged_ms {
                 Some(_) => {
                     HistoryEvent::Noted { what: "the nodes agree on the final state".into(), weight: Severity::News }
@@ -126,30 +126,30 @@ impl<S: System> Run<'_, S> {
             if rejected.is_none() {
                 self.report_unanswered()?;
                 first_trace = Some((self.trace.clone(), self.steps.as_ref().map_or(0, Vec::len)));
-                deadline_ms = self.at_ms + GRACE_MS.max(timeout_ms / GRACES_PER_DEADLINE) + stable_ms;
+                deadline_ms = self.at_ms + GRACE_MS.max(timeout_ms / GRACE_DIVISOR) + stable_ms;
             }
             match self.check.end(&state) {
                 Ok(()) => return Some(after_ms),
-                Err(what) => rejected = Some((state, what, after_ms)),
+                Err(message) => rejected = Some((state, message, after_ms)),
             }
         }
-        if let Some((_, what, after_ms)) = rejected {
+        if let Some((_, message, after_ms)) = rejected {
             // The released trace of such a run ends at the first rejection.
-            if let Some((trace, lines)) = first_trace.filter(|_| self.world.rules == SimulationKind::Basic) {
+            if let Some((trace, lines)) = first_trace.filter(|_| self.world.kind == SimulationKind::Basic) {
                 self.trace = trace;
                 self.steps.iter_mut().for_each(|steps| steps.truncate(lines));
             }
-            self.fail("end", None, what);
+            self.fail("end", None, message);
             return Some(after_ms);
         }
         let since = if self.has_successful_probe { "the probes" } else { "the heal" };
-        self.fail_agreement(if has_agreed { "still converge and diverge" } else { "have not converged" }, since);
+        self.report_disagreement(if has_agreed { "still converge and diverge" } else { "have not converged" }, since);
         None
     }
 
     /// The time at which the open probes have waited twice as long as the slowest answered one, or else the present.
     fn probes_due_ms(&self) -> u64 {
-        let probes = self.open.values().filter(|open| open.is_probe);
+        let probes = self.pending_calls.values().filter(|open| open.is_probe);
         probes.map(|open| open.request.at_ms + 2 * self.slowest_probe_ms).fold(self.at_ms, u64::max)
     }
 
@@ -158,18 +158,18 @@ impl<S: System> Run<'_, S> {
     fn has_settled(&self, at_ms: u64) -> bool {
         let durable_ms = at_ms + 2 * self.plan.conditions.commit.ms().max(1);
         let is_idle = || self.nodes.iter().all(|node| node.disk.is_idle());
-        self.at_ms >= at_ms && is_idle() || self.world.rules == SimulationKind::Full && self.at_ms >= durable_ms
+        self.at_ms >= at_ms && is_idle() || self.world.kind == SimulationKind::Full && self.at_ms >= durable_ms
     }
 
     fn report_unanswered(&mut self) -> Option<()> {
-        let mut requests = self.open.values().map(|open| &open.request);
+        let mut requests = self.pending_calls.values().map(|open| &open.request);
         let refused = requests.find_map(|request| Some((request.node, self.check.on_unanswered(request).err()?)));
-        let Some((node, what)) = refused else { return Some(()) };
-        self.fail("answers", Some(node), what);
+        let Some((node, message)) = refused else { return Some(()) };
+        self.fail("answers", Some(node), message);
         None
     }
 
-    fn fail_agreement(&mut self, problem: &str, since: &str) {
+    fn report_disagreement(&mut self, problem: &str, since: &str) {
         let states = self.machines.iter().zip(&self.plan.nodes).map(|(machine, name)| match machine {
             Some(machine) => format!("{name} has {:?}", machine.state()),
             None => format!("{name} is down"),

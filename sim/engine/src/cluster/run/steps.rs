@@ -1,4 +1,5 @@
-//! Performs the steps of a plan, and ends their faults.
+//! Executes the steps of a simulation plan: sends client requests, injects faults, and ends each fault when its time
+//! is up.
 
 use std::collections::BTreeSet;
 
@@ -24,27 +25,28 @@ pub(super) enum FaultEnd {
 impl<S: System> Run<'_, S> {
     pub(super) fn perform_step(&mut self, index: usize) {
         let (plan, step) = (self.plan, &self.plan.steps[index]);
-        let node = step.on.as_ref().and_then(|name| plan.index_of(name));
+        let node = step.on.as_ref().and_then(|name| plan.node_index(name));
         let (fault, asked) = (step.action.is_fault(), matches!(step.action, Action::Call(_)));
         if node.is_none() && !step.action.is_between_nodes() {
             return;
         }
         self.counts.faults += u64::from(fault);
         let entry = self.record_event(node, || HistoryEvent::Step { title: step.action.to_string(), fault, asked });
-        if let Some((log, entry)) = self.log.as_mut().zip(entry) {
+        if let Some((log, entry)) = self.recorder.as_mut().zip(entry) {
             log.steps.insert(index, entry);
         }
-        let indices = |names: &[String]| names.iter().filter_map(|name| plan.index_of(name)).collect::<Vec<_>>();
+        let indices = |names: &[String]| names.iter().filter_map(|name| plan.node_index(name)).collect::<Vec<_>>();
         match (&step.action, node) {
-            (Action::Partition { groups, lasts }, _) => {
+            (Action::Partition { groups, lasts: duration }, _) => {
                 let groups: Vec<_> = groups.iter().map(|group| indices(group)).collect();
                 let grouped: BTreeSet<&usize> = groups.iter().flatten().collect();
                 let mut links = faults::partition(&groups, self.nodes.len());
+                // A node that is in no group keeps all its links.
                 links.retain(|(from, to)| grouped.contains(from) && grouped.contains(to));
-                self.cut_links(links, *lasts);
+                self.cut_links(links, *duration);
             }
-            (Action::OneWay { from, to, lasts }, _) => {
-                self.cut_links(faults::one_way(&indices(from), &indices(to)), *lasts)
+            (Action::OneWay { from, to, lasts: duration }, _) => {
+                self.cut_links(faults::one_way(&indices(from), &indices(to)), *duration)
             }
             (action, Some(node)) => self.perform_on_node(node, action, index, entry),
             (_, None) => {}
@@ -55,48 +57,50 @@ impl<S: System> Run<'_, S> {
         let (at_ms, state) = (self.at_ms, &mut self.nodes[node]);
         match action {
             Action::Call(call) => self.send_request(node, call.clone(), entry, false),
-            Action::Crash(lasts) => self.crash(node, index, lasts.ms()),
-            Action::CrashAfter { next, lasts } => state.armed.push((*next, index, lasts.ms())),
+            Action::Crash(duration) => self.crash(node, index, duration.ms()),
+            Action::CrashAfter { next, lasts: duration } => state.armed_crashes.push((*next, index, duration.ms())),
             Action::Pause(_) if self.machines[node].is_none() => {
                 self.skip_step(node, action, entry, "the node is down")
             }
-            Action::Pause(lasts) => {
+            Action::Pause(duration) => {
                 let (was_paused, number) = (state.pause.is_paused(), state.pause.begin());
-                self.end_after(*lasts, FaultEnd::Pause { node, number });
+                self.schedule_fault_end(*duration, FaultEnd::Pause { node, number });
                 if !was_paused {
                     self.record_event(Some(node), || HistoryEvent::Paused);
                 }
             }
-            Action::Isolate(lasts) => {
+            Action::Isolate(duration) => {
                 let mut links = faults::isolate(node, self.nodes.len());
-                links.extend((self.world.rules == SimulationKind::Basic).then_some((node, node)));
-                self.cut_links(links, *lasts);
+                links.extend((self.world.kind == SimulationKind::Basic).then_some((node, node)));
+                self.cut_links(links, *duration);
             }
             Action::Clock(by) => {
                 // A clock that is set to a negative time would stand still at 0, and so would its timers.
                 let offset_ms =
-                    if self.world.rules == SimulationKind::Full { by.0.max(-(at_ms as i64)) } else { by.0 };
+                    if self.world.kind == SimulationKind::Full { by.0.max(-(at_ms as i64)) } else { by.0 };
                 let ppm = state.drift_ppm;
                 self.set_clock(node, offset_ms, ppm);
                 self.record_event(Some(node), || HistoryEvent::Clock { offset_ms, jumped: true });
             }
-            Action::Drift(ppm) => self.set_clock(node, self.offset_ms(node), *ppm),
-            Action::FreezeClock(lasts) => {
-                let (reading_ms, end_ms) = state.frozen.unwrap_or((state.clock.read(at_ms), 0));
-                state.frozen = Some((reading_ms, end_ms.max(at_ms + lasts.ms())));
-                self.end_after(*lasts, FaultEnd::Freeze { node });
+            Action::Drift(ppm) => self.set_clock(node, self.clock_offset_ms(node), *ppm),
+            Action::FreezeClock(duration) => {
+                let (reading_ms, end_ms) = state.frozen_clock.unwrap_or((state.clock.read(at_ms), 0));
+                state.frozen_clock = Some((reading_ms, end_ms.max(at_ms + duration.ms())));
+                self.schedule_fault_end(*duration, FaultEnd::Freeze { node });
             }
-            Action::SlowDisk { by, lasts } => {
+            Action::SlowDisk { by, lasts: duration } => {
                 state.disk.delays_ms.push(by.ms());
-                self.end_after(*lasts, FaultEnd::SlowDisk { node, by_ms: by.ms() });
+                self.schedule_fault_end(*duration, FaultEnd::SlowDisk { node, by_ms: by.ms() });
             }
-            Action::FailWrites(lasts) => state.disk.failing = (index, state.disk.failing.1.max(at_ms + lasts.ms())),
+            Action::FailWrites(duration) => {
+                state.disk.failing = (index, state.disk.failing.1.max(at_ms + duration.ms()))
+            }
             Action::BackUp => state.disk.store.back_up(BACKUP_NAME),
             Action::Restore(_) if !state.disk.store.has_backup(BACKUP_NAME) => {
                 self.skip_step(node, action, entry, "no backup")
             }
-            Action::LoseDisk(lasts) | Action::Restore(lasts) => {
-                self.crash(node, index, lasts.ms());
+            Action::LoseDisk(duration) | Action::Restore(duration) => {
+                self.crash(node, index, duration.ms());
                 let disk = &mut self.nodes[node].disk;
                 disk.is_replaced = true;
                 match action {
@@ -110,19 +114,19 @@ impl<S: System> Run<'_, S> {
 
     fn skip_step(&mut self, node: usize, action: &Action<CallOf<S>>, entry: Option<Index>, reason: &str) {
         if let Some(step) = entry {
-            let why = format!("{}{reason}", skipped::PREFIX);
-            self.record_event(Some(node), || HistoryEvent::Vain { what: action.to_string(), why, step });
+            let explanation = format!("{}{reason}", skipped::PREFIX);
+            self.record_event(Some(node), || HistoryEvent::Vain { what: action.to_string(), why: explanation, step });
         }
     }
 
-    fn cut_links(&mut self, links: Vec<Link>, lasts: Span) {
-        self.cut.add(&links);
+    fn cut_links(&mut self, links: Vec<Link>, duration: Span) {
+        self.cut_links.add(&links);
         let between_nodes = || links.iter().copied().filter(|(from, to)| from != to).collect();
-        let number = self.log.as_mut().map_or(0, |log| log.scribe.record_cut(None, between_nodes()));
-        self.end_after(lasts, FaultEnd::Cut { links, number });
+        let number = self.recorder.as_mut().map_or(0, |log| log.scribe.record_cut(None, between_nodes()));
+        self.schedule_fault_end(duration, FaultEnd::Cut { links, number });
     }
 
-    fn offset_ms(&self, node: usize) -> i64 {
+    fn clock_offset_ms(&self, node: usize) -> i64 {
         self.nodes[node].clock.read(self.at_ms) as i64 - self.at_ms as i64
     }
 
@@ -130,25 +134,26 @@ impl<S: System> Run<'_, S> {
     fn set_clock(&mut self, node: usize, offset_ms: i64, drift_ppm: i64) {
         let state = &mut self.nodes[node];
         let drifted_ms = Clock::new(0, 0, drift_ppm).read(self.at_ms) as i64 - self.at_ms as i64;
-        state.clock = match self.world.rules {
+        state.clock = match self.world.kind {
             SimulationKind::Basic => Clock::default(),
             SimulationKind::Full => Clock::new(0, offset_ms - drifted_ms, drift_ppm),
         };
-        state.clock.step(if self.world.rules == SimulationKind::Basic { offset_ms } else { 0 });
+        state.clock.step(if self.world.kind == SimulationKind::Basic { offset_ms } else { 0 });
         state.drift_ppm = drift_ppm;
     }
 
-    fn end_after(&mut self, lasts: Span, end: FaultEnd) {
-        self.agenda.insert(self.at_ms + lasts.ms(), ScheduledEvent::FaultEnd(end));
+    fn schedule_fault_end(&mut self, duration: Span, end: FaultEnd) {
+        self.event_queue.insert(self.at_ms + duration.ms(), ScheduledEvent::FaultEnd(end));
     }
 
     pub(super) fn end_fault(&mut self, end: FaultEnd) {
         if self.is_healed {
+            // Healing has already ended every fault.
             return;
         }
         match end {
             FaultEnd::Cut { links, number } => {
-                self.cut.remove(&links);
+                self.cut_links.remove(&links);
                 self.record_event(None, || HistoryEvent::Mended { cut: Some(number) });
             }
             FaultEnd::Pause { node, number } => {
@@ -157,7 +162,8 @@ impl<S: System> Run<'_, S> {
                 }
             }
             FaultEnd::Freeze { node } => {
-                if self.nodes[node].frozen.take_if(|(_, end_ms)| *end_ms <= self.at_ms).is_some() {
+                // Freezes can overlap, and the clock runs again only when the last one ends.
+                if self.nodes[node].frozen_clock.take_if(|(_, end_ms)| *end_ms <= self.at_ms).is_some() {
                     self.record_event(Some(node), || HistoryEvent::Noted {
                         what: "the clock runs again".into(),
                         weight: Severity::News,
@@ -176,14 +182,14 @@ impl<S: System> Run<'_, S> {
         self.is_healed = true;
         self.record_event(None, || HistoryEvent::Heal);
         self.record_event(None, || HistoryEvent::Mended { cut: None });
-        self.cut.clear();
+        self.cut_links.clear();
         for node in 0..self.nodes.len() {
             if self.nodes[node].now_ms(self.at_ms) != self.at_ms {
                 self.record_event(Some(node), || HistoryEvent::Clock { offset_ms: 0, jumped: false });
             }
             let state = &mut self.nodes[node];
-            (state.clock, state.frozen, state.down_until_ms) = (Clock::default(), None, 0);
-            state.armed.clear();
+            (state.clock, state.frozen_clock, state.down_until_ms) = (Clock::default(), None, 0);
+            state.armed_crashes.clear();
             self.heal_disk(node);
             if let Some(queued) = self.nodes[node].pause.end_all() {
                 self.resume(node, queued);

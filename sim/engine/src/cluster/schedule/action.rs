@@ -1,4 +1,4 @@
-//! The requests and faults that a step can contain.
+//! The client requests and faults that a step of a simulation plan can contain.
 
 use std::fmt;
 

@@ -138,7 +138,7 @@ impl<C: Clone> From<&Script<C>> for Schedule<C> {
 }
 
 impl<C> Schedule<C> {
-    pub(super) fn index_of(&self, name: &str) -> Option<usize> {
+    pub(super) fn node_index(&self, name: &str) -> Option<usize> {
         self.nodes.iter().position(|node| node == name)
     }
 
@@ -148,7 +148,7 @@ impl<C> Schedule<C> {
     }
 
     /// The time at which all faults end.
-    pub(super) fn heal_ms(&self) -> u64 {
+    pub(super) fn heal_time_ms(&self) -> u64 {
         self.until.ms().max(self.after_steps_ms())
     }
 }

@@ -1,4 +1,4 @@
-//! Validates a parsed plan.
+//! Validates a simulation plan after it is parsed: its nodes, and the times and targets of its steps.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +35,7 @@ impl<C> Schedule<C> {
         }
         let groups = step.action.node_groups();
         let grouped = || groups.iter().copied().flatten();
-        if let Some(name) = step.on.iter().chain(grouped()).find(|name| self.index_of(name).is_none()) {
+        if let Some(name) = step.on.iter().chain(grouped()).find(|name| self.node_index(name).is_none()) {
             return Err(format!("unknown node {name:?}; the nodes are {}", self.nodes.join(", ")));
         }
         if let Some(name) = first_duplicate(grouped()) {

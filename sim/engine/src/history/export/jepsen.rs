@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{OperationEvent, Phase};
 
 /// The function of Elle's transactions, whose value is a list of micro-operations such as `[:r 1 nil]`.
-const TRANSACTION: &str = "txn";
+const TXN_FUNCTION: &str = "txn";
 
 pub(super) fn render_history(events: &[OperationEvent]) -> String {
     events.iter().enumerate().map(|(index, event)| render_event(index, event)).collect()
@@ -13,16 +13,17 @@ pub(super) fn render_history(events: &[OperationEvent]) -> String {
 
 fn render_event(index: usize, event: &OperationEvent) -> String {
     let (function, argument) = split_request(&event.operation.input);
-    let render = if function == TRANSACTION { render_transaction } else { to_edn };
+    let render = if function == TXN_FUNCTION { render_transaction } else { to_edn };
     let (kind, value) = match (event.phase, &event.operation.returned) {
         (Phase::Call, _) => ("invoke", render(argument)),
+        // Jepsen's type `info` marks an operation that may or may not have taken effect.
         (_, None) => ("info", render(argument)),
         // A checker passes only the completion's value to the model, so the value must keep the argument.
         (_, Some((_, Value::Null))) => ("ok", render(argument)),
-        (_, Some((_, output))) if argument.is_null() || function == TRANSACTION => ("ok", render(output)),
+        (_, Some((_, output))) if argument.is_null() || function == TXN_FUNCTION => ("ok", render(output)),
         (_, Some((_, output))) => ("ok", edn_vector([to_edn(argument), to_edn(output)])),
     };
-    let (process, function, node) = (event.client, name(function), edn_string(event.node));
+    let (process, function, node) = (event.client, edn_keyword_or_string(function), edn_string(event.node));
     let time_ns = u128::from(event.at_ms) * 1_000_000;
     format!(
         "{{:index {index}, :time {time_ns}, :type :{kind}, :process {process}, :f {function}, :value {value}, \
@@ -44,7 +45,7 @@ fn split_request(input: &Value) -> (&str, &Value) {
 fn render_transaction(value: &Value) -> String {
     let micro_operation = |value: &Value| match value.as_array().map(Vec::as_slice) {
         Some([Value::String(function), rest @ ..]) => {
-            edn_vector([name(function)].into_iter().chain(rest.iter().map(to_edn)))
+            edn_vector([edn_keyword_or_string(function)].into_iter().chain(rest.iter().map(to_edn)))
         }
         _ => to_edn(value),
     };
@@ -61,8 +62,10 @@ fn to_edn(value: &Value) -> String {
         Value::String(text) => edn_string(text),
         Value::Array(items) => edn_vector(items.iter().map(to_edn)),
         Value::Object(fields) => {
-            let fields: Vec<_> =
-                fields.iter().map(|(key, value)| format!("{} {}", name(key), to_edn(value))).collect();
+            let fields: Vec<_> = fields
+                .iter()
+                .map(|(key, value)| format!("{} {}", edn_keyword_or_string(key), to_edn(value)))
+                .collect();
             format!("{{{}}}", fields.join(", "))
         }
     }
@@ -73,7 +76,7 @@ fn edn_vector(items: impl IntoIterator<Item = String>) -> String {
 }
 
 /// Renders a name as a keyword if it is a simple identifier, and otherwise as a string.
-fn name(text: &str) -> String {
+fn edn_keyword_or_string(text: &str) -> String {
     let is_identifier = text.starts_with(|first: char| first.is_ascii_alphabetic())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
     if is_identifier { format!(":{text}") } else { edn_string(text) }

@@ -59,7 +59,7 @@ pub(super) struct RunData<'a> {
 /// Event, node, and each changed field with its new value.
 type ChangeData = (Index, usize, Vec<(StringId, Option<StringId>)>);
 
-/// Sender, receiver, purpose, fate, content, fate in words, and 1 for a duplicate.
+/// Sender, receiver, purpose, outcome code, content, outcome description, and 1 for a duplicate.
 type MessageData = (usize, usize, &'static str, &'static str, StringId, StringId, u8);
 
 #[derive(Serialize)]
@@ -88,7 +88,7 @@ impl<'a> RunData<'a> {
     pub(super) fn new(
         history: &'a History,
         details: &RunDetails,
-        story: &[Sentence],
+        explanation: &[Sentence],
         texts: &mut StringTable,
     ) -> Self {
         let EventSequence { events, changes } = build_sequence(history, details);
@@ -103,31 +103,31 @@ impl<'a> RunData<'a> {
         RunData {
             changes: changes.collect(),
             events: events.iter().map(|event| (event.at_ms, event.kind as u8, event.index, event.count)).collect(),
-            entries: entry_data(history, story, texts),
+            entries: entry_data(history, explanation, texts),
             messages: history.messages.iter().map(|one| message_data(one, texts)).collect(),
             writes: details
                 .writes
                 .iter()
                 .map(|one| (one.node, texts.intern(&one.what), write_outcome_name(one)))
                 .collect(),
-            story: story.iter().map(sentence).collect(),
-            startup: timeline::startup_len(history),
+            story: explanation.iter().map(sentence).collect(),
+            startup: timeline::startup_entry_count(history),
             skipped: skipped::history_summary(history),
             omitted: history.left_out,
         }
     }
 }
 
-fn entry_data<'a>(history: &'a History, story: &[Sentence], texts: &mut StringTable) -> Vec<EntryData<'a>> {
+fn entry_data<'a>(history: &'a History, explanation: &[Sentence], texts: &mut StringTable) -> Vec<EntryData<'a>> {
     let (redundant, tracer) = (history.redundant_entries(), Tracer::new(history));
     let mut previous: &[Option<usize>] = &[];
-    let entries = history.entries.iter().enumerate().map(|(place, entry)| {
+    let entries = history.entries.iter().enumerate().map(|(index, entry)| {
         let before = std::mem::replace(&mut previous, &entry.states);
         let states = entry.states.iter().copied().enumerate();
         let causes = match entry.kind {
-            HistoryEvent::Failed { .. } => story_causes(story),
-            _ if place + MAX_TRACED_ENTRIES < history.entries.len() => Causes::default(),
-            _ => tracer.causes(place),
+            HistoryEvent::Failed { .. } => explanation_causes(explanation),
+            _ if index + MAX_TRACED_ENTRIES < history.entries.len() => Causes::default(),
+            _ => tracer.causes(index),
         };
         let (cut, links, offset) = match &entry.kind {
             HistoryEvent::Cut { cut, links } => (Some(*cut), Some(&links[..]), None),
@@ -142,7 +142,7 @@ fn entry_data<'a>(history: &'a History, story: &[Sentence], texts: &mut StringTa
             states: states.filter(|(node, state)| before.get(*node).copied().flatten() != *state).collect(),
             causes: (causes != Causes::default())
                 .then(|| (causes.entries.into_iter().collect(), causes.messages.into_iter().collect())),
-            redundant: redundant.contains(&place),
+            redundant: redundant.contains(&index),
             cut,
             links,
             offset,
@@ -151,15 +151,15 @@ fn entry_data<'a>(history: &'a History, story: &[Sentence], texts: &mut StringTa
     entries.collect()
 }
 
-/// All entries and messages that the sentences of the story refer to.
-fn story_causes(story: &[Sentence]) -> Causes {
-    let entries = story.iter().flat_map(|sentence| &sentence.entries);
-    let messages = story.iter().flat_map(|sentence| &sentence.messages);
+/// All entries and messages that the failure's explanation refers to.
+fn explanation_causes(explanation: &[Sentence]) -> Causes {
+    let entries = explanation.iter().flat_map(|sentence| &sentence.entries);
+    let messages = explanation.iter().flat_map(|sentence| &sentence.messages);
     Causes { entries: entries.copied().collect(), messages: messages.copied().collect() }
 }
 
 fn message_data(message: &Message, texts: &mut StringTable) -> MessageData {
-    let fate = match message.fate {
+    let outcome = match message.fate {
         DeliveryOutcome::Lost(LossReason::Weather) => "lost",
         DeliveryOutcome::Lost(LossReason::Cut) => "cut",
         DeliveryOutcome::Lost(LossReason::Down) => "down",
@@ -174,8 +174,8 @@ fn message_data(message: &Message, texts: &mut StringTable) -> MessageData {
         MessagePurpose::Beat => "beat",
     };
     let content = texts.intern(&message.carried.what);
-    let fate_text = texts.intern(describe::outcome(message).trim_start_matches(", "));
-    (message.from, message.to, purpose, fate, content, fate_text, message.again.into())
+    let outcome_text = texts.intern(describe::outcome(message).trim_start_matches(", "));
+    (message.from, message.to, purpose, outcome, content, outcome_text, message.again.into())
 }
 
 fn write_outcome_name(write: &DiskWrite) -> &'static str {

@@ -59,6 +59,7 @@ fn sorted_events(history: &History, details: &RunDetails) -> Vec<Event> {
     // Even without any latency, a delivery follows its send, and the end of a write follows its start.
     let not_before = |start: SortKey, end: SortKey| end.max((start.0, start.1, start.2, start.3, 1));
     for (index, entry) in history.entries.iter().enumerate() {
+        // The maximum time sorts an entry after all other events that were recorded before it.
         add((index, u64::MAX, 0, EventType::Entry, 0), entry.at_ms, entry.node, EventType::Entry, index);
     }
     for (index, message) in history.messages.iter().enumerate() {

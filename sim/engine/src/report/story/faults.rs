@@ -1,35 +1,35 @@
-//! The part of a failure's story that describes faults: those that hit the nodes involved, shortly before and while the
-//! changes spread.
+//! Adds injected faults to the explanation of a failure: those that affected the nodes involved, shortly before and
+//! while the relevant changes replicated.
 
 use std::collections::BTreeSet;
 
-use super::StoryBuilder;
+use super::FailureExplainer;
 use crate::history::{Entry, History, HistoryEvent, Index, Severity};
 
-/// The most faults that a story mentions. If there are more, it mentions the last ones.
+/// The maximum number of faults in an explanation. If there are more, the latest are kept.
 const MAX_FAULTS: usize = 7;
 
-impl StoryBuilder<'_> {
+impl FailureExplainer<'_> {
     pub(super) fn add_faults(&mut self, items: &[Index]) {
         let history = self.history;
         let since_ms = items.iter().map(|item| history.items[*item].at_ms).min().unwrap_or(0);
         let since_ms = if items.is_empty() { 0 } else { since_ms.saturating_sub(1_000) };
         let mut nodes: BTreeSet<usize> = self.nodes.clone();
         nodes.extend(items.iter().map(|item| history.items[*item].author));
-        let every = self.nodes.is_empty();
-        let touches = |entry: &Entry| match (&entry.kind, entry.node) {
+        let all_nodes = self.nodes.is_empty();
+        let is_relevant = |entry: &Entry| match (&entry.kind, entry.node) {
             (HistoryEvent::Cut { links, .. }, _) => {
-                links.iter().any(|(from, to)| every || nodes.contains(from) || nodes.contains(to))
+                links.iter().any(|(from, to)| all_nodes || nodes.contains(from) || nodes.contains(to))
             }
-            (_, Some(node)) => every || nodes.contains(&node),
+            (_, Some(node)) => all_nodes || nodes.contains(&node),
             (_, None) => true,
         };
         let hidden = history.redundant_entries();
         let mut indices: Vec<Index> = Vec::new();
         for (index, entry) in history.entries[..self.end].iter().enumerate() {
-            let late = entry.at_ms >= since_ms || is_active_cut(history, index, self.end, since_ms);
-            let begins = matches!(entry.kind, HistoryEvent::Up { .. }) && entry.at_ms == 0;
-            if late && !begins && touches(entry) && is_fault(&entry.kind) && !hidden.contains(&index) {
+            let is_recent = entry.at_ms >= since_ms || is_active_cut(history, index, self.end, since_ms);
+            let is_startup = matches!(entry.kind, HistoryEvent::Up { .. }) && entry.at_ms == 0;
+            if is_recent && !is_startup && is_relevant(entry) && is_fault(&entry.kind) && !hidden.contains(&index) {
                 indices.push(index);
             }
         }

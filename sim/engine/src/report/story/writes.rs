@@ -1,15 +1,15 @@
-//! The part of a failure's story that describes writes that did not become durable: lost, torn or failed writes on the
-//! nodes of the failure, or about its subjects.
+//! Adds lost, torn and failed disk writes to the explanation of a failure, if they occurred on the nodes involved or
+//! concern the same objects.
 
 use std::cmp::Reverse;
 
-use super::StoryBuilder;
+use super::FailureExplainer;
 use crate::history::{DiskWrite, HistoryEvent, HistoryPosition, Index, WriteOutcome};
 
-/// The most incidents that a story mentions.
+/// The maximum number of incidents in an explanation.
 const MAX_INCIDENTS: usize = 5;
-/// The most writes that one sentence names.
-const MAX_NAMED: usize = 3;
+/// The maximum number of writes that one sentence names.
+const MAX_WRITES_PER_SENTENCE: usize = 3;
 
 /// Writes of one node that ended at the same time and in the same way.
 struct WriteIncident<'a> {
@@ -19,11 +19,12 @@ struct WriteIncident<'a> {
     writes: Vec<&'a DiskWrite>,
 }
 
-impl StoryBuilder<'_> {
+impl FailureExplainer<'_> {
     /// Adds the incidents that are about the subjects of the failure, and then the latest ones on its nodes.
     pub(super) fn add_write_incidents(&mut self, writes: &[DiskWrite]) {
         let mut incidents = group_incidents(writes, self.end);
-        let is_on_subject = |incident: &WriteIncident<'_>| incident.writes.iter().any(|write| self.is_about(write));
+        let is_on_subject =
+            |incident: &WriteIncident<'_>| incident.writes.iter().any(|write| self.is_relevant_write(write));
         let is_on_node = |incident: &WriteIncident<'_>| self.nodes.is_empty() || self.nodes.contains(&incident.node);
         incidents.retain(|incident| is_on_subject(incident) || is_on_node(incident));
         incidents.sort_by_key(|incident| Reverse((is_on_subject(incident), incident.at)));
@@ -32,7 +33,7 @@ impl StoryBuilder<'_> {
         incidents.iter().for_each(|incident| self.add_incident(incident));
     }
 
-    fn is_about(&self, write: &DiskWrite) -> bool {
+    fn is_relevant_write(&self, write: &DiskWrite) -> bool {
         write.about.iter().any(|subject| self.subjects.contains(subject))
     }
 
@@ -45,24 +46,25 @@ impl StoryBuilder<'_> {
             (WriteOutcome::Failed, _) => format!("the disk rejects {}", writes("")),
             _ => format!("the disk silently loses {}", writes("")),
         };
-        let what = format!("{}: {event}: {}.", self.history.node(incident.node), self.describe_contents(incident));
+        let description =
+            format!("{}: {event}: {}.", self.history.node(incident.node), self.describe_contents(incident));
         // The sentence follows the one about the crash, and otherwise precedes the entry that was recorded next.
         let at = match crash {
             Some(crash) => (self.history.entries[crash].at_ms, crash + 1),
             None => (incident.at.at_ms, incident.at.entries),
         };
-        self.add_sentence(at, 0, &what).entries.extend(crash);
+        self.add_sentence(at, 0, &description).entries.extend(crash);
     }
 
     /// The entry of the crash that caused an incident. A world may record the writes before or after that entry.
     fn causing_crash(&self, incident: &WriteIncident<'_>) -> Option<Index> {
-        let is_crash = |place: &Index| {
-            let entry = self.history.entries.get(*place);
+        let is_crash = |index: &Index| {
+            let entry = self.history.entries.get(*index);
             entry.is_some_and(|entry| entry.kind == HistoryEvent::Down && entry.node == Some(incident.node))
         };
         let next = incident.at.entries;
-        let earlier = (0..next).rev().take_while(|place| self.history.entries[*place].at_ms == incident.at.at_ms);
-        let is_simultaneous = |place: &Index| self.history.entries[*place].at_ms <= incident.at.at_ms;
+        let earlier = (0..next).rev().take_while(|index| self.history.entries[*index].at_ms == incident.at.at_ms);
+        let is_simultaneous = |index: &Index| self.history.entries[*index].at_ms <= incident.at.at_ms;
         Some(next).filter(is_crash).filter(is_simultaneous).or_else(|| earlier.into_iter().find(is_crash))
     }
 
@@ -74,8 +76,8 @@ impl StoryBuilder<'_> {
                 distinct.push((distinct.len(), write));
             }
         }
-        distinct.sort_by_key(|(_, write)| !self.is_about(write));
-        let omitted = distinct.split_off(distinct.len().min(MAX_NAMED)).len();
+        distinct.sort_by_key(|(_, write)| !self.is_relevant_write(write));
+        let omitted = distinct.split_off(distinct.len().min(MAX_WRITES_PER_SENTENCE)).len();
         distinct.sort_by_key(|(index, _)| *index);
         let named: Vec<&str> = distinct.iter().map(|(_, write)| write.what.as_str()).collect();
         let more = if omitted == 0 { String::new() } else { format!("; and {omitted} more") };

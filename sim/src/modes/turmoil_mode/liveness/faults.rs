@@ -3,11 +3,11 @@
 use super::super::event_loop::TurmoilWorld;
 use super::period::ActivePeriod;
 use crate::plan::{InitialMembership, Plan, PlanItem};
-use crate::runner::serving::NOTICE_MS;
+use crate::runner::serving::DETECTION_DELAY_MS;
 use crate::runner::{Nodes, SimulatedCluster};
 
 /// A node without reachable peers trusts a clock that has been stable for a minute. This leaves a margin for sampling.
-const SETTLING_MS: u64 = 59_000;
+const CLOCK_SETTLING_MS: u64 = 59_000;
 
 /// The faults that can affect any node. The effects of those that are flags spread by gossip, so they may appear at any
 /// later time.
@@ -116,7 +116,8 @@ fn sample_clock(world: &mut TurmoilWorld, node: usize) {
     let has_jumped =
         timeline.clock_error_ms.replace(error_ms).is_some_and(|former| former.abs_diff(error_ms) > 2 * drift_ms);
     let is_alone = error_ms.unsigned_abs() > 2 * drift_ms && others_are_right && !may_be_confirmed;
-    let may_have_settled = at_ms >= SETTLING_MS && timeline.clock_jumped.always_active_since(at_ms - SETTLING_MS);
+    let may_have_settled =
+        at_ms >= CLOCK_SETTLING_MS && timeline.clock_jumped.always_active_since(at_ms - CLOCK_SETTLING_MS);
     let is_unsettled = has_jumped || (timeline.clock_jumped.is_active() && !may_have_settled);
     timeline.clock_jumped.set_active(is_alone && is_unsettled, at_ms);
 }
@@ -129,7 +130,7 @@ fn sample_admission(world: &mut TurmoilWorld, node: usize) {
     let Some(id) = nodes[node].view.as_ref().map(|view| view.identity.node) else { return };
     let is_pinned = nodes.iter().filter_map(|other| other.view.as_ref()).any(|view| view.pinned.contains_key(&id));
     // A node counts as not joined a heartbeat after its start.
-    let from_ms = world.at_ms.saturating_sub(world.run.plan.gossip.heartbeat_ms() + NOTICE_MS);
+    let from_ms = world.at_ms.saturating_sub(world.run.plan.gossip.heartbeat_ms() + DETECTION_DELAY_MS);
     let is_refused = !is_pinned
         && !world.liveness.faults.hostile
         && !nodes[node].boot.maybe_active_since(from_ms)

@@ -37,7 +37,7 @@ pub(super) struct LivenessChecks {
     pollers: Vec<ReadinessPoller>,
     faults: ClusterFaults,
     /// The requests that have ended and have not been checked yet.
-    ended: Arc<Mutex<Vec<HttpExchange>>>,
+    completed_exchanges: Arc<Mutex<Vec<HttpExchange>>>,
 }
 
 /// A caller's request to a node, with its outcome. Times are true times at the caller.
@@ -76,13 +76,13 @@ impl LivenessChecks {
             nodes: plan.nodes.iter().map(|_| NodeTimeline::default()).collect(),
             pollers: plan.nodes.iter().map(|_| ReadinessPoller::default()).collect(),
             faults: ClusterFaults::new(plan),
-            ended: Arc::default(),
+            completed_exchanges: Arc::default(),
         }
     }
 
     /// Makes every request of this client to `node` subject to the checks.
     pub(super) fn monitor_client(&self, node: usize, api: Api) -> Api {
-        let ended = self.ended.clone();
+        let ended = self.completed_exchanges.clone();
         api.with_observer(Arc::new(move |request: &HttpRequest, outcome: &Result<Reply>, took: Duration| {
             let answered_ms = true_ms();
             ended.lock().unwrap_or_else(PoisonError::into_inner).push(HttpExchange {
@@ -116,7 +116,8 @@ impl TurmoilWorld {
             self.report_failure(AVAILABILITY, node, unavailable::check_peer_refusals(self, node));
             self.liveness.nodes[node].unavailable_peers.clear();
         }
-        let ended = std::mem::take(&mut *self.liveness.ended.lock().unwrap_or_else(PoisonError::into_inner));
+        let ended =
+            std::mem::take(&mut *self.liveness.completed_exchanges.lock().unwrap_or_else(PoisonError::into_inner));
         for exchange in ended {
             let node = exchange.node;
             self.liveness.nodes[node].count_lookup(&exchange);
@@ -130,8 +131,8 @@ impl TurmoilWorld {
     /// Reports the failure of a check. Its message continues a sentence that begins with the node's name.
     fn report_failure(&mut self, check: &'static str, node: usize, outcome: Result<()>) {
         if let Err(problem) = outcome {
-            let what = format!("{} {problem}", self.run.plan.nodes[node]);
-            self.run.checks.record_failure(Failure { check, at_ms: self.at_ms, node: Some(node), what });
+            let message = format!("{} {problem}", self.run.plan.nodes[node]);
+            self.run.checks.record_failure(Failure { check, at_ms: self.at_ms, node: Some(node), what: message });
         }
     }
 }

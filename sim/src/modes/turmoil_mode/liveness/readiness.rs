@@ -11,7 +11,7 @@ use super::{HttpExchange, json_body};
 use crate::client::http::{HttpRequest, Reply};
 use crate::plan::InitialMembership;
 use crate::runner::Nodes;
-use crate::runner::serving::NOTICE_MS;
+use crate::runner::serving::DETECTION_DELAY_MS;
 
 /// A replica boots again a second after a failed write. This is the latest time that is accepted.
 const REBOOT_MS: u64 = 2_000;
@@ -63,7 +63,7 @@ fn required_unready_reasons(
 ) -> impl Iterator<Item = (&'static str, &'static [&'static str])> {
     // While the disk has failed, `/readyz` describes the replica whose write failed.
     let is_current = !timeline.disk_failed.maybe_active_since(from_ms);
-    let has_jumped = timeline.clock_jumped.always_active_since(from_ms.saturating_sub(NOTICE_MS));
+    let has_jumped = timeline.clock_jumped.always_active_since(from_ms.saturating_sub(DETECTION_DELAY_MS));
     let all: [(bool, &'static str, &'static [&'static str]); 5] = [
         (timeline.disk_failed.always_active_since(from_ms), "its disk has failed", &["store", "store_failed"]),
         (
@@ -86,7 +86,7 @@ fn required_unready_reasons(
 pub(super) fn check_node(world: &TurmoilWorld, node: usize) -> Result<()> {
     let timeline = &world.liveness.nodes[node];
     for (reason, _) in timeline.unready_reasons().filter(|(_, period)| period.is_active()) {
-        let is_explained = has_cause(world, node, reason)
+        let is_explained = is_explained_by_fault(world, node, reason)
             .with_context(|| format!("reports not ready with the undocumented reason `{reason}`"))?;
         ensure!(is_explained, "reports not ready (`{reason}`), which no injected fault explains");
     }
@@ -103,7 +103,7 @@ pub(super) fn check_node(world: &TurmoilWorld, node: usize) -> Result<()> {
 }
 
 /// Whether an injected fault explains this reason now. `None` if the manual has no such reason.
-fn has_cause(world: &TurmoilWorld, node: usize, reason: &str) -> Option<bool> {
+fn is_explained_by_fault(world: &TurmoilWorld, node: usize, reason: &str) -> Option<bool> {
     let (timeline, faults, plan) = (&world.liveness.nodes[node], &world.liveness.faults, &world.run.plan);
     // Once the faults have ended, a node has as long to become ready as the cluster has to converge.
     let recent_ms = world.at_ms.saturating_sub(plan.settle_ms());
@@ -125,7 +125,7 @@ fn has_cause(world: &TurmoilWorld, node: usize, reason: &str) -> Option<bool> {
         "store" => timeline.disk_failed.is_active() || timeline.superseded.has_occurred(),
         "clock_jumped" => timeline.had_wrong_clock,
         "clock_outvoted" | "clock_behind" => is_misled,
-        "long_absence" => world.run.serving.may_be_absent(node) || faults.hostile,
+        "long_absence" => world.run.serving.may_exceed_max_absence(node) || faults.hostile,
         "not_a_member" => faults.membership || faults.hostile,
         "not_admitted" => faults.membership || faults.hostile || faults.link_secret || is_garbled || may_be_unknown,
         "link_secret" => faults.link_secret,

@@ -20,7 +20,7 @@ use crate::plan::{KeyedRng, Plan, StepAction};
 /// The purpose of the random draws for write concerns.
 const WRITE_CONCERN_STREAM: u64 = 70;
 /// The query that the CLI sends unless the operator gives `--wait`.
-const CLI_DEFAULT: &str = "wait=all&timeout_ms=500";
+const CLI_DEFAULT_QUERY: &str = "wait=all&timeout_ms=500";
 /// The timeouts that callers choose. The longest leaves a slow disk time to commit before the caller gives up.
 const TIMEOUTS_MS: [u64; 4] = [20, 300, 1000, 2400];
 /// The time that a request may spend in lookups at peers before its change is made: three of 400 ms.
@@ -45,7 +45,7 @@ pub(in super::super) fn with_write_concern(
         return None;
     }
     let holders = match rng.at(0).below(6) {
-        0 => return Some(CLI_DEFAULT.into()),
+        0 => return Some(CLI_DEFAULT_QUERY.into()),
         1 => "all".into(),
         2 => "majority".into(),
         // The greatest number is one more than the node has peers.
@@ -81,7 +81,7 @@ impl DurableChange {
     }
 
     /// Whether the disk of `peer` contains this change of `author`.
-    fn is_stored(&self, world: &TurmoilWorld, author: usize, peer: usize) -> bool {
+    fn is_stored_on_peer(&self, world: &TurmoilWorld, author: usize, peer: usize) -> bool {
         let (faults, place) = (&world.liveness.faults, &world.hosts[peer]);
         let are_current = [author, peer].into_iter().all(|node| world.run.plan.replicates_audit_log(node));
         let (author, disk) = (world.hosts[author].keys().node(), place.disk());
@@ -131,7 +131,7 @@ pub(super) fn check_receipt(world: &TurmoilWorld, exchange: &HttpExchange) -> Re
             return Ok(());
         }
         check_counts(world, exchange, &receipt, wait)?;
-        check_time(world, exchange, &receipt, timeout_ms)
+        check_response_time(world, exchange, &receipt, timeout_ms)
     });
     checked.map_err(|problem| anyhow!("answered {}?{query} {problem}", exchange.method_and_path()))
 }
@@ -154,7 +154,7 @@ fn check_replicated(world: &TurmoilWorld, exchange: &HttpExchange, receipt: &Rec
         let may_be_lost =
             nodes[peer].data_loss.maybe_active_since(asked_ms) || nodes[node].superseded.maybe_active_since(asked_ms);
         ensure!(
-            !receipt.changed || may_be_lost || changes().any(|change| change.is_stored(world, node, peer)),
+            !receipt.changed || may_be_lost || changes().any(|change| change.is_stored_on_peer(world, node, peer)),
             "with a receipt that names {}, whose disk does not contain the change",
             world.run.plan.nodes[peer]
         );
@@ -184,7 +184,12 @@ fn check_counts(world: &TurmoilWorld, exchange: &HttpExchange, receipt: &Receipt
 }
 
 /// The node gave up neither before the timeout nor long after it.
-fn check_time(world: &TurmoilWorld, exchange: &HttpExchange, receipt: &Receipt, timeout_ms: u64) -> Result<()> {
+fn check_response_time(
+    world: &TurmoilWorld,
+    exchange: &HttpExchange,
+    receipt: &Receipt,
+    timeout_ms: u64,
+) -> Result<()> {
     let (timeline, asked_ms) = (&world.liveness.nodes[exchange.node], exchange.asked_ms);
     let (took_ms, weather) = (exchange.answered_ms - asked_ms, &world.run.plan.weather);
     // A node whose replica ends answers at once, with the peers that it has so far.

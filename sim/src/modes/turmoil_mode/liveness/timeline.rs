@@ -15,7 +15,7 @@ use super::period::ActivePeriod;
 use super::receipts::DurableChange;
 use crate::checks::DiskContinuity;
 
-/// The most changes that are remembered. A plan makes far fewer at one node while a request is open.
+/// The maximum number of changes that are remembered. A plan makes far fewer at one node while a request is open.
 const MAX_CHANGES: usize = 4096;
 /// A node allows an address 20 lookups at peers at once, then one a second. The simulator cannot see the lookups of
 /// requests that succeed or are still open, so it reserves half of the burst for them.

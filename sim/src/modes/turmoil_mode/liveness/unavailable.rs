@@ -13,7 +13,7 @@ use super::super::event_loop::TurmoilWorld;
 use super::period::TOLERANCE_MS;
 use super::timeline::NodeTimeline;
 use super::{HttpExchange, json_body};
-use crate::client::api::SYNC;
+use crate::client::api::SYNC_PATH;
 use crate::client::http::Reply;
 use crate::runner::SimulatedCluster;
 
@@ -24,7 +24,7 @@ const STALE_DATA_REASONS: [&str; 6] =
     ["starting", "catching_up", "unconfirmed", "long_absence", "clock_outvoted", "not_a_member"];
 /// A lookup at peers may take 400 ms, and several gossip rounds. It is certain to finish in that time only if a message
 /// and a commit together take at most this long.
-const FAST_MS: u64 = 10;
+const MAX_FAST_LATENCY_MS: u64 = 10;
 /// The times in a token are whole seconds, so samples at this interval cannot miss its period of validity.
 const SAMPLE_MS: usize = 1000;
 
@@ -39,7 +39,7 @@ pub(super) fn check_server_error(world: &TurmoilWorld, exchange: &HttpExchange) 
     let detail = detail.map_or_else(String::new, |detail| format!(" ({detail})"));
     let answer = format!("answered {} with {}{detail}", exchange.method_and_path(), reply.status.as_u16());
     ensure!(reply.status == StatusCode::SERVICE_UNAVAILABLE, "{answer}");
-    if exchange.route() == SYNC {
+    if exchange.route() == SYNC_PATH {
         ensure!(rejects_frames(timeline, exchange.asked_ms), "{answer}, although its disk works");
         return Ok(());
     }
@@ -131,7 +131,7 @@ fn has_remote_cause(world: &TurmoilWorld, exchange: &HttpExchange, reply: &Reply
     if !is_lookup && !is_redemption {
         return false;
     }
-    let is_slow = plan.weather.latency.max.ms() + plan.weather.commit.max.ms() > FAST_MS;
+    let is_slow = plan.weather.latency.max.ms() + plan.weather.commit.max.ms() > MAX_FAST_LATENCY_MS;
     // A round that failed because a peer was still starting delays the next one.
     let round_ms = plan.gossip.config().round_timeout.as_millis() as u64 + plan.gossip.heartbeat_ms();
     let is_starting = |node: &NodeTimeline| node.startup.maybe_active_since(asked_ms.saturating_sub(round_ms));

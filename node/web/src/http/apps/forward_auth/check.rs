@@ -10,7 +10,7 @@ use hyper::header::{COOKIE, SET_COOKIE};
 use hyper::http::request::Parts;
 use metrics::Counter;
 use symbolon_core::apps::forward_auth::{
-    self, AdmissionCache, CheckPath, CheckResult, ForwardAuthCheck, ProxyVerdict,
+    self, CheckPath, CheckResult, ForwardAuthCheck, ProxyVerdict, ValidCookieCache,
 };
 use symbolon_core::login::{AppPasswordDenial, LogIn};
 use symbolon_core::oauth::Authorize;
@@ -20,48 +20,49 @@ use symbolon_core::time::Tick;
 
 use super::response;
 use crate::http::App;
-use crate::http::middleware::limit::{LimitKey, Limiter};
+use crate::http::middleware::limit::{BucketHashKey, Limiter};
 
 /// A client repeats its request until it is fixed, so each kind of audit or log entry is written once in this time.
-const REPEAT_MS: u64 = 3_600_000;
+const LOG_INTERVAL_MS: u64 = 3_600_000;
 
 /// The state that checks share.
 pub(in crate::http) struct CheckState {
     /// The weak reference keeps another view from getting the same address.
-    admissions: ArcSwap<(Weak<View>, AdmissionCache)>,
+    admissions: ArcSwap<(Weak<View>, ValidCookieCache)>,
     counters: [OnceLock<Counter>; CheckResult::NAMES.len()],
     /// Limits entries by their kind, app, and user or session.
-    entries: Limiter<(&'static str, String, String)>,
+    log_limiter: Limiter<(&'static str, String, String)>,
 }
 
 impl CheckState {
-    pub(in crate::http) fn new(key: LimitKey) -> CheckState {
-        CheckState { admissions: ArcSwap::default(), counters: Default::default(), entries: Limiter::new(1, key) }
+    pub(in crate::http) fn new(key: BucketHashKey) -> CheckState {
+        CheckState { admissions: ArcSwap::default(), counters: Default::default(), log_limiter: Limiter::new(1, key) }
     }
 
     /// Whether an entry of this kind may be written now.
-    pub(super) fn is_due(&self, kind: &'static str, id: &str, about: &str, now: Tick) -> bool {
-        self.entries.try_acquire((kind, id.to_owned(), about.to_owned()), REPEAT_MS, now)
+    pub(super) fn may_log_entry(&self, kind: &'static str, id: &str, subject: &str, now: Tick) -> bool {
+        self.log_limiter.try_acquire((kind, id.to_owned(), subject.to_owned()), LOG_INTERVAL_MS, now)
     }
 
-    /// The admissions of exactly this view.
-    fn admission_cache(&self, view: &Arc<View>) -> Guard<Arc<(Weak<View>, AdmissionCache)>> {
+    /// The cache of validated cookies for exactly this view.
+    fn admission_cache(&self, view: &Arc<View>) -> Guard<Arc<(Weak<View>, ValidCookieCache)>> {
         let latest = self.admissions.load();
         if std::ptr::eq(latest.0.as_ptr(), Arc::as_ptr(view)) {
             return latest;
         }
-        let fresh = Arc::new((Arc::downgrade(view), AdmissionCache::default()));
+        // Any new view may contain a revocation, so it starts with an empty cache.
+        let fresh = Arc::new((Arc::downgrade(view), ValidCookieCache::default()));
         self.admissions.store(fresh.clone());
         Guard::from_inner(fresh)
     }
 }
 
 /// Whether a path is that of a check endpoint.
-pub(in crate::http) fn is_check(path: &str) -> bool {
+pub(in crate::http) fn is_check_path(path: &str) -> bool {
     CheckPath::parse(path).is_some()
 }
 
-/// Answers a request for which [`is_check`] is true. It bypasses the router, because it accepts every method and must
+/// Answers a request for which [`is_check_path`] is true. It bypasses the router, because it accepts every method and must
 /// be cheap. No rate limit applies: all checks come from the proxy's address, and no credential here can be guessed.
 pub(in crate::http) async fn handle_check(app: &App, request: Parts) -> Response {
     let Some(path) = CheckPath::parse(request.uri.path()) else {
@@ -72,18 +73,19 @@ pub(in crate::http) async fn handle_check(app: &App, request: Parts) -> Response
         let (view, known) = (app.handle.view(), WorkResults::default());
         let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
         if path.checks_public_paths && forward_auth::is_public(&on, &path.app, headers()) {
-            app.meters
-                .labeled_counter("symbolon_forward_auth_checks_total", [("result", response::PUBLIC)])
+            app.metrics
+                .labeled_counter("symbolon_forward_auth_checks_total", [("result", response::PUBLIC_PATH_RESULT)])
                 .increment(1);
             return with_app_cookies(response::allow_public_path(&request.headers), &request);
         }
-        match forward_auth::check(&on, &app.checks.admission_cache(&view).1, &path.app, headers()) {
+        match forward_auth::check(&on, &app.forward_auth.admission_cache(&view).1, &path.app, headers()) {
             Outcome::Done { answer, .. } => Some(answer),
             Outcome::Missing(..) | Outcome::Work(_) => None,
         }
     };
     let verdict = match outcome {
         Some(verdict) => verdict,
+        // The view alone was not sufficient, and only the replica can query peers.
         None => {
             let question = ForwardAuthCheck { app: path.app.to_string(), headers: headers().collect() };
             let answer = Box::pin(app.execute_on_replica(caller(&request), question, None)).await;
@@ -115,9 +117,9 @@ fn caller(request: &Parts) -> Actor {
 /// Counts a check, and writes the audit and log entries that are due.
 fn record_check(app: &App, request: &Parts, path: &CheckPath<'_>, verdict: &ProxyVerdict) {
     let (id, result) = (&*path.app, verdict.result());
-    let counter = || app.meters.labeled_counter("symbolon_forward_auth_checks_total", [("result", result.name())]);
-    app.checks.counters[result as usize].get_or_init(counter).increment(1);
-    let is_due = |kind, user: &str| app.checks.is_due(kind, id, user, app.clock.now().tick);
+    let counter = || app.metrics.labeled_counter("symbolon_forward_auth_checks_total", [("result", result.name())]);
+    app.forward_auth.counters[result as usize].get_or_init(counter).increment(1);
+    let is_due = |kind, user: &str| app.forward_auth.may_log_entry(kind, id, user, app.clock.now().tick);
     if let ProxyVerdict::Session(user) | ProxyVerdict::AppPassword(user, _) = verdict
         && user.lacks_groups
         && is_due("groups", "")
@@ -129,7 +131,7 @@ fn record_check(app: &App, request: &Parts, path: &CheckPath<'_>, verdict: &Prox
     }
     match verdict {
         ProxyVerdict::AppPassword(_, user) if is_due(result.name(), user) => {
-            app.audit_event(&Actor::User(user.to_string()), forward_auth::ListSite::NAME, id.to_owned());
+            app.audit_event(&Actor::User(user.to_string()), forward_auth::RecordSiteSignIn::NAME, id.to_owned());
         }
         ProxyVerdict::WrongPassword { user, denial } => match denial {
             AppPasswordDenial::Denied(why) if is_due(why.name(), user) => {

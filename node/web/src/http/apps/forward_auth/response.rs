@@ -16,10 +16,10 @@ const REMOTE_USER: HeaderName = HeaderName::from_static("remote-user");
 const REMOTE_NAME: HeaderName = HeaderName::from_static("remote-name");
 const REMOTE_EMAIL: HeaderName = HeaderName::from_static("remote-email");
 const REMOTE_GROUPS: HeaderName = HeaderName::from_static("remote-groups");
-const ENVOY_REMOVALS: HeaderName = HeaderName::from_static("x-envoy-auth-headers-to-remove");
+const ENVOY_HEADERS_TO_REMOVE: HeaderName = HeaderName::from_static("x-envoy-auth-headers-to-remove");
 
 /// The result of a check for a public path.
-pub(super) const PUBLIC: &str = "public";
+pub(super) const PUBLIC_PATH_RESULT: &str = "public";
 
 /// The response to a check with these request headers.
 pub(super) fn check_response(verdict: ProxyVerdict, relays_redirects: bool, request: &HeaderMap) -> Response {
@@ -28,8 +28,9 @@ pub(super) fn check_response(verdict: ProxyVerdict, relays_redirects: bool, requ
         || with_header(deny_response(result), WWW_AUTHENTICATE, "Basic realm=\"Symbolon\", charset=\"UTF-8\"");
     match verdict {
         ProxyVerdict::Session(user) => with_authorization(allow_response(user, result), request),
+        // The app must not receive the app password, so `Authorization` is not passed on.
         ProxyVerdict::AppPassword(user, _) => {
-            with_header(allow_response(user, result), ENVOY_REMOVALS, "authorization")
+            with_header(allow_response(user, result), ENVOY_HEADERS_TO_REMOVE, "authorization")
         }
         ProxyVerdict::SignIn(cookie, location) => {
             let mut response = with_header(redirect(&location, [cookie]), RESULT_HEADER, result.name());
@@ -45,7 +46,7 @@ pub(super) fn check_response(verdict: ProxyVerdict, relays_redirects: bool, requ
 
 /// Admits a request for a public path, without identity headers.
 pub(super) fn allow_public_path(request: &HeaderMap) -> Response {
-    with_authorization([(RESULT_HEADER, PUBLIC), (CACHE_CONTROL, "no-store")].into_response(), request)
+    with_authorization([(RESULT_HEADER, PUBLIC_PATH_RESULT), (CACHE_CONTROL, "no-store")].into_response(), request)
 }
 
 fn with_authorization(mut response: Response, request: &HeaderMap) -> Response {

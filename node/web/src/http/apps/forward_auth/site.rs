@@ -8,7 +8,7 @@ use axum::response::Response;
 use hyper::{HeaderMap, StatusCode};
 use symbolon_core::admin::EndSession;
 use symbolon_core::apps::forward_auth::{
-    Callback, CallbackResult, CheckResult, ListSite, SignOutAtSite, SiteSignOut, start_sign_in,
+    Callback, CallbackResult, CheckResult, RecordSiteSignIn, SignOutAtSite, SiteSignOut, start_sign_in,
 };
 use symbolon_core::oauth::Form;
 use symbolon_core::request::{Actor, Context, Question, WorkResults};
@@ -37,14 +37,14 @@ pub(super) async fn callback(
     let question = Callback { query: query.unwrap_or_default().into(), headers: headers.iter().collect() };
     let answer = app.execute(Actor::Anonymous(peer.ip().to_string()), question, None).await;
     let count = |outcome| {
-        app.meters.labeled_counter("symbolon_forward_auth_sign_ins_total", [("outcome", outcome)]).increment(1)
+        app.metrics.labeled_counter("symbolon_forward_auth_sign_ins_total", [("outcome", outcome)]).increment(1)
     };
     match answer.map_or(Err(CheckResult::Unavailable), |(answer, _)| answer) {
         Ok(CallbackResult::Continue { location, cookies, listing }) => {
             if let Some(listing) = listing {
                 count(symbolon_server_base::telemetry::OK);
                 audit_sign_in(&app, &listing);
-                list(&app, *listing);
+                record_connected_site(&app, *listing);
             }
             redirect(&location, cookies)
         }
@@ -57,15 +57,15 @@ pub(super) async fn callback(
 }
 
 /// A client can repeat a callback while its code is valid, so a session's entries for an app are rate-limited.
-fn audit_sign_in(app: &App, listing: &ListSite) {
+fn audit_sign_in(app: &App, listing: &RecordSiteSignIn) {
     let (id, session) = (listing.subject(), format!("{:032x}", u128::from_be_bytes(listing.sid())));
-    if app.checks.is_due(ListSite::NAME, &id, &session, app.clock.now().tick) {
-        app.audit_event(&Actor::User(listing.user().to_owned()), ListSite::NAME, id);
+    if app.forward_auth.may_log_entry(RecordSiteSignIn::NAME, &id, &session, app.clock.now().tick) {
+        app.audit_event(&Actor::User(listing.user().to_owned()), RecordSiteSignIn::NAME, id);
     }
 }
 
 /// The sign-in does not wait for the listing, so it also works while the disk is slow.
-fn list(app: &App, listing: ListSite) {
+fn record_connected_site(app: &App, listing: RecordSiteSignIn) {
     let (handle, actor) = (app.handle.clone(), Actor::User(listing.user().to_owned()));
     task::spawn(async move {
         if let Err(unavailable) = handle.request(actor, listing, None).await {
@@ -85,7 +85,7 @@ pub(super) async fn logout(
     let deletion = match answer.map_or(Err(CheckResult::Unavailable), |(answer, _)| answer) {
         Ok(SiteSignOut::End(session, deletion)) => {
             let question = EndSession { sid: session.sid, expires: Some(session.expires) };
-            let ended = app.execute(Actor::User(session.user.clone()), question, app.sign_out_concern()).await;
+            let ended = app.execute(Actor::User(session.user.clone()), question, app.sign_out_write_concern()).await;
             if !matches!(ended, Ok((Ok(()), _))) {
                 return deny_response(CheckResult::Unavailable);
             }
@@ -110,7 +110,7 @@ pub(super) async fn expired_page(app: PageContext, RawQuery(query): RawQuery) ->
     let client = site.as_ref().and_then(|site| view.get::<Client>(view.app_at_site(site).ok()?));
     let lead = match site.zip(client) {
         Some((site, client)) => text.site_expired_lead(format!("{site}/"), &client.name),
-        None => text.failed_lead(app.site().at("/ui/account")),
+        None => text.failed_lead(app.site().url_for("/ui/account")),
     };
     problem_page(&app, StatusCode::BAD_REQUEST, text.site_expired(), lead)
 }

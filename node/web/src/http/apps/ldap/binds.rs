@@ -34,11 +34,11 @@ const RATE_LIMITED: LdapResult = ResultCode::InvalidCredentials
 
 pub(super) struct BindHandler {
     app: Arc<App>,
-    checks: Semaphore,
+    check_slots: Semaphore,
     /// Failed binds with an account password, by user.
     failures: Arc<Limiter<Arc<str>>>,
     /// Recorded binds, by user and app.
-    recorded: Limiter<(Arc<str>, String)>,
+    audit_limiter: Limiter<(Arc<str>, String)>,
 }
 
 /// One of a user's attempts. It is returned when dropped, unless it counts as a failure.
@@ -89,9 +89,9 @@ impl Question for BindAttempt {
 
 impl Authenticate for BindHandler {
     fn bind(self: Arc<Self>, caller: IpAddr, bind: Bind) -> BoxFuture<Result<Binding, LdapResult>> {
-        Box::pin(task::for_client(Some(caller), None, async move {
+        Box::pin(task::with_request_context(Some(caller), None, async move {
             let actor = Actor::Anonymous(caller.to_string());
-            match bind.guessed_name().map(|name| self.app.handle.view().resolve_login_name(name)) {
+            match bind.name_to_throttle().map(|name| self.app.handle.view().resolve_login_name(name)) {
                 Some(user) => self.check_account_password(&actor, bind, user).await,
                 None => self.check_bind(&actor, BindAttempt(bind, None)).await,
             }
@@ -103,13 +103,14 @@ impl BindHandler {
     pub(super) fn new(app: Arc<App>) -> BindHandler {
         let key = app.guesses.key();
         let (failures, recorded) = (Arc::new(Limiter::new(GUESS_BURST, key)), Limiter::new(1, key));
-        BindHandler { app, checks: Semaphore::new(CONCURRENT_CHECKS), failures, recorded }
+        BindHandler { app, check_slots: Semaphore::new(CONCURRENT_CHECKS), failures, audit_limiter: recorded }
     }
 
     /// Checks an account password. A correct one also counts if the bind fails, or the limit would reveal it.
     async fn check_account_password(&self, actor: &Actor, bind: Bind, user: Arc<str>) -> Result<Binding, LdapResult> {
-        let _place = tokio::time::timeout(QUEUE_TIMEOUT, self.checks.acquire()).await.map_err(|_| BUSY)?;
+        let _permit = tokio::time::timeout(QUEUE_TIMEOUT, self.check_slots.acquire()).await.map_err(|_| BUSY)?;
         let (refill_ms, now) = (GUESS_REFILL_MS * self.app.node_count(), self.app.clock.now().tick);
+        // The attempt is counted in advance, so that concurrent guesses cannot exceed the limit.
         if !enforce(Mutant::LdapGuessesUnlimited, self.failures.try_acquire(user.clone(), refill_ms, now)) {
             self.record_failure(actor, &bind.dn, RATE_LIMITED.message);
             return Err(RATE_LIMITED);
@@ -125,6 +126,7 @@ impl BindHandler {
         if outcome.is_ok() {
             reservation.counts.store(false, Ordering::Relaxed);
         } else if reservation.counts.load(Ordering::Relaxed) {
+            // A correct password that is rejected must take as long as a wrong one.
             self.app.blocking_pool.delay_refusal(password, started).await;
         }
         outcome
@@ -145,7 +147,7 @@ impl BindHandler {
                 app.audit_refusal(&Actor::User(user.to_string()), Authorize::NAME, id.clone(), reason.name());
             }
             (Err(fault), _) => {
-                failure_reason(fault).into_iter().for_each(|why| self.record_failure(actor, &dn, &why))
+                failure_reason(fault).into_iter().for_each(|message| self.record_failure(actor, &dn, &message))
             }
         }
         outcome.map_err(|fault| fault.result())
@@ -154,7 +156,7 @@ impl BindHandler {
     fn record_success(&self, binding: &Binding) {
         let (app, id) = (&self.app, binding.app());
         if let Some(user) = binding.user()
-            && self.recorded.try_acquire((user.clone(), id.to_owned()), AUDIT_INTERVAL_MS, app.clock.now().tick)
+            && self.audit_limiter.try_acquire((user.clone(), id.to_owned()), AUDIT_INTERVAL_MS, app.clock.now().tick)
         {
             app.audit_event(&Actor::User(user.to_string()), ConfirmBind::NAME, id.to_owned());
         }
@@ -166,8 +168,8 @@ impl BindHandler {
         match dn {
             Dn::InApp(id, TreePosition::User(name)) => {
                 let app = audit_client_id(&view, id);
-                let why = format!("the LDAP bind for the app {app} failed: {problem}");
-                self.app.audit_refusal(actor, LogIn::NAME, audit_user_name(&view, name), &why);
+                let message = format!("the LDAP bind for the app {app} failed: {problem}");
+                self.app.audit_refusal(actor, LogIn::NAME, audit_user_name(&view, name), &message);
             }
             Dn::InApp(id, _) => self.app.audit_refusal(actor, ConfirmBind::NAME, audit_client_id(&view, id), problem),
             Dn::Root | Dn::Foreign => self.app.audit_refusal(actor, ConfirmBind::NAME, String::new(), problem),

@@ -18,7 +18,7 @@ pub(super) fn routes() -> Routes {
 
 /// The values for an app's settings that only a node knows: `urls` has the URLs of all members that serve LDAP, ordered
 /// by node name and separated by spaces. `acme` is present if nodes may present a public certificate instead of their own.
-pub(super) fn node_values(app: &App, view: &View, _id: &str, _client: &Client) -> RecipeValues {
+pub(super) fn node_recipe_values(app: &App, view: &View, _id: &str, _client: &Client) -> RecipeValues {
     let peers = view.pinned.keys().filter_map(|peer| view.nodes.get(peer));
     let peers = peers.map(|record| (&*record.name, &*record.ldap_url));
     let mut members: Vec<(&str, &str)> = peers.chain([(&*view.identity.name, &*view.config.ldap_url)]).collect();
@@ -31,11 +31,11 @@ pub(super) fn node_values(app: &App, view: &View, _id: &str, _client: &Client) -
             urls.push(url);
         }
     }
-    let mut facts = RecipeValues::from([("urls".to_owned(), urls.join(" "))]);
+    let mut values = RecipeValues::from([("urls".to_owned(), urls.join(" "))]);
     if ops::acme_state(app).is_some_and(|acme| acme.settings.acme.enabled) {
-        facts.insert("acme".to_owned(), true.to_string());
+        values.insert("acme".to_owned(), true.to_string());
     }
-    facts
+    values
 }
 
 impl Responder {
@@ -45,9 +45,9 @@ impl Responder {
         Backend {
             handle: app.handle.clone(),
             clock: app.clock.clone(),
-            meters: app.meters.clone(),
+            meters: app.metrics.clone(),
             blocking_pool: app.blocking_pool.clone(),
-            callers: app.callers.clone(),
+            callers: app.trusted_proxies.clone(),
             tls: app.tls.clone(),
             authenticator: Arc::new(BindHandler::new(app.clone())),
         }

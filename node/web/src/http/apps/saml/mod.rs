@@ -28,14 +28,14 @@ pub(super) fn routes() -> Routes {
         .route("/saml/{id}/continue", get(sign_on::resume_sign_on))
 }
 
-/// The values for an app's settings that only a node knows. See [`super::node_values`].
-pub(super) fn node_values(_app: &App, view: &View, id: &str, _client: &Client) -> RecipeValues {
+/// The values for an app's settings that only a node knows. See [`super::node_recipe_values`].
+pub(super) fn node_recipe_values(_app: &App, view: &View, id: &str, _client: &Client) -> RecipeValues {
     let Some(IdentityProvider { metadata, certificates, fingerprint }) = IdentityProvider::for_app(view, id) else {
         return RecipeValues::new();
     };
     let certificates = ["certificate", "published_certificate"].into_iter().zip(certificates);
-    let facts = [("metadata", metadata), ("fingerprint", fingerprint)].into_iter().chain(certificates);
-    facts.map(|(name, value)| (name.to_owned(), value)).collect()
+    let values = [("metadata", metadata), ("fingerprint", fingerprint)].into_iter().chain(certificates);
+    values.map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 /// The alarms about certificates that apps sign with. Alarms are public, so they name no app.

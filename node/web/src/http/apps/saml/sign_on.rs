@@ -23,7 +23,7 @@ use crate::saml::{Binding, ParseError, parse_request};
 
 /// Leaves room for Base64, percent-encoding and the `RelayState`.
 const MAX_FORM_BYTES: usize = 2 * MAX_SAML_REQUEST_BYTES;
-const SIGN_INS: &str = "symbolon_saml_sign_ins_total";
+const SIGN_INS_METRIC: &str = "symbolon_saml_sign_ins_total";
 
 /// One request from a browser for one app.
 struct SignOnRequest {
@@ -40,9 +40,9 @@ pub(super) async fn redirect_binding(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let visit = SignOnRequest::new(app, peer, id);
-    match visit.validate_request(query.unwrap_or_default().as_bytes(), Some(Binding::Redirect)).await {
-        Ok(query) => visit.sign_on(query, &headers).await,
+    let flow = SignOnRequest::new(app, peer, id);
+    match flow.validate_request(query.unwrap_or_default().as_bytes(), Some(Binding::Redirect)).await {
+        Ok(query) => flow.sign_on(query, &headers).await,
         Err(rejection) => *rejection,
     }
 }
@@ -55,14 +55,16 @@ pub(super) async fn post_binding(
     PathParams(id): PathParams,
     request: Request,
 ) -> Response {
-    let visit = SignOnRequest::new(app, peer, id);
+    let flow = SignOnRequest::new(app, peer, id);
     let form = match read::body(request.into_body(), MAX_FORM_BYTES).await {
         Ok(form) => form,
-        Err(BodyError::TooLarge) => return visit.reject(ParseError::TooLarge),
-        Err(_) => return visit.reject(ParseError::Encoding),
+        Err(BodyError::TooLarge) => return flow.reject(ParseError::TooLarge),
+        Err(_) => return flow.reject(ParseError::Encoding),
     };
-    match visit.validate_request(&form, Some(Binding::Post)).await {
-        Ok(query) => see_other(&visit.app.site().at(&format!("/saml/{}/continue?{query}", uri::encode(&visit.id)))),
+    match flow.validate_request(&form, Some(Binding::Post)).await {
+        Ok(query) => {
+            see_other(&flow.app.site().url_for(&format!("/saml/{}/continue?{query}", uri::encode(&flow.id))))
+        }
         Err(rejection) => *rejection,
     }
 }
@@ -75,9 +77,9 @@ pub(super) async fn idp_initiated(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let visit = SignOnRequest::new(app, peer, id);
-    match visit.validate_request(query.unwrap_or_default().as_bytes(), None).await {
-        Ok(query) => visit.sign_on(query, &headers).await,
+    let flow = SignOnRequest::new(app, peer, id);
+    match flow.validate_request(query.unwrap_or_default().as_bytes(), None).await {
+        Ok(query) => flow.sign_on(query, &headers).await,
         Err(rejection) => *rejection,
     }
 }
@@ -110,7 +112,7 @@ impl SignOnRequest {
         let question = AcceptRequest { app: self.id.clone(), request, relay_state };
         match self.app.execute(self.actor.clone(), question, None).await {
             Ok((outcome, _)) => outcome.map_err(|outcome| self.authorization_page(&outcome).into()),
-            // Reloading by itself would turn a form into a request without parameters.
+            // This page must not reload automatically, because a reload would lose the posted form's parameters.
             Err(unavailable) => Err(unavailable_page(&self.app, &unavailable.to_string()).into()),
         }
     }
@@ -123,10 +125,10 @@ impl SignOnRequest {
             Ok((SignOnStep::Page(outcome), _)) => self.authorization_page(&outcome),
             Ok((SignOnStep::NoNameId { app: name, user, source }, _)) => {
                 let text = &app.text.saml;
-                let why = "the user lacks the value that the app's saml_name_id requires";
-                self.record_denial(&user, why);
+                let reason = "the user lacks the value that the app's saml_name_id requires";
+                self.record_denial(&user, reason);
                 let lead = match source {
-                    NameIdSource::Email => text.needs_email(&name, app.site().at("/ui/account")),
+                    NameIdSource::Email => text.needs_email(&name, app.site().url_for("/ui/account")),
                     NameIdSource::Claim => text.needs_identifier(&name),
                     NameIdSource::Sub | NameIdSource::Username => text.needs_username(&name),
                 };
@@ -154,8 +156,8 @@ impl SignOnRequest {
     fn authorization_page(&self, outcome: &Authorization) -> Response {
         let app = &self.app;
         match outcome {
-            Authorization::SignIn { request, .. } => return pending::sign_in_first(app, request),
-            Authorization::NotNow(why) => return retry_page(app, why),
+            Authorization::SignIn { request, .. } => return pending::redirect_to_sign_in(app, request),
+            Authorization::NotNow(reason) => return retry_page(app, reason),
             Authorization::Barred(denied) => self.record_denial(&denied.user, denied.why.name()),
             Authorization::Broken { problem, .. } => {
                 self.count_sign_in("invalid_request");
@@ -176,12 +178,12 @@ impl SignOnRequest {
         })
     }
 
-    fn record_denial(&self, user: &str, why: &str) {
+    fn record_denial(&self, user: &str, reason: &str) {
         self.count_sign_in("denied");
-        self.app.audit_refusal(&Actor::User(user.to_owned()), SignOn::NAME, self.id.clone(), why);
+        self.app.audit_refusal(&Actor::User(user.to_owned()), SignOn::NAME, self.id.clone(), reason);
     }
 
     fn count_sign_in(&self, outcome: &'static str) {
-        self.app.meters.labeled_counter(SIGN_INS, [("outcome", outcome)]).increment(1);
+        self.app.metrics.labeled_counter(SIGN_INS_METRIC, [("outcome", outcome)]).increment(1);
     }
 }

@@ -22,7 +22,7 @@ use crate::i18n::{SafeHtml, Texts};
 
 const PAGE_SIZE: usize = 50;
 /// The most users that one page examines. If it excludes most of them, it is shorter, and links to the next page.
-const MAX_EXAMINED: usize = 5000;
+const MAX_SCANNED_USERS: usize = 5000;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
@@ -108,7 +108,7 @@ impl<'a> ReviewPage<'a> {
         self.is_first = after.is_empty();
         for (examined, user) in users.enumerate() {
             let row = row(user);
-            if examined == MAX_EXAMINED || rows.len() == PAGE_SIZE && row.is_some() {
+            if examined == MAX_SCANNED_USERS || rows.len() == PAGE_SIZE && row.is_some() {
                 self.next = Some(format!("after={}", url_encode(last)));
                 break;
             }
@@ -175,7 +175,7 @@ async fn show_apps(console: Console, RawQuery(query): RawQuery) -> Response {
     });
     let mut page = ReviewPage::new(&console, "/ui/access", text.access_review.apps_lead());
     page.add_table([text.app_list.app(), text.access_review.rule()], rows.collect());
-    render(&ReviewPage { is_first: found.number == 1, next: found.next(), ..page })
+    render(&ReviewPage { is_first: found.number == 1, next: found.next_query(), ..page })
 }
 
 async fn show_app(

@@ -15,14 +15,14 @@ use symbolon_core::state::{Client, CollectionValue, DenialReason, Group, View};
 
 use super::delete::additional_clients;
 use super::detail;
-use super::group_apps::closed_roles;
+use super::group_apps::roles_without_access;
 use super::launch_url::path_segment;
 use super::new::FieldErrors;
 use super::settings::app_not_found;
 use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
 use crate::http::admin::{Admin, effective_rule};
-use crate::http::console::audit_format::url_safe;
+use crate::http::console::audit_format::encode_path_segment;
 use crate::http::console::query_param;
 use crate::http::console::routing::{Requirement, Routes, get, post};
 use crate::http::console::users::{UserMatch, match_user};
@@ -56,7 +56,7 @@ struct AccessPage<'a> {
     name: &'a str,
     said: AccessSummary,
     basis: FormBaseline,
-    /// Whether the reader may use the app.
+    /// Whether the signed-in administrator may use the app.
     reader: Result<(), DenialReason>,
     /// The groups that grant a role in the app but have no access to it, and the groups that have access.
     closed_roles: Option<(String, String)>,
@@ -89,7 +89,7 @@ impl<'a> DeniedUsers<'a> {
     }
 
     /// Whether the list of denied users is longer than one page.
-    fn is_long(&self) -> bool {
+    fn exceeds_one_page(&self) -> bool {
         self.more > 0 || !self.typed.is_empty()
     }
 }
@@ -98,7 +98,7 @@ impl<'a> DeniedUsers<'a> {
 pub(super) struct AccessSummary {
     /// `all`, `groups` or `nobody`.
     who: &'static str,
-    /// Groups, one a line.
+    /// The group names, one per line.
     groups: String,
     needs_second_factor: bool,
     /// Groups that the rule names but that do not exist.
@@ -108,18 +108,18 @@ pub(super) struct AccessSummary {
     /// The groups for which the app itself is set up; empty if it is for all users.
     admitted: Vec<String>,
     /// The current names of these groups, by their keys.
-    current: BTreeMap<String, String>,
+    current_names: BTreeMap<String, String>,
 }
 
 impl AccessPage<'_> {
-    /// Whether the reader is in none of the groups that the app is for.
+    /// Whether the signed-in administrator is in none of the groups that have access to the app.
     fn denies_current_user(&self) -> bool {
         matches!(&self.reader, Err(DenialReason::InNoGroup(groups)) if !groups.is_empty())
     }
 
     /// The URL of the form that creates this group.
     fn create_group_url(&self, group: &str) -> String {
-        self.frame.at(&format!("/ui/groups?name={}#new", url_safe(group)))
+        self.frame.url_for(&format!("/ui/groups?name={}#new", encode_path_segment(group)))
     }
 }
 
@@ -128,13 +128,13 @@ pub(in crate::http::console) fn describe_rule(view: &View, text: &Texts, id: &st
     if view.is_suspended(Client::COLLECTION, id) {
         return text.app_access.nobody_may().into_owned();
     }
-    let rule = AccessSummary::of(view, id);
+    let rule = AccessSummary::for_app(view, id);
     let second_factor = rule.needs_second_factor.then(|| text.access_review.requires_second_factor());
     SafeHtml::join([rule.describe_access(text)].into_iter().chain(second_factor), " ")
 }
 
 impl AccessSummary {
-    pub(super) fn of(view: &View, id: &str) -> AccessSummary {
+    pub(super) fn for_app(view: &View, id: &str) -> AccessSummary {
         let rule = effective_rule(view, id);
         let each_of: Vec<Vec<String>> = rule.for_each_of.into_iter().map(Vec::from_iter).collect();
         let who = match &rule.groups {
@@ -149,7 +149,15 @@ impl AccessSummary {
             .into_iter()
             .chain(each_of.iter().flatten().chain(&admitted).map(String::as_str));
         let current = keys.map(|key| (key.to_owned(), view.group_name(key).to_owned())).collect();
-        AccessSummary { who, groups, needs_second_factor, unknown: rule.undefined_groups, each_of, admitted, current }
+        AccessSummary {
+            who,
+            groups,
+            needs_second_factor,
+            unknown: rule.undefined_groups,
+            each_of,
+            admitted,
+            current_names: current,
+        }
     }
 
     /// Groups have their original names here, so that a rename is not mistaken for an edit.
@@ -170,7 +178,7 @@ impl AccessSummary {
             unknown: Vec::new(),
             each_of: Vec::new(),
             admitted: before.admitted.clone(),
-            current: before.current.clone(),
+            current_names: before.current_names.clone(),
         }
     }
 
@@ -214,7 +222,7 @@ impl AccessSummary {
 
     /// Joins the current names of these groups.
     fn join_group_names(&self, keys: &[impl AsRef<str>], separator: &str) -> String {
-        let names = keys.iter().map(AsRef::as_ref).map(|key| self.current.get(key).map_or(key, String::as_str));
+        let names = keys.iter().map(AsRef::as_ref).map(|key| self.current_names.get(key).map_or(key, String::as_str));
         names.collect::<Vec<_>>().join(separator)
     }
 
@@ -237,7 +245,7 @@ impl AccessSummary {
     }
 }
 
-/// The groups that had access to an app before it was closed to everybody.
+/// The groups that had access to an app before it was disabled.
 pub(super) fn previous_groups(view: &View, id: &str) -> Vec<String> {
     match view.app_rules(id).as_slice() {
         [Some(rule)] => rule.former_groups.iter().flatten().cloned().collect(),
@@ -268,10 +276,10 @@ fn build_page<'a>(
         id: id.to_owned(),
         segment,
         name: &client.name,
-        said: AccessSummary::of(view, id),
-        basis: AccessSummary::of(view, id).snapshot(client).baseline(),
+        said: AccessSummary::for_app(view, id),
+        basis: AccessSummary::for_app(view, id).snapshot(client).baseline(),
         reader: view.may_use(&console.session.user, id),
-        closed_roles: closed_roles(view, id, client),
+        closed_roles: roles_without_access(view, id, client),
         offered: view.all::<Group>("").take(MAX_SUGGESTIONS).map(|(name, _)| view.group_name(name)).collect(),
         denied: DeniedUsers::find(view, id, query_param(query, "q").unwrap_or_default().trim().to_owned()),
         user: String::new(),
@@ -285,8 +293,9 @@ async fn edit(console: Console, PathParams(id): PathParams, request: Request) ->
         ShownValues::from_form(&form)?.is_some_and(|shown| normalize_form(&mut form, &shown, &console.view(), &id));
     // An edit of the groups must not enable an app that has been disabled since the page was loaded.
     let snapshot = |view: &View| {
-        let stored =
-            AccessSummary::of(view, &id).snapshot(view.get(&id)?).with_dependencies(edits_groups.then_some("who"));
+        let stored = AccessSummary::for_app(view, &id)
+            .snapshot(view.get(&id)?)
+            .with_dependencies(edits_groups.then_some("who"));
         Some(stored.with_filter_lists((form.get("who") != Some("nobody")).then_some("groups")))
     };
     let save = |edit| save_rule(&console, &id, edit);
@@ -298,7 +307,7 @@ fn normalize_form(form: &mut FormFields, shown: &ShownValues, view: &View, id: &
     let who = chosen_audience(form, shown.had_items("who", &["groups"]));
     let typed = split_group_names(form.get("groups").filter(|_| who == "groups").unwrap_or_default());
     // A stored name may be waiting for a group with exactly that spelling.
-    let stored = AccessSummary::of(view, id).unknown;
+    let stored = AccessSummary::for_app(view, id).unknown;
     let key = |group| {
         if stored.iter().any(|name| name == group) { view.group_key(group) } else { view.resolve_group(group) }
     };
@@ -311,14 +320,14 @@ fn normalize_form(form: &mut FormFields, shown: &ShownValues, view: &View, id: &
 /// Who may use the app. Entering groups where there were none restricts it to them, even if "everybody" or "nobody"
 /// is still selected.
 fn chosen_audience(form: &FormFields, had_groups: bool) -> &'static str {
-    let names_first = !had_groups && !split_group_names(form.get("groups").unwrap_or_default()).is_empty();
-    ["all", "nobody"].into_iter().find(|who| form.get("who") == Some(who) && !names_first).unwrap_or("groups")
+    let adds_first_groups = !had_groups && !split_group_names(form.get("groups").unwrap_or_default()).is_empty();
+    ["all", "nobody"].into_iter().find(|who| form.get("who") == Some(who) && !adds_first_groups).unwrap_or("groups")
 }
 
 async fn save_rule(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
     let (view, form) = (&*edit.view, &edit.form);
     let Some(client) = view.get::<Client>(id) else { return app_not_found(console) };
-    let submitted = AccessSummary::from_form(form, &AccessSummary::of(view, id));
+    let submitted = AccessSummary::from_form(form, &AccessSummary::for_app(view, id));
     let (segment, text) = (path_segment(id), &console.app.text.app_access);
     let page = |problems| AccessPage {
         problems,
@@ -330,7 +339,7 @@ async fn save_rule(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Respo
         return reject_form(&AccessPage { said: submitted, ..page(problems) });
     }
     match set_rule(console, &edit, (id, client), &submitted.rule()).await {
-        Ok(receipt) => console.redirect_done(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
+        Ok(receipt) => console.redirect_with_notice(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
         Err(error) => {
             let problems = FieldErrors::from_error(&error, &FIELDS);
             reject_form(&AccessPage { said: submitted, ..page(problems) })
@@ -386,13 +395,13 @@ fn additional_rule(view: &View, app: &str, other: &str, rule: &Value) -> Value {
 /// What the buttons that enable an app rely on.
 pub(super) fn enabled_snapshot(view: &View, id: &str, client: &Client) -> Snapshot {
     Snapshot::for_app(client)
-        .with_assumption("who", AccessSummary::of(view, id).who)
+        .with_assumption("who", AccessSummary::for_app(view, id).who)
         .with_assumption("former", previous_groups(view, id))
 }
 
 /// Leads to the app's page, which has the buttons for [`set_enabled`].
 async fn show_app(console: Console, PathParams(id): PathParams) -> Response {
-    see_other(&console.app.site().at(&format!("/ui/apps/{}", path_segment(&id))))
+    see_other(&console.app.site().url_for(&format!("/ui/apps/{}", path_segment(&id))))
 }
 
 /// Disables an app, or enables it again for all users or for its previous groups. The second factor requirement is
@@ -412,10 +421,10 @@ async fn save_enabled(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Re
         Some("all") => (Value::Null, "in-use"),
         Some("former") if !former.is_empty() => (json!(former), "in-use"),
         Some("nobody") => (json!([]), "out-of-use"),
-        _ => return see_other(&console.app.site().at(&format!("/ui/apps/{segment}/access"))),
+        _ => return see_other(&console.app.site().url_for(&format!("/ui/apps/{segment}/access"))),
     };
     match set_rule(console, &edit, (id, client), &json!({ "for": groups })).await {
-        Ok(receipt) => console.redirect_done(&format!("/ui/apps/{segment}"), done, &receipt),
+        Ok(receipt) => console.redirect_with_notice(&format!("/ui/apps/{segment}"), done, &receipt),
         Err(error) => detail::error_page(console, view, (id, client), &segment, &error.message),
     }
 }
@@ -434,7 +443,7 @@ async fn submit_denial(console: Console, id: String, request: Request, denied: b
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return Ok(app_not_found(&console)) };
     let typed = form.get("user").unwrap_or_default().trim();
-    let refused = |segment: &str, problem: &dyn ToString| {
+    let reject = |segment: &str, problem: &dyn ToString| {
         let page = build_page(&console, &view, (&id, client), segment, "");
         reject_form(&AccessPage {
             user: typed.to_owned(),
@@ -445,17 +454,17 @@ async fn submit_denial(console: Console, id: String, request: Request, denied: b
     let user = match if denied { match_user(&console, &view, typed) } else { UserMatch::One(typed.to_owned()) } {
         UserMatch::One(user) => user,
         UserMatch::Ambiguous(users) => {
-            let problem = console.app.text.app_access.several(users.join(", ")).plain();
-            return Ok(refused(&path_segment(&id), &problem));
+            let problem = console.app.text.app_access.several(users.join(", ")).to_plain_text();
+            return Ok(reject(&path_segment(&id), &problem));
         }
         UserMatch::NotFound => {
-            return Ok(refused(&path_segment(&id), &console.app.text.group.unknown(typed).plain()));
+            return Ok(reject(&path_segment(&id), &console.app.text.group.unknown(typed).to_plain_text()));
         }
     };
     let segment = path_segment(&id);
     Ok(match set_denial(&console, &user, &id, denied).await {
-        Ok(receipt) => console.redirect_done(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
-        Err(error) => refused(&segment, &error.message),
+        Ok(receipt) => console.redirect_with_notice(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
+        Err(error) => reject(&segment, &error.message),
     })
 }
 
@@ -467,10 +476,10 @@ pub(in crate::http::console) async fn set_denial(
     denied: bool,
 ) -> Result<Receipt, ApiError> {
     let view = console.view();
-    let further = view.get::<Client>(id).map(|client| additional_clients(&view, id, client)).unwrap_or_default();
+    let additional = view.get::<Client>(id).map(|client| additional_clients(&view, id, client)).unwrap_or_default();
     let by = Actor::User(console.session.user.clone()).to_string();
     let mut last = Receipt::default();
-    for client in further.into_iter().chain([id.to_owned()]) {
+    for client in additional.into_iter().chain([id.to_owned()]) {
         let question = SetDenial { user: user.to_owned(), client, denied, by: by.clone() };
         ((), last) = console.apply_change(question, &WaitParams::default()).await?;
     }

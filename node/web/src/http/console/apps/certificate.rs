@@ -67,11 +67,12 @@ impl<'a> Row<'a> {
             (is_published, CertificateStep::Unpublish.name(), text.unpublish()),
             (is_unused, "delete", text.delete()),
         ];
-        let shown = |(applies, name, words): (bool, &'static str, SafeHtml<'a>)| applies.then_some((name, words));
+        let if_applicable =
+            |(applies, name, label): (bool, &'static str, SafeHtml<'a>)| applies.then_some((name, label));
         Row {
             expires: Wall::from_seconds(info.expires),
-            badges: badges.into_iter().filter_map(shown).collect(),
-            actions: actions.into_iter().filter_map(shown).collect(),
+            badges: badges.into_iter().filter_map(if_applicable).collect(),
+            actions: actions.into_iter().filter_map(if_applicable).collect(),
             info,
         }
     }
@@ -101,7 +102,7 @@ async fn submit(console: Console, PathParams(id): PathParams, request: Request) 
     let form = read::form(request.into_body()).await?;
     Ok(match apply(&console, &id, &form).await {
         Ok(receipt) => {
-            console.redirect_done(&format!("/ui/apps/{}/certificate", path_segment(&id)), "saved", &receipt)
+            console.redirect_with_notice(&format!("/ui/apps/{}/certificate", path_segment(&id)), "saved", &receipt)
         }
         Err(error) => render_page(&console, &id, "", &error.message),
     })

@@ -21,7 +21,7 @@ use crate::http::middleware::read::{self, PathParams};
 use crate::http::pages::response::{reject_form, render};
 use crate::i18n::SafeHtml;
 
-const ONLY_MAPPED: &str = "mapped_claims_only";
+const MAPPED_ONLY_FIELD: &str = "mapped_claims_only";
 
 pub(super) fn routes() -> Routes {
     Routes::new()
@@ -86,22 +86,22 @@ fn build_page<'a>(console: &'a Console, id: &'a str, client: &'a Client, query: 
         }
     };
     ClaimsPage {
-        base: frame.at(&format!("/ui/apps/{}", path_segment(id))),
+        base: frame.url_for(&format!("/ui/apps/{}", path_segment(id))),
         frame,
         id,
         client,
         rows: client.claim_mappings.iter().map(row).collect(),
         sources: ClaimSource::ALL.iter().map(|source| (wire_name(source), source_label(text, *source))).collect(),
         is_only_mapped: client.mapped_claims_only == Some(true),
-        basis: snapshot(client).baseline(),
+        basis: form_snapshot(client).baseline(),
         problem: String::new(),
         has_service_account: client.grants.contains("client_credentials") || client.service_attributes.is_some(),
         attributes: ClaimList::for_service(client),
     }
 }
 
-fn snapshot(client: &Client) -> Snapshot {
-    Snapshot::for_app(client).checkbox(ONLY_MAPPED, client.mapped_claims_only == Some(true))
+fn form_snapshot(client: &Client) -> Snapshot {
+    Snapshot::for_app(client).checkbox(MAPPED_ONLY_FIELD, client.mapped_claims_only == Some(true))
 }
 
 async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
@@ -113,15 +113,16 @@ async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): Raw
 async fn edit_defaults(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
     let (object, save) = (EditTarget::App(id.clone()), |edit| save_defaults(&console, &id, edit));
-    Ok(edit_form::submit(&console.app, &form, object, |view| find_mappable_app(view, &id).map(snapshot), save).await)
+    Ok(edit_form::submit(&console.app, &form, object, |view| find_mappable_app(view, &id).map(form_snapshot), save)
+        .await)
 }
 
 async fn save_defaults(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
     let Some(client) = find_mappable_app(&edit.view, id) else { return app_not_found(console) };
-    let is_only_mapped = edit.form.get(ONLY_MAPPED).is_some();
+    let is_only_mapped = edit.form.get(MAPPED_ONLY_FIELD).is_some();
     let value = is_only_mapped.then_some(true).or(client.mapped_claims_only.filter(|is_on| !is_on));
-    match console.save(&edit, EditClient { id: id.to_owned(), profile: json!({ ONLY_MAPPED: value }) }).await {
-        Ok((_, receipt)) => console.redirect_done(&claims_path(id), "saved", &receipt),
+    match console.save(&edit, EditClient { id: id.to_owned(), profile: json!({ MAPPED_ONLY_FIELD: value }) }).await {
+        Ok((_, receipt)) => console.redirect_with_notice(&claims_path(id), "saved", &receipt),
         Err(error) => {
             let page = build_page(console, id, client, "");
             reject_form(&ClaimsPage { is_only_mapped, problem: error.message, basis: edit.basis.clone(), ..page })
@@ -144,7 +145,7 @@ async fn save_attribute(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> 
     let Some(client) = find_mappable_app(&edit.view, id) else { return app_not_found(console) };
     let profile = json!({ "service_attributes": attribute_change(&edit.form) });
     match console.save(&edit, EditClient { id: id.to_owned(), profile }).await {
-        Ok((_, receipt)) => console.redirect_done(&claims_path(id), "saved", &receipt),
+        Ok((_, receipt)) => console.redirect_with_notice(&claims_path(id), "saved", &receipt),
         Err(error) => {
             let page = build_page(console, id, client, "");
             reject_form(&ClaimsPage { attributes: page.attributes.with_error(&edit, &error), ..page })

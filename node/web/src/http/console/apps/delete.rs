@@ -51,27 +51,28 @@ async fn delete(console: Console, PathParams(id): PathParams, request: Request) 
 async fn save(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
     let Some(client) = edit.view.get::<Client>(id) else { return app_not_found(console) };
     let typed = edit.form.get("sure").unwrap_or_default().trim();
-    let refused = |problem: String| {
+    let reject = |problem: String| {
         let (frame, app) = (console.frame(MenuItem::Apps, ""), path_segment(id));
         let basis = Snapshot::for_app(client).baseline();
         reject_form(&DeletePage { frame, app: &app, name: &client.name, basis, typed, problem })
     };
     if typed.to_lowercase() != client.name.trim().to_lowercase() {
-        return refused(console.app.text.app_delete.differs(&client.name).plain());
+        return reject(console.app.text.app_delete.differs(&client.name).to_plain_text());
     }
     let mut last = None;
+    // The main client is deleted last, so that an interrupted deletion can be repeated from its page.
     for id in additional_clients(&edit.view, id, client).into_iter().chain([id.to_owned()]) {
         match console.save(&edit, DeleteClient { id }).await {
             Ok(((), receipt)) => last = Some(receipt),
-            Err(error) => return refused(error.message),
+            Err(error) => return reject(error.message),
         }
     }
-    console.redirect_done("/ui/apps", "deleted", &last.unwrap_or_default())
+    console.redirect_with_notice("/ui/apps", "deleted", &last.unwrap_or_default())
 }
 
 /// The additional clients of an app that are currently registered.
 pub(super) fn additional_clients(view: &View, id: &str, client: &Client) -> Vec<String> {
-    let further = recipe_of(client).into_iter().flat_map(|recipe| recipe.client.iter().skip(1));
-    let ids = further.map(|further| id_and_prefix(id, &further.suffix).0);
+    let additional = recipe_of(client).into_iter().flat_map(|recipe| recipe.client.iter().skip(1));
+    let ids = additional.map(|additional| id_and_prefix(id, &additional.suffix).0);
     ids.filter(|id| view.get::<Client>(id).is_some()).collect()
 }

@@ -106,7 +106,7 @@ impl AppPage<'_> {
     fn lists_users(&self) -> bool {
         match self.kind {
             AppKind::Service => false,
-            AppKind::Protocol(_) => self.using.as_ref().is_some_and(|using| using.count > 0),
+            AppKind::Protocol(_) => self.using.as_ref().is_some_and(|users| users.count > 0),
             AppKind::Web | AppKind::Public | AppKind::Device => true,
         }
     }
@@ -125,24 +125,24 @@ impl AppPage<'_> {
     }
 
     fn access_page(&self) -> String {
-        self.frame.at(&format!("/ui/apps/{}/access", self.segment))
+        self.frame.url_for(&format!("/ui/apps/{}/access", self.segment))
     }
 
     fn users_url(&self) -> String {
-        self.frame.at(&format!("/ui/apps/{}/people#people", self.segment))
+        self.frame.url_for(&format!("/ui/apps/{}/people#people", self.segment))
     }
 
-    fn proof(&self) -> SafeHtml<'_> {
+    fn auth_method_text(&self) -> SafeHtml<'_> {
         auth_method_label(self.client, &self.frame.text)
     }
 
-    fn connected(&self) -> SafeHtml<'_> {
+    fn creation_date(&self) -> SafeHtml<'_> {
         date_element(&self.frame.text, self.client.created)
     }
 }
 
 impl AppForm {
-    fn of(client: &Client) -> AppForm {
+    fn from_client(client: &Client) -> AppForm {
         AppForm {
             name: client.name.clone(),
             redirect_uris: client.redirect_uris.join("\n"),
@@ -246,8 +246,11 @@ fn build_page<'a>(
     segment: &'a str,
     query: &str,
 ) -> AppPage<'a> {
-    let (app_form, access, frame) =
-        (AppForm::of(client), access::AccessSummary::of(view, id), console.frame(MenuItem::Apps, query));
+    let (app_form, access, frame) = (
+        AppForm::from_client(client),
+        access::AccessSummary::for_app(view, id),
+        console.frame(MenuItem::Apps, query),
+    );
     let after = query_param(query, "after").unwrap_or_default();
     AppPage {
         using: AppUsers::find(console, view, (id, client), &frame, &after),
@@ -259,7 +262,7 @@ fn build_page<'a>(
         client,
         icon: AppIcon::new(app_logos::logo_url(view, id, None), &client.name),
         has_uploaded_logo: view.app_logo(id).is_some(),
-        kind: AppKind::of(client),
+        kind: AppKind::from_client(client),
         has_ways_back: client.grants.contains("authorization_code"),
         redirect_help: match client.keycloak_realm {
             Some(_) => console.app.text.one_app.redirect_wildcard_help(),
@@ -272,7 +275,7 @@ fn build_page<'a>(
         scopes: scope_choices(view, &app_form),
         said: app_form,
         use_basis: super::access::enabled_snapshot(view, id, client).baseline(),
-        basis: snapshot(console, view, client).baseline(),
+        basis: form_snapshot(console, view, client).baseline(),
         protocol_form: (client.protocol() != AppProtocol::OpenId)
             .then(|| ProtocolForm::for_edit(&console.app.text, client)),
         problems: FieldErrors::default(),
@@ -310,15 +313,19 @@ fn scope_choices(view: &View, app_form: &AppForm) -> Vec<ScopeChoice> {
         all.entry(own.clone()).or_default();
     }
     all.into_iter()
-        .map(|(name, means)| ScopeChoice { is_allowed: app_form.scopes.contains(&name), name, means })
+        .map(|(name, description)| ScopeChoice {
+            is_allowed: app_form.scopes.contains(&name),
+            name,
+            means: description,
+        })
         .collect()
 }
 
-fn snapshot(console: &Console, view: &View, client: &Client) -> Snapshot {
+fn form_snapshot(console: &Console, view: &View, client: &Client) -> Snapshot {
     if client.protocol() != AppProtocol::OpenId {
         return ProtocolForm::for_edit(&console.app.text, client).snapshot(client).text("name", &client.name);
     }
-    let stored = AppForm::of(client);
+    let stored = AppForm::from_client(client);
     let allowed = scope_choices(view, &stored).into_iter().filter(|scope| scope.is_allowed).map(|scope| scope.name);
     let uris = ["redirect_uris", "post_logout_redirect_uris", "backchannel_logout_uri"];
     Snapshot::for_app(client)
@@ -335,11 +342,12 @@ fn snapshot(console: &Console, view: &View, client: &Client) -> Snapshot {
 
 async fn edit(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     let (mut form, file) = read::upload(request).await?;
+    // Accept a decimal comma, as German and French use.
     form.set("ttl", form.get("ttl").map(|minutes| minutes.replace(',', ".")));
     for name in ["redirect_uris", "post_logout_redirect_uris", "origins"] {
         form.set(name, form.get(name).map(|uris| Vec::from_iter(uris.split_whitespace()).join("\n")));
     }
-    let snapshot = |view: &View| Some(snapshot(&console, view, view.get(&id)?));
+    let snapshot = |view: &View| Some(form_snapshot(&console, view, view.get(&id)?));
     let save = |edit| save(&console, &id, file.as_ref(), edit);
     Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
 }
@@ -351,15 +359,19 @@ async fn save(console: &Console, id: &str, file: Option<&Bytes>, edit: Arc<SaveA
         return edit_protocol_fields(console, &edit, (id, client), file).await;
     }
     let app_form = AppForm::from_form(form, client);
-    let changed = match app_form.changes(&AppForm::of(client)) {
+    let changed = match app_form.changes(&AppForm::from_client(client)) {
         Ok(profile) => {
             let question = EditClient { id: id.to_owned(), profile };
             console.save(&edit, question).await.map_err(|error| FieldErrors::from_error(&error, &FIELDS))
         }
-        Err(InvalidMinutes) => Err(FieldErrors::single("ttl", console.app.text.one_app.wrong_minutes().plain())),
+        Err(InvalidMinutes) => {
+            Err(FieldErrors::single("ttl", console.app.text.one_app.wrong_minutes().to_plain_text()))
+        }
     };
     match changed {
-        Ok((_, receipt)) => console.redirect_done(&format!("/ui/apps/{}", path_segment(id)), "saved", &receipt),
+        Ok((_, receipt)) => {
+            console.redirect_with_notice(&format!("/ui/apps/{}", path_segment(id)), "saved", &receipt)
+        }
         Err(problems) => {
             let segment = path_segment(id);
             let page = build_page(console, view, (id, client), &segment, "");
@@ -383,13 +395,15 @@ async fn edit_protocol_fields(
             profile.extend((name != client.name).then(|| ("client_name".to_owned(), json!(name))));
             let question = EditClient { id: id.to_owned(), profile: profile.into() };
             match console.save(edit, question).await {
-                Ok((_, receipt)) => return console.redirect_done(&format!("/ui/apps/{segment}"), "saved", &receipt),
+                Ok((_, receipt)) => {
+                    return console.redirect_with_notice(&format!("/ui/apps/{segment}"), "saved", &receipt);
+                }
                 Err(error) => fields.field_errors(&error),
             }
         }
         Err(problems) => problems.translated(&console.app.text),
     };
-    let app_form = AppForm { name, ..AppForm::of(client) };
+    let app_form = AppForm { name, ..AppForm::from_client(client) };
     let page = build_page(console, &edit.view, (id, client), &segment, "");
     reject_form(&AppPage { said: app_form, protocol_form: Some(fields), problems, basis: edit.basis.clone(), ..page })
 }

@@ -6,12 +6,12 @@ use symbolon_core::state::Client;
 use super::Console;
 use super::launch_url::{display_host, path_segment};
 use crate::http::admin::audit_log::{identify_refusal, split_error_code};
-use crate::http::console::audit_format::url_safe;
+use crate::http::console::audit_format::encode_path_segment;
 use crate::i18n::SafeHtml;
 
 /// The scopes that every app may ask for, written as in an app's settings.
 const USUAL_SCOPES: &str = "openid profile email";
-/// An address of this length may have been truncated in the audit trail.
+/// A URL of this length may have been truncated in the audit log.
 const MAX_ADDRESS_CHARS: usize = 300;
 
 /// The explanation of a failed sign-in, with its remedies.
@@ -35,18 +35,18 @@ pub(super) struct AppRemedy<'a> {
 pub(super) enum FailureCause {
     /// The app failed client authentication.
     ClientAuthentication,
-    /// The app sent an unregistered redirect URI. The URI is included if the audit trail has all of it.
+    /// The app sent an unregistered redirect URI. The URI is included if the audit log has all of it.
     RedirectUri(Option<String>),
     /// Like [`FailureCause::RedirectUri`], for a post-logout redirect URI.
     PostLogoutUri(Option<String>),
     NoRedirectUri,
-    Scope,
-    Pkce,
-    Verifier,
+    InvalidScope,
+    PkceRequired,
+    VerifierMismatch,
     /// The app sent a different redirect URI when it redeemed the code.
     RedirectUriMismatch,
-    Code,
-    Flow,
+    InvalidGrant,
+    UnsupportedFlow,
     SignedOut,
     NotReady,
     Unknown,
@@ -54,9 +54,9 @@ pub(super) enum FailureCause {
 
 impl FailureCause {
     /// Derives the cause from the OAuth error code and the message ID of an audit entry.
-    pub(super) fn of(line: &Value) -> FailureCause {
-        let reason = line["refused"].as_str().unwrap_or_default();
-        let (record, first_clause) = identify_refusal(line);
+    pub(super) fn from_audit_entry(entry: &Value) -> FailureCause {
+        let reason = entry["refused"].as_str().unwrap_or_default();
+        let (record, first_clause) = identify_refusal(entry);
         let id = first_clause.filter(|id| matches!(*id, "redirect_uri_not_registered" | "redirect_uri_mismatch"));
         match (split_error_code(reason).0, id.or(record["id"].as_str()).unwrap_or_default()) {
             (_, "post_logout_redirect_uri_not_registered") => {
@@ -68,13 +68,15 @@ impl FailureCause {
             (_, "redirect_uri_parameter_missing") => FailureCause::NoRedirectUri,
             (_, "field_missing") if record["args"]["name"] == "redirect_uri" => FailureCause::NoRedirectUri,
             ("invalid_client", _) => FailureCause::ClientAuthentication,
-            ("invalid_scope", _) => FailureCause::Scope,
-            (_, "pkce_required" | "pkce_required_unless_optional") => FailureCause::Pkce,
-            (_, "code_verifier_mismatch") => FailureCause::Verifier,
+            ("invalid_scope", _) => FailureCause::InvalidScope,
+            (_, "pkce_required" | "pkce_required_unless_optional") => FailureCause::PkceRequired,
+            (_, "code_verifier_mismatch") => FailureCause::VerifierMismatch,
             (_, "redirect_uri_mismatch") => FailureCause::RedirectUriMismatch,
             (_, "grant_user_signed_out") => FailureCause::SignedOut,
-            ("invalid_grant", _) => FailureCause::Code,
-            ("unsupported_response_type" | "unauthorized_client" | "unsupported_grant_type", _) => FailureCause::Flow,
+            ("invalid_grant", _) => FailureCause::InvalidGrant,
+            ("unsupported_response_type" | "unauthorized_client" | "unsupported_grant_type", _) => {
+                FailureCause::UnsupportedFlow
+            }
             ("temporarily_unavailable", _) => FailureCause::NotReady,
             _ => FailureCause::Unknown,
         }
@@ -85,7 +87,7 @@ impl FailureCause {
         match self {
             FailureCause::RedirectUri(Some(address)) => client.redirect_uris.contains(address),
             FailureCause::PostLogoutUri(Some(address)) => client.post_logout_redirect_uris.contains(address),
-            FailureCause::Pkce => !client.needs_pkce(),
+            FailureCause::PkceRequired => !client.needs_pkce(),
             _ => false,
         }
     }
@@ -93,15 +95,16 @@ impl FailureCause {
     /// Explains the cause in the reader's language, with its remedies.
     pub(super) fn explain<'a>(&self, console: &'a Console, (id, client): (&str, &Client)) -> Diagnosis<'a> {
         let (texts, site, app) = (&console.app.text, console.app.site(), client.name.as_str());
-        let (text, own) = (&texts.app_trouble, format!("/ui/apps/{}", path_segment(id)));
-        let settings = || AppRemedy::page_link(texts.app_trial.settings(), site.at(&format!("{own}/settings")));
+        let (text, app_path) = (&texts.app_trouble, format!("/ui/apps/{}", path_segment(id)));
+        let settings =
+            || AppRemedy::page_link(texts.app_trial.settings(), site.url_for(&format!("{app_path}/settings")));
         let form = |label, field, value: &str| {
             let field = Some((field, value.to_owned()));
-            AppRemedy { label, address: site.at(&format!("{own}/trial")), field }
+            AppRemedy { label, address: site.url_for(&format!("{app_path}/trial")), field }
         };
-        let (says, remedies) = match self {
+        let (messages, remedies) = match self {
             FailureCause::ClientAuthentication if client.auth_method.has_secret() => {
-                let new = AppRemedy::page_link(texts.app_secret.go(), site.at(&format!("{own}/secret")));
+                let new = AppRemedy::page_link(texts.app_secret.go(), site.url_for(&format!("{app_path}/secret")));
                 (vec![text.secret(app)], vec![new, settings()])
             }
             FailureCause::ClientAuthentication if !client.is_confidential() => {
@@ -109,36 +112,36 @@ impl FailureCause {
             }
             FailureCause::ClientAuthentication => (vec![text.key(app)], vec![settings()]),
             FailureCause::RedirectUri(Some(address)) => {
-                let says = [text.address(app, address), text.address_own(), text.address_else(app)].into_iter();
-                let warning = expected_host(client, address).map(|place| text.address_far(place));
-                (says.chain(warning).collect(), vec![form(text.allow(), "address", address)])
+                let messages = [text.address(app, address), text.address_own(), text.address_else(app)].into_iter();
+                let warning = expected_host(client, address).map(|host| text.address_far(host));
+                (messages.chain(warning).collect(), vec![form(text.allow(), "address", address)])
             }
             FailureCause::RedirectUri(None) => {
-                let page = AppRemedy::page_link(texts.one_app.ways_back(), site.at(&own));
+                let page = AppRemedy::page_link(texts.one_app.ways_back(), site.url_for(&app_path));
                 (vec![text.some_address(app)], vec![page])
             }
             FailureCause::PostLogoutUri(Some(address)) => {
-                let says = [text.sign_out_address(app, address), text.sign_out_own(), text.address_else(app)];
-                let warning = expected_host(client, address).map(|place| text.address_far(place));
+                let messages = [text.sign_out_address(app, address), text.sign_out_own(), text.address_else(app)];
+                let warning = expected_host(client, address).map(|host| text.address_far(host));
                 (
-                    says.into_iter().chain(warning).collect(),
+                    messages.into_iter().chain(warning).collect(),
                     vec![form(text.allow_sign_out(), "after_sign_out", address)],
                 )
             }
             FailureCause::PostLogoutUri(None) => {
-                let page = AppRemedy::page_link(texts.one_app.after_sign_out(), site.at(&own));
+                let page = AppRemedy::page_link(texts.one_app.after_sign_out(), site.url_for(&app_path));
                 (vec![text.some_sign_out_address(app)], vec![page])
             }
             FailureCause::NoRedirectUri => (vec![text.no_address(app)], vec![settings()]),
-            FailureCause::Scope => (vec![text.scope(app, USUAL_SCOPES)], vec![settings()]),
-            FailureCause::Pkce if client.has_private_credentials() && client.fapi2 != Some(true) => {
+            FailureCause::InvalidScope => (vec![text.scope(app, USUAL_SCOPES)], vec![settings()]),
+            FailureCause::PkceRequired if client.has_private_credentials() && client.fapi2 != Some(true) => {
                 (vec![text.pkce(app), text.pkce_or()], vec![settings(), form(text.without_pkce(), "without", "pkce")])
             }
-            FailureCause::Pkce => (vec![text.pkce(app)], vec![settings()]),
-            FailureCause::Verifier => (vec![text.verifier(app)], Vec::new()),
+            FailureCause::PkceRequired => (vec![text.pkce(app)], vec![settings()]),
+            FailureCause::VerifierMismatch => (vec![text.verifier(app)], Vec::new()),
             FailureCause::RedirectUriMismatch => (vec![text.other_address(app)], vec![settings()]),
-            FailureCause::Code => (vec![text.code(app)], Vec::new()),
-            FailureCause::Flow => (vec![text.flow(app)], vec![settings()]),
+            FailureCause::InvalidGrant => (vec![text.code(app)], Vec::new()),
+            FailureCause::UnsupportedFlow => (vec![text.flow(app)], vec![settings()]),
             FailureCause::SignedOut => (vec![text.signed_out(app)], Vec::new()),
             FailureCause::NotReady => (vec![text.not_ready(app)], Vec::new()),
             FailureCause::Unknown => (vec![text.unclear(app)], Vec::new()),
@@ -149,7 +152,7 @@ impl FailureCause {
             }
             _ => false,
         };
-        Diagnosis { says, remedies, is_doubtful }
+        Diagnosis { says: messages, remedies, is_doubtful }
     }
 }
 
@@ -162,21 +165,28 @@ impl<'a> AppRemedy<'a> {
 impl<'a> Diagnosis<'a> {
     /// A user was denied access to the app. The remedy links to the page that explains why.
     pub(super) fn access_denied(console: &'a Console, (id, client): (&str, &Client), user: &str) -> Diagnosis<'a> {
-        let (text, page) = (&console.app.text, format!("/ui/people/{}/why?app={}", url_safe(user), url_safe(id)));
-        let remedies = vec![AppRemedy::page_link(text.person.see_why(), console.app.site().at(&page))];
+        let (text, page) = (
+            &console.app.text,
+            format!("/ui/people/{}/why?app={}", encode_path_segment(user), encode_path_segment(id)),
+        );
+        let remedies = vec![AppRemedy::page_link(text.person.see_why(), console.app.site().url_for(&page))];
         Diagnosis { says: vec![text.app_trial.barred(user, &client.name)], remedies, is_doubtful: false }
     }
 
     /// A request had an unknown client id, and no request arrived with this app's id.
-    pub(super) fn unknown_id(console: &'a Console, (id, client): (&str, &Client), named: &str) -> Diagnosis<'a> {
-        let settings = console.app.site().at(&format!("/ui/apps/{}/settings", path_segment(id)));
+    pub(super) fn unknown_id(
+        console: &'a Console,
+        (id, client): (&str, &Client),
+        received_id: &str,
+    ) -> Diagnosis<'a> {
+        let settings = console.app.site().url_for(&format!("/ui/apps/{}/settings", path_segment(id)));
         let text = &console.app.text;
-        let says = match named {
+        let messages = match received_id {
             "" => text.app_trouble.no_id(&client.name, id),
-            named => text.app_trouble.other_id(named, &client.name, id),
+            received_id => text.app_trouble.other_id(received_id, &client.name, id),
         };
         let remedies = vec![AppRemedy::page_link(text.app_trial.settings(), settings)];
-        Diagnosis { says: vec![says], remedies, is_doubtful: false }
+        Diagnosis { says: vec![messages], remedies, is_doubtful: false }
     }
 }
 
@@ -187,11 +197,11 @@ fn expected_host<'a>(client: &'a Client, address: &str) -> Option<&'a str> {
     (first != display_host(address) && hosts.all(|known| known != display_host(address))).then_some(first)
 }
 
-/// The address in a refusal. One that was cut off or has unusual characters is left out.
+/// Extracts the URL from an error message. Returns `None` if it was truncated or contains escapes.
 fn extract_url(record: &Value, reason: &str) -> Option<String> {
     // A truncated entry has only its text, in which the address is the first quoted value.
     let (_, rest) = record["args"]["received"].as_str().unwrap_or(reason).split_once('"')?;
     let (address, _) = rest.split_once('"')?;
-    let is_whole = !address.contains('\\') && address.chars().count() < MAX_ADDRESS_CHARS;
-    (is_whole && !address.is_empty()).then(|| address.to_owned())
+    let is_complete = !address.contains('\\') && address.chars().count() < MAX_ADDRESS_CHARS;
+    (is_complete && !address.is_empty()).then(|| address.to_owned())
 }

@@ -55,9 +55,9 @@ impl<'a> GroupApps<'a> {
     pub(in crate::http::console) fn find(view: &'a View, text: &Texts, group: &str) -> GroupApps<'a> {
         let mut found = GroupApps::default();
         for (id, client) in user_facing_apps(view) {
-            let summary = AccessSummary::of(view, id);
+            let summary = AccessSummary::for_app(view, id);
             let groups = summary.allowed_groups();
-            let roles = role_groups(client).filter(|(of, _)| *of == group);
+            let roles = role_groups(client).filter(|(role_group, _)| *role_group == group);
             let app = GroupAppRow {
                 name: &client.name,
                 page: format!("/ui/apps/{}", path_segment(id)),
@@ -86,10 +86,13 @@ fn role_groups(client: &Client) -> impl Iterator<Item = (&str, &'static Role)> {
 
 /// The groups that grant a role in an app without having access to it, and the groups that have access. `None` if no
 /// role is affected.
-pub(super) fn closed_roles(view: &View, id: &str, client: &Client) -> Option<(String, String)> {
-    let summary = AccessSummary::of(view, id);
+pub(super) fn roles_without_access(view: &View, id: &str, client: &Client) -> Option<(String, String)> {
+    let summary = AccessSummary::for_app(view, id);
     let groups = summary.allowed_groups().filter(|groups| !groups.is_empty())?;
-    let closed: BTreeSet<&str> = role_groups(client).map(|(of, _)| of).filter(|of| !groups.contains(of)).collect();
+    let closed: BTreeSet<&str> = role_groups(client)
+        .map(|(role_group, _)| role_group)
+        .filter(|role_group| !groups.contains(role_group))
+        .collect();
     let closed: Vec<&str> = closed.into_iter().map(|group| view.group_name(group)).collect();
     let groups: Vec<&str> = groups.into_iter().map(|group| view.group_name(group)).collect();
     (!closed.is_empty()).then(|| (closed.join(", "), groups.join(", ")))

@@ -14,10 +14,10 @@ pub(in crate::http::console) fn start_url(id: &str, client: &Client, issuer: &st
     if client.protocol() != AppProtocol::OpenId {
         return client.launch_url(id, issuer);
     }
-    if let Some(begin) = client.initiate_login_uri.as_deref().filter(|begin| is_http_url(begin)) {
+    if let Some(login_uri) = client.initiate_login_uri.as_deref().filter(|login_uri| is_http_url(login_uri)) {
         // The app needs the issuer to start the sign-in (OpenID Connect Core, section 4).
         let issuer = serde_urlencoded::to_string([("iss", issuer)]).ok()?;
-        return Some(uri::with_query(begin, &issuer));
+        return Some(uri::with_query(login_uri, &issuer));
     }
     if let Some(home) = client.client_uri.as_deref().filter(|home| is_http_url(home)) {
         return Some(home.to_owned());
@@ -37,8 +37,8 @@ fn url_from_recipe(client: &Client) -> Option<String> {
 
 /// The origin of the app's first redirect URI.
 fn redirect_origin(client: &Client) -> Option<String> {
-    let back = client.redirect_uris.iter().find(|back| is_http_url(back))?;
-    Some(urls::origin_as_written(back)? + "/")
+    let redirect_uri = client.redirect_uris.iter().find(|redirect_uri| is_http_url(redirect_uri))?;
+    Some(urls::origin_as_written(redirect_uri)? + "/")
 }
 
 fn is_http_url(address: &str) -> bool {

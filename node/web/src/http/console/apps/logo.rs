@@ -22,7 +22,7 @@ async fn submit(console: Console, PathParams(id): PathParams, request: Request) 
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
     match outcome {
-        Ok(receipt) => console.redirect_done(&format!("/ui/apps/{}", path_segment(&id)), "saved", &receipt),
+        Ok(receipt) => console.redirect_with_notice(&format!("/ui/apps/{}", path_segment(&id)), "saved", &receipt),
         Err(problem) => {
             detail::logo_error_page(&console, &view, (&id, client), &console.app.text.localize_text(&problem))
         }

@@ -134,7 +134,7 @@ fn initial_mapping(stored: Option<&ClaimMapping>, source: Option<&str>) -> Optio
     stored.cloned().or_else(|| serde_json::from_value(json!({ "source": source })).ok())
 }
 
-fn snapshot(text: &Texts, client: &Client, name: &str) -> Snapshot {
+fn form_snapshot(text: &Texts, client: &Client, name: &str) -> Snapshot {
     let stored = client.claim_mappings.get(name);
     let mut snapshot = Snapshot::for_app(client).with_subject(name, stored.is_some());
     let Some(mapping) = stored else { return snapshot };
@@ -165,7 +165,7 @@ fn build_page<'a>(
     };
     let is_new = !client.claim_mappings.contains_key(name) || form.is_some_and(|form| form.get("new").is_some());
     MappingPage {
-        list: frame.at(&claims_path(id)),
+        list: frame.url_for(&claims_path(id)),
         frame,
         client,
         name,
@@ -178,7 +178,7 @@ fn build_page<'a>(
             .map(|it| build_input(text, source, it, value(it)))
             .collect(),
         targets: source.targets().iter().map(target).collect(),
-        basis: snapshot(text, client, if is_new { "" } else { name }).baseline(),
+        basis: form_snapshot(text, client, if is_new { "" } else { name }).baseline(),
         problems: FieldErrors::default(),
     }
 }
@@ -189,7 +189,7 @@ pub(super) async fn show(console: Console, PathParams(id): PathParams, RawQuery(
     let name = query_param(&query, "name").unwrap_or_default();
     match initial_mapping(client.claim_mappings.get(&name), query_param(&query, "source").as_deref()) {
         Some(mapping) => render(&build_page(&console, (&id, client), (&name, &mapping), None)),
-        None => see_other(&console.app.site().at(&claims_path(&id))),
+        None => see_other(&console.app.site().url_for(&claims_path(&id))),
     }
 }
 
@@ -201,7 +201,7 @@ pub(super) async fn edit(
     let form = read::form(request.into_body()).await?;
     let name = form.get("name").unwrap_or_default().trim();
     let shown = if form.get("new").is_some() { "" } else { name };
-    let snapshot = |view: &View| Some(snapshot(&console.app.text, find_mappable_app(view, &id)?, shown));
+    let snapshot = |view: &View| Some(form_snapshot(&console.app.text, find_mappable_app(view, &id)?, shown));
     let save = |edit| save(&console, &id, name, edit);
     Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
 }
@@ -231,11 +231,11 @@ async fn save(console: &Console, id: &str, name: &str, edit: Arc<SaveAttempt>) -
         initial_mapping(stored.filter(|_| !is_new), form.get("source")).ok_or_else(|| app_not_found(console))?;
     let after = form.get("remove").is_none().then(|| mapping_from_form(form, &before));
     let problems = if is_new && stored.is_some() {
-        FieldErrors::single("name", console.app.text.mappings.name_taken().plain())
+        FieldErrors::single("name", console.app.text.mappings.name_taken().to_plain_text())
     } else {
         let profile = json!({ "claim_mappings": { name: after } });
         match console.save(&edit, EditClient { id: id.to_owned(), profile }).await {
-            Ok((_, receipt)) => return Ok(console.redirect_done(&claims_path(id), "saved", &receipt)),
+            Ok((_, receipt)) => return Ok(console.redirect_with_notice(&claims_path(id), "saved", &receipt)),
             Err(error) => {
                 let shown = FIELDS.into_iter().filter(|field| before.source.accepts(field)).chain(["targets"]);
                 let mut fields = Vec::from_iter(shown.map(|field| (field, field)));

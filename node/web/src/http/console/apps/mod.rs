@@ -36,7 +36,7 @@ use super::frame::{Frame, MenuItem};
 use super::{Console, query_param};
 use crate::http::account::date_element;
 use crate::http::console::routing::{Requirement, Routes, get};
-use crate::http::login::sign_in_pages::initial_of;
+use crate::http::login::sign_in_pages::avatar_initial;
 use crate::http::pages::app_logos;
 use crate::http::pages::response::render;
 use crate::i18n::{SafeHtml, Texts};
@@ -80,7 +80,7 @@ pub(super) struct AppIcon {
 
 impl AppIcon {
     pub(super) fn new(url: Option<String>, name: &str) -> AppIcon {
-        AppIcon { url, letter: initial_of(name) }
+        AppIcon { url, letter: avatar_initial(name) }
     }
 }
 
@@ -91,7 +91,7 @@ pub(super) struct SearchResults<T> {
     pub(super) typed: String,
     /// The number of the page, from 1 on.
     pub(super) number: usize,
-    size: usize,
+    page_size: usize,
     /// Other query parameters that the page links keep.
     more: Vec<(&'static str, String)>,
 }
@@ -101,11 +101,11 @@ impl<T> SearchResults<T> {
         let total = all.len();
         let number = number.clamp(1, total.div_ceil(size).max(1));
         let shown = all.into_iter().skip((number - 1) * size).take(size).collect();
-        SearchResults { shown, total, typed, number, size, more: Vec::new() }
+        SearchResults { shown, total, typed, number, page_size: size, more: Vec::new() }
     }
 
     pub(super) fn page_count(&self) -> usize {
-        self.total.div_ceil(self.size)
+        self.total.div_ceil(self.page_size)
     }
 
     /// Whether the page shows a search field. A short list of apps needs none.
@@ -115,15 +115,15 @@ impl<T> SearchResults<T> {
 
     /// The query string of the previous page.
     pub(super) fn previous_query(&self) -> Option<String> {
-        (self.number > 1).then(|| self.at(self.number - 1))
+        (self.number > 1).then(|| self.query_for_page(self.number - 1))
     }
 
     /// The query of the next page.
-    pub(super) fn next(&self) -> Option<String> {
-        (self.number < self.page_count()).then(|| self.at(self.number + 1))
+    pub(super) fn next_query(&self) -> Option<String> {
+        (self.number < self.page_count()).then(|| self.query_for_page(self.number + 1))
     }
 
-    fn at(&self, number: usize) -> String {
+    fn query_for_page(&self, number: usize) -> String {
         let mut pairs = self.more.clone();
         pairs.extend([("q", self.typed.clone()), ("page", number.to_string())]);
         pairs.retain(|(_, value)| !value.is_empty());
@@ -134,30 +134,30 @@ impl<T> SearchResults<T> {
 /// Whether an app's name, ID or one of its URLs starts with the search text. An empty text matches every app.
 pub(super) fn matches_search(id: &str, client: &Client, typed: &str) -> bool {
     let typed = typed.trim().to_lowercase();
-    let begins = |text: &str| text.to_lowercase().starts_with(&typed);
+    let has_prefix = |text: &str| text.to_lowercase().starts_with(&typed);
     let mut addresses = client.redirect_uris.iter().chain(&client.client_uri).chain(client.protocol_urls());
     typed.is_empty()
-        || begins(&client.name)
-        || begins(id)
-        || client.name.split_whitespace().any(begins)
-        || addresses.any(|address| begins(address) || begins(display_host(address)))
+        || has_prefix(&client.name)
+        || has_prefix(id)
+        || client.name.split_whitespace().any(has_prefix)
+        || addresses.any(|address| has_prefix(address) || has_prefix(display_host(address)))
 }
 
 /// The additional clients that recipes registered for apps. Pages show an app as its first client.
 pub(super) fn all_additional_clients(view: &View) -> BTreeSet<String> {
     let recipe = |client: &Client| built_in_recipe(client.recipe.as_ref()?.get("recipe")?);
-    let of = |(id, client): (&Arc<str>, &Client)| -> Vec<String> {
-        let further = recipe(client).into_iter().flat_map(|recipe| recipe.client.iter().skip(1));
-        further.map(|further| id_and_prefix(id, &further.suffix).0).collect()
+    let additional_ids = |(id, client): (&Arc<str>, &Client)| -> Vec<String> {
+        let additional = recipe(client).into_iter().flat_map(|recipe| recipe.client.iter().skip(1));
+        additional.map(|additional| id_and_prefix(id, &additional.suffix).0).collect()
     };
-    view.all::<Client>("").flat_map(of).collect()
+    view.all::<Client>("").flat_map(additional_ids).collect()
 }
 
 /// The apps to which users sign in, each represented by its first client.
 fn user_facing_apps(view: &View) -> impl Iterator<Item = (&Arc<str>, &Client)> {
-    let further = all_additional_clients(view);
+    let additional = all_additional_clients(view);
     view.all::<Client>("")
-        .filter(move |(id, client)| AppKind::of(client) != AppKind::Service && !further.contains(&***id))
+        .filter(move |(id, client)| AppKind::from_client(client) != AppKind::Service && !additional.contains(&***id))
 }
 
 /// The kinds of apps that the console distinguishes.
@@ -180,12 +180,12 @@ impl AppKind {
         AppKind::OAUTH.into_iter().chain(others.map(AppKind::Protocol)).collect()
     }
 
-    fn of(client: &Client) -> AppKind {
+    fn from_client(client: &Client) -> AppKind {
         if client.protocol() != AppProtocol::OpenId {
             return AppKind::Protocol(client.protocol());
         }
-        let may = |grant: &str| client.grants.contains(grant);
-        match (may("authorization_code"), may(DEVICE_CODE), client.is_confidential()) {
+        let has_grant = |grant: &str| client.grants.contains(grant);
+        match (has_grant("authorization_code"), has_grant(DEVICE_CODE), client.is_confidential()) {
             (false, true, _) => AppKind::Device,
             _ if client.is_service() => AppKind::Service,
             (_, _, false) => AppKind::Public,
@@ -278,11 +278,11 @@ impl AppRow<'_> {
         path_segment(self.id).into_owned()
     }
 
-    fn proof<'a>(&self, text: &'a Texts) -> SafeHtml<'a> {
+    fn auth_method_text<'a>(&self, text: &'a Texts) -> SafeHtml<'a> {
         auth_method_label(self.client, text)
     }
 
-    fn connected<'a>(&self, text: &'a Texts) -> SafeHtml<'a> {
+    fn creation_date<'a>(&self, text: &'a Texts) -> SafeHtml<'a> {
         date_element(text, self.client.created)
     }
 
@@ -292,7 +292,7 @@ impl AppRow<'_> {
 }
 
 impl AppsPage<'_> {
-    fn is_chosen(&self, name: &str) -> bool {
+    fn is_kind_selected(&self, name: &str) -> bool {
         self.kind.is_some_and(|kind| kind.name() == name)
     }
 }
@@ -306,7 +306,7 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let mut found: Vec<(&Arc<str>, &Client)> = view
         .all::<Client>("")
         .filter(|(id, client)| {
-            matches_search(id, client, &typed) && kind.is_none_or(|kind| kind == AppKind::of(client))
+            matches_search(id, client, &typed) && kind.is_none_or(|kind| kind == AppKind::from_client(client))
         })
         .collect();
     found.sort_by_cached_key(|(_, client)| client.name.to_lowercase());
@@ -323,15 +323,15 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
         let latest = uses.next().unwrap_or_default();
         let start =
             client.protocol_urls().next().cloned().or_else(|| start_url(id, client, &view.issuer_for(client)));
-        let place = start.map_or_else(|| id.to_string(), |start| display_host(&start).to_owned());
-        let is_out_of_use = access::AccessSummary::of(&view, id).denies_all();
+        let host = start.map_or_else(|| id.to_string(), |start| display_host(&start).to_owned());
+        let is_out_of_use = access::AccessSummary::for_app(&view, id).denies_all();
         let icon = AppIcon::new(app_logos::logo_url(&view, id, None), &client.name);
         AppRow {
             id,
             name: &client.name,
-            place,
+            place: host,
             icon,
-            kind: AppKind::of(client),
+            kind: AppKind::from_client(client),
             client,
             rule: (!client.is_service()).then(|| describe_rule(&view, &console.app.text, id)),
             latest,
@@ -343,8 +343,8 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
 
 impl<T> SearchResults<T> {
     /// Converts the results of this page. Results on other pages are not converted.
-    fn map<U>(self, form: impl FnMut(T) -> U) -> SearchResults<U> {
-        let SearchResults { shown, total, typed, number, size, more } = self;
-        SearchResults { shown: shown.into_iter().map(form).collect(), total, typed, number, size, more }
+    fn map<U>(self, convert: impl FnMut(T) -> U) -> SearchResults<U> {
+        let SearchResults { shown, total, typed, number, page_size: size, more } = self;
+        SearchResults { shown: shown.into_iter().map(convert).collect(), total, typed, number, page_size: size, more }
     }
 }

@@ -1,5 +1,5 @@
-//! The console pages that register an app, from a recipe or as one of a few generic kinds. They register the same
-//! clients as `symbolon app add`.
+//! The console pages that register an app, either from a recipe (built-in setup instructions for a known app) or as
+//! one of a few generic kinds. They register the same clients as `symbolon app add`.
 
 use std::collections::BTreeMap;
 
@@ -14,13 +14,13 @@ use zeroize::Zeroizing;
 
 use super::access::{AccessSummary, split_group_names};
 use super::protocol_new::ProtocolChoice;
-use super::settings::{DisplayReason, SettingsSource, common_values, saved_query, show};
-use super::verification::Verification;
+use super::settings::{DisplayReason, SettingsSource, common_values, replication_query, show};
+use super::verification::RecipeVerification;
 use super::{AppIcon, AppKind, Console, Frame, MenuItem};
 use crate::http::ApiError;
 use crate::http::console::query_param;
 use crate::http::console::routing::{Requirement, Routes, get};
-use crate::http::console::users::{SAVED_FORM_PARAM, require_recent_with};
+use crate::http::console::users::{SAVED_FORM_PARAM, require_recent_login_keeping_form};
 use crate::http::middleware::read::{self, FormFields, WaitParams};
 use crate::http::pages::app_logos;
 use crate::http::pages::response::{reject_form, render};
@@ -32,13 +32,14 @@ use crate::recipes::{AddressCount, Recipe, RecipeValues, built_in_recipe, built_
 const NO_RECIPE: &str = "none";
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/new", get(show_recipes, Requirement::VIEW).post(connect, Requirement::CHANGE))
+    Routes::new()
+        .route("/ui/apps/new", get(show_recipes, Requirement::VIEW).post(submit_new_app, Requirement::CHANGE))
 }
 
 /// The page that lists the apps for which a recipe exists.
 #[derive(Template)]
 #[template(path = "console/app-new.html")]
-struct ChoicePage<'a> {
+struct RecipeListPage<'a> {
     frame: Frame,
     typed: &'a str,
     recipes: Vec<(&'a str, Recipe)>,
@@ -46,13 +47,13 @@ struct ChoicePage<'a> {
     others: Vec<ProtocolChoice>,
 }
 
-impl ChoicePage<'_> {
+impl RecipeListPage<'_> {
     fn icon(&self, name: &str, recipe: &Recipe) -> AppIcon {
-        AppIcon::new(app_logos::recipe_url(&self.frame.root, name), &recipe.title)
+        AppIcon::new(app_logos::recipe_logo_url(&self.frame.root, name), &recipe.title)
     }
 
-    fn verification(&self, recipe: &Recipe) -> Verification {
-        Verification::for_recipe(&self.frame.text, recipe)
+    fn verification(&self, recipe: &Recipe) -> RecipeVerification {
+        RecipeVerification::for_recipe(&self.frame.text, recipe)
     }
 }
 
@@ -69,12 +70,12 @@ struct RecipePage<'a> {
 }
 
 impl RecipePage<'_> {
-    fn verification(&self) -> Verification {
-        Verification::for_recipe(&self.frame.text, self.recipe)
+    fn verification(&self) -> RecipeVerification {
+        RecipeVerification::for_recipe(&self.frame.text, self.recipe)
     }
 }
 
-/// A value that can be chosen: the answer to a question of the recipe, or the group of a role.
+/// An input of a recipe: one of its parameters, or the group for a role.
 struct RecipeInput<'a> {
     field: String,
     label: SafeHtml<'a>,
@@ -105,7 +106,7 @@ impl FieldErrors {
         FieldErrors(BTreeMap::from([(field.to_owned(), problem.to_string())]))
     }
 
-    pub(super) fn of(&self, field: &str) -> &str {
+    pub(super) fn for_field(&self, field: &str) -> &str {
         self.0.get(field).map_or("", String::as_str)
     }
 
@@ -146,8 +147,8 @@ impl NewAppForm<'_> {
     }
 
     /// The submitted value of a field, or its initial value if none was submitted.
-    pub(super) fn value<'a>(&'a self, field: &str, first: &'a str) -> &'a str {
-        self.form.get(field).unwrap_or(first)
+    pub(super) fn value<'a>(&'a self, field: &str, initial: &'a str) -> &'a str {
+        self.form.get(field).unwrap_or(initial)
     }
 }
 
@@ -161,31 +162,35 @@ async fn show_recipes(console: Console, RawQuery(query): RawQuery) -> Response {
         let text = &console.app.text;
         let mut others = ProtocolChoice::recipes();
         others.retain(|choice| {
-            is_match(&typed, choice.title(), [&choice.about(text), &choice.kind().label(text).plain()])
+            matches_search(
+                &typed,
+                choice.title(),
+                [&choice.description(text), &choice.kind().label(text).to_plain_text()],
+            )
         });
-        return render(&ChoicePage { frame, typed: &typed, recipes: search_recipes(text, &typed), others });
+        return render(&RecipeListPage { frame, typed: &typed, recipes: search_recipes(text, &typed), others });
     };
     if let Err(sign_in) = console.require_recent_sign_in() {
         return sign_in;
     }
     // Restore the input from before the administrator signed in again.
-    let filled = query_param(&query, SAVED_FORM_PARAM)
+    let restored = query_param(&query, SAVED_FORM_PARAM)
         .and_then(|form| FormFields::parse(form.as_bytes()).ok())
         .unwrap_or_default();
-    render_form(&console, &chosen, NewAppForm { form: &filled, problems: FieldErrors::default() })
+    render_form(&console, &chosen, NewAppForm { form: &restored, problems: FieldErrors::default() })
 }
 
 /// The recipes with a word in their title, name or purpose that starts with `typed`, sorted by title.
 fn search_recipes(text: &Texts, typed: &str) -> Vec<(&'static str, Recipe)> {
-    let is_meant = |name: &str, recipe: &Recipe| is_match(typed, &recipe.title, [name, &recipe.about]);
+    let matches = |name: &str, recipe: &Recipe| matches_search(typed, &recipe.title, [name, &recipe.about]);
     let all = built_in_recipes().iter().map(|(name, recipe)| (*name, recipe.localized(text)));
-    let mut found: Vec<_> = all.filter(|(name, recipe)| is_meant(name, recipe)).collect();
+    let mut found: Vec<_> = all.filter(|(name, recipe)| matches(name, recipe)).collect();
     found.sort_by_cached_key(|(_, recipe)| recipe.title.to_lowercase());
     found
 }
 
 /// Whether the title, or a word in it or in the other texts, starts with `typed`.
-fn is_match(typed: &str, title: &str, others: [&str; 2]) -> bool {
+fn matches_search(typed: &str, title: &str, others: [&str; 2]) -> bool {
     let typed = typed.trim().to_lowercase();
     let begins = |text: &str| text.to_lowercase().split(' ').any(|word| word.starts_with(&typed));
     title.to_lowercase().starts_with(&typed) || begins(title) || others.into_iter().any(begins)
@@ -203,7 +208,7 @@ fn render_form(console: &Console, chosen: &str, typed: NewAppForm<'_>) -> Respon
     }
 }
 
-/// The values that the recipe lets people choose. Group names that are fixed by the app are left out.
+/// The inputs of the recipe's form. Group names that are fixed by the app are omitted.
 fn recipe_inputs<'a>(text: &'a Texts, recipe: &'a Recipe) -> Vec<RecipeInput<'a>> {
     let questions = recipe.ask.iter().map(|(name, ask)| RecipeInput {
         field: format!("chosen-{name}"),
@@ -224,22 +229,23 @@ pub(super) fn form_response(page: &impl Template, has_errors: bool) -> Response 
     if has_errors { reject_form(page) } else { render(page) }
 }
 
-async fn connect(console: Console, request: Request) -> Result<Response, ApiError> {
+async fn submit_new_app(console: Console, request: Request) -> Result<Response, ApiError> {
     let body = read::body(request.into_body(), read::MAX_FORM_BYTES).await?;
-    let form_sent = FormFields::parse(&body)?;
+    let submitted = FormFields::parse(&body)?;
     let chosen =
-        form_sent.get("recipe").filter(|name| built_in_recipe(name).is_some()).unwrap_or(NO_RECIPE).to_owned();
-    if let Err(sign_in) = require_recent_with(&console, &format!("/ui/apps/new?recipe={chosen}"), &body) {
+        submitted.get("recipe").filter(|name| built_in_recipe(name).is_some()).unwrap_or(NO_RECIPE).to_owned();
+    if let Err(sign_in) = require_recent_login_keeping_form(&console, &format!("/ui/apps/new?recipe={chosen}"), &body)
+    {
         return Ok(sign_in);
     }
     let connected = match built_in_recipe(&chosen) {
-        Some(recipe) => register_from_recipe(&console, &chosen, recipe, &form_sent).await,
-        None => register_generic(&console, &form_sent).await,
+        Some(recipe) => register_from_recipe(&console, &chosen, recipe, &submitted).await,
+        None => register_generic(&console, &submitted).await,
     };
-    Ok(connected.unwrap_or_else(|problems| render_form(&console, &chosen, NewAppForm { form: &form_sent, problems })))
+    Ok(connected.unwrap_or_else(|problems| render_form(&console, &chosen, NewAppForm { form: &submitted, problems })))
 }
 
-/// Registers an app as its recipe says, and makes the groups of its roles.
+/// Registers an app from its recipe, and creates the groups for its roles.
 async fn register_from_recipe(
     console: &Console,
     name: &str,
@@ -257,21 +263,21 @@ async fn register_from_recipe(
     values.extend(wanted.chosen.clone());
     let profiles = wanted.profiles(&values).map_err(|problem| FieldErrors::single("", problem))?;
     let ids: Vec<String> = profiles.iter().map(|(suffix, _)| id_and_prefix(&wanted.id, suffix).0).collect();
-    // A recipe with several clients is registered whole, or not at all.
+    // Check all IDs first, so that a taken ID does not leave the recipe partly registered.
     check_ids_unused(console, &ids)?;
     let wait = WaitParams::from_form(form.get("wait"));
     let mut last = Receipt::default();
     for (suffix, profile) in profiles {
-        let (id, dot) = id_and_prefix(&wanted.id, &suffix);
+        let (id, prefix) = id_and_prefix(&wanted.id, &suffix);
         let (secret, receipt) = register_client(console, &id, profile, &wait).await?;
-        values.insert(format!("{dot}id"), id);
-        values.extend(secret.map(|secret| (format!("{dot}secret"), secret.to_string())));
+        values.insert(format!("{prefix}id"), id);
+        values.extend(secret.map(|secret| (format!("{prefix}secret"), secret.to_string())));
         last = receipt;
     }
     for (group, fields) in wanted.role_groups() {
-        last = make_group(console, group, fields, &wait).await?.unwrap_or(last);
+        last = upsert_group(console, group, fields, &wait).await?.unwrap_or(last);
     }
-    last = make_groups(console, form, &wait).await?.unwrap_or(last);
+    last = create_missing_groups(console, form, &wait).await?.unwrap_or(last);
     Ok(connected_page(console, &wanted.id, form, values, &last))
 }
 
@@ -308,12 +314,13 @@ pub(super) fn access_rule_fields(console: &Console, form: &FormFields) -> Map<St
 /// with this id, and is left out while an older node would make the registration fail.
 fn default_rule(console: &Console, recipe: &Recipe, id: &str, chosen: &RecipeValues) -> Option<(String, Value)> {
     let view = console.view();
-    let applies = AccessSummary::of(&view, id).allowed_groups().is_none() && view.older_members().is_empty();
+    let applies = AccessSummary::for_app(&view, id).allowed_groups().is_none()
+        && view.members_ignoring_restrictions().is_empty();
     recipe.admitted_groups(chosen).filter(|_| applies).map(|groups| ("for".to_owned(), json!(groups)))
 }
 
 /// Creates the groups with access to the app that do not exist yet. Returns the last receipt.
-pub(super) async fn make_groups(
+pub(super) async fn create_missing_groups(
     console: &Console,
     form: &FormFields,
     wait: &WaitParams,
@@ -324,14 +331,14 @@ pub(super) async fn make_groups(
         // The app is already registered, so an ambiguous name stays undefined, which its access page shows.
         let claimed = view.claim_name(Namespace::Groups, group, NameClaimant::Administrator);
         if claimed.is_ok() {
-            last = make_group(console, group, json!({}), wait).await?.or(last);
+            last = upsert_group(console, group, json!({}), wait).await?.or(last);
         }
     }
     Ok(last)
 }
 
 /// Creates a group, or updates its fields. Returns the receipt if the group is new.
-async fn make_group(
+async fn upsert_group(
     console: &Console,
     group: &str,
     fields: Value,
@@ -354,12 +361,12 @@ async fn register_generic(console: &Console, form: &FormFields) -> Result<Respon
     let mut problems = FieldErrors::default();
     let name = form.get("name").unwrap_or_default();
     if slugify(name).is_empty() {
-        problems.add("name", text.no_name().plain());
+        problems.add("name", text.no_name().to_plain_text());
     }
     let uris: Vec<&str> = form.get("redirect_uris").unwrap_or_default().split_whitespace().collect();
     let redirects = matches!(kind, AppKind::Web | AppKind::Public);
     if redirects && uris.is_empty() {
-        problems.add("redirect_uris", text.no_way_back().plain());
+        problems.add("redirect_uris", text.no_way_back().to_plain_text());
     }
     if !problems.is_empty() {
         return Err(problems);
@@ -382,7 +389,7 @@ async fn register_generic(console: &Console, form: &FormFields) -> Result<Respon
     with_defaults(&mut profile, &values);
     check_ids_unused(console, std::slice::from_ref(&id))?;
     let (secret, receipt) = register_client(console, &id, profile, &wait).await?;
-    let receipt = make_groups(console, form, &wait).await?.unwrap_or(receipt);
+    let receipt = create_missing_groups(console, form, &wait).await?.unwrap_or(receipt);
     values.insert("id".into(), id.clone());
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
     Ok(connected_page(console, &id, form, values, &receipt))
@@ -400,16 +407,16 @@ pub(super) fn connected_page(
     let Some(client) = view.get::<Client>(id) else { return super::settings::app_not_found(console) };
     let has_inherited_rule = access_rule_fields(console, form).is_empty()
         && !view.app_rules(id).is_empty()
-        && !AccessSummary::of(&view, id).is_recipe_default();
+        && !AccessSummary::for_app(&view, id).is_recipe_default();
     let shown = SettingsSource {
         id,
         client,
         values,
-        occasion: DisplayReason::Connected,
+        reason: DisplayReason::JustRegistered,
         notes: Vec::new(),
         has_inherited_rule,
     };
-    show(console, &view, shown, &saved_query(&view, receipt))
+    show(console, &view, shown, &replication_query(&view, receipt))
 }
 
 /// Reads from the form the URLs at which users open the app.
@@ -420,7 +427,7 @@ fn parse_app_urls(console: &Console, recipe: &Recipe, form: &FormFields) -> Resu
     match addresses {
         Ok(addresses) if recipe.addresses.allows_count(addresses.len()) => return Ok(addresses),
         Ok(_) if recipe.addresses == AddressCount::None => return Ok(Vec::new()),
-        Ok(_) => problems.add("address", console.app.text.new_app.no_address(&recipe.title).plain()),
+        Ok(_) => problems.add("address", console.app.text.new_app.no_address(&recipe.title).to_plain_text()),
         Err(problem) => problems.add("address", problem),
     }
     Err(problems)
@@ -434,7 +441,7 @@ fn parse_choices(console: &Console, recipe: &Recipe, form: &FormFields) -> Resul
         let typed = form.get(&format!("chosen-{name}")).map(str::trim).filter(|typed| !typed.is_empty());
         chosen.extend(typed.map(|typed| (name.clone(), typed.to_owned())));
         if !chosen.contains_key(name) {
-            problems.add(format!("chosen-{name}"), console.app.text.new_app.needed().plain());
+            problems.add(format!("chosen-{name}"), console.app.text.new_app.needed().to_plain_text());
         }
     }
     if problems.is_empty() { Ok(chosen) } else { Err(problems) }
@@ -444,7 +451,7 @@ pub(super) fn check_ids_unused(console: &Console, ids: &[String]) -> Result<(), 
     let view = console.view();
     let Some(taken) = ids.iter().find(|id| view.get::<Client>(id).is_some()) else { return Ok(()) };
     let mut problems = FieldErrors::default();
-    problems.add("name", console.app.text.new_app.exists(taken).plain());
+    problems.add("name", console.app.text.new_app.exists(taken).to_plain_text());
     Err(problems)
 }
 
@@ -456,11 +463,11 @@ async fn register_client(
     wait: &WaitParams,
 ) -> Result<(Option<Zeroizing<String>>, Receipt), FieldErrors> {
     let fields = [("client_name", "name"), ("client_id", "name"), ("redirect_uris", "redirect_uris"), ("for", "for")];
-    create(console, id, profile, wait).await.map_err(|error| FieldErrors::from_error(&error, &fields))
+    create_client(console, id, profile, wait).await.map_err(|error| FieldErrors::from_error(&error, &fields))
 }
 
 /// Registers a client in the same way as `POST /api/admin/clients`.
-pub(super) async fn create(
+pub(super) async fn create_client(
     console: &Console,
     id: &str,
     mut profile: Map<String, Value>,
@@ -468,9 +475,9 @@ pub(super) async fn create(
 ) -> Result<(Option<Zeroizing<String>>, Receipt), ApiError> {
     profile.insert("client_id".into(), json!(id));
     let mut profile = Value::Object(profile);
-    let question =
-        ClientOptions::take(&mut profile).and_then(|given| Ok(CreateClientWithOptions(new_client(&profile)?, given)));
-    let result = match question.map_err(|wrong| ApiError::from(Refusal::from(wrong))) {
+    let question = ClientOptions::take(&mut profile)
+        .and_then(|options| Ok(CreateClientWithOptions(new_client(&profile)?, options)));
+    let result = match question.map_err(|invalid| ApiError::from(Refusal::from(invalid))) {
         Ok(question) => console.apply_change(question, wait).await,
         Err(error) => Err(error),
     };

@@ -23,7 +23,7 @@ const HIDDEN_FIELDS: [&str; 5] = ["protect", "ldap", "saml_acs_indexes", REQUEST
 
 /// The kind of control that edits a profile field.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Control {
+enum FormControl {
     Text,
     Number,
     /// A list with one item per line.
@@ -34,11 +34,11 @@ enum Control {
 }
 
 /// A form field, which has the name of its profile field.
-struct Input {
+struct ProfileInput {
     name: &'static str,
     label: SafeHtml<'static>,
     help: SafeHtml<'static>,
-    control: Control,
+    control: FormControl,
     /// The field's text. For a checkbox, it is empty unless the box is checked.
     value: String,
 }
@@ -46,9 +46,9 @@ struct Input {
 /// The fields of one protocol.
 #[derive(Template)]
 #[template(path = "console/app-protocol-fields.html")]
-struct InputsPart<'a> {
+struct InputsFragment<'a> {
     text: &'a Texts,
-    inputs: &'a [Input],
+    inputs: &'a [ProfileInput],
     metadata: Option<&'a str>,
     warnings: &'a [String],
     problems: &'a FieldErrors,
@@ -56,7 +56,7 @@ struct InputsPart<'a> {
 
 /// A form with some of the fields of an app.
 pub(super) struct ProtocolForm {
-    inputs: Vec<Input>,
+    inputs: Vec<ProfileInput>,
     /// The pasted metadata of a SAML app; `None` for other protocols.
     metadata: Option<String>,
     /// The app's profile; `null` for a new app.
@@ -114,7 +114,13 @@ impl ProtocolForm {
             let property = &schema["properties"][name];
             let (label, help) = label_and_help(text, protocol, name, property);
             let (label, help) = (label.into_owned(), help.into_owned());
-            Input { name, label, help, control: Control::of(property), value: display_value(&profile[name]) }
+            ProfileInput {
+                name,
+                label,
+                help,
+                control: FormControl::from_schema(property),
+                value: display_value(&profile[name]),
+            }
         };
         let metadata = (protocol == AppProtocol::Saml).then(String::new);
         ProtocolForm {
@@ -160,10 +166,10 @@ impl ProtocolForm {
             Snapshot::for_app(client).with_filter_lists(["token_groups", "mcp_clients", "saml_attributes", "scope"]);
         self.inputs.iter().fold(app, |all, input| {
             let kind = match input.control {
-                Control::Lines => FieldKind::Lines,
-                Control::Checkbox => FieldKind::Checkbox,
-                Control::Text if input.name == "scope" => FieldKind::Words,
-                Control::Text | Control::Number | Control::Json => FieldKind::Text,
+                FormControl::Lines => FieldKind::Lines,
+                FormControl::Checkbox => FieldKind::Checkbox,
+                FormControl::Text if input.name == "scope" => FieldKind::Words,
+                FormControl::Text | FormControl::Number | FormControl::Json => FieldKind::Text,
             };
             all.field(input.name, kind, &input.value).with_label(input.label.clone())
         })
@@ -182,8 +188,12 @@ impl ProtocolForm {
     }
 
     /// The fields as HTML.
-    pub(super) fn part<'a>(&'a self, text: &'a Texts, problems: &'a FieldErrors) -> impl std::fmt::Display + 'a {
-        InputsPart {
+    pub(super) fn render_inputs<'a>(
+        &'a self,
+        text: &'a Texts,
+        problems: &'a FieldErrors,
+    ) -> impl std::fmt::Display + 'a {
+        InputsFragment {
             text,
             inputs: &self.inputs,
             metadata: self.metadata.as_deref(),
@@ -193,42 +203,42 @@ impl ProtocolForm {
     }
 }
 
-impl Control {
-    fn of(property: &Value) -> Control {
+impl FormControl {
+    fn from_schema(property: &Value) -> FormControl {
         let kind = property["type"].as_array().and_then(|kinds| kinds.iter().find(|kind| **kind != "null"));
         match kind.unwrap_or(&property["type"]).as_str() {
-            Some("array") => Control::Lines,
-            Some("boolean") => Control::Checkbox,
-            Some("integer") => Control::Number,
-            Some("object") => Control::Json,
-            _ => Control::Text,
+            Some("array") => FormControl::Lines,
+            Some("boolean") => FormControl::Checkbox,
+            Some("integer") => FormControl::Number,
+            Some("object") => FormControl::Json,
+            _ => FormControl::Text,
         }
     }
 
     /// Submitted text in the form that [`display_value`] produces.
     fn normalized(self, typed: &str) -> String {
         match self {
-            Control::Lines => split_group_names(typed).join("\n"),
-            Control::Checkbox => display_value(&json!(!typed.is_empty())),
-            Control::Text | Control::Number | Control::Json => typed.trim().to_owned(),
+            FormControl::Lines => split_group_names(typed).join("\n"),
+            FormControl::Checkbox => display_value(&json!(!typed.is_empty())),
+            FormControl::Text | FormControl::Number | FormControl::Json => typed.trim().to_owned(),
         }
     }
 }
 
-impl Input {
+impl ProfileInput {
     fn parse_value(&self) -> Result<Value, String> {
         let text = self.value.as_str();
         match self.control {
             _ if text.is_empty() => Ok(Value::Null),
-            Control::Checkbox => Ok(json!(true)),
-            Control::Lines if text == EMPTY_LIST => Ok(json!([])),
-            Control::Lines if self.name == "origins" => {
+            FormControl::Checkbox => Ok(json!(true)),
+            FormControl::Lines if text == EMPTY_LIST => Ok(json!([])),
+            FormControl::Lines if self.name == "origins" => {
                 text.split_whitespace().map(protocols::normalize_address).collect()
             }
-            Control::Lines => Ok(json!(split_group_names(text))),
-            Control::Text => Ok(json!(text)),
+            FormControl::Lines => Ok(json!(split_group_names(text))),
+            FormControl::Text => Ok(json!(text)),
             // The core rejects any other text, and names the expected type.
-            Control::Number | Control::Json => Ok(serde_json::from_str(text).unwrap_or_else(|_| json!(text))),
+            FormControl::Number | FormControl::Json => Ok(serde_json::from_str(text).unwrap_or_else(|_| json!(text))),
         }
     }
 }

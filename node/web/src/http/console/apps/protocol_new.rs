@@ -9,7 +9,8 @@ use symbolon_core::fault::Message;
 use symbolon_core::state::AppProtocol;
 
 use super::new::{
-    FieldErrors, NewAppForm, access_rule_fields, check_ids_unused, connected_page, create, form_response, make_groups,
+    FieldErrors, NewAppForm, access_rule_fields, check_ids_unused, connected_page, create_client,
+    create_missing_groups, form_response,
 };
 use super::protocol_form::ProtocolForm;
 use super::settings::common_values;
@@ -17,7 +18,7 @@ use super::{AppIcon, AppKind, Console, Frame, MenuItem};
 use crate::http::ApiError;
 use crate::http::console::query_param;
 use crate::http::console::routing::{Requirement, Routes, get};
-use crate::http::console::users::{SAVED_FORM_PARAM, require_recent_with};
+use crate::http::console::users::{SAVED_FORM_PARAM, require_recent_login_keeping_form};
 use crate::http::middleware::read::{self, FormFields, WaitParams};
 use crate::http::pages::response::see_other;
 use crate::i18n::{SafeHtml, Texts};
@@ -88,7 +89,7 @@ impl ProtocolChoice {
         self.recipe.as_ref().map_or("", |recipe| recipe.title)
     }
 
-    pub(super) fn about(&self, text: &Texts) -> String {
+    pub(super) fn description(&self, text: &Texts) -> String {
         text.localize_text(self.recipe.as_ref().map_or("", |recipe| recipe.about)).into_owned()
     }
 
@@ -119,7 +120,7 @@ impl ProtocolPage<'_> {
 async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
     let Some(choice) = ProtocolChoice::parse(&query) else {
-        return see_other(&console.app.site().at("/ui/apps/new"));
+        return see_other(&console.app.site().url_for("/ui/apps/new"));
     };
     if let Err(sign_in) = console.require_recent_sign_in() {
         return sign_in;
@@ -134,20 +135,20 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
 }
 
 fn render_page(console: &Console, choice: &ProtocolChoice, fields: &ProtocolForm, typed: NewAppForm<'_>) -> Response {
-    let is_wrong = !typed.problems.is_empty();
-    form_response(&ProtocolPage { frame: console.frame(MenuItem::Apps, ""), choice, fields, typed }, is_wrong)
+    let has_errors = !typed.problems.is_empty();
+    form_response(&ProtocolPage { frame: console.frame(MenuItem::Apps, ""), choice, fields, typed }, has_errors)
 }
 
 async fn submit(console: Console, RawQuery(query): RawQuery, request: Request) -> Result<Response, ApiError> {
     let Some(choice) = ProtocolChoice::parse(&query.unwrap_or_default()) else {
-        return Ok(see_other(&console.app.site().at("/ui/apps/new")));
+        return Ok(see_other(&console.app.site().url_for("/ui/apps/new")));
     };
     let (form, file) = read::upload(request).await?;
     let mut fields = choice.form(&console.app.text);
     // Metadata is too long for a URL, so it is not kept across a sign-in.
-    let kept = fields.field_names().chain(["name", "for"]).filter_map(|name| Some((name, form.get(name)?)));
-    let kept = serde_urlencoded::to_string(Vec::from_iter(kept)).unwrap_or_default();
-    if let Err(sign_in) = require_recent_with(&console, &choice.path(), kept.as_bytes()) {
+    let saved_form = fields.field_names().chain(["name", "for"]).filter_map(|name| Some((name, form.get(name)?)));
+    let saved_form = serde_urlencoded::to_string(Vec::from_iter(saved_form)).unwrap_or_default();
+    if let Err(sign_in) = require_recent_login_keeping_form(&console, &choice.path(), saved_form.as_bytes()) {
         return Ok(sign_in);
     }
     Ok(match add_app(&console, &choice, &mut fields, (&form, file.as_ref())).await {
@@ -172,10 +173,10 @@ async fn add_app(
         Some(_) | None => slugify(title),
     };
     if id.is_empty() {
-        return Err(FieldErrors::single("name", console.app.text.new_app.no_name().plain()));
+        return Err(FieldErrors::single("name", console.app.text.new_app.no_name().to_plain_text()));
     }
     if choice.protocol == AppProtocol::ForwardAuth && !typed.contains_key("origins") {
-        return Err(FieldErrors::single("origins", console.app.text.new_app.needed().plain()));
+        return Err(FieldErrors::single("origins", console.app.text.new_app.needed().to_plain_text()));
     }
     let profile =
         build_profile(choice, (&id, title), typed.into_iter().chain(access_rule_fields(console, form)).collect());
@@ -183,8 +184,8 @@ async fn add_app(
     check_ids_unused(console, std::slice::from_ref(&id))?;
     let wait = WaitParams::from_form(form.get("wait"));
     let (secret, receipt) =
-        create(console, &id, profile, &wait).await.map_err(|error| fields.field_errors(&error))?;
-    let receipt = make_groups(console, form, &wait).await?.unwrap_or(receipt);
+        create_client(console, &id, profile, &wait).await.map_err(|error| fields.field_errors(&error))?;
+    let receipt = create_missing_groups(console, form, &wait).await?.unwrap_or(receipt);
     let mut values = common_values(&console.app, &[]);
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
     Ok(connected_page(console, &id, form, values, &receipt))

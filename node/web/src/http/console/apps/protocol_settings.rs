@@ -29,22 +29,24 @@ pub(super) struct ProtocolSettings {
 impl ProtocolSettings {
     /// `None` for an OpenID Connect app. An unknown format selects the default.
     pub(super) fn for_app(console: &Console, view: &View, source: &SettingsSource<'_>, format: &str) -> Option<Self> {
-        let (SettingsSource { id, client, values, occasion, .. }, text) = (source, &*console.app.text);
+        let (SettingsSource { id, client, values, reason: occasion, .. }, text) = (source, &*console.app.text);
         let setup = protocols::setup_for(client.protocol())?;
         let cluster = connection(&console.app, view, id, client);
         let value = |name: &str| values.get(name).map(String::as_str);
         let connection = ConnectedApp::new((id, client), &cluster, value("secret"));
-        let chosen = protocols::format_named(setup, format).unwrap_or_else(|_| connection.default_format(setup));
-        let shows_secret = *occasion != DisplayReason::Again && value("secret").is_some();
+        let chosen = protocols::find_format(setup, format).unwrap_or_else(|_| connection.default_format(setup));
+        let shows_secret = *occasion != DisplayReason::Revisited && value("secret").is_some();
         let mut formats: Vec<&SettingsFormat> =
-            setup.formats().iter().filter(|one| shows_secret || one.name == chosen).collect();
-        formats.sort_by_key(|one| one.name != chosen);
-        let methods =
-            formats.into_iter().enumerate().map(|(at, one)| setup_method(text, setup, &connection, at, one));
-        let link = |one: &SettingsFormat| FormatLink {
-            name: one.name,
-            title: text.localize_text(one.title).into_owned(),
-            is_current: one.name == chosen,
+            setup.formats().iter().filter(|candidate| shows_secret || candidate.name == chosen).collect();
+        formats.sort_by_key(|candidate| candidate.name != chosen);
+        let methods = formats
+            .into_iter()
+            .enumerate()
+            .map(|(at, candidate)| setup_method(text, setup, &connection, at, candidate));
+        let link = |candidate: &SettingsFormat| FormatLink {
+            name: candidate.name,
+            title: text.localize_text(candidate.title).into_owned(),
+            is_current: candidate.name == chosen,
         };
         let has_links = !shows_secret && setup.formats().len() > 1;
         let links = setup.formats().iter().filter(|_| has_links).map(link).collect();
@@ -65,10 +67,10 @@ fn setup_method(
         let labels = filled.fields.iter_mut().map(|(label, _)| label);
         labels.chain([&mut filled.place]).for_each(|label| *label = text.localize_text(label).into_owned());
     };
-    let words = |sentence: &str| SafeHtml::with_code(&text.localize_text(sentence));
+    let to_html = |sentence: &str| SafeHtml::with_code(&text.localize_text(sentence));
     let (mut settings, problem) = match setup.settings(connection, format.name) {
         Ok(settings) => (settings, None),
-        Err(problem) => (Vec::new(), Some(words(&problem))),
+        Err(problem) => (Vec::new(), Some(to_html(&problem))),
     };
     settings.iter_mut().for_each(translate);
     let mut notes = setup.notes(connection, format.name);
@@ -76,7 +78,7 @@ fn setup_method(
     SetupMethod {
         title: Some(text.localize_text(format.title).into_owned()),
         problem,
-        notes: notes.iter().map(|note| words(note)).collect(),
+        notes: notes.iter().map(|note| to_html(note)).collect(),
         ..SetupMethod::new(number, format.name, settings)
     }
 }

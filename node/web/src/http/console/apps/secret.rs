@@ -10,7 +10,7 @@ use symbolon_core::admin::{EditTarget, NewClientCredentials, RotateSecret};
 use symbolon_core::state::{Client, View};
 
 use super::launch_url::path_segment;
-use super::settings::{DisplayReason, SettingsSource, app_not_found, saved_query, setting_values, show};
+use super::settings::{DisplayReason, SettingsSource, app_not_found, replication_query, setting_values, show};
 use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
 use crate::http::console::routing::{Requirement, Routes, get};
@@ -22,7 +22,7 @@ use crate::http::pages::response::{reject_form, render};
 pub(super) fn routes() -> Routes {
     Routes::new().route(
         "/ui/apps/{id}/secret",
-        get(confirm, Requirement::VIEW).post(rotate_secret, Requirement::CHANGE.with_fresh_sign_in()),
+        get(show_confirmation, Requirement::VIEW).post(rotate_secret, Requirement::CHANGE.with_fresh_sign_in()),
     )
 }
 
@@ -41,7 +41,7 @@ fn build_page<'a>(console: &Console, id: &str, client: &'a Client, problem: Stri
     SecretPage { frame, app: path_segment(id).into_owned(), name: &client.name, basis, problem }
 }
 
-async fn confirm(console: Console, PathParams(id): PathParams) -> Response {
+async fn show_confirmation(console: Console, PathParams(id): PathParams) -> Response {
     let view = console.view();
     match view.get::<Client>(&id) {
         Some(client) if client.auth_method.has_secret() => render(&build_page(&console, &id, client, String::new())),
@@ -53,14 +53,14 @@ async fn confirm(console: Console, PathParams(id): PathParams) -> Response {
 /// The page for an app without a secret, which says why it has none.
 fn no_secret_page(console: &Console, (id, client): (&str, &Client), status: StatusCode) -> Response {
     let (site, text) = (console.app.site(), &console.app.text.app_secret);
-    let app = site.at(&format!("/ui/apps/{}", path_segment(id)));
-    let why = match client.auth_method.name() {
+    let app = site.url_for(&format!("/ui/apps/{}", path_segment(id)));
+    let explanation = match client.auth_method.name() {
         _ if !client.protocol().has_secret() => text.none_protocol(app),
         "none" => text.none_public(app),
         "private_key_jwt" => text.none_key(app),
         _ => text.none_certificate(app),
     };
-    message_page(site, status, (text.none(&client.name), why))
+    message_page(site, status, (text.none(&client.name), explanation))
 }
 
 async fn rotate_secret(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
@@ -92,7 +92,7 @@ async fn save(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
     let mut values = setting_values(&console.app, id, client);
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
     let notes = vec![console.app.text.app_secret.former()];
-    let shown =
-        SettingsSource { id, client, values, occasion: DisplayReason::NewSecret, notes, has_inherited_rule: false };
-    show(console, &view, shown, &saved_query(&view, &receipt))
+    let source =
+        SettingsSource { id, client, values, reason: DisplayReason::NewSecret, notes, has_inherited_rule: false };
+    show(console, &view, source, &replication_query(&view, &receipt))
 }

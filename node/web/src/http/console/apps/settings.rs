@@ -10,17 +10,17 @@ use symbolon_core::request::Receipt;
 use symbolon_core::state::{AppProtocol, Client, DenialReason, View};
 use symbolon_core::time::Wall;
 
-use super::group_apps::closed_roles;
+use super::group_apps::roles_without_access;
 use super::launch_url::{is_loopback, path_segment, start_url};
 use super::protocol_settings::{FormatLink, ProtocolSettings};
-use super::verification::Verification;
+use super::verification::RecipeVerification;
 use super::{Console, Frame, MenuItem, access};
 use crate::http::App;
 use crate::http::apps::private_ca;
-use crate::http::console::audit_format::url_safe;
+use crate::http::console::audit_format::encode_path_segment;
 use crate::http::console::replication_status::confirmation_query;
 use crate::http::console::routing::{Requirement, Routes, get};
-use crate::http::console::users::why;
+use crate::http::console::users::access_check;
 use crate::http::console::{address, query_param};
 use crate::http::middleware::read::PathParams;
 use crate::http::ops::ca_certificate;
@@ -33,18 +33,18 @@ use crate::recipes::{
 };
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/{id}/settings", get(show_again, Requirement::VIEW))
+    Routes::new().route("/ui/apps/{id}/settings", get(show_existing, Requirement::VIEW))
 }
 
 /// The reason why the settings are shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum DisplayReason {
     /// The app was registered just now.
-    Connected,
+    JustRegistered,
     /// The app's secret has just been rotated.
     NewSecret,
     /// The settings are shown again, with a placeholder for the secret, which is shown only once.
-    Again,
+    Revisited,
 }
 
 #[derive(Template)]
@@ -57,7 +57,7 @@ struct SettingsPage<'a> {
     protocol: AppProtocol,
     formats: Vec<FormatLink>,
     /// How the app's recipe was verified, if it has one.
-    verification: Option<Verification>,
+    verification: Option<RecipeVerification>,
     /// The page that replaces the app's secret, if the app has one.
     secret_page: Option<String>,
     /// Secrets that the settings leave out.
@@ -66,9 +66,9 @@ struct SettingsPage<'a> {
     ways: Vec<SetupMethod>,
     /// What the operator must do before the settings can work.
     prerequisite: Option<SafeHtml<'a>>,
-    /// Why the app cannot sign anybody in with these settings.
+    /// Why no user can sign in to the app with these settings.
     obstacle: Option<SafeHtml<'a>>,
-    /// Says that the reader cannot try the app, since they may not use it.
+    /// A notice that the administrator cannot test the app, because they have no access to it.
     not_for_reader: Option<SafeHtml<'a>>,
     notes: Vec<SafeHtml<'a>>,
     /// A short description of who may use the app.
@@ -97,13 +97,13 @@ pub(super) struct SettingRow {
 }
 
 impl SettingsPage<'_> {
-    /// The words that introduce an alternative way to configure the app.
-    fn alternative_label(&self, way: &SetupMethod) -> SafeHtml<'_> {
+    /// The label that introduces an alternative way to configure the app.
+    fn alternative_label(&self, method: &SetupMethod) -> SafeHtml<'_> {
         let text = &self.frame.text.app_settings;
-        if let Some(title) = &way.title {
+        if let Some(title) = &method.title {
             return text.or_as_format(title);
         }
-        match &*way.name {
+        match &*method.name {
             "env" => text.or_as_variables(),
             "compose" => text.or_as_compose(),
             "flags" => text.or_as_flags(),
@@ -116,8 +116,8 @@ impl SetupMethod {
     pub(super) fn new(number: usize, name: &str, settings: Vec<FilledSetting>) -> SetupMethod {
         let numbered = settings.into_iter().enumerate();
         let setting = |(at, filled): (usize, FilledSetting)| {
-            let (id, place) = (format!("setting-{number}-{at}"), SafeHtml::with_code(&filled.place));
-            SettingRow { id, place, filled }
+            let (id, label) = (format!("setting-{number}-{at}"), SafeHtml::with_code(&filled.place));
+            SettingRow { id, place: label, filled }
         };
         let settings = numbered.map(setting).collect();
         SetupMethod { name: name.to_owned(), title: None, settings, problem: None, notes: Vec::new() }
@@ -129,7 +129,7 @@ pub(super) struct SettingsSource<'a> {
     pub(super) client: &'a Client,
     /// The values to fill in, including the app's ids and secrets.
     pub(super) values: RecipeValues,
-    pub(super) occasion: DisplayReason,
+    pub(super) reason: DisplayReason,
     /// Additional notes to show with the settings.
     pub(super) notes: Vec<SafeHtml<'a>>,
     /// Whether the form named no groups, and the access rule of a deleted app with this client ID applies.
@@ -144,8 +144,8 @@ pub(super) fn app_urls(client: &Client) -> Vec<String> {
 
 /// The values that are filled into the settings of every app.
 pub(super) fn common_values(app: &App, addresses: &[String]) -> RecipeValues {
-    let place = Some(app.branding().name.clone()).filter(|name| !name.is_empty());
-    values::base_values(&oauth::discovery(&app.handle.view().config), place, addresses)
+    let label = Some(app.branding().name.clone()).filter(|name| !name.is_empty());
+    values::base_values(&oauth::discovery(&app.handle.view().config), label, addresses)
 }
 
 /// The values for the settings of a registered app, with placeholders for secrets that were already shown.
@@ -172,79 +172,81 @@ pub(super) fn recipe_of(client: &Client) -> Option<&'static Recipe> {
     built_in_recipe(client.recipe.as_ref()?.get("recipe")?)
 }
 
-async fn show_again(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
+async fn show_existing(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
     let values = setting_values(&console.app, &id, client);
-    let shown = SettingsSource {
+    let source = SettingsSource {
         id: &id,
         client,
         values,
-        occasion: DisplayReason::Again,
+        reason: DisplayReason::Revisited,
         notes: Vec::new(),
         has_inherited_rule: false,
     };
-    show(&console, &view, shown, &query.unwrap_or_default())
+    show(&console, &view, source, &query.unwrap_or_default())
 }
 
 /// The error page for an app that does not exist.
 pub(super) fn app_not_found(console: &Console) -> Response {
     let (site, text) = (console.app.site(), &console.app.text.one_app);
-    let lead = text.gone_lead(site.at("/ui/apps"));
+    let lead = text.gone_lead(site.url_for("/ui/apps"));
     message_page(site, StatusCode::NOT_FOUND, (text.gone(), lead))
 }
 
-/// The query string that makes a page show which nodes hold a change.
-pub(super) fn saved_query(view: &View, receipt: &Receipt) -> String {
+/// The query string that makes a page show the replication status of a change.
+pub(super) fn replication_query(view: &View, receipt: &Receipt) -> String {
     confirmation_query(view, "saved", receipt)
 }
 
 /// The ways to configure an OAuth client.
 fn oauth_methods(text: &Texts, source: &SettingsSource<'_>) -> Vec<SetupMethod> {
-    let SettingsSource { client, values, occasion, .. } = source;
-    let draw = (*occasion == DisplayReason::Connected).then_some(random_key as fn() -> String);
-    let filling =
-        RenderContext { values: values.clone(), way: None, draw, has_private_ca: values.contains_key("ca") };
-    let ways = recipe_of(client).and_then(|recipe| setup_methods(&recipe.localized(text), &filling).ok());
-    ways.unwrap_or_else(|| vec![SetupMethod::new(0, "", vec![as_registered(text, values, client)])])
+    let SettingsSource { client, values, reason: occasion, .. } = source;
+    let generate_key = (*occasion == DisplayReason::JustRegistered).then_some(random_key as fn() -> String);
+    let context = RenderContext {
+        values: values.clone(),
+        way: None,
+        draw: generate_key,
+        has_private_ca: values.contains_key("ca"),
+    };
+    let methods = recipe_of(client).and_then(|recipe| setup_methods(&recipe.localized(text), &context).ok());
+    methods.unwrap_or_else(|| vec![SetupMethod::new(0, "", vec![settings_without_recipe(text, values, client)])])
 }
 
-pub(super) fn show(console: &Console, view: &View, mut shown: SettingsSource<'_>, query: &str) -> Response {
+pub(super) fn show(console: &Console, view: &View, mut source: SettingsSource<'_>, query: &str) -> Response {
     let app = &console.app;
-    shown.values.extend(private_ca(app, shown.client.protocol()).map(|text| ("ca".to_owned(), text)));
+    source.values.extend(private_ca(app, source.client.protocol()).map(|text| ("ca".to_owned(), text)));
     let (mut ways, formats, prerequisite) =
-        match ProtocolSettings::for_app(console, view, &shown, &query_param(query, "as").unwrap_or_default()) {
+        match ProtocolSettings::for_app(console, view, &source, &query_param(query, "as").unwrap_or_default()) {
             Some(ProtocolSettings { methods, links, prerequisite }) => (methods, links, prerequisite),
-            None => (oauth_methods(&app.text, &shown), Vec::new(), None),
+            None => (oauth_methods(&app.text, &source), Vec::new(), None),
         };
-    let SettingsSource { id, client, values, occasion, mut notes, has_inherited_rule } = shown;
+    let SettingsSource { id, client, values, reason: occasion, mut notes, has_inherited_rule } = source;
     notes.extend(std::mem::take(&mut ways[0].notes));
     notes.extend(setup_notes(&app.text, (id, client), &values, &view.config.issuer));
     notes.extend(missing_claim_warnings(console, client));
-    notes
-        .extend(closed_roles(view, id, client).map(|(roles, groups)| app.text.app_access.closed_role(roles, groups)));
+    notes.extend(
+        roles_without_access(view, id, client).map(|(roles, groups)| app.text.app_access.closed_role(roles, groups)),
+    );
     let issuer = view.config.issuer.as_str();
     let is_unreachable = is_loopback(issuer) && values.get("address").is_some_and(|address| !is_loopback(address));
-    let mut obstacle = is_unreachable.then(|| app.text.app_settings.loopback(issuer, app.site().at(address::PAGE)));
+    let mut obstacle =
+        is_unreachable.then(|| app.text.app_settings.loopback(issuer, app.site().url_for(address::PAGE)));
     let reader = &console.session.user;
     let mut not_for_reader =
         view.may_use(reader, id).is_err_and(|denial| denial != DenialReason::NoSecondFactor).then(|| {
-            let why = format!("{}?app={}", why::explanation_path(reader), url_safe(id));
-            app.text.app_settings.not_you(&client.name, app.site().at(&why))
+            let why = format!("{}?app={}", access_check::explanation_path(reader), encode_path_segment(id));
+            app.text.app_settings.not_you(&client.name, app.site().url_for(&why))
         });
-    if occasion != DisplayReason::Again {
+    if occasion != DisplayReason::Revisited {
         // The secret is gone once the reader leaves this page.
-        notes
-            .iter_mut()
-            .chain(&mut obstacle)
-            .chain(&mut not_for_reader)
-            .for_each(|words| *words = words.in_new_tab());
+        notes.iter_mut().chain(&mut obstacle).chain(&mut not_for_reader).for_each(|html| *html = html.in_new_tab());
     }
-    let usual: Vec<FilledSetting> = ways[0].settings.iter().map(|setting| setting.filled.clone()).collect();
-    let beside = omitted_secrets(&values, &usual);
+    let default: Vec<FilledSetting> = ways[0].settings.iter().map(|setting| setting.filled.clone()).collect();
+    let omitted = omitted_secrets(&values, &default);
     let app_page = format!("/ui/apps/{}", path_segment(id));
     let has_secret = client.auth_method.has_secret();
-    let secret_page = has_secret.then(|| console.app.site().at(&format!("{app_page}/secret")));
+    let secret_page = has_secret.then(|| console.app.site().url_for(&format!("{app_page}/secret")));
     let page = SettingsPage {
         frame: console.frame(MenuItem::Apps, query),
         app: &path_segment(id),
@@ -252,15 +254,15 @@ pub(super) fn show(console: &Console, view: &View, mut shown: SettingsSource<'_>
         occasion,
         protocol: client.protocol(),
         formats,
-        verification: recipe_of(client).map(|recipe| Verification::for_recipe(&app.text, recipe)),
+        verification: recipe_of(client).map(|recipe| RecipeVerification::for_recipe(&app.text, recipe)),
         secret_page,
-        beside,
+        beside: omitted,
         ways,
         prerequisite,
         obstacle,
         not_for_reader,
         notes,
-        access: access::AccessSummary::of(view, id).describe_access(&app.text),
+        access: access::AccessSummary::for_app(view, id).describe_access(&app.text),
         has_inherited_rule,
         start: start_url(id, client, &view.issuer_for(client)),
         since: app.now(),
@@ -299,14 +301,14 @@ fn setup_notes<'a>(
 pub(super) fn missing_claim_warnings(console: &Console, client: &Client) -> Vec<SafeHtml<'static>> {
     let (view, name) = (console.view(), &console.session.user);
     let profile = view.user(name).map_or(Value::Null, |user| json!(user.profile));
-    let page = console.app.site().at(&format!("/ui/people/{}/edit", url_safe(name)));
+    let page = console.app.site().url_for(&format!("/ui/people/{}/edit", encode_path_segment(name)));
     let needs = recipe_of(client).map_or(&[][..], |recipe| &recipe.needs);
-    let lacking = needs.iter().filter(|claim| lacks_claim(&profile, claim));
-    lacking.map(|claim| console.app.text.app_trial.lacks(&*client.name, &**claim, &*page).into_owned()).collect()
+    let missing = needs.iter().filter(|claim| lacks_claim(&profile, claim));
+    missing.map(|claim| console.app.text.app_trial.lacks(&*client.name, &**claim, &*page).into_owned()).collect()
 }
 
 /// The settings of an app without a recipe.
-fn as_registered(text: &Texts, values: &RecipeValues, client: &Client) -> FilledSetting {
+fn settings_without_recipe(text: &Texts, values: &RecipeValues, client: &Client) -> FilledSetting {
     let profile: Value = json!(client);
     let mut filled = generic_settings(values, &profile);
     let labels = filled.fields.iter_mut().map(|(label, _)| label);
@@ -315,12 +317,12 @@ fn as_registered(text: &Texts, values: &RecipeValues, client: &Client) -> Filled
 }
 
 /// All ways to configure the app. The one that the command prints comes first.
-fn setup_methods(recipe: &Recipe, filling: &RenderContext) -> Result<Vec<SetupMethod>, String> {
-    let usual = recipe.default_method().unwrap_or_default();
-    let mut ways = vec![SetupMethod::new(0, usual, recipe.settings(filling)?)];
-    for name in recipe.config_methods().into_iter().filter(|name| *name != usual) {
-        let filling = RenderContext { way: Some(name.to_owned()), ..filling.clone() };
-        ways.push(SetupMethod::new(ways.len(), name, recipe.settings(&filling)?));
+fn setup_methods(recipe: &Recipe, context: &RenderContext) -> Result<Vec<SetupMethod>, String> {
+    let default = recipe.default_method().unwrap_or_default();
+    let mut methods = vec![SetupMethod::new(0, default, recipe.settings(context)?)];
+    for name in recipe.config_methods().into_iter().filter(|name| *name != default) {
+        let context = RenderContext { way: Some(name.to_owned()), ..context.clone() };
+        methods.push(SetupMethod::new(methods.len(), name, recipe.settings(&context)?));
     }
-    Ok(ways)
+    Ok(methods)
 }

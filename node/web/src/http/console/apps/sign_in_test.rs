@@ -23,7 +23,7 @@ use crate::http::admin::cluster_audit::{self, AuditRequest};
 use crate::http::console::audit_format::{Refusal, describe_denial};
 use crate::http::console::query_param;
 use crate::http::console::routing::{Requirement, Routes, get};
-use crate::http::console::users::why;
+use crate::http::console::users::access_check;
 use crate::http::edit_form::{self, SaveAttempt};
 use crate::http::middleware::read::{self, PathParams};
 use crate::http::pages::response::{render, see_other};
@@ -82,30 +82,33 @@ async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): Raw
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
     if client.protocol() != AppProtocol::OpenId {
-        return see_other(&console.app.site().at(&format!("/ui/apps/{}", path_segment(&id))));
+        return see_other(&console.app.site().url_for(&format!("/ui/apps/{}", path_segment(&id))));
     }
     let requested = query_param(&query, "since").and_then(|since| since.parse().ok()).map(Wall);
     let since = requested.unwrap_or(Wall(console.app.now().0.saturating_sub(HOUR_MS)));
-    let mut lines = sign_in_entries(&console, Some(&id), since).await;
+    let mut entries = sign_in_entries(&console, Some(&id), since).await;
     // The search matches substrings, and one app's id may be part of another's.
-    lines.retain(|line| line["subject"] == id);
-    let (sign_outs, lines): (Vec<Value>, Vec<Value>) = lines.into_iter().partition(is_sign_out);
-    let worked =
-        lines.iter().find(|line| line["action"] == IssueToken::NAME && line["refused"].is_null()).map(entry_time);
-    let refused = lines.iter().find(|line| line["refused"].is_string());
-    let refused = refused.filter(|line| worked.is_none_or(|worked| entry_time(line) > worked));
+    entries.retain(|entry| entry["subject"] == id);
+    let (sign_outs, entries): (Vec<Value>, Vec<Value>) = entries.into_iter().partition(is_sign_out);
+    let succeeded = entries
+        .iter()
+        .find(|entry| entry["action"] == IssueToken::NAME && entry["refused"].is_null())
+        .map(entry_time);
+    let refused = entries.iter().find(|entry| entry["refused"].is_string());
+    // A failure matters only if no sign-in has succeeded since.
+    let refused = refused.filter(|entry| succeeded.is_none_or(|succeeded| entry_time(entry) > succeeded));
     let frame = console.frame(MenuItem::Apps, &query);
     let failed = match refused {
-        Some(line) => explain_failure(&console, (&id, client), line, &frame).await,
-        None if worked.is_some() => None,
-        None => unknown_client(&console, (&id, client), since, &frame).await,
+        Some(entry) => explain_failure(&console, (&id, client), entry, &frame).await,
+        None if succeeded.is_some() => None,
+        None => unknown_client_attempt(&console, (&id, client), since, &frame).await,
     };
     let stray = match refused.filter(|_| failed.is_some()) {
-        Some(line) => unknown_client(&console, (&id, client), Wall(entry_time(line).0 + 1), &frame).await,
+        Some(entry) => unknown_client_attempt(&console, (&id, client), Wall(entry_time(entry).0 + 1), &frame).await,
         None => None,
     };
-    let sign_out = match sign_outs.iter().find(|line| line["refused"].is_string()) {
-        Some(line) => explain_failure(&console, (&id, client), line, &frame).await,
+    let sign_out = match sign_outs.iter().find(|entry| entry["refused"].is_string()) {
+        Some(entry) => explain_failure(&console, (&id, client), entry, &frame).await,
         None => None,
     };
     render(&SignInTestPage {
@@ -115,7 +118,7 @@ async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): Raw
         start: start_url(&id, client, &view.issuer_for(client)),
         since,
         since_when: frame.time(since),
-        worked: worked.map(|at| frame.time(at)),
+        worked: succeeded.map(|at| frame.time(at)),
         failed,
         stray,
         sign_out,
@@ -124,70 +127,71 @@ async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): Raw
     })
 }
 
-/// A refusal in plain words. `None` if it would not be refused any more.
+/// Explains a rejected sign-in. Returns `None` if its cause has been fixed since.
 async fn explain_failure<'a>(
     console: &'a Console,
     app: (&str, &Client),
-    line: &Value,
+    entry: &Value,
     frame: &Frame,
 ) -> Option<FailedAttempt<'a>> {
-    let at = frame.time(entry_time(line));
-    if let Some(user) = denied_user(console, line) {
-        let may_now = why::check_access(console, user, app.0).await.is_ok_and(|verdict| verdict.may_use());
-        return (!may_now).then(|| FailedAttempt {
+    let at = frame.time(entry_time(entry));
+    if let Some(user) = denied_user(console, entry) {
+        let has_access =
+            access_check::check_access(console, user, app.0).await.is_ok_and(|verdict| verdict.may_use());
+        return (!has_access).then(|| FailedAttempt {
             at,
             trouble: Diagnosis::access_denied(console, app, user),
             exact: None,
             is_own: true,
         });
     }
-    let cause = FailureCause::of(line);
-    let exact = Some(Refusal::from_entry(&console.app.text, line));
+    let cause = FailureCause::from_audit_entry(entry);
+    let exact = Some(Refusal::from_entry(&console.app.text, entry));
     (!cause.is_fixed(app.1)).then(|| FailedAttempt { at, trouble: cause.explain(console, app), exact, is_own: true })
 }
 
 /// The user of an audit line, if they were refused access to the app.
-fn denied_user<'a>(console: &Console, line: &'a Value) -> Option<&'a str> {
-    describe_denial(&console.app.text, line["refused"].as_str()?)?;
-    line["actor"].as_str()?.strip_prefix("user ")
+fn denied_user<'a>(console: &Console, entry: &'a Value) -> Option<&'a str> {
+    describe_denial(&console.app.text, entry["refused"].as_str()?)?;
+    entry["actor"].as_str()?.strip_prefix("user ")
 }
 
 /// An attempt with an unknown client id. It may be from this app, if no request with the right id arrived.
-async fn unknown_client<'a>(
+async fn unknown_client_attempt<'a>(
     console: &'a Console,
     app: (&str, &Client),
     since: Wall,
     frame: &Frame,
 ) -> Option<FailedAttempt<'a>> {
-    let (view, lines) = (console.view(), sign_in_entries(console, None, since).await);
-    let line = lines.iter().find(|line| {
-        let is_known = line["subject"].as_str().is_some_and(|id| view.get::<Client>(id).is_some());
-        line["refused"].is_string() && !is_known && !is_sign_out(line)
+    let (view, entries) = (console.view(), sign_in_entries(console, None, since).await);
+    let entry = entries.iter().find(|entry| {
+        let is_known = entry["subject"].as_str().is_some_and(|id| view.get::<Client>(id).is_some());
+        entry["refused"].is_string() && !is_known && !is_sign_out(entry)
     })?;
-    let named = line["subject"].as_str().unwrap_or_default();
-    let trouble = Diagnosis::unknown_id(console, app, named);
-    let exact = Some(Refusal::from_entry(&console.app.text, line));
-    Some(FailedAttempt { at: frame.time(entry_time(line)), trouble, exact, is_own: false })
+    let client_id = entry["subject"].as_str().unwrap_or_default();
+    let diagnosis = Diagnosis::unknown_id(console, app, client_id);
+    let exact = Some(Refusal::from_entry(&console.app.text, entry));
+    Some(FailedAttempt { at: frame.time(entry_time(entry)), trouble: diagnosis, exact, is_own: false })
 }
 
 /// The audit lines of all nodes about sign-ins and sign-outs at this app, or at all apps, the latest first.
 async fn sign_in_entries(console: &Console, id: Option<&str>, since: Wall) -> Vec<Value> {
     let since_ms = i64::try_from(since.0).unwrap_or(i64::MAX);
-    let wanted =
+    let request =
         AuditRequest { since_ms, subject: id.map(str::to_owned), limit: MAX_ENTRIES, ..AuditRequest::default() };
-    let mut lines = cluster_audit::search_all(&console.app, wanted).await.lines;
-    lines.retain(|line| {
-        line["action"].as_str().is_some_and(|action| SIGN_IN_ACTIONS.contains(&action)) || is_sign_out(line)
+    let mut entries = cluster_audit::search_all(&console.app, request).await.lines;
+    entries.retain(|entry| {
+        entry["action"].as_str().is_some_and(|action| SIGN_IN_ACTIONS.contains(&action)) || is_sign_out(entry)
     });
-    lines
+    entries
 }
 
-fn is_sign_out(line: &Value) -> bool {
-    line["action"] == CheckLogoutRedirect::NAME
+fn is_sign_out(entry: &Value) -> bool {
+    entry["action"] == CheckLogoutRedirect::NAME
 }
 
-fn entry_time(line: &Value) -> Wall {
-    Wall(line["at_ms"].as_u64().unwrap_or_default())
+fn entry_time(entry: &Value) -> Wall {
+    Wall(entry["at_ms"].as_u64().unwrap_or_default())
 }
 
 /// Fixes the cause of an app's last failed sign-in: adds a redirect URI, or allows requests without PKCE.
@@ -202,19 +206,19 @@ async fn save_fix(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Respon
     let Some(client) = view.get::<Client>(id) else { return app_not_found(console) };
     let segment = path_segment(id);
     let page = format!("/ui/apps/{segment}/trial");
-    let with = |known: &[String], address: &str| {
+    let append_uri = |known: &[String], address: &str| {
         json!(known.iter().map(String::as_str).filter(|known| *known != address).chain([address]).collect::<Vec<_>>())
     };
     let profile = match (form.get("address"), form.get("after_sign_out"), form.get("without")) {
-        (Some(address), ..) => json!({ "redirect_uris": with(&client.redirect_uris, address) }),
+        (Some(address), ..) => json!({ "redirect_uris": append_uri(&client.redirect_uris, address) }),
         (None, Some(address), _) => {
-            json!({ "post_logout_redirect_uris": with(&client.post_logout_redirect_uris, address) })
+            json!({ "post_logout_redirect_uris": append_uri(&client.post_logout_redirect_uris, address) })
         }
         (None, None, Some("pkce")) => json!({ "pkce_optional": true }),
-        (None, None, _) => return see_other(&console.app.site().at(&page)),
+        (None, None, _) => return see_other(&console.app.site().url_for(&page)),
     };
     match console.save(&edit, EditClient { id: id.to_owned(), profile }).await {
-        Ok((_, receipt)) => console.redirect_done(&page, "allowed", &receipt),
+        Ok((_, receipt)) => console.redirect_with_notice(&page, "allowed", &receipt),
         Err(error) => detail::error_page(console, view, (id, client), &segment, &error.message),
     }
 }

@@ -19,7 +19,7 @@ pub(in crate::http::console) struct UsableApps<'a> {
 pub(in crate::http::console) struct UsableApp<'a> {
     id: &'a str,
     pub(in crate::http::console) name: &'a str,
-    /// The app requires a second factor, which the person has to set up when they sign in there.
+    /// Whether the app requires a second factor, which the user must set up when they sign in there.
     pub(in crate::http::console) lacks_second_factor: bool,
 }
 
@@ -44,7 +44,7 @@ impl<'a> UsableApps<'a> {
 }
 
 impl UsableApp<'_> {
-    pub(in crate::http::console) fn page(&self) -> String {
+    pub(in crate::http::console) fn page_path(&self) -> String {
         format!("/ui/apps/{}", path_segment(self.id))
     }
 }
@@ -56,7 +56,7 @@ pub(in crate::http::console) fn inaccessible_apps<'a>(
 ) -> impl Iterator<Item = (&'a str, &'a str)> {
     let may_use = view.may_use_each(user);
     let is_closed = move |id: &str, client: &Client| {
-        may_use(id).is_err_and(|barred| barred != DenialReason::NoSecondFactor)
+        may_use(id).is_err_and(|reason| reason != DenialReason::NoSecondFactor)
             || SignInObstacle::of_protocol(view, (id, client), Some(user)).is_some()
     };
     user_facing_apps(view)

@@ -12,7 +12,7 @@ use super::launch_url::path_segment;
 use super::settings::app_not_found;
 use super::{Console, Frame};
 use crate::http::App;
-use crate::http::console::audit_format::url_safe;
+use crate::http::console::audit_format::encode_path_segment;
 use crate::http::console::cached_index::{CachedIndex, Index};
 use crate::http::console::users::{display_name, user_page_path};
 use crate::http::middleware::read::{self, PathParams};
@@ -55,7 +55,7 @@ pub(super) struct AppUserRow {
     pub(super) login_name: String,
     pub(super) name: String,
     pub(super) page: String,
-    /// When the person last signed in at the app or gave it consent.
+    /// When the user last signed in to the app or gave it consent.
     pub(super) latest: SafeHtml<'static>,
 }
 
@@ -68,17 +68,19 @@ impl AppUsers {
         frame: &Frame,
         after: &str,
     ) -> Option<AppUsers> {
-        let (now, further) = (console.app.now(), additional_clients(view, id, client));
-        let clients: Vec<&str> = further.iter().map(String::as_str).chain([id]).collect();
+        let (now, additional) = (console.app.now(), additional_clients(view, id, client));
+        let clients: Vec<&str> = additional.iter().map(String::as_str).chain([id]).collect();
         let (mut found, count, latest) = console.app.uses.with_index(&console.app, view, |index| {
+            // One extra user shows whether there is a next page.
             let found = index.users_of((view, now), &clients, after, PAGE_SIZE + 1);
             (found, index.count_users(&clients), index.latest_sign_in(&clients))
         })?;
         let has_more = found.len() > PAGE_SIZE;
         found.truncate(PAGE_SIZE);
         let next = found.last().filter(|_| has_more);
-        let next = next
-            .map(|last| frame.at(&format!("/ui/apps/{}/people?after={}#people", path_segment(id), url_safe(last))));
+        let next = next.map(|last| {
+            frame.url_for(&format!("/ui/apps/{}/people?after={}#people", path_segment(id), encode_path_segment(last)))
+        });
         let user_row = |user: &str| {
             let latest = clients.iter().filter_map(|client| Some(view.access_of(user, client, now)?.latest)).max()?;
             let (name, page) = (display_name(view, user).to_owned(), user_page_path(user));
@@ -95,7 +97,7 @@ impl AppUsers {
     }
 }
 
-/// Revokes the app's access to one person's account, in the same way as `symbolon session end`.
+/// Revokes the app's access to one user's account, in the same way as `symbolon session end`.
 pub(super) async fn revoke(
     console: Console,
     PathParams(id): PathParams,
@@ -110,5 +112,5 @@ pub(super) async fn revoke(
         let Some(user) = user else { break };
         last = console.revoke_access(user.to_owned(), client).await?;
     }
-    Ok(console.redirect_done(&format!("/ui/apps/{}", path_segment(&id)), "ended", &last))
+    Ok(console.redirect_with_notice(&format!("/ui/apps/{}", path_segment(&id)), "ended", &last))
 }

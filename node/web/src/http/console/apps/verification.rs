@@ -1,4 +1,5 @@
-//! Whether a recipe was tested against the real app, or only written from the app's documentation.
+//! Describes whether an app's setup instructions (its recipe) were tested against the real app, or only written from
+//! its documentation.
 
 use symbolon_core::time::Wall;
 use symbolon_server_base::formats::date::parse_midnight_s;
@@ -15,7 +16,7 @@ fn last_test(recipe: &Recipe) -> Option<(&str, Wall)> {
 }
 
 /// How a recipe was verified, in words.
-pub(super) struct Verification {
+pub(super) struct RecipeVerification {
     pub(super) is_tested: bool,
     /// A short label for the catalog.
     pub(super) label: SafeHtml<'static>,
@@ -23,15 +24,15 @@ pub(super) struct Verification {
     pub(super) sentence: SafeHtml<'static>,
 }
 
-impl Verification {
-    pub(super) fn for_recipe(texts: &Texts, recipe: &Recipe) -> Verification {
+impl RecipeVerification {
+    pub(super) fn for_recipe(texts: &Texts, recipe: &Recipe) -> RecipeVerification {
         let (text, test) = (&texts.recipe_test, last_test(recipe));
         let guide = recipe.guide.first().map_or("", String::as_str);
         let (label, sentence) = match test.map(|(version, at)| (version, format_date(texts, at))) {
             Some((version, date)) => (text.tested(version, &date), text.tested_lead(&recipe.title, version, &date)),
             None => (text.untested(), text.untested_lead(&recipe.title, guide)),
         };
-        Verification { is_tested: test.is_some(), label: label.into_owned(), sentence: sentence.in_new_tab() }
+        RecipeVerification { is_tested: test.is_some(), label: label.into_owned(), sentence: sentence.in_new_tab() }
     }
 }
 

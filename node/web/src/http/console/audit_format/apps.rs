@@ -13,39 +13,39 @@ const DENIALS_PREFIX: &str = "app_denials/";
 
 impl AuditFormatter<'_> {
     pub(super) fn describe_app(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
-        let (done, not) = (&self.text.actions, &self.text.refusals);
+        let (done, refused) = (&self.text.actions, &self.text.refusals);
         let app = &match event_app_id(event) {
             "" => self.text.trail.some_app(),
             id if self.view.get::<Client>(id).is_none() => SafeHtml::escape(previous_name(event).unwrap_or(id)),
             id => self.render_entity(&format!("clients/{id}")),
         };
         Some(match event.action {
-            "create_client" | "register" => [done.app_added(app), not.app_added(app)],
-            "edit_client" | "manage_registration" if event.is_new => [done.app_added(app), not.app_added(app)],
-            "edit_client" | "manage_registration" => [self.describe_edit(event, app), not.app_changed(app)],
-            "upgrade_secret" => [done.secret_upgraded(app), not.app_changed(app)],
-            "delete_client" => [done.app_deleted(app), not.app_deleted(app)],
+            "create_client" | "register" => [done.app_added(app), refused.app_added(app)],
+            "edit_client" | "manage_registration" if event.is_new => [done.app_added(app), refused.app_added(app)],
+            "edit_client" | "manage_registration" => [self.describe_edit(event, app), refused.app_changed(app)],
+            "upgrade_secret" => [done.secret_upgraded(app), refused.app_changed(app)],
+            "delete_client" => [done.app_deleted(app), refused.app_deleted(app)],
             "set_app_logo" | "remove_app_logo" => {
-                [done.app_changed_in(app, self.text.logo.label()), not.app_changed(app)]
+                [done.app_changed_in(app, self.text.logo.label()), refused.app_changed(app)]
             }
-            "rotate_secret" => [done.new_secret(app), not.new_secret(app)],
+            "rotate_secret" => [done.new_secret(app), refused.new_secret(app)],
             "authorize" if event.actor.starts_with("user ") => [
                 done.app_entered(self.render_user(event, ""), app),
-                not.turned_away(self.render_user(event, ""), app),
+                refused.turned_away(self.render_user(event, ""), app),
             ],
-            "forward_auth" => [done.app_entered(self.render_user(event, ""), app), not.app_opened(app)],
-            "ldap_bind" => [done.ldap_bind(self.render_user(event, ""), app), not.ldap_bind(app)],
-            "authorize" | "push_request" | "confirm_sign_in" => [done.app_opened(app), not.app_opened(app)],
+            "forward_auth" => [done.app_entered(self.render_user(event, ""), app), refused.app_opened(app)],
+            "ldap_bind" => [done.ldap_bind(self.render_user(event, ""), app), refused.ldap_bind(app)],
+            "authorize" | "push_request" | "confirm_sign_in" => [done.app_opened(app), refused.app_opened(app)],
             "token" | "userinfo" => match event.details["user"].as_str() {
-                Some(user) => [done.token_for(app, self.render_user(event, user)), not.token_issued(app)],
-                None => [done.token_issued(app), not.token_issued(app)],
+                Some(user) => [done.token_for(app, self.render_user(event, user)), refused.token_issued(app)],
+                None => [done.token_issued(app), refused.token_issued(app)],
             },
-            "introspect" => [done.token_judged(app), not.token_judged(app)],
-            "revoke" => [done.token_revoked(app), not.token_revoked(app)],
-            "post_logout_redirect" => [not.logout_redirect(app), not.logout_redirect(app)],
-            "tell_apps" => [done.apps_told(), not.saved(app)],
-            "authorize_device" => [done.device_asked(app), not.device_asked(app)],
-            "answer_device" | "find_device" => [done.device_answered(app), not.device_answered(app)],
+            "introspect" => [done.token_judged(app), refused.token_judged(app)],
+            "revoke" => [done.token_revoked(app), refused.token_revoked(app)],
+            "post_logout_redirect" => [refused.logout_redirect(app), refused.logout_redirect(app)],
+            "tell_apps" => [done.apps_told(), refused.saved(app)],
+            "authorize_device" => [done.device_asked(app), refused.device_asked(app)],
+            "answer_device" | "find_device" => [done.device_answered(app), refused.device_answered(app)],
             _ => return None,
         })
     }
@@ -76,9 +76,9 @@ impl AuditFormatter<'_> {
             let fields = fields.iter().filter_map(Value::as_str).map(|field| self.app_field_label(field));
             sentences.push(done.app_changed_in(app, SafeHtml::join(fields, ", ")));
         }
-        let is_of_rule = [RULES_PREFIX, DENIALS_PREFIX].iter().any(|of| event.entry.starts_with(of));
+        let is_rule_change = [RULES_PREFIX, DENIALS_PREFIX].iter().any(|prefix| event.entry.starts_with(prefix));
         match sentences.is_empty() {
-            true if is_of_rule => done.rule_changed(app).into_owned(),
+            true if is_rule_change => done.rule_changed(app).into_owned(),
             true => done.app_changed(app).into_owned(),
             false => SafeHtml::join(sentences, " · "),
         }
@@ -116,8 +116,8 @@ fn previous_name<'a>(event: &AuditEvent<'a>) -> Option<&'a str> {
 
 /// The id of the app that a line is about; empty if it names none.
 fn event_app_id<'a>(event: &AuditEvent<'a>) -> &'a str {
-    let of_denial = || event.entry.strip_prefix(DENIALS_PREFIX)?.split_once(" in ").map(|(_, id)| id);
-    let of_entry =
-        event.entry.strip_prefix("clients/").or_else(|| event.entry.strip_prefix(RULES_PREFIX)).or_else(of_denial);
-    of_entry.or_else(|| event.entry.strip_prefix("app_logos/")).unwrap_or(event.subject)
+    let denied_app = || event.entry.strip_prefix(DENIALS_PREFIX)?.split_once(" in ").map(|(_, id)| id);
+    let entry_app =
+        event.entry.strip_prefix("clients/").or_else(|| event.entry.strip_prefix(RULES_PREFIX)).or_else(denied_app);
+    entry_app.or_else(|| event.entry.strip_prefix("app_logos/")).unwrap_or(event.subject)
 }

@@ -10,17 +10,17 @@ use crate::http::account::time_element;
 use crate::http::console::settings::labels;
 use crate::i18n::SafeHtml;
 
-/// The most changes of one entry that a page shows.
+/// The maximum number of changes of one entry that a page shows.
 const MAX_SHOWN: usize = 30;
 
 /// The fields for which `false` or an empty list means the same as no value.
-const ALWAYS_STORED: [&str; 6] =
+const EMPTY_MEANS_UNSET: [&str; 6] =
     ["audience", "disabled", "grants", "introspects_all", "post_logout_redirect_uris", "redirect_uris"];
 
 impl AuditFormatter<'_> {
     /// An entry with its first changes. Those that concern the search term come first.
-    pub(in crate::http::console) fn format_for_search(&self, line: &Value, term: &str) -> AuditRow {
-        let mut changes = entry_changes(line);
+    pub(in crate::http::console) fn format_for_search(&self, entry: &Value, term: &str) -> AuditRow {
+        let mut changes = entry_changes(entry);
         if changes.len() > 1 && !term.is_empty() {
             let user = self.view.find_user(term);
             let key = user.as_deref().unwrap_or(term);
@@ -28,30 +28,30 @@ impl AuditFormatter<'_> {
             changes.sort_by_key(|change| id(change) != Some(true) && change["old"] != key && change["new"] != key);
         }
         let omitted = changes.split_off(MAX_SHOWN.min(changes.len())).len();
-        let mut row = self.with_changes(line, &changes);
+        let mut row = self.with_changes(entry, &changes);
         row.changes.extend((omitted > 0).then(|| self.text.audit_changes.more(omitted).into_owned()));
         row
     }
 
     /// An entry with all its changes.
-    pub(in crate::http::console) fn format_in_full(&self, line: &Value) -> AuditRow {
-        self.with_changes(line, &entry_changes(line))
+    pub(in crate::http::console) fn format_in_full(&self, entry: &Value) -> AuditRow {
+        self.with_changes(entry, &entry_changes(entry))
     }
 
-    fn with_changes(&self, line: &Value, changes: &[&Value]) -> AuditRow {
-        let mut row = self.format(line);
-        let headline = row.what.plain();
+    fn with_changes(&self, entry: &Value, changes: &[&Value]) -> AuditRow {
+        let mut row = self.format(entry);
+        let headline = row.what.to_plain_text();
         let is_mixed = changes.iter().any(|change| change["object"] != changes[0]["object"]);
         for change in changes {
             let object = change["object"].as_str().unwrap_or_default();
             let name = self.object_name(object);
             if let Some(event) = self.describe_as_event(object, &name, change) {
-                let is_repeated = headline.split(" · ").any(|sentence| sentence == event.plain());
-                let is_implied = change["field"] == "sub" && headline.starts_with(&event.plain());
+                let is_repeated = headline.split(" · ").any(|sentence| sentence == event.to_plain_text());
+                let is_implied = change["field"] == "sub" && headline.starts_with(&event.to_plain_text());
                 row.changes.extend((!is_repeated && !is_implied).then(|| event.into_owned()));
                 continue;
             }
-            let is_named = !is_mixed && (!object.contains('/') || headline.contains(&name.plain()));
+            let is_named = !is_mixed && (!object.contains('/') || headline.contains(&name.to_plain_text()));
             let sentence = self.describe_difference(object, change);
             row.changes
                 .push(if is_named { sentence } else { self.text.audit_changes.of(name, sentence) }.into_owned());
@@ -165,15 +165,15 @@ impl AuditFormatter<'_> {
 }
 
 /// The changes of an entry, without the empty fields of a new or deleted object.
-fn entry_changes(line: &Value) -> Vec<&Value> {
+fn entry_changes(entry: &Value) -> Vec<&Value> {
     let is_empty = |value: &Value| value.is_null() || value == false || value.as_array().is_some_and(Vec::is_empty);
     let is_unset = |change: &Value| {
-        ALWAYS_STORED.iter().any(|field| change["field"] == *field)
+        EMPTY_MEANS_UNSET.iter().any(|field| change["field"] == *field)
             && is_empty(&change["old"])
             && is_empty(&change["new"])
     };
     let is_status_of_deleted = |change: &Value| change["field"] == "disabled" && change["new"].is_null();
-    line["changes"]
+    entry["changes"]
         .as_array()
         .into_iter()
         .flatten()

@@ -18,7 +18,7 @@ use symbolon_core::time::Wall;
 use symbolon_server_base::ports::AUTHENTICATING_ACTIONS;
 
 use super::cluster::format_time;
-use crate::http::admin::audit_log::{MESSAGE_DETAIL, split_error_code};
+use crate::http::admin::audit_log::{MESSAGE_DETAIL_KEY, split_error_code};
 use crate::http::admin::node_name::unique_node_name;
 use crate::i18n::{SafeHtml, Texts};
 
@@ -28,7 +28,7 @@ pub(super) struct AuditRow {
     /// The event's time of day, in the reader's time zone.
     pub(super) clock: SafeHtml<'static>,
     pub(super) who: String,
-    /// The actor's network address, if the audit trail has it.
+    /// The actor's network address, if the audit log has it.
     pub(super) from: Option<String>,
     pub(super) what: SafeHtml<'static>,
     /// The old and new values. [`AuditFormatter::format`] leaves them out.
@@ -44,12 +44,12 @@ pub(super) struct AuditRow {
 /// Why something was refused.
 pub(super) struct Refusal {
     pub(super) words: SafeHtml<'static>,
-    /// The error code, by which people search; empty if the refusal has none.
+    /// The error code, for use in searches; empty if the refusal has none.
     pub(super) code: String,
 }
 
 /// The prefixes, in audit lines, of the collections whose entries have a page.
-const WITH_PAGES: [&str; 4] = ["clients/", "users/", "groups/", "scopes/"];
+const LINKED_COLLECTIONS: [&str; 4] = ["clients/", "users/", "groups/", "scopes/"];
 
 /// The fields of an audit entry that determine its wording.
 struct AuditEvent<'a> {
@@ -72,7 +72,7 @@ struct AuditEvent<'a> {
     changes: &'a Value,
 }
 
-/// Puts audit lines into words. It holds the view for looking up names, the texts, and the path of the issuer.
+/// Formats audit entries as sentences, using the view to look up names, the translated texts, and the issuer's path.
 pub(super) struct AuditFormatter<'a> {
     pub(super) view: &'a View,
     pub(super) text: &'a Texts,
@@ -81,7 +81,7 @@ pub(super) struct AuditFormatter<'a> {
 
 impl AuditFormatter<'_> {
     pub(super) fn format(&self, line: &Value) -> AuditRow {
-        let word = |name: &str| line[name].as_str().unwrap_or_default();
+        let field = |name: &str| line[name].as_str().unwrap_or_default();
         let at = Wall(line["at_ms"].as_u64().unwrap_or_default());
         let (refused, event) = (line["refused"].as_str(), AuditEvent::from_entry(line));
         let (actor, proven) =
@@ -104,14 +104,14 @@ impl AuditFormatter<'_> {
             changes: Vec::new(),
             refused: refused.map(|_| Refusal::from_entry(self.text, line)),
             why_page: refused.and_then(|_| self.diagnosis_url(&event)),
-            place: word("where").to_owned(),
+            place: field("where").to_owned(),
         }
     }
 
     /// The sentence that describes an action or its refusal.
     fn describe_action(&self, event: &AuditEvent<'_>, is_refused: bool) -> SafeHtml<'static> {
         let wording =
-            self.of_user(event).or_else(|| self.describe_access(event)).or_else(|| self.describe_app(event));
+            self.describe_user(event).or_else(|| self.describe_access(event)).or_else(|| self.describe_app(event));
         let wording = wording
             .or_else(|| self.describe_api_token(event))
             .or_else(|| self.describe_app_password(event))
@@ -130,22 +130,22 @@ impl AuditFormatter<'_> {
         if is_refused { refused } else { done }.into_owned()
     }
 
-    /// The sentences for actions on a person's account, by its owner or by others.
-    fn of_user(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
-        let (done, not, who) = (&self.text.actions, &self.text.refusals, &self.render_user(event, event.subject));
+    /// The sentences for actions on a user's account, by its owner or by others.
+    fn describe_user(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+        let (done, refused, who) = (&self.text.actions, &self.text.refusals, &self.render_user(event, event.subject));
         Some(match event.action {
             // Using a link leaves two audit lines: one for the new credential, one for the sign-in.
-            "use_link" if !event.opened_session => [done.link_used(who), not.link_used(who)],
-            "add_passkey_by_link" if !event.opened_session => [done.passkey_by_link(who), not.link_used(who)],
+            "use_link" if !event.opened_session => [done.link_used(who), refused.link_used(who)],
+            "add_passkey_by_link" if !event.opened_session => [done.passkey_by_link(who), refused.link_used(who)],
             // A sign-in has a second entry if it changes the account.
             "second_factor" if event.entry.starts_with("recovery_codes/") => {
-                [done.code_used(who), not.signed_in(who)]
+                [done.code_used(who), refused.signed_in(who)]
             }
             // Older builds record the changes of `sync_user` under the action of the sign-in.
             "login" | "login_upstream" | "passkey_login" if !event.entry.is_empty() => {
-                [done.person_changed(who), not.signed_in(who)]
+                [done.person_changed(who), refused.signed_in(who)]
             }
-            "sync_user" if event.is_new => [self.user_added(event, who), not.person_added(who)],
+            "sync_user" if event.is_new => [self.describe_user_added(event, who), refused.person_added(who)],
             "login"
             | "passkey_login"
             | "login_upstream"
@@ -154,39 +154,42 @@ impl AuditFormatter<'_> {
             | "password_login"
             | "renew_login"
             | "use_link"
-            | "add_passkey_by_link" => [done.signed_in(who), not.signed_in(who)],
-            "renew_session" => [done.session_extended(who), not.signed_in(who)],
-            "sign_out" => [done.signed_out(who), not.signed_out(who)],
+            | "add_passkey_by_link" => [done.signed_in(who), refused.signed_in(who)],
+            "renew_session" => [done.session_extended(who), refused.signed_in(who)],
+            "sign_out" => [done.signed_out(who), refused.signed_out(who)],
             "end_session" if event.details["session"].is_string() => {
                 let who = &event.details["user"]
                     .as_str()
                     .map_or(self.text.trail.somebody(), |it| self.render_user(event, it));
-                [done.session_ended(who), not.session_ended(who)]
+                [done.session_ended(who), refused.session_ended(who)]
             }
-            "end_session" => [done.session_ended(who), not.session_ended(who)],
-            "end_sessions" => [done.sessions_ended(who), not.session_ended(who)],
-            "add_user" => [self.user_added(event, who), not.person_added(who)],
+            "end_session" => [done.session_ended(who), refused.session_ended(who)],
+            "end_sessions" => [done.sessions_ended(who), refused.session_ended(who)],
+            "add_user" => [self.describe_user_added(event, who), refused.person_added(who)],
             "use_invitation" => {
                 let by = done.invitation_used(event.details["invitation"].as_str().unwrap_or_default());
-                [SafeHtml::join(vec![self.user_added(event, who), by], " · "), not.invitation_used(event.subject)]
+                [
+                    SafeHtml::join(vec![self.describe_user_added(event, who), by], " · "),
+                    refused.invitation_used(event.subject),
+                ]
             }
-            "edit_user" if event.is_new => [done.person_added(who), not.person_changed(who)],
-            "edit_user" | "sync_user" => [self.user_changed(event, who), not.person_changed(who)],
-            "delete_user" => [done.person_deleted(who), not.person_deleted(who)],
-            "deliver_invitation" => [self.invitation_delivery(event, who), not.person_changed(who)],
-            "reset_factors" => [done.factors_reset(who), not.factors_reset(who)],
-            "upgrade_password" => [done.password_upgraded(who), not.person_changed(who)],
-            "change_password" => [done.password_changed(who), not.password_changed(who)],
-            "forgot_password" => [done.password_forgotten(who), not.password_forgotten(who)],
+            "edit_user" if event.is_new => [done.person_added(who), refused.person_changed(who)],
+            "edit_user" | "sync_user" => [self.describe_user_changed(event, who), refused.person_changed(who)],
+            "delete_user" => [done.person_deleted(who), refused.person_deleted(who)],
+            "deliver_invitation" => [self.invitation_delivery(event, who), refused.person_changed(who)],
+            "reset_factors" => [done.factors_reset(who), refused.factors_reset(who)],
+            "upgrade_password" => [done.password_upgraded(who), refused.person_changed(who)],
+            "change_password" => [done.password_changed(who), refused.password_changed(who)],
+            "forgot_password" => [done.password_forgotten(who), refused.password_forgotten(who)],
             "new_authenticator" | "set_up_authenticator" => {
-                [done.authenticator_added(who), not.authenticator_added(who)]
+                [done.authenticator_added(who), refused.authenticator_added(who)]
             }
-            "new_recovery_codes" => [done.codes_made(who), not.codes_made(who)],
+            "new_recovery_codes" => [done.codes_made(who), refused.codes_made(who)],
             "enroll" => [self.text.enrolment.audit_done(who), self.text.enrolment.audit_refused(who)],
-            "stop_second_factor" => [done.second_step_ended(who), not.second_step_ended(who)],
-            "add_passkey" | "new_passkey" => [done.passkey_added(who), not.passkey_added(who)],
-            "remove_passkey" => [done.passkey_removed(who), not.passkey_removed(who)],
-            "untie_upstream" => [done.account_removed(who), not.account_removed(who)],
+            "stop_second_factor" => [done.second_step_ended(who), refused.second_step_ended(who)],
+            "add_passkey" | "new_passkey" => [done.passkey_added(who), refused.passkey_added(who)],
+            "remove_passkey" => [done.passkey_removed(who), refused.passkey_removed(who)],
+            "untie_upstream" => [done.account_removed(who), refused.account_removed(who)],
             _ => return None,
         })
     }
@@ -201,7 +204,7 @@ impl AuditFormatter<'_> {
     }
 
     /// The sentence about a new account, with the groups in which it begins.
-    fn user_added(&self, event: &AuditEvent<'_>, who: &SafeHtml<'_>) -> SafeHtml<'static> {
+    fn describe_user_added(&self, event: &AuditEvent<'_>, who: &SafeHtml<'_>) -> SafeHtml<'static> {
         let entries = event.entries.as_array().into_iter().flatten().filter_map(Value::as_str);
         let groups = entries.filter_map(|entry| parse_membership("changed", entry));
         let groups: Vec<SafeHtml<'_>> =
@@ -216,7 +219,7 @@ impl AuditFormatter<'_> {
     }
 
     /// The sentence about an updated account, followed by one for each membership that the update changed.
-    fn user_changed(&self, event: &AuditEvent<'_>, who: &SafeHtml<'_>) -> SafeHtml<'static> {
+    fn describe_user_changed(&self, event: &AuditEvent<'_>, who: &SafeHtml<'_>) -> SafeHtml<'static> {
         let done = &self.text.actions;
         let groups = |key: &str| {
             let names = event.details[key].as_array().into_iter().flatten().filter_map(Value::as_str);
@@ -228,142 +231,147 @@ impl AuditFormatter<'_> {
         SafeHtml::join(sentences, " · ")
     }
 
-    /// The page that says why somebody cannot sign in or use an app, if the line is about that.
+    /// The page that explains why a user cannot sign in or use an app, if the entry is about that.
     fn diagnosis_url(&self, event: &AuditEvent<'_>) -> Option<String> {
         if event.action == "login" {
             return self
                 .view
                 .user(event.subject)
-                .map(|_| format!("{}/ui/people/{}/why", self.root, url_safe(event.subject)));
+                .map(|_| format!("{}/ui/people/{}/why", self.root, encode_path_segment(event.subject)));
         }
         let user = event.actor.strip_prefix("user ").filter(|_| event.action == "authorize")?;
         self.view.user(user).and(self.view.get::<Client>(event.subject))?;
-        Some(format!("{}/ui/people/{}/why?app={}", self.root, url_safe(user), url_safe(event.subject)))
+        Some(format!(
+            "{}/ui/people/{}/why?app={}",
+            self.root,
+            encode_path_segment(user),
+            encode_path_segment(event.subject)
+        ))
     }
 
-    /// The sentences for actions whose subject names both a person and something else.
+    /// The sentences for actions whose subject names both a user and another object.
     fn describe_access(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
-        let (done, not, subject) = (&self.text.actions, &self.text.refusals, event.subject);
-        let person = |name: &str| self.render_user(event, name);
+        let (done, refused, subject) = (&self.text.actions, &self.text.refusals, event.subject);
+        let user = |name: &str| self.render_user(event, name);
         let app = |id: &str| self.render_entity(&format!("clients/{id}"));
         Some(match event.action {
             "set_disabled" => {
                 let (what, name) = subject.split_once(' ')?;
-                let (who, is_out) = (person(name), what == "disable");
-                [if is_out { done.disabled(&who) } else { done.enabled(&who) }, not.person_changed(&who)]
+                let (who, is_disabled) = (user(name), what == "disable");
+                [if is_disabled { done.disabled(&who) } else { done.enabled(&who) }, refused.person_changed(&who)]
             }
             "recheck_user" => {
                 let (what, name) = subject.split_once(' ')?;
-                let who = person(name);
+                let who = user(name);
                 let wording = if what == "revoke" { done.left_directory(&who) } else { done.directory_synced(&who) };
-                [wording, not.person_changed(&who)]
+                [wording, refused.person_changed(&who)]
             }
             "set_role_groups" => [self.text.enrolment.audit_roles(), self.text.enrolment.audit_roles_refused()],
             "set_policies" => [self.text.enrolment.audit_policies(), self.text.enrolment.audit_policies_refused()],
             "make_link" => {
                 let ((purpose, name), text) = (subject.split_once(' ')?, &self.text.audit_changes);
                 let created = match purpose {
-                    "invite" => text.invitation_link(person(name)),
-                    "reset" => text.reset_link(person(name)),
-                    "enroll" => text.enrollment_link(person(name)),
-                    _ => done.link_made(person(name)),
+                    "invite" => text.invitation_link(user(name)),
+                    "reset" => text.reset_link(user(name)),
+                    "enroll" => text.enrollment_link(user(name)),
+                    _ => done.link_made(user(name)),
                 };
-                [created, not.link_made(person(name))]
+                [created, refused.link_made(user(name))]
             }
             "leave_for_upstream" | "come_back_from_upstream" => {
-                [done.signed_in(person("")), not.signed_in_by(person(""), subject)]
+                [done.signed_in(user("")), refused.signed_in_by(user(""), subject)]
             }
             "tie_upstream" => {
-                let who = person(subject.rsplit_once(" to ")?.1);
-                [done.account_added(&who), not.account_added(&who)]
+                let who = user(subject.rsplit_once(" to ")?.1);
+                [done.account_added(&who), refused.account_added(&who)]
             }
             "set_denial" => {
                 let (name, is_in, id) = parse_membership(event.action, subject)?;
-                let (who, app) = (person(name), app(id));
-                [if is_in { done.let_in(&who, &app) } else { done.kept_out(&who, &app) }, not.let_in(who, app)]
+                let (who, app) = (user(name), app(id));
+                [if is_in { done.let_in(&who, &app) } else { done.kept_out(&who, &app) }, refused.let_in(who, app)]
             }
             "take_back_access" => {
                 let (id, name) = subject.rsplit_once(" of ")?;
-                let (who, app) = (person(name), app(id));
-                [done.access_removed(&who, &app), not.access_removed(who, app)]
+                let (who, app) = (user(name), app(id));
+                [done.access_removed(&who, &app), refused.access_removed(who, app)]
             }
             "allow_app" => {
                 let consent = event.entry.strip_prefix("consents/").and_then(|both| both.split_once(" in "));
                 let (name, id) = consent.unwrap_or_default();
-                let (who, app) = (person(name), if id.is_empty() { self.text.trail.some_app() } else { app(id) });
-                [done.app_allowed(&who, &app), not.app_allowed(who, app)]
+                let (who, app) = (user(name), if id.is_empty() { self.text.trail.some_app() } else { app(id) });
+                [done.app_allowed(&who, &app), refused.app_allowed(who, app)]
             }
             _ => return None,
         })
     }
 
     fn describe_group(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
-        let (done, not) = (&self.text.actions, &self.text.refusals);
+        let (done, refused) = (&self.text.actions, &self.text.refusals);
         if let Some((name, is_in, group)) = parse_membership(event.action, event.subject) {
             let (who, group) = (self.render_user(event, name), self.render_entity(&format!("groups/{group}")));
             return Some(match is_in {
-                true => [done.joined(&who, &group), not.joined(who, group)],
-                false => [done.left(&who, &group), not.left(who, group)],
+                true => [done.joined(&who, &group), refused.joined(who, group)],
+                false => [done.left(&who, &group), refused.left(who, group)],
             });
         }
         let (group, scope) = (|| self.render_item("groups", event), || self.render_item("scopes", event));
         Some(match event.action {
-            "edit_group" if event.is_new => [done.group_added(group()), not.group_changed(group())],
-            "edit_group" => [done.group_changed(group()), not.group_changed(group())],
-            "delete_group" => [done.group_deleted(group()), not.group_deleted(group())],
-            "put_scope" if event.is_new => [done.scope_added(scope()), not.scope_changed(scope())],
-            "put_scope" => [done.scope_changed(scope()), not.scope_changed(scope())],
-            "remove_scope" => [done.scope_deleted(scope()), not.scope_deleted(scope())],
+            "edit_group" if event.is_new => [done.group_added(group()), refused.group_changed(group())],
+            "edit_group" => [done.group_changed(group()), refused.group_changed(group())],
+            "delete_group" => [done.group_deleted(group()), refused.group_deleted(group())],
+            "put_scope" if event.is_new => [done.scope_added(scope()), refused.scope_changed(scope())],
+            "put_scope" => [done.scope_changed(scope()), refused.scope_changed(scope())],
+            "remove_scope" => [done.scope_deleted(scope()), refused.scope_deleted(scope())],
             _ => return None,
         })
     }
 
     /// The sentences for actions on nodes, keys, and everything else that has no page.
     fn describe_cluster(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
-        let (done, not, subject) = (&self.text.actions, &self.text.refusals, event.subject);
+        let (done, refused, subject) = (&self.text.actions, &self.text.refusals, event.subject);
         let (object, node) =
             (&SafeHtml::escape(subject), &self.render_entity(subject.split(" by ").next().unwrap_or_default()));
         let (more, text) = (subject.strip_suffix(" more"), &self.text.audit_changes);
         Some(match event.action {
-            "invite_node" => [done.node_invited(), not.node_invited()],
+            "invite_node" => [done.node_invited(), refused.node_invited()],
             "create_invitation" => {
                 let id = event.entry.strip_prefix("invitations/").unwrap_or_default();
-                [done.invitation_created(format!("{id} {subject}").trim()), not.invitation_created()]
+                [done.invitation_created(format!("{id} {subject}").trim()), refused.invitation_created()]
             }
             "revoke_invitation" | "revoke_node_invitation" => {
-                [done.invitation_revoked(object), not.invitation_revoked(object)]
+                [done.invitation_revoked(object), refused.invitation_revoked(object)]
             }
-            "join_cluster" | "join_by_host" | "pin_peer" => [done.node_joined(node), not.node_joined(node)],
-            "leave_cluster" => [done.node_left(event.place), not.node_left(event.place)],
-            "hand_over_audit_log" => [text.handed_over(event.place), not.node_left(event.place)],
-            "evict_audit_entries" => [text.evicted(event.place), not.saved(object)],
-            "import_users_file" => [text.users_file(), not.saved(object)],
-            "found_cluster" => [done.cluster_founded(), not.cluster_founded()],
-            "tell_roster" => [done.roster_changed(), not.roster_changed()],
-            "restore_backup" => [done.backup_restored(), not.saved(object)],
-            "lose_database" => [self.text.trail.database_lost(), not.saved(object)],
-            "detect_rollback" => [self.text.trail.database_rolled_back(), not.saved(object)],
-            "resume_node" => [done.node_resumed(), not.saved(object)],
-            "accept_database" => [done.database_accepted(), not.saved(object)],
-            "rotate_signing_key" => [done.key_replaced(), not.key_replaced()],
-            "withdraw_signing_key" => [done.key_withdrawn(), not.key_withdrawn()],
-            "set_wrapping_key" => [done.session_key_added(), not.session_key_added()],
-            "save_settings" => [self.settings_changed(event), text.settings_not_changed(object)],
-            "apply_configuration" => [done.configuration_applied(object), not.saved(object)],
-            "release_configuration" => [done.configuration_released(object), not.saved(object)],
+            "join_cluster" | "join_by_host" | "pin_peer" => [done.node_joined(node), refused.node_joined(node)],
+            "leave_cluster" => [done.node_left(event.place), refused.node_left(event.place)],
+            "hand_over_audit_log" => [text.handed_over(event.place), refused.node_left(event.place)],
+            "evict_audit_entries" => [text.evicted(event.place), refused.saved(object)],
+            "import_users_file" => [text.users_file(), refused.saved(object)],
+            "found_cluster" => [done.cluster_founded(), refused.cluster_founded()],
+            "tell_roster" => [done.roster_changed(), refused.roster_changed()],
+            "restore_backup" => [done.backup_restored(), refused.saved(object)],
+            "lose_database" => [self.text.trail.database_lost(), refused.saved(object)],
+            "detect_rollback" => [self.text.trail.database_rolled_back(), refused.saved(object)],
+            "resume_node" => [done.node_resumed(), refused.saved(object)],
+            "accept_database" => [done.database_accepted(), refused.saved(object)],
+            "rotate_signing_key" => [done.key_replaced(), refused.key_replaced()],
+            "withdraw_signing_key" => [done.key_withdrawn(), refused.key_withdrawn()],
+            "set_wrapping_key" => [done.session_key_added(), refused.session_key_added()],
+            "save_settings" => [self.describe_settings_change(event), text.settings_not_changed(object)],
+            "apply_configuration" => [done.configuration_applied(object), refused.saved(object)],
+            "release_configuration" => [done.configuration_released(object), refused.saved(object)],
             "remove_settings" => [text.settings_removed(object), text.settings_not_changed(object)],
-            "end_everything" => [done.everything_ended(), not.everything_ended()],
-            "administer" => [done.administered(object), not.administered(object)],
-            "refusals" => [done.more_refusals(more?), not.saved(object)],
-            "changed" if more.is_some() => [done.more_changes(more?), not.saved(object)],
-            "put" | "changed" => [done.saved(object), not.saved(object)],
-            "remove" | "removed" => [done.removed(object), not.removed(object)],
+            "end_everything" => [done.everything_ended(), refused.everything_ended()],
+            "administer" => [done.administered(object), refused.administered(object)],
+            "refusals" => [done.more_refusals(more?), refused.saved(object)],
+            "changed" if more.is_some() => [done.more_changes(more?), refused.saved(object)],
+            "put" | "changed" => [done.saved(object), refused.saved(object)],
+            "remove" | "removed" => [done.removed(object), refused.removed(object)],
             _ => return None,
         })
     }
 
     /// The sentence for saved settings. An entry without values lists the changed keys instead.
-    fn settings_changed(&self, event: &AuditEvent<'_>) -> SafeHtml<'_> {
+    fn describe_settings_change(&self, event: &AuditEvent<'_>) -> SafeHtml<'_> {
         let keys = event.details["keys"].as_array().into_iter().flatten().filter_map(Value::as_str);
         let keys = keys.collect::<Vec<_>>().join(", ");
         match keys.is_empty() || event.changes.is_array() {
@@ -377,7 +385,7 @@ impl AuditFormatter<'_> {
         let name = if name.is_empty() { event.actor.strip_prefix("user ").unwrap_or_default() } else { name };
         match name.strip_prefix("users/").or_else(|| name.strip_prefix("factor_resets/")).unwrap_or(name) {
             "" => self.text.trail.somebody().into_owned(),
-            // The audit trail does not store an unknown name as it was typed.
+            // The audit log does not store an unknown name as it was typed.
             name if name.starts_with("nobody #") => self.text.trail.unknown(&name["nobody #".len()..]).into_owned(),
             name => self.render_entity(&format!("users/{name}")),
         }
@@ -389,7 +397,7 @@ impl AuditFormatter<'_> {
         self.render_entity(&format!("{collection}/{}", name.unwrap_or(event.subject)))
     }
 
-    /// The name of an anonymous actor whom the action itself authenticated, such as somebody who signed in.
+    /// The name of an anonymous actor whom the action itself authenticated, such as a user who signed in.
     fn authenticated_actor(&self, event: &AuditEvent<'_>) -> Option<String> {
         let is_named = event.actor.starts_with("anonymous ") && !event.subject.is_empty();
         let is_proven = event.opened_session || AUTHENTICATING_ACTIONS.contains(&event.action);
@@ -402,11 +410,13 @@ impl AuditFormatter<'_> {
             Some(("user", name)) => self.view.user_name(name).to_owned(),
             Some(("node", name)) => name.to_owned(),
             Some(("client", id)) => self.view.get::<Client>(id).map_or(id, |client| &client.name).to_owned(),
-            Some(("token", token)) => {
-                self.text.api_token_events.actor(token.rsplit_once(" (").map_or(token, |(name, _)| name)).plain()
-            }
-            Some(("anonymous", place)) => place.trim_start_matches("at ").to_owned(),
-            None if actor == "operator" => self.text.trail.operator().plain(),
+            Some(("token", token)) => self
+                .text
+                .api_token_events
+                .actor(token.rsplit_once(" (").map_or(token, |(name, _)| name))
+                .to_plain_text(),
+            Some(("anonymous", address)) => address.trim_start_matches("at ").to_owned(),
+            None if actor == "operator" => self.text.trail.operator().to_plain_text(),
             Some(_) | None => actor.to_owned(),
         }
     }
@@ -418,7 +428,7 @@ impl AuditFormatter<'_> {
     /// Renders an entry of a collection, such as `clients/5f…`, or any other subject.
     fn render_entity(&self, name: &str) -> SafeHtml<'static> {
         let link = |page: &str, id: &str, label: &str| {
-            let id: String = url_safe(id);
+            let id: String = encode_path_segment(id);
             SafeHtml::link(&format!("{}{page}{id}", self.root), label)
         };
         match name.split_once('/') {
@@ -442,21 +452,21 @@ impl AuditFormatter<'_> {
 }
 
 impl Refusal {
-    /// Parses a refusal from the audit trail: an error code, a description, or both.
+    /// Parses a refusal from the audit log: an error code, a description, or both.
     pub(super) fn from_entry(text: &Texts, line: &Value) -> Refusal {
         let wording = line["refused"].as_str().unwrap_or_default();
         let (words, code) = match describe_denial(text, wording) {
             Some(words) => (words.into_owned(), wording),
             None => {
                 let (code, why) = split_error_code(wording);
-                (SafeHtml::with_code(&text.localize_recorded(&line["details"][MESSAGE_DETAIL], why)), code)
+                (SafeHtml::with_code(&text.localize_recorded(&line["details"][MESSAGE_DETAIL_KEY], why)), code)
             }
         };
         Refusal { words, code: code.to_owned() }
     }
 }
 
-/// Why somebody may not use an app, by the name of the reason.
+/// Explains why a user may not use an app, given the reason's code.
 pub(super) fn describe_denial<'a>(text: &'a Texts, name: &str) -> Option<SafeHtml<'a>> {
     Some(match name {
         "disabled" => text.why.disabled(),
@@ -470,23 +480,23 @@ pub(super) fn describe_denial<'a>(text: &'a Texts, name: &str) -> Option<SafeHtm
 }
 
 /// Encodes a name as a path segment of a URL.
-pub(super) fn url_safe(name: &str) -> String {
+pub(super) fn encode_path_segment(name: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
     let escaped =
         name.bytes().map(|byte| if is_plain(byte) { char::from(byte).into() } else { format!("%{byte:02X}") });
     escaped.collect()
 }
 
-/// Parses a change of membership or app access: the person, whether they are now in, and the group or app.
+/// Parses a change of membership or app access into the user, whether they were added, and the group or app.
 fn parse_membership<'a>(action: &str, subject: &'a str) -> Option<(&'a str, bool, &'a str)> {
-    let is_in = |is_in| move |(name, of)| (name, is_in, of);
+    let is_in = |is_in| move |(name, target)| (name, is_in, target);
     match action {
         "changed" | "removed" => {
             subject.strip_prefix("memberships/")?.split_once(" in ").map(is_in(action == "changed"))
         }
         "set_membership" | "set_denial" => {
-            let went = || subject.split_once(" out of ").map(is_in(false));
-            subject.split_once(" into ").map(is_in(true)).or_else(went)
+            let removed = || subject.split_once(" out of ").map(is_in(false));
+            subject.split_once(" into ").map(is_in(true)).or_else(removed)
         }
         _ => None,
     }
@@ -494,15 +504,16 @@ fn parse_membership<'a>(action: &str, subject: &'a str) -> Option<(&'a str, bool
 
 impl<'a> AuditEvent<'a> {
     fn from_entry(line: &'a Value) -> AuditEvent<'a> {
-        let word = |name: &str| line[name].as_str().unwrap_or_default();
-        let subject = word("subject");
+        let field = |name: &str| line[name].as_str().unwrap_or_default();
+        let subject = field("subject");
         let entries = line["entries"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let has_page = |(_, entry): &(usize, &str)| WITH_PAGES.iter().any(|collection| entry.starts_with(collection));
+        let has_page =
+            |(_, entry): &(usize, &str)| LINKED_COLLECTIONS.iter().any(|collection| entry.starts_with(collection));
         let (at, entry) =
             entries.clone().enumerate().find(has_page).or(entries.enumerate().next()).unwrap_or_default();
         AuditEvent {
             action: effective_action(
-                word("action"),
+                field("action"),
                 subject.split_once('/').map_or("", |(collection, _)| collection),
             ),
             subject,
@@ -510,8 +521,8 @@ impl<'a> AuditEvent<'a> {
             entries: &line["entries"],
             is_new: line["new"] == true && has_page(&(at, entry)) && at == 0,
             opened_session: line["session"].is_string(),
-            actor: word("actor"),
-            place: word("where"),
+            actor: field("actor"),
+            place: field("where"),
             details: &line["details"],
             changes: &line["changes"],
         }

@@ -17,11 +17,11 @@ use super::format_sse_event;
 use crate::http::console::Console;
 use crate::http::console::chunked_body::ChunkSource;
 use crate::http::console::routing::{Requirement, Routes, get};
-use crate::http::login::session::open;
+use crate::http::login::session::from_cookie;
 use crate::http::pages::PageContext;
 
 /// How often an open event stream checks that its reader is still authorized.
-const REAUTHORIZE_MS: u64 = 1_000;
+const REAUTHORIZE_INTERVAL_MS: u64 = 1_000;
 /// Proxies such as nginx buffer a response until it is complete, unless this header turns that off.
 const X_ACCEL_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
@@ -56,7 +56,7 @@ struct EventSubscriber {
     address: String,
     samples: watch::Receiver<u64>,
     /// The number of the last sample that was sent to the reader.
-    seen: Option<u64>,
+    last_sent_sample: Option<u64>,
     authorized_at: Tick,
     is_over: bool,
 }
@@ -68,7 +68,7 @@ impl EventSubscriber {
             headers: cookies.collect(),
             address: from.ip().to_string(),
             samples: app.monitor.samples.subscribe(),
-            seen: None,
+            last_sent_sample: None,
             authorized_at: app.clock.now().tick,
             is_over: false,
             app: app.clone(),
@@ -76,13 +76,13 @@ impl EventSubscriber {
     }
 
     /// Whether the reader is still signed in as an administrator.
-    async fn may_watch(&mut self) -> bool {
+    async fn is_still_authorized(&mut self) -> bool {
         let now = self.app.clock.now().tick;
-        if now.0 < self.authorized_at.0 + REAUTHORIZE_MS {
+        if now.0 < self.authorized_at.0 + REAUTHORIZE_INTERVAL_MS {
             return true;
         }
         self.authorized_at = now;
-        let session = open(&self.app, &self.headers, self.address.clone()).await;
+        let session = from_cookie(&self.app, &self.headers, self.address.clone()).await;
         session.is_ok_and(|session| self.app.handle.view().is_admin(&session.user))
     }
 }
@@ -92,23 +92,25 @@ impl ChunkSource for EventSubscriber {
     async fn next(mut self) -> Option<(Bytes, EventSubscriber)> {
         let mut stop = self.app.monitor.stop.clone();
         while !self.is_over {
-            if self.seen.is_some() {
+            // The first sample is sent immediately.
+            if self.last_sent_sample.is_some() {
                 tokio::select! {
                     biased;
                     () = wait_for_stop(&mut stop) => return None,
                     next = self.samples.changed() => next.ok()?,
                 }
             }
-            if !self.may_watch().await {
+            if !self.is_still_authorized().await {
                 self.is_over = true;
                 return Some((closing_event(), self));
             }
             self.samples.mark_unchanged();
             let rendered = self.app.monitor.render_latest(&self.app, &self.app.text);
-            let bytes = match self.seen.replace(rendered.sequence) {
+            let bytes = match self.last_sent_sample.replace(rendered.sequence) {
                 Some(seen) if seen == rendered.sequence => continue,
                 Some(seen) if seen == rendered.delta.0 => rendered.delta.1.clone(),
-                Some(_) | None => rendered.all.clone(),
+                // A delta applies only to the sample before it, so a new or lagging subscriber gets all fragments.
+                Some(_) | None => rendered.all_events.clone(),
             };
             if !bytes.is_empty() {
                 return Some((bytes, self));

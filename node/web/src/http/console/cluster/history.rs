@@ -21,25 +21,25 @@ pub(super) const WINDOW_MS: u64 = 60_000;
 /// States that follow each other within this time are drawn as one.
 const RESOLUTION_MS: u64 = 1_000;
 /// If two samples are further apart than this, the earlier history is discarded.
-const GAP_MS: u64 = 10_000;
+const MAX_SAMPLE_GAP_MS: u64 = 10_000;
 /// A peer that does not answer counts as unreachable after this much silence.
 const UNREACHABLE_AFTER_MS: u64 = 3_000;
 /// A peer counts as behind if its state has differed from ours, without changing, for this long.
-const BEHIND_MS: u64 = 10_000;
-/// The most states that get a letter of their own.
+const BEHIND_AFTER_MS: u64 = 10_000;
+/// The maximum number of states that are labeled with a letter.
 const MAX_LABELS: usize = 6;
 
 /// The samples of the last minute.
 #[derive(Default)]
-pub(super) struct History {
-    pub(super) latest: Option<Sample>,
-    lanes: BTreeMap<NodeId, NodeTimeline>,
+pub(super) struct ClusterHistory {
+    pub(super) latest: Option<ClusterSample>,
+    timelines: BTreeMap<NodeId, NodeTimeline>,
     letters: StateLabels,
-    pub(super) headline: Headline,
+    pub(super) headline: ClusterSummary,
 }
 
 /// The state of the cluster at one time, as this node sees it.
-pub(super) struct Sample {
+pub(super) struct ClusterSample {
     pub(super) now: Now,
     /// How much this node has written.
     written: u64,
@@ -84,7 +84,7 @@ pub(super) struct NodeTimeline {
     last_in_sync: Option<Wall>,
 }
 
-/// A time in which a node held one state.
+/// A period during which a node had one state digest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct StatePeriod {
     pub(super) from: Tick,
@@ -96,11 +96,11 @@ pub(super) struct StatePeriod {
 
 /// A summary of the state of the whole cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) enum Headline {
+pub(super) enum ClusterSummary {
     /// There is one node.
     #[default]
     Alone,
-    /// This many nodes hold the same state, or will in a moment.
+    /// This many nodes have the same state, or will converge shortly.
     InSync(usize),
     /// No other node answers.
     Isolated,
@@ -115,36 +115,42 @@ pub(super) enum Headline {
 /// The letters that label states. A state keeps its letter while it is shown, unless a current state needs one.
 #[derive(Default)]
 struct StateLabels {
-    given: [Option<Digest>; MAX_LABELS],
+    assigned: [Option<Digest>; MAX_LABELS],
     next: usize,
 }
 
 impl StateLabels {
     fn index_of(&self, state: Digest) -> Option<usize> {
-        self.given.iter().position(|given| *given == Some(state))
+        self.assigned.iter().position(|given| *given == Some(state))
     }
 
-    /// Gives a letter to each state that is held now. `shown` are those of the last minute.
+    /// Assigns a letter to each current state. `shown` contains the states of the last minute.
     fn assign_labels(&mut self, current: &BTreeSet<Digest>, shown: &BTreeSet<Digest>) {
         for state in current {
             if self.index_of(*state).is_some() {
                 continue;
             }
-            let unless_in = |kept: &BTreeSet<Digest>| {
-                let mut turn = (0..MAX_LABELS).map(|step| (self.next + step) % MAX_LABELS);
-                turn.find(|at| self.given[*at].is_none_or(|given| !kept.contains(&given)))
+            let free_label = |kept: &BTreeSet<Digest>| {
+                let mut candidates = (0..MAX_LABELS).map(|step| (self.next + step) % MAX_LABELS);
+                candidates.find(|at| self.assigned[*at].is_none_or(|given| !kept.contains(&given)))
             };
-            if let Some(at) = unless_in(shown).or_else(|| unless_in(current)) {
-                self.given[at] = Some(*state);
+            if let Some(at) = free_label(shown).or_else(|| free_label(current)) {
+                self.assigned[at] = Some(*state);
                 self.next = (at + 1) % MAX_LABELS;
             }
         }
     }
 }
 
-impl Sample {
+impl ClusterSample {
     /// Builds a sample of this node and its peers from the gossip counters, this node's readiness and the probes.
-    pub(super) fn capture(view: &View, stats: &Stats, readiness: Readiness, probes: &Probes, now: Now) -> Sample {
+    pub(super) fn capture(
+        view: &View,
+        stats: &Stats,
+        readiness: Readiness,
+        probes: &Probes,
+        now: Now,
+    ) -> ClusterSample {
         let own = view.identity.node;
         let mut nodes: Vec<NodeSample> = stats
             .peers
@@ -171,7 +177,7 @@ impl Sample {
             standing: admission::standing(view, own),
         });
         nodes.sort_by(|one, other| (&one.name, one.id).cmp(&(&other.name, other.id)));
-        Sample { now, written: stats.generation, nodes }
+        ClusterSample { now, written: stats.generation, nodes }
     }
 
     /// This node's state digest.
@@ -186,36 +192,37 @@ fn is_peer_unreachable(peer: &PeerStats, has_failed_probe: bool, now: Wall) -> b
     (peer.failures_unheard > 0 || has_failed_probe) && is_silent
 }
 
-impl History {
+impl ClusterHistory {
     /// Adds a sample, unless it is older than the previous one.
-    pub(super) fn add(&mut self, sample: Sample) {
+    pub(super) fn add(&mut self, sample: ClusterSample) {
         let now = sample.now.tick;
         match &self.latest {
             Some(latest) if latest.now.tick > now => return,
-            Some(latest) if latest.now.tick.0 + GAP_MS < now.0 => self.lanes.clear(),
+            Some(latest) if latest.now.tick.0 + MAX_SAMPLE_GAP_MS < now.0 => self.timelines.clear(),
             Some(_) | None => {}
         }
         let (own, origin) = (sample.own_state(), self.origin_of(&sample));
-        self.lanes.retain(|id, _| sample.nodes.iter().any(|node| node.id == *id));
+        self.timelines.retain(|id, _| sample.nodes.iter().any(|node| node.id == *id));
         for node in &sample.nodes {
-            let lane = self.lanes.entry(node.id).or_default();
+            let timeline = self.timelines.entry(node.id).or_default();
             let (state, is_unreachable) = (node.state, node.is_unreachable);
-            lane.add(StatePeriod { from: now, state, is_unreachable, is_origin: origin == Some(node.id) });
+            timeline.add(StatePeriod { from: now, state, is_unreachable, is_origin: origin == Some(node.id) });
             if state == own {
-                (lane.diverged_since, lane.last_in_sync) = (None, Some(sample.now.wall));
+                (timeline.diverged_since, timeline.last_in_sync) = (None, Some(sample.now.wall));
             } else {
-                lane.diverged_since.get_or_insert(now);
+                timeline.diverged_since.get_or_insert(now);
             }
         }
         let current = sample.nodes.iter().filter_map(|node| node.state).collect();
-        let shown = self.lanes.values().flat_map(|lane| &lane.spans).filter_map(|span| span.state).collect();
+        let shown =
+            self.timelines.values().flat_map(|timeline| &timeline.spans).filter_map(|span| span.state).collect();
         self.letters.assign_labels(&current, &shown);
         self.headline = self.summarize(&sample);
         self.latest = Some(sample);
     }
 
     /// The node that a new state came from, if exactly one node wrote or delivered changes since the last sample.
-    fn origin_of(&self, sample: &Sample) -> Option<NodeId> {
+    fn origin_of(&self, sample: &ClusterSample) -> Option<NodeId> {
         let latest = self.latest.as_ref()?;
         let before = |id: NodeId| latest.nodes.iter().find(|node| node.id == id);
         let mut authors = sample.nodes.iter().filter(|node| match (&node.peer, before(node.id)) {
@@ -226,26 +233,26 @@ impl History {
         authors.next().filter(|_| authors.next().is_none()).map(|author| author.id)
     }
 
-    fn summarize(&self, sample: &Sample) -> Headline {
+    fn summarize(&self, sample: &ClusterSample) -> ClusterSummary {
         let now = sample.now.tick;
         let names = |predicate: &dyn Fn(&NodeSample) -> bool| -> Vec<Arc<str>> {
             sample.nodes.iter().filter(|node| predicate(node)).map(|node| node.name.clone()).collect()
         };
-        let away = names(&|node| node.is_unreachable);
+        let unreachable = names(&|node| node.is_unreachable);
         let not_ready = names(&|node| node.readiness.as_ref().is_some_and(|readiness| !readiness.ready));
         let behind = names(&|node| self.is_behind(node, now));
         match sample.nodes.len() {
-            nodes if away.len() + 1 == nodes && nodes > 2 => Headline::Isolated,
-            _ if !away.is_empty() => Headline::Unreachable(away),
-            _ if !not_ready.is_empty() => Headline::NotReady(not_ready),
-            1 => Headline::Alone,
-            _ if !behind.is_empty() => Headline::Behind(behind),
-            nodes => Headline::InSync(nodes),
+            nodes if unreachable.len() + 1 == nodes && nodes > 2 => ClusterSummary::Isolated,
+            _ if !unreachable.is_empty() => ClusterSummary::Unreachable(unreachable),
+            _ if !not_ready.is_empty() => ClusterSummary::NotReady(not_ready),
+            1 => ClusterSummary::Alone,
+            _ if !behind.is_empty() => ClusterSummary::Behind(behind),
+            nodes => ClusterSummary::InSync(nodes),
         }
     }
 
     fn is_behind(&self, node: &NodeSample, now: Tick) -> bool {
-        self.lanes.get(&node.id).is_some_and(|lane| lane.is_behind(now))
+        self.timelines.get(&node.id).is_some_and(|timeline| timeline.is_behind(now))
     }
 
     /// The status of a node of the latest sample.
@@ -262,15 +269,15 @@ impl History {
     }
 
     pub(super) fn node_periods(&self, node: NodeId) -> impl Iterator<Item = &StatePeriod> {
-        self.lanes.get(&node).into_iter().flat_map(|lane| &lane.spans)
+        self.timelines.get(&node).into_iter().flat_map(|timeline| &timeline.spans)
     }
 
     /// Whether a node has the changes made at `written`. A node in sync with this node has them all; any other has
     /// those from before it was last in sync.
     pub(super) fn has_changes(&self, node: &NodeSample, written: Wall) -> bool {
-        let Some(lane) = self.lanes.get(&node.id) else { return false };
-        let known = lane.last_in_sync.or_else(|| node.peer.as_ref()?.last_exchange);
-        lane.diverged_since.is_none() || known.is_some_and(|known| written <= known)
+        let Some(timeline) = self.timelines.get(&node.id) else { return false };
+        let known = timeline.last_in_sync.or_else(|| node.peer.as_ref()?.last_exchange);
+        timeline.diverged_since.is_none() || known.is_some_and(|known| written <= known)
     }
 }
 
@@ -284,6 +291,7 @@ impl NodeTimeline {
             }
             Some(_) | None => self.spans.push_back(span),
         }
+        // The first period stays until it has ended before the window, so that the timeline has no gap at its start.
         while self.spans.get(1).is_some_and(|second| second.from.0 + WINDOW_MS <= now) {
             self.spans.pop_front();
         }
@@ -291,7 +299,7 @@ impl NodeTimeline {
 
     /// Whether the peer's state has differed from this node's for a while, without changing.
     fn is_behind(&self, now: Tick) -> bool {
-        let lasts = |since: Tick| now.0 >= since.0 + BEHIND_MS;
+        let lasts = |since: Tick| now.0 >= since.0 + BEHIND_AFTER_MS;
         self.diverged_since.is_some_and(lasts) && self.spans.back().is_some_and(|span| lasts(span.from))
     }
 }
@@ -301,7 +309,7 @@ mod tests {
     use super::*;
 
     /// A sample at this time of two nodes, of which the second has this state.
-    fn sample(at_ms: u64, state: &[u8], is_unreachable: bool) -> Sample {
+    fn sample(at_ms: u64, state: &[u8], is_unreachable: bool) -> ClusterSample {
         let node = |id: u8, state: &[u8], peer: Option<PeerStats>| NodeSample {
             id: NodeId([id; 16]),
             name: format!("n{id}").into(),
@@ -313,30 +321,33 @@ mod tests {
             standing: Standing::Member,
         };
         let nodes = vec![node(1, b"new", None), node(2, state, Some(PeerStats::default()))];
-        Sample { now: Now { tick: Tick(at_ms), wall: Wall(at_ms) }, written: 0, nodes }
+        ClusterSample { now: Now { tick: Tick(at_ms), wall: Wall(at_ms) }, written: 0, nodes }
     }
 
     #[test]
     fn headline_changes_in_the_same_sample_as_the_status() {
-        let mut history = History::default();
+        let mut history = ClusterHistory::default();
         for (at_ms, is_unreachable) in [(0, false), (1, true), (2, false)] {
             history.add(sample(at_ms, b"new", is_unreachable));
-            let expected =
-                if is_unreachable { Headline::Unreachable(vec!["n2".into()]) } else { Headline::InSync(2) };
+            let expected = if is_unreachable {
+                ClusterSummary::Unreachable(vec!["n2".into()])
+            } else {
+                ClusterSummary::InSync(2)
+            };
             assert_eq!(history.headline, expected);
         }
     }
 
     #[test]
     fn a_peer_is_syncing_only_after_it_has_lagged_for_a_while() {
-        let mut history = History::default();
+        let mut history = ClusterHistory::default();
         for (at_ms, state, is_unreachable, expected) in [
             (0, b"new", false, Health::Healthy),
             (2_000, b"old", false, Health::Healthy),
-            (1_999 + BEHIND_MS, b"old", false, Health::Healthy),
-            (2_000 + BEHIND_MS, b"old", false, Health::Syncing),
-            (4_000 + BEHIND_MS, b"old", true, Health::Unreachable),
-            (6_000 + BEHIND_MS, b"new", false, Health::Healthy),
+            (1_999 + BEHIND_AFTER_MS, b"old", false, Health::Healthy),
+            (2_000 + BEHIND_AFTER_MS, b"old", false, Health::Syncing),
+            (4_000 + BEHIND_AFTER_MS, b"old", true, Health::Unreachable),
+            (6_000 + BEHIND_AFTER_MS, b"new", false, Health::Healthy),
         ] {
             history.add(sample(at_ms, state, is_unreachable));
             let nodes = &history.latest.as_ref().unwrap().nodes;

@@ -9,12 +9,12 @@ use super::render::NodeRow;
 use super::status::StatusBadge;
 use crate::i18n::Texts;
 
-/// The most nodes for which a diagram is drawn. The table always lists all nodes.
-pub(super) const MAX_DRAWN: usize = 12;
-/// The most nodes whose status words fit into the diagram. With more, it shows only the icons.
-const MAX_WITH_WORDS: usize = 6;
+/// The maximum number of nodes in the diagram. The table always lists all nodes.
+pub(super) const MAX_DIAGRAM_NODES: usize = 12;
+/// The maximum number of nodes whose status labels fit into the diagram. With more, it shows only the icons.
+const MAX_LABELED_NODES: usize = 6;
 /// How many characters of a node's name fit into the diagram.
-const MAX_NAME: usize = 16;
+const MAX_NAME_CHARS: usize = 16;
 /// The center of the diagram, and the distance of the nodes from it.
 const CENTER: (f64, f64) = (130.0, 124.0);
 const RADIUS: f64 = 78.0;
@@ -23,7 +23,7 @@ const LINE_HEIGHT: f64 = 13.0;
 
 #[derive(Template)]
 #[template(path = "console/cluster/mesh.html")]
-pub(super) struct Mesh<'a> {
+pub(super) struct MeshDiagram<'a> {
     label: String,
     /// The position of this node, where all lines start. It has no data on connections between other nodes.
     own: Point,
@@ -47,21 +47,21 @@ struct NodeMarker<'a> {
     word_y: String,
 }
 
-impl<'a> Mesh<'a> {
-    /// Lays out the diagram. `None` for a single node, and for more than [`MAX_DRAWN`].
-    pub(super) fn new(text: &Texts, rows: &'a [NodeRow]) -> Option<Mesh<'a>> {
-        if !(2..=MAX_DRAWN).contains(&rows.len()) {
+impl<'a> MeshDiagram<'a> {
+    /// Lays out the diagram. `None` for a single node, and for more than [`MAX_DIAGRAM_NODES`].
+    pub(super) fn new(text: &Texts, rows: &'a [NodeRow]) -> Option<MeshDiagram<'a>> {
+        if !(2..=MAX_DIAGRAM_NODES).contains(&rows.len()) {
             return None;
         }
-        let has_words = rows.len() <= MAX_WITH_WORDS;
+        let has_words = rows.len() <= MAX_LABELED_NODES;
         // The first node is at the top.
         let angle = |index: usize| index as f64 * TAU / rows.len() as f64 - TAU / 4.0;
         let nodes: Vec<NodeMarker<'a>> =
             rows.iter().enumerate().map(|(index, row)| NodeMarker::new(row, angle(index), has_words)).collect();
         let own = rows.iter().position(|row| row.is_self)?;
         let reachable = nodes.iter().filter(|node| !node.is_self && node.is_reachable()).count();
-        let label = text.cluster.links(&rows[own].name, reachable, rows.len() - 1).plain();
-        Some(Mesh { label, own: nodes[own].at.clone(), nodes, has_words })
+        let label = text.cluster.links(&rows[own].name, reachable, rows.len() - 1).to_plain_text();
+        Some(MeshDiagram { label, own: nodes[own].at.clone(), nodes, has_words })
     }
 }
 
@@ -93,10 +93,12 @@ impl<'a> NodeMarker<'a> {
 /// Shortens a node name in the middle, because names often differ only at one end.
 fn shorten_name(name: &str) -> String {
     let letters: Vec<char> = name.chars().collect();
-    match letters.len() > MAX_NAME {
-        true => {
-            letters[..MAX_NAME / 2].iter().chain(&['…']).chain(&letters[letters.len() - MAX_NAME / 2 + 1..]).collect()
-        }
+    match letters.len() > MAX_NAME_CHARS {
+        true => letters[..MAX_NAME_CHARS / 2]
+            .iter()
+            .chain(&['…'])
+            .chain(&letters[letters.len() - MAX_NAME_CHARS / 2 + 1..])
+            .collect(),
         false => name.to_owned(),
     }
 }

@@ -21,7 +21,7 @@ use hyper::body::Bytes;
 use symbolon_core::time::Tick;
 use tokio::sync::watch;
 
-use self::history::{History, Sample};
+use self::history::{ClusterHistory, ClusterSample};
 use self::probes::Probes;
 use self::recent_changes::RecentChanges;
 pub(super) use self::render::format_time;
@@ -32,14 +32,14 @@ use crate::http::pages::Site;
 use crate::http::{App, ops};
 use crate::i18n::Texts;
 
-/// The sampling interval while somebody watches. It keeps each browser at ten events a second or fewer.
+/// The sampling interval while an event stream is open. It keeps each browser at ten events a second or fewer.
 const STREAMING_INTERVAL: Duration = Duration::from_millis(500);
 /// The sampling interval while pages are only opened now and then.
 const IDLE_INTERVAL: Duration = Duration::from_secs(2);
 /// Sampling stops this long after the last page was opened.
 const STOP_AFTER_MS: u64 = 600_000;
 /// The maximum age of the sample from which a page is rendered.
-const FRESH_MS: u64 = 300;
+const MAX_SAMPLE_AGE_MS: u64 = 300;
 /// The id of the part that screen readers announce: the headline, when it changes.
 const LIVE_REGION_ID: &str = "say";
 /// How long to wait for the replica's counters before the last sample is used instead.
@@ -55,7 +55,7 @@ pub(super) fn routes() -> Routes {
 
 /// The samples of the cluster, shared by all readers of the console.
 pub(in crate::http) struct ClusterMonitor {
-    history: Mutex<History>,
+    history: Mutex<ClusterHistory>,
     latest: Mutex<RecentChanges>,
     probes: Mutex<Probes>,
     /// The parts of the pages by language.
@@ -63,14 +63,14 @@ pub(in crate::http) struct ClusterMonitor {
     /// Counts the samples. Event streams wait on this for the next sample.
     samples: watch::Sender<u64>,
     /// When the last page was opened.
-    opened: AtomicU64,
+    last_opened_ms: AtomicU64,
     is_sampling: AtomicBool,
     /// Turns true when the node stops.
     stop: watch::Receiver<bool>,
 }
 
 impl ClusterMonitor {
-    /// Creates the watch. `stop` turns true when the node stops.
+    /// Creates the monitor. `stop` becomes true when the node stops.
     pub(in crate::http) fn new(stop: watch::Receiver<bool>) -> ClusterMonitor {
         ClusterMonitor {
             history: Mutex::default(),
@@ -78,7 +78,7 @@ impl ClusterMonitor {
             probes: Mutex::default(),
             rendered: Mutex::default(),
             samples: watch::Sender::new(0),
-            opened: AtomicU64::new(0),
+            last_opened_ms: AtomicU64::new(0),
             is_sampling: AtomicBool::new(false),
             stop,
         }
@@ -86,7 +86,7 @@ impl ClusterMonitor {
 
     fn is_fresh(&self, now: Tick) -> bool {
         let history = lock(&self.history);
-        history.latest.as_ref().is_some_and(|sample| now.0 < sample.now.tick.0 + FRESH_MS)
+        history.latest.as_ref().is_some_and(|sample| now.0 < sample.now.tick.0 + MAX_SAMPLE_AGE_MS)
     }
 
     /// The parts for the latest sample in one language. The first caller renders them for all.
@@ -104,18 +104,18 @@ impl ClusterMonitor {
     }
 
     fn render_parts(&self, app: &App, text: &Arc<Texts>) -> Vec<(&'static str, String)> {
-        self.with_overview(app, text, |scene| scene.render_fragments()).unwrap_or_default()
+        self.with_overview(app, text, |overview| overview.render_fragments()).unwrap_or_default()
     }
 
     /// Calls `act` with the data of the latest sample; `None` before the first sample.
     fn with_overview<T>(&self, app: &App, text: &Arc<Texts>, act: impl FnOnce(OverviewData<'_>) -> T) -> Option<T> {
         let (view, history) = (app.handle.view(), lock(&self.history));
         let sample = history.latest.as_ref()?;
-        let around = RenderContext { text: text.clone(), root: Site::new(app, text.clone()).root };
-        let formatter = AuditFormatter { view: &view, text, root: &around.root };
+        let context = RenderContext { text: text.clone(), root: Site::new(app, text.clone()).root };
+        let formatter = AuditFormatter { view: &view, text, root: &context.root };
         let changes = lock(&self.latest).lines.iter().map(|line| formatter.format(line)).collect();
-        let flaws = current_problems(app);
-        Some(act(OverviewData { around: &around, history: &history, sample, changes, flaws: &flaws }))
+        let problems = current_problems(app);
+        Some(act(OverviewData { context: &context, history: &history, sample, changes, problems: &problems }))
     }
 }
 
@@ -124,7 +124,7 @@ pub(super) struct RenderedSample {
     sequence: u64,
     parts: Vec<(&'static str, String)>,
     /// All of them, as events.
-    all: Bytes,
+    all_events: Bytes,
     /// The number of an earlier sample, and the events for the parts that changed since.
     delta: (u64, Bytes),
 }
@@ -145,7 +145,7 @@ impl RenderedSample {
         RenderedSample {
             sequence,
             parts,
-            all: all.into(),
+            all_events: all.into(),
             delta: (before.map_or(sequence, |before| before.sequence), delta.into()),
         }
     }
@@ -162,8 +162,8 @@ fn format_sse_event(name: &str, data: &str) -> String {
     format!("event: {name}\n{lines}\n")
 }
 
-fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
-    of.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The problems that this node currently reports.
@@ -187,7 +187,7 @@ impl App {
     /// Samples the cluster for a page, and keeps sampling for a while.
     pub(super) async fn monitor_cluster(self: &Arc<App>) {
         let now = self.clock.now().tick;
-        self.monitor.opened.store(now.0, Ordering::Relaxed);
+        self.monitor.last_opened_ms.store(now.0, Ordering::Relaxed);
         if !self.monitor.is_sampling.swap(true, Ordering::Relaxed) {
             tokio::spawn(keep_sampling(Arc::downgrade(self)));
         }
@@ -204,7 +204,8 @@ impl App {
         };
         if let Some(stats) = stats {
             let (view, readiness) = (self.handle.view(), ops::readiness(self));
-            let sample = Sample::capture(&view, &stats, readiness, &lock(&self.monitor.probes), self.clock.now());
+            let sample =
+                ClusterSample::capture(&view, &stats, readiness, &lock(&self.monitor.probes), self.clock.now());
             lock(&self.monitor.history).add(sample);
         }
         self.monitor.samples.send_modify(|count| *count += 1);
@@ -213,13 +214,14 @@ impl App {
 
 /// Keeps sampling until no page has been opened for a long time, or the node stops.
 async fn keep_sampling(app: Weak<App>) {
-    let mut pause = IDLE_INTERVAL;
+    let mut interval = IDLE_INTERVAL;
     loop {
-        tokio::time::sleep(pause).await;
+        tokio::time::sleep(interval).await;
         let Some(app) = app.upgrade() else { return };
         let is_watched = app.monitor.samples.receiver_count() > 0;
-        pause = if is_watched { STREAMING_INTERVAL } else { IDLE_INTERVAL };
-        if !is_watched && app.clock.now().tick.0 > app.monitor.opened.load(Ordering::Relaxed) + STOP_AFTER_MS {
+        interval = if is_watched { STREAMING_INTERVAL } else { IDLE_INTERVAL };
+        if !is_watched && app.clock.now().tick.0 > app.monitor.last_opened_ms.load(Ordering::Relaxed) + STOP_AFTER_MS
+        {
             app.monitor.is_sampling.store(false, Ordering::Relaxed);
             return;
         }

@@ -86,7 +86,7 @@ struct FormerMember {
 #[template(path = "console/node-invite.html")]
 struct InvitePage {
     frame: Frame,
-    /// Whether this node has a cluster key, without which nobody can be invited.
+    /// Whether this node has a cluster key, which is required to invite nodes.
     has_key: bool,
     /// Whether the administrator claimed that this node now has the cluster key.
     is_told: bool,
@@ -98,15 +98,15 @@ struct InvitePage {
     command: String,
     /// The expiry of a new invitation, and the commands that use it on the new machine. They are shown only once.
     made: Option<(SafeHtml<'static>, [(InstallMethod, String); 3])>,
-    /// The nodes that hold a new invitation; `None` where there are no other nodes.
+    /// The replication status of a new invitation; `None` if there are no other nodes.
     held: Option<ReplicationStatus>,
     problem: String,
 }
 
 impl InvitePage {
-    fn label(&self, installed: &InstallMethod) -> SafeHtml<'_> {
+    fn label(&self, method: &InstallMethod) -> SafeHtml<'_> {
         let text = &self.frame.text.nodes;
-        match installed {
+        match method {
             InstallMethod::Package => text.by_package(),
             InstallMethod::Compose => text.by_compose(),
             InstallMethod::Program => text.by_program(),
@@ -125,15 +125,15 @@ struct ExpelPage {
 }
 
 async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
-    probes::read(&console.app).await;
+    probes::refresh_and_wait(&console.app).await;
     let (app, view) = (&console.app, console.view());
-    let seen = app.monitor.with_overview(app, &app.text, |scene| {
-        let counted = |node: &NodeSample| {
+    let caption = app.monitor.with_overview(app, &app.text, |overview| {
+        let counters = |node: &NodeSample| {
             let peer = node.peer.as_ref();
             NodeCounters {
                 id: node.id.to_string(),
                 address: node.address.clone(),
-                row: scene.node_row(node),
+                row: overview.node_row(node),
                 traffic: peer
                     .map(|peer| {
                         [peer.bytes_out, peer.bytes_in].map(|bytes| format_bytes(&app.text, bytes)).join(", ")
@@ -142,9 +142,9 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
                 refused: peer.map_or(0, |peer| peer.rejects.values().sum()),
             }
         };
-        (scene.sample_caption().to_string(), scene.sample.nodes.iter().map(counted).collect())
+        (overview.sample_caption().to_string(), overview.sample.nodes.iter().map(counters).collect())
     });
-    let (seen, nodes): (String, Vec<NodeCounters>) = seen.unwrap_or_default();
+    let (caption, nodes): (String, Vec<NodeCounters>) = caption.unwrap_or_default();
     let former = former_members(&view, &app.text, &nodes, app.now());
     let advice = app.monitor.render_latest(app, &app.text).fragment_html("advice").to_owned();
     let (mut invitations, mut joined_despite_revocation) = (Vec::new(), Vec::new());
@@ -160,12 +160,21 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     }
     let frame = console.frame(MenuItem::Nodes, &query.unwrap_or_default());
     let issuer_node = issuer_url::single_point_of_failure(&view);
-    render(&NodesPage { frame, seen, nodes, former, advice, issuer_node, invitations, joined_despite_revocation })
+    render(&NodesPage {
+        frame,
+        seen: caption,
+        nodes,
+        former,
+        advice,
+        issuer_node,
+        invitations,
+        joined_despite_revocation,
+    })
 }
 
 async fn revoke(console: Console, Path(id): Path<String>) -> Response {
-    match console.apply_change(RevokeNodeInvitation { id }, &WaitParams::default().or_brief()).await {
-        Ok(((), receipt)) => console.redirect_done("/ui/nodes", "invitation-revoked", &receipt),
+    match console.apply_change(RevokeNodeInvitation { id }, &WaitParams::default().or_brief_wait()).await {
+        Ok(((), receipt)) => console.redirect_with_notice("/ui/nodes", "invitation-revoked", &receipt),
         Err(error) => error.into_response(),
     }
 }
@@ -199,8 +208,8 @@ async fn show_invite(console: Console, RawQuery(query): RawQuery) -> Result<Resp
     if has_key {
         console.require_recent_sign_in()?;
     }
-    let is_told = query.is_some_and(|query| query_param(&query, "kept").is_some());
-    Ok(render(&InvitePage { is_told, ..invite_page(&console, has_key) }))
+    let claims_key = query.is_some_and(|query| query_param(&query, "kept").is_some());
+    Ok(render(&InvitePage { is_told: claims_key, ..invite_page(&console, has_key) }))
 }
 
 fn invite_page(console: &Console, has_key: bool) -> InvitePage {
@@ -212,7 +221,7 @@ fn invite_page(console: &Console, has_key: bool) -> InvitePage {
         has_key,
         is_told: false,
         only_here: Some(address).filter(|address| is_loopback(address)),
-        issuer_node: issuer_url::sole_node(&view).map(|node| name_or_id(&view, node)),
+        issuer_node: issuer_url::sole_issuer_node(&view).map(|node| name_or_id(&view, node)),
         command,
         made: None,
         held: None,
@@ -223,23 +232,23 @@ fn invite_page(console: &Console, has_key: bool) -> InvitePage {
 /// Creates an invitation in the same way as `symbolon node invite`.
 async fn invite(console: Console) -> Result<Response, Response> {
     let page = invite_page(&console, true);
-    Ok(match console.apply_change(Invite, &WaitParams::default().or_brief()).await {
+    Ok(match console.apply_change(Invite, &WaitParams::default().or_brief_wait()).await {
         Ok((invitation, receipt)) => {
             let until: Wall = console.app.now().after(INVITATION_TTL);
             let invitation = join::encode_invitation(&console.app, &invitation);
-            let ways = console
-                .app
-                .branding
-                .home
-                .install_methods()
-                .map(|installed| (installed, installed.join_commands(&invitation)));
-            let held = page.frame.has_peers.then(|| {
-                ReplicationStatus::read(
+            let commands =
+                console.app.branding.home.install_methods().map(|method| (method, method.join_commands(&invitation)));
+            let replication = page.frame.has_peers.then(|| {
+                ReplicationStatus::from_url_param(
                     &console.view(),
                     &replication_status::encode_pending_nodes(&console.view(), &receipt),
                 )
             });
-            render(&InvitePage { made: Some((format_time(&console.app.text, until), ways)), held, ..page })
+            render(&InvitePage {
+                made: Some((format_time(&console.app.text, until), commands)),
+                held: replication,
+                ..page
+            })
         }
         Err(error) => reject_form(&InvitePage { problem: error.message, ..page }).into_response(),
     })
@@ -255,18 +264,18 @@ async fn expel(console: Console, Path(id): Path<String>) -> Response {
             app,
             StatusCode::NOT_FOUND,
             text.no_page(),
-            text.no_page_lead(app.site().at("/ui/nodes")),
+            text.no_page_lead(app.site().url_for("/ui/nodes")),
         );
     };
-    let is_alone = view.nodes.values().filter(|record| record.name == found.name).count() == 1;
-    let lag = app.monitor.with_overview(app, &app.text, |scene| {
-        let node = scene.sample.nodes.iter().find(|node| node.id == found.node);
+    let is_unique = view.nodes.values().filter(|record| record.name == found.name).count() == 1;
+    let lag = app.monitor.with_overview(app, &app.text, |overview| {
+        let node = overview.sample.nodes.iter().find(|node| node.id == found.node);
         node.and_then(|node| node.peer.as_ref()).map_or(0, |peer| peer.lag_ops)
     });
-    let called = if is_alone { &*found.name } else { &*id };
+    let node_arg = if is_unique { &*found.name } else { &*id };
     render(&ExpelPage {
         frame: console.frame(MenuItem::Nodes, ""),
-        command: app.branding.home.command(&["node", "expel", called]),
+        command: app.branding.home.command(&["node", "expel", node_arg]),
         name: name_or_id(&view, found.node),
         lag: lag.unwrap_or_default() as usize,
     })

@@ -1,4 +1,5 @@
-//! The overview: the cluster's health, the latest changes, and what expires soon. A lone node shows what to do next.
+//! The console's overview page: the cluster's health, the latest changes, and what expires soon. On a single node it
+//! suggests next steps.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,7 +67,7 @@ struct UpcomingExpiry<'a> {
 }
 
 async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
-    tokio::join!(recent_changes::read(&console.app), probes::read(&console.app));
+    tokio::join!(recent_changes::refresh_and_wait(&console.app), probes::refresh_and_wait(&console.app));
     let (view, app) = (console.view(), &console.app);
     let rendered = app.monitor.render_latest(app, &app.text);
     // Only a lone node shows the numbers of apps and people.
@@ -109,13 +110,14 @@ fn upcoming_expiries<'a>(app: &App, view: &'a View, text: &'a Texts) -> Vec<Upco
         what: text.key_ends(name_or_id(view, node.node)),
         advice: None,
     });
-    let is_near = |coming: &UpcomingExpiry<'_>| {
-        coming.at < now.after(if coming.advice.is_some() { MANUAL_EXPIRY_NOTICE } else { AUTOMATIC_EXPIRY_NOTICE })
+    let is_near = |upcoming: &UpcomingExpiry<'_>| {
+        upcoming.at
+            < now.after(if upcoming.advice.is_some() { MANUAL_EXPIRY_NOTICE } else { AUTOMATIC_EXPIRY_NOTICE })
     };
-    let mut coming: Vec<UpcomingExpiry<'_>> = keys.chain(certificate).filter(is_near).collect();
-    coming.sort_by_key(|coming| coming.at);
-    coming.truncate(MAX_EXPIRIES);
-    coming
+    let mut upcoming: Vec<UpcomingExpiry<'_>> = keys.chain(certificate).filter(is_near).collect();
+    upcoming.sort_by_key(|upcoming| upcoming.at);
+    upcoming.truncate(MAX_EXPIRIES);
+    upcoming
 }
 
 /// Whether access tokens are signed with this key now.

@@ -23,7 +23,7 @@ const INTERVAL_MS: u64 = 2_000;
 /// A probe fails if the peer has not responded after this time.
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a reported readiness is shown.
-const VALID_MS: u64 = 10_000;
+const RESULT_TTL_MS: u64 = 10_000;
 /// How long a page waits for probes before it is rendered without their results.
 const PAGE_TIMEOUT: Duration = Duration::from_millis(200);
 
@@ -54,7 +54,7 @@ impl Probes {
     /// The readiness that a peer reported recently.
     pub(super) fn readiness(&self, node: NodeId, now: Tick) -> Option<&Readiness> {
         match self.0.get(&node)?.outcome.as_ref()? {
-            ProbeOutcome::Reported { readiness, at } => (now.0 < at.0 + VALID_MS).then_some(readiness),
+            ProbeOutcome::Reported { readiness, at } => (now.0 < at.0 + RESULT_TTL_MS).then_some(readiness),
             ProbeOutcome::Failed { .. } => None,
         }
     }
@@ -86,14 +86,14 @@ pub(super) fn refresh(app: &Arc<App>) -> Vec<JoinHandle<()>> {
         let probe = probes.0.entry(node).or_default();
         if !probe.is_running && probe.started.is_none_or(|at| now.0 >= at.0 + INTERVAL_MS) {
             (probe.started, probe.is_running) = (Some(now), true);
-            started.push(task::spawn(run(app.clone(), node, last_exchange)));
+            started.push(task::spawn(probe_peer(app.clone(), node, last_exchange)));
         }
     }
     started
 }
 
 /// Probes the peers for a page, and takes a sample with the results that arrive in time.
-pub(super) async fn read(app: &Arc<App>) {
+pub(super) async fn refresh_and_wait(app: &Arc<App>) {
     let started = refresh(app);
     if started.is_empty() {
         return;
@@ -107,7 +107,7 @@ pub(super) async fn read(app: &Arc<App>) {
     app.sample_cluster().await;
 }
 
-async fn run(app: Arc<App>, node: NodeId, last_exchange: Option<Wall>) {
+async fn probe_peer(app: Arc<App>, node: NodeId, last_exchange: Option<Wall>) {
     let reported = |readiness| ProbeOutcome::Reported { readiness, at: app.clock.now().tick };
     let mut last_backup = None;
     let outcome = match tokio::time::timeout(TIMEOUT, app.members.send_query(node, KIND, &[])).await {
@@ -115,8 +115,11 @@ async fn run(app: Arc<App>, node: NodeId, last_exchange: Option<Wall>) {
             last_backup = report.last_backup_ms.map(Wall);
             reported(report.readiness)
         }),
-        Ok(Err(silence)) if silence.is_rejection(Reject::Unavailable) => Some(reported(not_caught_up(&app, node))),
-        Ok(Err(silence)) if silence.is_rejection(Reject::Busy) => None,
+        Ok(Err(error)) if error.is_rejection(Reject::Unavailable) => {
+            Some(reported(catching_up_readiness(&app, node)))
+        }
+        // A busy, older or refusing peer is reachable, so its readiness is unknown and the probe has not failed.
+        Ok(Err(error)) if error.is_rejection(Reject::Busy) => None,
         Ok(Err(PeerQueryError::Older | PeerQueryError::Refused(_))) => None,
         Ok(Err(PeerQueryError::Lost(_))) | Err(_) => Some(ProbeOutcome::Failed { last_exchange }),
     };
@@ -126,7 +129,7 @@ async fn run(app: Arc<App>, node: NodeId, last_exchange: Option<Wall>) {
 }
 
 /// The readiness of a peer that rejects all queries, which it does until it has caught up.
-fn not_caught_up(app: &App, node: NodeId) -> Readiness {
+fn catching_up_readiness(app: &App, node: NodeId) -> Readiness {
     let is_unconfirmed = app.handle.view().nodes.get(&node).is_some_and(|record| record.unconfirmed.is_some());
     let name = if is_unconfirmed { "unconfirmed" } else { "catching_up" };
     let detail = "this node serves no requests until it has received the current data from its peers";

@@ -39,9 +39,9 @@ pub(super) struct RecentChanges {
 pub(super) fn refresh(app: &Arc<App>) {
     let (state, now) = (app.handle.view().cells.root(), app.clock.now().tick);
     let mut latest = lock(&app.monitor.latest);
-    let is_due = latest.read_at.is_none_or(|(of, at)| {
+    let is_due = latest.read_at.is_none_or(|(version, at)| {
         let age = now.0.saturating_sub(at.0);
-        age >= MAX_INTERVAL_MS || (of != state && age >= MIN_INTERVAL_MS)
+        age >= MAX_INTERVAL_MS || (version != state && age >= MIN_INTERVAL_MS)
     });
     if latest.is_reading || !is_due {
         return;
@@ -54,10 +54,13 @@ pub(super) fn refresh(app: &Arc<App>) {
     });
 }
 
-/// Reads the audit trails for a page that waits for the result.
-pub(super) async fn read(app: &Arc<App>) {
+/// Reads the audit logs for a page that waits for the result.
+pub(super) async fn refresh_and_wait(app: &Arc<App>) {
     let (state, now) = (app.handle.view().cells.root(), app.clock.now().tick);
-    if lock(&app.monitor.latest).read_at.is_some_and(|(of, at)| of == state && now.0 < at.0 + MAX_INTERVAL_MS) {
+    if lock(&app.monitor.latest)
+        .read_at
+        .is_some_and(|(version, at)| version == state && now.0 < at.0 + MAX_INTERVAL_MS)
+    {
         return;
     }
     let own = app.handle.view().identity.node.to_string();
@@ -72,9 +75,9 @@ fn audit_request() -> AuditRequest {
     AuditRequest { limit: MAX_SCANNED, authors: OriginFilter::This, replicated: true, ..AuditRequest::default() }
 }
 
-fn update_cache(app: &App, lines: Vec<Value>, of: (Digest, Tick)) {
+fn update_cache(app: &App, lines: Vec<Value>, version: (Digest, Tick)) {
     let lines = lines.into_iter().filter(is_change).take(MAX_SHOWN).collect();
-    *lock(&app.monitor.latest) = RecentChanges { lines, read_at: Some(of), is_reading: false };
+    *lock(&app.monitor.latest) = RecentChanges { lines, read_at: Some(version), is_reading: false };
 }
 
 fn is_change(line: &Value) -> bool {

@@ -1,5 +1,5 @@
-//! The live parts of the cluster pages: the status and the last minute of each node, and the cluster in one line. The
-//! pages and their event stream use the same template for each part.
+//! Renders the HTML fragments of the cluster pages that update live: each node's status and timeline, and the
+//! cluster's summary. The pages and their event stream use the same template for each fragment.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use symbolon_core::time::Wall;
 use symbolon_server_base::formats::date::time_of_day;
 
 use super::LIVE_REGION_ID;
-use super::history::{Headline, History, NodeSample, Sample, StatePeriod, WINDOW_MS};
-use super::mesh::{MAX_DRAWN, Mesh};
+use super::history::{ClusterHistory, ClusterSample, ClusterSummary, NodeSample, StatePeriod, WINDOW_MS};
+use super::mesh::{MAX_DIAGRAM_NODES, MeshDiagram};
 use super::status::StatusBadge;
 use crate::http::console::audit_format::AuditRow;
 use crate::http::console::replication_status::ReplicationStatus;
@@ -38,14 +38,14 @@ struct StateColor {
 
 impl StateColor {
     fn letter(self) -> &'static str {
-        self.place.map_or("+", |place| ["A", "B", "C", "D", "E", "F"][place])
+        self.place.map_or("+", |position| ["A", "B", "C", "D", "E", "F"][position])
     }
 }
 
-/// Formats the shade as CSS classes.
+/// Formats the color as CSS classes.
 impl fmt::Display for StateColor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.place.map_or("g", |place| ["a", "b", "c", "d", "e", "f"][place]))?;
+        f.write_str(self.place.map_or("g", |position| ["a", "b", "c", "d", "e", "f"][position]))?;
         f.write_str(if self.is_old { " old" } else { "" })
     }
 }
@@ -73,7 +73,7 @@ pub(super) struct NodeRow {
     /// The start of the state digest; empty if the node never reported one.
     digest: String,
     stripes: Vec<TimelineSegment>,
-    /// A text alternative for readers who cannot see the stripes.
+    /// A text alternative to the timeline, for screen readers.
     said: String,
     pub(super) lag: u64,
     pub(super) clock: String,
@@ -135,12 +135,12 @@ struct PartitionNotice<'a> {
 
 /// All the data from which the parts of the overview are rendered.
 pub(super) struct OverviewData<'a> {
-    pub(super) around: &'a RenderContext,
-    pub(super) history: &'a History,
-    pub(super) sample: &'a Sample,
-    /// Lines about the latest changes.
+    pub(super) context: &'a RenderContext,
+    pub(super) history: &'a ClusterHistory,
+    pub(super) sample: &'a ClusterSample,
+    /// The audit entries of the latest changes.
     pub(super) changes: Vec<AuditRow>,
-    pub(super) flaws: &'a [String],
+    pub(super) problems: &'a [String],
 }
 
 impl OverviewData<'_> {
@@ -148,38 +148,38 @@ impl OverviewData<'_> {
     pub(super) fn render_fragments(mut self) -> Vec<(&'static str, String)> {
         let changes = std::mem::take(&mut self.changes);
         let rows: Vec<NodeRow> = self.sample.nodes.iter().map(|node| self.node_row(node)).collect();
-        let (around, rows) = (self.around, &rows[..]);
+        let (context, rows) = (self.context, &rows[..]);
         vec![
             ("truth", self.headline().to_string()),
-            (LIVE_REGION_ID, self.headline().plain()),
+            (LIVE_REGION_ID, self.headline().to_plain_text()),
             ("seen", self.sample_caption().to_string()),
             ("advice", render_html(&self.advice())),
-            ("mesh", Mesh::new(&around.text, rows).map(|mesh| render_html(&mesh)).unwrap_or_default()),
-            ("statuses", render_html(&StatusesFragment { around, rows })),
-            ("trace", render_html(&TimelineFragment { around, rows })),
-            ("changes", render_html(&self.latest(changes))),
+            ("mesh", MeshDiagram::new(&context.text, rows).map(|mesh| render_html(&mesh)).unwrap_or_default()),
+            ("statuses", render_html(&StatusesFragment { around: context, rows })),
+            ("trace", render_html(&TimelineFragment { around: context, rows })),
+            ("changes", render_html(&self.changes_fragment(changes))),
             ("pulse", render_html(&self.health_indicator(rows))),
         ]
     }
 
     /// The headline that sums up the state of the cluster.
     pub(super) fn headline(&self) -> SafeHtml<'_> {
-        let (text, own) = (&self.around.text.cluster, self.own_name());
+        let (text, own) = (&self.context.text.cluster, self.own_name());
         match &self.history.headline {
-            Headline::Alone => text.alone(own),
-            Headline::InSync(2) => text.both_same(),
-            Headline::InSync(count) => text.all_same(count),
-            Headline::Isolated => text.reaches_nobody(own),
-            Headline::Unreachable(names) => match &names[..] {
+            ClusterSummary::Alone => text.alone(own),
+            ClusterSummary::InSync(2) => text.both_same(),
+            ClusterSummary::InSync(count) => text.all_same(count),
+            ClusterSummary::Isolated => text.reaches_nobody(own),
+            ClusterSummary::Unreachable(names) => match &names[..] {
                 [name] => text.one_cut_off(name),
                 [one, other] => text.two_cut_off(one, other),
                 names => text.many_cut_off(names.len()),
             },
-            Headline::NotReady(names) => match &names[..] {
+            ClusterSummary::NotReady(names) => match &names[..] {
                 [name] => text.one_not_ready(name),
                 names => text.many_not_ready(names.len()),
             },
-            Headline::Behind(names) => match &names[..] {
+            ClusterSummary::Behind(names) => match &names[..] {
                 [name] => text.one_behind(name),
                 names => text.many_behind(names.len()),
             },
@@ -188,40 +188,44 @@ impl OverviewData<'_> {
 
     /// A short form of the headline that fits beside the menu.
     fn health_indicator(&self, rows: &[NodeRow]) -> HealthIndicator {
-        let (text, headline) = (&self.around.text.cluster, &self.history.headline);
+        let (text, headline) = (&self.context.text.cluster, &self.history.headline);
         let alarms = rows.iter().filter(|row| row.status.health == Health::NeedsAttention).count();
-        let says = match headline {
-            Headline::Alone | Headline::InSync(_) if alarms > 0 => text.pulse_alarms(alarms),
-            Headline::Alone => text.pulse_alone(),
-            Headline::InSync(count) => text.pulse_same(count),
-            Headline::Isolated => text.pulse_nobody(),
-            Headline::Unreachable(names) => text.pulse_cut_off(names.len()),
-            Headline::NotReady(names) => text.pulse_not_ready(names.len()),
-            Headline::Behind(names) => text.pulse_behind(names.len()),
+        let summary = match headline {
+            ClusterSummary::Alone | ClusterSummary::InSync(_) if alarms > 0 => text.pulse_alarms(alarms),
+            ClusterSummary::Alone => text.pulse_alone(),
+            ClusterSummary::InSync(count) => text.pulse_same(count),
+            ClusterSummary::Isolated => text.pulse_nobody(),
+            ClusterSummary::Unreachable(names) => text.pulse_cut_off(names.len()),
+            ClusterSummary::NotReady(names) => text.pulse_not_ready(names.len()),
+            ClusterSummary::Behind(names) => text.pulse_behind(names.len()),
         };
-        let has_dots = (2..=MAX_DRAWN).contains(&self.sample.nodes.len());
+        let has_dots = (2..=MAX_DIAGRAM_NODES).contains(&self.sample.nodes.len());
         let dots = rows.iter().filter(|_| has_dots).map(|row| row.status.class()).collect();
-        let is_well =
-            matches!(headline, Headline::Alone | Headline::InSync(_)) && self.flaws.is_empty() && alarms == 0;
-        HealthIndicator { dots, is_well, says: says.to_string() }
+        let is_healthy = matches!(headline, ClusterSummary::Alone | ClusterSummary::InSync(_))
+            && self.problems.is_empty()
+            && alarms == 0;
+        HealthIndicator { dots, is_well: is_healthy, says: summary.to_string() }
     }
 
     /// Names the node whose view the page shows, and the time of the sample.
     pub(super) fn sample_caption(&self) -> SafeHtml<'_> {
-        let text = &self.around.text.cluster;
-        text.seen(self.own_name(), format_time(&self.around.text, self.sample.now.wall))
+        let text = &self.context.text.cluster;
+        text.seen(self.own_name(), format_time(&self.context.text, self.sample.now.wall))
     }
 
     fn advice(&self) -> AdviceFragment<'_> {
-        let text = &self.around.text.cluster;
-        let away: Vec<&str> =
+        let text = &self.context.text.cluster;
+        let unreachable: Vec<&str> =
             self.sample.nodes.iter().filter(|node| node.is_unreachable).map(|node| &*node.name).collect();
         let help = match self.history.headline {
-            Headline::Unreachable(_) => Some(text.split_help()),
-            Headline::Isolated => Some(text.split_help_alone(self.own_name())),
-            Headline::Alone | Headline::InSync(_) | Headline::NotReady(_) | Headline::Behind(_) => None,
+            ClusterSummary::Unreachable(_) => Some(text.split_help()),
+            ClusterSummary::Isolated => Some(text.split_help_alone(self.own_name())),
+            ClusterSummary::Alone
+            | ClusterSummary::InSync(_)
+            | ClusterSummary::NotReady(_)
+            | ClusterSummary::Behind(_) => None,
         };
-        let nodes = match &away[..] {
+        let nodes = match &unreachable[..] {
             [names @ .., last] if !names.is_empty() => text.several(names.join(", "), last),
             one => SafeHtml::escape(&one.concat()),
         };
@@ -230,11 +234,11 @@ impl OverviewData<'_> {
         let is_listed = |problem: &&Condition| !super::has_own_notice(problem);
         let peers = peers.map(|node| (&*node.name, Vec::from_iter(node.problems().into_iter().filter(is_listed))));
         let peers = peers.filter(|(_, problems)| !problems.is_empty());
-        AdviceFragment { around: self.around, split, flaws: self.flaws, peers: peers.collect() }
+        AdviceFragment { around: self.context, split, flaws: self.problems, peers: peers.collect() }
     }
 
     pub(super) fn node_row(&self, node: &NodeSample) -> NodeRow {
-        let (text, now) = (&self.around.text, self.sample.now.wall);
+        let (text, now) = (&self.context.text, self.sample.now.wall);
         let last = node.peer.as_ref().and_then(|peer| peer.last_exchange);
         let caption = match last.filter(|_| node.is_unreachable) {
             Some(last) => text.cluster.silent_since(format_time(text, last)),
@@ -250,20 +254,20 @@ impl OverviewData<'_> {
             stripes: self.timeline_segments(node),
             said: caption.to_string(),
             lag: node.peer.as_ref().map_or(0, |peer| peer.lag_ops),
-            clock: node.clock(),
+            clock: node.format_clock_offset(),
             round_trip: node.round_trip(text),
             heard: last.map(|last| time_ago(text, last, now).to_string()).unwrap_or_default(),
         }
     }
 
     fn timeline_segments(&self, node: &NodeSample) -> Vec<TimelineSegment> {
-        // The picture moves once a second, so that it is not sent more often.
+        // The timeline advances once per second, so that its HTML is not sent more often.
         let now = (self.sample.now.tick.0 / 1000 + 1) * 1000;
-        let place = |tick: u64| 100.0 - (now.saturating_sub(tick) as f64 * 100.0 / WINDOW_MS as f64).min(100.0);
+        let position = |tick: u64| 100.0 - (now.saturating_sub(tick) as f64 * 100.0 / WINDOW_MS as f64).min(100.0);
         let spans: Vec<&StatePeriod> = self.history.node_periods(node.id).collect();
-        let ends = spans.iter().skip(1).map(|next| place(next.from.0)).chain([100.0]);
-        let stripe = |(at, (span, to)): (usize, (&&StatePeriod, f64))| {
-            let from = place(span.from.0);
+        let ends = spans.iter().skip(1).map(|next| position(next.from.0)).chain([100.0]);
+        let segment = |(at, (span, to)): (usize, (&&StatePeriod, f64))| {
+            let from = position(span.from.0);
             TimelineSegment {
                 state: self.state_color(span.state, span.is_unreachable),
                 from: format!("{from:.2}"),
@@ -273,10 +277,10 @@ impl OverviewData<'_> {
                 is_last: at + 1 == spans.len(),
             }
         };
-        spans.iter().zip(ends).enumerate().map(stripe).collect()
+        spans.iter().zip(ends).enumerate().map(segment).collect()
     }
 
-    fn latest(&self, lines: Vec<AuditRow>) -> ChangesFragment<'_> {
+    fn changes_fragment(&self, lines: Vec<AuditRow>) -> ChangesFragment<'_> {
         let nodes = &self.sample.nodes;
         let replication = |written: Wall| {
             let dots: Vec<bool> = nodes.iter().map(|node| self.history.has_changes(node, written)).collect();
@@ -285,21 +289,21 @@ impl OverviewData<'_> {
             ReplicationStatus { lacking: lacking.join(", "), dots }
         };
         let changes = lines.into_iter().map(|line| (replication(line.at), line)).collect();
-        ChangesFragment { around: self.around, changes, has_peers: nodes.len() > 1 }
+        ChangesFragment { around: self.context, changes, has_peers: nodes.len() > 1 }
     }
 
     fn own_name(&self) -> &str {
         self.sample.nodes.iter().find(|node| node.peer.is_none()).map_or("", |node| &node.name)
     }
 
-    fn state_color(&self, state: Option<Digest>, is_old: bool) -> StateColor {
-        StateColor { place: self.history.label_index(state), is_old }
+    fn state_color(&self, state: Option<Digest>, is_stale: bool) -> StateColor {
+        StateColor { place: self.history.label_index(state), is_old: is_stale }
     }
 }
 
 impl NodeSample {
     /// The offset between the peer's clock and this node's clock.
-    pub(super) fn clock(&self) -> String {
+    pub(super) fn format_clock_offset(&self) -> String {
         let offset = self.peer.as_ref().and_then(|peer| peer.clock_offset_ms);
         let sign = |ms| match ms {
             ..0 => "−",
@@ -310,8 +314,10 @@ impl NodeSample {
     }
 
     pub(super) fn round_trip(&self, text: &Texts) -> String {
-        let took = self.peer.as_ref().and_then(|peer| peer.round_trip);
-        took.map(|took| format!("{} ms", text.format_number(took.as_secs_f64() * 1e3, 1))).unwrap_or_default()
+        let duration = self.peer.as_ref().and_then(|peer| peer.round_trip);
+        duration
+            .map(|duration| format!("{} ms", text.format_number(duration.as_secs_f64() * 1e3, 1)))
+            .unwrap_or_default()
     }
 }
 
@@ -319,9 +325,9 @@ fn render_html(part: &impl Template) -> String {
     part.render().unwrap_or_default().trim().to_owned()
 }
 
-/// The time of a day to the second, in the zone of the reader.
+/// Formats a time of day with seconds, in the user's time zone.
 pub(in crate::http::console) fn format_time(text: &Texts, at: Wall) -> SafeHtml<'static> {
-    SafeHtml::clock(at, &text.cluster.clock(time_of_day(at)))
+    SafeHtml::time_of_day(at, &text.cluster.clock(time_of_day(at)))
 }
 
 /// How long ago something was.

@@ -1,4 +1,5 @@
-//! The input of a settings form, which survives a test or an error.
+//! Keeps the unsaved input of a settings form, so that the form can be shown again after a connection test or an
+//! error.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use symbolon_core::request::{Context, WorkResults};
 use symbolon_core::state::MAX_SITE_LOGO_BYTES;
 use zeroize::Zeroizing;
 
-use super::form::{Area, Control, SettingsForm};
+use super::form::{Control, SettingsArea, SettingsForm};
 use crate::http::ApiError;
 use crate::http::console::Console;
 use crate::http::edit_form::FormBaseline;
@@ -22,13 +23,13 @@ pub(super) const TEST_INPUT: &str = "test_input";
 
 /// The state of a form.
 #[derive(Default)]
-pub(super) struct Draft {
+pub(super) struct SettingsDraft {
     /// The values, without secrets. A secret or an image that is to be removed is `null`.
     pub(super) values: BTreeMap<String, Value>,
     /// The secrets that were typed. They are never rendered.
     secrets: BTreeMap<&'static str, Zeroizing<String>>,
     /// The encrypted secrets and Base64 images that hidden fields carry to the next request.
-    pub(super) carried: BTreeMap<&'static str, String>,
+    pub(super) hidden_fields: BTreeMap<&'static str, String>,
     /// Translated errors by field. An error that belongs to no field has the empty name.
     pub(super) problems: BTreeMap<String, String>,
     /// The state of the same-users confirmation; `None` until it is required.
@@ -37,18 +38,23 @@ pub(super) struct Draft {
     pub(super) basis: FormBaseline,
 }
 
-impl Draft {
-    pub(super) fn from_values(values: BTreeMap<String, Value>) -> Draft {
-        Draft { values, ..Draft::default() }
+impl SettingsDraft {
+    pub(super) fn from_values(values: BTreeMap<String, Value>) -> SettingsDraft {
+        SettingsDraft { values, ..SettingsDraft::default() }
     }
 
     /// Reads a submitted form. Values are validated when they are saved or tested.
-    pub(super) fn read(console: &Console, form: &SettingsForm, fields: &FormFields, files: &Files) -> Draft {
+    pub(super) fn from_submission(
+        console: &Console,
+        form: &SettingsForm,
+        fields: &FormFields,
+        files: &Files,
+    ) -> SettingsDraft {
         let text = |name: &str| fields.get(name).unwrap_or_default().trim();
-        let mut draft = Draft {
+        let mut draft = SettingsDraft {
             same_users: fields.get("same_users").map(|_| true),
             test_input: text(TEST_INPUT).to_owned(),
-            ..Draft::default()
+            ..SettingsDraft::default()
         };
         for spec in form.field_specs() {
             let (key, typed) = (spec.key, text(spec.key));
@@ -72,7 +78,7 @@ impl Draft {
             };
             draft.values.insert(key.to_owned(), value);
         }
-        if form.area == Area::Provider {
+        if form.area == SettingsArea::Provider {
             draft.values.insert("type".into(), json!(form.protocol));
         }
         draft
@@ -81,23 +87,23 @@ impl Draft {
     fn read_secret(&mut self, console: &Console, form: &SettingsForm, key: &'static str, fields: &FormFields) {
         let (view, app, known) = (console.view(), &console.app, WorkResults::default());
         let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
-        let purpose = format!("{}#{key}", form.action());
-        let (secret, sealed) = match (fields.get(key), fields.get(&format!("{key}-carried"))) {
+        let purpose = format!("{}#{key}", form.submit_path());
+        let (secret, encrypted) = match (fields.get(key), fields.get(&format!("{key}-carried"))) {
             (Some(typed), _) => {
                 (Some(Zeroizing::new(typed.to_owned())), console.session.seal_form_secret(&on, &purpose, typed))
             }
-            (None, Some(sealed)) => {
-                (console.session.open_form_secret(&on, &purpose, sealed), Some(sealed.to_owned()))
+            (None, Some(encrypted)) => {
+                (console.session.open_form_secret(&on, &purpose, encrypted), Some(encrypted.to_owned()))
             }
             (None, None) => return,
         };
         let Some(secret) = secret else {
-            self.problems.insert(key.to_owned(), app.text.settings.secret_expired().plain());
+            self.problems.insert(key.to_owned(), app.text.settings.secret_expired().to_plain_text());
             return;
         };
         self.secrets.insert(key, secret);
-        // A secret that cannot be sealed leaves an invalid marker, so that the next request asks for it again.
-        self.carried.insert(key, sealed.unwrap_or_else(|| "-".to_owned()));
+        // A secret that cannot be encrypted leaves an invalid marker, so that the next request asks for it again.
+        self.hidden_fields.insert(key, encrypted.unwrap_or_else(|| "-".to_owned()));
     }
 
     fn read_image(&mut self, console: &Console, key: &'static str, fields: &FormFields, file: Option<Bytes>) {
@@ -107,7 +113,7 @@ impl Draft {
             Ok(logo) => {
                 let encoded = STANDARD.encode(logo.bytes);
                 self.values.insert(key.to_owned(), json!(encoded));
-                self.carried.insert(key, encoded);
+                self.hidden_fields.insert(key, encoded);
             }
             Err(problem) => {
                 self.problems.insert(key.to_owned(), console.app.text.localize_text(&problem).into_owned());
@@ -125,8 +131,8 @@ impl Draft {
     pub(super) fn set_error(&mut self, console: &Console, form: &SettingsForm, error: &ApiError) {
         let specs = form.field_specs();
         let field_of = |key: &str| match key {
-            "to" if form.area == Area::Mail => Some(TEST_INPUT),
-            "user" if form.area == Area::Directory => Some(TEST_INPUT),
+            "to" if form.area == SettingsArea::Mail => Some(TEST_INPUT),
+            "user" if form.area == SettingsArea::Directory => Some(TEST_INPUT),
             "name" if form.is_new => Some("name"),
             key => specs.iter().map(|spec| spec.key).find(|known| *known == key),
         };
@@ -134,7 +140,7 @@ impl Draft {
         let (field, problem) = located.unwrap_or(("", &error.message));
         let (field, problem) = if error.error == "same_users_required" {
             self.same_users = Some(false);
-            ("same_users", console.app.text.settings.same_users_required().plain())
+            ("same_users", console.app.text.settings.same_users_required().to_plain_text())
         } else {
             (field, console.app.text.localize_text(problem).into_owned())
         };

@@ -10,7 +10,7 @@ use crate::settings::{self, UploadKind};
 
 /// A tab of the settings.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Area {
+pub(super) enum SettingsArea {
     Site,
     Mail,
     Provider,
@@ -22,7 +22,7 @@ pub(super) enum Area {
 
 /// The form of one section.
 pub(super) struct SettingsForm {
-    pub(super) area: Area,
+    pub(super) area: SettingsArea,
     /// The provider's name. For a new provider, it has not been validated.
     pub(super) name: String,
     /// The provider's `type`, which selects its fields.
@@ -54,25 +54,25 @@ pub(super) enum Control {
     Image,
 }
 
-impl Area {
+impl SettingsArea {
     pub(super) fn path(self) -> &'static str {
         match self {
-            Area::Site => "/ui/settings",
-            Area::Mail => "/ui/settings/mail",
-            Area::Provider => "/ui/settings/providers",
-            Area::Directory => "/ui/settings/directory",
-            Area::Policies => "/ui/settings/policies",
-            Area::Keycloak => "/ui/settings/keycloak",
-            Area::General(GeneralSection::Accounts) => "/ui/settings/accounts",
-            Area::General(GeneralSection::Lifetimes) => "/ui/settings/lifetimes",
-            Area::General(GeneralSection::Backups) => "/ui/settings/backups",
-            Area::General(GeneralSection::Audit) => "/ui/settings/audit",
+            SettingsArea::Site => "/ui/settings",
+            SettingsArea::Mail => "/ui/settings/mail",
+            SettingsArea::Provider => "/ui/settings/providers",
+            SettingsArea::Directory => "/ui/settings/directory",
+            SettingsArea::Policies => "/ui/settings/policies",
+            SettingsArea::Keycloak => "/ui/settings/keycloak",
+            SettingsArea::General(GeneralSection::Accounts) => "/ui/settings/accounts",
+            SettingsArea::General(GeneralSection::Lifetimes) => "/ui/settings/lifetimes",
+            SettingsArea::General(GeneralSection::Backups) => "/ui/settings/backups",
+            SettingsArea::General(GeneralSection::Audit) => "/ui/settings/audit",
         }
     }
 }
 
 impl SettingsForm {
-    pub(super) fn for_area(area: Area) -> SettingsForm {
+    pub(super) fn for_area(area: SettingsArea) -> SettingsForm {
         SettingsForm { area, name: String::new(), protocol: String::new(), is_new: false, preset: None }
     }
 
@@ -90,19 +90,19 @@ impl SettingsForm {
 
     pub(super) fn section_name(&self) -> Option<SectionName> {
         match self.area {
-            Area::Site => Some(SectionName::Pages),
-            Area::Mail => Some(SectionName::Mail),
-            Area::Provider => Some(SectionName::Upstream(self.name.clone())),
-            Area::Directory => Some(SectionName::Directory),
-            Area::Keycloak => Some(SectionName::Keycloak),
-            Area::General(section) => Some(SectionName::General(section)),
-            Area::Policies => None,
+            SettingsArea::Site => Some(SectionName::Pages),
+            SettingsArea::Mail => Some(SectionName::Mail),
+            SettingsArea::Provider => Some(SectionName::Upstream(self.name.clone())),
+            SettingsArea::Directory => Some(SectionName::Directory),
+            SettingsArea::Keycloak => Some(SectionName::Keycloak),
+            SettingsArea::General(section) => Some(SectionName::General(section)),
+            SettingsArea::Policies => None,
         }
     }
 
     /// The path to which the form is submitted.
-    pub(super) fn action(&self) -> String {
-        match self.area == Area::Provider && !self.is_new {
+    pub(super) fn submit_path(&self) -> String {
+        match self.area == SettingsArea::Provider && !self.is_new {
             true => format!("{}/{}", self.area.path(), self.name),
             false => self.area.path().to_owned(),
         }
@@ -111,11 +111,11 @@ impl SettingsForm {
     /// The keys that most administrators need. All others are under "Advanced".
     fn common_keys(&self) -> Vec<&'static str> {
         let endpoints: &[&str] = match (self.area, self.protocol.as_str()) {
-            (Area::Site, _) => return vec!["name", "logo", "dark_logo", "accent", "help"],
-            (Area::Keycloak, _) => return vec!["realms", "base_url"],
-            (Area::Mail, _) => return vec!["server", "from", "user", "password"],
-            (Area::General(section), _) => return section.keys().map(|key| key.name).collect(),
-            (Area::Directory, _) => {
+            (SettingsArea::Site, _) => return vec!["name", "logo", "dark_logo", "accent", "help"],
+            (SettingsArea::Keycloak, _) => return vec!["realms", "base_url"],
+            (SettingsArea::Mail, _) => return vec!["server", "from", "user", "password"],
+            (SettingsArea::General(section), _) => return section.keys().map(|key| key.name).collect(),
+            (SettingsArea::Directory, _) => {
                 return vec!["urls", "bind_dn", "password", "people", "ca", "groups", "trust_email"];
             }
             (_, "github") => &[],

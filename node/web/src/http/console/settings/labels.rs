@@ -2,43 +2,45 @@
 
 use symbolon_core::state::GeneralSection;
 
-use super::form::{Area, SettingsForm};
+use super::form::{SettingsArea, SettingsForm};
 use crate::i18n::{SafeHtml, Texts};
 
 /// The title and the introduction of a form.
 pub(super) fn heading<'a>(text: &'a Texts, form: &SettingsForm) -> [SafeHtml<'a>; 2] {
     let (tabs, provider) = (&text.settings_tabs, &text.settings_provider);
     match form.area {
-        Area::Site => [tabs.site(), text.settings_site.lead()],
-        Area::Mail => [tabs.mail(), text.settings_mail.lead()],
-        Area::Provider if form.is_new => [provider.add(), provider.form_lead()],
-        Area::Provider => [provider.edit(&form.name), provider.form_lead()],
-        Area::Directory => [tabs.directory(), text.settings_directory.lead()],
-        Area::Policies => [tabs.policies(), text.settings_policies.lead()],
-        Area::Keycloak => [tabs.keycloak(), text.settings_keycloak.lead()],
-        Area::General(GeneralSection::Accounts) => [tabs.accounts(), text.settings_general.accounts_lead()],
-        Area::General(GeneralSection::Lifetimes) => [tabs.lifetimes(), text.settings_general.lifetimes_lead()],
-        Area::General(GeneralSection::Backups) => [tabs.backups(), text.settings_general.backups_lead()],
-        Area::General(GeneralSection::Audit) => [tabs.audit(), text.settings_general.audit_lead()],
+        SettingsArea::Site => [tabs.site(), text.settings_site.lead()],
+        SettingsArea::Mail => [tabs.mail(), text.settings_mail.lead()],
+        SettingsArea::Provider if form.is_new => [provider.add(), provider.form_lead()],
+        SettingsArea::Provider => [provider.edit(&form.name), provider.form_lead()],
+        SettingsArea::Directory => [tabs.directory(), text.settings_directory.lead()],
+        SettingsArea::Policies => [tabs.policies(), text.settings_policies.lead()],
+        SettingsArea::Keycloak => [tabs.keycloak(), text.settings_keycloak.lead()],
+        SettingsArea::General(GeneralSection::Accounts) => [tabs.accounts(), text.settings_general.accounts_lead()],
+        SettingsArea::General(GeneralSection::Lifetimes) => {
+            [tabs.lifetimes(), text.settings_general.lifetimes_lead()]
+        }
+        SettingsArea::General(GeneralSection::Backups) => [tabs.backups(), text.settings_general.backups_lead()],
+        SettingsArea::General(GeneralSection::Audit) => [tabs.audit(), text.settings_general.audit_lead()],
     }
 }
 
 /// The label and the help of a field. A key without texts is its own label.
-pub(super) fn field<'a>(text: &'a Texts, area: Area, key: &str) -> [SafeHtml<'a>; 2] {
-    let words = match area {
-        Area::Site => site_labels(text, key),
-        Area::Mail => mail_labels(text, key),
-        Area::Provider => provider_labels(text, key),
-        Area::Directory => directory_labels(text, key),
-        Area::Policies => policy_labels(text, key),
-        Area::Keycloak => keycloak_labels(text, key),
-        Area::General(_) => general_labels(text, key),
+pub(super) fn field_texts<'a>(text: &'a Texts, area: SettingsArea, key: &str) -> [SafeHtml<'a>; 2] {
+    let labels = match area {
+        SettingsArea::Site => site_labels(text, key),
+        SettingsArea::Mail => mail_labels(text, key),
+        SettingsArea::Provider => provider_labels(text, key),
+        SettingsArea::Directory => directory_labels(text, key),
+        SettingsArea::Policies => policy_labels(text, key),
+        SettingsArea::Keycloak => keycloak_labels(text, key),
+        SettingsArea::General(_) => general_labels(text, key),
     };
-    words.unwrap_or_else(|| [SafeHtml::escape(key), SafeHtml::escape("")])
+    labels.unwrap_or_else(|| [SafeHtml::escape(key), SafeHtml::escape("")])
 }
 
 /// The label of an option in a list. Protocol values are not translated.
-pub(super) fn choice<'a>(text: &'a Texts, value: &str) -> SafeHtml<'a> {
+pub(super) fn option_label<'a>(text: &'a Texts, value: &str) -> SafeHtml<'a> {
     match value {
         "off" => text.settings_policies.off(),
         "administrators" => text.settings_policies.administrators(),

@@ -18,8 +18,8 @@ use symbolon_api::settings::{SettingsBody, SettingsSection, SettingsTestBody};
 use symbolon_core::admin::EditTarget;
 use symbolon_core::state::{GeneralSection, MAX_SITE_LOGO_BYTES, View};
 
-use self::draft::Draft;
-use self::form::{Area, Control, SettingsForm};
+use self::draft::SettingsDraft;
+use self::form::{Control, SettingsArea, SettingsForm};
 use self::page::SubmitOutcome;
 use super::{Console, query_param};
 use crate::http::ApiError;
@@ -34,8 +34,14 @@ use crate::setup::branding::Logo;
 type PageResult = Result<Response, Response>;
 
 pub(super) fn routes() -> Routes {
-    let areas = [Area::Site, Area::Mail, Area::Directory, Area::Policies, Area::Keycloak];
-    let areas = areas.into_iter().chain(GeneralSection::ALL.map(Area::General));
+    let areas = [
+        SettingsArea::Site,
+        SettingsArea::Mail,
+        SettingsArea::Directory,
+        SettingsArea::Policies,
+        SettingsArea::Keycloak,
+    ];
+    let areas = areas.into_iter().chain(GeneralSection::ALL.map(SettingsArea::General));
     let routes = areas.fold(Routes::new(), |routes, area| {
         let show = move |console: Console, RawQuery(query): RawQuery| {
             show_form(console, SettingsForm::for_area(area), query)
@@ -60,20 +66,21 @@ fn stored_section(console: &Console, view: &View, form: &SettingsForm) -> Result
         .map_err(IntoResponse::into_response)?;
     let is_suspended = form.section_name().is_some_and(|name| view.section(&name).is_some_and(|it| it.is_suspended));
     if is_suspended && section.source == "cluster" {
-        // The list is only one side's, and must be entered again.
+        // The stored list comes from only one of the conflicting edits, so it must be entered again.
         section.values.remove("allowed_groups");
     }
     Ok(section)
 }
 
 /// The response to a request whose body could not be read. On the site's page, an oversized body is due to a logo.
-fn unreadable_form(console: &Console, area: Area, error: ApiError) -> Response {
+fn unreadable_form(console: &Console, area: SettingsArea, error: ApiError) -> Response {
     let form = SettingsForm::for_area(area);
-    if area != Area::Site || error.status != 413 {
+    if area != SettingsArea::Site || error.status != 413 {
         return error.into_response();
     }
     let Ok(section) = stored_section(console, &console.view(), &form) else { return error.into_response() };
-    let (mut draft, problem) = (Draft::from_values(section.values.clone()), Logo::too_large(MAX_SITE_LOGO_BYTES));
+    let (mut draft, problem) =
+        (SettingsDraft::from_values(section.values.clone()), Logo::too_large(MAX_SITE_LOGO_BYTES));
     draft.basis = page::snapshot(&console.app.text, &form, &section).baseline();
     draft.problems.insert("logo".to_owned(), console.app.text.localize_text(&problem).into_owned());
     (StatusCode::PAYLOAD_TOO_LARGE, page::render(console, &form, &section, &draft, SubmitOutcome::Refused, ""))
@@ -85,7 +92,7 @@ async fn show_form(console: Console, form: SettingsForm, query: Option<String>) 
     let query = query.unwrap_or_default();
     let form = form.with_preset(query_param(&query, "preset").as_deref());
     let section = stored_section(&console, &console.view(), &form)?;
-    let mut draft = Draft::from_values(section.values.clone());
+    let mut draft = SettingsDraft::from_values(section.values.clone());
     // The values of a preset count as the user's edits.
     draft.basis = page::snapshot(&console.app.text, &form, &section).baseline();
     if let Some(Ok(values)) = form.preset.map(|preset| presets::preset_values(preset, &query)) {
@@ -114,11 +121,11 @@ fn secret_destinations(form: &SettingsForm, fields: &FormFields) -> Vec<&'static
 
 async fn process_form(console: &Console, form: &SettingsForm, files: &Files, edit: Arc<SaveAttempt>) -> PageResult {
     let (section, fields) = (stored_section(console, &edit.view, form)?, &edit.form);
-    let mut draft = Draft::read(console, form, fields, files);
+    let mut draft = SettingsDraft::from_submission(console, form, fields, files);
     draft.basis = edit.basis.clone();
     if section.source == "file" && fields.get("action") == Some("test") {
         // A read-only form submits no values. It is shown again with those of the file.
-        draft = Draft::from_values(section.values.clone());
+        draft = SettingsDraft::from_values(section.values.clone());
         draft.test_input = fields.get(draft::TEST_INPUT).unwrap_or_default().trim().to_owned();
     }
     // Conflicting lists of allowed groups appear as an empty one. Submitting that must not open the provider to all.
@@ -153,12 +160,12 @@ async fn save(
     console: &Console,
     form: &SettingsForm,
     section: &SettingsSection,
-    draft: &Draft,
+    draft: &SettingsDraft,
     edit: &SaveAttempt,
 ) -> Result<Response, ApiError> {
     let admin = Admin::authorize(&console.app, &console.session, &console.path)?;
     let mut body = SettingsBody { values: draft.changes(), same_users: draft.same_users == Some(true) };
-    if edit.form.get(edit_form::FIELD).is_some() {
+    if edit.form.get(edit_form::BASELINE_FIELD).is_some() {
         // A control cannot represent every value: an empty list, for example, would be saved as the default.
         let unchanged = page::snapshot(&console.app.text, form, section).unchanged_fields(&edit.form);
         body.values.retain(|key, _| !unchanged.contains(&key.as_str()));
@@ -175,20 +182,20 @@ async fn save(
         )
     };
     let (_, receipt) = edit.commit(save).await?;
-    Ok(console.redirect_done(form.area.path(), "saved", &receipt))
+    Ok(console.redirect_with_notice(form.area.path(), "saved", &receipt))
 }
 
 async fn test_settings(
     console: &Console,
     form: &SettingsForm,
     section: &SettingsSection,
-    draft: &Draft,
+    draft: &SettingsDraft,
 ) -> Result<Response, ApiError> {
     let admin = Admin::authorize(&console.app, &console.session, &console.path)?;
     let input = |area| Some(draft.test_input.clone()).filter(|input| form.area == area && !input.is_empty());
     // Without values, each node tests the section that is in effect there.
     let values = if section.source == "file" { Default::default() } else { draft.changes() };
-    let body = SettingsTestBody { values, to: input(Area::Mail), user: input(Area::Directory) };
+    let body = SettingsTestBody { values, to: input(SettingsArea::Mail), user: input(SettingsArea::Directory) };
     let result = admin::settings_test::test_section(&console.app, admin, &form.section(), body).await?;
     Ok(page::render(console, form, section, draft, SubmitOutcome::Tested(result), ""))
 }

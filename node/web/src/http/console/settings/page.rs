@@ -5,8 +5,8 @@ use axum::response::Response;
 use serde_json::Value;
 use symbolon_api::settings::{NodeTestResult, SettingsSection, SettingsTestResult};
 
-use super::draft::{Draft, TEST_INPUT};
-use super::form::{Area, Control, FieldSpec, SettingsForm};
+use super::draft::{SettingsDraft, TEST_INPUT};
+use super::form::{Control, FieldSpec, SettingsArea, SettingsForm};
 use super::presets::{self, PresetCard};
 use super::{labels, providers};
 use crate::http::console::Console;
@@ -28,7 +28,7 @@ pub(super) enum SubmitOutcome {
 struct FormPage<'a> {
     frame: Frame,
     form: &'a SettingsForm,
-    draft: &'a Draft,
+    draft: &'a SettingsDraft,
     outcome: SubmitOutcome,
     title: SafeHtml<'a>,
     lead: SafeHtml<'a>,
@@ -66,12 +66,12 @@ struct FormInput<'a> {
 impl<'a> FormInput<'a> {
     fn new(
         text: &'a Texts,
-        draft: &'a Draft,
+        draft: &'a SettingsDraft,
         key: &'a str,
         [label, help]: [SafeHtml<'a>; 2],
         value: String,
     ) -> FormInput<'a> {
-        let (problem, carried) = (draft.problems.get(key), draft.carried.get(key));
+        let (problem, carried) = (draft.problems.get(key), draft.hidden_fields.get(key));
         let is_removed = draft.values.get(key).is_some_and(Value::is_null);
         FormInput {
             text,
@@ -100,7 +100,10 @@ impl<'a> FormInput<'a> {
 
     fn options(&self) -> Vec<(&'static str, SafeHtml<'a>, bool)> {
         let Control::Select(choices) = self.control else { return Vec::new() };
-        choices.iter().map(|choice| (*choice, labels::choice(self.text, choice), *choice == self.value)).collect()
+        choices
+            .iter()
+            .map(|choice| (*choice, labels::option_label(self.text, choice), *choice == self.value))
+            .collect()
     }
 }
 
@@ -148,7 +151,7 @@ pub(super) fn snapshot(text: &Texts, form: &SettingsForm, section: &SettingsSect
             Control::Lines => FieldKind::Lines,
             Control::Text | Control::Number | Control::Select(_) | Control::Pem => FieldKind::Text,
         };
-        let [label, _] = labels::field(text, form.area, spec.key);
+        let [label, _] = labels::field_texts(text, form.area, spec.key);
         all.field(spec.key, kind, &display_value(section.values.get(spec.key).unwrap_or(&spec.default)))
             .with_label(label)
     })
@@ -158,7 +161,7 @@ pub(super) fn render(
     console: &Console,
     form: &SettingsForm,
     section: &SettingsSection,
-    draft: &Draft,
+    draft: &SettingsDraft,
     outcome: SubmitOutcome,
     query: &str,
 ) -> Response {
@@ -170,10 +173,10 @@ pub(super) fn render(
         };
         let is_stored = section.secrets.contains(spec.key)
             || spec.control == Control::Image && section.values.contains_key(spec.key);
-        let words = labels::field(text, form.area, spec.key);
-        FormInput { control: spec.control, is_stored, ..FormInput::new(text, draft, spec.key, words, value) }
+        let captions = labels::field_texts(text, form.area, spec.key);
+        FormInput { control: spec.control, is_stored, ..FormInput::new(text, draft, spec.key, captions, value) }
     };
-    let (specs, own) = (form.field_specs(), &text.settings);
+    let (specs, settings_text) = (form.field_specs(), &text.settings);
     let name = [text.settings_provider.name(), text.settings_provider.name_help()];
     let name = form.is_new.then(|| FormInput::new(text, draft, "name", name, form.name.clone()));
     let same_users = draft.same_users.map(|is_checked| FormInput {
@@ -182,17 +185,23 @@ pub(super) fn render(
             text,
             draft,
             "same_users",
-            [own.same_users(), own.same_users_help()],
+            [settings_text.same_users(), settings_text.same_users_help()],
             display_value(&is_checked.into()),
         )
     });
     let test_input = match form.area {
-        Area::Mail => Some([text.settings_mail.test_to(), text.settings_mail.test_to_help()]),
-        Area::Directory => Some([text.settings_directory.test_user(), text.settings_directory.test_user_help()]),
-        Area::Site | Area::Provider | Area::Policies | Area::Keycloak | Area::General(_) => None,
+        SettingsArea::Mail => Some([text.settings_mail.test_to(), text.settings_mail.test_to_help()]),
+        SettingsArea::Directory => {
+            Some([text.settings_directory.test_user(), text.settings_directory.test_user_help()])
+        }
+        SettingsArea::Site
+        | SettingsArea::Provider
+        | SettingsArea::Policies
+        | SettingsArea::Keycloak
+        | SettingsArea::General(_) => None,
     };
-    let offers_presets = form.area == Area::Directory && section.source == "default";
-    let presets = if offers_presets { presets::cards(text, "directory", query) } else { Vec::new() };
+    let offers_presets = form.area == SettingsArea::Directory && section.source == "default";
+    let presets = if offers_presets { presets::preset_cards(text, "directory", query) } else { Vec::new() };
     let is_preset_applied = form.preset.is_some() && presets.iter().all(|card| card.problem.is_empty());
     let hints = form.preset.filter(|_| is_preset_applied).map_or(&[][..], |preset| preset.hints);
     let [title, lead] = labels::heading(text, form);
@@ -201,11 +210,13 @@ pub(super) fn render(
         hints: hints.iter().map(|hint| SafeHtml::with_code(&text.localize_text(hint))).collect(),
         warnings: section.warnings.iter().map(|warning| SafeHtml::with_code(&text.localize_text(warning))).collect(),
         is_read_only: section.source == "file",
-        can_remove: section.source == "cluster" && matches!(form.area, Area::Mail | Area::Directory | Area::Provider),
+        can_remove: section.source == "cluster"
+            && matches!(form.area, SettingsArea::Mail | SettingsArea::Directory | SettingsArea::Provider),
         redirect_base: providers::redirect_base(console),
         common: name.into_iter().chain(specs.iter().filter(|spec| !spec.is_advanced).map(input)).collect(),
         advanced: specs.iter().filter(|spec| spec.is_advanced).map(input).collect(),
-        test_input: test_input.map(|words| FormInput::new(text, draft, TEST_INPUT, words, draft.test_input.clone())),
+        test_input: test_input
+            .map(|captions| FormInput::new(text, draft, TEST_INPUT, captions, draft.test_input.clone())),
         same_users,
         frame,
         form,

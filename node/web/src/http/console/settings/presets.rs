@@ -22,7 +22,7 @@ pub(super) fn preset_values(preset: &Preset, query: &str) -> Result<BTreeMap<Str
 }
 
 /// The presets of a section. The one that the query string selects shows its input and its error.
-pub(super) fn cards<'a>(text: &'a Texts, section: &str, query: &str) -> Vec<PresetCard<'a>> {
+pub(super) fn preset_cards<'a>(text: &'a Texts, section: &str, query: &str) -> Vec<PresetCard<'a>> {
     let card = |preset: &'static Preset| {
         let query = Some(query).filter(|query| query_param(query, "preset").as_deref() == Some(preset.name));
         let invalid = preset.parameter.filter(|_| query.is_some_and(|query| preset_values(preset, query).is_err()));

@@ -10,8 +10,8 @@ use symbolon_api::presets::Preset;
 use symbolon_api::settings::SettingsSection;
 use symbolon_core::state::SectionName;
 
-use super::draft::Draft;
-use super::form::{Area, SettingsForm};
+use super::draft::SettingsDraft;
+use super::form::{SettingsArea, SettingsForm};
 use super::page::{self, SubmitOutcome};
 use super::presets::{self, PresetCard};
 use super::{PageResult, stored_section};
@@ -57,9 +57,9 @@ pub(super) fn name_problem(console: &Console, form: &SettingsForm) -> Option<Str
     let text = &console.app.text.settings_provider;
     match (form.is_new, SectionName::parse(&form.section())) {
         (false, _) => None,
-        (true, None) => Some(text.name_invalid().plain()),
+        (true, None) => Some(text.name_invalid().to_plain_text()),
         (true, Some(_)) => {
-            admin::settings::section(&console.app, &form.section()).ok().map(|_| text.name_taken().plain())
+            admin::settings::section(&console.app, &form.section()).ok().map(|_| text.name_taken().to_plain_text())
         }
     }
 }
@@ -74,7 +74,7 @@ fn new_form(name: &str, protocol: &str, preset: Option<&str>) -> SettingsForm {
         name: name.trim().into(),
         protocol: protocol.into(),
         is_new: true,
-        ..SettingsForm::for_area(Area::Provider)
+        ..SettingsForm::for_area(SettingsArea::Provider)
     }
     .with_preset(preset)
 }
@@ -95,7 +95,7 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> PageResult {
             &console,
             &form,
             &SettingsSection::default(),
-            &Draft::from_values(values),
+            &SettingsDraft::from_values(values),
             SubmitOutcome::None,
             "",
         ));
@@ -104,7 +104,7 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> PageResult {
     Ok(render(&ListPage {
         frame: console.frame(MenuItem::Settings, &query),
         providers: sections.iter().filter_map(provider_row).collect(),
-        presets: presets::cards(&console.app.text, "upstream", &query),
+        presets: presets::preset_cards(&console.app.text, "upstream", &query),
     }))
 }
 
@@ -129,7 +129,7 @@ async fn add_provider(console: Console, request: Request) -> PageResult {
 
 /// The form of an existing provider.
 pub(super) fn existing_form(console: &Console, name: String) -> Result<SettingsForm, Response> {
-    let form = SettingsForm { name, ..SettingsForm::for_area(Area::Provider) };
+    let form = SettingsForm { name, ..SettingsForm::for_area(SettingsArea::Provider) };
     Ok(SettingsForm {
         protocol: provider_protocol(&stored_section(console, &console.view(), &form)?.values).to_owned(),
         ..form

@@ -3,7 +3,7 @@
 use axum::response::IntoResponse;
 use hyper::Method;
 
-use super::form::{Area, SettingsForm};
+use super::form::{SettingsArea, SettingsForm};
 use super::{PageResult, providers};
 use crate::http::admin::{self, Admin};
 use crate::http::console::Console;
@@ -20,8 +20,8 @@ pub(super) fn routes() -> Routes {
         get(handler, Requirement::VIEW.with_fresh_sign_in()).post(handler, Requirement::CHANGE.with_fresh_sign_in())
     };
     Routes::new()
-        .route("/ui/settings/mail/remove", section(Area::Mail))
-        .route("/ui/settings/directory/remove", section(Area::Directory))
+        .route("/ui/settings/mail/remove", section(SettingsArea::Mail))
+        .route("/ui/settings/directory/remove", section(SettingsArea::Directory))
         .route(
             "/ui/settings/providers/{name}/remove",
             get(remove_provider, Requirement::VIEW.with_fresh_sign_in())
@@ -44,7 +44,7 @@ async fn remove(console: Console, method: Method, form: SettingsForm) -> PageRes
         match admin::settings::remove(&console.app, admin, &form.section(), &WaitParams::default().or_page_default())
             .await
         {
-            Ok(receipt) => console.redirect_done(form.area.path(), "deleted", &receipt),
+            Ok(receipt) => console.redirect_with_notice(form.area.path(), "deleted", &receipt),
             Err(error) => reject_form(&confirmation_page(
                 &console,
                 &form,
@@ -57,11 +57,11 @@ async fn remove(console: Console, method: Method, form: SettingsForm) -> PageRes
 fn confirmation_page<'a>(console: &'a Console, form: &SettingsForm, problem: String) -> ConfirmActionPage<'a> {
     let (text, frame) = (&console.app.text, console.frame(MenuItem::Settings, ""));
     let (headline, effect) = match form.area {
-        Area::Mail => (text.settings_mail.remove(), text.settings_mail.remove_effect()),
-        Area::Directory => (text.settings_directory.remove(), text.settings_directory.remove_effect()),
+        SettingsArea::Mail => (text.settings_mail.remove(), text.settings_mail.remove_effect()),
+        SettingsArea::Directory => (text.settings_directory.remove(), text.settings_directory.remove_effect()),
         _ => (text.settings_provider.remove(&form.name), text.settings_provider.remove_effect()),
     };
-    let back = frame.at(&form.action());
+    let back = frame.url_for(&form.submit_path());
     ConfirmActionPage {
         warning: None,
         basis: FormBaseline::default(),

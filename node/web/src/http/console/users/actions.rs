@@ -52,7 +52,7 @@ const ACTIONS: [(&str, UserAction); 9] = [
 ];
 
 impl UserAction {
-    fn read(name: &str) -> Option<UserAction> {
+    fn parse(name: &str) -> Option<UserAction> {
         ACTIONS.iter().find(|(known, _)| *known == name).map(|(_, action)| *action)
     }
 
@@ -98,10 +98,10 @@ impl UserAction {
                 (text.enable(name), points, text.undone(), text.enable_now())
             }
             UserAction::CancelOffboarding => {
-                let own = &console.app.text.offboarding;
-                let mut points = vec![schedule.unwrap_or_else(|| own.not_scheduled())];
-                points.extend((!view.pinned.is_empty()).then(|| own.cancel_lead()));
-                (own.cancel_title(name), points, text.undone(), own.remove_schedule())
+                let offboarding_text = &console.app.text.offboarding;
+                let mut points = vec![schedule.unwrap_or_else(|| offboarding_text.not_scheduled())];
+                points.extend((!view.pinned.is_empty()).then(|| offboarding_text.cancel_lead()));
+                (offboarding_text.cancel_title(name), points, text.undone(), offboarding_text.remove_schedule())
             }
             UserAction::Delete => {
                 let mut points = signed_out_and(vec![text.delete_lead(), text.delete_name(view.user_name(user))]);
@@ -133,14 +133,14 @@ impl UserAction {
     }
 
     /// The role group whose members the action changes, if it changes a membership.
-    fn group(self, view: &View) -> &str {
+    fn role_group(self, view: &View) -> &str {
         if self == UserAction::MakeHelper { view.helper_group() } else { view.admin_group() }
     }
 
     /// Whether the action gives a role to credentials that a lesser role could have chosen.
-    fn accepts_exposure(self, view: &View, user: &str) -> bool {
+    fn grants_role_to_exposed_user(self, view: &View, user: &str) -> bool {
         matches!(self, UserAction::MakeAdministrator | UserAction::MakeHelper)
-            && view.withholds_role(user, self.group(view))
+            && view.withholds_role(user, self.role_group(view))
     }
 
     /// What the administrator confirms: this user, with or without the warning about their credentials.
@@ -148,7 +148,7 @@ impl UserAction {
         if self == UserAction::CancelOffboarding {
             return offboarding::snapshot(view, user);
         }
-        Snapshot::of_user(view, user).with_assumption("exposed", self.accepts_exposure(view, user))
+        Snapshot::for_user(view, user).with_assumption("exposed", self.grants_role_to_exposed_user(view, user))
     }
 
     /// Whether the action would end an administrator's access.
@@ -199,13 +199,13 @@ fn confirmation_page(
         basis: action.snapshot(&view, user).baseline(),
         frame: console.frame(MenuItem::People, ""),
         headline,
-        warning: action.accepts_exposure(&view, user).then(|| exposure_warning(console, &view, user)),
+        warning: action.grants_role_to_exposed_user(&view, user).then(|| exposure_warning(console, &view, user)),
         points,
         last,
         button,
         is_final: matches!(action, UserAction::Delete | UserAction::EndSessions | UserAction::ResetFactors),
-        address: site.at(&format!("{}/{name}", user_path(user))),
-        back: site.at(&user_page_path(user)),
+        address: site.url_for(&format!("{}/{name}", user_path(user))),
+        back: site.url_for(&user_page_path(user)),
         problem,
     })
 }
@@ -214,7 +214,7 @@ pub(super) async fn show_confirmation(
     console: Console,
     PathParams((name, action)): PathParams<(String, String)>,
 ) -> Result<Response, Response> {
-    let Some(action) = UserAction::read(&action) else { return Err(user_not_found(&name)) };
+    let Some(action) = UserAction::parse(&action) else { return Err(user_not_found(&name)) };
     action.check_recent_sign_in(&console, &name)?;
     Ok(render(&confirmation_page(&console, &name, action, String::new())?))
 }
@@ -224,7 +224,7 @@ pub(super) async fn submit(
     PathParams((name, action)): PathParams<(String, String)>,
     request: Request,
 ) -> Result<Response, Response> {
-    let Some(action) = UserAction::read(&action) else { return Err(user_not_found(&name)) };
+    let Some(action) = UserAction::parse(&action) else { return Err(user_not_found(&name)) };
     action.check_recent_sign_in(&console, &name)?;
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let (object, save) = (EditTarget::User(name.clone()), |edit| save(&console, &name, action, edit));
@@ -237,11 +237,11 @@ async fn save(
     action: UserAction,
     edit: Arc<SaveAttempt>,
 ) -> Result<Response, Response> {
-    let (wait, user) = (WaitParams::from_form(edit.form.get("wait")).or_brief(), name.to_owned());
+    let (wait, user) = (WaitParams::from_form(edit.form.get("wait")).or_brief_wait(), name.to_owned());
     let admin = Admin::from_session(&console.session);
     let membership =
-        |belongs| SetMembership { user: name.to_owned(), group: action.group(&edit.view).to_owned(), belongs };
-    let done = match action {
+        |belongs| SetMembership { user: name.to_owned(), group: action.role_group(&edit.view).to_owned(), belongs };
+    let result = match action {
         UserAction::Disable => {
             console.save_with(&edit, admin, SetDisabled { name: user, disabled: true }, &wait).await
         }
@@ -259,15 +259,17 @@ async fn save(
         }
         UserAction::Demote => console.save_with(&edit, admin, membership(false), &wait).await,
     };
-    if action == UserAction::EndSessions && done.is_ok() {
+    if action == UserAction::EndSessions && result.is_ok() {
         console.app.notify_user_logout(name);
     }
-    Ok(match done {
-        Ok(((), receipt)) if action == UserAction::Delete => console.redirect_done("/ui/people", "deleted", &receipt),
-        Ok(((), receipt)) => console.redirect_done(&user_page_path(name), "saved", &receipt),
-        Err(_) if edit.basis.has_conflicts() && action.accepts_exposure(&edit.view, name) => {
-            reject_form(&confirmation_page(console, name, action, console.app.text.person.newly_exposed().plain())?)
+    Ok(match result {
+        Ok(((), receipt)) if action == UserAction::Delete => {
+            console.redirect_with_notice("/ui/people", "deleted", &receipt)
         }
+        Ok(((), receipt)) => console.redirect_with_notice(&user_page_path(name), "saved", &receipt),
+        Err(_) if edit.basis.has_conflicts() && action.grants_role_to_exposed_user(&edit.view, name) => reject_form(
+            &confirmation_page(console, name, action, console.app.text.person.newly_exposed().to_plain_text())?,
+        ),
         Err(error) => reject_form(&confirmation_page(console, name, action, error.message)?),
     })
 }

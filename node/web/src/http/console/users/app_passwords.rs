@@ -19,9 +19,11 @@ pub(super) async fn revoke(
     let id = form.get("all").is_none().then(|| form.get("revoke").unwrap_or_default().to_owned());
     let (admin, question) = (Admin::from_session(&console.session), RevokeAppPasswords { user: name.clone(), id });
     match app_passwords::revoke(&console.app, admin, question, &WaitParams::default().or_page_default()).await {
-        Ok(receipt) => Ok(console.redirect_done(&user_page_path(&name), "saved", &receipt)),
+        Ok(receipt) => Ok(console.redirect_with_notice(&user_page_path(&name), "saved", &receipt)),
         // It was revoked already.
-        Err(error) if error.error == "not_found" => Ok(see_other(&console.app.site().at(&user_page_path(&name)))),
+        Err(error) if error.error == "not_found" => {
+            Ok(see_other(&console.app.site().url_for(&user_page_path(&name))))
+        }
         Err(error) => Err(error.into_response()),
     }
 }

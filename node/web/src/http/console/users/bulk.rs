@@ -1,4 +1,5 @@
-//! Confirms and runs an action on many users.
+//! The console's bulk actions, which apply one action, such as sending an invitation, to many users after a
+//! confirmation.
 //!
 //! No node stores the job. Each page carries it, encrypted for the session, and each request advances it for a few
 //! seconds. Any node can therefore continue it, and the session is checked again for every change.
@@ -17,18 +18,18 @@ use symbolon_core::state::{Group, View};
 use super::super::Console;
 use super::export::{self, download_response, users_csv};
 use super::filter::UserListFilter;
-use super::import::{encrypt_form_state, open};
+use super::import::{decrypt_form_state, encrypt_form_state};
 use super::{bulk_pages, list};
 use crate::http::ApiError;
 use crate::http::admin::Admin;
 use crate::http::admin::bulk::{apply_action, strip_error_prefix, user_summary};
 use crate::http::console::routing::{Requirement, Routes, get};
-use crate::http::login::sign_in_pages::sign_in_for;
+use crate::http::login::sign_in_pages::sign_in_and_return;
 use crate::http::middleware::error::to_api_reason;
 use crate::http::middleware::read::{self, FormFields, WaitParams};
 use crate::http::pages::response::see_other;
 
-pub(super) const PAGE: &str = "/ui/bulk";
+pub(super) const PAGE_PATH: &str = "/ui/bulk";
 /// The number of users in a job. With their links, the form stays below the 1 MiB that proxies commonly accept.
 pub(super) const MAX_JOB_USERS: usize = 1000;
 const MAX_FORM_BYTES: usize = 4 << 20;
@@ -37,7 +38,7 @@ const TIME_SLICE: Duration = Duration::from_secs(3);
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route(PAGE, get(leave_interrupted_job, Requirement::VIEW).post(submit, Requirement::CHANGE))
+        .route(PAGE_PATH, get(redirect_interrupted_job, Requirement::VIEW).post(submit, Requirement::CHANGE))
         .route("/ui/bulk/export", get(export::export, Requirement::VIEW))
 }
 
@@ -77,11 +78,11 @@ impl BulkJob {
     }
 
     pub(super) fn encrypt(&self, console: &Console) -> Result<String, ApiError> {
-        encrypt_form_state(console, PAGE, self)
+        encrypt_form_state(console, PAGE_PATH, self)
     }
 
     /// Works on the waiting users until the time is up or the mail server defers a message, and shows the progress.
-    pub(super) async fn advance(mut self, console: &Console) -> Result<Response, ApiError> {
+    pub(super) async fn run_next_batch(mut self, console: &Console) -> Result<Response, ApiError> {
         let started = tokio::time::Instant::now();
         for item in &mut self.items {
             if !item.is_waiting() {
@@ -96,6 +97,7 @@ impl BulkJob {
             )
             .await
             {
+                // A deferred email is retried only once, so that the job always ends.
                 Ok((result, _)) if was_deferred && result.outcome == "deferred" => {
                     BulkResult::new("failed", &result.detail)
                 }
@@ -133,27 +135,28 @@ pub(super) fn checkbox_value(view: &View, name: &str) -> String {
 }
 
 /// A browser arrives here if its session ended during a job.
-async fn leave_interrupted_job(console: Console) -> Response {
-    see_other(&console.app.site().at("/ui/people?again=1"))
+async fn redirect_interrupted_job(console: Console) -> Response {
+    see_other(&console.app.site().url_for("/ui/people?again=1"))
 }
 
 async fn submit(console: Console, request: Request) -> Result<Response, ApiError> {
     let form = FormFields::parse(&read::body(request.into_body(), MAX_FORM_BYTES).await?)?;
-    let job: Option<BulkJob> = form.get("job").and_then(|sealed| open(&console, PAGE, sealed));
+    let job: Option<BulkJob> =
+        form.get("job").and_then(|encrypted| decrypt_form_state(&console, PAGE_PATH, encrypted));
     let action = job.as_ref().map_or(form.get("action").unwrap_or_default(), |job| job.action.as_str());
     let filter = form.get("filter").unwrap_or_default();
     // As for one user, links and email addresses require a recent sign-in.
     if ["invite", "resend", "update"].contains(&action) && console.require_recent_sign_in().is_err() {
-        return Ok(sign_in_for(&console.app, &format!("/ui/people?again=1&{filter}")));
+        return Ok(sign_in_and_return(&console.app, &format!("/ui/people?again=1&{filter}")));
     }
     match job {
-        Some(job) if form.get("download").is_some() => Ok(bulk_pages::results_file(&console, &job)),
+        Some(job) if form.get("download").is_some() => Ok(bulk_pages::download_results(&console, &job)),
         Some(mut job) => {
             let is_retried = |item: &&mut JobItem| form.get("retry").is_some() && item.result.outcome == "failed";
             job.items.iter_mut().filter(is_retried).for_each(|item| item.result = BulkResult::default());
-            job.advance(&console).await
+            job.run_next_batch(&console).await
         }
-        None if form.get("job").is_some() => Ok(leave_interrupted_job(console).await),
+        None if form.get("job").is_some() => Ok(redirect_interrupted_job(console).await),
         None if form.get("action") == Some("export") && form.get("all").is_some() => {
             export::export(console, RawQuery(Some(filter.to_owned()))).await
         }
@@ -170,13 +173,14 @@ async fn prepare_job(console: &Console, form: &FormFields) -> Result<Response, A
     let invalid = |problem: String| ApiError::new(400, "invalid", problem);
     let selection = selected_users(console, &view, form).await?;
     if selection.len() > MAX_JOB_USERS {
-        return Err(invalid(text.too_many(MAX_JOB_USERS).plain()));
+        return Err(invalid(text.too_many(MAX_JOB_USERS).to_plain_text()));
     }
     let users: Option<Vec<(&str, &str)>> = selection.iter().map(|value| value.split_once(':')).collect();
-    let users = users.filter(|users| !users.is_empty()).ok_or_else(|| invalid(text.none_selected().plain()))?;
+    let users =
+        users.filter(|users| !users.is_empty()).ok_or_else(|| invalid(text.none_selected().to_plain_text()))?;
     let (action, group) = (form.get("action").unwrap_or_default(), form.get("target").unwrap_or_default().trim());
     if action.ends_with("-group") && view.get::<Group>(view.group_key(group)).is_none() {
-        return Err(invalid(text.no_group().plain()));
+        return Err(invalid(text.no_group().to_plain_text()));
     }
     if action == "export" {
         let users = Vec::from_iter(users.iter().filter_map(|(_, name)| user_summary(&view, name, now)));
@@ -188,7 +192,7 @@ async fn prepare_job(console: &Console, form: &FormFields) -> Result<Response, A
         Some(BulkRequest { username: name.to_owned(), sub: sub.to_owned(), action })
     };
     let requests: Option<Vec<BulkRequest>> = users.into_iter().map(request).collect();
-    let job = BulkJob::new(action, requests.ok_or_else(|| invalid(text.none_selected().plain()))?);
+    let job = BulkJob::new(action, requests.ok_or_else(|| invalid(text.none_selected().to_plain_text()))?);
     bulk_pages::render_confirmation(console, &job, group, form.get("filter").unwrap_or_default())
 }
 
@@ -197,7 +201,7 @@ async fn selected_users(console: &Console, view: &View, form: &FormFields) -> Re
     if form.get("all").is_none() {
         return Ok(form.all("user").map(str::to_owned).collect());
     }
-    let filter = UserListFilter::read(console, view, form.get("filter").unwrap_or_default()).validate()?;
+    let filter = UserListFilter::from_query(console, view, form.get("filter").unwrap_or_default()).validate()?;
     let (mut selection, mut next) = (Vec::new(), Some(String::new()));
     while let Some(after) = next.filter(|_| selection.len() <= MAX_JOB_USERS) {
         let matches = filter.scan(console, view, &after, MAX_JOB_USERS + 1);

@@ -67,7 +67,7 @@ struct JobItemRow<'a> {
 }
 
 impl<'a> JobItemRow<'a> {
-    fn of(texts: &'a Texts, view: &'a View, JobItem { request, result }: &'a JobItem) -> JobItemRow<'a> {
+    fn from_item(texts: &'a Texts, view: &'a View, JobItem { request, result }: &'a JobItem) -> JobItemRow<'a> {
         let user = request.username.as_str();
         JobItemRow {
             page: user_page_path(user),
@@ -113,7 +113,7 @@ pub(super) fn render_confirmation(
         "remove-group" => texts.bulk.remove_group_lead(group),
         "disable" => texts.bulk.disable_lead(),
         "enable" => texts.bulk.enable_lead(),
-        _ => invitation_effect(console),
+        _ => invitation_delivery_note(console),
     };
     let warning = |BulkRequest { username, sub, action }: &BulkRequest| {
         let BulkAction::Edit(edit) = action else { return None };
@@ -131,7 +131,7 @@ pub(super) fn render_confirmation(
     for item in &job.items {
         rows.push(JobItemRow {
             detail: warning(&item.request).unwrap_or_else(|| SafeHtml::escape("")),
-            ..JobItemRow::of(texts, &view, item)
+            ..JobItemRow::from_item(texts, &view, item)
         });
     }
     rows.sort_by_key(|row| row.detail.is_empty());
@@ -140,14 +140,14 @@ pub(super) fn render_confirmation(
 }
 
 /// How invitations reach their users.
-fn invitation_effect(console: &Console) -> SafeHtml<'static> {
+fn invitation_delivery_note(console: &Console) -> SafeHtml<'static> {
     let (texts, site) = (&console.app.text, console.app.site());
     let mut sentences = vec![match console.app.mailer.is_configured() {
         true => texts.import.links_are_mailed(),
-        false => texts.import.no_mail(site.at("/ui/settings/mail")),
+        false => texts.import.no_mail(site.url_for("/ui/settings/mail")),
     }];
     if is_loopback(&console.view().config.issuer) {
-        sentences.push(texts.invite.only_here(site.at(address::PAGE)));
+        sentences.push(texts.invite.only_here(site.url_for(address::PAGE)));
     }
     SafeHtml::join(sentences, " ")
 }
@@ -165,11 +165,11 @@ impl InvitationOffer {
             return Ok(None);
         }
         let text = &console.app.text.bulk;
-        let mut lead = vec![text.not_set_up_count(requests.len()), invitation_effect(console)];
+        let mut lead = vec![text.not_set_up_count(requests.len()), invitation_delivery_note(console)];
         lead.extend((requests.len() > MAX_JOB_USERS).then(|| text.too_many(MAX_JOB_USERS)));
         let button = if console.app.mailer.is_configured() { text.invite() } else { text.create_links() };
-        let sealed = BulkJob::new("invite", requests.iter().take(MAX_JOB_USERS).cloned()).encrypt(console)?;
-        Ok(Some(InvitationOffer { lead: SafeHtml::join(lead, " "), button: button.into_owned(), sealed }))
+        let encrypted = BulkJob::new("invite", requests.iter().take(MAX_JOB_USERS).cloned()).encrypt(console)?;
+        Ok(Some(InvitationOffer { lead: SafeHtml::join(lead, " "), button: button.into_owned(), sealed: encrypted }))
     }
 }
 
@@ -190,7 +190,7 @@ struct ProgressPage<'a> {
 }
 
 impl ProgressPage<'_> {
-    fn has(&self, outcome: &str) -> bool {
+    fn has_outcome(&self, outcome: &str) -> bool {
         self.rows.iter().any(|row| row.outcome == outcome)
     }
 }
@@ -207,7 +207,7 @@ pub(super) fn render_progress(console: &Console, job: &BulkJob) -> Result<Respon
         Vec::from_iter((job.created > 0).then(|| texts.import.about(texts.import.new_users(), job.created)));
     totals
         .extend(counts.into_iter().map(|(outcome, count)| texts.import.about(outcome_label(texts, outcome), count)));
-    let mut rows = Vec::from_iter(job.items.iter().map(|item| JobItemRow::of(texts, &view, item)));
+    let mut rows = Vec::from_iter(job.items.iter().map(|item| JobItemRow::from_item(texts, &view, item)));
     rows.sort_by_key(|row| !["deferred", "failed", "unconfirmed", "link"].contains(&row.outcome));
     Ok(render(&ProgressPage {
         frame: console.frame(MenuItem::People, ""),
@@ -223,17 +223,17 @@ pub(super) fn render_progress(console: &Console, job: &BulkJob) -> Result<Respon
     }))
 }
 
-pub(super) fn results_file(console: &Console, job: &BulkJob) -> Response {
+pub(super) fn download_results(console: &Console, job: &BulkJob) -> Response {
     let (view, texts) = (console.view(), &*console.app.text);
     let line = |cells: [&str; 6]| csv_row(&texts.language, cells.map(str::to_owned));
     let mut file = BYTE_ORDER_MARK.to_owned() + &line(["username", "name", "email", "outcome", "detail", "link"]);
-    for row in job.items.iter().map(|item| JobItemRow::of(texts, &view, item)) {
+    for row in job.items.iter().map(|item| JobItemRow::from_item(texts, &view, item)) {
         file += &line([
             row.username,
             row.name,
             row.email,
             row.outcome,
-            &row.detail.plain(),
+            &row.detail.to_plain_text(),
             row.link.unwrap_or_default(),
         ]);
     }

@@ -12,11 +12,12 @@ use symbolon_core::state::{Profile, View};
 use super::super::frame::{Frame, MenuItem};
 use super::super::{Console, query_param};
 use super::{
-    FormProblem, SAVED_FORM_PARAM, display_name, require_recent_with, user_not_found, user_page_path, user_path,
+    FormProblem, SAVED_FORM_PARAM, display_name, require_recent_login_keeping_form, user_not_found, user_page_path,
+    user_path,
 };
 use crate::http::ApiError;
-use crate::http::edit_form::{self, FormBaseline, PREFILLED, SaveAttempt, Snapshot};
-use crate::http::login::sign_in_pages::MAX_BYTES;
+use crate::http::edit_form::{self, FormBaseline, PREFILLED_CHECKBOX, SaveAttempt, Snapshot};
+use crate::http::login::sign_in_pages::MAX_APP_REQUEST_BYTES;
 use crate::http::middleware::read::{self, FormFields, PathParams};
 use crate::http::pages::response::{reject_form, render};
 
@@ -47,7 +48,7 @@ struct ProfileForm {
 }
 
 impl ProfileForm {
-    fn of(profile: &Profile) -> ProfileForm {
+    fn from_profile(profile: &Profile) -> ProfileForm {
         let Profile { name, given_name, family_name, email, phone_number, locale, .. } = profile;
         let texts = [name, given_name, family_name, email, phone_number, locale];
         ProfileForm {
@@ -57,16 +58,16 @@ impl ProfileForm {
         }
     }
 
-    fn read(form: &FormFields) -> ProfileForm {
+    fn from_form(form: &FormFields) -> ProfileForm {
         let texts = FIELDS.map(|field| form.get(field).unwrap_or_default().trim().to_owned());
         let verified = form.get("email_verified");
-        ProfileForm { texts, is_confirmed: verified.is_some(), is_prefilled: verified == Some(PREFILLED) }
+        ProfileForm { texts, is_confirmed: verified.is_some(), is_prefilled: verified == Some(PREFILLED_CHECKBOX) }
     }
 
     /// The snapshot of these stored values. Checking the box in `sent` verifies only the address that it shows.
     fn snapshot(&self, view: &View, user: &str, sent: &FormFields) -> Snapshot {
-        let verifies = sent.get("email_verified").is_some_and(|value| value != PREFILLED);
-        let texts = FIELDS.iter().fold(Snapshot::of_user(view, user), |all, name| all.text(name, self.get(name)));
+        let verifies = sent.get("email_verified").is_some_and(|value| value != PREFILLED_CHECKBOX);
+        let texts = FIELDS.iter().fold(Snapshot::for_user(view, user), |all, name| all.text(name, self.get(name)));
         texts.checkbox("email_verified", self.is_confirmed).with_dependencies(verifies.then_some("email"))
     }
 
@@ -75,7 +76,7 @@ impl ProfileForm {
         found.map_or("", |(_, text)| text)
     }
 
-    fn changes_address(&self, before: &ProfileForm) -> bool {
+    fn changes_email(&self, before: &ProfileForm) -> bool {
         self.is_confirmed != before.is_confirmed || self.get("email") != before.get("email")
     }
 
@@ -85,9 +86,9 @@ impl ProfileForm {
         let mut fields: Map<String, Value> = texts
             .map(|(name, text)| ((*name).to_owned(), json!(Some(text).filter(|text| !text.is_empty()))))
             .collect();
-        if self.changes_address(before) {
-            let is_confirmed = self.is_confirmed && !self.is_prefilled && !self.get("email").is_empty();
-            fields.insert("email_verified".to_owned(), json!(is_confirmed.then_some(true)));
+        if self.changes_email(before) {
+            let is_verified = self.is_confirmed && !self.is_prefilled && !self.get("email").is_empty();
+            fields.insert("email_verified".to_owned(), json!(is_verified.then_some(true)));
         }
         Value::Object(fields)
     }
@@ -99,16 +100,16 @@ pub(super) async fn show(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Response> {
     let view = console.view();
-    let person = view.user(&name).ok_or_else(|| user_not_found(&name))?;
+    let account = view.user(&name).ok_or_else(|| user_not_found(&name))?;
     let typed = query_param(&query.unwrap_or_default(), SAVED_FORM_PARAM)
         .and_then(|form| FormFields::parse(form.as_bytes()).ok());
     let (is_unsaved, mut form, stored) =
-        (typed.is_some(), typed.unwrap_or_default(), ProfileForm::of(person.profile));
+        (typed.is_some(), typed.unwrap_or_default(), ProfileForm::from_profile(account.profile));
     let basis = stored
         .snapshot(&view, &name, &form)
         .rebase(&mut form, &console.app.text)
         .map_err(IntoResponse::into_response)?;
-    let typed = if is_unsaved { ProfileForm::read(&form) } else { stored };
+    let typed = if is_unsaved { ProfileForm::from_form(&form) } else { stored };
     Ok(render(&EditPage { is_unsaved, ..build_page(&console, &view, &name, typed, basis) }))
 }
 
@@ -138,10 +139,11 @@ pub(super) async fn save(
     PathParams(name): PathParams,
     request: Request,
 ) -> Result<Response, Response> {
-    let body = read::body(request.into_body(), MAX_BYTES).await;
-    let body = body.map_err(|unread| ApiError::from(unread).into_response())?;
+    let body = read::body(request.into_body(), MAX_APP_REQUEST_BYTES).await;
+    let body = body.map_err(|error| ApiError::from(error).into_response())?;
     let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
-    let snapshot = |view: &View| Some(ProfileForm::of(view.user(&name)?.profile).snapshot(view, &name, &form));
+    let snapshot =
+        |view: &View| Some(ProfileForm::from_profile(view.user(&name)?.profile).snapshot(view, &name, &form));
     let save = |edit| save_profile(&console, &name, &body, edit);
     Ok(edit_form::submit(&console.app, &form, EditTarget::User(name.clone()), snapshot, save).await)
 }
@@ -152,15 +154,18 @@ async fn save_profile(
     body: &[u8],
     edit: Arc<SaveAttempt>,
 ) -> Result<Response, Response> {
-    let typed = ProfileForm::read(&edit.form);
-    let before =
-        edit.view.user(name).map(|person| ProfileForm::of(person.profile)).ok_or_else(|| user_not_found(name))?;
-    if typed.changes_address(&before) {
-        require_recent_with(console, &format!("{}/edit", user_path(name)), body)?;
+    let typed = ProfileForm::from_form(&edit.form);
+    let before = edit
+        .view
+        .user(name)
+        .map(|account| ProfileForm::from_profile(account.profile))
+        .ok_or_else(|| user_not_found(name))?;
+    if typed.changes_email(&before) {
+        require_recent_login_keeping_form(console, &format!("{}/edit", user_path(name)), body)?;
     }
     let question = EditUser { name: name.to_owned(), profile: typed.to_profile_json(&before), password: None };
     Ok(match console.save(&edit, question).await {
-        Ok(((), receipt)) => console.redirect_done(&user_page_path(name), "saved", &receipt),
+        Ok(((), receipt)) => console.redirect_with_notice(&user_page_path(name), "saved", &receipt),
         Err(error) => {
             let problem = FormProblem::from_error(&error, &FIELDS);
             reject_form(&EditPage { problem, ..build_page(console, &edit.view, name, typed, edit.basis.clone()) })

@@ -1,4 +1,5 @@
-//! The confirmation before an enrolment link is created. Only administrators create these links.
+//! The console page on which an administrator creates an enrolment link, which lets a user set up the second factor
+//! that a policy requires.
 
 use std::sync::Arc;
 
@@ -24,15 +25,15 @@ pub(super) async fn submit(console: Console, PathParams(name): PathParams, reque
     // The request needs no body.
     let form = read::form(request.into_body()).await.unwrap_or_default();
     let (object, save) = (EditTarget::User(name.clone()), |edit| create(&console, &name, edit));
-    edit_form::submit(&console.app, &form, object, |view| Some(Snapshot::of_user(view, &name)), save).await
+    edit_form::submit(&console.app, &form, object, |view| Some(Snapshot::for_user(view, &name)), save).await
 }
 
 async fn create(console: &Console, name: &str, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
     let admin = Admin::from_session(&console.session);
     match edit.commit(|unchanged| enrolment_link_for(&console.app, admin.with_precondition(unchanged), name)).await {
-        Ok(made) => Ok(link::show_link(console, name, &made, None)),
+        Ok(issued) => Ok(link::show_link(console, name, &issued, None)),
         Err(error) if error.status == 400 || error.error == "conflict" => {
-            let problem = error.problem_of(&["link"]).unwrap_or(&error.message);
+            let problem = error.field_message(&["link"]).unwrap_or(&error.message);
             Ok(reject_form(&confirmation_page(console, name, console.app.text.localize_text(problem).into_owned())?))
         }
         Err(error) => Err(error.into_response()),
@@ -50,15 +51,15 @@ fn confirmation_page<'a>(
     }
     Ok(ConfirmActionPage {
         warning: None,
-        basis: Snapshot::of_user(&view, user).baseline(),
+        basis: Snapshot::for_user(&view, user).baseline(),
         frame: console.frame(MenuItem::People, ""),
         headline: text.enrolment.create_link_for(display_name(&view, user)),
         points: vec![text.enrolment.create_link_lead()],
         last: text.enrolment.create_link_end(),
         button: text.person_questions.make_link(),
         is_final: false,
-        address: site.at(&format!("{}/enrollment-link", user_path(user))),
-        back: site.at(&user_page_path(user)),
+        address: site.url_for(&format!("{}/enrollment-link", user_path(user))),
+        back: site.url_for(&user_page_path(user)),
         problem,
     })
 }

@@ -16,7 +16,7 @@ use symbolon_server_base::formats::date::iso_date;
 use super::super::Console;
 use super::super::audit_export::{BYTE_ORDER_MARK, csv_row};
 use super::super::chunked_body::ChunkSource;
-use super::filter::{Matches, UserListFilter};
+use super::filter::{MatchingUsers, UserListFilter};
 use crate::http::ApiError;
 use crate::http::admin::bulk::user_summary;
 
@@ -70,7 +70,7 @@ pub(super) fn download_response(console: &Console, name: &str, body: Body) -> Re
 }
 
 /// A download in progress, of the users as they were at its start.
-struct Export {
+struct UserExport {
     console: Console,
     view: Arc<View>,
     filter: UserListFilter,
@@ -80,16 +80,17 @@ struct Export {
 
 pub(super) async fn export(console: Console, RawQuery(query): RawQuery) -> Result<Response, ApiError> {
     let view = Arc::clone(&console.view());
-    let filter = UserListFilter::read(&console, &view, &query.unwrap_or_default()).validate()?;
+    let filter = UserListFilter::from_query(&console, &view, &query.unwrap_or_default()).validate()?;
     let response = download_response(&console, "users", Body::empty());
-    Ok(response.map(|_| Export { console, view, filter, after: Some(String::new()) }.into_body()))
+    Ok(response.map(|_| UserExport { console, view, filter, after: Some(String::new()) }.into_body()))
 }
 
-impl ChunkSource for Export {
-    async fn next(mut self) -> Option<(Bytes, Export)> {
+impl ChunkSource for UserExport {
+    async fn next(mut self) -> Option<(Bytes, UserExport)> {
         tokio::task::yield_now().await;
         let (after, app) = (self.after.take()?, &self.console.app);
-        let Matches { users, stopped_at } = self.filter.scan(&self.console, &self.view, &after, USERS_PER_CHUNK);
+        let MatchingUsers { users, stopped_at } =
+            self.filter.scan(&self.console, &self.view, &after, USERS_PER_CHUNK);
         let mut text = if after.is_empty() { users_csv(&[], &app.text.language) } else { String::new() };
         let users = users.iter().filter_map(|name| user_summary(&self.view, name, app.now()));
         text.extend(users.map(|user| user_csv_row(&user, &app.text.language)));

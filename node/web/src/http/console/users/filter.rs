@@ -13,9 +13,9 @@ use crate::http::ApiError;
 use crate::http::admin::bulk::strip_error_prefix;
 
 /// The number of users whose status one call examines, and that can be sorted.
-pub(super) const MAX_EXAMINED: usize = 2500;
+pub(super) const MAX_USERS_EXAMINED: usize = 2500;
 /// The status of users who have a session.
-pub(super) const SIGNED_IN: &str = "signed-in";
+pub(super) const SIGNED_IN_STATUS: &str = "signed-in";
 
 /// The query parameters of the user list.
 pub(super) struct UserListFilter {
@@ -32,7 +32,7 @@ pub(super) struct UserListFilter {
 
 /// Matching users, by their original names.
 #[derive(Default)]
-pub(super) struct Matches {
+pub(super) struct MatchingUsers {
     pub(super) users: Vec<Arc<str>>,
     /// The last examined user, if others follow.
     pub(super) stopped_at: Option<String>,
@@ -40,10 +40,11 @@ pub(super) struct Matches {
 
 impl UserListFilter {
     /// Parses a query string. The help desk may not see who is signed in.
-    pub(super) fn read(console: &Console, view: &View, query: &str) -> UserListFilter {
+    pub(super) fn from_query(console: &Console, view: &View, query: &str) -> UserListFilter {
         let value = |name: &str| query_param(query, name).unwrap_or_default().trim().to_owned();
-        let state = Some(value("state")).filter(|state| console.is_admin() || state != SIGNED_IN).unwrap_or_default();
-        let status = UserStatus::parse(if state == SIGNED_IN { "" } else { &state }, view, console.app.now());
+        let state =
+            Some(value("state")).filter(|state| console.is_admin() || state != SIGNED_IN_STATUS).unwrap_or_default();
+        let status = UserStatus::parse(if state == SIGNED_IN_STATUS { "" } else { &state }, view, console.app.now());
         UserListFilter {
             typed: value("q"),
             group: view.group_key(&value("group")).to_owned(),
@@ -63,45 +64,45 @@ impl UserListFilter {
         }
     }
 
-    pub(super) fn is_everybody(&self) -> bool {
+    pub(super) fn is_unfiltered(&self) -> bool {
         [&self.typed, &self.group, &self.state].into_iter().all(String::is_empty)
     }
 
-    pub(super) fn is_inactive(&self) -> bool {
+    pub(super) fn selects_inactive(&self) -> bool {
         matches!(self.status, Some(UserStatus::Inactive(_)))
     }
 
     /// The users in one range of the list who match the text and the group. The most selective filter drives the
     /// iteration.
-    fn candidates<'a>(&'a self, view: &'a View, part: &UserRange) -> Box<dyn Iterator<Item = &'a str> + 'a> {
-        let is_called = move |user: &&str| self.typed.is_empty() || view.user_matches(user, &self.typed);
+    fn candidates<'a>(&'a self, view: &'a View, range: &UserRange) -> Box<dyn Iterator<Item = &'a str> + 'a> {
+        let matches_name = move |user: &&str| self.typed.is_empty() || view.user_matches(user, &self.typed);
         match (self.group.is_empty(), self.status) {
-            (false, _) => Box::new(view.members_of(&self.group, part).filter(is_called)),
-            (true, Some(UserStatus::Disabled)) => Box::new(view.disabled_users(part).filter(is_called)),
-            (true, _) => Box::new(view.users_matching(&self.typed, part)),
+            (false, _) => Box::new(view.members_of(&self.group, range).filter(matches_name)),
+            (true, Some(UserStatus::Disabled)) => Box::new(view.disabled_users(range).filter(matches_name)),
+            (true, _) => Box::new(view.users_matching(&self.typed, range)),
         }
     }
 
     /// Up to `limit` matches after a username.
-    pub(super) fn scan(&self, console: &Console, view: &View, after: &str, limit: usize) -> Matches {
+    pub(super) fn scan(&self, console: &Console, view: &View, after: &str, limit: usize) -> MatchingUsers {
         let (app, now, mut users, mut last) = (&console.app, console.app.now(), Vec::new(), after);
-        let parts = app.user_index.candidate_ranges(app, view, &self.typed, after);
-        let parts = parts.iter().filter(|_| self.problem.is_none());
-        for (examined, user) in parts.flat_map(|part| self.candidates(view, part)).enumerate() {
-            if examined == MAX_EXAMINED || users.len() == limit {
-                return Matches { users, stopped_at: Some(last.to_owned()) };
+        let ranges = app.user_index.candidate_ranges(app, view, &self.typed, after);
+        let ranges = ranges.iter().filter(|_| self.problem.is_none());
+        for (examined, user) in ranges.flat_map(|range| self.candidates(view, range)).enumerate() {
+            if examined == MAX_USERS_EXAMINED || users.len() == limit {
+                return MatchingUsers { users, stopped_at: Some(last.to_owned()) };
             }
             let has_status = self.status.is_none_or(|status| status.matches(view, user, now));
-            if has_status && (self.state != SIGNED_IN || view.is_signed_in(user, now)) {
+            if has_status && (self.state != SIGNED_IN_STATUS || view.is_signed_in(user, now)) {
                 users.push(Arc::from(user));
             }
             last = user;
         }
-        Matches { users, stopped_at: None }
+        MatchingUsers { users, stopped_at: None }
     }
 
     /// All matches from the current page on, in the chosen order. `None` if there are too many users to sort.
-    pub(super) fn sorted_matches(&self, console: &Console, view: &View) -> Option<Matches> {
+    pub(super) fn sorted_matches(&self, console: &Console, view: &View) -> Option<MatchingUsers> {
         let mut all = Some(self.scan(console, view, "", usize::MAX)).filter(|all| all.stopped_at.is_none())?;
         let key = |user: &str| {
             sort_key(&self.sort, user, display_name(view, user), view.last_recorded_sign_in(user).map(Wall::seconds))
@@ -113,38 +114,43 @@ impl UserListFilter {
     }
 
     /// Up to `limit` signed-in users from the current page on. `None` while their index is being built.
-    pub(super) async fn signed_in_matches(&self, console: &Console, view: &View, limit: usize) -> Option<Matches> {
+    pub(super) async fn signed_in_matches(
+        &self,
+        console: &Console,
+        view: &View,
+        limit: usize,
+    ) -> Option<MatchingUsers> {
         let (app, now) = (&console.app, console.app.now());
         // Users who were added to the index after it was built are at its end, so all ranges are needed.
-        let parts = app.user_index.candidate_ranges(app, view, &self.typed, "");
+        let ranges = app.user_index.candidate_ranges(app, view, &self.typed, "");
         app.uses.wait_for_build(app).await;
         let is_wanted = |user: &str| {
-            is_in_ranges(&parts, user)
+            is_in_ranges(&ranges, user)
                 && (self.group.is_empty() || view.is_member(user, &self.group))
                 && (self.typed.is_empty() || view.user_matches(user, &self.typed))
         };
         let users = app
             .uses
             .with_index(app, view, |index| index.signed_in_users((view, now), is_wanted, &self.after, limit))?;
-        Some(Matches { users, stopped_at: None })
+        Some(MatchingUsers { users, stopped_at: None })
     }
 
     /// The query string of the page after this user.
     pub(super) fn query(&self, after: &str) -> String {
         let UserListFilter { typed, group, state, sort, .. } = self;
         let all = [("q", &**typed), ("group", &**group), ("state", &**state), ("sort", &**sort), ("after", after)];
-        let some: Vec<(&str, &str)> = all.into_iter().filter(|(_, value)| !value.is_empty()).collect();
-        serde_urlencoded::to_string(some).unwrap_or_default()
+        let non_empty: Vec<(&str, &str)> = all.into_iter().filter(|(_, value)| !value.is_empty()).collect();
+        serde_urlencoded::to_string(non_empty).unwrap_or_default()
     }
 
-    pub(super) fn page_after(&self, last: &str) -> String {
+    pub(super) fn next_page_url(&self, last: &str) -> String {
         format!("/ui/people?{}", self.query(last))
     }
 }
 
 /// Whether a user falls into one of these sorted ranges of the list.
-fn is_in_ranges(parts: &[UserRange], user: &str) -> bool {
-    let before = parts.partition_point(|part| *part.after < *user);
-    let part = before.checked_sub(1).and_then(|at| parts.get(at));
-    part.is_some_and(|part| part.until.as_ref().is_none_or(|until| **until >= *user))
+fn is_in_ranges(ranges: &[UserRange], user: &str) -> bool {
+    let before = ranges.partition_point(|range| *range.after < *user);
+    let range = before.checked_sub(1).and_then(|at| ranges.get(at));
+    range.is_some_and(|range| range.until.as_ref().is_none_or(|until| **until >= *user))
 }

@@ -6,7 +6,7 @@ use symbolon_core::state::User;
 
 use super::super::Console;
 use super::super::frame::{Frame, MenuItem};
-use super::{display_name, is_in_directory, sign_in_methods, user_not_found, user_path, why};
+use super::{access_check, display_name, is_in_directory, sign_in_methods, user_not_found, user_path};
 use crate::http::account::app_passwords::{self, AppPasswordRow};
 use crate::http::pages::response::render;
 use crate::i18n::SafeHtml;
@@ -30,16 +30,16 @@ struct HelpDeskPage<'a> {
     locked_out: Option<SafeHtml<'a>>,
     groups: Vec<&'a str>,
     app_passwords: Vec<AppPasswordRow<'a>>,
-    /// Whether the reader may revoke the app passwords.
+    /// Whether the help desk member may revoke the app passwords.
     may_revoke: bool,
-    /// Why the reader can make no link for this user.
+    /// Why the help desk member cannot create a link for this user.
     obstacle: Option<SafeHtml<'a>>,
 }
 
 pub(super) async fn show(console: &Console, login_name: &str) -> Result<Response, Response> {
     let (view, text) = (console.view(), &console.app.text.helping);
-    let person = view.user(login_name).ok_or_else(|| user_not_found(login_name))?;
-    let obstacle = match person.is_disabled {
+    let user = view.user(login_name).ok_or_else(|| user_not_found(login_name))?;
+    let obstacle = match user.is_disabled {
         true => Some(text.disabled()),
         false if !view.may_let_in(&console.session.user, login_name) => Some(text.only_administrators()),
         false => is_in_directory(&view, login_name).then(|| text.in_directory()),
@@ -48,16 +48,16 @@ pub(super) async fn show(console: &Console, login_name: &str) -> Result<Response
     Ok(render(&HelpDeskPage {
         name: display_name(&view, login_name),
         login_name,
-        base: frame.at(&user_path(login_name)),
-        is_confirmed: person.profile.email_verified == Some(true),
-        is_mailed: !is_in_directory(&view, login_name) && console.app.address_for_links(login_name).is_some(),
-        locked_out: why::lockout_reason(console, &view, login_name).await,
+        base: frame.url_for(&user_path(login_name)),
+        is_confirmed: user.profile.email_verified == Some(true),
+        is_mailed: !is_in_directory(&view, login_name) && console.app.link_recipient_email(login_name).is_some(),
+        locked_out: access_check::lockout_reason(console, &view, login_name).await,
         ways_in: sign_in_methods(console, &view, login_name),
         groups: view.groups_of(login_name).map(|group| view.group_name(group)).collect(),
         app_passwords: app_passwords::rows(&console.app.text, &view, login_name, console.app.now()),
         may_revoke: view.may_let_in(&console.session.user, login_name),
         obstacle,
-        person,
+        person: user,
         frame,
     }))
 }

@@ -26,11 +26,11 @@ use super::import_pages::{PreviewPage, ResultPage};
 use crate::http::ApiError;
 use crate::http::admin::{Admin, bulk, import};
 use crate::http::console::routing::{Requirement, Routes, get};
-use crate::http::login::sign_in_pages::sign_in_for;
+use crate::http::login::sign_in_pages::sign_in_and_return;
 use crate::http::middleware::read::{self, FormFields};
 use crate::http::pages::response::render;
 
-const PAGE: &str = "/ui/import";
+const PAGE_PATH: &str = "/ui/import";
 /// The limits keep an import short enough for one request. `symbolon import` accepts much more.
 const MAX_FILE_BYTES: usize = 1 << 20;
 const MAX_USERS: usize = 10_000;
@@ -38,7 +38,7 @@ const MAX_PASSWORDS: usize = 1000;
 /// The confirmation contains the file and the planned updates in Base64, and the names of existing groups.
 const MAX_CONFIRMATION_BYTES: usize = 6 * MAX_FILE_BYTES;
 /// Excel recognizes UTF-8 only by the byte order mark.
-const EXAMPLE: &str = concat!(
+const EXAMPLE_CSV: &str = concat!(
     "\u{feff}username,email,given_name,family_name,groups,disabled\r\n",
     "ada,ada@example.org,Ada,Lovelace,staff|engineering,no\r\n",
     "zoe,zoe@example.org,Zoë,Müller,staff,yes\r\n",
@@ -46,7 +46,7 @@ const EXAMPLE: &str = concat!(
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route(PAGE, get(show, Requirement::VIEW.with_fresh_sign_in()).post(submit, Requirement::CHANGE))
+        .route(PAGE_PATH, get(show, Requirement::VIEW.with_fresh_sign_in()).post(submit, Requirement::CHANGE))
         .route("/ui/import/example.csv", get(download_example, Requirement::VIEW))
 }
 
@@ -58,46 +58,49 @@ struct UploadPage {
 }
 
 impl UploadPage {
-    fn limits(&self) -> String {
-        self.frame.text.import.limits(MAX_FILE_BYTES >> 20, MAX_USERS, MAX_PASSWORDS).plain()
+    fn limits_note(&self) -> String {
+        self.frame.text.import.limits(MAX_FILE_BYTES >> 20, MAX_USERS, MAX_PASSWORDS).to_plain_text()
     }
 }
 
 async fn show(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
     let was_interrupted = query_param(&query.unwrap_or_default(), "again").is_some();
-    let problem = if was_interrupted { console.app.text.import.expired().plain() } else { String::new() };
+    let problem = if was_interrupted { console.app.text.import.expired().to_plain_text() } else { String::new() };
     Ok(render(&UploadPage { frame: console.frame(MenuItem::People, ""), problem }))
 }
 
 async fn download_example(_: Console) -> Response {
     let headers =
         [(CONTENT_TYPE, "text/csv; charset=utf-8"), (CONTENT_DISPOSITION, "attachment; filename=\"users.csv\"")];
-    (headers, EXAMPLE).into_response()
+    (headers, EXAMPLE_CSV).into_response()
 }
 
 /// Handles an upload, which is multipart, or the confirmation of a preview.
 async fn submit(console: Console, request: Request) -> Result<Response, Response> {
-    console.require_recent_sign_in().map_err(|_| sign_in_for(&console.app, &format!("{PAGE}?again=1")))?;
+    console
+        .require_recent_sign_in()
+        .map_err(|_| sign_in_and_return(&console.app, &format!("{PAGE_PATH}?again=1")))?;
     let outcome = match read::has_content_type(request.headers(), "multipart/form-data") {
         true => handle_upload(&console, request).await,
         false => confirm_import(&console, request).await,
     };
     outcome.map_err(|error| {
         let problem = match error.status {
-            413 => console.app.text.import.too_large(MAX_FILE_BYTES >> 20, MAX_USERS, MAX_PASSWORDS).plain(),
+            413 => console.app.text.import.too_large(MAX_FILE_BYTES >> 20, MAX_USERS, MAX_PASSWORDS).to_plain_text(),
             _ => console.app.text.localize(&error.reason).into_owned(),
         };
-        with_status(error.status, &UploadPage { frame: console.frame(MenuItem::People, ""), problem })
+        render_with_status(error.status, &UploadPage { frame: console.frame(MenuItem::People, ""), problem })
     })
 }
 
-fn with_status(status: u16, page: &impl Template) -> Response {
+fn render_with_status(status: u16, page: &impl Template) -> Response {
     (StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_REQUEST), render(page)).into_response()
 }
 
 async fn handle_upload(console: &Console, request: Request) -> Result<Response, ApiError> {
     let (form, file) = read::upload(request).await?;
-    let file = file.ok_or_else(|| ApiError::new(400, "invalid", console.app.text.import.no_file().plain()))?;
+    let file =
+        file.ok_or_else(|| ApiError::new(400, "invalid", console.app.text.import.no_file().to_plain_text()))?;
     show_preview(console, &file, form.get("update").is_some()).await
 }
 
@@ -118,7 +121,7 @@ async fn show_preview(console: &Console, file: &[u8], updates_users: bool) -> Re
                         return Err(ApiError::new(
                             400,
                             "invalid",
-                            console.app.text.bulk.too_many(MAX_JOB_USERS).plain(),
+                            console.app.text.bulk.too_many(MAX_JOB_USERS).to_plain_text(),
                         ));
                     }
                     Ok(updates) => page.updates = updates,
@@ -126,7 +129,7 @@ async fn show_preview(console: &Console, file: &[u8], updates_users: bool) -> Re
                 }
             }
             page.fill_from_source(&source);
-            let admin = Admin::authorize(&console.app, &console.session, PAGE)?;
+            let admin = Admin::authorize(&console.app, &console.session, PAGE_PATH)?;
             let groups = Records { groups: source.records.groups.clone(), ..Records::default() };
             page.existing_groups =
                 import::plan(&console.app, &admin, groups, &import_options([])).await?.joinable_groups;
@@ -136,29 +139,29 @@ async fn show_preview(console: &Console, file: &[u8], updates_users: bool) -> Re
         }
     }
     if !page.report.errors.is_empty() {
-        return Ok(with_status(400, &page));
+        return Ok(render_with_status(400, &page));
     }
     if page.report.has_changes || !page.updates.is_empty() {
-        let sealed = with_context(console, |on| console.session.seal_form_file(on, PAGE, file));
-        page.sealed = Some(sealed.ok_or(Unavailable::Busy)?);
+        let encrypted = with_context(console, |on| console.session.seal_form_file(on, PAGE_PATH, file));
+        page.sealed = Some(encrypted.ok_or(Unavailable::Busy)?);
     }
     Ok(render(&page))
 }
 
 async fn confirm_import(console: &Console, request: Request) -> Result<Response, ApiError> {
     let form = FormFields::parse(&read::body(request.into_body(), MAX_CONFIRMATION_BYTES).await?)?;
-    let sealed = form.get("upload").unwrap_or_default();
-    let file = with_context(console, |on| console.session.open_form_file(on, PAGE, sealed));
-    let expired = || ApiError::new(400, "invalid", console.app.text.import.expired().plain());
+    let encrypted = form.get("upload").unwrap_or_default();
+    let file = with_context(console, |on| console.session.open_form_file(on, PAGE_PATH, encrypted));
+    let expired = || ApiError::new(400, "invalid", console.app.text.import.expired().to_plain_text());
     let (file, plan) = (file.ok_or_else(expired)?, form.get("plan"));
     let Ok(mut source) = parse(console, &file, plan.is_some()).await?.0 else {
         return show_preview(console, &file, plan.is_some()).await;
     };
     // The previewed differences are applied, and not those to the current state.
     let mut updates = Vec::new();
-    if let Some(sealed) = plan {
-        let plan =
-            open::<Vec<PlannedRow>>(console, "plan", sealed).filter(|plan| plan.len() == source.records.users.len());
+    if let Some(encrypted) = plan {
+        let plan = decrypt_form_state::<Vec<PlannedRow>>(console, "plan", encrypted)
+            .filter(|plan| plan.len() == source.records.users.len());
         updates = csv::take_updates(&mut source.records, plan.ok_or_else(expired)?, &import_options([]))
             .map_err(|_| expired())?;
     }
@@ -167,7 +170,7 @@ async fn confirm_import(console: &Console, request: Request) -> Result<Response,
     // Users join only the existing groups that the administrator saw and accepted.
     let accepted: BTreeSet<String> =
         form.all("group").filter(|_| form.get("join").is_some()).map(str::to_owned).collect();
-    let admin = Admin::authorize(&console.app, &console.session, PAGE)?;
+    let admin = Admin::authorize(&console.app, &console.session, PAGE_PATH)?;
     let report = import::run(&console.app, &admin, source.records, &import_options(accepted)).await?;
     if !report.errors.is_empty() {
         let mut page = show_preview(console, &file, plan.is_some()).await?;
@@ -177,7 +180,7 @@ async fn confirm_import(console: &Console, request: Request) -> Result<Response,
     let invitations = invitation_requests(console, &names);
     if !updates.is_empty() {
         return BulkJob { created: report.users.created, invitations, ..BulkJob::new("update", updates) }
-            .advance(console)
+            .run_next_batch(console)
             .await;
     }
     let offer = InvitationOffer::new(console, &invitations)?;
@@ -220,8 +223,12 @@ pub(super) fn encrypt_form_state(
 }
 
 /// Decrypts the result of [`encrypt_form_state`], unless it has expired.
-pub(super) fn open<T: DeserializeOwned>(console: &Console, purpose: &str, sealed: &str) -> Option<T> {
-    serde_json::from_slice(&with_context(console, |on| console.session.open_form_file(on, purpose, sealed))?).ok()
+pub(super) fn decrypt_form_state<T: DeserializeOwned>(
+    console: &Console,
+    purpose: &str,
+    encrypted: &str,
+) -> Option<T> {
+    serde_json::from_slice(&with_context(console, |on| console.session.open_form_file(on, purpose, encrypted))?).ok()
 }
 
 fn with_context<T>(console: &Console, action: impl FnOnce(&Context<'_>) -> T) -> T {

@@ -12,9 +12,9 @@ use super::bulk_pages::InvitationOffer;
 use crate::i18n::SafeHtml;
 
 /// The number of users in the preview, and of names before a notice.
-const SHOWN_USERS: usize = 10;
+const MAX_PREVIEW_USERS: usize = 10;
 /// The maximum number of a user's groups, and of columns in the preview.
-const SHOWN_NAMES: usize = 50;
+const MAX_PREVIEW_NAMES: usize = 50;
 /// The IDs of the errors whose remedy is an option of `symbolon import`.
 const ERRORS_WITH_OPTIONS: [&str; 8] = [
     "csv_other_format",
@@ -55,12 +55,12 @@ struct UserRow {
 }
 
 impl UserRow {
-    fn of(user: &ImportedUser) -> UserRow {
+    fn from_user(user: &ImportedUser) -> UserRow {
         let claims = ["name", "email"].into_iter().filter_map(|claim| user.profile.get(claim));
         UserRow {
             username: user.name.clone(),
             details: claims.filter_map(Value::as_str).map(str::to_owned).collect(),
-            groups: user.groups.iter().take(SHOWN_NAMES).cloned().collect(),
+            groups: user.groups.iter().take(MAX_PREVIEW_NAMES).cloned().collect(),
             is_disabled: user.disabled,
             has_password: user.password.is_some() || user.password_hash.is_some(),
         }
@@ -72,7 +72,7 @@ impl PreviewPage {
         let imported = columns.into_iter().filter_map(|column| Some((column.header, column.field?.to_string())));
         PreviewPage {
             frame,
-            columns: imported.take(SHOWN_NAMES).collect(),
+            columns: imported.take(MAX_PREVIEW_NAMES).collect(),
             first_users: Vec::new(),
             notes: Vec::new(),
             report: ImportReport::default(),
@@ -84,13 +84,13 @@ impl PreviewPage {
     }
 
     pub(super) fn fill_from_source(&mut self, source: &ParsedExport) {
-        self.first_users = source.records.users.iter().take(SHOWN_USERS).map(UserRow::of).collect();
+        self.first_users = source.records.users.iter().take(MAX_PREVIEW_USERS).map(UserRow::from_user).collect();
         self.notes.clone_from(&source.notes);
         self.notes.extend(source.email_warning());
     }
 
     /// A note in the reader's language, after its row number.
-    fn explain(&self, note: &Note) -> SafeHtml<'_> {
+    fn format_note(&self, note: &Note) -> SafeHtml<'_> {
         let message = SafeHtml::with_code(&self.frame.text.localize_reason(note.reason.as_deref(), &note.message));
         match csv::row_number(&note.location) {
             Some(row) => self.frame.text.import.in_row(row, message),
@@ -99,18 +99,18 @@ impl PreviewPage {
     }
 
     fn all_notes(&self) -> Vec<SafeHtml<'_>> {
-        let mut notes: Vec<SafeHtml<'_>> = self.notes.iter().map(|note| self.explain(note)).collect();
+        let mut notes: Vec<SafeHtml<'_>> = self.notes.iter().map(|note| self.format_note(note)).collect();
         notes.extend(notices(&self.frame, &self.report));
         notes
     }
 
     /// Whether an error recommends an option that only the command has.
-    fn mentions_options(&self) -> bool {
+    fn mentions_cli_options(&self) -> bool {
         let mut ids = self.report.errors.iter().filter_map(|error| error.reason.as_ref()?.id.as_deref());
         ids.any(|id| ERRORS_WITH_OPTIONS.contains(&id))
     }
 
-    fn join_label(&self) -> SafeHtml<'_> {
+    fn join_groups_label(&self) -> SafeHtml<'_> {
         self.frame.text.import.join(self.existing_groups.join(", "))
     }
 }
@@ -132,8 +132,9 @@ impl ResultPage {
 /// Each distinct notice, after the first names that it applies to. Users without a password get invitations instead.
 fn notices<'a>(frame: &'a Frame, report: &ImportReport) -> Vec<SafeHtml<'a>> {
     let line = |(message, names): (&str, Vec<&str>)| {
-        let shown = SafeHtml::escape(&names[..names.len().min(SHOWN_USERS)].join(", "));
-        let more = (names.len() > SHOWN_USERS).then(|| frame.text.people.more_groups(names.len() - SHOWN_USERS));
+        let shown = SafeHtml::escape(&names[..names.len().min(MAX_PREVIEW_USERS)].join(", "));
+        let more =
+            (names.len() > MAX_PREVIEW_USERS).then(|| frame.text.people.more_groups(names.len() - MAX_PREVIEW_USERS));
         frame.text.import.about(
             SafeHtml::join([shown].into_iter().chain(more), " "),
             SafeHtml::with_code(&frame.text.localize_text(message)),

@@ -46,7 +46,7 @@ impl UserSearchIndex {
         typed: &str,
         after: &str,
     ) -> Vec<UserRange> {
-        let parts = self.0.with_index(app, view, |index| index.candidate_ranges(typed, "", after));
-        parts.unwrap_or_else(|| vec![UserRange::after(after)])
+        let ranges = self.0.with_index(app, view, |index| index.candidate_ranges(typed, "", after));
+        ranges.unwrap_or_else(|| vec![UserRange::after(after)])
     }
 }

@@ -20,12 +20,12 @@ use super::super::frame::{Frame, MenuItem};
 use super::super::replication_status::{self, ReplicationStatus};
 use super::super::{Console, address, query_param};
 use super::invite::{GroupChoice, group_choices};
-use super::{FormProblem, SAVED_FORM_PARAM, require_recent_with, user_page_path};
+use super::{FormProblem, SAVED_FORM_PARAM, require_recent_login_keeping_form, user_page_path};
 use crate::http::ApiError;
 use crate::http::admin::invitations::describe_invitation;
 use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::edit_form::FormBaseline;
-use crate::http::login::sign_in_pages::MAX_BYTES;
+use crate::http::login::sign_in_pages::MAX_APP_REQUEST_BYTES;
 use crate::http::middleware::read::{self, FormFields, PathParams, WaitParams};
 use crate::http::pages::response::{reject_form, render};
 use crate::i18n::SafeHtml;
@@ -79,7 +79,7 @@ impl ListPage {
         }
     }
 
-    fn uses(&self, row: &InvitationRow) -> SafeHtml<'_> {
+    fn usage_label(&self, row: &InvitationRow) -> SafeHtml<'_> {
         self.frame.text.invitations.uses_of(row.invitation.uses, row.invitation.max_uses as usize)
     }
 
@@ -88,7 +88,7 @@ impl ListPage {
     }
 
     fn user_page(&self, user: &str) -> String {
-        self.frame.at(&user_page_path(user))
+        self.frame.url_for(&user_page_path(user))
     }
 }
 
@@ -107,7 +107,7 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
 
 #[derive(Template)]
 #[template(path = "console/users/invitation-new.html")]
-struct NewPage<'a> {
+struct NewInvitationPage<'a> {
     frame: Frame,
     typed: InvitationForm,
     groups: Vec<GroupChoice<'a>>,
@@ -127,7 +127,7 @@ struct InvitationForm {
 }
 
 impl InvitationForm {
-    fn read(form: &FormFields) -> InvitationForm {
+    fn from_form(form: &FormFields) -> InvitationForm {
         let field = |name: &str| form.get(name).unwrap_or_default().trim().to_owned();
         let groups = form.all("group").map(str::to_owned).collect();
         InvitationForm { description: field("description"), uses: field("uses"), days: field("days"), groups }
@@ -152,29 +152,36 @@ struct LinkPage<'a> {
     held: Option<ReplicationStatus>,
 }
 
-fn form_page<'a>(console: &Console, view: &'a View, typed: InvitationForm, problem: FormProblem) -> NewPage<'a> {
+fn form_page<'a>(
+    console: &Console,
+    view: &'a View,
+    typed: InvitationForm,
+    problem: FormProblem,
+) -> NewInvitationPage<'a> {
     let mut groups = group_choices(console, view, &typed.groups);
-    groups.retain(|group| view.may_preset_group(group.name));
+    groups.retain(|group| view.may_invite_to_group(group.name));
     let frame = console.frame(MenuItem::People, "");
-    let address_page = is_loopback(&view.config.issuer).then(|| frame.at(address::PAGE));
-    let (most_uses, most_days) = (MAX_INVITATION_USES as usize, (MAX_USER_INVITATION_TTL.as_secs() / DAY_S) as usize);
-    NewPage { frame, typed, groups, most_uses, most_days, address_page, problem }
+    let address_page = is_loopback(&view.config.issuer).then(|| frame.url_for(address::PAGE));
+    let (uses_limit, days_limit) =
+        (MAX_INVITATION_USES as usize, (MAX_USER_INVITATION_TTL.as_secs() / DAY_S) as usize);
+    NewInvitationPage { frame, typed, groups, most_uses: uses_limit, most_days: days_limit, address_page, problem }
 }
 
 /// The form, with the entries from before a repeated sign-in if there are any.
 async fn show_form(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
     let typed = query_param(&query.unwrap_or_default(), SAVED_FORM_PARAM)
         .and_then(|form| FormFields::parse(form.as_bytes()).ok());
-    let typed = typed.map(|form| InvitationForm::read(&form)).unwrap_or_default();
+    let typed = typed.map(|form| InvitationForm::from_form(&form)).unwrap_or_default();
     Ok(render(&form_page(&console, &console.view(), typed, FormProblem::default())))
 }
 
 async fn create(console: Console, request: Request) -> Result<Response, Response> {
-    let body =
-        read::body(request.into_body(), MAX_BYTES).await.map_err(|unread| ApiError::from(unread).into_response())?;
+    let body = read::body(request.into_body(), MAX_APP_REQUEST_BYTES)
+        .await
+        .map_err(|unread| ApiError::from(unread).into_response())?;
     let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
-    require_recent_with(&console, NEW_PATH, &body)?;
-    let typed = InvitationForm::read(&form);
+    require_recent_login_keeping_form(&console, NEW_PATH, &body)?;
+    let typed = InvitationForm::from_form(&form);
     // The core refuses zero with the allowed range, which is also the right message for text that is not a number.
     let [max_uses, days] = [&typed.uses, &typed.days].map(|number| number.parse::<u32>().unwrap_or(0));
     let question = CreateInvitation {
@@ -187,10 +194,17 @@ async fn create(console: Console, request: Request) -> Result<Response, Response
     Ok(match console.apply_change(question, &WaitParams::default()).await {
         Ok((NewInvitation { id, link, expires }, receipt)) => {
             let (frame, view) = (console.frame(MenuItem::People, ""), console.view());
-            let held = frame
-                .has_peers
-                .then(|| ReplicationStatus::read(&view, &replication_status::encode_pending_nodes(&view, &receipt)));
-            render(&LinkPage { expires: frame.time(expires), frame, id: &id, link: &link, max_uses, held })
+            let replication = frame.has_peers.then(|| {
+                ReplicationStatus::from_url_param(&view, &replication_status::encode_pending_nodes(&view, &receipt))
+            });
+            render(&LinkPage {
+                expires: frame.time(expires),
+                frame,
+                id: &id,
+                link: &link,
+                max_uses,
+                held: replication,
+            })
         }
         Err(error) => {
             let problem = FormProblem::from_error(&error, &["description", "max_uses", "expires_in_s"]);
@@ -212,8 +226,8 @@ fn confirmation_page<'a>(console: &'a Console, id: &str, problem: String) -> Res
         last: text.revoke_final(),
         button: text.revoke_button(),
         is_final: true,
-        address: frame.at(&format!("{LIST_PATH}/{id}/revoke")),
-        back: frame.at(LIST_PATH),
+        address: frame.url_for(&format!("{LIST_PATH}/{id}/revoke")),
+        back: frame.url_for(LIST_PATH),
         problem,
         frame,
     })
@@ -225,7 +239,7 @@ async fn show_confirmation(console: Console, PathParams(id): PathParams) -> Resu
 
 async fn revoke(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {
     Ok(match console.apply_change(RevokeInvitation { id: id.clone() }, &WaitParams::default()).await {
-        Ok(((), receipt)) => console.redirect_done(LIST_PATH, "invitation-revoked", &receipt),
+        Ok(((), receipt)) => console.redirect_with_notice(LIST_PATH, "invitation-revoked", &receipt),
         Err(error) => reject_form(&confirmation_page(&console, &id, error.message)?),
     })
 }

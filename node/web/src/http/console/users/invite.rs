@@ -14,20 +14,20 @@ use super::super::apps::is_loopback;
 use super::super::frame::{Frame, MenuItem};
 use super::super::{Console, address, query_param};
 use super::list::MAX_GROUP_SUGGESTIONS;
-use super::{FormProblem, SAVED_FORM_PARAM, link, require_recent_with};
+use super::{FormProblem, SAVED_FORM_PARAM, link, require_recent_login_keeping_form};
 use crate::http::ApiError;
-use crate::http::login::sign_in_pages::MAX_BYTES;
+use crate::http::login::sign_in_pages::MAX_APP_REQUEST_BYTES;
 use crate::http::middleware::read::{self, FormFields, WaitParams};
 use crate::http::pages::response::{reject_form, render};
 
 /// The page with the form.
-const PAGE: &str = "/ui/people/new";
+const PAGE_PATH: &str = "/ui/people/new";
 /// The maximum number of apps that are named beside a group.
-const NAMED_APPS: usize = 3;
+const MAX_APPS_PER_GROUP: usize = 3;
 
 #[derive(Template)]
 #[template(path = "console/users/new.html")]
-struct NewPage<'a> {
+struct NewUserPage<'a> {
     frame: Frame,
     typed: InvitationForm,
     groups: Vec<GroupChoice<'a>>,
@@ -56,7 +56,7 @@ struct InvitationForm {
 }
 
 impl InvitationForm {
-    fn read(form: &FormFields) -> InvitationForm {
+    fn from_form(form: &FormFields) -> InvitationForm {
         let field = |name: &str| form.get(name).unwrap_or_default().trim().to_owned();
         let groups = form.all("group").map(|group| group.trim().to_owned()).collect();
         InvitationForm { name: field("name"), email: field("email"), username: field("username"), groups }
@@ -67,10 +67,10 @@ impl InvitationForm {
         if !self.username.is_empty() {
             return Some(self.username.clone());
         }
-        let of_address = email_address(&self.email).ok();
-        let person = of_address.as_deref().and_then(|address| address.split('@').next()).map(str::to_owned);
-        let of_name = self.name.split_whitespace().collect::<Vec<_>>().join(".");
-        let mut proposed = [person, of_address.clone(), Some(of_name)].into_iter().flatten();
+        let from_email = email_address(&self.email).ok();
+        let local_part = from_email.as_deref().and_then(|address| address.split('@').next()).map(str::to_owned);
+        let from_name = self.name.split_whitespace().collect::<Vec<_>>().join(".");
+        let mut proposed = [local_part, from_email.clone(), Some(from_name)].into_iter().flatten();
         proposed.find_map(|name| view.claim_name(Namespace::Users, &name, NameClaimant::Administrator).ok())
     }
 }
@@ -79,19 +79,19 @@ impl InvitationForm {
 pub(super) async fn show_form(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
     let query = query.unwrap_or_default();
     let typed = query_param(&query, SAVED_FORM_PARAM).and_then(|form| FormFields::parse(form.as_bytes()).ok());
-    let mut typed = typed.map(|form| InvitationForm::read(&form)).unwrap_or_default();
+    let mut typed = typed.map(|form| InvitationForm::from_form(&form)).unwrap_or_default();
     // An attacker may have crafted the URL, so it must not preselect a group that grants a role.
     let view = console.view();
     typed.groups.retain(|group| !view.confers_role(group));
     Ok(render(&build_page(&console, &view, typed, FormProblem::default())))
 }
 
-fn build_page<'a>(console: &Console, view: &'a View, typed: InvitationForm, problem: FormProblem) -> NewPage<'a> {
+fn build_page<'a>(console: &Console, view: &'a View, typed: InvitationForm, problem: FormProblem) -> NewUserPage<'a> {
     let groups = group_choices(console, view, &typed.groups);
     let has_mail = console.app.mailer.is_configured();
     let frame = console.frame(MenuItem::People, "");
-    let address_page = is_loopback(&view.config.issuer).then(|| frame.at(address::PAGE));
-    NewPage { frame, typed, groups, has_mail, address_page, problem }
+    let address_page = is_loopback(&view.config.issuer).then(|| frame.url_for(address::PAGE));
+    NewUserPage { frame, typed, groups, has_mail, address_page, problem }
 }
 
 /// The groups that a form offers for new users.
@@ -100,50 +100,51 @@ pub(super) fn group_choices<'a>(
     view: &'a View,
     chosen: &BTreeSet<String>,
 ) -> Vec<GroupChoice<'a>> {
-    let opened = apps_by_group(view);
+    let group_apps = apps_by_group(view);
     let choice = |name: &'a str| GroupChoice {
         name,
         is_chosen: chosen.contains(name),
-        gives: describe_group(console, view, name, &opened),
+        gives: describe_group(console, view, name, &group_apps),
     };
     view.all::<Group>("").take(MAX_GROUP_SUGGESTIONS).map(|(name, _)| choice(name)).collect()
 }
 
-/// The names of the first apps that each group opens.
+/// The names of the first few apps to which each group grants access.
 fn apps_by_group(view: &View) -> BTreeMap<&str, Vec<&str>> {
-    let mut opened: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    let mut group_apps: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (id, client) in view.all::<Client>("") {
         for group in view.app_rules(id).into_iter().flatten().flat_map(|rule| rule.groups.iter().flatten()) {
-            let apps = opened.entry(group).or_default();
-            if apps.len() <= NAMED_APPS {
-                apps.push(if apps.len() < NAMED_APPS { &client.name } else { "…" });
+            let apps = group_apps.entry(group).or_default();
+            if apps.len() <= MAX_APPS_PER_GROUP {
+                apps.push(if apps.len() < MAX_APPS_PER_GROUP { &client.name } else { "…" });
             }
         }
     }
-    opened
+    group_apps
 }
 
-fn describe_group(console: &Console, view: &View, group: &str, opened: &BTreeMap<&str, Vec<&str>>) -> String {
+fn describe_group(console: &Console, view: &View, group: &str, group_apps: &BTreeMap<&str, Vec<&str>>) -> String {
     let text = &console.app.text;
-    match opened.get(group) {
-        _ if group == view.admin_group() => text.group.administrators().plain(),
-        Some(apps) => text.invite.opens(apps.join(", ")).plain(),
+    match group_apps.get(group) {
+        _ if group == view.admin_group() => text.group.administrators().to_plain_text(),
+        Some(apps) => text.invite.opens(apps.join(", ")).to_plain_text(),
         None => view.get::<Group>(group).and_then(|group| group.description.clone()).unwrap_or_default(),
     }
 }
 
 pub(super) async fn invite(console: Console, request: Request) -> Result<Response, Response> {
-    let body =
-        read::body(request.into_body(), MAX_BYTES).await.map_err(|unread| ApiError::from(unread).into_response())?;
+    let body = read::body(request.into_body(), MAX_APP_REQUEST_BYTES)
+        .await
+        .map_err(|unread| ApiError::from(unread).into_response())?;
     let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
-    require_recent_with(&console, PAGE, &body)?;
-    let typed = InvitationForm::read(&form);
+    require_recent_login_keeping_form(&console, PAGE_PATH, &body)?;
+    let typed = InvitationForm::from_form(&form);
     let refuse = |typed, problem| Ok(reject_form(&build_page(&console, &console.view(), typed, problem)));
     let Some(name) = typed.login_name(&console.view()) else {
-        return refuse(typed, FormProblem::new("username", console.app.text.invite.no_user_name().plain()));
+        return refuse(typed, FormProblem::new("username", console.app.text.invite.no_user_name().to_plain_text()));
     };
-    let some = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
-    let profile = json!({ "name": some(&typed.name), "email": some(&typed.email) });
+    let non_empty = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
+    let profile = json!({ "name": non_empty(&typed.name), "email": non_empty(&typed.email) });
     let question = AddUser { name: name.clone(), profile, groups: typed.groups.clone(), password: None };
     match console.apply_change(question, &WaitParams::from_form(form.get("wait"))).await {
         Ok((_, receipt)) => {
@@ -151,7 +152,7 @@ pub(super) async fn invite(console: Console, request: Request) -> Result<Respons
             Ok(link::invite_new_user(&console, &name, &receipt).await)
         }
         Err(error) if error.error == "exists" => refuse(typed, FormProblem::new("username", error.message)),
-        Err(error) => match error.problem_of(&["user"]) {
+        Err(error) => match error.field_message(&["user"]) {
             Some(problem) => refuse(typed, FormProblem::new("username", problem.to_owned())),
             None => refuse(typed, FormProblem::from_error(&error, &["name", "email"])),
         },

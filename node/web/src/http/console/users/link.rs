@@ -32,13 +32,13 @@ struct NewLinkPage<'a> {
     name: &'a str,
     user: &'a str,
     page: String,
-    /// `None` for a helper, if the link went by mail.
+    /// `None` for a help desk member if the link was emailed.
     link: Option<&'a str>,
     until: SafeHtml<'a>,
     mailed_to: Option<&'a str>,
     /// The page for changing the public address, if the link points to a loopback address.
     address_page: Option<String>,
-    /// The nodes that hold the new user; `None` if nothing was changed, or where there are no other nodes.
+    /// The nodes to which the new user has replicated; `None` if nothing changed, or in a single-node cluster.
     held: Option<ReplicationStatus>,
 }
 
@@ -51,7 +51,7 @@ pub(super) async fn submit(console: Console, PathParams(name): PathParams, reque
     // The request needs no body.
     let form = read::form(request.into_body()).await.unwrap_or_default();
     let (object, save) = (EditTarget::User(name.clone()), |edit| create(&console, &name, edit));
-    edit_form::submit(&console.app, &form, object, |view| Some(Snapshot::of_user(view, &name)), save).await
+    edit_form::submit(&console.app, &form, object, |view| Some(Snapshot::for_user(view, &name)), save).await
 }
 
 async fn create(console: &Console, name: &str, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
@@ -67,7 +67,7 @@ async fn create(console: &Console, name: &str, edit: Arc<SaveAttempt>) -> Result
         Ok(issued) => Ok(show_link(console, name, &issued, None)),
         Err(error) if error.status == 400 || error.error == "conflict" => {
             authorize(console, name)?;
-            let problem = error.problem_of(&["link"]).unwrap_or(&error.message);
+            let problem = error.field_message(&["link"]).unwrap_or(&error.message);
             Ok(reject_form(&confirmation_page(console, name, console.app.text.localize_text(problem).into_owned())?))
         }
         Err(error) => Err(error.into_response()),
@@ -92,18 +92,18 @@ pub(super) async fn invite_new_user(console: &Console, user: &str, receipt: &Rec
                 error = error.message,
                 "the user was created, but the invitation link could not be created"
             );
-            see_other(&console.app.site().at(&user_page_path(user)))
+            see_other(&console.app.site().url_for(&user_page_path(user)))
         }
     }
 }
 
-/// Refuses a helper who may not make a link for this user.
+/// Rejects a help desk member who may not create a link for this user.
 fn authorize(console: &Console, name: &str) -> Result<(), Response> {
     let view = console.view();
     if view.may_let_in(&console.session.user, name) {
         return Ok(());
     }
-    let (text, page) = (&console.app.text.helping, console.app.site().at("/ui/people"));
+    let (text, page) = (&console.app.text.helping, console.app.site().url_for("/ui/people"));
     Err(problem_page(
         &console.app,
         StatusCode::FORBIDDEN,
@@ -128,15 +128,15 @@ fn confirmation_page<'a>(
     };
     Ok(ConfirmActionPage {
         warning: None,
-        basis: Snapshot::of_user(&view, user).baseline(),
+        basis: Snapshot::for_user(&view, user).baseline(),
         frame: console.frame(MenuItem::People, ""),
         headline,
         points: vec![lead],
         last: text.link_end(),
         button: text.make_link(),
         is_final: false,
-        address: site.at(&format!("{}/link", user_path(user))),
-        back: site.at(&user_page_path(user)),
+        address: site.url_for(&format!("{}/link", user_path(user))),
+        back: site.url_for(&user_page_path(user)),
         problem,
     })
 }
@@ -148,7 +148,7 @@ pub(super) fn show_link(
     receipt: Option<&Receipt>,
 ) -> Response {
     let (view, frame) = (console.view(), console.frame(MenuItem::People, ""));
-    let lacks = receipt.map(|receipt| replication_status::encode_pending_nodes(&view, receipt));
+    let pending = receipt.map(|receipt| replication_status::encode_pending_nodes(&view, receipt));
     render(&NewLinkPage {
         name: display_name(&view, user),
         user,
@@ -156,8 +156,8 @@ pub(super) fn show_link(
         link: address.as_deref().map(String::as_str),
         until: frame.time(*expires),
         mailed_to: mailed_to.as_deref(),
-        address_page: is_loopback(&view.config.issuer).then(|| frame.at(address::PAGE)),
-        held: lacks.filter(|_| frame.has_peers).map(|lacks| ReplicationStatus::read(&view, &lacks)),
+        address_page: is_loopback(&view.config.issuer).then(|| frame.url_for(address::PAGE)),
+        held: pending.filter(|_| frame.has_peers).map(|pending| ReplicationStatus::from_url_param(&view, &pending)),
         frame,
     })
 }

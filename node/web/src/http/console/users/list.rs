@@ -14,8 +14,8 @@ use super::super::frame::{Frame, MenuItem};
 use super::super::{Console, query_param};
 use super::bulk::checkbox_value;
 use super::bulk_pages::{ACTIONS, action_label, outcome_label};
-use super::filter::{MAX_EXAMINED, Matches, SIGNED_IN, UserListFilter};
-use super::{display_name, sign_in_methods, url_encode, user_page_path, why};
+use super::filter::{MAX_USERS_EXAMINED, MatchingUsers, SIGNED_IN_STATUS, UserListFilter};
+use super::{access_check, display_name, sign_in_methods, url_encode, user_page_path};
 use crate::http::account::date_element;
 use crate::http::middleware::read::FormFields;
 use crate::http::pages::response::render;
@@ -24,7 +24,7 @@ use crate::i18n::SafeHtml;
 /// The number of users per page.
 const PAGE_SIZE: usize = 50;
 /// The maximum number of groups listed in a row.
-const NAMED_GROUPS: usize = 4;
+const MAX_GROUPS_PER_ROW: usize = 4;
 /// The maximum number of groups offered for autocompletion.
 pub(super) const MAX_GROUP_SUGGESTIONS: usize = 200;
 
@@ -54,7 +54,7 @@ struct ListPage<'a> {
 type SelectOption<'a> = (&'static str, SafeHtml<'a>, bool);
 
 impl ListPage<'_> {
-    fn statuses(&self) -> Vec<SelectOption<'_>> {
+    fn status_options(&self) -> Vec<SelectOption<'_>> {
         let (text, bulk) = (&self.frame.text.people, &self.frame.text.bulk);
         let label = |status| match status {
             UserStatus::Active => text.active(),
@@ -66,17 +66,17 @@ impl ListPage<'_> {
         };
         let mut all = vec![("", text.all())];
         all.extend(UserStatus::ALL.map(|(name, status)| (name, label(status))));
-        all.extend(self.frame.is_admin.then(|| (SIGNED_IN, text.signed_in())));
+        all.extend(self.frame.is_admin.then(|| (SIGNED_IN_STATUS, text.signed_in())));
         all.into_iter().map(|(name, label)| (name, label, name == self.wanted.state)).collect()
     }
 
-    fn orders(&self) -> Vec<SelectOption<'_>> {
+    fn sort_options(&self) -> Vec<SelectOption<'_>> {
         let text = &self.frame.text.bulk;
         let labels = [text.by_username(), text.by_name(), text.by_oldest_sign_in(), text.by_latest_sign_in()];
         SORT_ORDERS.into_iter().zip(labels).map(|(name, label)| (name, label, name == self.wanted.sort)).collect()
     }
 
-    fn actions(&self) -> Vec<SelectOption<'_>> {
+    fn action_options(&self) -> Vec<SelectOption<'_>> {
         ACTIONS.map(|name| (name, action_label(&self.frame.text, name), self.form.get("action") == Some(name))).into()
     }
 
@@ -85,8 +85,8 @@ impl ListPage<'_> {
     }
 
     /// The address of this page.
-    fn here(&self) -> String {
-        self.frame.at(&self.wanted.page_after(&self.wanted.after))
+    fn current_url(&self) -> String {
+        self.frame.url_for(&self.wanted.next_page_url(&self.wanted.after))
     }
 }
 
@@ -104,20 +104,22 @@ struct UserListRow<'a> {
 }
 
 /// The groups with a word that starts with the search text or an unknown group's name. Helpers may not list groups.
-fn matching_groups(console: &Console, view: &View, wanted: &UserListFilter) -> Vec<(String, String)> {
-    let typed = normalize_name(if wanted.group.is_empty() { &wanted.typed } else { &wanted.group });
-    if typed.is_empty() || view.get::<Group>(&wanted.group).is_some() || !console.is_admin() {
+fn matching_groups(console: &Console, view: &View, criteria: &UserListFilter) -> Vec<(String, String)> {
+    let typed = normalize_name(if criteria.group.is_empty() { &criteria.typed } else { &criteria.group });
+    if typed.is_empty() || view.get::<Group>(&criteria.group).is_some() || !console.is_admin() {
         return Vec::new();
     }
-    let is_called = |group: &str| {
+    let matches_name = |group: &str| {
         let name = normalize_name(group);
         name.starts_with(&typed) || name.split_whitespace().any(|word| word.starts_with(&typed))
     };
     let candidates = console.app.user_index.candidate_groups(&console.app, view, &typed);
     candidates
         .iter()
-        .filter(|group| view.get::<Group>(group).is_some() && (is_called(group) || is_called(view.group_name(group))))
-        .take(NAMED_GROUPS)
+        .filter(|group| {
+            view.get::<Group>(group).is_some() && (matches_name(group) || matches_name(view.group_name(group)))
+        })
+        .take(MAX_GROUPS_PER_ROW)
         .map(|group| (view.group_name(group).to_owned(), format!("/ui/people?group={}", url_encode(group))))
         .collect()
 }
@@ -138,42 +140,43 @@ pub(super) async fn show_bulk_error(console: &Console, form: &FormFields, proble
 
 async fn render_page(console: &Console, query: &str, form: &FormFields, problem: String) -> Response {
     let (view, texts) = (console.view(), &*console.app.text);
-    let wanted = UserListFilter::read(console, &view, query);
+    let criteria = UserListFilter::from_query(console, &view, query);
     let mut notes = Vec::from_iter(query_param(query, "again").map(|_| ("interrupted", texts.bulk.interrupted())));
-    notes.extend(wanted.is_inactive().then(|| ("inactive", texts.bulk.inactive_lead())));
-    let sorted = if wanted.sort.is_empty() { None } else { wanted.sorted_matches(console, &view) };
+    notes.extend(criteria.selects_inactive().then(|| ("inactive", texts.bulk.inactive_lead())));
+    let sorted = if criteria.sort.is_empty() { None } else { criteria.sorted_matches(console, &view) };
     notes.extend(
-        (sorted.is_none() && !wanted.sort.is_empty()).then(|| ("unsorted", texts.bulk.unsorted(MAX_EXAMINED))),
+        (sorted.is_none() && !criteria.sort.is_empty())
+            .then(|| ("unsorted", texts.bulk.unsorted(MAX_USERS_EXAMINED))),
     );
     let found = match sorted {
-        None if wanted.state == SIGNED_IN => wanted.signed_in_matches(console, &view, PAGE_SIZE + 1).await,
-        None => Some(wanted.scan(console, &view, &wanted.after, PAGE_SIZE + 1)),
+        None if criteria.state == SIGNED_IN_STATUS => criteria.signed_in_matches(console, &view, PAGE_SIZE + 1).await,
+        None => Some(criteria.scan(console, &view, &criteria.after, PAGE_SIZE + 1)),
         sorted => sorted,
     };
-    let (is_looking, Matches { users, stopped_at }) = (found.is_none(), found.unwrap_or_default());
+    let (is_indexing, MatchingUsers { users, stopped_at }) = (found.is_none(), found.unwrap_or_default());
     let stopped_at = stopped_at.filter(|_| users.len() <= PAGE_SIZE);
     notes.extend(stopped_at.as_ref().map(|last| ("partial", texts.bulk.partial(last))));
     let last = users.get(PAGE_SIZE).map(|_| &*users[PAGE_SIZE - 1]).or(stopped_at.as_deref());
     render(&ListPage {
         frame: console.frame(MenuItem::People, query),
-        wanted: &wanted,
+        wanted: &criteria,
         people: users.iter().take(PAGE_SIZE).map(|login_name| user_row(console, &view, login_name)).collect(),
-        is_looking,
+        is_looking: is_indexing,
         groups: view.all::<Group>("").map(|(name, _)| view.group_name(name)).take(MAX_GROUP_SUGGESTIONS).collect(),
-        called_groups: matching_groups(console, &view, &wanted),
-        next: last.map(|last| wanted.page_after(last)),
-        in_directory: why::can_query_directory(console, &view, &wanted.typed)
-            .then(|| why::explanation_path(&wanted.typed)),
+        called_groups: matching_groups(console, &view, &criteria),
+        next: last.map(|last| criteria.next_page_url(last)),
+        in_directory: access_check::can_query_directory(console, &view, &criteria.typed)
+            .then(|| access_check::explanation_path(&criteria.typed)),
         notes,
         form,
-        problem: wanted.problem.as_ref().map_or(problem, |problem| texts.localize_text(problem).into_owned()),
+        problem: criteria.problem.as_ref().map_or(problem, |problem| texts.localize_text(problem).into_owned()),
     })
 }
 
 fn user_row<'a>(console: &'a Console, view: &'a View, login_name: &'a str) -> UserListRow<'a> {
     let mut groups: Vec<&str> = view.groups_of(login_name).map(|group| view.group_name(group)).collect();
-    let more_groups = groups.len().saturating_sub(NAMED_GROUPS);
-    groups.truncate(NAMED_GROUPS);
+    let more_groups = groups.len().saturating_sub(MAX_GROUPS_PER_ROW);
+    groups.truncate(MAX_GROUPS_PER_ROW);
     let texts = &*console.app.text;
     UserListRow {
         page: user_page_path(login_name),

@@ -20,10 +20,10 @@ pub(in crate::http::console) enum UserMatch {
 /// whose names start with the text. If the text spells one user's username and another's full name, both are
 /// suggested.
 pub(in crate::http::console) fn match_user(console: &Console, view: &View, typed: &str) -> UserMatch {
-    let named = view.find_user(typed);
+    let by_username = view.find_user(typed);
     // A suggestion is submitted as its exact username, and no display name competes with an address.
     if let Some(user) =
-        named.as_deref().filter(|user| [*user, view.user_name(user)].contains(&typed) || typed.contains('@'))
+        by_username.as_deref().filter(|user| [*user, view.user_name(user)].contains(&typed) || typed.contains('@'))
     {
         return UserMatch::One(user.to_string());
     }
@@ -31,8 +31,8 @@ pub(in crate::http::console) fn match_user(console: &Console, view: &View, typed
     if wanted.is_empty() {
         return UserMatch::NotFound;
     }
-    let parts = console.app.user_index.candidate_ranges(&console.app, view, typed, "");
-    let candidates = || parts.iter().flat_map(|part| view.users_matching(typed, part));
+    let ranges = console.app.user_index.candidate_ranges(&console.app, view, typed, "");
+    let candidates = || ranges.iter().flat_map(|range| view.users_matching(typed, range));
     let is_exact = |user: &&str| {
         let profile = view.user(user).map(|user| user.profile);
         let names = profile.into_iter().flat_map(|profile| [&profile.name, &profile.email]).flatten();
@@ -41,7 +41,7 @@ pub(in crate::http::console) fn match_user(console: &Console, view: &View, typed
     let suggest =
         |users: &mut dyn Iterator<Item = &str>| users.take(MAX_SUGGESTIONS).map(str::to_owned).collect::<Vec<_>>();
     let mut found = suggest(&mut candidates().filter(is_exact));
-    if let Some(user) = named.as_deref().map(str::to_owned) {
+    if let Some(user) = by_username.as_deref().map(str::to_owned) {
         found.retain(|other| *other != user);
         return if found.is_empty() {
             UserMatch::One(user)

@@ -1,6 +1,7 @@
 //! The console pages that find, invite, edit and disable users. Each destructive action has its own confirmation
 //! page.
 
+pub(super) mod access_check;
 mod actions;
 mod app_passwords;
 mod bulk;
@@ -20,7 +21,6 @@ mod list;
 mod lookup;
 mod offboarding;
 mod show;
-pub(super) mod why;
 
 use askama::filters::urlencode_strict;
 use axum::response::{IntoResponse, Response};
@@ -31,7 +31,7 @@ use symbolon_core::uri;
 use super::{Console, ConsoleUser};
 use crate::http::ApiError;
 use crate::http::console::routing::{Requirement, Routes, get};
-use crate::http::login::sign_in_pages::sign_in_for;
+use crate::http::login::sign_in_pages::sign_in_and_return;
 use crate::i18n::SafeHtml;
 
 pub use self::export::users_csv;
@@ -71,7 +71,7 @@ pub(super) fn routes() -> Routes {
         )
         .route(
             "/ui/people/{name}/why",
-            get(why::show, Requirement::VIEW_USERS).post(why::remove_denial, Requirement::CHANGE),
+            get(access_check::show, Requirement::VIEW_USERS).post(access_check::remove_denial, Requirement::CHANGE),
         )
         .route(
             "/ui/people/{name}/link",
@@ -94,6 +94,7 @@ pub(super) fn routes() -> Routes {
 }
 
 pub(super) fn user_page_path(name: &str) -> String {
+    // Without the slash, this would be the path of the form for new users.
     let end = if name == "new" { "/" } else { "" };
     format!("{}{end}", user_path(name))
 }
@@ -106,7 +107,7 @@ fn user_path(name: &str) -> String {
 /// The URL of the page that confirms a change of membership, if it appoints or dismisses an administrator, or gives a
 /// role to exposed credentials.
 pub(super) fn confirmation_url(view: &View, name: &str, group: &str, belongs: bool) -> Option<String> {
-    let act = match (group == view.admin_group(), belongs) {
+    let action = match (group == view.admin_group(), belongs) {
         (true, true) => "administrator",
         (true, false) => "dismiss",
         (false, true) if !group.is_empty() && view.confers_role(group) && view.withholds_role(name, group) => {
@@ -114,13 +115,13 @@ pub(super) fn confirmation_url(view: &View, name: &str, group: &str, belongs: bo
         }
         (false, _) => return None,
     };
-    Some(format!("{}/{act}", user_path(name)))
+    Some(format!("{}/{action}", user_path(name)))
 }
 
 /// The URLs and labels of the pages that replace a user's exposed credentials.
 fn credential_reset_links<'a>(console: &'a Console, view: &View, name: &str) -> Vec<(String, SafeHtml<'a>)> {
     let (text, exposure) = (&console.app.text.person, view.exposure(name).unwrap_or_default());
-    let at = |page: &str| console.app.site().at(&format!("{}/{page}", user_path(name)));
+    let at = |page: &str| console.app.site().url_for(&format!("{}/{page}", user_path(name)));
     let password = (exposure.password && !is_in_directory(view, name)).then(|| (at("link"), text.new_password()));
     password.into_iter().chain(exposure.factors.then(|| (at("factors"), text.reset_factors()))).collect()
 }
@@ -131,7 +132,7 @@ fn exposure_warning(console: &Console, view: &View, name: &str) -> SafeHtml<'sta
     let accounts = view.exposure(name).filter(|it| !it.accounts.is_empty()).map(|_| text.exposed_accounts());
     let mut lines = Vec::from_iter([text.exposed()].into_iter().chain(accounts));
     for (page, label) in credential_reset_links(console, view, name) {
-        lines.push(SafeHtml::link(&page, &label.plain()));
+        lines.push(SafeHtml::link(&page, &label.to_plain_text()));
     }
     SafeHtml::join(lines, "<br>")
 }
@@ -151,8 +152,8 @@ fn user_not_found(name: &str) -> Response {
 }
 
 /// A user's sign-in methods; empty if they never signed in. Only administrators see the names of providers.
-fn sign_in_methods<'a>(reader: &'a ConsoleUser, view: &View, name: &str) -> Vec<SafeHtml<'a>> {
-    let text = &reader.app.text.people;
+fn sign_in_methods<'a>(viewer: &'a ConsoleUser, view: &View, name: &str) -> Vec<SafeHtml<'a>> {
+    let text = &viewer.app.text.people;
     let password = view.credential(name).map(|credential| match credential.is_in_directory() {
         true => text.by_directory(),
         false if view.has_second_factor(name) => text.by_two_steps(),
@@ -164,7 +165,7 @@ fn sign_in_methods<'a>(reader: &'a ConsoleUser, view: &View, name: &str) -> Vec<
         SafeHtml::escape(known.map_or(issuer, Upstream::label))
     };
     let accounts = view.upstream_identities(name);
-    let accounts: Vec<SafeHtml<'a>> = match reader.is_admin() {
+    let accounts: Vec<SafeHtml<'a>> = match viewer.is_admin() {
         true => accounts.into_iter().map(|(_, account)| provider(&account.issuer)).collect(),
         false => accounts.first().map(|_| text.by_provider()).into_iter().collect(),
     };
@@ -177,10 +178,10 @@ fn is_in_directory(view: &View, name: &str) -> bool {
 }
 
 /// Redirects an administrator to sign in again unless they did so recently. Their form input is preserved.
-pub(super) fn require_recent_with(console: &Console, page: &str, form: &[u8]) -> Result<(), Response> {
+pub(super) fn require_recent_login_keeping_form(console: &Console, page: &str, form: &[u8]) -> Result<(), Response> {
     let typed = String::from_utf8_lossy(form);
     let back = uri::with_query(page, &format!("{SAVED_FORM_PARAM}={}", url_encode(&typed)));
-    console.require_recent_sign_in().map_err(|_| sign_in_for(&console.app, &back))
+    console.require_recent_sign_in().map_err(|_| sign_in_and_return(&console.app, &back))
 }
 
 /// The query parameter that carries form input across a sign-in.
@@ -200,13 +201,13 @@ impl FormProblem {
 
     /// Assigns the error to its field, if that is one of `fields`.
     fn from_error(error: &ApiError, fields: &[&str]) -> FormProblem {
-        match error.reason.field.as_deref().zip(error.problem_of(fields)) {
+        match error.reason.field.as_deref().zip(error.field_message(fields)) {
             Some((field, text)) => FormProblem::new(field, text.to_owned()),
             _ => FormProblem::new("", error.message.clone()),
         }
     }
 
-    fn at(&self, field: &str) -> &str {
+    fn message_for(&self, field: &str) -> &str {
         if self.field == field { &self.text } else { "" }
     }
 }

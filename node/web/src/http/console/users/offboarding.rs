@@ -55,7 +55,7 @@ pub(super) struct OffboardingSummary<'a> {
 }
 
 impl<'a> OffboardingSummary<'a> {
-    pub(super) fn of(console: &'a Console, view: &'a View, user: &str) -> OffboardingSummary<'a> {
+    pub(super) fn for_user(console: &'a Console, view: &'a View, user: &str) -> OffboardingSummary<'a> {
         let text = &console.app.text.offboarding;
         let is_disabled = view.user(user).is_some_and(|known| known.is_disabled);
         let apps = if is_disabled { view.apps_to_clean_up(user) } else { Vec::new() };
@@ -91,7 +91,7 @@ pub(super) fn schedule_note<'a>(console: &'a Console, view: &View, user: &str) -
 
 /// A form must not replace or cancel a schedule that it did not show.
 pub(super) fn snapshot(view: &View, user: &str) -> Snapshot {
-    Snapshot::of_user(view, user)
+    Snapshot::for_user(view, user)
         .with_assumption("offboarding", view.offboarding_schedule(user).map(|pending| pending.at))
 }
 
@@ -112,8 +112,8 @@ fn build_page<'a>(
     let warnings = [own_account, last_administrator_warning(console, view, user), schedule_note(console, view, user)];
     Ok(OffboardPage {
         name: display_name(view, user),
-        back: frame.at(&user_page_path(user)),
-        address: frame.at(&format!("{}/offboard", user_path(user))),
+        back: frame.url_for(&user_page_path(user)),
+        address: frame.url_for(&format!("{}/offboard", user_path(user))),
         warnings: warnings.into_iter().flatten().collect(),
         effects,
         zone: zone.name(),
@@ -148,23 +148,24 @@ pub(super) async fn submit(
 
 async fn save(console: &Console, user: &str, zone: &Zone, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
     let (name, by) = (user.to_owned(), Actor::User(console.session.user.clone()));
-    let (admin, wait) = (Admin::from_session(&console.session), WaitParams::default().or_brief());
+    let (admin, wait) = (Admin::from_session(&console.session), WaitParams::default().or_brief_wait());
     let typed = edit.form.get("at").unwrap_or_default();
     let postpones = |at: Wall| edit.view.offboarding_schedule(user).is_some_and(|pending| pending.at < at);
-    let describe = |error: ApiError| error.problem_of(&["at", "user"]).unwrap_or(&error.message).to_owned();
+    let describe = |error: ApiError| error.field_message(&["at", "user"]).unwrap_or(&error.message).to_owned();
     let saved = if edit.form.get("when") == Some("now") && typed.is_empty() {
         let request = OffboardUser { name, by: by.to_string() };
         console.save_with(&edit, admin, request, &wait).await.map_err(describe)
     } else if let Some(at) = zone.parse_local(typed) {
+        // Postponing extends the user's role, so it requires a recent sign-in, as granting a role does.
         if edit.view.has_role(user) && postpones(at) {
             console.require_recent_sign_in()?;
         }
         console.save_with(&edit, admin, ScheduleOffboarding { name, at, by }, &wait).await.map_err(describe)
     } else {
-        Err(console.app.text.offboarding.invalid_time().plain())
+        Err(console.app.text.offboarding.invalid_time().to_plain_text())
     };
     Ok(match saved {
-        Ok(((), receipt)) => console.redirect_done(&user_page_path(user), "saved", &receipt),
+        Ok(((), receipt)) => console.redirect_with_notice(&user_page_path(user), "saved", &receipt),
         Err(problem) => reject_form(&OffboardPage {
             typed: typed.to_owned(),
             problem,

@@ -16,13 +16,13 @@ use super::super::frame::{Frame, MenuItem};
 use super::list::MAX_GROUP_SUGGESTIONS;
 use super::offboarding::OffboardingSummary;
 use super::{
-    confirmation_url, credential_reset_links, display_name, exposure_warning, help_desk, is_in_directory,
-    sign_in_methods, user_not_found, user_page_path, user_path, why,
+    access_check, confirmation_url, credential_reset_links, display_name, exposure_warning, help_desk,
+    is_in_directory, sign_in_methods, user_not_found, user_page_path, user_path,
 };
 use crate::http::account::app_passwords::{self, AppPasswordRow};
 use crate::http::account::{AuthorizedAppRow, SessionRow, authorized_app_rows, session_row};
 use crate::http::edit_form::{self, SaveAttempt};
-use crate::http::login::session::session_id;
+use crate::http::login::session::decode_session_id;
 use crate::http::middleware::read::{self, PathParams, WaitParams};
 use crate::http::pages::response::{reject_form, render, see_other};
 use crate::i18n::SafeHtml;
@@ -95,26 +95,26 @@ async fn build_page<'a>(
     login_name: &'a str,
     query: &str,
 ) -> Option<UserPage<'a>> {
-    let locked_out = why::lockout_reason(console, view, login_name).await;
-    let (person, text, frame) = (view.user(login_name)?, &*console.app.text, console.frame(MenuItem::People, query));
+    let locked_out = access_check::lockout_reason(console, view, login_name).await;
+    let (account, text, frame) = (view.user(login_name)?, &*console.app.text, console.frame(MenuItem::People, query));
     let groups: Vec<&str> = view.groups_of(login_name).collect();
     let listed = view.sessions_of(login_name, console.app.now());
     let others = view.all::<Group>("").map(|(name, _)| &**name).filter(|name| !groups.contains(name));
     Some(UserPage {
-        person,
-        sub: view.public_subject(login_name, person.sub),
+        person: account,
+        sub: view.public_subject(login_name, account.sub),
         name: display_name(view, login_name),
         login_name,
-        base: frame.at(&user_path(login_name)),
-        is_protected: person.profile.protected == Some(true),
-        is_confirmed: person.profile.email_verified == Some(true),
-        is_mailed: !is_in_directory(view, login_name) && console.app.address_for_links(login_name).is_some(),
+        base: frame.url_for(&user_path(login_name)),
+        is_protected: account.profile.protected == Some(true),
+        is_confirmed: account.profile.email_verified == Some(true),
+        is_mailed: !is_in_directory(view, login_name) && console.app.link_recipient_email(login_name).is_some(),
         locked_out,
         ways_in: sign_in_methods(console, view, login_name),
         is_in_directory: is_in_directory(view, login_name),
         has_factors: view.has_second_factor(login_name) || !view.passkeys(login_name).is_empty(),
         needs_enrollment_link: view.enrolment(login_name, console.app.now()).is_some_and(|it| it.needs_link()),
-        offboarding: OffboardingSummary::of(console, view, login_name),
+        offboarding: OffboardingSummary::for_user(console, view, login_name),
         exposure_warning: view
             .withholds_role(login_name, view.admin_group())
             .then(|| exposure_warning(console, view, login_name)),
@@ -122,16 +122,16 @@ async fn build_page<'a>(
         resets: credential_reset_links(console, view, login_name),
         last_sign_in: view.last_recorded_sign_in(login_name).map(|at| frame.time(at)),
         password_changed: view.credential(login_name).map(|credential| frame.time(credential.changed)),
-        imported_hash: foreign_hash::scheme_of(view, login_name).map(|scheme| scheme.name()),
+        imported_hash: foreign_hash::imported_password_scheme(view, login_name).map(|scheme| scheme.name()),
         changed: view.written(Profile::COLLECTION, login_name).map(|at| frame.time(at)),
         sessions: listed.iter().map(|session| session_row(text, session, &console.session)).collect(),
         usable: UsableApps::for_user(view, login_name),
-        all_apps: why::app_choices(view),
+        all_apps: access_check::app_choices(view),
         apps: authorized_app_rows(text, view, login_name, console.app.now()),
         app_passwords: app_passwords::rows(text, view, login_name, console.app.now()),
         other_groups: others.take(MAX_GROUP_SUGGESTIONS).map(|group| view.group_name(group)).collect(),
         groups,
-        claims: ClaimList::of_user(view, login_name),
+        claims: ClaimList::for_user(view, login_name),
         problem: String::new(),
         frame,
     })
@@ -146,18 +146,20 @@ pub(super) async fn end_session_or_access(
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     if let Some(client) = form.get("app") {
         let receipt = console.revoke_access(name.clone(), client.to_owned()).await?;
-        return Ok(console.redirect_done(&user_page_path(&name), "saved", &receipt));
+        return Ok(console.redirect_with_notice(&user_page_path(&name), "saved", &receipt));
     }
-    let Some(sid) = session_id(form.get("session").unwrap_or_default()) else {
-        return Ok(see_other(&console.app.site().at(&user_page_path(&name))));
+    let Some(sid) = decode_session_id(form.get("session").unwrap_or_default()) else {
+        return Ok(see_other(&console.app.site().url_for(&user_page_path(&name))));
     };
     match console.apply_change(EndListedSession { user: name.clone(), sid }, &WaitParams::default()).await {
         Ok(((), receipt)) => {
             console.app.notify_logout(sid);
-            Ok(console.redirect_done(&user_page_path(&name), "saved", &receipt))
+            Ok(console.redirect_with_notice(&user_page_path(&name), "saved", &receipt))
         }
         // The session had already ended.
-        Err(error) if error.error == "not_found" => Ok(see_other(&console.app.site().at(&user_page_path(&name)))),
+        Err(error) if error.error == "not_found" => {
+            Ok(see_other(&console.app.site().url_for(&user_page_path(&name))))
+        }
         Err(error) => Err(error.into_response()),
     }
 }
@@ -167,8 +169,8 @@ fn find_group(view: &View, typed: &str) -> Option<String> {
     if view.group_key(typed) != typed {
         return Some(view.group_key(typed).to_owned());
     }
-    let is_meant = |name: &&str| name.to_lowercase() == typed.to_lowercase();
-    let mut all = view.all::<Group>("").map(|(name, _)| &**name).filter(is_meant);
+    let matches_name = |name: &&str| name.to_lowercase() == typed.to_lowercase();
+    let mut all = view.all::<Group>("").map(|(name, _)| &**name).filter(matches_name);
     all.next().filter(|only| *only == typed || all.next().is_none()).map(str::to_owned)
 }
 
@@ -187,14 +189,14 @@ pub(super) async fn change_groups(
     let known = if belongs { find_group(&view, group) } else { None };
     let group = known.as_deref().unwrap_or(group);
     if let Some(question) = confirmation_url(&view, &name, group, belongs) {
-        return Ok(see_other(&console.app.site().at(&question)));
+        return Ok(see_other(&console.app.site().url_for(&question)));
     }
     if belongs {
         console.require_recent_sign_in_to_add_to(group)?;
     }
     let question = SetMembership { user: name.clone(), group: group.to_owned(), belongs };
     match console.set_membership(&view, question).await {
-        Ok(((), receipt)) => Ok(console.redirect_done(&user_page_path(&name), "saved", &receipt)),
+        Ok(((), receipt)) => Ok(console.redirect_with_notice(&user_page_path(&name), "saved", &receipt)),
         Err(error) => {
             let view = console.view();
             let page = build_page(&console, &view, &name, "").await.ok_or_else(|| user_not_found(&name))?;
@@ -210,16 +212,16 @@ pub(super) async fn change_claim(
     request: Request,
 ) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
-    let snapshot = |view: &View| Some(ClaimList::of_user(view, &name).snapshot(&form));
+    let snapshot = |view: &View| Some(ClaimList::for_user(view, &name).snapshot(&form));
     let save = |edit| save_claim(&console, &name, edit);
     Ok(edit_form::submit(&console.app, &form, EditTarget::User(name.clone()), snapshot, save).await)
 }
 
 async fn save_claim(console: &Console, name: &str, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
-    claims::check_freshness(console, &edit)?;
+    claims::require_recent_if_identifying(console, &edit)?;
     let question = EditUser { name: name.to_owned(), profile: claims::claim_change(&edit.form), password: None };
     match console.save(&edit, question).await {
-        Ok(((), receipt)) => Ok(console.redirect_done(&user_page_path(name), "saved", &receipt)),
+        Ok(((), receipt)) => Ok(console.redirect_with_notice(&user_page_path(name), "saved", &receipt)),
         Err(error) => {
             let page = build_page(console, &edit.view, name, "").await.ok_or_else(|| user_not_found(name))?;
             Ok(reject_form(&UserPage { claims: page.claims.with_error(&edit, &error), ..page }))

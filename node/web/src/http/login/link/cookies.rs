@@ -1,5 +1,5 @@
-//! The cookies with the links that a browser has opened. Several links may be open in different tabs, so each page
-//! names its link by a hash, which does not reveal the link.
+//! Stores the invitation and password reset links that a browser has opened in cookies. Several links may be open in
+//! different tabs, so each page identifies its link by a hash, which does not reveal the link.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -10,17 +10,17 @@ use zeroize::Zeroizing;
 use crate::http::App;
 
 /// The cookie with the link that was opened last.
-const LATEST_COOKIE: &str = "symbolon_link";
+const LATEST_LINK_COOKIE: &str = "symbolon_link";
 /// The cookie with the links that were opened before it, the newest first and separated by dots.
-const EARLIER_COOKIE: &str = "symbolon_earlier_links";
+const EARLIER_LINKS_COOKIE: &str = "symbolon_earlier_links";
 /// How long both cookies last. The link itself can be opened again.
 const MAX_AGE_S: u64 = 3600;
 /// The maximum length of a link token that is stored in a cookie.
 const MAX_LINK_CHARS: usize = 3800;
 /// The maximum total length of all earlier links, which is enough for about eight. The oldest ones are dropped.
-const MAX_EARLIER_CHARS: usize = 2400;
+const MAX_EARLIER_LINKS_CHARS: usize = 2400;
 
-/// The hidden values of the links that a browser has opened and not used yet.
+/// The tokens of the links that a browser has opened but not used yet.
 pub(super) struct OpenedLinks {
     latest: Option<Zeroizing<String>>,
     earlier: Vec<Zeroizing<String>>,
@@ -43,11 +43,16 @@ pub(super) fn link_id(link: &str) -> String {
 
 impl OpenedLinks {
     pub(super) fn read(app: &App, headers: &HeaderMap) -> OpenedLinks {
-        let earlier =
-            app.read_cookie(headers, EARLIER_COOKIE).filter(|all| all.len() <= MAX_EARLIER_CHARS).unwrap_or_default();
+        let earlier = app
+            .read_cookie(headers, EARLIER_LINKS_COOKIE)
+            .filter(|all| all.len() <= MAX_EARLIER_LINKS_CHARS)
+            .unwrap_or_default();
         let earlier =
             earlier.split('.').filter(|link| is_link_token(link)).map(|link| link.to_owned().into()).collect();
-        OpenedLinks { latest: app.read_cookie(headers, LATEST_COOKIE).filter(|link| is_link_token(link)), earlier }
+        OpenedLinks {
+            latest: app.read_cookie(headers, LATEST_LINK_COOKIE).filter(|link| is_link_token(link)),
+            earlier,
+        }
     }
 
     /// The link with this ID, or the latest link if there is no ID.
@@ -58,26 +63,26 @@ impl OpenedLinks {
         }
     }
 
-    pub(super) fn has_earlier(&self) -> bool {
+    pub(super) fn has_earlier_links(&self) -> bool {
         !self.earlier.is_empty()
     }
 
     /// Sets the cookies that make this link the latest one.
     pub(super) fn set_latest(&self, app: &App, link: &str, response: &mut HeaderMap) {
-        set_link_cookie(app, LATEST_COOKIE, link, response);
-        self.set_earlier(app, self.latest.iter().chain(&self.earlier), link, response);
+        set_link_cookie(app, LATEST_LINK_COOKIE, link, response);
+        self.set_earlier_links(app, self.latest.iter().chain(&self.earlier), link, response);
     }
 
     /// Sets the cookies that remove this link.
     pub(super) fn remove(&self, app: &App, link: &str, response: &mut HeaderMap) {
         if self.latest.as_ref().is_some_and(|latest| latest.as_str() == link) {
-            set_link_cookie(app, LATEST_COOKIE, "", response);
+            set_link_cookie(app, LATEST_LINK_COOKIE, "", response);
         }
-        self.set_earlier(app, self.earlier.iter(), link, response);
+        self.set_earlier_links(app, self.earlier.iter(), link, response);
     }
 
     /// Stores these links except for one as the earlier links, unless that changes nothing.
-    fn set_earlier<'a>(
+    fn set_earlier_links<'a>(
         &self,
         app: &App,
         links: impl Iterator<Item = &'a Zeroizing<String>>,
@@ -87,12 +92,12 @@ impl OpenedLinks {
         let mut chars = 0;
         let fits = |link: &&str| {
             chars += link.len() + 1;
-            chars <= MAX_EARLIER_CHARS
+            chars <= MAX_EARLIER_LINKS_CHARS
         };
         let kept: Vec<&str> =
             links.map(|link| link.as_str()).filter(|link| *link != except).take_while(fits).collect();
         if !kept.iter().copied().eq(self.earlier.iter().map(|link| link.as_str())) {
-            set_link_cookie(app, EARLIER_COOKIE, &Zeroizing::new(kept.join(".")), response);
+            set_link_cookie(app, EARLIER_LINKS_COOKIE, &Zeroizing::new(kept.join(".")), response);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Stores the audit entries that another member sends, and compares its ranges with this node's.
 
 use serde::{Deserialize, Serialize};
-use symbolon_core::gossip::audit_repair::{KeyRange, MAX_RANGES, RANGE_KEYS};
+use symbolon_core::gossip::audit_repair::{KeyRange, MAX_KEYS_PER_RANGE, MAX_RANGES};
 use symbolon_core::query::Query;
 use symbolon_core::wire::audit_copy::stored_form;
 use symbolon_core::wire::compression::decompress;
@@ -43,14 +43,15 @@ pub(super) async fn handle_query(app: &App, query: &Query) -> Result<Vec<u8>, St
     let RepairRequest { entries, ranges } =
         serde_json::from_slice(&request).map_err(|e| format!("invalid request: {e}"))?;
     let (own, mut keys) = (app.handle.view().identity.node, Vec::new());
-    for (at_ms, line) in entries {
+    for (at_ms, entry) in entries {
         // Refusing a damaged entry would block all later ones.
-        let Some((key, line)) = stored_form(at_ms, line.as_bytes(), own) else { continue };
-        app.handle.copy_audit_entry(key.to_bytes(), line).await;
+        let Some((key, entry)) = stored_form(at_ms, entry.as_bytes(), own) else { continue };
+        app.handle.copy_audit_entry(key.to_bytes(), entry).await;
         keys.push(key);
     }
     app.handle.flush_audit_log().await;
     let compare = move |log: &dyn AuditLog| {
+        // Audit writes are best-effort, so the entries are read back before they are acknowledged.
         for key in keys {
             if log.entry(key)?.is_none() {
                 return Ok(None);
@@ -59,7 +60,8 @@ pub(super) async fn handle_query(app: &App, query: &Query) -> Result<Vec<u8>, St
         let mut differing = Vec::new();
         for (index, range) in ranges.into_iter().enumerate() {
             if index >= MAX_RANGES
-                || KeyRange::new(range.after, &log.keys(range.after, range.last, RANGE_KEYS + 1)?) != Some(range)
+                || KeyRange::new(range.after, &log.keys(range.after, range.last, MAX_KEYS_PER_RANGE + 1)?)
+                    != Some(range)
             {
                 differing.push(range);
             }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use symbolon_core::query::{MAX_ANSWER_BYTES, Query};
 
 use crate::http::App;
-use crate::http::admin::audit_log::MAX_LINES;
+use crate::http::admin::audit_log::MAX_RESPONSE_ENTRIES;
 use crate::http::admin::cluster_audit::AuditRequest;
 
 /// The name of this query kind.
@@ -15,22 +15,22 @@ pub(crate) const KIND: &str = "trail";
 pub(super) async fn handle_query(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
     let mut request: AuditRequest =
         serde_json::from_slice(&query.question).map_err(|e| format!("invalid request: {e}"))?;
-    request.limit = request.limit.min(MAX_LINES);
+    request.limit = request.limit.min(MAX_RESPONSE_ENTRIES);
     let (start, end) = match request.coverage {
         true => (format!(r#"{{"coverage":{},"lines":["#, serde_json::json!(app.audit_coverage().await?)), "]}"),
         false => ("[".to_owned(), "]"),
     };
-    let lines = app.audit_entries(request.into()).await?;
+    let entries = app.audit_entries(request.into()).await?;
     let mut answer = start.clone().into_bytes();
-    for line in lines {
-        let line = line.to_string();
-        if answer.len() + line.len() + end.len() >= MAX_ANSWER_BYTES {
+    for entry in entries {
+        let entry = entry.to_string();
+        if answer.len() + entry.len() + end.len() >= MAX_ANSWER_BYTES {
             break;
         }
         if answer.len() > start.len() {
             answer.push(b',');
         }
-        answer.extend_from_slice(line.as_bytes());
+        answer.extend_from_slice(entry.as_bytes());
     }
     answer.extend_from_slice(end.as_bytes());
     Ok(answer)

@@ -23,7 +23,7 @@ use axum::extract::{ConnectInfo, Request, State};
 use axum::response::{IntoResponse, Response};
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use symbolon_core::query::Query;
-use symbolon_server_base::cluster::peer_http::FRAME_TYPE;
+use symbolon_server_base::cluster::peer_http::FRAME_CONTENT_TYPE;
 
 use crate::http::middleware::read;
 use crate::http::middleware::routing::{Routes, post};
@@ -56,8 +56,12 @@ async fn handle_query(
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    if !read::has_content_type(request.headers(), FRAME_TYPE) {
-        return Err(ApiError::new(415, "unsupported_media_type", format!("Content-Type must be {FRAME_TYPE}")));
+    if !read::has_content_type(request.headers(), FRAME_CONTENT_TYPE) {
+        return Err(ApiError::new(
+            415,
+            "unsupported_media_type",
+            format!("Content-Type must be {FRAME_CONTENT_TYPE}"),
+        ));
     }
     let received = app.uploads.receive_frame(peer.ip(), request.into_body()).await?;
     let query = app.members.read(&received.frame)?;
@@ -66,6 +70,6 @@ async fn handle_query(
         answer.ok_or_else(|| ApiError::new(404, "unknown_kind", "this node does not support this kind of query"))?;
     let frame = app.members.encode_response(&query, answer.as_deref().map_err(String::as_str))?;
     let mut response = frame.into_response();
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(FRAME_TYPE));
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(FRAME_CONTENT_TYPE));
     Ok(response)
 }

@@ -1,7 +1,7 @@
 //! Generates the forward auth configuration for Caddy 2.
 
 use super::deployment::{
-    AMBIGUOUS_PATH_PATTERN, CA_FILE, ProxyDeployment, SITE_COOKIE, authority, file_setting, fill_template,
+    AMBIGUOUS_PATH_PATTERN, CA_FILE, ProxyDeployment, SITE_COOKIE_PATTERN, authority, file_setting, fill_template,
     join_lines, scheme, url,
 };
 use crate::recipes::FilledSetting;
@@ -17,7 +17,7 @@ const PREPARE_TEMPLATE: &str = include_str!("../../../../recipes/proxies/caddy-p
 const ADMIT_TEMPLATE: &str = include_str!("../../../../recipes/proxies/caddy-admit.Caddyfile");
 
 /// Matches the URI as it was sent, because Caddy's path matchers decode and clean it first.
-const UNLESS_PUBLIC: &str = "\
+const NON_PUBLIC_MATCHER: &str = "\
 not {
 \tvars_regexp {http.request.orig_uri} `^<<paths>>(?:[?]|$)`
 \tnot vars_regexp {http.request.orig_uri} `(?i)^[^?]*(?:<<ambiguous>>)`
@@ -33,7 +33,9 @@ pub(super) fn middleware_files(app: &ProxyDeployment) -> Vec<FilledSetting> {
 
 fn render(app: &ProxyDeployment, template: &str) -> Vec<FilledSetting> {
     let protected = match app.public_pattern() {
-        Some(paths) => fill_template(UNLESS_PUBLIC, &[("paths", &paths), ("ambiguous", &AMBIGUOUS_PATH_PATTERN)]),
+        Some(paths) => {
+            fill_template(NON_PUBLIC_MATCHER, &[("paths", &paths), ("ambiguous", &AMBIGUOUS_PATH_PATTERN)])
+        }
         None => "path *".to_owned(),
     };
     let node_tls = [
@@ -65,7 +67,7 @@ fn render(app: &ProxyDeployment, template: &str) -> Vec<FilledSetting> {
             ("protected", &protected),
             ("endpoint", &app.endpoint),
             ("upstream", &url(&app.upstream)),
-            ("cookie", SITE_COOKIE),
+            ("cookie", SITE_COOKIE_PATTERN),
         ],
     );
     vec![file_setting(format!("/etc/caddy/apps/{}.caddy", app.label), Syntax::Conf, text)]

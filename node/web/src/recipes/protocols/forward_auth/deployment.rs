@@ -27,7 +27,8 @@ pub(super) static AMBIGUOUS_PATH_PATTERN: LazyLock<String> = LazyLock::new(|| {
 pub(super) const RESERVED_HEADERS: &str = "^remote(?:[^a-z0-9]|(?:user|name|email|groups)$)";
 /// Matches adjacent cookies of Symbolon in a `Cookie` header, with their separators. A request can have several,
 /// because browsers share cookies between the ports of a host.
-pub(super) const SITE_COOKIE: &str = "^(?:(?:__Host-)?symbolon_[^;]*;? *)+|(?:; *(?:__Host-)?symbolon_[^;]*)+";
+pub(super) const SITE_COOKIE_PATTERN: &str =
+    "^(?:(?:__Host-)?symbolon_[^;]*;? *)+|(?:; *(?:__Host-)?symbolon_[^;]*)+";
 
 /// An ID of up to this length can be its own label.
 const MAX_LABEL_BYTES: usize = 32;
@@ -111,7 +112,7 @@ impl ProxyDeployment {
     }
 
     /// Any site, for a format that has one scheme for all of them.
-    pub(super) fn site_of_only_scheme(&self) -> Result<&ProxyOrigin, String> {
+    pub(super) fn require_single_scheme(&self) -> Result<&ProxyOrigin, String> {
         let site = self.sites.first().filter(|first| self.sites.iter().all(|site| site.is_tls == first.is_tls));
         site.ok_or_else(|| {
             "this format requires that all origins of the app use the same scheme; add separate apps for http and \

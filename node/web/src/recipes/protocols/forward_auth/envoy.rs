@@ -38,7 +38,7 @@ const DISABLE_EXT_AUTHZ: &str = r#"envoy.filters.http.ext_authz:
   disabled: true"#;
 
 /// Only for the middleware format, in which no route to the app is exempt.
-const REQUIRE_CHECK: &str = r#"-- Envoy skips ext_authz if the route disables it, or if no route matches yet.
+const REQUIRE_AUTH_CHECK_LUA: &str = r#"-- Envoy skips ext_authz if the route disables it, or if no route matches yet.
 if not headers:get("symbolon-result") then
   request:respond({[":status"] = "403"}, "The request has no route on which ext_authz is enabled.")
 end"#;
@@ -85,7 +85,7 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Vec<FilledSetting> {
 }
 
 pub(super) fn middleware_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, String> {
-    let filters = render_filters(app, app.site_of_only_scheme()?, "check-all", "");
+    let filters = render_filters(app, app.require_single_scheme()?, "check-all", "");
     let text = fill_template(
         MIDDLEWARE_TEMPLATE,
         &[("route", &render_route(app)), ("filters", &filters), ("nodes", &render_nodes(app))],
@@ -124,7 +124,7 @@ fn render_filters(app: &ProxyDeployment, site: &ProxyOrigin, check: &str, reserv
             ("issuer", &url(&app.issuer)),
             ("endpoint", &app.endpoint),
             ("check", check),
-            ("require_check", if check == "check-all" { REQUIRE_CHECK } else { "" }),
+            ("require_check", if check == "check-all" { REQUIRE_AUTH_CHECK_LUA } else { "" }),
             ("attempts", &app.max_attempts()),
         ],
     )

@@ -3,7 +3,7 @@
 use symbolon_core::state::ProxyOrigin;
 
 use super::deployment::{
-    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, RESERVED_HEADERS, SITE_COOKIE, SYSTEM_CA_FILE, file_setting,
+    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, RESERVED_HEADERS, SITE_COOKIE_PATTERN, SYSTEM_CA_FILE, file_setting,
     fill_template, host_and_port, host_pattern, join_lines,
 };
 use crate::recipes::FilledSetting;
@@ -42,7 +42,7 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Vec<FilledSetting> {
             ("name", &app.name),
             ("reserved", RESERVED_HEADERS),
             ("rules", &render_rules(app, "check", public.as_deref().unwrap_or_default())),
-            ("cookie", SITE_COOKIE),
+            ("cookie", SITE_COOKIE_PATTERN),
             ("upstream", &host_and_port(&app.upstream)),
             ("upstream_tls", &upstream_tls),
         ],

@@ -52,7 +52,7 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, 
             ("name", &name),
             ("nodes", &url(&nodes)),
             ("endpoint", &app.endpoint),
-            ("scheme", scheme(app.site_of_only_scheme()?)),
+            ("scheme", scheme(app.require_single_scheme()?)),
         ],
     );
     Ok(vec![

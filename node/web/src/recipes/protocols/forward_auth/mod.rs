@@ -19,10 +19,10 @@ use super::{ConnectedApp, NewApp, ProtocolRecipe, ProtocolSetup, SettingsFormat}
 use crate::recipes::quote::Syntax;
 use crate::recipes::{FilledSetting, Recipe, RecipeValues, RenderContext, read};
 
-const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes-forward-auth.rs"));
+const RECIPE_FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes-forward-auth.rs"));
 
 static RECIPES: LazyLock<BTreeMap<&'static str, Recipe>> = LazyLock::new(|| {
-    FILES.iter().map(|(name, text)| (*name, read(text).expect("a test reads each recipe"))).collect()
+    RECIPE_FILES.iter().map(|(name, text)| (*name, read(text).expect("a test reads each recipe"))).collect()
 });
 
 const INGRESS: &str = "ingress-nginx";

@@ -3,8 +3,8 @@
 use symbolon_core::state::ProxyOrigin;
 
 use super::deployment::{
-    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, SITE_COOKIE, SYSTEM_CA_FILE, file_setting, fill_template, host_and_port,
-    host_pattern, join_lines, scheme, url,
+    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, SITE_COOKIE_PATTERN, SYSTEM_CA_FILE, file_setting, fill_template,
+    host_and_port, host_pattern, join_lines, scheme, url,
 };
 use crate::recipes::FilledSetting;
 use crate::recipes::quote::Syntax;
@@ -35,7 +35,7 @@ if ($symbolon_length_and_result = 0) { return 403; }
 proxy_set_header Cookie $symbolon_cookie;
 proxy_set_header Authorization $symbolon_authorization;"#;
 
-const SKIP_PUBLIC: &str = "if ($symbolon_public) { return 204; }";
+const SKIP_PUBLIC_PATHS: &str = "if ($symbolon_public) { return 204; }";
 
 const NODES_TEMPLATE: &str = "\
 upstream <<name>> {
@@ -50,7 +50,7 @@ const PUBLIC_PATHS_TEMPLATE: &str = r#"if ($request_uri ~ "^<<paths>>(?:[?]|$)")
 if ($request_uri ~* "^[^?]*(?:<<ambiguous>>)") { set $symbolon_public ""; }"#;
 
 /// Also overrides settings that the locations would inherit from the operator's configuration.
-const TO_NODES: &str = r#"proxy_http_version 1.1;
+const NODE_PROXY_DIRECTIVES: &str = r#"proxy_http_version 1.1;
 proxy_intercept_errors off;
 proxy_cache off;
 proxy_pass_header Set-Cookie;
@@ -102,11 +102,11 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, 
                 ("hosts", &sites.iter().map(|site| site.host.as_str()).collect::<Vec<_>>().join(" ")),
                 ("certificate", &certificate),
                 ("public", public.as_deref().unwrap_or_default()),
-                ("cookie", SITE_COOKIE),
+                ("cookie", SITE_COOKIE_PATTERN),
                 ("upstream", &url(&app.upstream)),
                 ("upstream_tls", &upstream_tls),
                 ("protect", &render_protected_location(app)),
-                ("endpoints", &render_endpoints(app, &hosts, "status", SKIP_PUBLIC)?),
+                ("endpoints", &render_endpoints(app, &hosts, "status", SKIP_PUBLIC_PATHS)?),
             ],
         );
     }
@@ -145,7 +145,7 @@ fn render_endpoints(app: &ProxyDeployment, hosts: &str, check: &str, skip: &str)
             ("nodes", &format!("{}://{}", scheme(&app.nodes[0]), app.name)),
             ("endpoint", &app.endpoint),
             ("check", check),
-            ("to_nodes", &fill_template(TO_NODES, &[("tls", &node_tls)])),
+            ("to_nodes", &fill_template(NODE_PROXY_DIRECTIVES, &[("tls", &node_tls)])),
         ],
     ))
 }

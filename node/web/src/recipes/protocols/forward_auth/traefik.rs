@@ -15,7 +15,7 @@ const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../../recipes/proxies/trae
 const NODES_TEMPLATE: &str = include_str!("../../../../recipes/proxies/traefik-nodes.yml");
 
 /// Outranks the operator's own routers, whose default priority is the length of their rule.
-const ABOVE_OTHER_ROUTERS: u32 = 1_000_000;
+const ROUTER_PRIORITY_BOOST: u32 = 1_000_000;
 
 const X_SCHEME: &str = "\
 <<name>>-http:
@@ -128,7 +128,7 @@ fn render_routers(app: &ProxyDeployment, number: usize, site: &ProxyOrigin, rout
         ),
     ];
     let routers = routers.into_iter().zip(priority..).filter_map(|((kind, rule, middleware, service), priority)| {
-        let priority = if kind == "symbolon" || !routes_app { ABOVE_OTHER_ROUTERS + priority } else { priority };
+        let priority = if kind == "symbolon" || !routes_app { ROUTER_PRIORITY_BOOST + priority } else { priority };
         Some(fill_template(
             ROUTER_TEMPLATE,
             &[

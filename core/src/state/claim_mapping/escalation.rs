@@ -37,6 +37,7 @@ impl ClaimMapping {
 
     pub(super) fn check_identity_source(&self) -> Result<(), Invalid> {
         let is_checked = self.from.as_deref().is_some_and(|from| IDENTITY_PROPERTIES.contains(&from));
+        // A user could set any other property to another user's name or address, and impersonate them at the app.
         if self.source == ClaimSource::Property && self.redefines_identity() && !is_checked {
             return Err(Invalid::new("from", "apps identify users by this claim: read it from an attribute instead"));
         }
@@ -74,6 +75,7 @@ impl View {
 
     /// Whether an app could take this group path or role for a role group.
     fn resembles_role_group(&self, value: &str) -> bool {
+        // A mapping or an app may drop the group's path or the role's client prefix, so every suffix counts.
         let suffixes = value.match_indices(['/', ':']).map(|(at, _)| &value[at + 1..]);
         suffixes.chain([value]).any(|name| self.confers_role(self.group_key(name)))
     }

@@ -45,7 +45,7 @@ pub(super) struct PassCriteria {
 pub(super) struct LoopStatistics {
     pub(super) requests: u64,
     pub(super) longest_gap: Duration,
-    missing: Vec<u64>,
+    unanswered: Vec<u64>,
     missing_count: u64,
     last_answer: Duration,
     nodes: Vec<NodeHealth>,
@@ -78,7 +78,7 @@ impl LoopStatistics {
         LoopStatistics {
             requests: 0,
             longest_gap: zero,
-            missing: Vec::new(),
+            unanswered: Vec::new(),
             missing_count: 0,
             last_answer: zero,
             nodes,
@@ -93,8 +93,8 @@ impl LoopStatistics {
             self.last_answer = self.last_answer.max(result.at);
         } else {
             self.missing_count += 1;
-            if self.missing.len() < MAX_LISTED {
-                self.missing.push(result.number);
+            if self.unanswered.len() < MAX_LISTED {
+                self.unanswered.push(result.number);
             }
         }
         for attempt in &result.attempts {
@@ -109,8 +109,8 @@ impl LoopStatistics {
     }
 
     /// The numbers of the unanswered requests, in order. Consecutive numbers form a range such as `7-9`.
-    pub(super) fn missing_ranges(&self) -> Vec<String> {
-        let mut numbers = self.missing.clone();
+    pub(super) fn unanswered_ranges(&self) -> Vec<String> {
+        let mut numbers = self.unanswered.clone();
         numbers.sort_unstable();
         let ranges = numbers.chunk_by(|one, next| one + 1 == *next);
         ranges
@@ -137,7 +137,7 @@ impl LoopStatistics {
         let (requests, longest) = (self.requests, self.longest_gap.as_millis());
         let missing = match self.missing_count {
             0 => "none failed".to_owned(),
-            some => format!("{some} failed ({})", self.missing_ranges().join(", ")),
+            some => format!("{some} failed ({})", self.unanswered_ranges().join(", ")),
         };
         format!("{requests} token requests, {missing}; the longest time without a response was {longest} ms.")
     }

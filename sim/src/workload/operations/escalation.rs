@@ -15,14 +15,16 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("escalate", 1, "a limited caller tries a credential of USER", |cx| Box::pin(try_escalation(cx)))
         .for_users(LOCAL_USERS),
     operation("link-guest", 1, "CALLER creates a reset link for USER", |cx| Box::pin(links::create(cx)))
-        .for_users(&[GUEST]),
+        .for_users(&[UPSTREAM_USER]),
     operation("set-guest-password", 1, "CALLER sets USER's password", |cx| Box::pin(users::set_password(cx)))
-        .for_users(&[GUEST]),
-    operation("map-role", 1, "the provider promotes or demotes guest at a sign-in", |cx| Box::pin(map_role(cx))),
+        .for_users(&[UPSTREAM_USER]),
+    operation("map-role", 1, "the provider promotes or demotes guest at a sign-in", |cx| {
+        Box::pin(sign_in_with_mapped_role(cx))
+    }),
 ];
 
 /// A request that has passed authentication. Probes commit it in every later state. Its details are its actor.
-static SLOW_REQUEST: CredentialType = CredentialType::secret("authenticated request", |_, _| {
+static IN_FLIGHT_REQUEST: CredentialType = CredentialType::secret("authenticated request", |_, _| {
     Box::pin(async { Err(OperationError::Inconclusive("the request is not authenticated again".into())) })
 })
 .probe_only();
@@ -30,24 +32,25 @@ static SLOW_REQUEST: CredentialType = CredentialType::secret("authenticated requ
 async fn begin_request(cx: &Client) -> Outcome {
     let session = cx.session_of(cx.user).await?;
     let actor = cx.request_with(&session).send(authenticate(cx, &session)).await?;
-    cx.record_issued(SLOW_REQUEST.issued_to(cx.user, "").with_details(actor).requires(UNKNOWN));
+    cx.record_issued(IN_FLIGHT_REQUEST.issued_to(cx.user, "").with_details(actor).requires(UNKNOWN));
     Ok(())
 }
 
 /// Makes the checks of the HTTP layer.
 async fn authenticate(cx: &Client, session: &Credential) -> Outcome<Actor> {
-    let user = cx.open(session).await?.user;
+    let user = cx.open_session(session).await?.user;
     refuse_unless(cx.snapshot().view.is_admin(&user), "the user is not an administrator")?;
     Ok(Actor::User(user))
 }
 
-async fn map_role(cx: &Client) -> Outcome {
-    let is_admin = cx.one_in(2) && cx.expects(exists(GUEST)) == Some(true);
+async fn sign_in_with_mapped_role(cx: &Client) -> Outcome {
+    let is_admin = cx.one_in(2) && cx.expected_value(exists(UPSTREAM_USER)) == Some(true);
     providers::sign_in_at_provider(cx, &mut Browser::default(), is_admin).await.map(drop)
 }
 
 async fn try_escalation(cx: &Client) -> Outcome {
-    let credential = cx.pick_credential(|it| it.user == cx.user && it.is_suspect() && !it.of.is_probe_only)?;
+    let credential =
+        cx.pick_credential(|it| it.user == cx.user && it.is_escalation_candidate() && !it.of.is_probe_only)?;
     ignore_refusal(
         cx.request_with(&credential).privileged_if(true.into()).send(edit_admin_group(cx, &credential)).await,
     )
@@ -59,8 +62,8 @@ impl Credential {
     }
 
     /// Whether [`edit_admin_group`] should try this credential.
-    pub(in crate::workload) fn is_suspect(&self) -> bool {
-        self.of.name == SLOW_REQUEST.name
+    pub(in crate::workload) fn is_escalation_candidate(&self) -> bool {
+        self.of.name == IN_FLIGHT_REQUEST.name
             || self.is_limited && [PASSWORD.name, SESSION.name, API_TOKEN.name].contains(&self.of.name)
     }
 
@@ -70,7 +73,7 @@ impl Credential {
             true if self.is_limited_token() => false.into(),
             // An older release neither records exposure nor withholds roles.
             true if is_older_node || self.is_from_older => UNKNOWN,
-            true if self.of.name != SLOW_REQUEST.name => is_appointed(self.user),
+            true if self.of.name != IN_FLIGHT_REQUEST.name => is_appointed(self.user),
             _ => true.into(),
         };
         is_intended & is_member(self.user, ADMINS) & !is_disabled(self.user)
@@ -90,7 +93,7 @@ pub(in crate::workload) async fn edit_admin_group(cx: &Client, credential: &Arc<
     let fields = json!({ "description": format!("Edited at {} with {}", cx.now().tick.0, credential.title()) });
     let admin = Admin { cx, credential: Some(credential.clone()) };
     let actor = match credential.of.name {
-        name if name == SLOW_REQUEST.name => credential.details::<Actor>().clone(),
+        name if name == IN_FLIGHT_REQUEST.name => credential.details::<Actor>().clone(),
         _ if cx.is_http() => {
             return admin.send_http(api_route(format!("PATCH groups/{ADMINS}"), fields)).await.map(drop);
         }

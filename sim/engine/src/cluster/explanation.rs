@@ -1,7 +1,8 @@
-//! Builds the story of a failed cluster run: a list of sentences that explain what led to the failure.
+//! Explains what led to the failure of a simulated cluster run, as a list of sentences.
 //!
-//! The story has two sources. Experiments find the latest faults without which the run does not fail in this way. And
-//! from each node that the failure names, it follows messages and writes back to the events that caused them.
+//! The explanation has two sources. Rerunning the plan with one fault removed at a time finds the latest faults that
+//! the failure requires. And from each node that the failure names, messages and writes are traced back to the events
+//! that caused them.
 
 use std::collections::BTreeMap;
 
@@ -15,19 +16,19 @@ use crate::span::Span;
 use crate::world::Verdict;
 
 /// The maximum number of faults that are deleted in turn, each at the cost of one run.
-const MAX_EXPERIMENTS: usize = 40;
-/// The maximum number of necessary faults in a story.
+const MAX_FAULT_REMOVAL_RUNS: usize = 40;
+/// The maximum number of necessary faults in an explanation.
 const MAX_FAULTS: usize = 3;
 /// The maximum length of a chain of events.
-const MAX_HOPS: usize = 4;
+const MAX_CAUSAL_HOPS: usize = 4;
 /// The maximum number of nodes that are traced.
-const MAX_NODES: usize = 3;
-/// The maximum number of earlier responses in a story.
+const MAX_TRACED_NODES: usize = 3;
+/// The maximum number of earlier responses in an explanation.
 const MAX_RESPONSES: usize = 2;
 /// The maximum length of a message or a field in a sentence, in characters.
-const MAX_TEXT: usize = 120;
+const MAX_TEXT_CHARS: usize = 120;
 
-struct ClusterStoryBuilder<'a> {
+struct ClusterFailureExplainer<'a> {
     history: &'a History,
     log: &'a RunRecorder,
     /// The sentences by their position: the number of entries before them, and then the index of the event. An entry
@@ -43,27 +44,27 @@ pub(super) fn explain_failure<C: Clone>(
     rerun: impl Fn(&Schedule<C>) -> Option<Failure>,
 ) -> Vec<Sentence> {
     let (Some(failure), Some(history)) = (&verdict.failure, verdict.history.as_deref()) else { return Vec::new() };
-    let mut story = ClusterStoryBuilder { history, log, sentences: BTreeMap::new() };
+    let mut builder = ClusterFailureExplainer { history, log, sentences: BTreeMap::new() };
     let faults = necessary_faults(plan, log, failure, &rerun);
     faults
         .iter()
-        .for_each(|step| story.add_fault(*step, matches!(plan.steps[*step].action, Action::CrashAfter { .. })));
+        .for_each(|step| builder.add_fault(*step, matches!(plan.steps[*step].action, Action::CrashAfter { .. })));
     let nodes = affected_nodes(history, failure);
     match failure.check {
-        "liveness" | "agreement" => story.describe_stall(failure, &nodes),
+        "liveness" | "agreement" => builder.describe_stall(failure, &nodes),
         // The last recorded changes are not those that led to the failure.
         _ if log.handled.len() == MAX_ENTRIES => {}
-        _ => nodes.iter().for_each(|node| story.add_node_trace(*node, failure)),
+        _ => nodes.iter().for_each(|node| builder.add_node_trace(*node, failure)),
     }
     match failure.check {
-        "answers" => story.add_responses(failure.at_ms),
-        "end" => story.add_responses(plan.heal_ms()),
+        "answers" => builder.add_responses(failure.at_ms),
+        "end" => builder.add_responses(plan.heal_time_ms()),
         _ => {}
     }
-    let mut sentences: Vec<Sentence> = story.sentences.into_values().collect();
-    let mut calm = Schedule { conditions: Default::default(), ..plan.clone() };
-    calm.steps.retain(|step| !step.action.is_fault());
-    if faults.is_empty() && rerun(&calm).is_some_and(|other| other.check == failure.check) {
+    let mut sentences: Vec<Sentence> = builder.sentences.into_values().collect();
+    let mut fault_free = Schedule { conditions: Default::default(), ..plan.clone() };
+    fault_free.steps.retain(|step| !step.action.is_fault());
+    if faults.is_empty() && rerun(&fault_free).is_some_and(|other| other.check == failure.check) {
         sentences.insert(0, timed_sentence(0, "The run also fails without any fault.", Vec::new()));
     }
     if history.left_out > 0 || log.handled.len() == MAX_ENTRIES {
@@ -92,11 +93,19 @@ fn necessary_faults<C: Clone>(
     let mut faults: Vec<(Index, usize)> = log.steps.iter().filter_map(position).collect();
     faults.sort_unstable();
     let is_necessary = |step: &usize| {
-        let mut without = Schedule { until: Span::from_ms(plan.heal_ms()), ..plan.clone() };
+        // Fixing the heal time keeps the deletion of the last step from moving it.
+        let mut without = Schedule { until: Span::from_ms(plan.heal_time_ms()), ..plan.clone() };
         without.steps.remove(*step);
         rerun(&without).is_none_or(|other| other.check != failure.check)
     };
-    faults.iter().rev().take(MAX_EXPERIMENTS).map(|(_, step)| *step).filter(is_necessary).take(MAX_FAULTS).collect()
+    faults
+        .iter()
+        .rev()
+        .take(MAX_FAULT_REMOVAL_RUNS)
+        .map(|(_, step)| *step)
+        .filter(is_necessary)
+        .take(MAX_FAULTS)
+        .collect()
 }
 
 fn step_outages(log: &RunRecorder, step: usize) -> impl Iterator<Item = &Outage> {
@@ -107,24 +116,24 @@ fn step_outages(log: &RunRecorder, step: usize) -> impl Iterator<Item = &Outage>
 fn affected_nodes(history: &History, failure: &Failure) -> Vec<usize> {
     let words: Vec<&str> = failure.what.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '_').collect();
     let is_named = |node: &usize| failure.node != Some(*node) && words.contains(&history.node(*node));
-    failure.node.into_iter().chain((0..history.nodes.len()).filter(is_named)).take(MAX_NODES).collect()
+    failure.node.into_iter().chain((0..history.nodes.len()).filter(is_named)).take(MAX_TRACED_NODES).collect()
 }
 
 fn timed_sentence(at_ms: u64, text: &str, entries: Vec<Index>) -> Sentence {
     Sentence { text: format!("{}  {text}", describe::seconds(at_ms)), entries, messages: Vec::new() }
 }
 
-impl ClusterStoryBuilder<'_> {
+impl ClusterFailureExplainer<'_> {
     /// Adds a necessary fault.
     fn add_fault(&mut self, step: usize, is_triggered: bool) {
-        const NECESSARY: &str = " (the failure requires this fault)";
+        const REQUIRED_FAULT_SUFFIX: &str = " (the failure requires this fault)";
         let Some(outage) = step_outages(self.log, step).last() else {
-            return self.add_entry(self.log.steps[&step], NECESSARY);
+            return self.add_entry(self.log.steps[&step], REQUIRED_FAULT_SUFFIX);
         };
         if !is_triggered {
             self.add_entry(self.log.steps[&step], "");
         }
-        self.add_outage(outage, NECESSARY);
+        self.add_outage(outage, REQUIRED_FAULT_SUFFIX);
     }
 
     /// Adds a crash, with what the node did before it, what it lost, and what it did next.
@@ -136,9 +145,10 @@ impl ClusterStoryBuilder<'_> {
         for index in [last_change, last, next_change.map(|index| before.len() + index)].into_iter().flatten() {
             self.add_event(index);
         }
-        for place in &outage.entries {
-            let is_crash = self.history.entries.get(*place).is_some_and(|entry| entry.kind == HistoryEvent::Down);
-            self.add_entry(*place, if is_crash { remark } else { "" });
+        for entry_index in &outage.entries {
+            let is_crash =
+                self.history.entries.get(*entry_index).is_some_and(|entry| entry.kind == HistoryEvent::Down);
+            self.add_entry(*entry_index, if is_crash { remark } else { "" });
         }
     }
 
@@ -154,15 +164,15 @@ impl ClusterStoryBuilder<'_> {
     /// Adds an event with the events that caused it.
     fn add_causal_chain(&mut self, last: usize) {
         let handled = &self.log.handled;
-        for index in std::iter::successors(Some(last), |index| handled[*index].cause).take(MAX_HOPS) {
+        for index in std::iter::successors(Some(last), |index| handled[*index].cause).take(MAX_CAUSAL_HOPS) {
             self.add_event(index);
-            self.restart_before(index);
+            self.add_preceding_crash(index);
         }
     }
 
     /// Adds the node's latest crash if this event is its first change after the restart. The experiments miss a crash
     /// that another step would replace.
-    fn restart_before(&mut self, index: usize) {
+    fn add_preceding_crash(&mut self, index: usize) {
         let (log, event) = (self.log, &self.log.handled[index]);
         let latest = log.outages.iter().rfind(|outage| outage.node == event.node && outage.handled <= index);
         let is_change = |other: &HandledEvent| other.node == event.node && other.changes.is_some();
@@ -197,7 +207,7 @@ impl ClusterStoryBuilder<'_> {
             let timers = if self.log.timers[*node] == 0 { " It has no pending timer." } else { "" };
             let fields = self.log.fields[*node].iter();
             let fields: Vec<_> =
-                fields.map(|(name, value)| format!("{name} {}", truncate_text(value, MAX_TEXT))).collect();
+                fields.map(|(name, value)| format!("{name} {}", truncate_text(value, MAX_TEXT_CHARS))).collect();
             let text =
                 format!("{} has not changed since {since}: {}.{timers}", history.node(*node), fields.join(", "));
             self.sentences.insert((end, *node), timed_sentence(failure.at_ms, &text, Vec::new()));
@@ -237,8 +247,9 @@ impl ClusterStoryBuilder<'_> {
                 None => sends.push((&message.carried.what, vec![receiver])),
             }
         }
-        let text =
-            |(what, to): (&str, Vec<&str>)| format!("sends {} to {}", truncate_text(what, MAX_TEXT), to.join(", "));
+        let text = |(what, to): (&str, Vec<&str>)| {
+            format!("sends {} to {}", truncate_text(what, MAX_TEXT_CHARS), to.join(", "))
+        };
         sends.into_iter().take(2).map(text)
     }
 }

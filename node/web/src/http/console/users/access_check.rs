@@ -10,7 +10,7 @@ use symbolon_core::request::Actor;
 use symbolon_core::state::{Client, DenialReason, Enrolment, PasskeyLockout, View};
 
 use super::super::apps::{inaccessible_apps, set_denial};
-use super::super::audit_format::url_safe;
+use super::super::audit_format::encode_path_segment;
 use super::super::cluster::format_time;
 use super::super::frame::{Frame, MenuItem};
 use super::super::{Console, query_param};
@@ -27,13 +27,13 @@ use crate::recipes::roles::missing_groups;
 /// The maximum number of apps offered for autocompletion.
 const MAX_APP_SUGGESTIONS: usize = 200;
 /// The maximum number of denied apps that are listed for a user.
-const NAMED_APPS: usize = 10;
+const MAX_DENIED_APPS_SHOWN: usize = 10;
 /// The maximum number of groups that are proposed, each with a button that adds the user.
-const PROPOSED_GROUPS: usize = 5;
+const MAX_SUGGESTED_GROUPS: usize = 5;
 
 #[derive(Template)]
 #[template(path = "console/users/why.html")]
-struct WhyPage<'a> {
+struct AccessCheckPage<'a> {
     frame: Frame,
     name: &'a str,
     /// The page of the user, if they have an account here.
@@ -62,27 +62,27 @@ struct AccessRemedy<'a> {
 }
 
 impl<'a> AccessRemedy<'a> {
-    fn page(label: SafeHtml<'a>, address: String) -> AccessRemedy<'a> {
+    fn link_to_page(label: SafeHtml<'a>, address: String) -> AccessRemedy<'a> {
         AccessRemedy { label, address, field: None }
     }
 }
 
 impl<'a> AccessVerdict<'a> {
     /// Adds the problems that make a sign-in fail although the user has a way around them.
-    fn with_pitfalls(mut self, console: &'a Console, view: &View, name: &str) -> AccessVerdict<'a> {
+    fn with_sign_in_warnings(mut self, console: &'a Console, view: &View, name: &str) -> AccessVerdict<'a> {
         let (text, at) =
-            (&console.app.text, |page: &str| console.app.site().at(&format!("{}/{page}", user_path(name))));
+            (&console.app.text, |page: &str| console.app.site().url_for(&format!("{}/{page}", user_path(name))));
         let mut remedies = Vec::new();
         if let Some(address) = unverified_address(view, name) {
             self.reasons.push(text.why.unverified_address(address, view.user_name(name)));
-            remedies.push(AccessRemedy::page(text.why.verify_address(), at("edit")));
+            remedies.push(AccessRemedy::link_to_page(text.why.verify_address(), at("edit")));
         }
         if view.passwords(name).len() > 1 && SignInObstacle::of_account(view, name).is_none() {
             self.reasons.push(text.why.two_passwords());
         }
         if lacks_second_factor(view, name) {
             self.reasons.push(text.why.unusable_second_factor(recovery_codes_left(view, name)));
-            remedies.push(AccessRemedy::page(text.person.reset_factors(), at("factors")));
+            remedies.push(AccessRemedy::link_to_page(text.person.reset_factors(), at("factors")));
         }
         self.remedies.extend(remedies.into_iter().filter(|_| console.is_admin()));
         self
@@ -135,16 +135,16 @@ pub(super) async fn show(
     let typed = query_param(&query, "app").map(|typed| typed.trim().to_owned());
     let typed = typed.filter(|typed| !typed.is_empty() && console.is_admin());
     let app = typed.as_deref().and_then(|typed| find_app(&view, typed));
-    let is_here = view.user(&name).is_some();
-    let AccessVerdict { headline, reasons, remedies } = match is_here {
-        true => of_user(&console, &view, &name, app).await?,
-        false => of_directory_user(&console, &view, &name, app).await?,
+    let has_account = view.user(&name).is_some();
+    let AccessVerdict { headline, reasons, remedies } = match has_account {
+        true => user_verdict(&console, &view, &name, app).await?,
+        false => directory_user_verdict(&console, &view, &name, app).await?,
     };
     let unknown_app = typed.filter(|_| app.is_none()).map(|typed| console.app.text.why.no_app(typed));
-    Ok(render(&WhyPage {
+    Ok(render(&AccessCheckPage {
         frame: console.frame(MenuItem::People, &query),
         name: display_name(&view, &name),
-        page: is_here.then(|| super::user_page_path(&name)),
+        page: has_account.then(|| super::user_page_path(&name)),
         headline,
         unknown_app,
         reasons,
@@ -154,7 +154,7 @@ pub(super) async fn show(
 }
 
 /// The verdict on whether an existing user can sign in, or use this app.
-async fn of_user<'a>(
+async fn user_verdict<'a>(
     console: &'a Console,
     view: &View,
     name: &str,
@@ -163,9 +163,9 @@ async fn of_user<'a>(
     let (text, shown) = (&console.app.text.why, display_name(view, name));
     let general = sign_in_obstacle(console, view, name).await;
     let Some((id, app)) = app else {
-        let Some((reason, remedies)) = general else { return Ok(without_obstacle(console, view, name)) };
+        let Some((reason, remedies)) = general else { return Ok(can_sign_in_verdict(console, view, name)) };
         let verdict = AccessVerdict { headline: text.no(shown), reasons: vec![reason], remedies };
-        return Ok(verdict.with_pitfalls(console, view, name));
+        return Ok(verdict.with_sign_in_warnings(console, view, name));
     };
     let verdict = check_access(console, name, id).await?;
     // The sign-in page's problems do not affect an app password.
@@ -189,28 +189,29 @@ async fn of_user<'a>(
         text.yes_app(shown, app)
     };
     let remedies = remedies.into_iter().flatten().collect();
-    Ok(AccessVerdict { headline, reasons, remedies }.with_pitfalls(console, view, name))
+    Ok(AccessVerdict { headline, reasons, remedies }.with_sign_in_warnings(console, view, name))
 }
 
 /// The verdict on a user who can sign in. A forgotten password is only a guess, so it follows the known causes.
-fn without_obstacle<'a>(console: &'a Console, view: &View, name: &str) -> AccessVerdict<'a> {
+fn can_sign_in_verdict<'a>(console: &'a Console, view: &View, name: &str) -> AccessVerdict<'a> {
     let (text, shown) = (&console.app.text.why, display_name(view, name));
     let (headline, reasons) = match denied_app_links(console, view, name) {
         Some(apps) => (text.yes_but(shown), vec![text.closed_apps(apps)]),
         None => (text.yes(shown), Vec::new()),
     };
-    let mut verdict = AccessVerdict { headline, reasons, remedies: Vec::new() }.with_pitfalls(console, view, name);
+    let mut verdict =
+        AccessVerdict { headline, reasons, remedies: Vec::new() }.with_sign_in_warnings(console, view, name);
     verdict.reasons.push(if verdict.reasons.is_empty() { text.nothing_known() } else { text.else_forgotten() });
-    verdict.remedies.extend(new_link(console, view, name));
+    verdict.remedies.extend(new_link_remedy(console, view, name));
     verdict
 }
 
 /// The first apps that a user may not use, each as a link to the reason. `None` if there is none, and for helpers.
 fn denied_app_links(console: &Console, view: &View, name: &str) -> Option<SafeHtml<'static>> {
-    let page = console.app.site().at(&explanation_path(name));
+    let page = console.app.site().url_for(&explanation_path(name));
     let mut closed = inaccessible_apps(view, name).filter(|_| console.is_admin());
-    let link = |(id, app)| SafeHtml::link(&format!("{page}?app={}", url_safe(id)), app);
-    let mut links: Vec<SafeHtml<'_>> = closed.by_ref().take(NAMED_APPS).map(link).collect();
+    let link = |(id, app)| SafeHtml::link(&format!("{page}?app={}", encode_path_segment(id)), app);
+    let mut links: Vec<SafeHtml<'_>> = closed.by_ref().take(MAX_DENIED_APPS_SHOWN).map(link).collect();
     links.extend(closed.next().map(|_| SafeHtml::escape("…")));
     (!links.is_empty()).then(|| SafeHtml::join(links, ", "))
 }
@@ -222,7 +223,7 @@ pub(super) fn can_query_directory(console: &Console, view: &View, name: &str) ->
 }
 
 /// The verdict for a user who never signed in here and may exist only in the directory.
-async fn of_directory_user<'a>(
+async fn directory_user_verdict<'a>(
     console: &'a Console,
     view: &View,
     name: &str,
@@ -264,10 +265,10 @@ pub(in crate::http::console) async fn check_access(
 }
 
 /// The button for a new link, unless the caller cannot restore the user's access.
-fn new_link<'a>(console: &'a Console, view: &View, name: &str) -> Vec<AccessRemedy<'a>> {
-    let may = view.may_let_in(&console.session.user, name) && !is_in_directory(view, name);
-    let address = || console.app.site().at(&format!("{}/link", user_path(name)));
-    may.then(|| AccessRemedy::page(console.app.text.why.new_link(), address())).into_iter().collect()
+fn new_link_remedy<'a>(console: &'a Console, view: &View, name: &str) -> Vec<AccessRemedy<'a>> {
+    let is_allowed = view.may_let_in(&console.session.user, name) && !is_in_directory(view, name);
+    let address = || console.app.site().url_for(&format!("{}/link", user_path(name)));
+    is_allowed.then(|| AccessRemedy::link_to_page(console.app.text.why.new_link(), address())).into_iter().collect()
 }
 
 /// The obstacle that keeps a user out of every app, if this node or the directory has one.
@@ -276,7 +277,7 @@ async fn sign_in_obstacle<'a>(
     view: &View,
     name: &str,
 ) -> Option<(SafeHtml<'a>, Vec<AccessRemedy<'a>>)> {
-    let known = local_obstacle(console, view, name);
+    let known = local_sign_in_obstacle(console, view, name);
     let is_disabled = view.user(name).is_some_and(|user| user.is_disabled);
     match !is_disabled && is_locked_in_directory(console, view, name).await {
         true => Some((console.app.text.why.ended(), Vec::new())),
@@ -286,18 +287,18 @@ async fn sign_in_obstacle<'a>(
 
 /// Whether the directory has locked the account of one of its users. The lookup has a short timeout.
 async fn is_locked_in_directory(console: &Console, view: &View, name: &str) -> bool {
-    let reader = Actor::User(console.session.user.clone());
-    console.is_admin() && is_in_directory(view, name) && console.app.is_locked_in_directory(reader, name).await
+    let actor = Actor::User(console.session.user.clone());
+    console.is_admin() && is_in_directory(view, name) && console.app.is_locked_in_directory(actor, name).await
 }
 
 /// One sentence on why a user can no longer sign in; `None` if no reason is found.
 pub(super) async fn lockout_reason<'a>(console: &'a Console, view: &View, name: &str) -> Option<SafeHtml<'a>> {
     let had_method = !sign_in_methods(console, view, name).is_empty() || view.passkey_lockout(name).is_some();
-    let could = had_method && view.user(name).is_some_and(|user| !user.is_disabled);
-    if could { Some(sign_in_obstacle(console, view, name).await?.0) } else { None }
+    let was_active = had_method && view.user(name).is_some_and(|user| !user.is_disabled);
+    if was_active { Some(sign_in_obstacle(console, view, name).await?.0) } else { None }
 }
 
-fn local_obstacle<'a>(
+fn local_sign_in_obstacle<'a>(
     console: &'a Console,
     view: &View,
     name: &str,
@@ -307,23 +308,23 @@ fn local_obstacle<'a>(
         if !console.is_admin() {
             return Some((console.app.text.helping.disabled(), Vec::new()));
         }
-        let address = console.app.site().at(&format!("{}/enable", user_path(name)));
-        let enable = AccessRemedy::page(console.app.text.person_questions.enable_now(), address);
+        let address = console.app.site().url_for(&format!("{}/enable", user_path(name)));
+        let enable = AccessRemedy::link_to_page(console.app.text.person_questions.enable_now(), address);
         return Some((text.disabled(), vec![enable]));
     }
     if let Some(obstacle) = SignInObstacle::of_account(view, name) {
         return Some(explain_obstacle(console, view, name, &obstacle));
     }
     if sign_in_methods(console, view, name).is_empty() {
-        return Some((text.no_password(), new_link(console, view, name)));
+        return Some((text.no_password(), new_link_remedy(console, view, name)));
     }
     if view.enrolment(name, console.app.now()).is_some_and(Enrolment::needs_link) {
         let (text, address) = (&console.app.text.enrolment, format!("{}/enrollment-link", user_path(name)));
-        let remedy = AccessRemedy::page(text.create_link(), console.app.site().at(&address));
+        let remedy = AccessRemedy::link_to_page(text.create_link(), console.app.site().url_for(&address));
         return Some((text.why_needs_link(), console.is_admin().then_some(remedy).into_iter().collect()));
     }
     let next = format_time(&console.app.text, console.app.next_guess_at(name)?);
-    let link = new_link(console, view, name);
+    let link = new_link_remedy(console, view, name);
     Some((if link.is_empty() { text.too_many_guesses(next) } else { text.too_many_or_link(next) }, link))
 }
 
@@ -335,9 +336,9 @@ fn explain_obstacle<'a>(
 ) -> (SafeHtml<'a>, Vec<AccessRemedy<'a>>) {
     let text = &console.app.text;
     match obstacle {
-        SignInObstacle::UnusablePasskeys(_) => (text.why.unusable_passkeys(), new_link(console, view, name)),
+        SignInObstacle::UnusablePasskeys(_) => (text.why.unusable_passkeys(), new_link_remedy(console, view, name)),
         SignInObstacle::NoFactorLeft(_) => (text.why.no_factor_left(), Vec::new()),
-        SignInObstacle::PasswordConflict(_) => (text.why.two_passwords(), new_link(console, view, name)),
+        SignInObstacle::PasswordConflict(_) => (text.why.two_passwords(), new_link_remedy(console, view, name)),
         other => (text.why.refused(SafeHtml::with_code(&text.localize_text(&other.to_string()))), Vec::new()),
     }
 }
@@ -351,8 +352,9 @@ fn explain_denial<'a>(
     barred: DenialReason,
 ) -> (SafeHtml<'a>, Vec<AccessRemedy<'a>>) {
     let (text, site) = (&console.app.text.why, console.app.site());
-    let change_app =
-        || AccessRemedy::page(text.change_app(), site.at(&format!("/ui/apps/{}/access", url_encode(id))));
+    let change_app = || {
+        AccessRemedy::link_to_page(text.change_app(), site.url_for(&format!("/ui/apps/{}/access", url_encode(id))))
+    };
     match barred {
         DenialReason::Unknown => (text.unknown(), Vec::new()),
         DenialReason::Disabled => (text.disabled(), Vec::new()),
@@ -363,7 +365,7 @@ fn explain_denial<'a>(
                 true => text.kept_out(),
                 false => text.kept_out_by(by, time_element(&console.app.text, since)),
             };
-            let (address, field) = (site.at(&explanation_path(name)), Some(("app", id.to_owned())));
+            let (address, field) = (site.url_for(&explanation_path(name)), Some(("app", id.to_owned())));
             (reason, vec![AccessRemedy { label: text.let_in(), address, field }])
         }
         DenialReason::Unreadable => (text.unreadable(), Vec::new()),
@@ -371,12 +373,12 @@ fn explain_denial<'a>(
         DenialReason::InNoGroup(groups) => {
             let join = |group: &String| AccessRemedy {
                 label: text.add_to(view.group_name(group)),
-                address: site.at(&format!("{}/groups", user_path(name))),
+                address: site.url_for(&format!("{}/groups", user_path(name))),
                 field: Some(("join", group.clone())),
             };
             let all: Vec<&str> = groups.iter().map(|group| view.group_name(group)).collect();
             // A user without an account gets their first groups from the directory, so none are proposed.
-            let proposed = if view.user(name).is_some() { PROPOSED_GROUPS } else { 0 };
+            let proposed = if view.user(name).is_some() { MAX_SUGGESTED_GROUPS } else { 0 };
             let remedies = groups.iter().take(proposed).map(join).chain([change_app()]).collect();
             (text.in_no_group(all.join(", ")), remedies)
         }
@@ -397,7 +399,7 @@ pub(super) async fn remove_denial(
 ) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     match set_denial(&console, &name, form.get("app").unwrap_or_default(), false).await {
-        Ok(receipt) => Ok(console.redirect_done(&super::user_page_path(&name), "saved", &receipt)),
+        Ok(receipt) => Ok(console.redirect_with_notice(&super::user_page_path(&name), "saved", &receipt)),
         Err(error) => Err(error.into_response()),
     }
 }

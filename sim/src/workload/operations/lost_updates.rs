@@ -4,7 +4,7 @@
 use hyper::Method;
 
 use super::edits::EditedObject::{self, App, Policies, User};
-use super::edits::{Difference, PAGES};
+use super::edits::{FieldEdit, PAGES_SECTION};
 use super::*;
 use crate::scripts::http::with_json;
 
@@ -34,7 +34,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         Box::pin(write_stale_object(cx, Policies))
     }),
     slow_operation("rewrite-pages", "root rewrites the site settings with If-Match", |cx| {
-        Box::pin(write_stale_object(cx, PAGES))
+        Box::pin(write_stale_object(cx, PAGES_SECTION))
     }),
 ];
 
@@ -67,7 +67,7 @@ impl<'a> StaleRead<'a> {
     }
 
     /// Declares a change of only one field, so the edits of all others must survive the request.
-    async fn write(&self, key: &'static str, difference: Difference, shown: &Value, request: HttpRequest) -> Outcome {
+    async fn write(&self, key: &'static str, difference: FieldEdit, shown: &Value, request: HttpRequest) -> Outcome {
         let (cx, value) = (self.cx, !difference.is_present_in(shown));
         let send = async {
             let page = cx.browse(&self.session, request).await?;
@@ -95,7 +95,7 @@ async fn submit_stale_form(cx: &Client, target: EditedObject) -> Outcome {
         User(user) => format!("/ui/people/{user}/edit"),
         _ => format!("/ui/settings/{}", target.name()),
     };
-    let mut differences = target.differences();
+    let mut differences = target.possible_edits();
     differences.retain(|(key, _)| *key != "nickname");
     let (key, difference) = cx.choose(&differences);
     let (reading, original) = (StaleRead::new(cx, target, &path).await?, &target.original()[key]);
@@ -129,12 +129,12 @@ async fn write_stale_object(cx: &Client, target: EditedObject) -> Outcome {
         User(user) => (format!("/api/admin/users/{user}"), false),
         _ => (format!("/api/admin/settings/{}", target.name()), true),
     };
-    let (key, difference) = cx.choose(&target.differences());
+    let (key, difference) = cx.choose(&target.possible_edits());
     let reading = StaleRead::new(cx, target, &path).await?;
     let (body, tag) = (reading.page.json()?, reading.page.header("etag"));
     verify(!tag.is_empty(), "the response has no ETag")?;
     let shown = if is_section { &body["values"] } else { &body };
-    let mut fields: Value = target.differences().into_iter().map(|(key, _)| (key, shown[key].clone())).collect();
+    let mut fields: Value = target.possible_edits().into_iter().map(|(key, _)| (key, shown[key].clone())).collect();
     fields[key] = difference.toggle_patch(&shown[key], &target.original()[key]);
     let mut request = with_json(Method::PATCH, &path, &if is_section { json!({ "values": fields }) } else { fields });
     request.headers.push(("if-match", tag.to_owned()));

@@ -11,7 +11,7 @@ pub(super) fn conflict_message<'a>(
 ) -> String {
     let (label, stored) = (label.unwrap_or_else(|| default_label(text, name)), stored.join(", "));
     let value = match (name, stored.as_str()) {
-        (_, "" | EMPTY_LIST) => return text.save_bar.cleared(label).plain(),
+        (_, "" | EMPTY_LIST) => return text.save_bar.cleared(label).to_plain_text(),
         ("ttl", minutes) => {
             SafeHtml::join([SafeHtml::escape(&text.localize_decimal(minutes)), text.one_app.minutes()], " ")
         }
@@ -20,7 +20,7 @@ pub(super) fn conflict_message<'a>(
         ("who", "nobody") => text.app_access.nobody(),
         (_, value) => SafeHtml::escape(value),
     };
-    text.save_bar.conflict(label, value).plain()
+    text.save_bar.conflict(label, value).to_plain_text()
 }
 
 fn default_label<'a>(text: &'a Texts, name: &str) -> SafeHtml<'a> {
