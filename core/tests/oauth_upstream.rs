@@ -31,7 +31,7 @@ struct Fixture {
     /// The provider's response at each address.
     responses: BTreeMap<&'static str, Json>,
     /// Claims that override the correct ones in the ID token.
-    claim_overrides: Json,
+    overrides: Json,
     /// The header of the ID token.
     header: Json,
     /// All requests that were sent to the provider.
@@ -73,14 +73,8 @@ impl Fixture {
         let keys = serde_json::from_str(&key.jwks()).expect("JSON");
         let responses =
             [("/.well-known/openid-configuration", metadata), ("/userinfo", userinfo), ("/jwks", keys)].into();
-        Fixture {
-            world,
-            key,
-            responses,
-            claim_overrides: json!({}),
-            header: json!({ "alg": "ES256" }),
-            calls: Vec::new(),
-        }
+        let header = json!({ "alg": "ES256" });
+        Fixture { world, key, responses, overrides: json!({}), header, calls: Vec::new() }
     }
 
     /// Decides a question. The provider answers its requests, and no peer has newer data.
@@ -118,7 +112,7 @@ impl Fixture {
         let mut claims = json!({
             "iss": PROVIDER_URL, "aud": "us & them", "sub": "ada-there", "iat": now, "exp": now + 300, "nonce": nonce,
         });
-        let (Json::Object(all), Json::Object(other)) = (&mut claims, self.claim_overrides.clone()) else {
+        let (Json::Object(all), Json::Object(other)) = (&mut claims, self.overrides.clone()) else {
             panic!("objects")
         };
         all.extend(other);
@@ -192,7 +186,7 @@ fn upstream_sign_in_redirects_and_redeems_the_code() {
     assert_ne!(asked["nonce"], cookie, "the provider does not learn the cookie");
 
     fixture.calls.clear();
-    fixture.claim_overrides = json!({ "auth_time": fixture.world.now.seconds() - 5 });
+    fixture.overrides = json!({ "auth_time": fixture.world.now.seconds() - 5 });
     let back = format!("code=c&state={}&iss={PROVIDER_URL}", asked["state"]);
     let who = fixture.callback(&back, Some(&cookie), &asked["nonce"]).who.expect("all is right");
     assert_eq!((who.subject.as_str(), &who.claims["name"]), ("ada-there", &json!("Ada")));
@@ -238,7 +232,7 @@ fn invalid_id_tokens_are_rejected() {
     ];
     for (other, why) in wrong {
         let mut fixture = Fixture::new();
-        fixture.claim_overrides = other.clone();
+        fixture.overrides = other.clone();
         let fault = fixture.run_flow(REQUEST).expect_err("it is wrong").to_string();
         assert!(fault.contains(why), "{other}: {fault}");
         assert_eq!(fixture.count(UpstreamIdentity::COLLECTION), 0);
@@ -247,7 +241,7 @@ fn invalid_id_tokens_are_rejected() {
         assert!(!told_early, "{other}: userinfo is asked only after the ID token held");
     }
     let mut right = Fixture::new();
-    right.claim_overrides = json!({ "aud": ["us & them", "others"], "azp": "us & them" });
+    right.overrides = json!({ "aud": ["us & them", "others"], "azp": "us & them" });
     right.run_flow(REQUEST).expect("the party is named");
 }
 
@@ -270,9 +264,8 @@ fn unsigned_or_wrongly_signed_id_token_is_rejected() {
     // Unusable keys are skipped. Without a `kid`, every key of the right type is tried.
     let mut fixture = Fixture::new();
     let (other, own) = (ForeignSigner::new(8).jwk(), fixture.key.jwk());
-    fixture
-        .responses
-        .insert("/jwks", json!({ "keys": [{ "kty": "XYZ" }, { "kty": "RSA", "n": "!", "e": 5 }, other, own] }));
+    let keys = json!({ "keys": [{ "kty": "XYZ" }, { "kty": "RSA", "n": "!", "e": 5 }, other, own] });
+    fixture.responses.insert("/jwks", keys);
     fixture.run_flow(REQUEST).expect("one of them fits");
 }
 
@@ -387,7 +380,7 @@ fn an_app_that_wants_a_fresh_sign_in_gets_one() {
     ];
     for (more, auth_time, refused) in cases {
         let mut fixture = Fixture::new();
-        fixture.claim_overrides = json!({ "auth_time": auth_time });
+        fixture.overrides = json!({ "auth_time": auth_time });
         match (fixture.run_flow(&format!("{REQUEST}{more}")), refused) {
             (Ok(_), None) => {}
             (Err(fault), Some(why)) => assert!(fault.to_string().contains(why), "{more}: {fault}"),
@@ -404,15 +397,11 @@ fn upstream_account_cannot_take_over_user_with_same_name() {
     let who = identity("1", json!({ "preferred_username": "ada", "email": "ada@example.org" }));
     assert_eq!(fixture.log_in(&who).expect("a new user").session.user, "ada-2");
     assert_eq!(fixture.log_in(&who).expect("the same again").session.user, "ada-2");
-    assert_eq!(
-        fixture.log_in(&identity("2", json!({ "preferred_username": "ada" }))).expect("new").session.user,
-        "ada-3"
-    );
+    let session = fixture.log_in(&identity("2", json!({ "preferred_username": "ada" }))).expect("new").session;
+    assert_eq!(session.user, "ada-3");
     assert_eq!(fixture.log_in(&identity("3", json!({ "email": "x@y.z" }))).expect("new").session.user, "x");
-    assert_eq!(
-        fixture.log_in(&identity("4", json!({ "preferred_username": " " }))).expect("new").session.user,
-        "work"
-    );
+    let session = fixture.log_in(&identity("4", json!({ "preferred_username": " " }))).expect("new").session;
+    assert_eq!(session.user, "work");
     // A new user gets no name that looks like another user's.
     for look_alike in ["ADA", "X@y.z"] {
         let user = fixture
@@ -423,10 +412,8 @@ fn upstream_account_cannot_take_over_user_with_same_name() {
         assert_eq!(user, if look_alike == "ADA" { "ada-4" } else { "x-2" });
     }
     fixture.world.put("Root", &Sub([9; 16]));
-    assert_eq!(
-        fixture.log_in(&identity("6", json!({ "preferred_username": "Root" }))).expect("new").session.user,
-        "root-2"
-    );
+    let session = fixture.log_in(&identity("6", json!({ "preferred_username": "Root" }))).expect("new").session;
+    assert_eq!(session.user, "root-2");
     // A new user does not inherit the memberships that a former user left behind.
     fixture.world.put(&Membership::id("root", "admins"), &Membership::default());
     let heir = identity("5", json!({ "preferred_username": "root" }));
@@ -451,11 +438,8 @@ fn email_address_becomes_login_name_only_for_its_owner() {
         let mut fixture = Fixture::new();
         let upstreams = vec![Upstream { trusts_email, ..upstream() }];
         fixture.world.view.config = Arc::new(symbolon_core::config::Config { upstreams, ..config() });
-        assert_eq!(
-            fixture.log_in(&identity("1", claims.clone())).expect("a new user").session.user,
-            name,
-            "{claims}"
-        );
+        let session = fixture.log_in(&identity("1", claims.clone())).expect("a new user").session;
+        assert_eq!(session.user, name, "{claims}");
     }
 }
 
@@ -546,14 +530,9 @@ const DISCOVERY_PATH: &str = "/.well-known/openid-configuration";
 #[test]
 fn provider_without_userinfo_uses_id_token_claims() {
     let mut fixture = Fixture::new();
-    fixture
-        .responses
-        .get_mut(DISCOVERY_PATH)
-        .expect("metadata")
-        .as_object_mut()
-        .expect("an object")
-        .remove("userinfo_endpoint");
-    fixture.claim_overrides = json!({ "name": "Ada of the token" });
+    let metadata = fixture.responses.get_mut(DISCOVERY_PATH).expect("metadata");
+    metadata.as_object_mut().expect("an object").remove("userinfo_endpoint");
+    fixture.overrides = json!({ "name": "Ada of the token" });
     let who = fixture.run_flow(REQUEST).expect("the ID token is true");
     assert_eq!(who.claims["name"], "Ada of the token");
     assert!(!fixture.calls.iter().any(|call| call.address.ends_with("/userinfo")));
@@ -587,7 +566,7 @@ fn prompt_login_is_omitted_if_unsupported() {
         let mut fixture = Fixture::new();
         fixture.responses.get_mut(DISCOVERY_PATH).expect("metadata")["prompt_values_supported"] =
             json!(["none", "select_account"]);
-        fixture.claim_overrides = json!({ "auth_time": auth_time });
+        fixture.overrides = json!({ "auth_time": auth_time });
         let asked = fixture.start(&request).expect("it is there").0;
         let wants_login = request == own || request.contains("prompt=login");
         assert_eq!(asked.get("prompt").map(String::as_str), wants_login.then_some("select_account"), "{request}");

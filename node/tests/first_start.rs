@@ -444,10 +444,8 @@ async fn the_first_invitation_makes_the_cluster_key_and_another_directory_joins(
     let mut first = SetupFixture::new(&[]);
     let token = first.serve();
     let address = first.own_address();
-    first
-        .submit_setup_form(&token, &[("address", &*address), ("name", "eva"), ("password", PASSWORD)])
-        .await
-        .expect(303);
+    let fields = [("address", &*address), ("name", "eva"), ("password", PASSWORD)];
+    first.submit_setup_form(&token, &fields).await.expect(303);
     first.wait_until_ready().await;
     let config = path_in(&first.home(), "symbolon.toml");
     let invite = || run_with_input(&["--config", &config, "node", "invite"], "");
@@ -522,10 +520,8 @@ async fn commands_copied_from_the_page_add_a_second_node() {
     let mut first = SetupFixture::new(&[]);
     let token = first.serve();
     let address = first.own_address();
-    first
-        .submit_setup_form(&token, &[("address", &*address), ("name", "eva"), ("password", PASSWORD)])
-        .await
-        .expect(303);
+    let fields = [("address", &*address), ("name", "eva"), ("password", PASSWORD)];
+    first.submit_setup_form(&token, &fields).await.expect(303);
     first.wait_until_ready().await;
     let form = serde_urlencoded::to_string([("username", "eva"), ("password", PASSWORD)]).expect("text");
     let request = first.request("POST", "/ui/sign-in").header(CONTENT_TYPE, FORM_CONTENT_TYPE);

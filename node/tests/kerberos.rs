@@ -282,7 +282,7 @@ async fn member_count(world: &TestNode) -> usize {
 }
 
 #[tokio::test]
-#[ignore = "tickets_are_judged runs it"]
+#[ignore = "host_tickets_are_validated runs it"]
 async fn allowed_host_enrolls_its_own_node() {
     let world = start_member(REALM, "127.0.0.2, 127.0.0.3").await;
     let newcomer = JoiningNode::for_host("127.0.0.2");
@@ -310,7 +310,7 @@ async fn allowed_host_enrolls_its_own_node() {
 }
 
 #[tokio::test]
-#[ignore = "tickets_are_judged runs it"]
+#[ignore = "host_tickets_are_validated runs it"]
 async fn empty_allowlist_admits_no_host() {
     let world = start_member(REALM, "").await;
     for host in &HOSTS[1..] {
@@ -327,7 +327,7 @@ async fn empty_allowlist_admits_no_host() {
 }
 
 #[tokio::test]
-#[ignore = "tickets_are_judged runs it"]
+#[ignore = "host_tickets_are_validated runs it"]
 async fn request_without_a_valid_ticket_is_challenged() {
     let world = start_member(REALM, "127.0.0.2").await;
     let newcomer = JoiningNode::for_host("127.0.0.2");
@@ -345,7 +345,7 @@ async fn request_without_a_valid_ticket_is_challenged() {
 }
 
 #[tokio::test]
-#[ignore = "tickets_are_judged runs it"]
+#[ignore = "host_tickets_are_validated runs it"]
 async fn ticket_is_single_use_and_bound_to_one_node() {
     let world = start_member(REALM, "127.0.0.2").await;
     let (newcomer, thief) = (JoiningNode::for_host("127.0.0.2"), JoiningNode::for_host("127.0.0.2"));
@@ -369,7 +369,7 @@ async fn ticket_is_single_use_and_bound_to_one_node() {
 }
 
 #[test]
-#[ignore = "tickets_are_judged runs it"]
+#[ignore = "host_tickets_are_validated runs it"]
 fn verifying_process_accepts_a_browser_ticket_only_with_the_right_keytab() {
     let name = Name::new(b"HTTP@127.0.0.1", Some(GSS_NT_HOSTBASED_SERVICE)).expect("a name");
     let mut browser = ClientCtx::new(None, name, CtxFlags::GSS_C_MUTUAL_FLAG, Some(GSS_MECH_SPNEGO));

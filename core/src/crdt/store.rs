@@ -365,7 +365,7 @@ impl<K: Ord + Clone, V: Clone> fmt::Debug for DottedStore<K, V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("DottedStore")
             .field("vector", &self.vector)
-            .field("floor", &self.gc_floor)
+            .field("gc_floor", &self.gc_floor)
             .field("cells", &self.len())
             .field("live", &self.live_len())
             .finish_non_exhaustive()

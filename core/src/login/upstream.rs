@@ -150,15 +150,9 @@ pub(super) fn sign_in(
         return Err(UpstreamFault::Disabled.into());
     }
     let known = on.state.upstream_identity(&id);
-    if is_directory(on.state, upstream) {
-        // An administrator gave this user a password here. Since then the local password counts, and the one in the
-        // directory does not.
-        if known.is_some_and(|known| has_local_password(on.state, &known.user)) {
-            return Err(UpstreamFault::Unknown.into());
-        }
-        if let Some(fault) = identity.directory_denial() {
-            return Err(fault.into());
-        }
+    let via_directory = is_directory(on.state, upstream);
+    if via_directory {
+        check_directory_sign_in(identity, known, on)?;
     }
     let (user, sub, mut changes) = match known {
         Some(UpstreamIdentity { user, sub, .. }) => (user.clone(), *sub, Vec::new()),
@@ -167,10 +161,9 @@ pub(super) fn sign_in(
             return Err(EarlyExit::Missing(on.state.newer_lookup(DataKey::Identity(id)), UpstreamFault::Stranger));
         }
         None if !upstream.adds_users => return Err(UpstreamFault::Stranger.into()),
-        None => match identity.create_user(on, upstream, &id) {
-            Ok(added) => added,
-            Err(_) => return Err(UpstreamFault::Untrue("a user cannot be created from its claims").into()),
-        },
+        None => identity
+            .create_user(on, upstream, &id)
+            .map_err(|_| UpstreamFault::Untrue("a user cannot be created from its claims"))?,
     };
     if let Some(removal) = remove_exposed_password(identity, upstream, on.state, &user) {
         // The removal revokes all sessions, so it must be written before this sign-in opens one.
@@ -178,8 +171,7 @@ pub(super) fn sign_in(
     }
     // A directory sign-in has just queried the directory. After a sign-in at a provider, a directory user's status
     // must still be checked there.
-    let status =
-        if is_directory(on.state, upstream) { DirectoryStatus::Unmanaged } else { directory_status(on, &user) };
+    let status = if via_directory { DirectoryStatus::Unmanaged } else { directory_status(on, &user) };
     changes.extend(match status {
         DirectoryStatus::Unmanaged => identity.sync_changes(on.state, upstream, &user, Some(sub)),
         DirectoryStatus::Active(groups) => groups,
@@ -187,7 +179,7 @@ pub(super) fn sign_in(
         DirectoryStatus::NeedsQuery(work) => return Err(EarlyExit::Work(work)),
         DirectoryStatus::Unavailable => return Err(UpstreamFault::NotReady.into()),
     });
-    if let Some(owner) = known.filter(|_| !is_directory(on.state, upstream)) {
+    if let Some(owner) = known.filter(|_| !via_directory) {
         changes.extend(record_sign_in(on, &id, owner));
     }
     let result = match second_factor::complete_first_factor(on, &user, sub, first) {
@@ -201,10 +193,23 @@ pub(super) fn sign_in(
             let pending = second_factor::PendingLogin { authenticated: identity.authenticated, ..pending };
             pending.issue_ticket(on).ok().map(FirstFactorResult::Half)
         }
-        Ok(half) => Some(half),
-        Err(_) => None,
+        other => other.ok(),
     };
     Ok((result.ok_or(UpstreamFault::NotReady)?, changes))
+}
+
+/// Checks that the directory's password counts for this user, and that the directory admits the account.
+fn check_directory_sign_in(
+    identity: &ExternalIdentity,
+    known: Option<&UpstreamIdentity>,
+    on: &Context<'_>,
+) -> Result<(), UpstreamFault> {
+    // An administrator gave this user a password here. Since then the local password counts, and the one in the
+    // directory does not.
+    if known.is_some_and(|known| has_local_password(on.state, &known.user)) {
+        return Err(UpstreamFault::Unknown);
+    }
+    identity.directory_denial().map_or(Ok(()), Err)
 }
 
 /// The changes that remove a password which alone would withhold a role that the provider grants.

@@ -284,13 +284,13 @@ impl Decision for DecideDeviceRequest {
 
 impl std::fmt::Debug for FindDeviceRequest {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("FindDevice")
+        f.write_str("FindDeviceRequest")
     }
 }
 
 impl std::fmt::Debug for DecideDeviceRequest {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("AnswerDevice").field("client", &self.client).finish_non_exhaustive()
+        f.debug_struct("DecideDeviceRequest").field("client", &self.client).finish_non_exhaustive()
     }
 }
 

@@ -173,7 +173,7 @@ pub fn node_invitation(fixture: &mut Fixture, creator: Actor) -> CredentialPrese
 }
 
 /// Issues a credential with an API token of eva's.
-pub fn issue_by_api_token(
+pub fn via_api_token(
     fixture: &mut Fixture,
     issue: fn(&mut Fixture, Actor) -> CredentialPresenter,
 ) -> CredentialPresenter {

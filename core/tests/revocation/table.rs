@@ -73,37 +73,24 @@ fn rows(kind: CredentialKind, f: &mut Fixture) -> Vec<Row> {
                 "link by a script",
                 SHORT_DAYS,
                 &[created, token],
-                issue_by_api_token(f, |f, script| link(f, "jan", script)),
+                via_api_token(f, |f, script| link(f, "jan", script)),
             ),
         ],
         CredentialKind::EmailLink => vec![row("email link", SHORT_DAYS, &[user, &[ChangeEmail]], email_link(f))],
         CredentialKind::UserInvitation => vec![
             row("invitation by eva", SHORT_DAYS, &[created, listed], user_invitation(f, eva())),
-            row(
-                "invitation by a script",
-                SHORT_DAYS,
-                &[created, listed, token],
-                issue_by_api_token(f, user_invitation),
-            ),
+            row("invitation by a script", SHORT_DAYS, &[created, listed, token], via_api_token(f, user_invitation)),
             row("invitation from a host", SHORT_DAYS, &[CLUSTER_EVENTS, listed], user_invitation(f, Actor::Operator)),
         ],
         CredentialKind::NodeInvitation => {
             // The fast clock expires it.
             let recovery = &[AcceptBackup, AcceptClock];
+            let (by_eva, by_script) = (node_invitation(f, eva()), via_api_token(f, node_invitation));
+            let from_host = node_invitation(f, Actor::Operator);
             vec![
-                row("node invitation by eva", SHORT_DAYS, &[owned, listed], node_invitation(f, eva())),
-                row(
-                    "node invitation by a script",
-                    SHORT_DAYS,
-                    &[owned, listed, token],
-                    issue_by_api_token(f, node_invitation),
-                ),
-                row(
-                    "node invitation from a host",
-                    SHORT_DAYS,
-                    &[recovery, listed],
-                    node_invitation(f, Actor::Operator),
-                ),
+                row("node invitation by eva", SHORT_DAYS, &[owned, listed], by_eva),
+                row("node invitation by a script", SHORT_DAYS, &[owned, listed, token], by_script),
+                row("node invitation from a host", SHORT_DAYS, &[recovery, listed], from_host),
             ]
         }
     }

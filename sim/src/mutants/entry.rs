@@ -45,17 +45,13 @@ impl DirectedScenario {
     }
 }
 
-/// Begins an entry of the catalogue; the methods `with_description` and `violates` complete it.
-pub(super) const fn mutant_entry(
-    name: &'static str,
-    mutant: ActiveMutant,
-    detection: DetectionMethod,
-) -> CatalogueEntry {
+/// Begins an entry of the catalogue; the methods `effect` and `violates` complete it.
+pub(super) const fn mutant(name: &'static str, mutant: ActiveMutant, detection: DetectionMethod) -> CatalogueEntry {
     CatalogueEntry { name, planted: mutant, does: "", source: "", shown: detection }
 }
 
 impl CatalogueEntry {
-    pub(super) const fn with_description(self, does: &'static str) -> CatalogueEntry {
+    pub(super) const fn effect(self, does: &'static str) -> CatalogueEntry {
         CatalogueEntry { does, ..self }
     }
 

@@ -3,19 +3,17 @@
 use symbolon_core::mutants::Mutant::*;
 
 use super::entry::DetectionMethod::BySeeds;
-use super::entry::{CatalogueEntry, mutant_entry};
+use super::entry::{CatalogueEntry, mutant};
 use crate::active_mutant::ActiveMutant::Core;
 
 pub(super) const MUTANTS: &[CatalogueEntry] = &[
-    mutant_entry("withdrawn-key-refreshes", Core(WithdrawnKeyRefreshes), BySeeds(258))
-        .with_description("A refresh token stays valid after the key that signed it is withdrawn.")
+    mutant("withdrawn-key-refreshes", Core(WithdrawnKeyRefreshes), BySeeds(258))
+        .effect("A refresh token stays valid after the key that signed it is withdrawn.")
         .violates("manual: withdrawing a key invalidates all tokens that it signed"),
-    mutant_entry("spent-code-not-revoked", Core(SpentCodeNotRevoked), BySeeds(153))
-        .with_description(
-            "A code that its issuing node reports as spent is rejected, but its tokens are not revoked.",
-        )
+    mutant("spent-code-not-revoked", Core(SpentCodeNotRevoked), BySeeds(153))
+        .effect("A code that its issuing node reports as spent is rejected, but its tokens are not revoked.")
         .violates("manual: a second redemption revokes the grant"),
-    mutant_entry("confirmed-without-revocations", Core(ConfirmedWithoutRevocations), BySeeds(48))
-        .with_description("A peer confirms a lost or restored database that still lacks the peer's revocations.")
+    mutant("confirmed-without-revocations", Core(ConfirmedWithoutRevocations), BySeeds(48))
+        .effect("A peer confirms a lost or restored database that still lacks the peer's revocations.")
         .violates("manual: a database is confirmed only with all of a peer's data"),
 ];

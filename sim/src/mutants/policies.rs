@@ -3,53 +3,45 @@
 use symbolon_core::mutants::Mutant::*;
 
 use super::entry::DetectionMethod::InWhole;
-use super::entry::{CatalogueEntry, mutant_entry};
+use super::entry::{CatalogueEntry, mutant};
 use crate::active_mutant::ActiveMutant::Core;
 
 pub(super) const MUTANTS: &[CatalogueEntry] = &[
-    mutant_entry(
-        "password-policy-ignored",
-        Core(PasswordPolicyIgnored),
-        InWhole(plan!("regressions/two-factor-policy")),
-    )
-    .with_description("An administrator can assign a common password although a password policy is set.")
-    .violates("manual: password checks"),
-    mutant_entry("later-policy-wins", Core(LaterPolicyWins), InWhole(plan!("regressions/two-factor-policy")))
-        .with_description("Of two concurrent policies, the later one applies even if it is laxer.")
+    mutant("password-policy-ignored", Core(PasswordPolicyIgnored), InWhole(plan!("regressions/two-factor-policy")))
+        .effect("An administrator can assign a common password although a password policy is set.")
+        .violates("manual: password checks"),
+    mutant("later-policy-wins", Core(LaterPolicyWins), InWhole(plan!("regressions/two-factor-policy")))
+        .effect("Of two concurrent policies, the later one applies even if it is laxer.")
         .violates("guarantee: a partition never weakens a policy"),
-    mutant_entry(
+    mutant(
         "policy-unchecked-on-session",
         Core(PolicyUncheckedOnSession),
         InWhole(plan!("regressions/two-factor-policy")),
     )
-    .with_description("A session with one factor stays valid after a policy requires two.")
+    .effect("A session with one factor stays valid after a policy requires two.")
     .violates("guarantee: a policy applies to existing sessions and tokens"),
-    mutant_entry(
+    mutant(
         "policy-unchecked-on-grant",
         Core(PolicyUncheckedOnGrant),
         InWhole(plan!("regressions/two-factor-policy")),
     )
-    .with_description("Tokens from a sign-in with one factor stay valid after a policy requires two.")
+    .effect("Tokens from a sign-in with one factor stay valid after a policy requires two.")
     .violates("guarantee: a policy applies to existing sessions and tokens"),
-    mutant_entry(
+    mutant(
         "enrolment-ticket-opens-session",
         Core(EnrolmentTicketOpensSession),
         InWhole(plan!("regressions/enrolment")),
     )
-    .with_description("The second-factor check accepts an enrolment ticket with any code.")
+    .effect("The second-factor check accepts an enrolment ticket with any code.")
     .violates("guarantee: an enrolment ticket opens only the enrolment pages"),
-    mutant_entry(
+    mutant(
         "enrolment-after-reset-needs-no-link",
         Core(EnrolmentAfterResetNeedsNoLink),
         InWhole(plan!("regressions/enrolment")),
     )
-    .with_description("After a user's factors were reset, their password is enough to set up a new one.")
+    .effect("After a user's factors were reset, their password is enough to set up a new one.")
     .violates("guarantee: enrolment after a reset requires a link"),
-    mutant_entry(
-        "concurrent-enrolments-valid",
-        Core(ConcurrentEnrolmentsValid),
-        InWhole(plan!("regressions/enrolment")),
-    )
-    .with_description("Two concurrent first enrolments do not invalidate each other.")
-    .violates("guarantee: the safer value wins"),
+    mutant("concurrent-enrolments-valid", Core(ConcurrentEnrolmentsValid), InWhole(plan!("regressions/enrolment")))
+        .effect("Two concurrent first enrolments do not invalidate each other.")
+        .violates("guarantee: the safer value wins"),
 ];

@@ -3,7 +3,7 @@
 use symbolon_core::mutants::Mutant::*;
 
 use super::entry::DetectionMethod::{ByPlan, BySeeds, ByTurmoilSeeds};
-use super::entry::{CatalogueEntry, mutant_entry};
+use super::entry::{CatalogueEntry, mutant};
 use crate::active_mutant::ActiveMutant::Core;
 
 const AVAILABILITY_RULE: &str = "guarantee: a node serves exactly when it does not know that it is missing changes";
@@ -16,161 +16,155 @@ const WHY_COMMAND_RULE: &str = "manual: `symbolon why` agrees with a sign-in";
 const MAIL_RETRY_RULE: &str = "manual: a node retries an email after a temporary failure";
 
 pub(super) const MUTANTS: &[CatalogueEntry] = &[
-    mutant_entry("unconfirmed-node-writes", Core(UnconfirmedNodeWrites), BySeeds(2))
-        .with_description("An unconfirmed node accepts changes other than restrictions.")
+    mutant("unconfirmed-node-writes", Core(UnconfirmedNodeWrites), BySeeds(2))
+        .effect("An unconfirmed node accepts changes other than restrictions.")
         .violates(AVAILABILITY_RULE),
-    mutant_entry("dead-peer-awaited", Core(DeadPeerAwaited), BySeeds(1301))
-        .with_description("Lookups wait for unreachable peers, and return 503.")
+    mutant("dead-peer-awaited", Core(DeadPeerAwaited), BySeeds(1301))
+        .effect("Lookups wait for unreachable peers, and return 503.")
         .violates(AVAILABILITY_RULE),
-    mutant_entry("announcement-never-expires", Core(AnnouncementNeverExpires), BySeeds(372))
-        .with_description("Changes that a dead peer announced cause 503 permanently.")
+    mutant("announcement-never-expires", Core(AnnouncementNeverExpires), BySeeds(372))
+        .effect("Changes that a dead peer announced cause 503 permanently.")
         .violates(AVAILABILITY_RULE),
-    mutant_entry("wrong-guess-unavailable", Core(WrongGuessUnavailable), BySeeds(17))
-        .with_description("A wrong password returns 503 if a peer does not respond.")
+    mutant("wrong-guess-unavailable", Core(WrongGuessUnavailable), BySeeds(17))
+        .effect("A wrong password returns 503 if a peer does not respond.")
         .violates(AVAILABILITY_RULE),
-    mutant_entry("purge-is-final", Core(PurgeIsFinal), BySeeds(32))
-        .with_description("A fast clock deletes revocations immediately.")
+    mutant("purge-is-final", Core(PurgeIsFinal), BySeeds(32))
+        .effect("A fast clock deletes revocations immediately.")
         .violates(REVOCATION_RULE),
-    mutant_entry("slow-clock-shortens-cutoffs", Core(SlowClockShortensCutoffs), BySeeds(6774))
-        .with_description("A cutoff that was written under a slow clock expires early.")
+    mutant("slow-clock-shortens-cutoffs", Core(SlowClockShortensCutoffs), BySeeds(6774))
+        .effect("A cutoff that was written under a slow clock expires early.")
         .violates(REVOCATION_RULE),
-    mutant_entry("cutoff-expires-during-partition", Core(CutoffExpiresDuringPartition), BySeeds(118_479))
-        .with_description("A session from a partitioned node outlives the cutoff that revokes it.")
+    mutant("cutoff-expires-during-partition", Core(CutoffExpiresDuringPartition), BySeeds(118_479))
+        .effect("A session from a partitioned node outlives the cutoff that revokes it.")
         .violates(REVOCATION_RULE),
-    mutant_entry("cluster-revocation-expires", Core(ClusterRevocationExpires), BySeeds(7))
-        .with_description("Revoking all sessions writes only cutoffs, and no permanent marks.")
+    mutant("cluster-revocation-expires", Core(ClusterRevocationExpires), BySeeds(7))
+        .effect("Revoking all sessions writes only cutoffs, and no permanent marks.")
         .violates(REVOCATION_RULE),
-    mutant_entry("consent-revocation-expires", Core(ConsentRevocationExpires), BySeeds(8106))
-        .with_description("Consents become valid again when a cutoff expires.")
+    mutant("consent-revocation-expires", Core(ConsentRevocationExpires), BySeeds(8106))
+        .effect("Consents become valid again when a cutoff expires.")
         .violates(REVOCATION_RULE),
-    mutant_entry("access-revocation-expires", Core(AccessRevocationExpires), BySeeds(1_359))
-        .with_description("Revoking an app's access misses an app password on an isolated node.")
+    mutant("access-revocation-expires", Core(AccessRevocationExpires), BySeeds(1_359))
+        .effect("Revoking an app's access misses an app password on an isolated node.")
         .violates(REVOCATION_RULE),
-    mutant_entry("only-app-passwords-swept", Core(OnlyAppPasswordsSwept), BySeeds(36_069))
-        .with_description("An older node's cutoff is not made permanent for tokens and consents.")
+    mutant("only-app-passwords-swept", Core(OnlyAppPasswordsSwept), BySeeds(36_069))
+        .effect("An older node's cutoff is not made permanent for tokens and consents.")
         .violates(REVOCATION_RULE),
-    mutant_entry("app-password-outlives-provider", Core(AppPasswordOutlivesProvider), BySeeds(541))
-        .with_description("App passwords work without a recent sign-in at the provider.")
+    mutant("app-password-outlives-provider", Core(AppPasswordOutlivesProvider), BySeeds(541))
+        .effect("App passwords work without a recent sign-in at the provider.")
         .violates(REVOCATION_RULE),
-    mutant_entry("fixed-mcp-client-outlives-revocation", Core(FixedMcpClientOutlivesRevocation), BySeeds(552))
-        .with_description("An app's tokens survive the revocation of their MCP server.")
+    mutant("fixed-mcp-client-outlives-revocation", Core(FixedMcpClientOutlivesRevocation), BySeeds(552))
+        .effect("An app's tokens survive the revocation of their MCP server.")
         .violates(REVOCATION_RULE),
-    mutant_entry("reusable-refresh-outlives-revocation", Core(ReusableRefreshOutlivesRevocation), ByTurmoilSeeds(7))
-        .with_description("A revoked refresh token works while its MCP server allows reuse.")
+    mutant("reusable-refresh-outlives-revocation", Core(ReusableRefreshOutlivesRevocation), ByTurmoilSeeds(7))
+        .effect("A revoked refresh token works while its MCP server allows reuse.")
         .violates(REVOCATION_RULE),
-    mutant_entry("fixed-mcp-client-keeps-scope", Core(FixedMcpClientKeepsScope), BySeeds(41))
-        .with_description("An app receives a scope that its MCP server has removed.")
+    mutant("fixed-mcp-client-keeps-scope", Core(FixedMcpClientKeepsScope), BySeeds(41))
+        .effect("An app receives a scope that its MCP server has removed.")
         .violates(REVOCATION_RULE),
-    mutant_entry("registration-ignores-user", Core(RegistrationIgnoresUser), BySeeds(62))
-        .with_description("A deleted user's token registers an app.")
+    mutant("registration-ignores-user", Core(RegistrationIgnoresUser), BySeeds(62))
+        .effect("A deleted user's token registers an app.")
         .violates(REVOCATION_RULE),
-    mutant_entry("revoked-refresh-token-signs-out", Core(RevokedRefreshTokenSignsOut), BySeeds(1326))
-        .with_description("A revoked refresh token ends its session.")
+    mutant("revoked-refresh-token-signs-out", Core(RevokedRefreshTokenSignsOut), BySeeds(1326))
+        .effect("A revoked refresh token ends its session.")
         .violates(REVOCATION_RULE),
-    mutant_entry("revoked-site-cookie-signs-out", Core(RevokedSiteCookieSignsOut), BySeeds(181))
-        .with_description("A revoked site cookie ends its session.")
+    mutant("revoked-site-cookie-signs-out", Core(RevokedSiteCookieSignsOut), BySeeds(181))
+        .effect("A revoked site cookie ends its session.")
         .violates(REVOCATION_RULE),
-    mutant_entry("ldap-lists-ended-accounts", Core(LdapListsEndedAccounts), ByTurmoilSeeds(29))
-        .with_description("LDAP lists users whose directory account has ended.")
+    mutant("ldap-lists-ended-accounts", Core(LdapListsEndedAccounts), ByTurmoilSeeds(29))
+        .effect("LDAP lists users whose directory account has ended.")
         .violates(REVOCATION_RULE),
-    mutant_entry("api-token-outlives-creator", Core(ApiTokenOutlivesCreator), BySeeds(962))
-        .with_description("An API token for another owner survives its creator.")
+    mutant("api-token-outlives-creator", Core(ApiTokenOutlivesCreator), BySeeds(962))
+        .effect("An API token for another owner survives its creator.")
         .violates(REVOCATION_RULE),
-    mutant_entry("node-invitation-outlives-creator", Core(NodeInvitationOutlivesCreator), BySeeds(7))
-        .with_description("A node invitation survives its creator.")
+    mutant("node-invitation-outlives-creator", Core(NodeInvitationOutlivesCreator), BySeeds(7))
+        .effect("A node invitation survives its creator.")
         .violates(REVOCATION_RULE),
-    mutant_entry(
+    mutant(
         "pruned-token-ends-links",
         Core(PrunedTokenEndsLinks),
         ByPlan(plan!("regressions/invitation-of-pruned-token")),
     )
-    .with_description("Pruning an expired API token revokes its links.")
+    .effect("Pruning an expired API token revokes its links.")
     .violates(REVOCATION_RULE),
-    mutant_entry("first-factor-ends-links", Core(FirstFactorEndsLinks), BySeeds(72))
-        .with_description("Enrolling a first factor revokes the links that the user created.")
+    mutant("first-factor-ends-links", Core(FirstFactorEndsLinks), BySeeds(72))
+        .effect("Enrolling a first factor revokes the links that the user created.")
         .violates(REVOCATION_RULE),
-    mutant_entry("silent-upstream-counts-as-fresh", Core(SilentUpstreamCountsAsFresh), BySeeds(1))
-        .with_description("A silent sign-in at a provider counts as fresh.")
+    mutant("silent-upstream-counts-as-fresh", Core(SilentUpstreamCountsAsFresh), BySeeds(1))
+        .effect("A silent sign-in at a provider counts as fresh.")
         .violates(SIGN_IN_RULE),
-    mutant_entry("trusted-browser-renews-auth-time", Core(TrustedBrowserRenewsAuthTime), BySeeds(159))
-        .with_description("A trusted browser makes a provider's old sign-in fresh.")
+    mutant("trusted-browser-renews-auth-time", Core(TrustedBrowserRenewsAuthTime), BySeeds(159))
+        .effect("A trusted browser makes a provider's old sign-in fresh.")
         .violates(SIGN_IN_RULE),
-    mutant_entry("site-check-while-stale", Core(SiteCheckWhileStale), BySeeds(26))
-        .with_description("A node that is missing changes answers forward auth checks.")
+    mutant("site-check-while-stale", Core(SiteCheckWhileStale), BySeeds(26))
+        .effect("A node that is missing changes answers forward auth checks.")
         .violates(AVAILABILITY_RULE),
-    mutant_entry("saml-echoes-context", Core(SamlEchoesContext), BySeeds(14))
-        .with_description("An assertion states whichever authentication context the app requested.")
+    mutant("saml-echoes-context", Core(SamlEchoesContext), BySeeds(14))
+        .effect("An assertion states whichever authentication context the app requested.")
         .violates(SIGN_IN_RULE),
-    mutant_entry("saml-name-id-shared", Core(SamlNameIdShared), ByTurmoilSeeds(39))
-        .with_description("Two users with the same value of a claim both get it as their NameID.")
+    mutant("saml-name-id-shared", Core(SamlNameIdShared), ByTurmoilSeeds(39))
+        .effect("Two users with the same value of a claim both get it as their NameID.")
         .violates(SIGN_IN_RULE),
-    mutant_entry("saml-never-steps-up", Core(SamlNeverStepsUp), ByTurmoilSeeds(39))
-        .with_description("A user with a second factor is not asked for it when a SAML app requests two factors.")
+    mutant("saml-never-steps-up", Core(SamlNeverStepsUp), ByTurmoilSeeds(39))
+        .effect("A user with a second factor is not asked for it when a SAML app requests two factors.")
         .violates(SIGN_IN_RULE),
-    mutant_entry("mail-not-retried", Core(MailNotRetried), ByTurmoilSeeds(14))
-        .with_description("An email is not sent again after a temporary failure.")
+    mutant("mail-not-retried", Core(MailNotRetried), ByTurmoilSeeds(14))
+        .effect("An email is not sent again after a temporary failure.")
         .violates(MAIL_RETRY_RULE),
-    mutant_entry("dark-logo-ignored", Core(DarkLogoIgnored), ByTurmoilSeeds(704))
-        .with_description("Nodes serve the main logo in place of the logo for dark mode.")
+    mutant("dark-logo-ignored", Core(DarkLogoIgnored), ByTurmoilSeeds(704))
+        .effect("Nodes serve the main logo in place of the logo for dark mode.")
         .violates("manual: dark mode shows the dark logo"),
-    mutant_entry("access-review-ignores-rule", Core(AccessReviewIgnoresRule), ByTurmoilSeeds(567))
-        .with_description("The access review lists users whom the app does not admit.")
+    mutant("access-review-ignores-rule", Core(AccessReviewIgnoresRule), ByTurmoilSeeds(567))
+        .effect("The access review lists users whom the app does not admit.")
         .violates("manual: the access review agrees with sign-ins"),
-    mutant_entry("synced-user-audited-locally", Core(SyncedUserAuditedLocally), ByTurmoilSeeds(1106))
-        .with_description("The audit entry of a user whom a sign-in creates or changes is not replicated.")
+    mutant("synced-user-audited-locally", Core(SyncedUserAuditedLocally), ByTurmoilSeeds(1106))
+        .effect("The audit entry of a user whom a sign-in creates or changes is not replicated.")
         .violates("guarantee: every change can be traced to its author"),
-    mutant_entry("bulk-invites-twice", Core(BulkInvitesTwice), ByTurmoilSeeds(14))
-        .with_description("A repeated bulk invitation sends a second email.")
+    mutant("bulk-invites-twice", Core(BulkInvitesTwice), ByTurmoilSeeds(14))
+        .effect("A repeated bulk invitation sends a second email.")
         .violates("manual: a repeated bulk action skips the completed users"),
-    mutant_entry("consent-compares-clocks", Core(ConsentComparesClocks), BySeeds(94))
-        .with_description("A consent is invalid if its node's clock is behind the app's creation.")
+    mutant("consent-compares-clocks", Core(ConsentComparesClocks), BySeeds(94))
+        .effect("A consent is invalid if its node's clock is behind the app's creation.")
         .violates(REVOCATION_RULE),
-    mutant_entry("stale-node-mails-links", Core(StaleNodeMailsLinks), BySeeds(52))
-        .with_description("A node that is missing changes emails reset links.")
+    mutant("stale-node-mails-links", Core(StaleNodeMailsLinks), BySeeds(52))
+        .effect("A node that is missing changes emails reset links.")
         .violates(AVAILABILITY_RULE),
-    mutant_entry(
-        "early-cutoff-misses",
-        Core(EarlyCutoffMisses),
-        ByPlan(plan!("regressions/sign-in-during-transfer")),
-    )
-    .with_description("A session survives a password change whose cutoff arrived before the new password.")
-    .violates(REVOCATION_RULE),
-    mutant_entry("expired-cutoff-returns", Core(ExpiredCutoffReturns), BySeeds(7094))
-        .with_description("A returning node revives expired cutoffs, which revoke new credentials.")
+    mutant("early-cutoff-misses", Core(EarlyCutoffMisses), ByPlan(plan!("regressions/sign-in-during-transfer")))
+        .effect("A session survives a password change whose cutoff arrived before the new password.")
         .violates(REVOCATION_RULE),
-    mutant_entry("why-ignores-denial", Core(WhyIgnoresDenial), BySeeds(1))
-        .with_description("`symbolon why` answers yes for a user who is denied access to the app.")
+    mutant("expired-cutoff-returns", Core(ExpiredCutoffReturns), BySeeds(7094))
+        .effect("A returning node revives expired cutoffs, which revoke new credentials.")
+        .violates(REVOCATION_RULE),
+    mutant("why-ignores-denial", Core(WhyIgnoresDenial), BySeeds(1))
+        .effect("`symbolon why` answers yes for a user who is denied access to the app.")
         .violates(WHY_COMMAND_RULE),
-    mutant_entry("why-ignores-protocol", Core(WhyIgnoresProtocol), ByTurmoilSeeds(39))
-        .with_description("`symbolon why` answers yes for a user who lacks a SAML app's NameID.")
+    mutant("why-ignores-protocol", Core(WhyIgnoresProtocol), ByTurmoilSeeds(39))
+        .effect("`symbolon why` answers yes for a user who lacks a SAML app's NameID.")
         .violates(WHY_COMMAND_RULE),
-    mutant_entry("latest-edit-wins", Core(LatestEditWins), BySeeds(1219))
-        .with_description("The latest of two concurrent edits replaces the whole object.")
+    mutant("latest-edit-wins", Core(LatestEditWins), BySeeds(1219))
+        .effect("The latest of two concurrent edits replaces the whole object.")
         .violates(DURABILITY_RULE),
-    mutant_entry("deletion-loses-merge", Core(DeletionLosesMerge), BySeeds(379))
-        .with_description("A deleted object or membership returns after a concurrent write.")
+    mutant("deletion-loses-merge", Core(DeletionLosesMerge), BySeeds(379))
+        .effect("A deleted object or membership returns after a concurrent write.")
         .violates(DURABILITY_RULE),
-    mutant_entry("apply-reverses-protection", Core(ApplyReversesProtection), BySeeds(79))
-        .with_description("Unchanged files reverse a protective change.")
+    mutant("apply-reverses-protection", Core(ApplyReversesProtection), BySeeds(79))
+        .effect("Unchanged files reverse a protective change.")
         .violates(DURABILITY_RULE),
-    mutant_entry("apply-restores-membership", Core(ApplyRestoresMembership), BySeeds(499))
-        .with_description("Unchanged files restore a membership that an administrator removed.")
+    mutant("apply-restores-membership", Core(ApplyRestoresMembership), BySeeds(499))
+        .effect("Unchanged files restore a membership that an administrator removed.")
         .violates(DURABILITY_RULE),
-    mutant_entry("stale-form-overwrites", Core(StaleFormOverwrites), ByTurmoilSeeds(679))
-        .with_description("A form saves all its fields, and undoes the changes made while it was open.")
+    mutant("stale-form-overwrites", Core(StaleFormOverwrites), ByTurmoilSeeds(679))
+        .effect("A form saves all its fields, and undoes the changes made while it was open.")
         .violates(DURABILITY_RULE),
-    mutant_entry("offboarding-keeps-schedule", Core(OffboardingKeepsSchedule), ByTurmoilSeeds(834))
-        .with_description(
-            "A completed offboarding stays scheduled, and disables the user again after they are enabled.",
-        )
+    mutant("offboarding-keeps-schedule", Core(OffboardingKeepsSchedule), ByTurmoilSeeds(834))
+        .effect("A completed offboarding stays scheduled, and disables the user again after they are enabled.")
         .violates(DURABILITY_RULE),
-    mutant_entry("ownership-unguarded", Core(OwnershipUnguarded), BySeeds(19))
-        .with_description("A token without grants changes the ownership records of administrators.")
+    mutant("ownership-unguarded", Core(OwnershipUnguarded), BySeeds(19))
+        .effect("A token without grants changes the ownership records of administrators.")
         .violates(AUTHORITY_RULE),
-    mutant_entry("session-not-rechecked", Core(SessionNotRechecked), BySeeds(1819))
-        .with_description("A request commits after its caller was disabled or demoted.")
+    mutant("session-not-rechecked", Core(SessionNotRechecked), BySeeds(1819))
+        .effect("A request commits after its caller was disabled or demoted.")
         .violates(AUTHORITY_RULE),
-    mutant_entry("lesser-credential-gains-role", Core(LesserCredentialGainsRole), BySeeds(859))
-        .with_description("A password that the help desk chose carries a role that its user gains automatically.")
+    mutant("lesser-credential-gains-role", Core(LesserCredentialGainsRole), BySeeds(859))
+        .effect("A password that the help desk chose carries a role that its user gains automatically.")
         .violates(AUTHORITY_RULE),
 ];

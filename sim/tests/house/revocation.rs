@@ -80,7 +80,7 @@ const RULES: &[Rule] = &[
     Rule {
         patterns: &[
             "Change::CutOff",
-            ".cut_off(",
+            ".write_own_cutoff(",
             ".cut_off_for_request(",
             "Names::one(",
             "CutoffVector::one(",

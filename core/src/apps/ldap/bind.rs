@@ -324,6 +324,6 @@ fn app_password_error(on: &Context<'_>, app: &str, name: &str, denial: AppPasswo
 /// Omits the proof, which is secret.
 impl fmt::Debug for Binding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Binding").field("app", &self.app).field("place", &self.position).finish_non_exhaustive()
+        f.debug_struct("Binding").field("app", &self.app).field("position", &self.position).finish_non_exhaustive()
     }
 }

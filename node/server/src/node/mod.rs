@@ -345,34 +345,21 @@ impl Node {
         let mtls = for_clients.as_ref().and_then(|server| server.tls.clone());
         let for_health_checks = for_health_checks.map(|listener| health_server(listener, &responder));
         let ldap = ldap.run(responder.ldap_backend(), stop.subscribe());
-        let extra = for_clients.into_iter().chain(for_health_checks).collect();
+        let extra_servers = for_clients.into_iter().chain(for_health_checks).collect();
         let server =
             Server { listener, tls: tls.clone(), responder: Arc::new(responder.clone()), max_connections, callers };
-        let linking = maintain_links(link, &handle, &metrics, stop.subscribe());
+        let replica_links = maintain_links(link, &handle, &metrics, stop.subscribe());
         let supervisor = Supervisor { ports, keys, shared, scrub_interval, metrics, stop: stop.clone() };
         let services = BackgroundTasks {
             server: Box::pin(server.run(stop.subscribe())),
-            extra_servers: extra,
+            extra_servers,
             ldap,
-            replica_links: linking,
+            replica_links,
             responder,
         };
-        let running = supervisor.spawn(incarnation, inputs, services);
+        let supervisor_task = supervisor.spawn(incarnation, inputs, services);
         let recording = None;
-        Ok(Node {
-            address,
-            handle,
-            tls,
-            mtls,
-            net,
-            members,
-            mail,
-            settings,
-            links,
-            stop,
-            supervisor_task: running,
-            recording,
-        })
+        Ok(Node { address, handle, tls, mtls, net, members, mail, settings, links, stop, supervisor_task, recording })
     }
 
     /// Asks the node to stop; [`Node::wait_until_stopped`] resolves once it has stopped.
@@ -571,7 +558,7 @@ impl Supervisor {
         inputs: mpsc::Receiver<DriverInput>,
         services: BackgroundTasks,
     ) -> Result<(), NodeError> {
-        let BackgroundTasks { server, extra_servers: extra, ldap, replica_links: linking, responder } = services;
+        let BackgroundTasks { server, extra_servers, ldap, replica_links, responder } = services;
         let metrics = self.metrics.clone();
         let stop = self.stop.clone();
         // The driver outlives the server, so that open requests still get their answers.
@@ -580,8 +567,8 @@ impl Supervisor {
         let notifying = async {
             _ = tokio::join!(responder.clone().keep_notifying_apps(), responder.clone().run_user_notifications())
         };
-        let extra: JoinSet<()> = extra.into_iter().map(|server| server.run(stop.subscribe())).collect();
-        let serving = async { drop(tokio::join!(server, extra.join_all(), ldap, linking)) };
+        let extra: JoinSet<()> = extra_servers.into_iter().map(|server| server.run(stop.subscribe())).collect();
+        let serving = async { drop(tokio::join!(server, extra.join_all(), ldap, replica_links)) };
         let shared = self.shared.clone();
         let upkeep = async {
             loop {

@@ -411,25 +411,13 @@ impl UserCommand {
             }
             UserCommand::Disable { name, wait } => {
                 let endpoint = ("PUT", &*format!("{}/disabled", path(&name)));
-                apply_bodyless_change(
-                    node,
-                    endpoint,
-                    &wait,
-                    &format!("disabled user {name}"),
-                    "the user is already disabled",
-                )
-                .await
+                let done = format!("disabled user {name}");
+                apply_bodyless_change(node, endpoint, &wait, &done, "the user is already disabled").await
             }
             UserCommand::Enable { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/disabled", path(&name)));
-                apply_bodyless_change(
-                    node,
-                    endpoint,
-                    &wait,
-                    &format!("enabled user {name}"),
-                    "the user is not disabled",
-                )
-                .await
+                let done = format!("enabled user {name}");
+                apply_bodyless_change(node, endpoint, &wait, &done, "the user is not disabled").await
             }
             UserCommand::RevokeSessions { name, wait } => {
                 let endpoint = ("DELETE", &*format!("{}/sessions", path(&name)));

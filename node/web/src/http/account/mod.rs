@@ -246,14 +246,10 @@ impl AccountOwner {
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
-        Ok(self.apply_conditionally(Vec::new(), request).await?.0)
+        Ok(self.apply_if(Vec::new(), request).await?.0)
     }
 
-    async fn apply_conditionally<Q, T>(
-        &self,
-        preconditions: Vec<Precondition>,
-        request: Q,
-    ) -> Result<(T, Receipt), ApiError>
+    async fn apply_if<Q, T>(&self, preconditions: Vec<Precondition>, request: Q) -> Result<(T, Receipt), ApiError>
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
@@ -275,7 +271,7 @@ impl AccountOwner {
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
-        let (answer, receipt) = self.apply_conditionally(Vec::new(), request).await?;
+        let (answer, receipt) = self.apply_if(Vec::new(), request).await?;
         let actor = Actor::User(self.session.user.clone());
         self.app.notify_user_logout(&self.session.user);
         let next =

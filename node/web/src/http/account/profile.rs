@@ -151,7 +151,7 @@ async fn set_name(AccountForm(owner, submitted): AccountForm) -> Response {
 async fn save_name(owner: &AccountOwner, edit: Arc<SaveAttempt>) -> Response {
     let display_name = edit.form.get("name").unwrap_or_default().to_owned();
     let question = SetDisplayName { session: owner.session.clone(), name: display_name.clone() };
-    match edit.commit(|precondition| owner.apply_conditionally(vec![precondition], question)).await {
+    match edit.commit(|precondition| owner.apply_if(vec![precondition], question)).await {
         Ok(_) => owner.redirect_with_success("name"),
         Err(error) if error.status == 409 => {
             let stored = ProfileSection::for_user(&owner.app, &edit.view, &owner.session.user);
