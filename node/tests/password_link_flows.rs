@@ -60,7 +60,7 @@ pub async fn start_node(clock: Arc<OffsetClock>) -> (TestNode, Smtp) {
     (world, server)
 }
 
-/// Runs a command that must succeed at the node of [`world`], and returns its output.
+/// Runs a command that must succeed at the node of [`start_node`], and returns its output.
 pub async fn command(world: &TestNode, arguments: &[&str]) -> String {
     let config = path_in(world.dir.path(), "node/symbolon.toml");
     let arguments: Vec<String> = ["--config", &config].iter().chain(arguments).map(|one| (*one).to_owned()).collect();

@@ -6,7 +6,7 @@ use symbolon_core::state::{
     Scope, Sub, SubjectOwner, TotpKey, UsersFileMarker, WrappingKeyMeta, status,
 };
 
-/// A description of a cell. It contains an id, which [`NameTable::translate`] replaces by a name if there is one.
+/// A description of a cell. It contains an id, which `NameTable::translate` replaces by a name if there is one.
 pub fn describe_cell(key: &CellId) -> String {
     let id = &key.id;
     match key.collection {

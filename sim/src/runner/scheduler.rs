@@ -284,7 +284,7 @@ pub fn handle_refusal(cluster: &mut dyn SimulatedCluster, why: &str) {
 }
 
 /// Handles a step that cannot be attempted, because its target does not exist or its node is down. The run fails in the
-/// same cases as for [`refused`].
+/// same cases as for [`handle_refusal`].
 pub fn skip_step(cluster: &mut dyn SimulatedCluster, why: &str) {
     cluster.with_recorder(|recorder| recorder.record_skip(why));
     cluster.run_mut().script.skips.push(why.to_owned());

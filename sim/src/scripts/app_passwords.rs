@@ -88,7 +88,7 @@ impl ScriptRunner {
     /// Creates an app password in a fresh session, and records it in the ledger.
     ///
     /// For the script's own user, the ledger tracks sign-outs and policies. The caller reports any other revocation,
-    /// such as a denial or the app's deletion, to [`Caller::expect_app_password_ended`]. Any other user's password
+    /// such as a denial or the app's deletion, to [`Self::expect_app_password_ended`]. Any other user's password
     /// must be revoked before the script ends.
     pub async fn create_app_password(&mut self, session: &Session, client: &str) -> Result<TrackedAppPassword> {
         let (user, client) = (session.user.clone(), client.to_owned());

@@ -97,7 +97,7 @@ impl ProtectionKey {
         }
     }
 
-    /// Derives a secret for encrypting other data from this key, using parameters from [`new_derivation`].
+    /// Derives a secret for encrypting other data from this key, using parameters from [`new_kdf_params`].
     ///
     /// # Errors
     /// The parameters are malformed, or cost too much.

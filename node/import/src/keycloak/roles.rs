@@ -69,7 +69,7 @@ impl<'a> RoleGraph<'a> {
         client.is_some_and(|client| is_management_client(client, self.is_master))
     }
 
-    /// Whether a node reads the role's [`entry`] as this role, rather than as a wildcard or another client's role.
+    /// Whether a node reads the result of [`format_role`] as this role, not as a wildcard or another client's role.
     pub fn is_representable(&self, role: RoleId<'_>) -> bool {
         let text = format_role(role);
         let colon = text.rmatch_indices(':').map(|(at, _)| at).find(|at| self.apps.contains(&text[..*at]));

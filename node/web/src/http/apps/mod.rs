@@ -45,7 +45,7 @@ pub(super) fn private_ca(app: &App, protocol: AppProtocol) -> Option<String> {
 }
 
 /// The values for an app's settings that only a node knows, such as a listener's port or a signing certificate. They
-/// become [`Connection::facts`](crate::recipes::protocols::Connection::facts) in the CLI and the console, and must not
+/// become `ConnectedApp::facts` in the CLI and the console, and must not
 /// contain secrets.
 fn node_recipe_values(app: &App, view: &View, id: &str, client: &Client) -> RecipeValues {
     match client.protocol() {

@@ -2,7 +2,7 @@
 //! signed with the members' keys, so the sender is authenticated and only it can read the response.
 //!
 //! To add a query kind, create a module here with its name (`KIND`) and a handler, and add it to [`dispatch`]. The
-//! querying node passes that name to [`Members::ask`](symbolon_server_base::cluster::members::Members::ask). Each kind defines its
+//! querying node passes that name to `PeerQueryClient::send_query`. Each kind defines its
 //! own encoding, which must be bounded and allow for additional fields. If a member's build does not support the
 //! kind, the result is [`PeerQueryError::Older`](symbolon_server_base::cluster::members::PeerQueryError::Older). A handler must not
 //! change replicated state.
