@@ -101,7 +101,7 @@ pub struct EnrolmentResult {
 pub struct DemandSecondFactor {
     /// The new session.
     pub session: Session,
-    /// [`Opened::permits_enrolment`](super::Opened::permits_enrolment), if the sign-in used a link.
+    /// [`LinkInfo::permits_enrolment`](super::LinkInfo::permits_enrolment), if the sign-in used a link.
     pub is_permitted: bool,
 }
 

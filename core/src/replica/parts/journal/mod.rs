@@ -59,7 +59,7 @@ pub struct Journal {
     disk_failure: Option<Arc<str>>,
     pending: PendingChanges,
     purged: PurgedEntries,
-    /// [`Meta::active_at`] in the last write.
+    /// [`MetaRow::active_at`] in the last write.
     active_at: Option<Wall>,
 }
 
