@@ -320,7 +320,10 @@ fn link_sent_with_a_tokens_mail_settings_carries_a_role_only_with_the_grant_even
         use_link(&mut cluster, 1, &link);
         heal(&mut cluster);
         promote_by_apply(&mut cluster);
-        assert_eq!((is_admin(&cluster), cluster.nodes[1].view.is_mail_exposed()), (is_trusted, !is_trusted));
+        assert_eq!(
+            (is_admin(&cluster), cluster.nodes[1].view.lesser_role_may_read_mail()),
+            (is_trusted, !is_trusted)
+        );
         reset_password(&mut cluster, Actor::Operator, None);
         assert!(is_admin(&cluster));
     }

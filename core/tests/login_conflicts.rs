@@ -56,13 +56,13 @@ fn reset_factors(cluster: &mut Cluster) {
     cluster.ask(0, ResetFactors { name: "eva".into() }).expect("she exists");
 }
 
-fn log_in(cluster: &mut Cluster, index: usize, password: &str) -> Option<FirstFactorResult> {
+fn submit_password(cluster: &mut Cluster, index: usize, password: &str) -> Option<FirstFactorResult> {
     cluster.ask(index, LogIn { username: "eva".into(), password: password.to_owned().into() }).ok()
 }
 
 /// Signs in with the password, and with this code if a second factor is required.
 fn sign_in(cluster: &mut Cluster, index: usize, code: &str) -> Option<Session> {
-    match log_in(cluster, index, LEAKED)? {
+    match submit_password(cluster, index, LEAKED)? {
         FirstFactorResult::In(logged_in) => Some(logged_in.session),
         FirstFactorResult::Half(Ticket(ticket)) => {
             let proof = FactorProof::Code(code.to_owned().into());
@@ -98,11 +98,13 @@ fn neither_of_two_concurrent_passwords_works_until_a_new_one_is_set() {
     };
     partitioned(&mut cluster, |cluster| edit(cluster, 0, json!({}), plain(safe)), change);
     for index in [0, 1] {
-        assert!([LEAKED, safe, stolen].iter().all(|password| log_in(&mut cluster, index, password).is_none()));
+        assert!(
+            [LEAKED, safe, stolen].iter().all(|password| submit_password(&mut cluster, index, password).is_none())
+        );
     }
     edit(&mut cluster, 0, json!({}), plain(new));
     cluster.run_ms(2_000);
-    assert!(log_in(&mut cluster, 1, new).is_some());
+    assert!(submit_password(&mut cluster, 1, new).is_some());
 }
 
 #[test]

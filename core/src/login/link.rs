@@ -60,7 +60,7 @@ pub struct Link {
     pub address: Zeroizing<String>,
     /// When the link expires, unless it is used first.
     pub expires: Wall,
-    /// Whether the link must not be sent while [`View::is_mail_exposed`], because it sets trusted credentials.
+    /// Whether the link must not be sent while [`View::lesser_role_may_read_mail`], because it sets trusted credentials.
     pub needs_trusted_mail: bool,
 }
 

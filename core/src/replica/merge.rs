@@ -182,7 +182,7 @@ impl Replica {
             // Later local writes must be ordered after the merged ones, even if this node's wall clock is slower.
             self.clock.observe(latest);
         }
-        verified_marks.into_iter().for_each(|mark| self.journal.put_mark(mark));
+        verified_marks.into_iter().for_each(|mark| self.journal.store_high_water_mark(mark));
         if !changes.is_empty() {
             self.questions.invalidate_misses(&changes.born);
             self.journal.defer(DeferredEffect::LogEvent(Fact::Merged { from, cells: changes.put.len(), full }));

@@ -94,7 +94,7 @@ impl Exposure {
 impl View {
     /// Whether a lesser role may receive the email that this node sends. Any key can have that effect: even the sender
     /// address receives bounces.
-    pub fn is_mail_exposed(&self) -> bool {
+    pub fn lesser_role_may_read_mail(&self) -> bool {
         self.knows(Exposure::COLLECTION)
             && self.applied_section(&SectionName::Mail).is_some()
             && self.value(Exposure::COLLECTION, Exposure::MAIL_SETTINGS).is_some()
@@ -103,7 +103,7 @@ impl View {
     /// Whether a user's links may be emailed. The mail server could use an administrator's link, and exposed settings
     /// would cost a help desk member the role.
     pub fn may_email_links(&self, user: &str) -> bool {
-        !(self.is_in_admin_group(user) || self.is_mail_exposed() && self.has_role(user))
+        !(self.is_in_admin_group(user) || self.lesser_role_may_read_mail() && self.has_role(user))
     }
 
     /// What a lesser role could have chosen for a user; `None` if there is nothing.

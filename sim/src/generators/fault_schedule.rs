@@ -13,7 +13,7 @@ use crate::plan::{
 };
 
 /// The label of this generator's random draws.
-const SCHEDULE_KEY: u64 = 72;
+const SCHEDULE_RNG_KEY: u64 = 72;
 /// No fault begins before this time, so that the workload can create its population.
 const SETUP_MS: u64 = 3_000;
 const HOUR_MS: u64 = 3_600_000;
@@ -32,7 +32,7 @@ const STOP_FAMILY: u64 = FULL_DISK_FAMILY + 2;
 
 /// A plan without operations, and the periods in which the workload should place them.
 pub(super) fn generate_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>) {
-    let rng = KeyedRng::new(seed, SCHEDULE_KEY);
+    let rng = KeyedRng::new(seed, SCHEDULE_RNG_KEY);
     let nodes = one_of(rng.at(0).at(0), &[1, 1, 2, 2, 2, 3, 3, 3, 3, 3, 4, 5]);
     let plan = base_plan(seed, rng.at(0), nodes, is_turmoil);
     let mut schedule =
@@ -65,7 +65,7 @@ pub(super) fn generate_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u
 /// A partition of the first node from all others, without other faults. Days may pass during it and after it. The
 /// periods are: before the partition, its beginning, its end, and the end of the plan.
 pub(super) fn generate_partition(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>) {
-    let rng = KeyedRng::new(seed, SCHEDULE_KEY);
+    let rng = KeyedRng::new(seed, SCHEDULE_RNG_KEY);
     let nodes = one_of(rng.at(1), &[2, 3, 3, 3, 4]);
     let mut plan = Plan { weather: Default::default(), ..base_plan(seed, rng.at(0), nodes, is_turmoil) };
     plan.gossip.heartbeat = Some(Span::from_ms(2_000));

@@ -13,24 +13,24 @@ use crate::plan::{
 
 // The following constants are RNG keys, one for each part of a plan. Changing one changes the plans of existing
 // seeds.
-const NODES_KEY: u64 = 1;
-const TIMING_KEY: u64 = 2;
-const NETWORK_KEY: u64 = 3;
-const DISK_KEY: u64 = 4;
-const CLOCK_KEY: u64 = 5;
+const NODES_RNG_KEY: u64 = 1;
+const TIMING_RNG_KEY: u64 = 2;
+const NETWORK_RNG_KEY: u64 = 3;
+const DISK_RNG_KEY: u64 = 4;
+const CLOCK_RNG_KEY: u64 = 5;
 const CLIENT_WORKLOAD: u64 = 6;
-const FAULT_KEY: u64 = 7;
-const HEALING_KEY: u64 = 8;
-const MEMBERSHIP_KEY: u64 = 9;
-const BYZANTINE_KEY: u64 = 10;
-const SETUP_KEY: u64 = 11;
+const FAULT_RNG_KEY: u64 = 7;
+const HEALING_RNG_KEY: u64 = 8;
+const MEMBERSHIP_RNG_KEY: u64 = 9;
+const BYZANTINE_RNG_KEY: u64 = 10;
+const SETUP_RNG_KEY: u64 = 11;
 const USER_WORKLOAD: u64 = 12;
 const CRUD_WORKLOAD: u64 = 13;
-const APPS_KEY: u64 = 14;
-const OUTAGES_KEY: u64 = 41;
-const NEWCOMERS_KEY: u64 = 42;
-const DEVICES_KEY: u64 = 15;
-const INVITED_KEY: u64 = 16;
+const APPS_RNG_KEY: u64 = 14;
+const OUTAGES_RNG_KEY: u64 = 41;
+const NEWCOMERS_RNG_KEY: u64 = 42;
+const DEVICES_RNG_KEY: u64 = 15;
+const INVITED_RNG_KEY: u64 = 16;
 
 pub(super) const FAULT_PHASE_MS: u64 = 10_000;
 pub(super) const FIRST_STEP_MS: u64 = 300;
@@ -43,7 +43,7 @@ const DAY_MS: u64 = 24 * 3600 * 1000;
 
 pub fn generate(seed: u64) -> Plan {
     let root = KeyedRng::new(seed, 0);
-    let nodes = match root.at(NODES_KEY).below(20) {
+    let nodes = match root.at(NODES_RNG_KEY).below(20) {
         0 | 1 => 2,
         2..=5 => 3,
         6..=8 => 4,
@@ -60,13 +60,13 @@ pub fn generate_for(seed: u64, count: usize) -> Plan {
     let mut steps = workload::client_steps(root.at(CLIENT_WORKLOAD), nodes);
     steps.extend(workload::user_steps(root.at(USER_WORKLOAD), nodes));
     steps.extend(workload::collection_steps(root.at(CRUD_WORKLOAD), nodes));
-    steps.extend(oauth_flows::generate_code_flows(root.at(APPS_KEY), nodes));
-    steps.extend(outages::app_outage_steps(root.at(OUTAGES_KEY), nodes));
-    steps.extend(random_faults(root.at(FAULT_KEY), nodes));
+    steps.extend(oauth_flows::generate_code_flows(root.at(APPS_RNG_KEY), nodes));
+    steps.extend(outages::app_outage_steps(root.at(OUTAGES_RNG_KEY), nodes));
+    steps.extend(random_faults(root.at(FAULT_RNG_KEY), nodes));
     steps.extend(super::codes::fault_phase_steps(seed, nodes));
-    steps.extend(byzantine_steps(root.at(BYZANTINE_KEY), nodes));
-    steps.extend(oauth_flows::generate_device_flows(root.at(DEVICES_KEY), nodes));
-    steps.extend(password_links::password_link_steps(root.at(INVITED_KEY), nodes));
+    steps.extend(byzantine_steps(root.at(BYZANTINE_RNG_KEY), nodes));
+    steps.extend(oauth_flows::generate_device_flows(root.at(DEVICES_RNG_KEY), nodes));
+    steps.extend(password_links::password_link_steps(root.at(INVITED_RNG_KEY), nodes));
     steps.extend(super::recovery::generate_disaster(seed, nodes));
     complete_plan(seed, count, steps)
 }
@@ -75,16 +75,16 @@ pub fn generate_for(seed: u64, count: usize) -> Plan {
 /// changes.
 pub(super) fn complete_plan(seed: u64, count: usize, mut steps: Vec<Step>) -> Plan {
     let (root, nodes) = (KeyedRng::new(seed, 0), count as u64);
-    let (gossip, tokens) = timing_settings(root.at(TIMING_KEY));
+    let (gossip, tokens) = timing_settings(root.at(TIMING_RNG_KEY));
     separate_clock_jumps(&mut steps);
-    let healing = if root.at(HEALING_KEY).permille(120) { nodes - 1 } else { 0 };
-    let members_rng = root.at(MEMBERSHIP_KEY);
+    let healing = if root.at(HEALING_RNG_KEY).permille(120) { nodes - 1 } else { 0 };
+    let members_rng = root.at(MEMBERSHIP_RNG_KEY);
     let mut plan = Plan {
         story: format!("Generated from seed {seed}."),
         seed,
         forgiving: true,
         patterns: true,
-        start: if root.at(SETUP_KEY).permille(850) {
+        start: if root.at(SETUP_RNG_KEY).permille(850) {
             InitialMembership::Acquainted
         } else {
             InitialMembership::Cluster
@@ -93,7 +93,7 @@ pub(super) fn complete_plan(seed: u64, count: usize, mut steps: Vec<Step>) -> Pl
         heals: (0..healing).map(default_node_name).collect(),
         gossip,
         tokens,
-        weather: random_profile(root.at(NETWORK_KEY), root.at(DISK_KEY)),
+        weather: random_profile(root.at(NETWORK_RNG_KEY), root.at(DISK_RNG_KEY)),
         ..Plan::with_nodes(count)
     };
     if count > 2 && healing == 0 && members_rng.permille(60) {
@@ -107,7 +107,7 @@ pub(super) fn complete_plan(seed: u64, count: usize, mut steps: Vec<Step>) -> Pl
             Restart { yes: TrueFlag }.into(),
         ));
     }
-    steps.extend(membership::generate_join(&mut plan, root.at(NEWCOMERS_KEY)));
+    steps.extend(membership::generate_join(&mut plan, root.at(NEWCOMERS_RNG_KEY)));
     if members_rng.at(9).permille(80) {
         plan.older = vec![default_node_name(members_rng.at(10).below(nodes))];
     } else if members_rng.at(11).permille(100) {
@@ -127,7 +127,7 @@ pub(super) fn complete_plan(seed: u64, count: usize, mut steps: Vec<Step>) -> Pl
     plan.acts =
         steps.into_iter().map(|step| PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }).collect();
     for node in 0..nodes {
-        let error = random_clock_error(root.at(CLOCK_KEY), node);
+        let error = random_clock_error(root.at(CLOCK_RNG_KEY), node);
         if error != ClockError::default() {
             plan.clocks.insert(default_node_name(node), error);
         }

@@ -7,7 +7,7 @@ use crate::plan::action::*;
 use crate::plan::{ClockShift, InitialMembership, KeyedRng, Plan, PlanEntry, PlanItem, Span, Step};
 
 /// The label of this generator's random draws.
-const DISASTERS_KEY: u64 = 70;
+const DISASTERS_RNG_KEY: u64 = 70;
 /// The share of plans with a disaster.
 const DISASTER_PERMILLE: u64 = 150;
 const BACKUP: &str = "nightly";
@@ -18,7 +18,7 @@ const RECOVERY_MS: u64 = 3_000;
 /// A plan in which one node recovers repeatedly over a lossy network. The cluster is otherwise idle, so a single
 /// revocation is all that the backup lacks. In busier plans, the transfer of other changes would conceal its loss.
 pub(crate) fn generate_recoveries(seed: u64) -> Plan {
-    let rng = KeyedRng::new(seed, DISASTERS_KEY).at(200);
+    let rng = KeyedRng::new(seed, DISASTERS_RNG_KEY).at(200);
     let nodes = one_of(rng.at(0), &[2, 2, 3]);
     let (victim, last_ms) = (rng.at(1).below(nodes), (RECOVERIES + 1) * RECOVERY_MS);
     let login = Login { user: "alice".into(), password: "alice123".into(), name: Some("s".into()) };
@@ -65,7 +65,7 @@ pub(crate) fn generate_recoveries(seed: u64) -> Plan {
 
 /// The steps of at most one disaster.
 pub(super) fn generate_disaster(seed: u64, nodes: u64) -> Vec<Step> {
-    let rng = KeyedRng::new(seed, DISASTERS_KEY);
+    let rng = KeyedRng::new(seed, DISASTERS_RNG_KEY);
     if !rng.permille(DISASTER_PERMILLE) {
         return Vec::new();
     }

@@ -43,7 +43,7 @@ impl LinkDependencies {
                 role.0.raise(dot.replica, dot.seq);
             }
         }
-        let by_exposed_mail = (payload.mailed_to.is_some() && view.is_mail_exposed()).then_some(true);
+        let by_exposed_mail = (payload.mailed_to.is_some() && view.lesser_role_may_read_mail()).then_some(true);
         LinkDependencies {
             cutoffs: payload.cutoff_subjects().map(known),
             creator_role_writes: role.to_bytes().into(),
@@ -135,7 +135,7 @@ impl LinkPayload {
         let is_exposed = |address: &str| view.exposure(&self.user).is_some_and(|record| record.has_address(address));
         match (&self.mailed_to, self.api_token(), &self.creator) {
             // The current settings count too, because an older build records nothing in its links.
-            (Some(_), ..) if self.was_sent_by_untrusted_mail() || view.is_mail_exposed() => {
+            (Some(_), ..) if self.was_sent_by_untrusted_mail() || view.lesser_role_may_read_mail() => {
                 CredentialChannel::LessPrivileged
             }
             (Some(address), ..) if is_exposed(address) => CredentialChannel::ExposedMailbox,

@@ -170,7 +170,7 @@ impl Mail for OverridablePort<dyn Mail> {
 
     fn send(&self, message: Arc<Message>) -> BoxFuture<Result<String, DeliveryError>> {
         let view = self.settings.handle.view();
-        let relay = match message.needs_trusted_mail && view.is_mail_exposed() {
+        let relay = match message.needs_trusted_mail && view.lesser_role_may_read_mail() {
             true => Err(UNTRUSTED_MAIL_SETTINGS_ERROR.to_owned()),
             false => self.settings.cluster_relay(&view),
         };

@@ -229,7 +229,7 @@ impl Journal {
     }
 
     /// Keeps the signed mark of another node, which counts for an entry of the version vector.
-    pub fn put_mark(&mut self, mark: Mark) {
+    pub fn store_high_water_mark(&mut self, mark: Mark) {
         self.pending.vector.insert(mark.replica);
         self.marks.insert(mark.replica, mark);
     }

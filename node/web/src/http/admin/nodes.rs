@@ -154,7 +154,7 @@ fn role_warnings(view: &View) -> Vec<Condition> {
         detail: format!("exposed credentials withhold the role of {user}: run `symbolon user reset` on a node"),
     };
     let mut warnings = Vec::from_iter(users.into_iter().filter(|user| view.has_withheld_role(user)).map(describe));
-    if view.is_mail_exposed() {
+    if view.lesser_role_may_read_mail() {
         let detail = "a restricted API token changed the mail settings, so emailed links set exposed credentials: \
                       run `symbolon settings remove mail`, and enter the settings again";
         warnings.push(Condition { name: "mail_exposed".into(), detail: detail.into() });

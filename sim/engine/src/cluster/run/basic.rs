@@ -3,7 +3,7 @@
 
 use super::disk::PendingWrite;
 use super::network::Delays;
-use super::{CRASH_KEY, DISK_KEY, LINK_KEY, Run, ScheduledEvent};
+use super::{CRASH_RNG_KEY, DISK_RNG_KEY, LINK_RNG_KEY, Run, ScheduledEvent};
 use crate::cluster::{DiskOf, System};
 use crate::faults::Link;
 use crate::rng::KeyedRng;
@@ -11,7 +11,7 @@ use crate::rng::KeyedRng;
 impl<S: System> Run<'_, S> {
     pub(super) fn basic_delays(&self, (from, to): Link) -> Delays {
         let conditions = self.plan.conditions;
-        let rng = self.rng.at(LINK_KEY).at((from * 1000 + to) as u64).at(self.sent);
+        let rng = self.rng.at(LINK_RNG_KEY).at((from * 1000 + to) as u64).at(self.sent);
         let happens = |key: u64, rate: u64| !self.is_healed && rng.at(key).permille(rate);
         Delays {
             first_ms: (!happens(1, conditions.lost)).then(|| rng.at(4).between(1, conditions.latency.ms())),
@@ -25,7 +25,7 @@ impl<S: System> Run<'_, S> {
 
     /// Each write has its own latency, and writes become durable in order.
     pub(super) fn basic_write(&mut self, node: usize, write: PendingWrite<DiskOf<S>>) {
-        let rng = self.rng.at(DISK_KEY).at(node as u64).at(self.counts.events);
+        let rng = self.rng.at(DISK_RNG_KEY).at(node as u64).at(self.counts.events);
         let state = &mut self.nodes[node];
         let (writes, durable_ms) = &mut state.disk.sequence;
         writes.push_back(write);
@@ -40,6 +40,6 @@ impl<S: System> Run<'_, S> {
         for write in std::mem::take(&mut state.disk.sequence).0 {
             state.disk.queue.push(write);
         }
-        self.rng.at(CRASH_KEY).at(node as u64).at(u64::from(state.incarnation))
+        self.rng.at(CRASH_RNG_KEY).at(node as u64).at(u64::from(state.incarnation))
     }
 }

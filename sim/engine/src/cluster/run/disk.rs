@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::{CRASH_KEY, DISK_KEY, InputOrigin, MachineInput, Run, ScheduledEvent};
+use super::{CRASH_RNG_KEY, DISK_RNG_KEY, InputOrigin, MachineInput, Run, ScheduledEvent};
 use crate::cluster::simulation::SimulationKind;
 use crate::cluster::{DiskOf, Event, Machine, System};
 use crate::faults::{CommitOutcome, Store, WriteQueue};
@@ -70,7 +70,7 @@ impl<S: System> Run<'_, S> {
     }
 
     fn begin_commit(&mut self, node: usize) {
-        let rng = self.rng_at(DISK_KEY, node);
+        let rng = self.rng_at(DISK_RNG_KEY, node);
         let state = &mut self.nodes[node];
         // The latency is generated here, because the queue would derive it from the number of earlier commits, which
         // changes when a step is deleted.
@@ -143,7 +143,7 @@ impl<S: System> Run<'_, S> {
     pub(super) fn crash_disk(&mut self, node: usize) {
         let rng = match self.world.kind {
             SimulationKind::Basic => self.prepare_basic_crash(node),
-            SimulationKind::Full => self.rng_at(CRASH_KEY, node),
+            SimulationKind::Full => self.rng_at(CRASH_RNG_KEY, node),
         };
         let crash = self.nodes[node].disk.queue.crash(rng, self.plan.conditions.torn);
         crash.kept.into_iter().for_each(|write| self.persist_write(node, write));

@@ -26,11 +26,11 @@ use crate::search::Exploration;
 use crate::world::{Reseed, TraceStep, Verdict, WorkCounts};
 
 /// Keys that keep the random draws for different purposes independent of each other.
-const LINK_KEY: u64 = 10;
-const DISK_KEY: u64 = 11;
-const CRASH_KEY: u64 = 12;
-const BOOT_KEY: u64 = 13;
-const PROBE_KEY: u64 = 14;
+const LINK_RNG_KEY: u64 = 10;
+const DISK_RNG_KEY: u64 = 11;
+const CRASH_RNG_KEY: u64 = 12;
+const BOOT_RNG_KEY: u64 = 13;
+const PROBE_RNG_KEY: u64 = 14;
 
 /// What a run records besides its verdict.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! The network: messages are delayed, lost, duplicated, and dropped at cut links.
 
-use super::{InputOrigin, LINK_KEY, MachineInput, Run, RunRecorder, ScheduledEvent};
+use super::{InputOrigin, LINK_RNG_KEY, MachineInput, Run, RunRecorder, ScheduledEvent};
 use crate::cluster::simulation::SimulationKind;
 use crate::cluster::{Event, Machine, System};
 use crate::faults::{Link, MessageRates};
@@ -53,7 +53,7 @@ impl<S: System> Run<'_, S> {
             loss_permille: conditions.lost,
             duplicate_permille: conditions.twice,
         };
-        let rng = self.rng_at(LINK_KEY, from).at(to as u64);
+        let rng = self.rng_at(LINK_RNG_KEY, from).at(to as u64);
         let position = self.messages_this_ms.entry((from, to)).or_default();
         *position += 1;
         let delivery = if self.is_healed { rates.without_faults() } else { rates }.generate(rng.at(*position));

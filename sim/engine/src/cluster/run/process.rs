@@ -2,7 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use super::{BOOT_KEY, InputOrigin, MachineInput, PendingCall, Run, ScheduledEvent, panic_message};
+use super::{BOOT_RNG_KEY, InputOrigin, MachineInput, PendingCall, Run, ScheduledEvent, panic_message};
 use crate::cluster::simulation::SimulationKind;
 use crate::cluster::{CallOf, Effect, Event, Machine, Nodes, Request, System, Trigger};
 use crate::history::{HistoryEvent, Index};
@@ -19,7 +19,7 @@ impl<S: System> Run<'_, S> {
             return;
         }
         let (position, disk) = ((node, self.nodes.len()), self.nodes[node].disk.store.data.clone());
-        let system = self.world.system.seeded(self.rng_at(BOOT_KEY, node).to_u64());
+        let system = self.world.system.seeded(self.rng_at(BOOT_RNG_KEY, node).to_u64());
         let machine = match catch_unwind(AssertUnwindSafe(|| system.begin(position, disk, self.world.mutant))) {
             Ok(machine) => machine,
             Err(panic) => return self.report_panic(node, &*panic),

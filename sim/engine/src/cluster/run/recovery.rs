@@ -1,6 +1,6 @@
 //! The liveness phase after all faults have ended: convergence, probes, and the final check.
 
-use super::{PROBE_KEY, Run};
+use super::{PROBE_RNG_KEY, Run};
 use crate::cluster::simulation::SimulationKind;
 use crate::cluster::{Machine, System};
 use crate::history::{HistoryEvent, Severity};
@@ -82,7 +82,7 @@ impl<S: System> Run<'_, S> {
             if self.nodes[node].has_answered_probe && self.has_successful_probe || self.failure.is_some() {
                 continue;
             }
-            let Some(call) = self.world.system.probe(self.rng_at(PROBE_KEY, node)) else { return false };
+            let Some(call) = self.world.system.probe(self.rng_at(PROBE_RNG_KEY, node)) else { return false };
             let entry = self.record_event(Some(node), || HistoryEvent::Step {
                 title: format!("{call:?}"),
                 fault: false,
