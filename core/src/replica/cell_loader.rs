@@ -1,12 +1,14 @@
 //! Collects the cells that are read from disk, in as little memory as possible.
 
 use crate::crdt::{Cell, DeltaFault, DottedStore, StoreLoader, VersionVector};
-use crate::state::{CellId, CollectionValue, Profile, Value};
+use crate::state::{CellId, Collection, CollectionValue, Credential, ImportedPassword, Profile, Sub, Value};
 
 /// The number of cells whose values are packed together.
 const BATCH_CELLS: usize = 1024;
 /// The number of encrypted rows in one buffer.
 const BUFFER_ROWS: usize = 128;
+/// The collections in which most users have a cell whose ID is their login name, as their profile's is.
+const KEYED_BY_LOGIN_NAME: [Collection; 3] = [Sub::COLLECTION, Credential::COLLECTION, ImportedPassword::COLLECTION];
 
 /// A [`StoreLoader`] that packs values into blocks, and stores each login name once.
 #[derive(Default)]
@@ -39,11 +41,14 @@ impl CellLoader {
 
     fn store_batch(&mut self) {
         Value::pack_cells(&mut self.batch);
-        for (CellId { collection, id }, cell) in self.batch.drain(..) {
-            // Profiles sort before the other collections that are keyed by login name, so they are already loaded.
-            let profile = CellId { collection: Profile::COLLECTION, id };
-            let id = self.store.stored_key(&profile).map_or(profile.id, |stored| stored.id.clone());
-            self.store.add_cell(CellId { collection, id }, cell);
+        for (mut key, cell) in self.batch.drain(..) {
+            // Profiles sort before these collections, so they are already loaded.
+            if KEYED_BY_LOGIN_NAME.contains(&key.collection)
+                && let Some(profile) = self.store.stored_key(&CellId::new(Profile::COLLECTION, key.id.clone()))
+            {
+                key.id = profile.id.clone();
+            }
+            self.store.add_cell(key, cell);
         }
     }
 }
