@@ -150,7 +150,7 @@ impl PrepareGroupDeletion {
 
     /// Refuses a step if another request has deleted the group meanwhile, because the name may be in use again.
     fn check_same_group(&self, state: &View) -> Result<(), Refusal> {
-        let is_same = PrepareGroupDeletion::new(state, &self.name).cutoffs == self.cutoffs;
+        let is_same = !state.was_group_deleted_since(&self.name, &self.cutoffs);
         if is_same { Ok(()) } else { Err(Refusal::not_found("group", self.name.as_str())) }
     }
 

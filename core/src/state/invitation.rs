@@ -248,11 +248,15 @@ impl View {
     /// created, even if its name is in use again, or if it now grants a role.
     pub fn invitation_groups(&self, invitation: &UserInvitation) -> BTreeSet<String> {
         let is_granted = |(group, known): &(&String, &ByteVec)| {
-            let was_deleted =
-                self.recorded_validity(&InvitationGroup { group, known_cutoffs: known }, self.read.wall).is_err();
+            let was_deleted = self.was_group_deleted_since(group, known);
             self.get::<Group>(group).is_some() && !was_deleted && self.may_invite_to_group(group)
         };
         invitation.groups.iter().filter(is_granted).map(|(group, _)| group.clone()).collect()
+    }
+
+    /// Whether a group was deleted after these cutoffs were read, even if its name is in use again.
+    pub(crate) fn was_group_deleted_since(&self, group: &str, known_cutoffs: &[u8]) -> bool {
+        self.recorded_validity(&InvitationGroup { group, known_cutoffs }, self.read.wall).is_err()
     }
 
     /// Whether an invitation may add users to this group. The administrator and help desk groups are excluded.
