@@ -216,7 +216,9 @@ impl<K: Ord, V> Delta<K, V> {
         if !keys().is_sorted_by(|before, after| before < after) && has_duplicates(keys().collect()) {
             return Err(DeltaFault::RepeatedKey);
         }
-        if has_duplicates(self.cells.iter().flat_map(|(_, cell)| cell.context()).collect()) {
+        let mut dots = Vec::with_capacity(self.cells.len());
+        dots.extend(self.cells.iter().flat_map(|(_, cell)| cell.context()));
+        if has_duplicates(dots) {
             return Err(DeltaFault::RepeatedDot);
         }
         Ok(())

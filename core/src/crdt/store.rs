@@ -236,6 +236,9 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     pub fn merge(&mut self, delta: Delta<K, V>) -> Result<Changes<K>, DeltaFault> {
         delta.validate()?;
         let mut changes = Changes::default();
+        // Growing these lists by doubling would raise the peak memory of a joining node.
+        changes.put.reserve_exact(delta.cells.len());
+        changes.born.reserve_exact(delta.cells.len());
         if trigger(Mutant::VectorHeldBack, delta.full) {
             self.apply_implied_removals(&delta, &mut changes);
         }

@@ -280,7 +280,7 @@ impl IncomingDelta {
     pub fn stage_part(
         &mut self,
         vector: &VersionVector,
-        part: message::DeltaPart,
+        mut part: message::DeltaPart,
         now: Tick,
     ) -> Result<PartOutcome, Reject> {
         // All parts of a delta come from one snapshot, so an honest sender never changes the vector.
@@ -302,10 +302,12 @@ impl IncomingDelta {
         if self.cells.len() + part.cells.len() > self.max_cells {
             return Err(Reject::Oversized);
         }
-        self.cells.extend(part.cells);
-        if self.cells.len() > LARGE_DELTA_CELLS {
+        if self.cells.len() + part.cells.len() > LARGE_DELTA_CELLS {
             self.large_since.get_or_insert(now);
+            // The store keeps these values, so they should be as compact as those loaded from disk.
+            Value::pack_cells(&mut part.cells);
         }
+        self.cells.extend(part.cells);
         self.next += 1;
         self.last_progress = now;
         Ok(if part.last { PartOutcome::Last } else { PartOutcome::Part })
