@@ -16,7 +16,7 @@ pub(super) const MUTANTS: &[CatalogueEntry] = &[
     mutant("slow-transfer-counts-as-done", Core(SlowTransferCountsAsDone), BySeeds(541))
         .effect("A node serves while its first transfer is still in progress.")
         .violates("manual: a node that is catching up validates nothing"),
-    mutant("compressed-cells-dropped", Core(CompressedCellsDropped), BySeeds(1))
+    mutant("compressed-cells-dropped", Core(CompressedCellsDropped), BySeeds(14))
         .effect("A node that catches up loses the cells that were sent in compressed form.")
         .violates("protocol: deltas"),
     mutant("short-stop-waits", Core(ShortStopWaits), BySeeds(431))
