@@ -218,7 +218,8 @@ pub const OPTIONS: &[ConfigOption] = &[
         key: "directory.timeout_ms",
         kind: number("milliseconds", 100, 12_000),
         default: Some("5000"),
-        meaning: "Maximum time that a sign-in waits for the directory. It is divided evenly among the servers.",
+        meaning: "Maximum time for a directory lookup, divided evenly among the servers. A sign-in may \
+                  first wait as long for a free connection.",
         set: |s, v| {
             s.directory.timeout = v.into_millis();
             Ok(())

@@ -20,6 +20,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -33,7 +34,6 @@ use hyper::body::Incoming;
 use hyper::header::{DATE, HOST, HeaderValue};
 use hyper::{Method, Request, Version};
 use symbolon_core::crypto::{Crypto, SigningKey};
-use symbolon_core::login::LogIn;
 use symbolon_core::oauth::OAuthError;
 use symbolon_core::request::{self, Actor, AnyQuestion, AnyResponse, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::state::View;
@@ -74,8 +74,8 @@ pub use setup::SetupResponder;
 
 /// A request waits this long for the replica, beyond the time that its write concern allows.
 const REPLICA_TIMEOUT: Duration = Duration::from_secs(15);
-/// The same for a password check. With an imported hash, it waits in the hashing queue twice.
-const PASSWORD_CHECK_TIMEOUT: Duration = Duration::from_secs(60);
+/// The additional time for a request that has started slow work. An imported password waits in the hashing queue twice.
+const SLOW_WORK_TIMEOUT: Duration = Duration::from_secs(45);
 
 type ResponseFuture<'a> = Pin<Box<dyn Future<Output = Response<Body>> + Send + 'a>>;
 
@@ -497,13 +497,23 @@ impl App {
         concern: Option<WriteConcern>,
         is_routine: bool,
     ) -> Result<(AnyResponse, Receipt), Unavailable> {
-        let timeout = if request.name() == LogIn::NAME { PASSWORD_CHECK_TIMEOUT } else { REPLICA_TIMEOUT };
-        let timeout = timeout + concern.map_or(Duration::ZERO, |concern| concern.within);
+        let has_slow_work = Arc::new(AtomicBool::new(false));
+        let timeout = REPLICA_TIMEOUT + concern.map_or(Duration::ZERO, |concern| concern.within);
         let probe = revocation_probe::RevocationProbe::default();
         // An anonymous actor already contains its address.
         let client = task::client_address().filter(|_| actor.address().is_none());
-        let request = revocation_probe::wrap_request(request, concern.map(|_| probe.clone()), client, is_routine);
-        let answer = tokio::time::timeout(timeout, self.handle.request_any(actor, request, concern)).await;
+        let request = revocation_probe::wrap_request(
+            request,
+            concern.map(|_| probe.clone()),
+            client,
+            is_routine,
+            has_slow_work.clone(),
+        );
+        let mut response = std::pin::pin!(self.handle.request_any(actor, request, concern));
+        let mut answer = tokio::time::timeout(timeout, response.as_mut()).await;
+        if answer.is_err() && has_slow_work.load(Ordering::Relaxed) {
+            answer = tokio::time::timeout(SLOW_WORK_TIMEOUT, response).await;
+        }
         let (answer, receipt) =
             answer.unwrap_or_else(|_| Err(Unavailable::Down("timed out waiting for the disk".into())))?;
         Ok((answer, Receipt { is_revocation: probe.is_revocation(), ..receipt }))

@@ -1,5 +1,6 @@
 //! Wraps a request to the replica to detect whether its changes are a revocation, which the replication receipt needs
-//! to know. The wrapper also attaches the request's details for the audit log.
+//! to know. The wrapper also attaches the request's details for the audit log, and reports whether it
+//! has started slow work.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -25,13 +26,10 @@ pub(super) fn wrap_request(
     probe: Option<RevocationProbe>,
     client: Option<IpAddr>,
     is_routine: bool,
+    has_slow_work: Arc<AtomicBool>,
 ) -> Box<dyn AnyQuestion> {
     let request_id = task::request_id();
-    if probe.is_none() && client.is_none() && request_id.is_none() && !is_routine {
-        question
-    } else {
-        Box::new(ProbedQuestion { question, probe, client, request_id, is_routine })
-    }
+    Box::new(ProbedQuestion { question, probe, client, request_id, is_routine, has_slow_work })
 }
 
 struct ProbedQuestion {
@@ -40,6 +38,7 @@ struct ProbedQuestion {
     client: Option<IpAddr>,
     request_id: Option<RequestId>,
     is_routine: bool,
+    has_slow_work: Arc<AtomicBool>,
 }
 
 // A method with a default must be forwarded too.
@@ -75,6 +74,7 @@ impl AnyQuestion for ProbedQuestion {
 
     fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyResponse> {
         let outcome = self.question.decide_any(on);
+        self.has_slow_work.fetch_or(matches!(outcome, Outcome::Work(_)), Ordering::Relaxed);
         if let (Outcome::Done { changes, .. }, Some(probe)) = (&outcome, &self.probe) {
             probe.0.store(request::is_revocation(changes, on.state), Ordering::Relaxed);
         }
