@@ -385,6 +385,9 @@ async fn creating_a_group_does_not_overwrite_one_with_the_same_name() {
     alice.post("/ui/groups", &[("name", "crew"), ("description", "On board")]).await.expect(303);
     let again = alice.post("/ui/groups", &[("name", "crew")]).await.expect(400);
     assert!(html(&again).contains("already exists"), "{}", html(&again));
+    let long = "x".repeat(2000);
+    let refused = alice.post("/ui/groups", &[("name", "deck"), ("description", &long)]).await.expect(400);
+    assert!(html(&refused).contains(r#"class="err" id="description-help""#));
     assert_eq!(world.json("GET", "/api/admin/groups/crew", None).await.expect(200).json()["description"], "On board");
 }
 

@@ -36,7 +36,8 @@ struct GroupsPage<'a> {
     /// The submitted values of the form for a new group, and their error.
     name: &'a str,
     description: &'a str,
-    problem: String,
+    name_error: &'a str,
+    description_error: &'a str,
 }
 
 struct GroupRow<'a> {
@@ -70,7 +71,7 @@ fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<
     groups.truncate(PAGE_SIZE);
     let next = groups.last().map(|last| last.name).filter(|_| has_more);
     let frame = console.frame(MenuItem::Groups, query);
-    GroupsPage { frame, groups, next, name: "", description: "", problem: String::new() }
+    GroupsPage { frame, groups, next, name: "", description: "", name_error: "", description_error: "" }
 }
 
 async fn create(console: Console, request: Request) -> Result<Response, ApiError> {
@@ -95,7 +96,12 @@ async fn save_new(console: &Console, edit: Arc<SaveAttempt>) -> Response {
         }
         Err(error) => {
             let view = console.view();
-            let page = GroupsPage { name, description, problem: error.message, ..build_page(console, &view, "") };
+            let (name_error, description_error) = match error.field_message(&["description"]) {
+                Some(problem) => ("", problem),
+                None => (error.message.as_str(), ""),
+            };
+            let page =
+                GroupsPage { name, description, name_error, description_error, ..build_page(console, &view, "") };
             reject_form(&page).into_response()
         }
     }
