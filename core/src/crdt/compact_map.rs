@@ -17,7 +17,7 @@ const GROWTH_ENTRIES: usize = 4;
 
 /// An ordered map. Cloning is O(1), and later changes do not affect the clone.
 #[derive(Clone)]
-pub(super) struct CompactMap<K, V> {
+pub(crate) struct CompactMap<K, V> {
     root: Arc<TreeNode<K, V>>,
     len: usize,
 }
@@ -33,12 +33,18 @@ enum TreeNode<K, V> {
 /// inserting a new least key changes no bounds.
 type Child<K, V> = (K, Arc<TreeNode<K, V>>);
 
+impl<K: Ord + Clone, V: Clone> Default for CompactMap<K, V> {
+    fn default() -> Self {
+        CompactMap::new()
+    }
+}
+
 impl<K: Ord + Clone, V: Clone> CompactMap<K, V> {
     pub(super) fn new() -> Self {
         CompactMap { root: Arc::new(TreeNode::Leaf(Vec::new())), len: 0 }
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len
     }
 
@@ -46,7 +52,7 @@ impl<K: Ord + Clone, V: Clone> CompactMap<K, V> {
         self.len == 0
     }
 
-    pub(super) fn get(&self, key: &(impl Comparable<K> + ?Sized)) -> Option<&V> {
+    pub(crate) fn get(&self, key: &(impl Comparable<K> + ?Sized)) -> Option<&V> {
         self.get_entry(key).map(|(_, value)| value)
     }
 
@@ -92,7 +98,7 @@ impl<K: Ord + Clone, V: Clone> CompactMap<K, V> {
     }
 
     /// Sets the value of a key. If the key is already present, the stored key is kept.
-    pub(super) fn insert(&mut self, key: K, value: V) {
+    pub(crate) fn insert(&mut self, key: K, value: V) {
         if let Some(right) = Arc::make_mut(&mut self.root).insert((key, value), true, &mut self.len) {
             let ignored_bound = right.0.clone();
             self.root = Arc::new(TreeNode::Branch(vec![(ignored_bound, self.root.clone()), right]));

@@ -19,6 +19,7 @@ mod vector;
 
 pub use cell::{Cell, MAX_SIBLINGS, Op, Sibling, earliest, latest};
 pub use clock::{Hlc, HybridClock};
+pub(crate) use compact_map::CompactMap;
 pub use delta::{Changes, CutPart, Delta, DeltaCut};
 pub use digest::{BUCKETS, Digest, Fingerprint};
 pub use dot::{Dot, Incarnation, MAX_SEQ, NodeId, NodeIdError, ReplicaId};

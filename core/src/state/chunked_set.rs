@@ -1,6 +1,7 @@
 //! A sorted set for the indexes in a view. It stores its items in arrays without spare capacity, so it needs much less
 //! memory than a tree, especially if there are many small sets.
 
+use std::borrow::Borrow;
 use std::sync::Arc;
 
 /// The most items in a chunk. A change copies one chunk.
@@ -18,8 +19,9 @@ impl<T> Default for ChunkedSet<T> {
 
 impl<T: Ord + Clone> ChunkedSet<T> {
     /// The set of these items, which must be sorted and distinct.
-    pub(super) fn from_sorted(items: &[T]) -> Self {
-        ChunkedSet(Arc::new(items.chunks(MAX_CHUNK_ITEMS).map(|chunk| Arc::new(chunk.to_vec())).collect()))
+    pub(super) fn from_sorted<B: Borrow<T>>(items: &[B]) -> Self {
+        let clone_chunk = |chunk: &[B]| Arc::new(Vec::from_iter(chunk.iter().map(<B as Borrow<T>>::borrow).cloned()));
+        ChunkedSet(Arc::new(items.chunks(MAX_CHUNK_ITEMS).map(clone_chunk).collect()))
     }
 
     pub(super) fn len(&self) -> usize {

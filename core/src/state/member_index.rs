@@ -17,11 +17,11 @@ pub(super) struct MemberIndex(OrdMap<Arc<str>, ChunkedSet<Arc<str>>>);
 
 impl MemberIndex {
     pub(super) fn from_cells(cells: &DottedStore<CellId, Value>) -> MemberIndex {
-        let mut by_group: BTreeMap<&str, Vec<Arc<str>>> = BTreeMap::new();
+        let mut by_group: BTreeMap<&str, Vec<&Arc<str>>> = BTreeMap::new();
         let from_first = cells.range(CellId::of::<Membership>("")..);
         for (key, cell) in from_first.take_while(|(key, _)| key.collection == Membership::COLLECTION) {
             if let Some((_, group)) = Membership::parse(&key.id).filter(|_| has_membership(cell)) {
-                by_group.entry(group).or_default().push(key.id.clone());
+                by_group.entry(group).or_default().push(&key.id);
             }
         }
         let mut index = MemberIndex::default();

@@ -8,7 +8,6 @@ use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
-use imbl::OrdMap;
 use minicbor::Decoder;
 
 use super::former_subject::SubjectIndex;
@@ -16,7 +15,7 @@ use super::member_index::MemberIndex;
 use super::name::{display_form, is_normalized_ascii, looks_like_email, normalize_name};
 use super::name_id::NameIdIndex;
 use super::{CellId, CollectionValue, Namespace, Profile, User, Value, View};
-use crate::crdt::{Cell, DottedStore};
+use crate::crdt::{Cell, CompactMap, DottedStore};
 use crate::mutants::mutate;
 
 /// An index from normalized names to users, for all names except normalized login names. It is derived from the cells. With a million
@@ -24,7 +23,7 @@ use crate::mutants::mutate;
 ///
 /// A user may be listed under a name that they no longer have, so callers must check the user's cells.
 #[derive(Clone, Default)]
-pub struct UserNameIndex(OrdMap<NameBucket, Arc<[Arc<str>]>>, SubjectIndex, MemberIndex, NameIdIndex);
+pub struct UserNameIndex(CompactMap<NameBucket, Arc<[Arc<str>]>>, SubjectIndex, MemberIndex, NameIdIndex);
 
 /// The CBOR keys of two fields of [`Profile`].
 const EMAIL_KEY: u32 = 8;
@@ -38,22 +37,24 @@ impl UserNameIndex {
     pub fn from_cells(cells: &DottedStore<CellId, Value>) -> UserNameIndex {
         let first = CellId::new(Profile::COLLECTION, "");
         let users = cells.range(first..).take_while(|(cell, _)| cell.collection == Profile::COLLECTION);
-        let mut listed: Vec<(NameBucket, Arc<str>)> = Vec::new();
+        let mut listed: Vec<(NameBucket, &Arc<str>)> = Vec::new();
         for (user, cell) in users {
-            for_each_indexed_name(&user.id, cell, |name| listed.push((name_bucket(name), user.id.clone())));
+            for_each_indexed_name(&user.id, cell, |name| listed.push((name_bucket(name), &user.id)));
         }
         listed.sort_unstable();
         listed.dedup();
-        let mut aliases = UserNameIndex(
-            OrdMap::new(),
+        let mut buckets: CompactMap<NameBucket, Arc<[Arc<str>]>> = CompactMap::default();
+        for users in listed.chunk_by(|one, next| one.0 == next.0) {
+            buckets.insert(users[0].0, users.iter().map(|&(_, user)| Arc::clone(user)).collect());
+        }
+        // Freed memory stays resident on an idle node, so the other indexes should reuse it.
+        drop(listed);
+        UserNameIndex(
+            buckets,
             SubjectIndex::from_cells(cells),
             MemberIndex::from_cells(cells),
             NameIdIndex::default(),
-        );
-        for users in listed.chunk_by(|one, next| one.0 == next.0) {
-            aliases.0.insert(users[0].0, users.iter().map(|(_, user)| user.clone()).collect());
-        }
-        aliases
+        )
     }
 
     /// Updates the index after a cell changed.

@@ -58,35 +58,46 @@ impl ValueStorage {
 
 /// Moves the short values into shared blocks, in order.
 pub(super) fn pack_into_blocks<'a>(values: impl Iterator<Item = &'a mut ValueStorage>) {
-    let (mut members, mut bytes) = (Vec::new(), Vec::new());
+    let (mut members, mut bytes) = (Vec::new(), Vec::<u8>::new());
     for value in values.filter(|value| value.bytes().len() <= MAX_PACKED_VALUE_BYTES) {
         if members.len() == MAX_BLOCK_VALUES || bytes.len() + value.bytes().len() > MAX_BLOCK_BYTES {
             move_into_block(&mut members, &bytes);
             members.clear();
             bytes.clear();
         }
-        bytes.extend_from_slice(value.bytes());
-        members.push(value);
+        // A user's memberships are adjacent and usually equal, so they can share their bytes.
+        if !bytes.ends_with(value.bytes()) {
+            bytes.extend_from_slice(value.bytes());
+        }
+        let range = (bytes.len() - value.bytes().len()) as u16..bytes.len() as u16;
+        members.push((value, range));
     }
     if members.len() > 1 {
         move_into_block(&mut members, &bytes);
     }
 }
 
-/// Points `members` to a new block. `bytes` is their concatenation.
-fn move_into_block(members: &mut [&mut ValueStorage], bytes: &[u8]) {
+/// Points each member to its range in a new block of these bytes.
+fn move_into_block(members: &mut [(&mut ValueStorage, Range<u16>)], bytes: &[u8]) {
     let block = Arc::new(ValueBlock { bytes: bytes.into(), value_count: members.len(), caches: OnceLock::new() });
-    let mut start = 0;
-    for (index, member) in (0..).zip(members) {
-        let end = start + member.bytes().len() as u16;
-        **member = ValueStorage::Packed { block: block.clone(), range: start..end, index };
-        start = end;
+    for (index, (member, range)) in (0..).zip(members) {
+        **member = ValueStorage::Packed { block: block.clone(), range: range.clone(), index };
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn adjacent_equal_values_share_bytes_but_not_caches() {
+        let originals = ["same", "same", "me", "other"].map(str::as_bytes);
+        let mut values = originals.map(ValueStorage::new);
+        pack_into_blocks(values.iter_mut());
+        assert_eq!(values.each_ref().map(ValueStorage::bytes), originals);
+        assert!(std::ptr::eq(values[0].bytes(), values[1].bytes()));
+        assert!(values.iter().all(|value| value.cache().set(None).is_ok()));
+    }
 
     #[test]
     fn packed_values_keep_their_own_bytes_and_caches() {
