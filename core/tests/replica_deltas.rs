@@ -168,8 +168,13 @@ fn large_deltas_in_both_directions_do_not_wait_for_the_interval() {
         define_scopes(&mut cluster, index, index * 500..(index + 1) * 500);
     }
     cluster.set_partitioned(0, 1, false);
-    cluster.weather = Some(FaultProfile::new(1, 0, 0, 20));
-    cluster.run_ms(10_000);
+    // A delta is pulled only once its receiver opens a round, so the transfer must outlast both nodes' intervals.
+    let mut faults = FaultProfile::new(1, 0, 0, 20);
+    faults.least_ms = 50;
+    cluster.weather = Some(faults);
+    cluster.run_ms(3_000);
+    assert!(!cluster.converged(), "the transfer is too short for both nodes to pull");
+    cluster.run_ms(12_000);
     cluster.assert_converged();
 }
 
