@@ -13,7 +13,7 @@ use symbolon_core::request::{AuditDetails, Context, Outcome, Question, Unavailab
 use symbolon_core::state::{CutoffSubject, KnownCutoffs, View};
 use symbolon_core::time::{Tick, Wall};
 use symbolon_server_base::callers::client_network;
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::Notify;
 
 use crate::http::App;
 use crate::http::middleware::limit::{BucketHashKey, Limiter};
@@ -28,6 +28,11 @@ const ADDRESS_GUESS_REFILL_MS: u64 = 10_000;
 /// The most attempts that wait for reserved tokens, and their longest wait.
 const MAX_WAITING: usize = 512;
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
+/// Once the waiting list is half full, a user gets only this many places, so that the rest remains for other users.
+const MAX_WAITING_PER_USER: usize = 4;
+/// Concurrent checks for all known browsers of one user, who could otherwise collect enough cookies to fill the hashing
+/// queue. It exceeds one browser's allowance, so that a stolen cookie cannot block the other browsers.
+const MAX_KNOWN_BROWSER_CHECKS: usize = 2 * GUESS_BURST as usize;
 
 /// Counts wrong passwords and codes.
 pub(in crate::http) struct GuessLimits {
@@ -44,7 +49,8 @@ pub(in crate::http) struct GuessLimits {
     /// this lock, so that a bucket never appears exhausted by wrong guesses while a token is being returned.
     reserved: Mutex<BTreeMap<BucketId, usize>>,
     attempt_finished: Notify,
-    waiting: Semaphore,
+    /// The number of waiting attempts, by [`AttemptSource::user_bucket`].
+    waiting: Mutex<BTreeMap<BucketId, usize>>,
     key: BucketHashKey,
 }
 
@@ -57,7 +63,7 @@ impl GuessLimits {
             browser_waits: Limiter::new(1, key),
             reserved: Mutex::default(),
             attempt_finished: Notify::new(),
-            waiting: Semaphore::new(MAX_WAITING),
+            waiting: Mutex::default(),
             key,
         }
     }
@@ -71,11 +77,24 @@ impl GuessLimits {
         self.reserved.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Takes a place in the waiting list, unless the list or the user's share of it is full.
+    fn join_waiting_list(&self, source: &AttemptSource) -> Option<WaitingPlace<'_>> {
+        let user = source.user_bucket();
+        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let has_used_share = waiting.get(&user).is_some_and(|count| *count >= MAX_WAITING_PER_USER);
+        let limit = if has_used_share { MAX_WAITING / 2 } else { MAX_WAITING };
+        if waiting.values().sum::<usize>() >= limit {
+            return None;
+        }
+        *waiting.entry(user.clone()).or_default() += 1;
+        Some(WaitingPlace { limits: self, user })
+    }
+
     /// Takes a token from each of the source's buckets, or from none.
     fn try_reserve(&self, source: &AttemptSource, nodes: u64, now: Tick) -> ReserveOutcome {
         let (mut reserved, buckets) = (self.lock_reserved(), source.buckets());
         for (index, bucket) in buckets.iter().enumerate() {
-            if !self.take_token(bucket, nodes, now) {
+            if !self.take_token(bucket, reserved.get(bucket).copied().unwrap_or(0), nodes, now) {
                 buckets[..index].iter().for_each(|bucket| self.return_token(bucket, nodes));
                 return if reserved.contains_key(bucket) {
                     ReserveOutcome::MustWait
@@ -88,8 +107,9 @@ impl GuessLimits {
         ReserveOutcome::Reserved
     }
 
-    fn take_token(&self, bucket: &BucketId, nodes: u64, now: Tick) -> bool {
+    fn take_token(&self, bucket: &BucketId, reserved: usize, nodes: u64, now: Tick) -> bool {
         match bucket {
+            BucketId::KnownBrowsers(_) => reserved < MAX_KNOWN_BROWSER_CHECKS,
             BucketId::Browser(cookie) => self.by_browser.try_acquire(cookie.clone(), GUESS_REFILL_MS * nodes, now),
             BucketId::Name(name) => self.by_name.try_acquire(name.clone(), GUESS_REFILL_MS * nodes, now),
             BucketId::Network(network) => self.by_address.try_acquire(*network, ADDRESS_GUESS_REFILL_MS * nodes, now),
@@ -98,10 +118,30 @@ impl GuessLimits {
 
     fn return_token(&self, bucket: &BucketId, nodes: u64) {
         match bucket {
+            BucketId::KnownBrowsers(_) => {}
             BucketId::Browser(cookie) => self.by_browser.refund(cookie, GUESS_REFILL_MS * nodes),
             BucketId::Name(name) => self.by_name.refund(name, GUESS_REFILL_MS * nodes),
             BucketId::Network(network) => self.by_address.refund(network, ADDRESS_GUESS_REFILL_MS * nodes),
         }
+    }
+}
+
+/// An attempt's place in the waiting list, which is freed when dropped.
+struct WaitingPlace<'a> {
+    limits: &'a GuessLimits,
+    user: BucketId,
+}
+
+impl Drop for WaitingPlace<'_> {
+    fn drop(&mut self) {
+        decrement_count(&mut self.limits.waiting.lock().unwrap_or_else(PoisonError::into_inner), &self.user);
+    }
+}
+
+/// Subtracts one from a bucket's count, and removes the entry at zero.
+fn decrement_count(counts: &mut BTreeMap<BucketId, usize>, bucket: &BucketId) {
+    if let Some((bucket, count @ 2..)) = counts.remove_entry(bucket) {
+        counts.insert(bucket, count - 1);
     }
 }
 
@@ -112,8 +152,10 @@ enum ReserveOutcome {
     RateLimited,
 }
 
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum BucketId {
+    /// All known browsers of this user. It limits only concurrent checks: a wrong guess keeps no token.
+    KnownBrowsers(String),
     Browser(String),
     Name(String),
     Network(IpAddr),
@@ -126,9 +168,17 @@ enum AttemptSource {
 }
 
 impl AttemptSource {
+    /// The bucket that identifies the user. Known browsers have their own, which guesses from elsewhere cannot use up.
+    fn user_bucket(&self) -> BucketId {
+        match self {
+            AttemptSource::KnownBrowser { all: (user, _), .. } => BucketId::KnownBrowsers(user.clone()),
+            AttemptSource::Unknown { name, .. } => BucketId::Name(name.clone()),
+        }
+    }
+
     fn buckets(&self) -> Vec<BucketId> {
         match self {
-            AttemptSource::KnownBrowser { cookie, .. } => vec![BucketId::Browser(cookie.clone())],
+            AttemptSource::KnownBrowser { cookie, .. } => vec![BucketId::Browser(cookie.clone()), self.user_bucket()],
             AttemptSource::Unknown { name, network } => {
                 [BucketId::Name(name.clone())].into_iter().chain(network.map(BucketId::Network)).collect()
             }
@@ -170,6 +220,8 @@ impl App {
         };
         let (guesses, nodes) = (&self.guesses, self.node_count());
         let deadline = tokio::time::Instant::now() + WAIT_TIMEOUT;
+        // The place is kept between retries, so that later arrivals cannot displace this attempt.
+        let mut place = None;
         loop {
             // Subscribe first, so that an attempt that finishes during the check is not missed.
             let attempt_finished = guesses.attempt_finished.notified();
@@ -177,7 +229,9 @@ impl App {
                 ReserveOutcome::Reserved => break,
                 ReserveOutcome::RateLimited => return Ok(None),
                 ReserveOutcome::MustWait => {
-                    let _place = guesses.waiting.try_acquire().map_err(|_| Unavailable::Busy)?;
+                    if place.is_none() {
+                        place = Some(guesses.join_waiting_list(&source).ok_or(Unavailable::Busy)?);
+                    }
                     tokio::time::timeout_at(deadline, attempt_finished).await.map_err(|_| Unavailable::Busy)?;
                 }
             }
@@ -205,9 +259,7 @@ impl Drop for GuessReservation {
             if !*self.is_wrong.get_mut() {
                 self.limits.return_token(&bucket, self.nodes);
             }
-            if let Some(count @ 2..) = reserved.remove(&bucket) {
-                reserved.insert(bucket, count - 1);
-            }
+            decrement_count(&mut reserved, &bucket);
         }
         drop(reserved);
         self.limits.attempt_finished.notify_waiters();
@@ -259,5 +311,46 @@ fn is_wrong_guess(fault: LoginFault) -> bool {
         LoginFault::NotReady | LoginFault::TooLate | LoginFault::DirectorySilent => false,
         LoginFault::MustChange | LoginFault::Ended => false,
         LoginFault::BadCredentials | LoginFault::WrongCode | LoginFault::Passkey(_) => true,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn unknown_browser(user: &str) -> AttemptSource {
+        AttemptSource::Unknown { name: user.into(), network: None }
+    }
+
+    fn known_browser(user: &str, number: usize) -> AttemptSource {
+        AttemptSource::KnownBrowser { cookie: format!("{user}-{number}"), all: (user.into(), String::new()) }
+    }
+
+    #[test]
+    fn one_user_cannot_fill_the_waiting_list() {
+        let limits = GuessLimits::new(BucketHashKey([7; 16]));
+        let take_places = |source: fn(usize) -> AttemptSource| -> Vec<_> {
+            (0..MAX_WAITING).filter_map(|n| limits.join_waiting_list(&source(n))).collect()
+        };
+        let flood = take_places(|_| unknown_browser("eva"));
+        let known = take_places(|n| known_browser("eva", n));
+        let others = take_places(|n| unknown_browser(&format!("user-{n}")));
+        assert_eq!((flood.len(), known.len()), (MAX_WAITING / 2, MAX_WAITING_PER_USER));
+        assert_eq!(flood.len() + known.len() + others.len(), MAX_WAITING);
+        drop((flood, known, others));
+        assert!(limits.waiting.lock().expect("the lock is not poisoned").is_empty());
+    }
+
+    #[test]
+    fn known_browsers_of_one_user_share_a_limit_on_concurrent_checks() {
+        let limits = Arc::new(GuessLimits::new(BucketHashKey([7; 16])));
+        let reserve = |user, number| limits.try_reserve(&known_browser(user, number), 1, Tick(0));
+        assert!((0..MAX_KNOWN_BROWSER_CHECKS).all(|n| matches!(reserve("eva", n), ReserveOutcome::Reserved)));
+        // Waiting must not use up the browser's own allowance.
+        assert!((0..=GUESS_BURST).all(|_| matches!(reserve("eva", 99), ReserveOutcome::MustWait)));
+        assert!(matches!(reserve("bob", 0), ReserveOutcome::Reserved));
+        let source = known_browser("eva", 0);
+        drop(GuessReservation { limits: limits.clone(), source, nodes: 1, is_wrong: AtomicBool::new(true) });
+        assert!(matches!(reserve("eva", 99), ReserveOutcome::Reserved));
     }
 }
