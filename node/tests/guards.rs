@@ -53,6 +53,16 @@ impl BlockingPool for OverloadedPool {
     }
 }
 
+/// A pool that verifies passwords, but refuses to compute new hashes while its flag is set.
+struct VerifyOnlyPool(Arc<dyn BlockingPool>, Arc<AtomicBool>);
+
+impl BlockingPool for VerifyOnlyPool {
+    fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
+        let is_refused = matches!(work, Work::HashPassword { .. }) && self.1.load(Ordering::SeqCst);
+        if is_refused { Box::pin(async { None }) } else { self.0.work(work) }
+    }
+}
+
 /// A mail server that never responds, so every mail stays in the queue.
 struct StalledMail;
 
@@ -92,6 +102,25 @@ async fn sign_ins_refused_before_the_password_check_count_nothing() {
         world.login("bob", "wrong").await.expect_error(401, "bad_credentials");
     }
     world.login("bob", "alice123").await.expect_error(429, "too_many_guesses");
+}
+
+#[tokio::test]
+async fn refused_hashing_postpones_an_upgrade_but_fails_a_new_password() {
+    let is_overloaded = Arc::new(AtomicBool::new(false));
+    let flag = is_overloaded.clone();
+    let world =
+        start_node(|ports| ports.blocking_pool = Arc::new(VerifyOnlyPool(ports.blocking_pool.clone(), flag))).await;
+    let users = json!([{ "name": "ada", "password_hash": "{SSHA}C1newsfFmlD02QTcqAUBSUg9SAZzYWx0" }]);
+    let import = json!({ "options": { "source": "test" }, "records": { "users": users } });
+    world.json("POST", "/api/admin/import", Some(import)).await.expect(200);
+    for (is_refused, status) in [(true, 503), (false, 201)] {
+        is_overloaded.store(is_refused, Ordering::SeqCst);
+        world.login("ada", "imported").await.expect(200);
+        world.login("alice", "alice123").await.expect(200);
+        assert_eq!(get(&world, "/api/admin/users/ada").await["imported_password_hash"].is_string(), is_refused);
+        let user = json!({ "username": "eva", "password": "a new and long password" });
+        world.json("POST", "/api/admin/users", Some(user)).await.expect(status);
+    }
 }
 
 #[tokio::test]

@@ -180,8 +180,9 @@ impl LogIn {
     /// Replaces the foreign hash of a password that has just been verified. The credential is not written, so this is
     /// not a new password.
     fn upgrade_hash(&self, on: &Context<'_>, name: &str, sub: Sub) -> Result<Vec<Change>, EarlyExit<LoginFault>> {
-        // A node that cannot issue credentials yet leaves the upgrade to a later sign-in.
-        let Some(foreign) = on.state.foreign_password(name).filter(|_| on.state.may(Activity::Issue(on.now))) else {
+        // A node that cannot issue credentials yet, or is too busy to hash, leaves the upgrade to a later sign-in.
+        let can_upgrade = || on.state.may(Activity::Issue(on.now)) && !on.known.was_hashing_refused();
+        let Some(foreign) = on.state.foreign_password(name).filter(|_| can_upgrade()) else {
             return Ok(Vec::new());
         };
         let work = || EarlyExit::Work(Work::HashPassword { password: self.password.clone() });

@@ -41,6 +41,8 @@ pub(super) struct UndecidedRequest {
     pub concern: Option<WriteConcern>,
     pub work_results: WorkResults,
     deferrals: usize,
+    /// Whether its latest slow work is [`Work::HashPassword`].
+    awaits_new_hash: bool,
 }
 
 impl Replica {
@@ -55,7 +57,14 @@ impl Replica {
             true => self.send_response(call, Err(Unavailable::Busy), Default::default()),
             false => self.decide_request(
                 call,
-                UndecidedRequest { actor, question, concern, work_results: WorkResults::default(), deferrals: 0 },
+                UndecidedRequest {
+                    actor,
+                    question,
+                    concern,
+                    work_results: WorkResults::default(),
+                    deferrals: 0,
+                    awaits_new_hash: false,
+                },
             ),
         }
     }
@@ -127,10 +136,14 @@ impl Replica {
             Outcome::Missing(..) | Outcome::Work(_) if pending.deferrals > max_delays => {
                 self.send_response(call, Err(Unavailable::Busy), Default::default());
             }
+            Outcome::Work(Work::HashPassword { .. }) if pending.work_results.was_hashing_refused() => {
+                self.send_response(call, Err(Unavailable::Busy), Default::default());
+            }
             Outcome::Missing(wanted, _) => self.look_up_at_peers(call, wanted, pending),
             Outcome::Work(Work::Settle(changes)) => self.commit_to_majority(call, pending, changes),
             Outcome::Work(Work::Arbitrate(request)) => self.arbitrate(call, pending, request),
             Outcome::Work(work) => {
+                pending.awaits_new_hash = matches!(work, Work::HashPassword { .. });
                 self.questions.begin_work(call, pending);
                 self.out.push(Effect::Work { call, work });
             }
@@ -157,6 +170,11 @@ impl Replica {
         match outcome {
             Some(result) => {
                 pending.work_results.record_result(result);
+                self.decide_request(call, pending);
+            }
+            // A sign-in can succeed without the new hash, which would only upgrade an imported one.
+            None if pending.awaits_new_hash => {
+                pending.work_results.record_hashing_refusal();
                 self.decide_request(call, pending);
             }
             None => self.send_response(call, Err(Unavailable::Busy), Default::default()),

@@ -30,6 +30,7 @@ pub struct WorkResults {
     not_found: Vec<MissingData>,
     /// When the request arrived, if it could not be decided immediately.
     waits_since: Option<Wall>,
+    was_hashing_refused: bool,
 }
 
 /// The result of one attempt to decide a request.
@@ -312,6 +313,16 @@ impl WorkResults {
             WorkResult::Hashed(hash) => Some(hash.as_str()),
             _ => None,
         })
+    }
+
+    /// Records that the node was too busy for [`Work::HashPassword`].
+    pub(crate) fn record_hashing_refusal(&mut self) {
+        self.was_hashing_refused = true;
+    }
+
+    /// Whether the node was too busy for [`Work::HashPassword`]. Asking for it again fails the request.
+    pub(crate) fn was_hashing_refused(&self) -> bool {
+        self.was_hashing_refused
     }
 
     /// The result of [`Work::GenerateRsaKey`]; `None` if it was not requested yet.
