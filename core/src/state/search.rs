@@ -161,7 +161,7 @@ fn name_and_email(profile: &[u8]) -> [Option<&str>; 2] {
 
 /// Returns true if the normalized form `wanted` begins at some word of a text.
 fn has_word_prefix(text: &str, wanted: &str) -> bool {
-    match text.is_ascii() {
+    match text.is_ascii() && !text.contains("  ") {
         true => word_suffixes(text).any(|rest| {
             rest.as_bytes().get(..wanted.len()).is_some_and(|first| first.eq_ignore_ascii_case(wanted.as_bytes()))
         }),
@@ -172,4 +172,15 @@ fn has_word_prefix(text: &str, wanted: &str) -> bool {
 /// The suffixes of a text that begin at each of its words.
 pub(super) fn word_suffixes(text: &str) -> impl Iterator<Item = &str> {
     std::iter::once(text).chain(text.match_indices(' ').map(|(at, space)| &text[at + space.len()..]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn name_with_repeated_spaces_matches_itself() {
+        assert!(has_word_prefix("Front  Desk", &normalize_name("Front  Desk")));
+        assert!(!has_word_prefix("Front  Desk", "frontdesk"));
+    }
 }
