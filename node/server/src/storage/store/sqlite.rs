@@ -27,6 +27,8 @@ use super::{audit_search, audit_table, imports, migration, pins};
 const SCHEMA_VERSION: u32 = 1;
 /// The page cache of each connection, in KiB.
 const CACHE_KIB: i32 = 1024;
+/// After a large transaction, such as a join, the write-ahead log shrinks to this size.
+const MAX_IDLE_WAL_BYTES: i64 = 8 << 20;
 /// Enough to select, insert and delete in every table.
 const CACHED_STATEMENTS: usize = 32;
 
@@ -199,6 +201,7 @@ pub(super) fn connect(path: &Path) -> Result<Connection, StoreError> {
         connection.pragma_update(None, "journal_mode", "WAL")?;
         // In WAL mode, only FULL syncs each commit, and an acknowledged write must survive a power loss.
         connection.pragma_update(None, "synchronous", "FULL")?;
+        connection.pragma_update(None, "journal_size_limit", MAX_IDLE_WAL_BYTES)?;
         // SQLite interprets a negative size as KiB instead of pages.
         connection.pragma_update(None, "cache_size", -CACHE_KIB)?;
         connection.pragma_update(None, "temp_store", "MEMORY")
