@@ -461,32 +461,45 @@ impl App {
     where
         Q: Question<Answer = Result<T, OAuthError>>,
     {
-        let answer = request::try_from_view(&request, &self.handle.view(), self.clock.now(), &self.crypto);
-        let (answer, subject) = match answer {
-            Some(Ok(answer)) => return Ok(Ok(answer)),
-            Some(refusal) => (refusal, request.subject()),
-            None => {
-                let subject = request.subject();
-                // Boxing keeps the future small for requests that only read.
-                (Box::pin(self.execute_on_replica(actor(), request, None)).await?.0, subject)
-            }
-        };
-        if let Err(error) = &answer
-            && Q::is_worth_a_line(&answer)
-        {
-            self.audit_refusal_message(&actor(), Q::NAME, redact(&self.handle.view(), &subject), &error.message());
+        // Each answer has its own scope, so that the future reserves no space for one while it waits.
+        if let Some(answer) = request::try_from_view(&request, &self.handle.view(), self.clock.now(), &self.crypto) {
+            self.audit_if_refused::<Q, T>(&answer, actor, |view| redact(view, &request.subject()));
+            return Ok(answer);
         }
+        let subject = request.subject();
+        let (answer, _) = self.execute_on_replica(actor(), request, None).await?;
+        self.audit_if_refused::<Q, T>(&answer, actor, |view| redact(view, &subject));
         Ok(answer)
     }
 
-    async fn execute_on_replica<Q: Question>(
+    fn audit_if_refused<Q, T>(
+        &self,
+        answer: &Result<T, OAuthError>,
+        actor: impl Fn() -> Actor,
+        subject: impl Fn(&View) -> String,
+    ) where
+        Q: Question<Answer = Result<T, OAuthError>>,
+    {
+        if let Err(error) = answer
+            && Q::is_worth_a_line(answer)
+        {
+            self.audit_refusal_message(&actor(), Q::NAME, subject(&self.handle.view()), &error.message());
+        }
+    }
+
+    fn execute_on_replica<Q: Question>(
         &self,
         actor: Actor,
         request: Q,
         concern: Option<WriteConcern>,
-    ) -> Result<(Q::Answer, Receipt), Unavailable> {
-        let (answer, receipt) = self.execute_erased(actor, Box::new(request), concern, false).await?;
-        Ok((request::downcast_answer::<Q>(answer), receipt))
+    ) -> impl Future<Output = Result<(Q::Answer, Receipt), Unavailable>> {
+        // A handler's future is allocated and copied for every request, even one that only reads. Boxing before the
+        // async block keeps the request and the timers out of it.
+        let response = Box::pin(self.execute_erased(actor, Box::new(request), concern, false));
+        async move {
+            let (answer, receipt) = response.await?;
+            Ok((request::downcast_answer::<Q>(answer), receipt))
+        }
     }
 
     /// The non-generic part of [`App::execute_on_replica`], which is compiled only once.

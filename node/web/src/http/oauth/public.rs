@@ -86,21 +86,25 @@ pub(in crate::http) async fn handle_token_request(
         grant = presented.form.get("grant_type").map(str::to_owned);
         IssueToken(presented)
     };
-    let response = match handle_request(app, peer, request, question).await {
+    let slow_signing = match handle_request(app, peer, request, question).await {
         Ok(issued) => {
             app.metrics.count_token(grant.as_deref(), telemetry::OK);
             if let Some(client) = issued.lacks_groups() {
                 app.warn_groups_omitted(client);
             }
-            render(&app.signing_queue.sign(issued.is_slow(), || issued.sign()).await)
+            if !issued.is_slow() {
+                return add_nonce(app, has_proof, render(&issued.sign()));
+            }
+            // Awaiting here would reserve space for several copies of the tokens in every request's future.
+            Box::pin(app.signing_queue.sign(true, move || issued.sign()))
         }
         Err(error) => {
             let error = app.devices.throttle_poll(app, code_hash, error);
             app.metrics.count_token(grant.as_deref(), error.error);
-            error_response(app, error)
+            return add_nonce(app, has_proof, error_response(app, error));
         }
     };
-    add_nonce(app, has_proof, response)
+    add_nonce(app, has_proof, render(&slow_signing.await))
 }
 
 /// The pushed authorization request endpoint (RFC 9126).
@@ -261,8 +265,8 @@ where
 {
     let (head, body) = request.into_parts();
     let form = read_form(&head.headers, body).await?;
-    let presentation = ClientRequest::new(authorization_header(&head.headers)?, form);
-    let presentation = presentation.with_certificate(client_certificate(&head.extensions));
+    let presentation = ClientRequest::new(authorization_header(&head.headers)?, form)
+        .with_certificate(client_certificate(&head.extensions));
     if let Err(unavailable) = super::imported_secrets::upgrade_secret_hash(app, &presentation, peer.ip()).await {
         return Err(OAuthError::temporarily_unavailable(&unavailable.to_string()));
     }
