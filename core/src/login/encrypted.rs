@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 
 use crate::codec;
 use crate::config::Config;
-use crate::crypto::{Crypto, Secret32, hkdf32};
+use crate::crypto::{Aead, Random, Secret32, hkdf32};
 use crate::request::Context;
 use crate::state::{DataKey, WrappingKey, WrappingKeyId, WrappingKeys};
 
@@ -30,7 +30,9 @@ const MAX_PLAINTEXT_BYTES: usize = MAX_CIPHERTEXT_CHARS / 4 * 3 - NONCE_END - TA
 pub(crate) struct Encryptor {
     keys: WrappingKeys,
     config: Arc<Config>,
-    crypto: Crypto,
+    // Cloning all of `Crypto` would update three more reference counts that all threads share.
+    random: Arc<dyn Random>,
+    aead: Arc<dyn Aead>,
 }
 
 /// Why an encrypted value cannot be decrypted.
@@ -48,7 +50,8 @@ impl Encryptor {
     pub fn new(on: &Context<'_>, bytes: usize) -> Option<Encryptor> {
         let keys =
             Some(&on.state.wrapping).filter(|keys| keys.sealing().is_some() && bytes <= MAX_PLAINTEXT_BYTES)?;
-        Some(Encryptor { keys: keys.clone(), config: on.state.config.clone(), crypto: on.crypto.clone() })
+        let (random, aead) = (on.crypto.random.clone(), on.crypto.aead.clone());
+        Some(Encryptor { keys: keys.clone(), config: on.state.config.clone(), random, aead })
     }
 
     /// The cluster whose nodes can decrypt the value.
@@ -62,11 +65,12 @@ impl Encryptor {
         let mut out = Vec::with_capacity(NONCE_END + content.len() + TAG_BYTES);
         out.push(VERSION);
         out.extend_from_slice(&key.id.0);
-        let nonce = *self.crypto.bytes::<12>();
+        let mut nonce = [0; NONCE_END - KEY_ID_END];
+        self.random.fill(&mut nonce);
         // The associated data binds the ciphertext to the format version, the key ID and this cluster.
         let aad = [&out[..], self.cluster().as_bytes()].concat();
         out.extend_from_slice(&nonce);
-        out.extend_from_slice(&self.crypto.aead.seal(&derive_subkey(key, label), &nonce, &aad, content));
+        out.extend_from_slice(&self.aead.seal(&derive_subkey(key, label), &nonce, &aad, content));
         URL_SAFE_NO_PAD.encode(out)
     }
 }

@@ -70,7 +70,8 @@ pub(super) struct PendingPayload {
 /// Caches a request's decrypted and verified value, because a request may be decided several times.
 #[derive(Default)]
 pub(super) struct DecryptCache {
-    signed: OnceLock<(PayloadKind, SignedPayload)>,
+    /// Boxed, because requests are moved often and many have no such value.
+    signed: OnceLock<(PayloadKind, Box<SignedPayload>)>,
     is_signature_valid: OnceLock<bool>,
 }
 
@@ -191,16 +192,22 @@ impl DecryptCache {
         sealed: &str,
     ) -> Result<&SignedPayload, DecryptError> {
         if self.signed.get().is_none() {
-            let signed = codec::from_cbor(&decrypt(on, purpose, sealed)?).map_err(|_| DecryptError::Invalid)?;
-            self.signed.get_or_init(|| (purpose, signed));
+            let signed: SignedPayload =
+                codec::from_cbor(&decrypt(on, purpose, sealed)?).map_err(|_| DecryptError::Invalid)?;
+            self.signed.get_or_init(|| (purpose, Box::new(signed)));
         }
         // A value that was cached for one purpose must not be accepted for another.
-        self.signed.get().filter(|(kind, _)| *kind == purpose).map(|(_, signed)| signed).ok_or(DecryptError::Invalid)
+        self.signed
+            .get()
+            .filter(|(kind, _)| *kind == purpose)
+            .map(|(_, signed)| &**signed)
+            .ok_or(DecryptError::Invalid)
     }
 
     /// Whether this key signed the value. The result can be cached across states, because a key's ID is its hash.
     fn is_signed_by(&self, on: &Context<'_>, purpose: PayloadKind, key: &TokenKey) -> bool {
-        let verify = |(_, SignedPayload { content, signature, .. }): &(PayloadKind, SignedPayload)| {
+        let verify = |(_, payload): &(PayloadKind, Box<SignedPayload>)| {
+            let SignedPayload { content, signature, .. } = &**payload;
             let signed = signed_bytes(&on.state.config.cluster, purpose, content);
             key.verify(JwsAlgorithm::Es256, &signed, signature)
         };
