@@ -20,6 +20,8 @@ use crate::pki::tls;
 const MAX_RESPONSE_BYTES: usize = 4 << 20;
 /// The total time for connecting, sending the request and reading the response.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// During a burst of sign-ins, a password waits to be hashed.
+const SIGN_IN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The timeout and the largest response for a plan or an export, which cover a whole configuration.
 const CONFIGURATION_LIMITS: (Duration, usize) = (Duration::from_secs(120), 128 << 20);
 
@@ -185,6 +187,7 @@ impl Client {
         let deletes_group = request.method() == "DELETE" && request.uri().path().contains("/api/admin/groups/");
         let (timeout, max_bytes) =
             if is_configuration || deletes_group { CONFIGURATION_LIMITS } else { (TIMEOUT, MAX_RESPONSE_BYTES) };
+        let timeout = if request.uri().path() == "/api/auth/login" { SIGN_IN_TIMEOUT } else { timeout };
         let limit = timeout + Duration::from_millis(wait_ms.unwrap_or(0));
         let answer = async {
             let mut connection = self.dialler.connect(&target).await?;
