@@ -225,3 +225,26 @@ fn large_group_is_listed_in_order_and_deleted_in_batches() {
     run(&["group", "add", "crew"]);
     assert_eq!(members(), json!([]));
 }
+
+#[test]
+fn apply_deletes_a_large_group_in_batches_only_with_overwrite() {
+    let solo = SingleNode::start("");
+    let (file, dir) = (path_in(solo.dir.path(), "users.csv"), path_in(solo.dir.path(), "configuration"));
+    let names = Vec::from_iter((0..510).map(|number| format!("user{number}")));
+    std::fs::write(&file, format!("username,groups\n{},crew\n", names.join(",crew\n"))).expect("a writable file");
+    std::fs::create_dir(&dir).expect("a new directory");
+    let run = |args: &[&str]| assert!(solo.run(args, "").status.success(), "{args:?}");
+    let apply = |text: &str, flags: &[&str]| {
+        std::fs::write(format!("{dir}/groups.toml"), text).expect("a writable file");
+        run(&[&["apply", &dir, "--name", "main", "--yes", "--allow-mass-removal"], flags].concat());
+    };
+    run(&["import", "csv", &file, "--yes"]);
+    apply("[groups.crew]", &["--adopt"]);
+    apply("[groups.first]", &["--delete"]);
+    assert_eq!(solo.run_json(&["group", "show", "crew"], "")["members"].as_array().map(Vec::len), Some(names.len()));
+
+    apply("[groups.second]", &["--delete", "--overwrite"]);
+    solo.run_failing(&["group", "show", "crew"]);
+    let entries = solo.run(&["--json", "audit", "--subject", "user0"], "").stdout;
+    assert!(String::from_utf8_lossy(&entries).contains("edit_group"));
+}

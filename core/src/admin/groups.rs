@@ -156,8 +156,8 @@ impl PrepareGroupDeletion {
 
     /// How many of these requests should precede the deletion of a group.
     pub fn count_batches(state: &View, name: &str) -> usize {
-        // The caller could lose their role halfway through the deletion of its group.
-        if state.confers_role(name) || check_deletable(state, name).is_err() {
+        // The caller could lose their role halfway through the deletion of the administrator group.
+        if name == state.admin_group() || check_deletable(state, name).is_err() {
             return 0;
         }
         state.membership_count(name).saturating_sub(1) / DELETION_BATCH

@@ -22,7 +22,7 @@ pub use objects::{export_objects, managed_by};
 pub use plan::plan;
 pub use release::{ReleaseObjects, ReleaseSelection};
 
-use super::SectionUpdate;
+use super::{PrepareGroupDeletion, SectionUpdate};
 use crate::fault::Invalid;
 use crate::request::{Actor, AuditDetails, Context, Decision, DecisionResult, Refusal};
 use crate::state::{ObjectKind, Ownership, Permission, View};
@@ -156,6 +156,15 @@ pub struct ApplySteps {
     pub steps: Vec<(DesiredObject, String)>,
 }
 
+/// A [`PrepareGroupDeletion`] for a step of a plan. It is refused once the step no longer matches the plan.
+#[derive(Clone, Debug)]
+pub struct PreparePlannedGroupDeletion {
+    run: ApplyRun,
+    key: String,
+    digest: String,
+    batch: PrepareGroupDeletion,
+}
+
 impl Action {
     /// The name in the admin API and the audit log.
     pub fn name(self) -> &'static str {
@@ -208,6 +217,49 @@ impl ApplyRun {
 impl ApplySteps {
     /// The field of the refusal for a step that differs from the plan.
     pub const OUTDATED: &str = "digest";
+
+    /// If the only step deletes a large group, returns the request that should precede this one, and how many times.
+    /// Several steps are never split, because they apply together or not at all.
+    pub fn split_group_deletion(&self, state: &View) -> Option<(PreparePlannedGroupDeletion, usize)> {
+        let [(DesiredObject { kind: ObjectKind::Group, name, fields: None, .. }, digest)] = self.steps.as_slice()
+        else {
+            return None;
+        };
+        let key = objects::object_key(state, ObjectKind::Group, name);
+        let count = PrepareGroupDeletion::count_batches(state, &key);
+        if count == 0 || !step::deletes_group_with_members(state, &self.run, &key, digest) {
+            return None;
+        }
+        let batch = PrepareGroupDeletion::new(state, &key);
+        Some((PreparePlannedGroupDeletion { run: self.run.clone(), key, digest: digest.clone(), batch }, count))
+    }
+}
+
+fn refuse_outdated_step(name: &str) -> Refusal {
+    let problem = format!("{name:?} has changed since the plan was made: run the command again");
+    Refusal::invalid(ApplySteps::OUTDATED, problem)
+}
+
+impl Decision for PreparePlannedGroupDeletion {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = PrepareGroupDeletion::NAME;
+
+    fn subject(&self) -> String {
+        self.batch.subject()
+    }
+
+    fn details(&self, before: &View) -> AuditDetails {
+        self.batch.details(before)
+    }
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+        if !step::deletes_group_with_members(on.state, &self.run, &self.key, &self.digest) {
+            return Err(refuse_outdated_step(&self.key).into());
+        }
+        self.batch.judge(on)
+    }
 }
 
 impl Decision for ApplySteps {
@@ -241,9 +293,7 @@ impl Decision for ApplySteps {
             let (step, after, written) =
                 step::compute_step(&Context { state: &state, ..*on }, &self.run, object, false)?;
             if step.digest != *digest {
-                let name = &object.name;
-                let problem = format!("{name:?} has changed since the plan was made: run the command again");
-                return Err(Refusal::invalid(ApplySteps::OUTDATED, problem).into());
+                return Err(refuse_outdated_step(&object.name).into());
             }
             state = after;
             changes.extend(written);

@@ -73,12 +73,32 @@ pub(super) fn compute_step(
     }
     draft.check_lockout()?;
     draft.check_token_permissions(&draft.changes)?;
+    let digest = digest_step(kind, &key, identity.as_deref(), action, &changes);
+    let step = PlanStep { kind, name: key.clone(), action, changes, notes: draft.notes, digest };
+    Ok((step, draft.state, draft.changes))
+}
+
+fn digest_step(
+    kind: ObjectKind,
+    key: &str,
+    identity: Option<&str>,
+    action: Action,
+    changes: &[FieldChange],
+) -> String {
     let field_changes: Vec<Json> =
         changes.iter().map(|change| json!([change.field, change.from, change.to])).collect();
     let hash = blake3::hash(json!([kind.name(), key, identity, field_changes]).to_string().as_bytes());
-    let digest = format!("{}:{}", action.name(), &hash.to_hex()[..32]);
-    let step = PlanStep { kind, name: key.clone(), action, changes, notes: draft.notes, digest };
-    Ok((step, draft.state, draft.changes))
+    format!("{}:{}", action.name(), &hash.to_hex()[..32])
+}
+
+/// Whether the step with this digest deletes a group together with its members. Unlike [`compute_step`], this does not
+/// read the members.
+pub(super) fn deletes_group_with_members(state: &View, run: &ApplyRun, key: &str, digest: &str) -> bool {
+    let identity = object_identity(state, ObjectKind::Group, key);
+    run.delete
+        && run.overwrite
+        && objects::managed_by(state, ObjectKind::Group, key) == [run.configuration.as_str()]
+        && digest == digest_step(ObjectKind::Group, key, identity.as_deref(), Action::Delete, &[])
 }
 
 /// Whether concurrent edits have suspended an object. Any write would end the suspension with one side's grants.

@@ -145,9 +145,15 @@ impl ApplyArgs {
         let steps: Vec<ApprovedStep> = writes.map(|step| to_approved_step(configuration, step)).collect();
         let runs =
             steps.split_inclusive(|step| step.object.kind == "user" && step.object.secrets.contains_key("password"));
+        // The node removes a large group's members in batches only if the deletion is a request's only step.
+        let may_empty_group = |step: &ApprovedStep| {
+            self.options().overwrite && step.object.kind == "group" && step.object.fields.is_none()
+        };
+        let runs = runs.flat_map(|run| run.chunk_by(|step, next| !may_empty_group(step) && !may_empty_group(next)));
+        let batches: Vec<&[ApprovedStep]> = runs.flat_map(|run| run.chunks(MAX_BATCH_STEPS)).collect();
         let (path, no_wait) = (format!("{PATH}/apply"), WaitArgs { wait: Some("0".into()), timeout: None });
         let (mut sent, mut last) = (0, None);
-        for batch in runs.flat_map(|run| run.chunks(MAX_BATCH_STEPS)) {
+        for batch in batches {
             let body =
                 json!(ApplyBody { name: configuration.name.clone(), options: self.options(), steps: batch.to_vec() });
             let wait = if sent + batch.len() == steps.len() { &self.wait } else { &no_wait };

@@ -20,6 +20,7 @@ use symbolon_core::request::{Actor, Context, Refusal, Unavailable, WorkResults};
 use symbolon_core::state::{ObjectKind, SectionName, View};
 use symbolon_server_base::crypto::password::{MAX_PASSWORD_BYTES, validate_hash};
 
+use super::groups::delete_group_in_batches;
 use super::routing::{Requirement, Routes, SETTINGS_REAUTH_MESSAGE};
 use super::{Admin, commit_change, require_current_view, with_receipt};
 use crate::http::middleware::error::to_api_reason;
@@ -129,8 +130,13 @@ async fn apply_steps(
     let steps = steps.into_iter().take(apply::MAX_BATCH_STEPS + 1);
     let steps = steps.map(|step| Ok((validate_object(&view, &run.actor, step.object)?, step.digest)));
     let steps = steps.collect::<Result<_, Refusal>>()?;
-    match commit_change(&app, admin, ApplySteps { run, steps }, &wait.or_brief_wait()).await {
-        Ok(((), receipt)) => Ok(with_receipt((), &receipt)),
+    let (steps, wait) = (ApplySteps { run, steps }, wait.or_brief_wait());
+    let result = match steps.split_group_deletion(&view) {
+        Some((batch, count)) => delete_group_in_batches(app, admin, batch, count, steps, wait).await,
+        None => commit_change(&app, admin, steps, &wait).await.map(|((), receipt)| receipt),
+    };
+    match result {
+        Ok(receipt) => Ok(with_receipt((), &receipt)),
         Err(error) if error.field() == Some(ApplySteps::OUTDATED) => {
             Err(ApiError::with_message(409, "conflict", *error.reason))
         }

@@ -11,7 +11,7 @@ use symbolon_core::admin::{
     AddGroup, DeleteGroup, EditGroup, EditTarget, FinishGroupDeletion, PrepareGroupDeletion, SetRoleGroups,
 };
 use symbolon_core::fault::Message;
-use symbolon_core::request::{Receipt, Unavailable};
+use symbolon_core::request::{Question, Receipt, Refusal, Unavailable};
 use symbolon_core::state::{Client, Group, Namespace, View};
 use symbolon_server_base::runtime::task;
 use tokio::sync::oneshot;
@@ -170,7 +170,19 @@ pub(in crate::http) async fn delete_group(
     if batches == 0 {
         return Ok(commit_change(app, admin, DeleteGroup { name }, &wait).await?.1);
     }
-    let (app, batch) = (app.clone(), PrepareGroupDeletion::new(&app.handle.view(), &name));
+    let batch = PrepareGroupDeletion::new(&app.handle.view(), &name);
+    delete_group_in_batches(app.clone(), admin, batch.clone(), batches, FinishGroupDeletion(batch), wait).await
+}
+
+/// Commits `batch`, which removes members, `batches` times, and then `last`, which deletes the group.
+pub(super) async fn delete_group_in_batches(
+    app: Arc<App>,
+    admin: Admin,
+    batch: impl Question<Answer = Result<(), Refusal>> + Clone,
+    batches: usize,
+    last: impl Question<Answer = Result<(), Refusal>>,
+    wait: WaitParams,
+) -> Result<Receipt, ApiError> {
     let deletion = async move {
         // Waiting for the peers keeps them from receiving many batches as one large delta.
         let pace = wait.at_most_brief();
@@ -178,7 +190,7 @@ pub(in crate::http) async fn delete_group(
             let result = commit_change(&app, admin.clone(), batch.clone(), &pace).await;
             result.map_err(|error| if done == 0 { error } else { explain_partial_deletion(error) })?;
         }
-        let result = commit_change(&app, admin, FinishGroupDeletion(batch), &wait).await;
+        let result = commit_change(&app, admin, last, &wait).await;
         result.map(|((), receipt)| receipt).map_err(explain_partial_deletion)
     };
     // If the caller disconnects, the group must not be left with some of its members.
@@ -190,11 +202,14 @@ pub(in crate::http) async fn delete_group(
 /// Adds to an error that the group has lost members, unless another request has completed the deletion.
 fn explain_partial_deletion(mut error: ApiError) -> ApiError {
     if error.status != 404 {
+        // `apply` recognizes an outdated step by its field.
+        let field = error.reason.field.take();
         *error.reason = Message::new(
             "group_deletion_interrupted",
             "the deletion stopped after some of the group's members were removed: {problem}",
             &[&error.message],
         );
+        error.reason.field = field;
         error.message.clone_from(&error.reason.text);
     }
     error
