@@ -153,8 +153,10 @@ impl Replica {
         }
         if is_confirmed_by_majority(&self.gossip) {
             self.journal.limit_expiries(self.journal.head().latest_stamp().after(MAX_ENTRY_AHEAD));
-            self.sweep_revoked_credentials();
-            self.journal.purge_entries(self.purge_horizon());
+            self.sweep_credential_batch();
+            if self.upkeep.sweep_cursor().is_none() {
+                self.journal.purge_entries(self.purge_horizon());
+            }
         }
     }
 }

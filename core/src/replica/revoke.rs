@@ -20,15 +20,25 @@ impl Replica {
         }
     }
 
-    /// Permanently revokes the stored credentials that would become valid again when a cutoff expires. This runs once
-    /// an hour, before cutoffs are purged.
-    pub(super) fn sweep_revoked_credentials(&mut self) {
-        if !self.journal.has_failed()
-            && !self.clock.is_doubtful()
-            && self.upkeep.try_start_credential_sweep(self.clock.wall())
-        {
-            self.apply_revocation(Revocation::CutOffCredentials, self.clock.wall());
+    /// Permanently revokes the stored credentials that would become valid again when a cutoff expires. A sweep starts
+    /// once an hour, and each call handles one batch. Cutoffs must not be purged while a sweep is unfinished.
+    ///
+    /// Returns whether the call handled a batch.
+    pub(super) fn sweep_credential_batch(&mut self) -> bool {
+        if self.journal.has_failed() || self.clock.is_doubtful() {
+            return false;
         }
+        let is_new_sweep = self.upkeep.try_start_credential_sweep(self.clock.wall());
+        let cursor = if is_new_sweep { Some("") } else { self.upkeep.sweep_cursor() };
+        let Some(cursor) = cursor else { return false };
+        let (consents, next) = self.journal.head().find_cut_off_consents(cursor);
+        self.upkeep.set_sweep_cursor(next);
+        let revocation = match is_new_sweep {
+            true => Revocation::CutOffCredentials { consents: &consents },
+            false => Revocation::CutOffConsents(&consents),
+        };
+        self.apply_revocation(revocation, self.clock.wall());
+        true
     }
 
     /// Writes a cutoff in this replica's name.

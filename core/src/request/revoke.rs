@@ -48,7 +48,10 @@ pub(crate) enum Revocation<'a> {
     /// One node invitation.
     NodeInvitation([u8; 16]),
     /// The stored credentials that only a cutoff revokes so far. Older builds and exceeded quotas write no marks.
-    CutOffCredentials,
+    /// Consents are too numerous for one write, so this covers only their first batch, with these IDs.
+    CutOffCredentials { consents: &'a [String] },
+    /// A further batch of the consents that a cutoff revokes.
+    CutOffConsents(&'a [String]),
 }
 
 impl Change {
@@ -76,7 +79,8 @@ impl Change {
             Revocation::UserInvitation(id) if state.is_denied(status::INVITATIONS, id) => Vec::new(),
             Revocation::UserInvitation(id) => vec![Change::deny(status::INVITATIONS, id)],
             Revocation::NodeInvitation(id) => Vec::from_iter(state.node_invitation(id).and_then(revoke_invitation)),
-            Revocation::CutOffCredentials => sweep_cut_off_credentials(state),
+            Revocation::CutOffCredentials { consents } => sweep_cut_off_credentials(consents, state),
+            Revocation::CutOffConsents(ids) => ids.iter().map(|id| Change::remove::<Consent>(id)).collect(),
         }
     }
 
@@ -204,10 +208,10 @@ fn revoke_invitation(invitation: NodeInvitation<'_>) -> Option<Change> {
     (!is_revoked).then(|| Change::Enter { entry, value: invitation.revoked_value(), expiry, owner: None })
 }
 
-fn sweep_cut_off_credentials(state: &View) -> Vec<Change> {
+fn sweep_cut_off_credentials(consents: &[String], state: &View) -> Vec<Change> {
     let mut changes: Vec<Change> = state.cut_off_app_passwords().map(Change::Remove).collect();
     perform!(OnlyAppPasswordsSwept, {
-        changes.extend(state.consents_revoked_by_cutoff().map(Change::remove::<Consent>));
+        changes.extend(Change::revoke(Revocation::CutOffConsents(consents), state));
         changes.extend(state.tokens_revoked_by_cutoff().flat_map(|id| revoke_api_token(id, state)));
     });
     changes

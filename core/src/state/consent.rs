@@ -18,6 +18,12 @@ use crate::time::Wall;
 const SEPARATOR: char = '\u{1f}';
 /// The most entries in each set. Beyond it, the user is asked again each time.
 const MAX_ENTRIES: usize = 256;
+/// How many consents one batch of the hourly sweep examines. All writes wait for the batch.
+const SWEEP_BATCH_READS: usize = 4000;
+/// The most consents that one batch removes.
+const SWEEP_BATCH_REMOVALS: usize = 1000;
+/// A very large state gets larger batches, so that reading it takes at most this many and ends within the hour.
+const MAX_SWEEP_BATCHES: usize = 1000;
 
 /// Everything that a user allowed a client, as the consent pages showed it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -127,16 +133,29 @@ impl View {
         enforce(Mutant::ConsentOutlivesCutoff, validity).ok().map(|()| consent)
     }
 
-    /// The IDs of the consents that a cutoff revokes.
-    pub(crate) fn consents_revoked_by_cutoff(&self) -> impl Iterator<Item = &str> {
-        self.ids(Consent::COLLECTION, "").map(|id| &**id).filter(|id| {
-            let Some((user, client)) = Consent::parse(id) else { return false };
-            let subjects = CutoffSubject::of_access(user, client);
-            let is_revoked =
-                |consent: &Consent| self.is_revoked_by_recent_cutoff(&subjects, &consent.known, consent.given);
-            // A decoded value stays in memory, so only consents with a cutoff are read.
-            !self.cutoffs(&subjects).is_empty() && self.of_user(user, id).is_some_and(is_revoked)
-        })
+    /// Examines one batch of the consents whose IDs follow `after`. Returns the IDs of those that a cutoff revokes,
+    /// and the last examined ID if more may follow.
+    pub(crate) fn find_cut_off_consents(&self, after: &str) -> (Vec<String>, Option<String>) {
+        let max_examined = SWEEP_BATCH_READS.max(self.cells.len() / MAX_SWEEP_BATCHES);
+        let mut revoked = Vec::new();
+        for (index, id) in self.ids(Consent::COLLECTION, after).enumerate() {
+            if self.is_consent_cut_off(id) {
+                revoked.push(id.to_string());
+            }
+            if index + 1 == max_examined || revoked.len() == SWEEP_BATCH_REMOVALS {
+                return (revoked, Some(id.to_string()));
+            }
+        }
+        (revoked, None)
+    }
+
+    fn is_consent_cut_off(&self, id: &str) -> bool {
+        let Some((user, client)) = Consent::parse(id) else { return false };
+        let subjects = CutoffSubject::of_access(user, client);
+        let is_revoked =
+            |consent: &Consent| self.is_revoked_by_recent_cutoff(&subjects, &consent.known, consent.given);
+        // A decoded value stays in memory, so only consents with a cutoff are read.
+        !self.cutoffs(&subjects).is_empty() && self.of_user(user, id).is_some_and(is_revoked)
     }
 
     /// All consents of a user by client, including those that have ended.

@@ -44,6 +44,20 @@ fn cutoff_from_an_older_build_becomes_permanent() {
 }
 
 #[test]
+fn cutoff_is_kept_until_every_batch_of_consents_is_swept() {
+    let f = &mut Fixture::new(1);
+    let given = [consent(f)];
+    let record = f.probe(0).view.get::<Consent>(&Consent::id("eva", "web")).expect("it is stored").clone();
+    let copy = |number| Change::put(Consent::id("eva", &format!("app{number}")), &record).expect("a valid value");
+    f.ask(Write((0..1010).map(copy).collect()));
+    f.ask(Write(vec![Change::cut_off(CutoffSubject::Everybody)]));
+    f.advance_days(35);
+    f.cluster().run_ms(10_000);
+    assert_eq!(f.probe(0).view.consents("eva").count(), 0);
+    assert_eq!(f.responses(&given), [Rejected]);
+}
+
+#[test]
 fn late_consent_stays_revoked_after_app_passwords_are_revoked() {
     for is_from_older_build in [false, true] {
         let f = &mut Fixture::new(1);

@@ -18,6 +18,8 @@ pub struct MaintenanceSchedule {
     has_new_tombstones: bool,
     /// The hour in which stored credentials were last checked.
     swept_hour: Option<u64>,
+    /// The consent ID after which an unfinished sweep continues.
+    sweep_cursor: Option<String>,
     /// The hour in which cutoffs were last renewed.
     renewed_hour: Option<u64>,
 }
@@ -31,6 +33,7 @@ impl MaintenanceSchedule {
             last_purge_vector: None,
             has_new_tombstones: false,
             swept_hour: None,
+            sweep_cursor: None,
             renewed_hour: None,
         }
     }
@@ -54,6 +57,16 @@ impl MaintenanceSchedule {
     pub fn try_start_credential_sweep(&mut self, now: Wall) -> bool {
         let hour = Some(now.0 / HOUR_MS);
         std::mem::replace(&mut self.swept_hour, hour) != hour
+    }
+
+    /// The consent ID after which the sweep continues, or `None` if it is complete.
+    pub fn sweep_cursor(&self) -> Option<&str> {
+        self.sweep_cursor.as_deref()
+    }
+
+    /// Records where the sweep continues.
+    pub fn set_sweep_cursor(&mut self, cursor: Option<String>) {
+        self.sweep_cursor = cursor;
     }
 
     /// Returns true once in each hour. The caller then renews the cutoffs that a peer may lack.
