@@ -356,6 +356,7 @@ impl Decision for DeleteClient {
         changes.extend(Change::remove_if_present::<ImportedSecret>(on.state, &self.id));
         changes.extend(super::logos::logo_removal(on.state, &self.id));
         changes.extend(apps::deletion_changes(on, &self.id, client));
+        changes.extend(super::settings::provisioning_removal(on, &self.id)?);
         perform!(DenyLoses, {
             // Removing the cell is not enough, because a concurrent edit would survive it. The denial wins the merge.
             changes.push(Change::deny(status::CLIENTS, &self.id));

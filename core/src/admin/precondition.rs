@@ -60,7 +60,7 @@ impl EditTarget {
                         section.is_contested
                     ])
                 }
-                None if matches!(name, SectionName::Upstream(_)) => return None,
+                None if !name.always_exists() => return None,
                 None => Value::Null,
             },
             EditTarget::Policies => json!(state.cluster_policies()),

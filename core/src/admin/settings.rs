@@ -2,13 +2,16 @@
 //! that depend on the cluster's state.
 
 use std::collections::BTreeSet;
+use std::mem::discriminant;
 
 use serde_json::json;
 
+use crate::fault::{Invalid, Message};
 use crate::mutants::{Mutant, trigger};
-use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
 use crate::state::{
-    Capability, CollectionValue, MAX_PROVIDERS, SectionName, SectionSettings, SiteLogo, StoredSection, View,
+    Capability, Client, CollectionValue, MAX_INTEGRATIONS, MAX_PROVIDERS, PreviousSecret, SectionName,
+    SectionSettings, SiteLogo, StoredSection, View, Webhook,
 };
 
 /// Saves sections, either all of them or none.
@@ -49,6 +52,13 @@ impl SaveSettings {
     pub const UNSUPPORTED: &str = "nodes";
     /// The field of the refusal for an update whose basis is outdated.
     pub const OUTDATED: &str = "values";
+
+    /// Replaces the value that a section has in this state.
+    pub fn section(state: &View, section: SectionName, settings: SectionSettings) -> SaveSettings {
+        let based_on = state.section(&section).map(|current| current.settings.clone());
+        let update = SectionUpdate { section, settings, logo: None, dark_logo: None, based_on };
+        SaveSettings { updates: vec![update], same_users: false }
+    }
 }
 
 impl Decision for SaveSettings {
@@ -84,7 +94,7 @@ impl Decision for SaveSettings {
         }
         let mut changes = Vec::new();
         for update in &self.updates {
-            changes.extend(update.to_change(on.state, self.same_users)?);
+            changes.extend(update.to_change(on, self.same_users)?);
             for (id, logo) in [(SiteLogo::ID, &update.logo), (SiteLogo::DARK_ID, &update.dark_logo)] {
                 if update.section == SectionName::Pages && logo.as_ref() != on.state.get(id) {
                     changes.push(match logo {
@@ -100,14 +110,16 @@ impl Decision for SaveSettings {
 
 impl SectionUpdate {
     /// The change to the section's cell; `None` if it has this value already.
-    fn to_change(&self, state: &View, same_users: bool) -> Result<Option<Change>, Refusal> {
-        let current = state.section(&self.section);
+    fn to_change(&self, on: &Context<'_>, same_users: bool) -> Result<Option<Change>, Refusal> {
+        let (state, current) = (on.state, on.state.section(&self.section));
         if current.map(|current| &current.settings) != self.based_on.as_ref() {
             let problem = "the section was changed by another request: review it and try again";
             return Err(Refusal::invalid(SaveSettings::OUTDATED, problem));
         }
         let is_unchanged = match current {
             Some(current) => current.settings == self.settings && !current.is_contested,
+            // A SCIM source needs no keys.
+            None if !self.section.always_exists() => false,
             None => self.settings == SectionSettings::default() && self.logo.is_none() && self.dark_logo.is_none(),
         };
         if is_unchanged {
@@ -122,6 +134,7 @@ impl SectionUpdate {
             );
             return Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem));
         }
+        self.check_integration(state)?;
         self.check_kerberos(state)?;
         self.check_restrictions(state)?;
         if self.section == SectionName::Keycloak && !self.settings.list("realms").is_empty() {
@@ -132,13 +145,77 @@ impl SectionUpdate {
                            has the same users with the same IDs";
             return Err(Refusal::invalid(SaveSettings::UNCONFIRMED, problem));
         }
-        let value = StoredSection {
+        let mut value = StoredSection {
             settings: self.settings.clone(),
             is_removed: false,
             removals: removal_count(state, &self.section),
             original_issuer: self.original_issuer(state),
+            ..StoredSection::default()
         };
+        if let SectionName::Webhook(_) = self.section {
+            self.complete_webhook(on, &mut value)?;
+        }
         Ok(Some(Change::put(self.section.to_string(), &value)?))
+    }
+
+    /// Gives a new webhook its creation time and a secret, and keeps a replaced secret for the rotation.
+    fn complete_webhook(&self, on: &Context<'_>, value: &mut StoredSection) -> Result<(), Refusal> {
+        let (key, secrets) = (Webhook::SECRET_KEY, &mut value.settings.secrets);
+        let Some(current) = on.state.section(&self.section) else {
+            secrets.entry(key.to_owned()).or_insert_with(|| Webhook::generate_secret(on.crypto).to_string());
+            value.created = Some(on.now.wall);
+            return Ok(());
+        };
+        let new = secrets.get(key).ok_or_else(|| Refusal::invalid(key, "is required"))?;
+        value.created = current.created;
+        value.previous_secret = match current.settings.secrets.get(key) {
+            Some(old) if old != new => Some(PreviousSecret::new(old, on.now.wall)),
+            _ => current.previous_secret.clone(),
+        };
+        Ok(())
+    }
+
+    /// Checks an integration's references, and whether the cluster can have another one.
+    fn check_integration(&self, state: &View) -> Result<(), Refusal> {
+        let provider = self.settings.text("provider");
+        // A source whose provider was removed can still be edited.
+        let is_changed = self.based_on.as_ref().is_none_or(|current| current.text("provider") != provider);
+        if is_changed && !provider.is_empty() && state.upstreams().all(|upstream| upstream.name != provider) {
+            let problem = Message::new(
+                "scim_provider_unknown",
+                "no identity provider is named {name:?}: add it first",
+                &[&provider],
+            );
+            return Err(Invalid::with_message("provider", problem).into());
+        }
+        if !self.section.is_integration() || self.based_on.is_some() {
+            return Ok(());
+        }
+        if state.sections().filter(|(name, _)| discriminant(*name) == discriminant(&self.section)).count()
+            >= MAX_INTEGRATIONS
+        {
+            let problem = Message::new(
+                "too_many_integrations",
+                "the limit of {count} sections of this kind is reached: remove one first",
+                &[&MAX_INTEGRATIONS],
+            );
+            return Err(Invalid::with_message("section", problem).into());
+        }
+        let outdated_nodes = Vec::from_iter(state.members_without(Capability::PROVISIONING)).join(", ");
+        match &self.section {
+            SectionName::Provisioning(app) if state.get::<Client>(app).is_none() => {
+                Err(Refusal::not_found("client", app.as_str()))
+            }
+            SectionName::ScimSource(_) if !outdated_nodes.is_empty() => {
+                let problem = Message::new(
+                    "scim_sources_unsupported",
+                    "these nodes run a version without SCIM: {nodes}. Upgrade them first, or expel those that no longer exist",
+                    &[&outdated_nodes],
+                );
+                Err(Invalid::with_message(SaveSettings::UNSUPPORTED, problem).into())
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Refuses a new lifetime or profile restriction while a member would ignore it. Removing one always works.
@@ -181,6 +258,10 @@ impl SectionUpdate {
         let differs = |other| self.settings.first_difference(other, self.section.identity_keys()).is_some();
         if let Some(current) = &self.based_on {
             return differs(current);
+        }
+        if let SectionName::ScimSource(_) = self.section {
+            // A new source manages the users of a removed one with its name.
+            return state.stored_sections(&self.section).iter().any(|former| differs(&former.settings));
         }
         // All directories share one issuer, so a new one inherits the accounts of a removed or local one.
         let Some(directory) =
@@ -255,6 +336,9 @@ impl Decision for RemoveSettings {
         let Some(current) = state.section(section) else {
             return match section {
                 SectionName::Upstream(name) => Err(Refusal::not_found("provider", name.as_str()).into()),
+                SectionName::Provisioning(_) | SectionName::Webhook(_) | SectionName::ScimSource(_) => {
+                    Err(Refusal::not_found("section", section.to_string()).into())
+                }
                 SectionName::Mail
                 | SectionName::Directory
                 | SectionName::Pages
@@ -276,6 +360,7 @@ impl Decision for RemoveSettings {
             is_removed: true,
             removals: removal_count(state, section).saturating_add(1),
             original_issuer: current.provider.as_ref().and_then(|provider| provider.original_issuer.clone()),
+            ..StoredSection::default()
         };
         let mut changes = vec![Change::put(section.to_string(), &removal)?];
         if *section == SectionName::Pages {
@@ -289,6 +374,15 @@ impl Decision for RemoveSettings {
         }
         Ok(((), changes))
     }
+}
+
+/// The changes that stop the provisioning of a deleted app. Its accounts stay as they are.
+pub(super) fn provisioning_removal(on: &Context<'_>, app: &str) -> Result<Vec<Change>, EarlyExit<Refusal>> {
+    let section = SectionName::Provisioning(app.to_owned());
+    if on.state.section(&section).is_none() {
+        return Ok(Vec::new());
+    }
+    Ok(RemoveSettings { section }.judge(on)?.1)
 }
 
 /// How often a section has been removed.

@@ -91,6 +91,9 @@ impl Capability {
     /// The node reads compressed delta parts and audit queries.
     pub const COMPRESSION: Capability = Capability(46);
 
+    /// The node provisions apps with SCIM, delivers webhooks and serves SCIM sources.
+    pub const PROVISIONING: Capability = Capability(50);
+
     /// All capabilities of this build.
     pub const ALL: &[Capability] = &[
         Self::RECOVERY_MARK,
@@ -121,6 +124,7 @@ impl Capability {
         Self::ROLE_GROUPS,
         Self::AUDIT_LOG,
         Self::COMPRESSION,
+        Self::PROVISIONING,
     ];
 }
 

@@ -39,6 +39,7 @@ mod guard;
 mod import_marker;
 mod imported_factor;
 mod imported_hash;
+mod integrations;
 mod invitation;
 mod issuer;
 mod keycloak;
@@ -136,6 +137,9 @@ pub(crate) use imported_factor::parent_domains;
 pub use imported_factor::{PasskeyHandle, TotpAlgorithm, TotpKey};
 pub(crate) use imported_hash::ImportedHashCursor;
 pub use imported_hash::{ImportedPassword, ImportedSecret, MAX_IMPORTED_HASH_BYTES};
+pub use integrations::{
+    MAX_INTEGRATIONS, PreviousSecret, ProvisionedGroups, ProvisioningTarget, ScimSource, UserNameSource, Webhook,
+};
 pub use invitation::{InvitationCreator, InvitationStatus, InvitationUse, UserInvitation};
 pub use issuer::TrustedIssuer;
 pub(crate) use keycloak::check_wildcard_uri;

@@ -263,7 +263,8 @@ impl View {
         let rules = self.ids(AppRule::COLLECTION, "").flat_map(|client| self.app_rules(client)).flatten();
         let in_rules = rules.flat_map(|rule| rule.groups.iter().flatten());
         let sources = self.upstreams().chain(self.directory());
-        let in_mappings = sources.flat_map(|source| source.groups.iter().map(|(_, group)| group));
+        let provisioned = Vec::from_iter(self.scim_sources().flat_map(|source| source.groups));
+        let in_mappings = sources.flat_map(|source| &source.groups).chain(&provisioned).map(|(_, group)| group);
         self.group_key(name) != key
             && in_rules.chain(in_mappings).any(|other| other != key && is_same_name(other, name))
     }

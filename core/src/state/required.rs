@@ -37,6 +37,14 @@ impl View {
             || self.ignores_general_settings(record)
             || self.ignores_name_id_claims(record)
             || self.ignores_role_groups(record)
+            || self.ignores_scim_sources(record)
+    }
+
+    /// Whether the cluster has a SCIM source, whose deactivated users could get a new account from a peer's build.
+    fn ignores_scim_sources(&self, record: &NodeRecord) -> bool {
+        !record.capabilities.contains(&Capability::PROVISIONING)
+            && record.node != self.identity.node
+            && self.scim_sources().next().is_some()
     }
 
     /// Whether a claim is a SAML `NameID`, and a peer's build would let any `admin` token change that claim.

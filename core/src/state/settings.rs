@@ -8,15 +8,17 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use super::{Capability, Collection, CollectionValue, GeneralSection};
+use super::text::check_scope_token;
+use super::{Capability, Collection, CollectionValue, GeneralSection, PreviousSecret};
 use crate::fault::Invalid;
 use crate::mutants::mutate;
+use crate::time::Wall;
 
 /// The maximum number of upstream providers in the replicated settings.
 pub const MAX_PROVIDERS: usize = 32;
 /// The largest replicated logo, in bytes. It leaves room for the encoding within the limit on values.
 pub const MAX_SITE_LOGO_BYTES: usize = 63 << 10;
-/// The longest name of an upstream provider, in bytes.
+/// The longest name of an upstream provider, a webhook or a SCIM source, in bytes.
 const MAX_PROVIDER_NAME_BYTES: usize = 32;
 
 /// The keys to which the secrets of mail OAuth are bound. The access token is sent to the mail server.
@@ -38,6 +40,12 @@ pub enum SectionName {
     Keycloak,
     /// `accounts`, `lifetimes`, `backups` or `audit`.
     General(GeneralSection),
+    /// `provisioning.APP`: the SCIM endpoint of the app with this client ID.
+    Provisioning(String),
+    /// `webhook.NAME`: one webhook.
+    Webhook(String),
+    /// `scim.NAME`: one identity provider that manages users with SCIM.
+    ScimSource(String),
 }
 
 /// The value of one key.
@@ -85,6 +93,12 @@ pub struct StoredSection {
     /// The issuer under which a provider's accounts are stored, if its issuer has changed since they were linked.
     #[n(3)]
     pub original_issuer: Option<String>,
+    /// When a webhook was created.
+    #[n(4)]
+    pub created: Option<Wall>,
+    /// A webhook's secret before its latest rotation.
+    #[n(5)]
+    pub previous_secret: Option<PreviousSecret>,
 }
 
 /// A logo of the pages. Its cell has the ID [`SiteLogo::ID`] or [`SiteLogo::DARK_ID`].
@@ -98,11 +112,13 @@ pub struct SiteLogo {
 }
 
 impl SectionName {
+    /// The prefixes of the sections that administrators add and name, such as `upstream.work`.
+    pub const PREFIXES: &[&str] = &["upstream", "provisioning", "webhook", "scim"];
+
     /// Parses a name such as `mail` or `upstream.work`.
     pub fn parse(name: &str) -> Option<SectionName> {
         let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-        let is_valid =
-            |name: &&str| (1..=MAX_PROVIDER_NAME_BYTES).contains(&name.len()) && name.bytes().all(is_plain);
+        let is_valid = |name: &str| (1..=MAX_PROVIDER_NAME_BYTES).contains(&name.len()) && name.bytes().all(is_plain);
         if let Some(section) = GeneralSection::ALL.into_iter().find(|section| section.name() == name) {
             return Some(SectionName::General(section));
         }
@@ -111,14 +127,38 @@ impl SectionName {
             "directory" => Some(SectionName::Directory),
             "pages" => Some(SectionName::Pages),
             "keycloak" => Some(SectionName::Keycloak),
-            _ => name.strip_prefix("upstream.").filter(is_valid).map(|name| SectionName::Upstream(name.to_owned())),
+            _ => match name.split_once('.')? {
+                ("upstream", own) if is_valid(own) => Some(SectionName::Upstream(own.to_owned())),
+                ("webhook", own) if is_valid(own) => Some(SectionName::Webhook(own.to_owned())),
+                ("scim", own) if is_valid(own) => Some(SectionName::ScimSource(own.to_owned())),
+                ("provisioning", app) if !app.is_empty() && check_scope_token("section", name).is_ok() => {
+                    Some(SectionName::Provisioning(app.to_owned()))
+                }
+                _ => None,
+            },
         }
+    }
+
+    /// Whether the section is a provisioned app, a webhook or a SCIM source.
+    pub fn is_integration(&self) -> bool {
+        matches!(self, SectionName::Provisioning(_) | SectionName::Webhook(_) | SectionName::ScimSource(_))
+    }
+
+    /// Whether the section has default values while the cluster does not set it. Other sections then do not exist.
+    pub fn always_exists(&self) -> bool {
+        !self.is_integration() && !matches!(self, SectionName::Upstream(_))
     }
 
     /// The keys that determine whose accounts a source of users reports. Empty for sections that are no such source.
     pub fn identity_keys(&self) -> &'static [&'static str] {
         match self {
-            SectionName::Mail | SectionName::Pages | SectionName::Keycloak | SectionName::General(_) => &[],
+            SectionName::Mail
+            | SectionName::Pages
+            | SectionName::Keycloak
+            | SectionName::General(_)
+            | SectionName::Provisioning(_)
+            | SectionName::Webhook(_) => &[],
+            SectionName::ScimSource(_) => &["provider", "link_claim"],
             SectionName::Directory => &["urls", "id"],
             SectionName::Upstream(_) => &["type", "issuer", "base_url"],
         }
@@ -131,13 +171,26 @@ impl SectionName {
             (SectionName::Mail, _) => MAIL_OAUTH_BINDING_KEYS,
             (SectionName::Directory, _) => &["urls", "plain", "ca", "bind_dn"],
             (SectionName::Upstream(_), _) => &["type", "issuer", "base_url", "token_endpoint", "client_id"],
-            (SectionName::Pages | SectionName::Keycloak | SectionName::General(_), _) => &[],
+            (SectionName::Provisioning(_), _) => &["url", "ca"],
+            // A webhook's secret only signs, and is never sent.
+            (
+                SectionName::Pages
+                | SectionName::Keycloak
+                | SectionName::General(_)
+                | SectionName::Webhook(_)
+                | SectionName::ScimSource(_),
+                _,
+            ) => &[],
         }
     }
 
     /// The capability of the builds that apply this section.
     pub fn capability(&self) -> Capability {
-        if matches!(self, SectionName::General(_)) { Capability::GENERAL_SETTINGS } else { Capability::SETTINGS }
+        match self {
+            SectionName::General(_) => Capability::GENERAL_SETTINGS,
+            _ if self.is_integration() => Capability::PROVISIONING,
+            _ => Capability::SETTINGS,
+        }
     }
 
     /// Whether users sign in through this section's server.
@@ -155,6 +208,9 @@ impl fmt::Display for SectionName {
             SectionName::Keycloak => f.write_str("keycloak"),
             SectionName::General(section) => f.write_str(section.name()),
             SectionName::Upstream(name) => write!(f, "upstream.{name}"),
+            SectionName::Provisioning(app) => write!(f, "provisioning.{app}"),
+            SectionName::Webhook(name) => write!(f, "webhook.{name}"),
+            SectionName::ScimSource(name) => write!(f, "scim.{name}"),
         }
     }
 }
@@ -223,8 +279,11 @@ impl SectionSettings {
                 (SectionName::Mail, "password") => has("user") && !has("oauth_token_url"),
                 (SectionName::Mail, _) => has("oauth_token_url"),
                 (SectionName::Directory, _) => has("bind_dn"),
-                (SectionName::Upstream(_), _) => true,
-                (SectionName::Pages | SectionName::Keycloak | SectionName::General(_), _) => false,
+                (SectionName::Upstream(_) | SectionName::Provisioning(_) | SectionName::Webhook(_), _) => true,
+                (
+                    SectionName::Pages | SectionName::Keycloak | SectionName::General(_) | SectionName::ScimSource(_),
+                    _,
+                ) => false,
             };
             let binding = section.secret_binding(key);
             match mutate!(SecretFollowsServer, self.first_difference(stored, binding), { None }) {

@@ -112,7 +112,11 @@ impl View {
         match name {
             SectionName::Mail => is_local("mail"),
             SectionName::Pages => is_local("pages"),
-            SectionName::Keycloak | SectionName::General(_) => false,
+            SectionName::Keycloak
+            | SectionName::General(_)
+            | SectionName::Provisioning(_)
+            | SectionName::Webhook(_)
+            | SectionName::ScimSource(_) => false,
             SectionName::Directory => self.config.directory.is_some() || is_local("directory"),
             SectionName::Upstream(name) => self.config.upstreams.iter().any(|own| own.name == *name),
         }

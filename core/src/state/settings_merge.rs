@@ -5,15 +5,22 @@ use std::collections::BTreeSet;
 
 use zeroize::Zeroizing;
 
-use super::{SectionName, SectionSettings, SettingValue, StoredSection, Value};
+use super::{PreviousSecret, SectionName, SectionSettings, SettingValue, StoredSection, Value};
 use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use crate::crdt::{Cell, Sibling, latest};
 use crate::mutants::{Mutant, mutate, trigger};
 use crate::time::Wall;
 
-/// Flags that restrict sign-in, each with its default and its stricter value.
-pub(super) const TRUST_FLAGS: [(&str, bool, bool); 4] =
-    [("trust_email", false, false), ("new_users", true, false), ("pkce", true, true), ("require_nonce", true, true)];
+/// Flags that restrict sign-in or an integration, each with its default and its stricter value.
+pub(super) const TRUST_FLAGS: [(&str, bool, bool); 7] = [
+    ("trust_email", false, false),
+    ("new_users", true, false),
+    ("pkce", true, true),
+    ("require_nonce", true, true),
+    ("paused", false, true),
+    ("send_groups", true, false),
+    ("change_privileged_email", false, false),
+];
 /// Keys that grant access, each with the keys on which all concurrent values must agree for it to stay set.
 pub(super) const KEYS_REQUIRING_AGREEMENT: [(&str, &[&str]); 2] =
     [("kerberos_realm", &["kerberos_realm", "kerberos_attribute"]), ("hbac_group", &["hbac_group"])];
@@ -32,6 +39,12 @@ pub struct MergedSection {
     pub is_suspended: bool,
     /// The source of users that the section describes, if any.
     pub provider: Option<Upstream>,
+    /// How often the section has been removed.
+    pub removals: u32,
+    /// When a webhook was first created.
+    pub created: Option<Wall>,
+    /// A webhook's secret before its latest rotation.
+    pub previous_secret: Option<PreviousSecret>,
 }
 
 impl MergedSection {
@@ -87,7 +100,15 @@ impl MergedSection {
         let is_contested =
             merged.map_or(versions.iter().any(|other| *other != winner), |(merge, _)| !merge.conflicts.is_empty());
         let is_reset = matches!(name, SectionName::General(_)) && settings.values.is_empty() && !is_contested;
-        (!is_reset).then_some(MergedSection { settings, is_contested, is_suspended, provider })
+        (!is_reset).then_some(MergedSection {
+            settings,
+            is_contested,
+            is_suspended,
+            provider,
+            removals,
+            created: winner.created,
+            previous_secret: winner.previous_secret.clone(),
+        })
     }
 }
 
@@ -131,7 +152,7 @@ impl SectionSettings {
         };
     }
 
-    /// The source of users that these settings describe; `None` for mail and pages.
+    /// The source of users that these settings describe; `None` unless they are for a provider or the directory.
     pub fn provider(&self, section: &SectionName) -> Option<Upstream> {
         let common = Upstream {
             adds_users: self.flag("new_users").unwrap_or(true),
@@ -141,7 +162,13 @@ impl SectionSettings {
             ..Upstream::default()
         };
         match section {
-            SectionName::Mail | SectionName::Pages | SectionName::Keycloak | SectionName::General(_) => None,
+            SectionName::Mail
+            | SectionName::Pages
+            | SectionName::Keycloak
+            | SectionName::General(_)
+            | SectionName::Provisioning(_)
+            | SectionName::Webhook(_)
+            | SectionName::ScimSource(_) => None,
             SectionName::Directory => Some(Upstream {
                 name: DIRECTORY_SOURCE_NAME.into(),
                 issuer: DIRECTORY_SOURCE_NAME.into(),
@@ -191,11 +218,11 @@ impl SectionSettings {
         }
     }
 
-    fn group_mappings(&self) -> Vec<(String, String)> {
+    pub(super) fn group_mappings(&self) -> Vec<(String, String)> {
         self.parse_pairs("groups", |text| text.rsplit_once(" = "))
     }
 
-    fn text_or(&self, key: &str, default: &str) -> String {
+    pub(super) fn text_or(&self, key: &str, default: &str) -> String {
         Some(self.text(key)).filter(|text| !text.is_empty()).unwrap_or(default).to_owned()
     }
 

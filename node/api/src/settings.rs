@@ -1,7 +1,8 @@
 //! Cluster-wide settings, `/api/admin/settings`.
 //!
-//! A section is `mail`, `directory`, `pages`, `policies`, `accounts`, `lifetimes`, `backups`, `audit`, `keycloak` or
-//! `upstream.NAME`. Unlike in the configuration file, a key contains a file's content and never its path.
+//! A section is `mail`, `directory`, `pages`, `policies`, `accounts`, `lifetimes`, `backups`, `audit`, `keycloak`,
+//! `upstream.NAME`, `provisioning.APP`, `webhook.NAME` or `scim.NAME`. Unlike in the configuration file, a key
+//! contains a file's content and never its path.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +14,7 @@ use serde_json::Value;
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SettingsList {
     /// `mail`, `directory`, `pages`, `policies`, `keycloak` if it is set, one section for each upstream provider,
-    /// `accounts`, `lifetimes`, `backups` and `audit`.
+    /// `accounts`, `lifetimes`, `backups`, `audit`, and one for each provisioned app, webhook and SCIM source.
     pub sections: Vec<SettingsSection>,
     /// The names of the secrets that every member stores, such as `mail.password`, including those of sections that
     /// the responding node overrides.

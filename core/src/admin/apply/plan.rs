@@ -11,7 +11,7 @@ use super::settings::POLICIES_SECTION;
 use super::{Action, ApplyProblem, ApplyRun, DesiredObject, Fields, MAX_OBJECTS, MAX_PROBLEMS, Plan, apps, step};
 use crate::fault::Invalid;
 use crate::request::{Actor, Context, EarlyExit, Refusal};
-use crate::state::{ObjectKind, View};
+use crate::state::{ObjectKind, SectionName, View};
 
 /// The scopes that need no definition.
 const STANDARD_SCOPES: [&str; 7] = ["openid", "profile", "email", "address", "phone", "offline_access", "groups"];
@@ -83,7 +83,13 @@ fn step_order(state: &View, run: &ApplyRun, object: &DesiredObject) -> u8 {
         (ObjectKind::Scope | ObjectKind::Group, Some(_)) => 0,
         // A policy that requires two-factor authentication can end the caller's session, but not an API token.
         (ObjectKind::Settings, _) if object.name == POLICIES_SECTION && matches!(run.actor, Actor::User(_)) => 8,
-        (ObjectKind::Settings, Some(_)) => 1,
+        (ObjectKind::Settings, fields) => match (SectionName::parse(&object.name), fields) {
+            (Some(SectionName::ScimSource(_)), Some(_)) => 2,
+            (Some(SectionName::Provisioning(_)), None) => 3,
+            (Some(SectionName::Provisioning(_)), Some(_)) => 6,
+            (_, Some(_)) => 1,
+            (_, None) => 7,
+        },
         (ObjectKind::User, Some(fields)) => 2 + u8::from(!is_administrator(fields)),
         (ObjectKind::App, None) => 4,
         (ObjectKind::App, Some(_)) => 5,

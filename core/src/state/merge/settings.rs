@@ -8,10 +8,10 @@ use super::Editable;
 use super::rules::{Merger, merge_fields};
 use crate::config::{Policies, TwoFactorScope};
 use crate::state::settings_merge::{KEYS_REQUIRING_AGREEMENT, TRUST_FLAGS};
-use crate::state::{ClusterPolicies, GeneralSettingKey, SectionSettings, SettingValue, StoredSection};
+use crate::state::{ClusterPolicies, GeneralSettingKey, SectionSettings, SettingValue, StoredSection, Webhook};
 
 /// The keys that neither grant access nor depend on the server.
-const COSMETIC_KEYS: [&str; 12] = [
+const COSMETIC_KEYS: [&str; 13] = [
     "scopes",
     "title",
     "name",
@@ -24,6 +24,7 @@ const COSMETIC_KEYS: [&str; 12] = [
     "recheck_interval_s",
     "nodes_interval_s",
     "kerberos_manual",
+    "user_name",
 ];
 /// The keys that select users and their groups.
 const USER_SELECTION_KEYS: [&str; 7] =
@@ -45,6 +46,18 @@ fn merge_keys(
     ours.values
 }
 
+/// Merges a webhook's event filter, in which an empty list selects all events.
+fn merge_events(ours: &mut SectionSettings, theirs: &SectionSettings, merger: &mut Merger<'_>) {
+    let [mut list, other] =
+        [&*ours, theirs].map(|side| Some(side.list("events").to_vec()).filter(|it| !it.is_empty()));
+    merger.merge_allowlist("events", &mut list, &other);
+    match list {
+        // No pattern remains, so the later filter stays until an administrator reviews it.
+        Some(list) if list.is_empty() => _ = merger.conflicts.insert("events".to_owned()),
+        list => ours.set_list("events", list.unwrap_or_default()),
+    }
+}
+
 impl Editable for StoredSection {
     /// Cosmetic and general keys are independent. The first values of other sections may be for different servers.
     fn initial_value(&self) -> Option<StoredSection> {
@@ -57,7 +70,7 @@ impl Editable for StoredSection {
     /// All keys without a rule of their own form one unit with the secrets, so that one server's address is never
     /// combined with another's password.
     fn merge(&mut self, theirs: &StoredSection, merger: &mut Merger<'_>) {
-        let StoredSection { settings, original_issuer, is_removed: _, removals: _ } = self;
+        let StoredSection { settings, original_issuer, created, previous_secret, is_removed: _, removals: _ } = self;
         let (mut sides, mut merged) = ([settings.clone(), theirs.settings.clone()], SettingValues::new());
         for key in COSMETIC_KEYS {
             merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| merger.later_wins(key, ours, theirs)));
@@ -109,11 +122,19 @@ impl Editable for StoredSection {
                 list => ours.set_list(key, list.unwrap_or_default()),
             }
         }));
+        merged.extend(merge_keys(&mut sides, &["events"], |ours, theirs| merge_events(ours, theirs, merger)));
+        *created = created.iter().chain(&theirs.created).min().copied();
+        // A webhook's secret belongs to no server, so a rotation survives a concurrent change of the URL.
+        let [own, other] = sides.each_mut().map(|side| side.secrets.remove_entry(Webhook::SECRET_KEY));
+        let mut signing = (own, previous_secret.take());
+        merger.later_wins(Webhook::SECRET_KEY, &mut signing, &(other, theirs.previous_secret.clone()));
+        *previous_secret = signing.1;
         let [own, other] = sides;
         let mut connection = (own, original_issuer.take());
         merger.later_wins("connection", &mut connection, &(other, theirs.original_issuer.clone()));
         (*settings, *original_issuer) = connection;
         settings.values.extend(merged);
+        settings.secrets.extend(signing.0);
     }
 
     /// The settings stay as they are, and the provider is not offered.
@@ -121,6 +142,10 @@ impl Editable for StoredSection {
 
     fn creation_identity(&self) -> Option<(u64, [u8; 16])> {
         Some((self.removals.into(), [self.is_removed.into(); 16]))
+    }
+
+    fn clear_identity(&mut self) {
+        self.created = None;
     }
 
     fn describe(&self) -> Json {

@@ -6,7 +6,7 @@ use symbolon_core::state::{GeneralSettingKey, SectionName, SettingValue};
 
 use super::options::{self, OptionKind, OptionValue};
 use super::sections::table_name;
-use super::upstreams;
+use super::{integrations, upstreams};
 
 /// The write-only keys, each with a description that mentions no file.
 const SECRET_FIELDS: [(&str, &str); 5] = [
@@ -83,6 +83,9 @@ pub enum UploadKind {
 
 /// The keys of a section, in the order of the documentation.
 pub fn fields(section: &SectionName) -> Vec<SectionField> {
+    if let Some(fields) = integrations::fields(section) {
+        return fields.to_vec();
+    }
     let table = table_name(section);
     if let SectionName::Upstream(_) = section {
         // A provider's name is part of its section's name.

@@ -10,6 +10,7 @@ pub mod cluster_file;
 mod directory;
 pub mod docs;
 pub mod fields;
+mod integrations;
 mod ldap;
 mod limits;
 mod link;

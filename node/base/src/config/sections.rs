@@ -12,7 +12,7 @@ use super::fields::{SectionField, fields};
 use super::options::{self, OptionValue};
 use super::suspect_characters::{self, CharSeverity};
 use super::upstreams::{self, GITHUB_URL, UpstreamDraft};
-use super::{ProblemLocation, Settings, directory};
+use super::{ProblemLocation, Settings, directory, integrations};
 
 impl From<SettingValue> for OptionValue {
     fn from(value: SettingValue) -> OptionValue {
@@ -70,6 +70,9 @@ pub fn normalize(section: &SectionName, settings: &mut SectionSettings) -> Resul
             if let Some(SettingValue::Text(base)) = settings.values.get_mut("base_url") {
                 base.truncate(base.trim_end_matches('/').len().max(1));
             }
+        }
+        SectionName::Provisioning(_) | SectionName::Webhook(_) | SectionName::ScimSource(_) => {
+            integrations::normalize(section, settings)?
         }
         SectionName::Mail | SectionName::Pages | SectionName::General(_) => {}
     }
@@ -142,6 +145,9 @@ pub(super) fn table_name(section: &SectionName) -> &'static str {
         SectionName::Keycloak => "keycloak",
         SectionName::General(section) => section.name(),
         SectionName::Upstream(_) => upstreams::SECTION,
+        SectionName::Provisioning(_) => "provisioning",
+        SectionName::Webhook(_) => "webhook",
+        SectionName::ScimSource(_) => "scim",
     }
 }
 
@@ -156,6 +162,9 @@ pub fn parse(section: &SectionName, settings: &SectionSettings) -> Result<Settin
     }
     if *section == SectionName::Keycloak {
         return settings.check_keycloak().map(|()| parsed);
+    }
+    if section.is_integration() {
+        return integrations::check(section, settings).map(|()| parsed);
     }
     if let SectionName::General(_) = section {
         return Ok(parsed);

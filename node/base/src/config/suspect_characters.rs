@@ -12,7 +12,7 @@ use crate::crypto::secret_text;
 /// Options of the directory that are always ASCII. The others contain names from the directory.
 const ASCII_DIRECTORY_OPTIONS: [&str; 4] = ["urls", "login", "id", "nodes_attributes"];
 /// Options with names that only have to equal a name elsewhere, which may contain the same character.
-const NAME_OPTIONS: [&str; 9] = [
+const NAME_OPTIONS: [&str; 11] = [
     "cluster.name",
     "node.name",
     "gossip.allowed_nodes",
@@ -22,6 +22,8 @@ const NAME_OPTIONS: [&str; 9] = [
     "mail.user",
     "upstream.groups",
     "upstream.allowed_groups",
+    "provisioning.groups",
+    "scim.groups",
 ];
 /// Larger secret files are not examined.
 const MAX_SECRET_FILE_BYTES: u64 = 4096;

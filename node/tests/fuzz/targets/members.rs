@@ -308,7 +308,12 @@ fn stored_section() -> StoredSection {
     ];
     let values = values.map(|(key, value)| (key.to_owned(), value)).into();
     let settings = SectionSettings { values, secrets: [("client_secret".into(), "secret".into())].into() };
-    StoredSection { settings, is_removed: false, removals: 1, original_issuer: Some("https://old.example".into()) }
+    StoredSection {
+        settings,
+        removals: 1,
+        original_issuer: Some("https://old.example".into()),
+        ..StoredSection::default()
+    }
 }
 
 fn api_token(sub: Sub) -> ApiToken {

@@ -13,7 +13,8 @@ use symbolon_core::admin::SectionUpdate;
 use symbolon_core::config::{MAX_VALUE_BYTES, Upstream};
 use symbolon_core::fault::Invalid;
 use symbolon_core::state::{
-    self, CollectionValue, SectionName, SectionSettings, SettingValue, SiteLogo, StoredSection, View,
+    self, CollectionValue, ProvisioningTarget, SectionName, SectionSettings, SettingValue, SiteLogo, StoredSection,
+    View, Webhook,
 };
 use symbolon_core::uri;
 use symbolon_server_base::config::fields::{UploadKind, fields, to_json};
@@ -28,8 +29,8 @@ use zeroize::Zeroizing;
 use crate::setup::branding::Logo;
 
 /// The keys with addresses to which nodes connect.
-const ADDRESS_KEYS: [&str; 7] =
-    ["server", "oauth_token_url", "urls", "issuer", "base_url", "token_endpoint", "userinfo_endpoint"];
+const ADDRESS_KEYS: [&str; 8] =
+    ["server", "oauth_token_url", "url", "urls", "issuer", "base_url", "token_endpoint", "userinfo_endpoint"];
 
 /// What happens to the keys that a request omits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -142,6 +143,18 @@ impl SectionCandidate {
     pub fn upstream(&self) -> Option<Upstream> {
         let SectionUpdate { section, settings, .. } = &self.update;
         settings.provider(section).filter(|_| matches!(section, SectionName::Upstream(_)))
+    }
+
+    /// The provisioned app, with its token; `None` for other sections.
+    pub fn provisioning_target(&self) -> Option<ProvisioningTarget> {
+        let SectionName::Provisioning(app) = self.section() else { return None };
+        Some(ProvisioningTarget::from_settings(app, &self.update.settings))
+    }
+
+    /// The webhook, with its secret if it has one yet; `None` for other sections.
+    pub fn webhook(&self) -> Option<Webhook> {
+        let SectionName::Webhook(name) = self.section() else { return None };
+        Some(Webhook::from_settings(name, &self.update.settings))
     }
 
     /// The update that saves the candidate.

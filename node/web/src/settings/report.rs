@@ -22,7 +22,7 @@ impl LiveSettings {
         own.chain(stored.filter(|name| matches!(name, SectionName::Upstream(_)))).collect()
     }
 
-    /// A section as it applies on this node; `None` for a provider that does not exist.
+    /// A section as it applies on this node; `None` for a provider or an integration that does not exist.
     pub fn describe_section(&self, name: &SectionName) -> Option<SettingsSection> {
         self.describe_section_in(&self.handle.view(), name)
     }
@@ -37,7 +37,7 @@ impl LiveSettings {
             ("file", section, self.own_branding.images())
         } else if let Some(stored) = view.section(name) {
             ("cluster", without_secrets(&stored.settings), view.section_images(name))
-        } else if let SectionName::Upstream(_) = name {
+        } else if !name.always_exists() {
             return None;
         } else {
             ("default", SettingsSection::default(), Vec::new())

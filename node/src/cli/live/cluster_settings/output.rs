@@ -62,6 +62,9 @@ pub(super) async fn print_next_steps(
         return Ok(());
     }
     print_redirect_uri(node, section).await?;
+    if let Some(app) = section.strip_prefix("provisioning.") {
+        show::line(&show::printable(&format!("To review what will be sent: symbolon provisioning status {app}")))?;
+    }
     let Some(preset) = preset else { return Ok(()) };
     preset.hints.iter().try_for_each(|hint| show::line(&format!("* {hint}")))?;
     show::line(&format!("* To test the section on every node: symbolon settings test {section}"))

@@ -163,7 +163,8 @@ impl SectionKeys {
         SectionName::parse(section).map(|name| SectionKeys(settings::fields(&name))).ok_or_else(|| {
             Failure::Usage(format!(
                 "unknown section {section:?}: use mail, directory, pages, policies, accounts, lifetimes, backups, \
-                 audit, keycloak or upstream.NAME, where NAME consists of lowercase letters, digits and hyphens"
+                 audit, keycloak, provisioning.APP, webhook.NAME, scim.NAME or upstream.NAME, where NAME \
+                 consists of lowercase letters, digits and hyphens"
             ))
         })
     }
@@ -276,5 +277,11 @@ pub(super) fn keys_help() -> String {
     };
     let fixed = ["mail", "directory", "pages", "policies", "accounts", "lifetimes", "backups", "audit"]
         .map(|section| (section, section));
-    fixed.into_iter().chain([("upstream.any", "upstream.NAME")]).filter_map(describe).collect::<Vec<_>>().join("\n")
+    let named = [
+        ("upstream.any", "upstream.NAME"),
+        ("provisioning.any", "provisioning.APP"),
+        ("webhook.any", "webhook.NAME"),
+        ("scim.any", "scim.NAME"),
+    ];
+    fixed.into_iter().chain(named).filter_map(describe).collect::<Vec<_>>().join("\n")
 }

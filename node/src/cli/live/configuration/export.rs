@@ -66,7 +66,10 @@ impl ExportArgs {
 
 fn format_object(table: &str, object: &ConfigurationObject) -> String {
     let comment = object.current_name.as_deref().map(|name| format!("# Renamed to {}.\n", toml_string(name)));
-    let name = if table == "settings" { object.name.clone() } else { toml_key(&object.name) };
+    let name = match object.name.split_once('.').filter(|_| table == "settings") {
+        Some((prefix, name)) => format!("{prefix}.{}", toml_key(name)),
+        None => toml_key(&object.name),
+    };
     // An app can have dozens of mappings, so each gets its own line.
     let (mappings, others): (Vec<_>, Vec<_>) =
         object.fields.iter().flatten().partition(|it| it.0 == "claim_mappings");

@@ -24,6 +24,22 @@ const MAX_DIR_ENTRIES: usize = 100_000;
 /// The top-level tables, each with the kind of its objects.
 pub(super) const TOP_LEVEL_TABLES: [(&str, &str); 5] =
     [("scopes", "scope"), ("groups", "group"), ("settings", "settings"), ("users", "user"), ("apps", "app")];
+/// The sections of the settings, as errors list them.
+const SECTIONS: &[&str] = &[
+    "mail",
+    "directory",
+    "pages",
+    "policies",
+    "accounts",
+    "lifetimes",
+    "backups",
+    "audit",
+    "keycloak",
+    "upstream.NAME",
+    "provisioning.APP",
+    "webhook.NAME",
+    "scim.NAME",
+];
 /// Keys that other formats use, each with its counterpart.
 const KEY_SYNONYMS: [(&str, &str); 5] = [
     ("name", "client_name"),
@@ -302,8 +318,8 @@ impl ConfigurationReader<'_> {
         for (name, value) in table {
             let (offset, name) = (name.span().start, format!("{prefix}{}", name.get_ref()));
             match value.get_ref().as_table() {
-                Some(_) if kind == "settings" && name == "upstream" => {
-                    self.read_table(source, kind, ("settings.upstream", "upstream."), value);
+                Some(_) if kind == "settings" && SectionName::PREFIXES.contains(&name.as_str()) => {
+                    self.read_table(source, kind, (&format!("settings.{name}"), &format!("{name}.")), value);
                 }
                 Some(fields) => self.read_object(source, (kind, name), offset, fields),
                 None => self.add_error(&source.location_at(offset), &expected),
@@ -331,19 +347,7 @@ impl ConfigurationReader<'_> {
         });
         let common = if kind == "settings" && name == "policies" { "policies" } else { kind };
         let Some(keys) = section.as_ref().or(self.keys.get(common)) else {
-            let sections = [
-                "mail",
-                "directory",
-                "pages",
-                "policies",
-                "accounts",
-                "lifetimes",
-                "backups",
-                "audit",
-                "keycloak",
-                "upstream.NAME",
-            ];
-            return self.add_error(&source.location_at(offset), &unknown_name_message("section", &name, &sections));
+            return self.add_error(&source.location_at(offset), &unknown_name_message("section", &name, SECTIONS));
         };
         let file = source.path.display().to_string();
         let mut location = Location { file, line: source.line_number(offset), fields: BTreeMap::new() };

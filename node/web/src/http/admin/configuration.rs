@@ -31,7 +31,8 @@ use crate::http::{ApiError, App};
 use crate::settings::{SectionCandidate, UpdateMode, fields};
 
 /// Stands in for a secret without a value while its section is validated. The core never stores it.
-const SECRET_PLACEHOLDER: &str = "placeholder";
+/// It is valid for every secret, including that of a webhook.
+const SECRET_PLACEHOLDER: &str = "whsec_AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
 pub(super) fn routes() -> Routes {
     let example = || json!({ "kind": "group", "name": "staff", "fields": { "description": "All employees" } });

@@ -88,7 +88,16 @@ pub(in crate::http) fn sections(app: &App) -> Vec<SettingsSection> {
     let providers = app.settings.provider_sections().into_iter().filter_map(describe);
     let keycloak = describe(SectionName::Keycloak).filter(|section| section.source == "cluster");
     let general = GeneralSection::ALL.map(SectionName::General).into_iter().filter_map(describe);
-    fixed.chain([policies::section(&app.handle.view())]).chain(keycloak).chain(providers).chain(general).collect()
+    let view = app.handle.view();
+    let integrations =
+        view.sections().map(|(name, _)| name.clone()).filter(SectionName::is_integration).filter_map(describe);
+    fixed
+        .chain([policies::section(&view)])
+        .chain(keycloak)
+        .chain(providers)
+        .chain(general)
+        .chain(integrations)
+        .collect()
 }
 
 /// One section, as it applies on this node.
@@ -181,7 +190,8 @@ async fn save_all(
 
 fn section_name(name: &str) -> Result<SectionName, ApiError> {
     let problem = "unknown section; use mail, directory, pages, policies, accounts, lifetimes, backups, audit, \
-                   keycloak or upstream.NAME, where NAME has 1 to 32 lowercase letters, digits or hyphens";
+                   keycloak, provisioning.APP, webhook.NAME, scim.NAME or upstream.NAME, where NAME has 1 to 32 \
+                   lowercase letters, digits or hyphens";
     SectionName::parse(name).ok_or_else(|| ApiError::new(404, "not_found", problem))
 }
 

@@ -85,7 +85,7 @@ async fn check_with_timeout(
             _ if matches!(
                 candidate.section(),
                 SectionName::Pages | SectionName::Keycloak | SectionName::General(_)
-            ) =>
+            ) || candidate.section().is_integration() =>
             {
                 Ok(single_result(Ok(VALID_MESSAGE.to_owned())))
             }
@@ -176,6 +176,7 @@ fn secrets_to_redact(candidate: &SectionCandidate) -> Vec<Zeroizing<String>> {
     }
     secrets.extend(candidate.directory().map(|directory| directory.password.0.clone()));
     secrets.extend(candidate.upstream().map(|upstream| upstream.client_secret.clone()));
+    secrets.extend(candidate.provisioning_target().map(|target| target.token));
     secrets.retain(|secret| secret.len() >= MIN_REDACTED_BYTES);
     secrets
 }
