@@ -15,6 +15,7 @@ mod compat;
 pub mod config;
 pub mod crdt;
 pub mod crypto;
+pub mod delivery;
 pub mod dn;
 pub mod envelope;
 pub mod fault;

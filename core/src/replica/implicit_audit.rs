@@ -76,7 +76,7 @@ impl Replica {
     /// Adds lines for changes that came from a peer, with their author and the time when they were written.
     pub(super) fn audit_merged_changes(&mut self, changes: &Changes<CellId>, before: &VersionVector) {
         let mut omitted_counts: BTreeMap<NodeId, usize> = BTreeMap::new();
-        for (at, key) in changes.put.iter().enumerate() {
+        for (at, key) in changes.put.iter().filter(|key| !key.collection.is_progress()).enumerate() {
             let ops = self.journal.head().cells.get(key).into_iter().flat_map(|cell| cell.ops());
             let Some(op) = ops.filter(|op| !before.knows(op.dot)).max_by_key(|op| op.hlc) else { continue };
             // The index still describes the state before the merge. Purging a marker changes nothing.

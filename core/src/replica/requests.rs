@@ -8,11 +8,12 @@ use super::audit::AuditDraft;
 use super::parts::{ChangeScope, Continuation, DeferredEffect, PullResult};
 use super::{CallId, Effect, Fact, Replica};
 use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
+use crate::delivery::CommitProgress;
 use crate::login::CredentialNotice;
 use crate::login::exposure::{CredentialChannel, prune_accepted_groups};
 use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::request::{
-    Actor, AnyQuestion, AnyResponse, Change, Context, Outcome, RequiredAcks, Unavailable, Work, WorkResult,
+    Actor, AnyQuestion, AnyResponse, Change, Context, Outcome, Question, RequiredAcks, Unavailable, Work, WorkResult,
     WorkResults, WriteConcern,
 };
 use crate::state::{Activity, FIRST_FACTOR_AUTHOR, LookupQuorum, MissingData, View, WriteKind};
@@ -243,10 +244,11 @@ impl Replica {
         let ends_grant = changes.iter().any(Change::ends_grant);
         let concern = pending.concern.or(ends_grant.then_some(REACHABLE_CONCERN));
         let mut basis = ChangeScope::default();
-        // The audit entry and the notices describe the previous state, so they are prepared before it changes.
-        let draft = self.draft_audit(pending, &changes);
         // Spending a single-use factor is part of a sign-in, which has its own audit entry.
-        let is_audited = !changes.iter().all(Change::marks_factor_used);
+        let is_audited =
+            !changes.iter().all(Change::marks_factor_used) && pending.question.name() != CommitProgress::NAME;
+        // The audit entry and the notices describe the previous state, so they are prepared before it changes.
+        let draft = is_audited.then(|| self.draft_audit(pending, &changes));
         let notices = CredentialNotice::from_changes(&changes, self.journal.head());
         for change in changes {
             self.apply_change(change, &mut basis);
@@ -255,7 +257,7 @@ impl Replica {
         if basis.has_changes() && self.recovery.awaiting_confirmation_since().is_some() {
             self.record_imports(); // The request may have created a user whom the users file also names.
         }
-        if is_audited {
+        if let Some(draft) = draft {
             self.audit_change(pending, &basis, draft);
         }
         let is_read = !basis.has_changes();

@@ -99,6 +99,7 @@ pub const COLLECTIONS: &[CollectionInfo] = &[
     typed_collection::<AppCertificates>(CommitE7f74b7, Ordinary),
     denial_collection(status::SAML_CERTIFICATES, "saml_certificate_statuses", CommitE7f74b7, Ordinary),
     typed_collection::<StoredSection>(CommitE7f74b7, By(guard::guard_section)),
+    progress_collection::<super::DeliveryRecord>(),
     typed_collection::<SiteLogo>(CommitE7f74b7, Settings),
     typed_collection::<super::Ownership>(CommitE7f74b7, By(guard::guard_ownership)),
     typed_collection::<super::AppliedMark>(CommitE7f74b7, Ordinary),
@@ -188,6 +189,8 @@ pub struct CollectionInfo {
     pub since: Release,
     /// Who may change its members.
     pub guard: Guard,
+    /// Whether it records the progress of deliveries, which nodes write without audit entries.
+    pub is_progress: bool,
 }
 
 /// The releases that can be members of one cluster, oldest first.
@@ -226,6 +229,11 @@ impl Collection {
         CollectionInfo::lookup(self).map_or("unknown", |kind| kind.name)
     }
 
+    /// Whether the collection records the progress of deliveries.
+    pub fn is_progress(self) -> bool {
+        CollectionInfo::lookup(self).is_some_and(|kind| kind.is_progress)
+    }
+
     /// Returns true if the values of this collection are encrypted in the database. That includes collections that only newer builds know,
     /// since they may be secret.
     pub fn is_secret(self) -> bool {
@@ -252,7 +260,19 @@ impl fmt::Debug for CollectionInfo {
 }
 
 const fn typed_collection<T: CollectionValue>(since: Release, guard: Guard) -> CollectionInfo {
-    CollectionInfo { collection: T::COLLECTION, name: T::NAME, is_secret: T::IS_SECRET, plain: None, since, guard }
+    CollectionInfo {
+        collection: T::COLLECTION,
+        name: T::NAME,
+        is_secret: T::IS_SECRET,
+        plain: None,
+        since,
+        guard,
+        is_progress: false,
+    }
+}
+
+const fn progress_collection<T: CollectionValue>() -> CollectionInfo {
+    CollectionInfo { is_progress: true, ..typed_collection::<T>(Release::Current, Ordinary) }
 }
 
 const fn denial_collection(
@@ -261,7 +281,7 @@ const fn denial_collection(
     since: Release,
     guard: Guard,
 ) -> CollectionInfo {
-    CollectionInfo { collection, name, is_secret: false, plain: None, since, guard }
+    CollectionInfo { collection, name, is_secret: false, plain: None, since, guard, is_progress: false }
 }
 
 const fn crud_collection<T: CrudCollection>(since: Release, guard: Guard) -> CollectionInfo {
@@ -285,6 +305,7 @@ const fn crud_collection<T: CrudCollection>(since: Release, guard: Guard) -> Col
         plain: Some(plain),
         since,
         guard,
+        is_progress: false,
     }
 }
 

@@ -23,6 +23,7 @@ mod client_auth;
 mod collection;
 mod consent;
 mod cutoff;
+mod delivery;
 mod early_cutoff;
 mod email_change;
 mod entry;
@@ -118,6 +119,7 @@ pub use collection::{
 pub use consent::Consent;
 pub(crate) use cutoff::FIRST_FACTOR_AUTHOR;
 pub use cutoff::{CutoffSubject, KnownCutoffs};
+pub use delivery::{DeliveryFailure, DeliveryRecord, Destination};
 pub use email_change::{EmailChange, ProfileSource};
 pub use entry::{CutoffVector, EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES, MAX_UNKNOWN_VALUES};
 pub use exchange::ExchangeRule;

@@ -6,6 +6,7 @@ pub mod browser;
 pub mod offset_clock;
 pub mod output;
 mod ports;
+pub mod receiver;
 pub mod slapd;
 pub mod smtp;
 pub mod solo;

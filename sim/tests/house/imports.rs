@@ -37,6 +37,7 @@ const CORE: &[(&str, &[&str])] = &[
         "replica",
         &[
             "admin",
+            "delivery",
             "login",
             "request",
             "admission",
@@ -68,8 +69,15 @@ const CORE: &[(&str, &[&str])] = &[
             "uri", "mutants",
         ],
     ),
-    ("oauth", &["login", "request", "keys", "state", "codec", "config", "crypto", "fault", "time", "uri", "mutants"]),
+    (
+        "oauth",
+        &[
+            "delivery", "login", "request", "keys", "state", "codec", "config", "crypto", "fault", "time", "uri",
+            "mutants",
+        ],
+    ),
     ("login", &["request", "state", "codec", "config", "crypto", "fault", "time", "uri", "mutants"]),
+    ("delivery", &["request", "wire", "state", "crdt", "config", "crypto", "fault", "time", "mutants"]),
     ("characters", &["state"]),
     ("request", &["state", "crdt", "crypto", "fault", "time", "mutants"]),
     ("admission", &["wire", "state", "crdt", "config", "crypto", "fault", "time", "mutants"]),

@@ -71,7 +71,7 @@ pub(super) fn describe_cell(view: &View, cell: &CellId) -> Option<AuditFields> {
         |object, name| AuditFields::new(object, id).with_public(name, json!(view.is_denied(cell.collection, id)));
     // These have a value even without a cell, or take it from several concurrent ones.
     Some(match cell.collection {
-        internal if INTERNAL_COLLECTIONS.contains(&internal) => return None,
+        internal if INTERNAL_COLLECTIONS.contains(&internal) || internal.is_progress() => return None,
         status::USERS => view.user(id).map(|_| flag(Profile::NAME, "disabled"))?,
         status::API_TOKENS => view.get::<ApiToken>(id).map(|_| flag(ApiToken::NAME, "revoked"))?,
         status::INVITATIONS => flag(UserInvitation::NAME, "revoked"),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -18,7 +18,7 @@ use super::account_file::AccountFile;
 use super::schedule::MAX_RETRY_AFTER;
 use crate::config::Settings;
 use crate::crypto::secret_text;
-use crate::net::fetch::ServiceClient;
+use crate::net::fetch::{ServiceClient, parse_retry_after};
 use crate::pki::tls;
 use crate::ports::{BoxFuture, Clock as _};
 use crate::runtime::clock::SystemClock;
@@ -163,12 +163,7 @@ impl HttpClient for AcmeTransport {
 
 /// The time that a `Retry-After` header names (RFC 9110, section 10.2.3), between now and the longest allowed wait.
 fn retry_time(value: &HeaderValue, now: Wall) -> Option<Wall> {
-    let text = value.to_str().ok()?.trim();
-    let at = match text.parse() {
-        Ok(seconds) => now.after(Duration::from_secs(seconds).min(MAX_RETRY_AFTER)),
-        Err(_) => Wall(0).after(httpdate::parse_http_date(text).ok()?.duration_since(UNIX_EPOCH).ok()?),
-    };
-    Some(at.clamp(now, now.after(MAX_RETRY_AFTER)))
+    Some(now.after(parse_retry_after(value)?.delay(now).min(MAX_RETRY_AFTER)))
 }
 
 /// An error with this message.

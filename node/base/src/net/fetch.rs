@@ -2,6 +2,7 @@
 //! them pass one guard, so that a self-registered client cannot make this node call a host in its private network.
 
 mod cache;
+mod delivery;
 mod guard;
 mod route;
 mod service;
@@ -11,16 +12,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
-use hyper::body::Bytes;
+use hyper::body::{Bytes, Incoming};
 use hyper::header::HeaderValue;
 use hyper::http::request::Builder;
 use hyper::http::response::Parts;
-use hyper::{Request, StatusCode, header};
+use hyper::{Request, Response, StatusCode, header};
 use symbolon_core::request::{UpstreamRequest, UrlSource, WorkResult};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use self::cache::{DocumentCache, MIN_FETCH_INTERVAL, TtlBounds};
+pub use self::delivery::DeliveryClient;
+pub(crate) use self::delivery::parse_retry_after;
 use self::guard::SsrfGuard;
 pub use self::guard::is_link_local;
 use self::route::Connector;
@@ -232,19 +235,24 @@ impl Fetcher {
         let exchange = async {
             // The wait for a slot counts toward the timeout, so that requests cannot queue indefinitely.
             let _permit = slots.acquire().await.map_err(|e| e.to_string())?;
-            let (head, body) = self.connector.send(source, request).await?.into_parts();
-            let Some(max_bytes) = max_bytes else { return Ok((head, Bytes::new())) };
-            match Limited::new(body, max_bytes).collect().await {
-                Ok(body) => Ok((head, body.to_bytes())),
-                // An oversized or truncated error page must not hide the status.
-                Err(_) if !head.status.is_success() => Ok((head, Bytes::new())),
-                Err(error) if error.is::<LengthLimitError>() => {
-                    Err(format!("the response is larger than {} KiB", max_bytes >> 10))
-                }
-                Err(error) => Err(error.to_string()),
-            }
+            read_response(self.connector.send(source, request).await?, max_bytes).await
         };
         tokio::time::timeout(TIMEOUT, exchange).await.unwrap_or_else(|_| Err("the request timed out".to_owned()))
+    }
+}
+
+/// Reads up to `max_bytes` of a response body. With `None`, the body is not read.
+async fn read_response(response: Response<Incoming>, max_bytes: Option<usize>) -> Result<(Parts, Bytes), String> {
+    let (head, body) = response.into_parts();
+    let Some(max_bytes) = max_bytes else { return Ok((head, Bytes::new())) };
+    match Limited::new(body, max_bytes).collect().await {
+        Ok(body) => Ok((head, body.to_bytes())),
+        // An oversized or truncated error page must not hide the status.
+        Err(_) if !head.status.is_success() => Ok((head, Bytes::new())),
+        Err(error) if error.is::<LengthLimitError>() => {
+            Err(format!("the response is larger than {} KiB", max_bytes >> 10))
+        }
+        Err(error) => Err(error.to_string()),
     }
 }
 

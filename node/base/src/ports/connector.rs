@@ -1,7 +1,9 @@
-//! The interface for creating mail and LDAP clients from the cluster's replicated settings.
+//! The interface to the servers that the cluster's replicated settings name: mail, LDAP, SCIM apps and webhooks.
 
 use std::net::IpAddr;
 use std::sync::Arc;
+
+use symbolon_core::delivery::{OutboundRequest, SendResult};
 
 use super::{BoxFuture, Directory, Relay};
 use crate::config::{DirectorySettings, MailSettings};
@@ -11,6 +13,11 @@ pub trait Connector: Send + Sync {
     /// The relay for these mail settings.
     fn relay(&self, _mail: &MailSettings) -> Result<Option<Arc<dyn Relay>>, String> {
         Ok(None)
+    }
+
+    /// Sends one request to a SCIM app or a webhook. The caller drops the future when its timeout expires.
+    fn deliver(&self, _request: OutboundRequest) -> BoxFuture<SendResult> {
+        Box::pin(std::future::ready(Err("this node has no HTTP client for deliveries".to_owned())))
     }
 
     /// The IP addresses of a host; none if the name cannot be resolved.

@@ -17,7 +17,7 @@ use symbolon_core::request::{self, Actor, AnyQuestion, AnyResponse, Question, Re
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::{self, AuditEntry};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 
 use crate::telemetry::{DriverLoad, EventLogger};
 
@@ -90,6 +90,8 @@ pub enum ReplyError {
 /// The state that the driver shares with readers: view, configuration, gauges and facts.
 pub struct SharedState {
     view: ArcSwap<View>,
+    /// Unlike a watch channel, this wakes tasks in a deterministic order.
+    published: Notify,
     config: ArcSwap<Config>,
     /// Held while the configuration changes.
     reconfiguring: tokio::sync::Mutex<()>,
@@ -120,6 +122,7 @@ impl SharedState {
         let notices = (sender, receiver.into());
         SharedState {
             view: ArcSwap::new(view),
+            published: Notify::new(),
             config,
             reconfiguring,
             calls,
@@ -138,6 +141,7 @@ impl SharedState {
 
     pub fn publish(&self, view: Arc<View>) {
         self.view.store(view);
+        self.published.notify_waiters();
     }
 
     pub fn queue_notice(&self, notice: &CredentialNotice) {
@@ -171,6 +175,18 @@ impl Handle {
 
     pub fn view(&self) -> Guard<Arc<View>> {
         self.shared.view.load()
+    }
+
+    /// Waits until the published view meets a condition.
+    pub async fn wait_for_view(&self, is_met: impl Fn(&View) -> bool) {
+        loop {
+            // Subscribe before the check, so that no publication is missed.
+            let published = self.shared.published.notified();
+            if is_met(&self.view()) {
+                return;
+            }
+            published.await;
+        }
     }
 
     /// Whether the store failed, and the next incarnation has made nothing durable yet. The view then comes from the former one.

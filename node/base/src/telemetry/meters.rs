@@ -171,6 +171,17 @@ impl Metrics {
             .increment(1);
     }
 
+    /// Counts a request to a SCIM app or a webhook.
+    pub fn count_delivery(&self, kind: &'static str, outcome: &'static str) {
+        self.labeled_counter("symbolon_delivery_requests_total", [("kind", kind), ("outcome", outcome)]).increment(1);
+    }
+
+    /// Sets the gauges for the undelivered items and the failing destinations of one kind.
+    pub fn set_delivery_gauges(&self, kind: &str, pending: usize, failing: usize) {
+        self.labeled_gauge("symbolon_delivery_pending", &[("kind", kind)]).set(pending as f64);
+        self.labeled_gauge("symbolon_delivery_failing_destinations", &[("kind", kind)]).set(failing as f64);
+    }
+
     /// Sets the gauge of open replica links.
     pub fn set_open_links(&self, open: usize) {
         self.set_gauge("symbolon_links", open as f64);

@@ -565,7 +565,7 @@ impl Supervisor {
         let (driver_stop, driver_stopped) = watch::channel(false);
         let auditing = responder.clone().maintain_audit_log();
         let notifying = async {
-            _ = tokio::join!(responder.clone().keep_notifying_apps(), responder.clone().run_user_notifications())
+            _ = tokio::join!(responder.clone().run_deliveries(), responder.clone().run_user_notifications())
         };
         let extra: JoinSet<()> = extra_servers.into_iter().map(|server| server.run(stop.subscribe())).collect();
         let serving = async { drop(tokio::join!(server, extra.join_all(), ldap, replica_links)) };

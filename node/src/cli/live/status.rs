@@ -275,6 +275,8 @@ async fn fetch_report(address: &str, is_behind: bool) -> ReadinessSummary {
 const EXPLAINED_CONDITIONS: &[&str] = &[
     "audit_backlog",
     "backup_failed",
+    "delivery_failing",
+    "delivery_paused",
     "acme_failed",
     "no_trusted_certificate",
     "certificate_ca_expiring",

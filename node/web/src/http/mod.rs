@@ -5,6 +5,7 @@ mod account;
 mod admin;
 mod apps;
 mod console;
+mod delivery;
 mod edit_form;
 mod login;
 mod middleware;
@@ -109,6 +110,7 @@ struct App {
     notification_limiter: limit::Limiter<String>,
     /// Limits one user's changes to their own account.
     account_changes: limit::Limiter<String>,
+    deliveries: delivery::DeliveryReports,
     name_alarms: ops::names::NameAlarms,
     audit_backlogs: peer::audit_repair::AuditBacklogs,
     handover: tokio::sync::Mutex<peer::audit_repair::HandoverProgress>,
@@ -205,6 +207,7 @@ impl Responder {
             email_confirmations: limit::Limiter::new(account::profile::CONFIRMATIONS_BURST, key),
             notification_limiter: limit::Limiter::new(account::notifications::NOTIFICATION_BURST, key),
             account_changes: limit::Limiter::new(account::rate_limit::BURST, key),
+            deliveries: Default::default(),
             name_alarms: Default::default(),
             audit_backlogs: Default::default(),
             handover: Default::default(),

@@ -1,25 +1,31 @@
-//! The production connector, which creates SMTP and LDAP clients from replicated settings.
+//! The production connector, which creates SMTP, LDAP and HTTP clients from replicated settings.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use symbolon_core::config::host_of;
+use symbolon_core::delivery::{OutboundRequest, SendResult};
 use symbolon_server_base::config::{DirectorySettings, MailSettings, Settings};
 use symbolon_server_base::directory::Ldap;
 use symbolon_server_base::mail::SmtpRelay;
+use symbolon_server_base::net::fetch::DeliveryClient;
 use symbolon_server_base::ports::{BoxFuture, Connector, Directory, Relay};
 
 /// Creates clients that use the real network.
 pub struct NetworkConnector {
     /// Only the options that mail and the directory need from outside their sections.
     node_settings: Settings,
+    deliveries: Arc<DeliveryClient>,
 }
 
 impl NetworkConnector {
     /// The connector of a node with this configuration.
     pub fn new(node: &Settings) -> NetworkConnector {
         let (issuer, outgoing_ca, proxies) = (node.issuer.clone(), node.outgoing_ca.clone(), node.proxies.clone());
-        NetworkConnector { node_settings: Settings { issuer, outgoing_ca, proxies, ..Settings::blank() } }
+        NetworkConnector {
+            node_settings: Settings { issuer, outgoing_ca, proxies, ..Settings::blank() },
+            deliveries: Arc::new(DeliveryClient::new(node)),
+        }
     }
 }
 
@@ -27,6 +33,11 @@ impl Connector for NetworkConnector {
     fn relay(&self, mail: &MailSettings) -> Result<Option<Arc<dyn Relay>>, String> {
         SmtpRelay::from_settings(&Settings { mail: mail.clone(), ..self.node_settings.clone() })
             .map_err(|problem| problem.to_string())
+    }
+
+    fn deliver(&self, request: OutboundRequest) -> BoxFuture<SendResult> {
+        let client = self.deliveries.clone();
+        Box::pin(async move { client.send(request).await })
     }
 
     fn resolve(&self, host: &str) -> BoxFuture<Vec<IpAddr>> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1;
-use hyper::header::{HOST, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
+use hyper::header::{HOST, HeaderName, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
 use hyper::{Request, Response, Uri};
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use hyper_util::rt::TokioIo;
@@ -28,7 +28,31 @@ const USER_AGENT_VALUE: HeaderValue = HeaderValue::from_static(concat!("Symbolon
 /// The timeout for resolving a name that the proxy resolves again. Behind a proxy, local DNS may never respond.
 const OPTIONAL_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Opens a connection for each outgoing request.
+/// A connection to one origin, which the guard has allowed.
+pub(super) struct OpenConnection {
+    sender: dial::Connection,
+    /// The scheme and authority that a proxy needs before each path, or an empty string.
+    target_prefix: String,
+    headers: Vec<(HeaderName, HeaderValue)>,
+}
+
+impl OpenConnection {
+    /// Sends a request to the path and query of its URL.
+    pub async fn send(&mut self, mut request: Request<Full<Bytes>>) -> Result<Response<Incoming>, String> {
+        let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
+        let target = format!("{}/{}", self.target_prefix, path.strip_prefix('/').unwrap_or(path));
+        *request.uri_mut() = target.parse().map_err(|_| "invalid URL")?;
+        request.headers_mut().extend(self.headers.iter().cloned());
+        self.sender.send_request(request).await.map_err(|e| e.to_string())
+    }
+
+    /// Whether the server has kept the connection open after the previous response.
+    pub async fn is_reusable(&mut self) -> bool {
+        self.sender.ready().await.is_ok()
+    }
+}
+
+/// Opens the connections for outgoing requests.
 pub(super) struct Connector {
     dialler: Dialler,
     guard: SsrfGuard,
@@ -50,18 +74,16 @@ impl Connector {
     }
 
     /// Sends a request with an absolute URL.
-    pub async fn send(
-        &self,
-        source: UrlSource,
-        mut request: Request<Full<Bytes>>,
-    ) -> Result<Response<Incoming>, String> {
-        let url = request.uri().clone();
-        let target = parse_target(&url)?;
-        let mut request_target = url.path_and_query().map_or("/", |path| path.as_str()).to_owned();
-        if !request_target.starts_with('/') {
-            request_target.insert(0, '/');
-        }
-        let stream = match self.proxies.intercept(&url) {
+    pub async fn send(&self, source: UrlSource, request: Request<Full<Bytes>>) -> Result<Response<Incoming>, String> {
+        let mut connection = self.connect(source, request.uri()).await?;
+        connection.send(request).await
+    }
+
+    /// Connects to the origin of an absolute URL.
+    pub async fn connect(&self, source: UrlSource, url: &Uri) -> Result<OpenConnection, String> {
+        let target = parse_target(url)?;
+        let (mut target_prefix, mut headers) = (String::new(), Vec::new());
+        let stream = match self.proxies.intercept(url) {
             None => self.connect_directly(source, &target).await?,
             Some(proxy) => {
                 let destination = self.proxy_destination(source, &target).await?;
@@ -70,17 +92,16 @@ impl Connector {
                     open_tunnel(stream, &destination, &proxy).await?
                 } else {
                     // Most proxies allow tunnels only to port 443.
-                    request_target = format!("http://{destination}{request_target}");
-                    request.headers_mut().extend(proxy.basic_auth().map(|auth| (PROXY_AUTHORIZATION, auth.clone())));
+                    target_prefix = format!("http://{destination}");
+                    headers.extend(proxy.basic_auth().map(|auth| (PROXY_AUTHORIZATION, auth.clone())));
                     stream
                 }
             }
         };
-        *request.uri_mut() = request_target.parse().map_err(|_| "invalid URL")?;
         let host = HeaderValue::try_from(&target.authority).map_err(|_| "invalid URL")?;
-        request.headers_mut().extend([(HOST, host), (USER_AGENT, USER_AGENT_VALUE)]);
-        let mut connection = dial::handshake(self.upgrade_to_tls(&target, stream).await?).await?;
-        connection.send_request(request).await.map_err(|e| e.to_string())
+        headers.extend([(HOST, host), (USER_AGENT, USER_AGENT_VALUE)]);
+        let sender = dial::handshake(self.upgrade_to_tls(&target, stream).await?).await?;
+        Ok(OpenConnection { sender, target_prefix, headers })
     }
 
     /// Connects to the very address that was checked, so DNS cannot substitute another one.

@@ -1,6 +1,5 @@
 //! The OAuth 2.0 and OpenID Connect endpoints that clients call.
 
-pub(super) mod backchannel_logout;
 pub(super) mod device;
 pub(super) mod imported_secrets;
 pub(super) mod keycloak;

@@ -67,6 +67,7 @@ pub(super) fn readiness(app: &App) -> Readiness {
     alarms.extend(app.audit_backlogs.alarm(can_receive).iter().map(to_condition));
     alarms.extend(conflicts::conflict_alarm(&view).iter().map(to_condition));
     alarms.extend(app.name_alarms.current_alarms(&view).iter().map(to_condition));
+    alarms.extend(super::delivery::alarms(app, &view).iter().map(to_condition));
     alarms.extend(app.negotiator.alarm(&view).iter().map(to_condition));
     alarms.extend(super::apps::saml::alarms(&view, app.now()).iter().map(to_condition));
     Readiness { ready: reasons.is_empty(), reasons, alarms, version: env!("CARGO_PKG_VERSION").to_owned() }
@@ -90,6 +91,7 @@ async fn serve_metrics(State(app): State<Arc<App>>) -> Response {
     app.metrics.set_object_counts(
         ["users", "clients", "groups"].map(|name| counts.get(name).map_or(0, |count| *count as u64)),
     );
+    super::delivery::update_gauges(&app, &view);
     if let Some(space) = app.storage.room() {
         app.metrics.set_disk_space(space);
     }

@@ -15,6 +15,7 @@ pub(in crate::http) mod issuer;
 pub(in crate::http) mod policies;
 pub(in crate::http) mod readiness;
 pub(in crate::http) mod settings_test;
+pub(in crate::http) mod version_vector;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -47,6 +48,7 @@ async fn dispatch(app: &Arc<App>, query: &Query) -> QueryOutcome {
         policies::KIND => Some(policies::handle_query(app)),
         readiness::KIND => Some(readiness::handle_query(app)),
         settings_test::KIND => Some(settings_test::handle_query(app, query).await),
+        version_vector::KIND => Some(version_vector::handle_query(app)),
         _ => None,
     }
 }

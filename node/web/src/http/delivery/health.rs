@@ -1,0 +1,48 @@
+//! Alarms and gauges about deliveries. Both are public, so they name no app or webhook.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use symbolon_core::state::{Destination, View};
+
+use super::{KINDS, all_destinations};
+use crate::http::App;
+
+const FAILING_DETAIL: &str = "deliveries to an app or webhook keep failing: see `symbolon provisioning list` and \
+                              `symbolon webhook list`";
+const PAUSED_DETAIL: &str = "deliveries to an app or webhook are waiting for an administrator: see `symbolon \
+                             provisioning list` and `symbolon webhook list`";
+
+/// The latest report of each running task.
+#[derive(Default)]
+pub(in crate::http) struct DeliveryReports(Mutex<BTreeMap<Destination, DeliveryReport>>);
+
+pub(super) struct DeliveryReport {
+    pub pending: usize,
+    /// Whether deliveries have stopped by themselves, and need an administrator to continue.
+    pub is_halted: bool,
+}
+
+impl DeliveryReports {
+    pub(super) fn lock(&self) -> MutexGuard<'_, BTreeMap<Destination, DeliveryReport>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+pub(in crate::http) fn alarms(app: &App, view: &View) -> Vec<(&'static str, String)> {
+    let destinations = all_destinations(view);
+    let is_failing =
+        destinations.keys().filter_map(|it| view.delivery_failure(it)).any(|it| it.is_persistent(app.now()));
+    let is_halted = app.deliveries.lock().values().any(|report| report.is_halted);
+    let failing = is_failing.then(|| ("delivery_failing", FAILING_DETAIL.to_owned()));
+    failing.into_iter().chain(is_halted.then(|| ("delivery_paused", PAUSED_DETAIL.to_owned()))).collect()
+}
+
+pub(in crate::http) fn update_gauges(app: &App, view: &View) {
+    for kind in &KINDS {
+        let (destinations, reports) = ((kind.destinations)(view), app.deliveries.lock());
+        let pending = destinations.iter().filter_map(|it| reports.get(it)).map(|report| report.pending).sum();
+        let failing = destinations.iter().filter_map(|it| view.delivery_failure(it)).count();
+        app.metrics.set_delivery_gauges(kind.name, pending, failing);
+    }
+}
