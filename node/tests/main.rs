@@ -96,6 +96,7 @@ mod password_links;
 mod password_login;
 mod pods;
 mod policies;
+mod provisioning_admin;
 mod proxy_settings;
 mod public_address;
 mod recipe_life_cycle;

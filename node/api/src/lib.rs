@@ -36,6 +36,7 @@ pub mod offboarding;
 pub mod page;
 pub mod plain;
 pub mod presets;
+pub mod provisioning;
 pub mod readiness;
 pub mod receipt;
 pub mod recovery;

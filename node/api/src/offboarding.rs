@@ -3,6 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
+use crate::provisioning::ProvisionedAccount;
+
 /// The request body that offboards a user.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -70,4 +72,7 @@ pub struct OffboardingApp {
     pub known_use: bool,
     /// How the app's own session ends: `notified`, `next_request`, `token_expiry` or `not_notified`.
     pub session_end: String,
+    /// The user's account, if the app is provisioned with SCIM.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub provisioning: Option<ProvisionedAccount>,
 }

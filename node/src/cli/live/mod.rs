@@ -31,6 +31,7 @@ mod names;
 mod offboarding;
 mod password;
 mod protocol_apps;
+mod provisioning;
 mod recipes;
 mod recovery;
 mod rejection;
@@ -80,6 +81,11 @@ pub(super) enum LiveCommand {
     /// Manage apps (OAuth clients) and who can access them.
     #[command(subcommand)]
     App(apps::AppCommand),
+    /// Review and approve the accounts and groups that apps receive with SCIM.
+    ///
+    /// To set up an app, run `symbolon settings set provisioning.APP url=URL token=-`.
+    #[command(subcommand)]
+    Provisioning(provisioning::ProvisioningCommand),
     /// Import users, groups and apps from another server.
     ///
     /// The command prints a plan, and asks before it writes anything. Repeating it adds only what is missing.
@@ -224,6 +230,7 @@ pub(super) fn run(command: LiveCommand, globals: &GlobalArgs) -> Result<(), Fail
     with_node(globals, async |node| match command {
         LiveCommand::Login(_) | LiveCommand::Check(_) | LiveCommand::Recipe(_) => Ok(()),
         LiveCommand::App(command) => command.run(node, globals).await,
+        LiveCommand::Provisioning(command) => command.run(node).await,
         LiveCommand::Logout => saved_session::log_out(node).await,
         LiveCommand::User(command) => command.run(node).await,
         LiveCommand::Group(command) => command.run(node).await,

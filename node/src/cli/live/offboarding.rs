@@ -1,14 +1,22 @@
 //! `symbolon user offboard`: ends a user's access, now or at a scheduled time.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 use symbolon_api::offboarding::{OffboardingApp, OffboardingRequest, OffboardingStatus};
+use symbolon_api::provisioning::ProvisionedAccount;
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
+use tokio::time::Instant;
 
 use super::connection::{RemoteNode, path_segment};
 use super::show::{self, column, field};
 use super::{WaitArgs, apply_bodyless_change, apply_change, time_args};
 use crate::cli::Failure;
+
+/// How long to wait for provisioned apps to confirm the deactivation, and how often to check.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct OffboardArgs {
@@ -52,7 +60,30 @@ impl OffboardArgs {
             return Ok(());
         }
         // Callers who offboard themselves can no longer read the result.
-        node.get::<OffboardingStatus>(&path).await.map_or(Ok(()), |status| print_status(&status))
+        wait_for_confirmations(node, &path).await.map_or(Ok(()), |status| print_status(&status))
+    }
+}
+
+async fn wait_for_confirmations(node: &RemoteNode, path: &str) -> Result<OffboardingStatus, Failure> {
+    let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
+    let is_expected =
+        |it: &ProvisionedAccount| it.state == "deactivation_pending" && !it.paused && it.error.is_none();
+    loop {
+        let status: OffboardingStatus = node.get(path).await?;
+        if Instant::now() >= deadline || !status.apps.iter().flat_map(|app| &app.provisioning).any(is_expected) {
+            return Ok(status);
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn describe_account(account: &ProvisionedAccount) -> String {
+    let state = account.state.replace('_', " ");
+    match (account.state.ends_with("_pending"), &account.error, account.confirmed_at) {
+        (true, _, _) if account.paused => format!("{state}: provisioning is paused"),
+        (_, Some(error), _) => format!("{state}: {error}"),
+        (false, _, Some(at)) => format!("{state}, confirmed on {}", date_time(Wall::from_seconds(at))),
+        _ => state,
     }
 }
 
@@ -69,6 +100,11 @@ fn print_status(status: &OffboardingStatus) -> Result<(), Failure> {
             "Revoked sessions: {}, app authorizations: {}, app passwords: {}, API tokens: {}.",
             ended.sessions, ended.authorizations, ended.app_passwords, ended.api_tokens
         ))?;
+    }
+    for app in &status.apps {
+        if let Some(account) = &app.provisioning {
+            show::line(&show::printable(&format!("Account in {}: {}", app.name, describe_account(account))))?;
+        }
     }
     if status.apps.is_empty() {
         return Ok(());

@@ -374,6 +374,15 @@ texts! {
         requires_second_factor, reason, open_to_all, member_of(groups), needs_second_factor, withheld, token,
         expires(time), ends(time, actor), empty, continued
     }
+    provisioning: Provisioning {
+        title, lead, set_up, details, settings, refresh, paused, paused_lead, needs_approval, first_run_lead,
+        removals_lead(count), failing, failing_lead, waiting, waiting_lead, pending, pending_lead(count), in_sync,
+        in_sync_lead, retry_at(time), plan, empty_plan, approve, approve_removals, send_anyway, items, change, create,
+        activate, update, deactivate, create_group, rename_group, add_member, remove_member, url, active_accounts,
+        compared, comparison, sync_lead, sync_requested, sync, accounts, account, active, deactivated,
+        activation_pending, deactivation_pending, confirmed(time), offboarding_effect, accounts_remain,
+        audit_approved(app), audit_sync(app), audit_refused(app)
+    }
     offboarding: Offboarding {
         button, title(name), lead, now, later, time, time_help(zone), invalid_time, schedule, scheduled(time,
         actor), not_scheduled, change, cancel, cancel_title(name), cancel_lead, ended, completed(time, actor),

@@ -106,6 +106,7 @@ procedures! {
     "notify-user" "an administrator turns on security notifications and backups",
     "mistype-forms" "an administrator submits forms with mistakes",
     "use-dpop" "a native app binds its tokens to a key",
+    "provision-app" "an administrator provisions an app and offboards its user",
 }
 
 struct ProcedureRunner<'a> {

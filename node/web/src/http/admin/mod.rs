@@ -35,6 +35,7 @@ mod offboarding;
 pub(super) mod operator;
 mod page;
 pub(super) mod policies;
+pub(super) mod provisioning;
 mod read_only;
 mod recovery;
 mod routing;
@@ -79,6 +80,7 @@ fn declared_routes() -> Routes {
     Routes::new()
         .merge(clients::routes())
         .merge(logos::routes())
+        .merge(provisioning::routes())
         .merge(access::routes())
         .merge(crud::routes())
         .merge(users::routes())

@@ -8,9 +8,11 @@ use serde_json::json;
 use symbolon_api::offboarding::{
     CompletedOffboarding, OffboardingApp, OffboardingRequest, OffboardingStatus, ScheduledOffboarding,
 };
+use symbolon_api::provisioning::ProvisionedAccount;
 use symbolon_core::admin::{CancelOffboarding, OffboardUser, ScheduleOffboarding};
+use symbolon_core::provisioning::user_accounts;
 use symbolon_core::request::Receipt;
-use symbolon_core::state::{AppSessionEnd, UserRange};
+use symbolon_core::state::{AppSessionEnd, CleanupApp, UserRange};
 use symbolon_core::time::Wall;
 
 use super::routing::{Requirement, Routes, describe_action};
@@ -55,12 +57,24 @@ async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParam
         app_passwords: record.app_passwords,
         api_tokens: record.api_tokens,
     });
-    let apps = Vec::from_iter(view.apps_to_clean_up(&name).into_iter().map(|app| OffboardingApp {
+    let (mut apps, accounts) = (view.apps_to_clean_up(&name), user_accounts(&view, &name));
+    // An account can outlast the user's access, if the app has not confirmed its deactivation.
+    for account in &accounts {
+        let unlisted = view.get(&account.app).filter(|_| apps.iter().all(|app| app.id != account.app));
+        apps.extend(unlisted.map(|client| CleanupApp { id: &account.app, client, was_used: false }));
+    }
+    let apps = Vec::from_iter(apps.into_iter().map(|app| OffboardingApp {
         client_id: app.id.to_owned(),
         name: app.client.name.clone(),
         protocol: app.client.protocol().name().to_owned(),
         known_use: app.was_used,
         session_end: AppSessionEnd::for_client(app.client).name().to_owned(),
+        provisioning: accounts.iter().find(|account| account.app == app.id).map(|account| ProvisionedAccount {
+            state: account.state.name().to_owned(),
+            confirmed_at: account.confirmed_at.map(Wall::seconds),
+            paused: view.provisioning_target(app.id).is_some_and(|target| target.is_paused),
+            error: account.error.clone(),
+        }),
     }));
     Ok(to_json(OffboardingStatus { scheduled, completed, apps }).into_response())
 }

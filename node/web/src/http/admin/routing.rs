@@ -42,6 +42,9 @@ impl Requirement {
     pub(super) const NODES: Requirement = Requirement::fixed(&[Permission::Granted(TokenGrant::Nodes)]);
     pub(super) const ADMINISTRATORS: Requirement =
         Requirement::fixed(&[Permission::Granted(TokenGrant::Administrators)]);
+    /// An approval puts an app's provisioning settings into effect.
+    pub(in crate::http) const PROVISIONING: Requirement =
+        Requirement::fixed(&[Permission::Granted(TokenGrant::Settings)]).and_recent_sign_in(SETTINGS_REAUTH_MESSAGE);
     pub(super) const NO_API_TOKEN: Requirement = Requirement::fixed(&[Permission::Never]);
     /// A token outlives the session that creates it.
     pub(super) const ISSUE_TOKENS: Requirement = Requirement::NO_API_TOKEN.and_recent_sign_in(

@@ -28,6 +28,7 @@ struct DeletePage<'a> {
     frame: Frame,
     app: &'a str,
     name: &'a str,
+    is_provisioned: bool,
     basis: FormBaseline,
     typed: &'a str,
     problem: String,
@@ -38,7 +39,16 @@ async fn confirm(console: Console, PathParams(id): PathParams) -> Response {
     let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
     let (frame, app) = (console.frame(MenuItem::Apps, ""), path_segment(&id));
     let basis = Snapshot::for_app(client).baseline();
-    render(&DeletePage { frame, app: &app, name: &client.name, basis, typed: "", problem: String::new() })
+    let is_provisioned = view.provisioning_target(&id).is_some();
+    render(&DeletePage {
+        frame,
+        app: &app,
+        name: &client.name,
+        is_provisioned,
+        basis,
+        typed: "",
+        problem: String::new(),
+    })
 }
 
 async fn delete(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
@@ -54,7 +64,8 @@ async fn save(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
     let reject = |problem: String| {
         let (frame, app) = (console.frame(MenuItem::Apps, ""), path_segment(id));
         let basis = Snapshot::for_app(client).baseline();
-        reject_form(&DeletePage { frame, app: &app, name: &client.name, basis, typed, problem })
+        let is_provisioned = edit.view.provisioning_target(id).is_some();
+        reject_form(&DeletePage { frame, app: &app, name: &client.name, is_provisioned, basis, typed, problem })
     };
     if typed.to_lowercase() != client.name.trim().to_lowercase() {
         return reject(console.app.text.app_delete.differs(&client.name).to_plain_text());

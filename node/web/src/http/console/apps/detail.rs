@@ -15,6 +15,7 @@ use symbolon_core::state::{AppProtocol, Client, Scope, View};
 use super::launch_url::{path_segment, start_url};
 use super::new::FieldErrors;
 use super::protocol_form::ProtocolForm;
+use super::provisioning::StateSummary;
 use super::settings::app_not_found;
 use super::users::{self, AppUsers};
 use super::{AppIcon, AppKind, Console, Frame, MenuItem, access, auth_method_label};
@@ -22,6 +23,7 @@ use crate::http::ApiError;
 use crate::http::account::date_element;
 use crate::http::console::query_param;
 use crate::http::console::routing::{Requirement, Routes, get};
+use crate::http::delivery::provisioning::provisioning_status;
 use crate::http::edit_form::{self, FieldKind, FormBaseline, SaveAttempt, Snapshot};
 use crate::http::middleware::read::{self, FormFields, PathParams};
 use crate::http::pages::app_logos;
@@ -75,6 +77,9 @@ struct AppPage<'a> {
     /// Whether the app is disabled, and which groups had access before.
     is_out_of_use: bool,
     former_groups: String,
+    is_provisioned: bool,
+    /// Requires a scan of the users, so a page that only repeats a rejected form omits it.
+    provisioning: Option<StateSummary<'a>>,
     /// The app's users; `None` while the index is being built.
     using: Option<AppUsers>,
     /// The custom scopes, their descriptions, and whether the app may ask for them.
@@ -236,7 +241,12 @@ async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): Raw
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
     console.app.uses.wait_for_build(&console.app).await;
-    render(&build_page(&console, &view, (&id, client), &path_segment(&id), &query.unwrap_or_default()))
+    let provisioning =
+        provisioning_status(&view, &id).await.map(|status| StateSummary::new(&console.app.text, &status));
+    render(&AppPage {
+        provisioning,
+        ..build_page(&console, &view, (&id, client), &path_segment(&id), &query.unwrap_or_default())
+    })
 }
 
 fn build_page<'a>(
@@ -256,6 +266,8 @@ fn build_page<'a>(
         using: AppUsers::find(console, view, (id, client), &frame, &after),
         is_out_of_use: access.denies_all(),
         former_groups: access::previous_groups(view, id).join(", "),
+        is_provisioned: view.provisioning_target(id).is_some(),
+        provisioning: None,
         frame,
         id,
         segment,

@@ -14,6 +14,7 @@ mod new;
 mod protocol_form;
 mod protocol_new;
 mod protocol_settings;
+mod provisioning;
 mod secret;
 mod settings;
 mod sign_in_test;
@@ -62,6 +63,7 @@ pub(super) fn routes() -> Routes {
         .merge(detail::routes())
         .merge(settings::routes())
         .merge(claims::routes())
+        .merge(provisioning::routes())
         .merge(logo::routes())
         .merge(secret::routes())
         .merge(certificate::routes())

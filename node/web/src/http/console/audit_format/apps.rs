@@ -28,6 +28,12 @@ impl AuditFormatter<'_> {
             "set_app_logo" | "remove_app_logo" => {
                 [done.app_changed_in(app, self.text.logo.label()), refused.app_changed(app)]
             }
+            "approve_provisioning" => {
+                [self.text.provisioning.audit_approved(app), self.text.provisioning.audit_refused(app)]
+            }
+            "sync_provisioning" => {
+                [self.text.provisioning.audit_sync(app), self.text.provisioning.audit_refused(app)]
+            }
             "rotate_secret" => [done.new_secret(app), refused.new_secret(app)],
             "authorize" if event.actor.starts_with("user ") => [
                 done.app_entered(self.render_user(event, ""), app),

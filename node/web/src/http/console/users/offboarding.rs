@@ -7,8 +7,9 @@ use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use hyper::HeaderMap;
 use symbolon_core::admin::{EditTarget, OffboardUser, ScheduleOffboarding};
+use symbolon_core::provisioning::{AccountState, AccountStatus, user_accounts};
 use symbolon_core::request::Actor;
-use symbolon_core::state::{AppSessionEnd, CleanupApp, OffboardingRecord, View};
+use symbolon_core::state::{AppSessionEnd, CleanupApp, Client, OffboardingRecord, View};
 use symbolon_core::time::Wall;
 use symbolon_server_base::formats::date::Zone;
 
@@ -24,7 +25,7 @@ use crate::http::admin::Admin;
 use crate::http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
 use crate::http::middleware::read::{self, PathParams, WaitParams};
 use crate::http::pages::response::{reject_form, render};
-use crate::i18n::SafeHtml;
+use crate::i18n::{SafeHtml, Texts};
 
 /// The maximum number of apps on a user's page. The API lists all.
 const MAX_APPS: usize = 100;
@@ -52,6 +53,32 @@ pub(super) struct OffboardingSummary<'a> {
     /// The apps of a disabled user, each with what happens to its session.
     pub(super) apps: Vec<(CleanupApp<'a>, SafeHtml<'a>)>,
     pub(super) more_apps: usize,
+    pub(super) accounts: Vec<AccountRow<'a>>,
+}
+
+/// A user's account in an app that is provisioned with SCIM.
+pub(super) struct AccountRow<'a> {
+    pub(super) account: AccountStatus,
+    pub(super) app_name: &'a str,
+    /// The CSS class of the badge.
+    pub(super) tone: &'static str,
+    pub(super) label: SafeHtml<'a>,
+    pub(super) note: Option<SafeHtml<'a>>,
+}
+
+impl<'a> AccountRow<'a> {
+    fn new(texts: &'a Texts, view: &'a View, account: AccountStatus) -> Option<AccountRow<'a>> {
+        let text = &texts.provisioning;
+        let confirmed = account.confirmed_at.map(|at| text.confirmed(time_element(texts, at)));
+        let paused = view.provisioning_target(&account.app)?.is_paused.then(|| text.paused_lead());
+        let (tone, label, note) = match account.state {
+            AccountState::Active => ("ok", text.active(), confirmed),
+            AccountState::Deactivated => ("off", text.deactivated(), confirmed),
+            AccountState::ActivationPending => ("warn", text.activation_pending(), paused),
+            AccountState::DeactivationPending => ("bad", text.deactivation_pending(), paused),
+        };
+        Some(AccountRow { app_name: &view.get::<Client>(&account.app)?.name, account, tone, label, note })
+    }
 }
 
 impl<'a> OffboardingSummary<'a> {
@@ -75,6 +102,10 @@ impl<'a> OffboardingSummary<'a> {
             }),
             apps: apps.iter().take(MAX_APPS).map(|app| (*app, session_end(app))).collect(),
             more_apps: apps.len().saturating_sub(MAX_APPS),
+            accounts: user_accounts(view, user)
+                .into_iter()
+                .filter_map(|account| AccountRow::new(&console.app.text, view, account))
+                .collect(),
         }
     }
 }
@@ -105,6 +136,7 @@ fn build_page<'a>(
     let (text, frame) = (&console.app.text, console.frame(MenuItem::People, ""));
     let mut effects = vec![text.offboarding.lead()];
     effects.extend(sign_out_effects(console, view, user));
+    effects.extend((!user_accounts(view, user).is_empty()).then(|| text.provisioning.offboarding_effect()));
     effects.push(text.person_questions.nothing_lost());
     effects.extend(owner_warning(console, view, user));
     effects.extend(view.has_role(user).then(|| text.offboarding.sent_links()));

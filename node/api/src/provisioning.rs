@@ -1,0 +1,112 @@
+//! Outbound SCIM, under `/api/admin/provisioning` and `/api/admin/clients/{id}/provisioning`.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The apps for which provisioning is set up.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ProvisioningList {
+    /// The status of each app.
+    pub apps: Vec<AppProvisioning>,
+}
+
+/// What an app has confirmed, and what it has yet to receive.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AppProvisioning {
+    /// The client ID.
+    pub client_id: String,
+    /// The app's SCIM base URL.
+    pub url: String,
+    /// The first that applies of `paused`, `needs_approval`, `removals_held`, `failing`, `waiting_for_peers`, `pending`
+    /// and `in_sync`.
+    pub state: String,
+    /// The pending changes.
+    pub plan: ProvisioningPlan,
+    /// Identifies what an approval would allow. Absent if nothing is waiting for one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan_id: Option<String>,
+    /// The number of active accounts that the app has confirmed.
+    pub active_accounts: usize,
+    /// The number of groups that the app has confirmed.
+    pub groups: usize,
+    /// The number of users and groups with pending changes, including failing ones.
+    pub pending: usize,
+    /// The number of users and groups whose changes fail.
+    pub failing: usize,
+    /// The number of users whose removal requires approval.
+    pub held_removals: usize,
+    /// The first 100 pending users and groups: failures first, then removals.
+    pub items: Vec<ProvisioningItem>,
+    /// Why requests to the app fail.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// The time from the app's `Retry-After` header, in Unix seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry_at: Option<u64>,
+    /// The time of the last complete comparison with the app, in Unix seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compared_at: Option<u64>,
+    /// Whether a requested comparison has yet to finish.
+    pub sync_requested: bool,
+}
+
+/// The number of pending changes of each kind.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ProvisioningPlan {
+    /// Accounts to create, or to adopt if they exist.
+    pub create: usize,
+    /// Accounts to reactivate.
+    pub activate: usize,
+    /// Accounts whose name or email address changes.
+    pub update: usize,
+    /// Accounts to deactivate.
+    pub deactivate: usize,
+    /// Groups to create, or to adopt if they exist.
+    pub create_groups: usize,
+    /// Groups to rename.
+    pub rename_groups: usize,
+    /// Memberships to add.
+    pub add_members: usize,
+    /// Memberships to remove.
+    pub remove_members: usize,
+}
+
+/// A user or group with a pending change.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ProvisioningItem {
+    /// `user` or `group`.
+    pub kind: String,
+    /// Its current name.
+    pub name: String,
+    /// Its most urgent change: `deactivate`, `remove_member`, `create_group`, `rename_group`, `update`, `activate`,
+    /// `create` or `add_member`.
+    pub action: String,
+    /// Why the change fails.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+/// The request body that approves an app's plan.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ProvisioningApproval {
+    /// The `plan_id` that the caller reviewed. If it is no longer current, the request fails with 409. If absent, the
+    /// current plan is approved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan_id: Option<String>,
+}
+
+/// A user's provisioned account in an app.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ProvisionedAccount {
+    /// `active`, `deactivated`, `activation_pending` or `deactivation_pending`.
+    pub state: String,
+    /// When the app confirmed that state, in Unix seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub confirmed_at: Option<u64>,
+    /// Whether provisioning is paused for the app.
+    pub paused: bool,
+    /// Why a pending change fails.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}

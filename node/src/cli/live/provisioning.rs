@@ -1,0 +1,160 @@
+//! `symbolon provisioning`: shows and approves the changes that apps receive with SCIM.
+
+use std::io::{self, IsTerminal};
+
+use clap::Subcommand;
+use serde_json::json;
+use symbolon_api::provisioning::{AppProvisioning, ProvisioningApproval};
+use symbolon_core::time::Wall;
+use symbolon_server::date::date_time;
+
+use super::connection::{RemoteNode, path_segment};
+use super::show::{self, column, field};
+use super::{WaitArgs, apply_bodyless_change, clients, show_list, submit_change};
+use crate::cli::{Failure, confirm};
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum ProvisioningCommand {
+    /// List the apps for which provisioning is set up.
+    List,
+    /// Show an app's plan: what is pending or failing, and why.
+    #[command(alias = "show", alias = "plan")]
+    Status {
+        /// The app's client ID or name.
+        app: String,
+    },
+    /// Approve the first run, a large removal, or changes that are waiting for other nodes.
+    Approve {
+        /// The app's client ID or name.
+        app: String,
+        /// Do not ask for confirmation. The command asks only if standard input is a terminal.
+        #[arg(long, short)]
+        yes: bool,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
+    /// Start a comparison with the app's accounts, and retry failed changes.
+    Sync {
+        /// The app's client ID or name.
+        app: String,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
+}
+
+impl ProvisioningCommand {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
+        match self {
+            ProvisioningCommand::List => {
+                let reply = node.call_optional_route(("GET", "/api/admin/provisioning"), None).await?;
+                let columns = [
+                    column("app", "client_id"),
+                    field("state"),
+                    column("accounts", "active_accounts"),
+                    field("pending"),
+                    field("failing"),
+                    field("url"),
+                ];
+                show_list::<AppProvisioning>(node, reply.decode_items("apps")?, &columns)
+            }
+            ProvisioningCommand::Status { app } => {
+                let reply = node.call(("GET", &status_path(node, &app).await?), None).await?;
+                let status: AppProvisioning = reply.decode()?;
+                if node.json {
+                    return show::json(&reply.json);
+                }
+                print_status(&status)?;
+                let hint = format!(
+                    "\nTo approve this plan: symbolon provisioning approve {}",
+                    show::printable(&status.client_id)
+                );
+                status.plan_id.map_or(Ok(()), |_| show::line(&hint))
+            }
+            ProvisioningCommand::Approve { app, yes, wait } => approve(node, &app, yes, &wait).await,
+            ProvisioningCommand::Sync { app, wait } => {
+                let path = format!("{}/sync", status_path(node, &app).await?);
+                let done = format!("requested a comparison with {app}");
+                apply_bodyless_change(node, ("POST", &path), &wait, &done, "a comparison is already pending").await
+            }
+        }
+    }
+}
+
+async fn status_path(node: &RemoteNode, app: &str) -> Result<String, Failure> {
+    Ok(format!("/api/admin/clients/{}/provisioning", path_segment(&clients::resolve_id(node, app).await?)))
+}
+
+async fn approve(node: &RemoteNode, app: &str, yes: bool, wait: &WaitArgs) -> Result<(), Failure> {
+    let path = status_path(node, app).await?;
+    let status: AppProvisioning = node.get(&path).await?;
+    if status.plan_id.is_some() {
+        if !node.json {
+            print_status(&status)?;
+        }
+        if !yes && io::stdin().is_terminal() && !confirm::prompt_yes_no("Approve this plan?")? {
+            return Err(Failure::Failed("canceled; nothing was changed".into()));
+        }
+    }
+    let body = json!(ProvisioningApproval { plan_id: status.plan_id });
+    let applied = submit_change(node, ("POST", &format!("{path}/approve")), Some(&body), wait).await?;
+    let unchanged = "nothing changed: no plan is waiting for approval";
+    applied.report(node, &format!("approved the plan for {app}"), unchanged).await.map(drop)
+}
+
+fn describe_state(status: &AppProvisioning) -> String {
+    match status.state.as_str() {
+        "paused" => format!(
+            "Paused: no changes are sent. To resume: symbolon settings set provisioning.{} paused=false",
+            status.client_id
+        ),
+        "needs_approval" => "The first run needs approval. Existing accounts and groups are adopted by name.".into(),
+        "removals_held" => {
+            format!("An unusually large removal needs approval. Users affected: {}.", status.held_removals)
+        }
+        "failing" => "Failing. Changes are retried automatically.".into(),
+        "waiting_for_peers" => {
+            "Additions are waiting for unreachable nodes. Approve them only if those nodes are down: \
+            they may have revoked this access."
+                .into()
+        }
+        "pending" => "Changes are being sent.".into(),
+        "in_sync" => "In sync: the app has confirmed every change.".into(),
+        other => other.into(),
+    }
+}
+
+fn print_status(status: &AppProvisioning) -> Result<(), Failure> {
+    let (plan, time) = (&status.plan, |at| date_time(Wall::from_seconds(at)));
+    let mut lines = vec![
+        format!(
+            "{} at {} (active accounts: {}, groups: {})",
+            status.client_id, status.url, status.active_accounts, status.groups
+        ),
+        describe_state(status),
+    ];
+    lines.extend(status.error.as_ref().map(|error| format!("Error: {error}")));
+    lines.extend(status.retry_at.map(|at| format!("The app requested a pause until {}.", time(at))));
+    lines.extend(status.compared_at.map(|at| format!("Last compared with the app on {}.", time(at))));
+    lines.extend(status.sync_requested.then(|| "The requested comparison has not finished yet.".to_owned()));
+    let counts = [
+        ("Accounts to deactivate", plan.deactivate),
+        ("Memberships to remove", plan.remove_members),
+        ("Accounts to create or adopt", plan.create),
+        ("Accounts to reactivate", plan.activate),
+        ("Accounts to update", plan.update),
+        ("Groups to create or adopt", plan.create_groups),
+        ("Groups to rename", plan.rename_groups),
+        ("Memberships to add", plan.add_members),
+    ];
+    lines.extend(counts.iter().filter(|(_, count)| *count > 0).map(|(label, count)| format!("  {label}: {count}")));
+    lines.iter().try_for_each(|line| show::line(&show::printable(line)))?;
+    if !status.items.is_empty() {
+        show::line("")?;
+        let rows = Vec::from_iter(status.items.iter().map(|item| json!(item)));
+        show::table(&["name", "action", "error"].map(field), &rows)?;
+    }
+    match status.pending.saturating_sub(status.items.len()) {
+        0 => Ok(()),
+        more => show::line(&format!("and {more} more")),
+    }
+}

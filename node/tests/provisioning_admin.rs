@@ -1,0 +1,164 @@
+//! What an administrator sees of outbound SCIM: the admin API, the console and the CLI.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use crate::common::browser::{Browser, ISSUER, form_value, html};
+use crate::common::receiver::{MockReceiver, Received, Reply};
+use crate::common::solo::SingleNode;
+use crate::common::trio::eventually;
+use crate::common::{TestNode, init_node_dir};
+
+const STATUS: &str = "clients/crm/provisioning";
+const APPROVE: &str = "clients/crm/provisioning/approve";
+const SECTION: &str = "settings/provisioning.crm";
+const PAGE: &str = "/ui/apps/crm/provisioning";
+
+/// A SCIM server without groups. It rejects updates while `is_locked` is set.
+async fn start_app(is_locked: Arc<AtomicBool>) -> MockReceiver {
+    let mut users: Vec<Value> = Vec::new();
+    MockReceiver::start(move |request: &Received| {
+        let (path, query) = request.target.split_once('?').unwrap_or((&request.target, ""));
+        match (request.method.as_str(), path.strip_prefix("/Users/").and_then(|id| id.parse::<usize>().ok())) {
+            ("POST", _) => {
+                let mut user = request.json();
+                user["id"] = json!(users.len().to_string());
+                users.push(user.clone());
+                Reply::json(201, &user)
+            }
+            ("PATCH", _) if is_locked.load(Ordering::SeqCst) => {
+                Reply::json(400, &json!({ "detail": "<u>owns projects" }))
+            }
+            ("PATCH", Some(id)) => {
+                for operation in request.json()["Operations"].as_array().expect("operations") {
+                    users[id][operation["path"].as_str().expect("a path")] = operation["value"].clone();
+                }
+                Reply::json(200, &users[id])
+            }
+            (_, Some(id)) => Reply::json(200, &users[id]),
+            _ => {
+                let pairs: Vec<(String, String)> = serde_urlencoded::from_str(query).expect("a query");
+                let filter = pairs.iter().find_map(|(_, value)| value.split_once(" eq "));
+                let matches =
+                    |user: &&Value| filter.is_none_or(|(name, value)| user[name] == value.trim_matches('"'));
+                let found = Vec::from_iter(users.iter().filter(matches));
+                Reply::json(200, &json!({ "totalResults": found.len(), "Resources": found }))
+            }
+        }
+    })
+    .await
+}
+
+async fn api(world: &TestNode, method: &str, path: &str, body: Value, status: u16) -> Value {
+    let answer = world.json(method, &format!("/api/admin/{path}"), Some(body).filter(|body| !body.is_null())).await;
+    serde_json::from_slice(&answer.expect(status).body).unwrap_or_default()
+}
+
+async fn wait_for_state(world: &TestNode, state: &str) -> Value {
+    let start = Instant::now();
+    loop {
+        let status = api(world, "GET", STATUS, Value::Null, 200).await;
+        if status["state"] == state {
+            return status;
+        }
+        assert!(start.elapsed() < Duration::from_secs(30), "not {state}: {status}");
+        tokio::time::sleep(Duration::from_millis(25)).await;
+    }
+}
+
+/// The app crm admits all users, alice and bob, and its first run is waiting for approval.
+async fn start_node(app: &MockReceiver) -> TestNode {
+    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+    let world = TestNode::start_in(init_node_dir(), &options).await;
+    world.login("alice", "alice123").await.expect(200);
+    let client = json!({
+        "client_id": "crm", "client_name": "CRM",
+        "saml_entity_id": "https://crm.example", "saml_acs_urls": ["https://crm.example/acs"],
+    });
+    api(&world, "POST", "clients", client, 201).await;
+    api(&world, "GET", STATUS, Value::Null, 404).await;
+    api(&world, "PUT", SECTION, json!({ "values": { "url": app.url, "token": "scim-token" } }), 200).await;
+    world
+}
+
+#[tokio::test]
+async fn console_approves_the_plan_and_shows_why_a_deactivation_fails() {
+    let is_locked = Arc::new(AtomicBool::new(false));
+    let app = start_app(is_locked.clone()).await;
+    let world = start_node(&app).await;
+    let (mut alice, mut bob) = (Browser::new(&world), Browser::new(&world));
+    alice.password("alice").await.expect(200);
+    bob.password("bob").await.expect(200);
+    let plan = form_value(&html(&alice.get(PAGE).await.expect(200)), "approve");
+    bob.post(PAGE, &[("approve", &plan)]).await.expect(403);
+    assert!(app.requests().is_empty());
+    alice.post(PAGE, &[("approve", &plan)]).await.expect(303);
+    alice.post(PAGE, &[("approve", &plan)]).await.expect(409);
+    wait_for_state(&world, "in_sync").await;
+
+    is_locked.store(true, Ordering::SeqCst);
+    // The app must be listed although it no longer admits the user at the time of the offboarding.
+    alice.post("/ui/apps/crm/access/denied", &[("user", "bob")]).await.expect(303);
+    alice.post("/ui/people/bob/offboard", &[("when", "now")]).await.expect(303);
+    assert_eq!(wait_for_state(&world, "failing").await["items"][0]["name"], "bob");
+    for path in [PAGE, "/ui/apps/crm", "/ui/people/bob"] {
+        let page = html(&alice.get(path).await.expect(200));
+        assert!(page.contains("owns projects") && !page.contains("<u>") && !page.contains("scim-token"), "{page}");
+    }
+    let offboarding = api(&world, "GET", "users/bob/offboarding", Value::Null, 200).await;
+    assert_eq!(offboarding["apps"][0]["provisioning"]["state"], "deactivation_pending");
+
+    is_locked.store(false, Ordering::SeqCst);
+    alice.post(PAGE, &[("sync", "yes")]).await.expect(303);
+    wait_for_state(&world, "in_sync").await;
+    assert!(html(&alice.get("/ui/people/bob").await).contains("Deactivated</span><small>Confirmed"));
+    api(&world, "DELETE", SECTION, Value::Null, 204).await;
+    assert!(html(&alice.get(PAGE).await).contains("Set up provisioning"));
+    assert!(!html(&alice.get("/ui/people/bob").await).contains("Provisioned accounts"));
+}
+
+#[tokio::test]
+async fn approval_covers_only_the_reviewed_plan() {
+    let app = start_app(Arc::default()).await;
+    let world = start_node(&app).await;
+    let first = json!({ "plan_id": wait_for_state(&world, "needs_approval").await["plan_id"] });
+    for number in 0..12 {
+        api(&world, "POST", "users", json!({ "username": format!("u{number}") }), 201).await;
+    }
+    api(&world, "POST", APPROVE, first.clone(), 409).await;
+    api(&world, "POST", APPROVE, json!({ "plan": "mistyped" }), 400).await;
+    api(&world, "POST", APPROVE, Value::Null, 204).await;
+    let accounts = wait_for_state(&world, "in_sync").await["active_accounts"].take();
+
+    api(&world, "PATCH", "clients/crm", json!({ "for": [] }), 200).await;
+    let held = wait_for_state(&world, "removals_held").await;
+    assert_eq!((&held["held_removals"], &held["active_accounts"]), (&accounts, &accounts));
+    api(&world, "POST", APPROVE, first, 409).await;
+    api(&world, "POST", APPROVE, json!({ "plan_id": held["plan_id"] }), 204).await;
+    assert_eq!(wait_for_state(&world, "in_sync").await["active_accounts"], 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn cli_approves_and_reports_the_confirmation_of_an_offboarding() {
+    let (app, node) = (start_app(Arc::default()).await, SingleNode::start(""));
+    let run = |line: &str| node.run_json(&Vec::from_iter(line.split(' ')), "");
+    let offboard = |user| String::from_utf8(node.run(&["user", "offboard", user], "").stdout).expect("UTF-8");
+    run("user add eva --no-password");
+    run("user add tom --no-password");
+    run("app add crm https://crm.example/callback client_id=crm");
+    assert!(node.run_failing(&["provisioning", "status", "crm"]).contains("not set up"));
+    run(&format!("settings set provisioning.crm url={} token=scim-token", app.url));
+    assert_eq!(run("provisioning list")[0]["state"], "needs_approval");
+    assert_eq!(run("provisioning approve crm")["changed"], true);
+    eventually("the app is in sync", || run("provisioning status crm")["state"] == "in_sync");
+    assert_eq!(run("provisioning approve crm")["changed"], false);
+    eventually("the app confirms", || offboard("eva").contains("deactivated, confirmed on"));
+    assert_eq!(run("provisioning sync crm")["changed"], true);
+    run("settings set provisioning.crm paused=true");
+    assert!(offboard("tom").contains("deactivation pending: provisioning is paused"));
+    run("settings remove provisioning.crm");
+    assert_eq!(run("provisioning list"), json!([]));
+}

@@ -1,0 +1,147 @@
+//! The page that shows an app's SCIM provisioning: its plan, what is pending or failing, and why.
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::Response;
+use hyper::StatusCode;
+use symbolon_core::provisioning::{
+    PendingAction, PendingItem, ProvisioningState, ProvisioningStatus, SyncProvisioning,
+};
+use symbolon_core::request::Receipt;
+use symbolon_core::state::Client;
+
+use super::launch_url::path_segment;
+use super::settings::app_not_found;
+use super::{Console, Frame, MenuItem};
+use crate::http::ApiError;
+use crate::http::admin::provisioning::ProvisioningReport;
+use crate::http::console::routing::{Requirement, Routes, get};
+use crate::http::middleware::read::{self, PathParams, WaitParams};
+use crate::http::pages::response::render;
+use crate::i18n::{SafeHtml, Texts};
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/apps/{id}/provisioning", get(show, Requirement::VIEW).post(submit, Requirement::PROVISIONING))
+}
+
+#[derive(Template)]
+#[template(path = "console/app-provisioning.html")]
+struct ProvisioningPage<'a> {
+    frame: Frame,
+    segment: String,
+    name: &'a str,
+    /// `None` until provisioning is set up.
+    report: Option<(&'a ProvisioningReport, StateSummary<'a>)>,
+    problem: &'a str,
+}
+
+/// The state of an app's provisioning in a few words, and what it means.
+pub(super) struct StateSummary<'a> {
+    /// The CSS class of the badge.
+    pub(super) tone: &'static str,
+    pub(super) label: SafeHtml<'a>,
+    pub(super) explanation: SafeHtml<'a>,
+    /// Why all requests fail, or else why the first user or group does.
+    pub(super) error: Option<String>,
+}
+
+impl<'a> StateSummary<'a> {
+    pub(super) fn new(texts: &'a Texts, status: &ProvisioningStatus) -> StateSummary<'a> {
+        let text = &texts.provisioning;
+        let (tone, label, explanation) = match status.state {
+            ProvisioningState::Paused => ("off", text.paused(), text.paused_lead()),
+            ProvisioningState::NeedsApproval => ("warn", text.needs_approval(), text.first_run_lead()),
+            ProvisioningState::RemovalsHeld => {
+                ("bad", text.needs_approval(), text.removals_lead(status.held_removals))
+            }
+            ProvisioningState::Failing => ("bad", text.failing(), text.failing_lead()),
+            ProvisioningState::WaitingForPeers => ("warn", text.waiting(), text.waiting_lead()),
+            ProvisioningState::Pending => ("warn", text.pending(), text.pending_lead(status.pending)),
+            ProvisioningState::InSync => ("ok", text.in_sync(), text.in_sync_lead()),
+        };
+        let of_item =
+            |item: &PendingItem| Some(format!("{}: {}", item.name, texts.localize_text(item.error.as_ref()?)));
+        let error = status.error.as_ref().map(|error| texts.localize_text(error).into_owned());
+        StateSummary { tone, label, explanation, error: error.or_else(|| status.items.iter().find_map(of_item)) }
+    }
+}
+
+impl ProvisioningPage<'_> {
+    fn action_label(&self, action: PendingAction) -> SafeHtml<'_> {
+        let text = &self.frame.text.provisioning;
+        match action {
+            PendingAction::Create => text.create(),
+            PendingAction::Activate => text.activate(),
+            PendingAction::Update => text.update(),
+            PendingAction::Deactivate => text.deactivate(),
+            PendingAction::CreateGroup => text.create_group(),
+            PendingAction::RenameGroup => text.rename_group(),
+            PendingAction::AddMember => text.add_member(),
+            PendingAction::RemoveMember => text.remove_member(),
+        }
+    }
+
+    fn item_label(&self, item: &PendingItem) -> SafeHtml<'_> {
+        self.action_label(item.action)
+    }
+
+    /// The kinds of pending changes with their numbers, removals first.
+    fn plan_rows(&self, status: &ProvisioningStatus) -> Vec<(SafeHtml<'_>, usize)> {
+        let all = [
+            (PendingAction::Deactivate, status.plan.deactivate),
+            (PendingAction::RemoveMember, status.plan.remove_members),
+            (PendingAction::Create, status.plan.create),
+            (PendingAction::Activate, status.plan.activate),
+            (PendingAction::Update, status.plan.update),
+            (PendingAction::CreateGroup, status.plan.create_groups),
+            (PendingAction::RenameGroup, status.plan.rename_groups),
+            (PendingAction::AddMember, status.plan.add_members),
+        ];
+        all.into_iter()
+            .filter(|(_, count)| *count > 0)
+            .map(|(action, count)| (self.action_label(action), count))
+            .collect()
+    }
+}
+
+async fn render_page(console: &Console, id: &str, query: &str, problem: &str) -> Response {
+    let view = console.view();
+    let Some(client) = view.get::<Client>(id) else { return app_not_found(console) };
+    let report = ProvisioningReport::for_app(&console.app, &view, id).await.ok();
+    render(&ProvisioningPage {
+        frame: console.frame(MenuItem::Apps, query),
+        segment: path_segment(id).into_owned(),
+        name: &client.name,
+        report: report.as_ref().map(|report| (report, StateSummary::new(&console.app.text, &report.status))),
+        problem,
+    })
+}
+
+async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
+    render_page(&console, &id, &query.unwrap_or_default(), "").await
+}
+
+async fn submit(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let result = match form.get("approve") {
+        Some(plan_id) => approve(&console, &id, plan_id).await,
+        None => console.apply_change(SyncProvisioning { app: id.clone() }, &WaitParams::default()).await,
+    };
+    Ok(match result {
+        Ok(((), receipt)) => {
+            console.redirect_with_notice(&format!("/ui/apps/{}/provisioning", path_segment(&id)), "saved", &receipt)
+        }
+        Err(error) => {
+            let error = console.translate_error(error);
+            let mut page = render_page(&console, &id, "", &error.message).await;
+            *page.status_mut() = StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_REQUEST);
+            page
+        }
+    })
+}
+
+async fn approve(console: &Console, id: &str, plan_id: &str) -> Result<((), Receipt), ApiError> {
+    let report = ProvisioningReport::for_app(&console.app, &console.view(), id).await?;
+    console.apply_change(report.approval(id, Some(plan_id))?, &WaitParams::default()).await
+}
