@@ -433,13 +433,22 @@ texts! {
     }
     settings_tabs: SettingsTabs {
         title, all, site, mail, providers, directory, policies,
-        accounts, lifetimes, backups, audit, keycloak, tokens
+        accounts, lifetimes, backups, audit, keycloak, tokens, scim_sources, provisioning, webhooks
     }
     settings: SettingsTexts {
         test, advanced, remove, remove_final, not_saved, sign_in_again(link), test_passed, test_failed, results,
         result, passed, failed, unreachable, unsupported, secret_set, secret_unset, entered, secret_expired,
         same_users, same_users_help, same_users_required, read_only(node), presets, set_up(product), example(value),
         step, step_lead, step_do, no_mail(link)
+    }
+    settings_integration: SettingsIntegration {
+        target_lead, target_add, target_remove(name), target_remove_effect, webhook_lead, webhook_add,
+        webhook_remove(name), webhook_remove_effect, source_lead, source_add, source_remove(name),
+        source_remove_effect, source_paused_help, title(name), none, edit, status, name, name_help, name_taken, app,
+        app_help, app_unknown, base_url, base_url_help, token, token_help, user_name, user_name_help, username, email,
+        send_groups, send_groups_help, groups, groups_help, paused, paused_help, plain_help, url, url_help, events,
+        events_help, secret, secret_help, provider, provider_help, link_claim, link_claim_help, change_email,
+        change_email_help
     }
     settings_keycloak: SettingsKeycloak {
         lead, realms, realms_help, base_url, base_url_help

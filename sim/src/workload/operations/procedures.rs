@@ -107,6 +107,7 @@ procedures! {
     "mistype-forms" "an administrator submits forms with mistakes",
     "use-dpop" "a native app binds its tokens to a key",
     "provision-app" "an administrator provisions an app and offboards its user",
+    "manage-integrations" "an administrator adds, edits and removes integrations in the console",
 }
 
 struct ProcedureRunner<'a> {

@@ -119,7 +119,7 @@ impl ManagedNotice<'_> {
 #[template(path = "console/settings/tabs.html")]
 struct SettingsTabs<'a> {
     frame: &'a Frame,
-    tabs: [Tab<'a>; 11],
+    tabs: [Tab<'a>; 14],
 }
 
 struct Tab<'a> {
@@ -202,6 +202,9 @@ impl Frame {
             ("/ui/settings/mail", text.mail()),
             ("/ui/settings/providers", text.providers()),
             ("/ui/settings/directory", text.directory()),
+            ("/ui/settings/scim", text.scim_sources()),
+            ("/ui/settings/provisioning", text.provisioning()),
+            ("/ui/settings/webhooks", text.webhooks()),
             ("/ui/settings/policies", text.policies()),
             ("/ui/settings/accounts", text.accounts()),
             ("/ui/settings/lifetimes", text.lifetimes()),

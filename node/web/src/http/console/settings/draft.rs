@@ -7,6 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hyper::body::Bytes;
 use serde_json::{Value, json};
+use symbolon_core::fault::Message;
 use symbolon_core::request::{Context, WorkResults};
 use symbolon_core::state::MAX_SITE_LOGO_BYTES;
 use zeroize::Zeroizing;
@@ -141,6 +142,9 @@ impl SettingsDraft {
         let (field, problem) = if error.error == "same_users_required" {
             self.same_users = Some(false);
             ("same_users", console.app.text.settings.same_users_required().to_plain_text())
+        } else if error.reason.id.is_some() {
+            let message = Message { field: None, text: problem.to_owned(), ..Message::clone(&error.reason) };
+            (field, console.app.text.localize(&message).into_owned())
         } else {
             (field, console.app.text.localize_text(problem).into_owned())
         };

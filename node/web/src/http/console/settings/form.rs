@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use symbolon_api::presets::Preset;
 use symbolon_core::config::Policies;
 use symbolon_core::state::{GeneralSection, SectionName};
+use symbolon_core::uri;
 use symbolon_server_base::config::options::OptionKind;
 
 use crate::settings::{self, UploadKind};
@@ -18,16 +19,25 @@ pub(super) enum SettingsArea {
     Policies,
     Keycloak,
     General(GeneralSection),
+    Integration(Integration),
+}
+
+/// A kind of integration.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Integration {
+    Provisioning,
+    Webhook,
+    ScimSource,
 }
 
 /// The form of one section.
 pub(super) struct SettingsForm {
     pub(super) area: SettingsArea,
-    /// The provider's name. For a new provider, it has not been validated.
+    /// The name of the provider or integration. For a new one, it has not been validated.
     pub(super) name: String,
     /// The provider's `type`, which selects its fields.
     pub(super) protocol: String,
-    /// Whether the form adds a provider.
+    /// Whether the form adds a provider or an integration.
     pub(super) is_new: bool,
     pub(super) preset: Option<&'static Preset>,
 }
@@ -67,7 +77,16 @@ impl SettingsArea {
             SettingsArea::General(GeneralSection::Lifetimes) => "/ui/settings/lifetimes",
             SettingsArea::General(GeneralSection::Backups) => "/ui/settings/backups",
             SettingsArea::General(GeneralSection::Audit) => "/ui/settings/audit",
+            SettingsArea::Integration(Integration::Provisioning) => "/ui/settings/provisioning",
+            SettingsArea::Integration(Integration::Webhook) => "/ui/settings/webhooks",
+            SettingsArea::Integration(Integration::ScimSource) => "/ui/settings/scim",
         }
+    }
+}
+
+impl Integration {
+    pub(super) fn form(self, name: &str, is_new: bool) -> SettingsForm {
+        SettingsForm { name: name.to_owned(), is_new, ..SettingsForm::for_area(SettingsArea::Integration(self)) }
     }
 }
 
@@ -96,15 +115,34 @@ impl SettingsForm {
             SettingsArea::Directory => Some(SectionName::Directory),
             SettingsArea::Keycloak => Some(SectionName::Keycloak),
             SettingsArea::General(section) => Some(SectionName::General(section)),
+            SettingsArea::Integration(Integration::Provisioning) => {
+                Some(SectionName::Provisioning(self.name.clone()))
+            }
+            SettingsArea::Integration(Integration::Webhook) => Some(SectionName::Webhook(self.name.clone())),
+            SettingsArea::Integration(Integration::ScimSource) => Some(SectionName::ScimSource(self.name.clone())),
             SettingsArea::Policies => None,
         }
     }
 
     /// The path to which the form is submitted.
     pub(super) fn submit_path(&self) -> String {
-        match self.area == SettingsArea::Provider && !self.is_new {
-            true => format!("{}/{}", self.area.path(), self.name),
+        match matches!(self.area, SettingsArea::Provider | SettingsArea::Integration(_)) && !self.is_new {
+            true => format!("{}/{}", self.area.path(), uri::encode(&self.name)),
             false => self.area.path().to_owned(),
+        }
+    }
+
+    /// The page that shows the effect of the saved section.
+    pub(super) fn status_path(&self) -> String {
+        match self.area {
+            SettingsArea::Integration(Integration::Provisioning) => {
+                format!("/ui/apps/{}/provisioning", uri::encode(&self.name))
+            }
+            SettingsArea::Integration(Integration::Webhook) => {
+                format!("/ui/settings/webhooks/{}/deliveries", self.name)
+            }
+            SettingsArea::Integration(Integration::ScimSource) => format!("/ui/admin/scim-sources/{}", self.name),
+            area => area.path().to_owned(),
         }
     }
 
@@ -117,6 +155,19 @@ impl SettingsForm {
             (SettingsArea::General(section), _) => return section.keys().map(|key| key.name).collect(),
             (SettingsArea::Directory, _) => {
                 return vec!["urls", "bind_dn", "password", "people", "ca", "groups", "trust_email"];
+            }
+            (SettingsArea::Integration(_), _) => {
+                return vec![
+                    "url",
+                    "token",
+                    "user_name",
+                    "send_groups",
+                    "events",
+                    "provider",
+                    "link_claim",
+                    "groups",
+                    "paused",
+                ];
             }
             (_, "github") => &[],
             (_, "oauth2") => {

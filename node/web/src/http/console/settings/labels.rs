@@ -2,7 +2,7 @@
 
 use symbolon_core::state::GeneralSection;
 
-use super::form::{SettingsArea, SettingsForm};
+use super::form::{Integration, SettingsArea, SettingsForm};
 use crate::i18n::{SafeHtml, Texts};
 
 /// The title and the introduction of a form.
@@ -22,6 +22,30 @@ pub(super) fn heading<'a>(text: &'a Texts, form: &SettingsForm) -> [SafeHtml<'a>
         }
         SettingsArea::General(GeneralSection::Backups) => [tabs.backups(), text.settings_general.backups_lead()],
         SettingsArea::General(GeneralSection::Audit) => [tabs.audit(), text.settings_general.audit_lead()],
+        SettingsArea::Integration(kind) => {
+            let [_, lead, add] = integration_texts(text, kind);
+            [if form.is_new { add } else { text.settings_integration.title(&form.name) }, lead]
+        }
+    }
+}
+
+/// The title and the introduction of a list of integrations, and the label of its button.
+pub(super) fn integration_texts(text: &Texts, kind: Integration) -> [SafeHtml<'_>; 3] {
+    let (tabs, text) = (&text.settings_tabs, &text.settings_integration);
+    match kind {
+        Integration::Provisioning => [tabs.provisioning(), text.target_lead(), text.target_add()],
+        Integration::Webhook => [tabs.webhooks(), text.webhook_lead(), text.webhook_add()],
+        Integration::ScimSource => [tabs.scim_sources(), text.source_lead(), text.source_add()],
+    }
+}
+
+/// The label and the help of the field that names a new section.
+pub(super) fn name_texts(text: &Texts, area: SettingsArea) -> [SafeHtml<'_>; 2] {
+    let integration = &text.settings_integration;
+    match area {
+        SettingsArea::Integration(Integration::Provisioning) => [integration.app(), integration.app_help()],
+        SettingsArea::Integration(_) => [integration.name(), integration.name_help()],
+        _ => [text.settings_provider.name(), text.settings_provider.name_help()],
     }
 }
 
@@ -35,6 +59,7 @@ pub(super) fn field_texts<'a>(text: &'a Texts, area: SettingsArea, key: &str) ->
         SettingsArea::Policies => policy_labels(text, key),
         SettingsArea::Keycloak => keycloak_labels(text, key),
         SettingsArea::General(_) => general_labels(text, key),
+        SettingsArea::Integration(kind) => integration_labels(text, kind, key),
     };
     labels.unwrap_or_else(|| [SafeHtml::escape(key), SafeHtml::escape("")])
 }
@@ -45,6 +70,8 @@ pub(super) fn option_label<'a>(text: &'a Texts, value: &str) -> SafeHtml<'a> {
         "off" => text.settings_policies.off(),
         "administrators" => text.settings_policies.administrators(),
         "everyone" => text.settings_policies.everyone(),
+        "username" => text.settings_integration.username(),
+        "email" => text.settings_integration.email(),
         other => SafeHtml::escape(other),
     }
 }
@@ -140,6 +167,29 @@ fn provider_labels<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> 
         "token_endpoint" => [text.token_endpoint(), text.token_endpoint_help()],
         "userinfo_endpoint" => [text.userinfo_endpoint(), text.userinfo_endpoint_help()],
         "base_url" => [text.base_url(), text.base_url_help()],
+        _ => return None,
+    })
+}
+
+fn integration_labels<'a>(text: &'a Texts, kind: Integration, key: &str) -> Option<[SafeHtml<'a>; 2]> {
+    let (mail, provider, text) = (&text.settings_mail, &text.settings_provider, &text.settings_integration);
+    Some(match (kind, key) {
+        (Integration::Provisioning, "url") => [text.base_url(), text.base_url_help()],
+        (Integration::ScimSource, "groups") => [provider.groups(), provider.groups_help()],
+        (Integration::ScimSource, "paused") => [text.paused(), text.source_paused_help()],
+        (_, "ca") => [mail.ca(), mail.ca_help()],
+        (_, "plain") => [mail.plain(), text.plain_help()],
+        (_, "url") => [text.url(), text.url_help()],
+        (_, "token") => [text.token(), text.token_help()],
+        (_, "user_name") => [text.user_name(), text.user_name_help()],
+        (_, "send_groups") => [text.send_groups(), text.send_groups_help()],
+        (_, "groups") => [text.groups(), text.groups_help()],
+        (_, "paused") => [text.paused(), text.paused_help()],
+        (_, "events") => [text.events(), text.events_help()],
+        (_, "secret") => [text.secret(), text.secret_help()],
+        (_, "provider") => [text.provider(), text.provider_help()],
+        (_, "link_claim") => [text.link_claim(), text.link_claim_help()],
+        (_, "change_privileged_email") => [text.change_email(), text.change_email_help()],
         _ => return None,
     })
 }

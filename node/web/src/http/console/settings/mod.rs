@@ -3,6 +3,7 @@
 
 mod draft;
 mod form;
+mod integrations;
 pub(super) mod labels;
 mod page;
 mod presets;
@@ -54,10 +55,10 @@ pub(super) fn routes() -> Routes {
         };
         routes.route(area.path(), get(show, Requirement::VIEW.with_fresh_sign_in()).post(submit, Requirement::CHANGE))
     });
-    routes.merge(providers::routes()).merge(remove::routes())
+    routes.merge(providers::routes()).merge(integrations::routes()).merge(remove::routes())
 }
 
-/// The section that a form edits. That of a new provider is empty.
+/// The section that a form edits. That of a new provider or integration is empty.
 fn stored_section(console: &Console, view: &View, form: &SettingsForm) -> Result<SettingsSection, Response> {
     if form.is_new {
         return Ok(SettingsSection::default());
@@ -132,7 +133,11 @@ async fn process_form(console: &Console, form: &SettingsForm, files: &Files, edi
     if !section.values.contains_key("allowed_groups") {
         draft.values.retain(|key, value| key != "allowed_groups" || !value.is_null());
     }
-    if let Some(problem) = providers::name_problem(console, form) {
+    let name_problem = match form.area {
+        SettingsArea::Integration(kind) => integrations::name_problem(console, form, kind),
+        _ => providers::name_problem(console, form),
+    };
+    if let Some(problem) = name_problem {
         draft.problems.insert("name".into(), problem);
     }
     let (status, outcome) = if console.require_recent_sign_in().is_err() {
@@ -182,7 +187,7 @@ async fn save(
         )
     };
     let (_, receipt) = edit.commit(save).await?;
-    Ok(console.redirect_with_notice(form.area.path(), "saved", &receipt))
+    Ok(console.redirect_with_notice(&form.status_path(), "saved", &receipt))
 }
 
 async fn test_settings(

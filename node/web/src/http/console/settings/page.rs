@@ -112,6 +112,10 @@ impl FormPage<'_> {
         self.is_read_only || self.advanced.iter().any(|input| input.problem.is_some())
     }
 
+    fn has_status_page(&self) -> bool {
+        matches!(self.form.area, SettingsArea::Integration(_)) && !self.form.is_new
+    }
+
     fn general_problem(&self) -> &str {
         self.draft.problems.get("").map_or("", String::as_str)
     }
@@ -177,7 +181,7 @@ pub(super) fn render(
         FormInput { control: spec.control, is_stored, ..FormInput::new(text, draft, spec.key, captions, value) }
     };
     let (specs, settings_text) = (form.field_specs(), &text.settings);
-    let name = [text.settings_provider.name(), text.settings_provider.name_help()];
+    let name = labels::name_texts(text, form.area);
     let name = form.is_new.then(|| FormInput::new(text, draft, "name", name, form.name.clone()));
     let same_users = draft.same_users.map(|is_checked| FormInput {
         control: Control::Checkbox,
@@ -194,11 +198,7 @@ pub(super) fn render(
         SettingsArea::Directory => {
             Some([text.settings_directory.test_user(), text.settings_directory.test_user_help()])
         }
-        SettingsArea::Site
-        | SettingsArea::Provider
-        | SettingsArea::Policies
-        | SettingsArea::Keycloak
-        | SettingsArea::General(_) => None,
+        _ => None,
     };
     let offers_presets = form.area == SettingsArea::Directory && section.source == "default";
     let presets = if offers_presets { presets::preset_cards(text, "directory", query) } else { Vec::new() };
@@ -211,7 +211,10 @@ pub(super) fn render(
         warnings: section.warnings.iter().map(|warning| SafeHtml::with_code(&text.localize_text(warning))).collect(),
         is_read_only: section.source == "file",
         can_remove: section.source == "cluster"
-            && matches!(form.area, SettingsArea::Mail | SettingsArea::Directory | SettingsArea::Provider),
+            && matches!(
+                form.area,
+                SettingsArea::Mail | SettingsArea::Directory | SettingsArea::Provider | SettingsArea::Integration(_)
+            ),
         redirect_base: providers::redirect_base(console),
         common: name.into_iter().chain(specs.iter().filter(|spec| !spec.is_advanced).map(input)).collect(),
         advanced: specs.iter().filter(|spec| spec.is_advanced).map(input).collect(),

@@ -1,9 +1,9 @@
-//! Removes the mail server, the directory or a provider, after a confirmation.
+//! Removes the mail server, the directory, a provider or an integration, after a confirmation.
 
 use axum::response::IntoResponse;
 use hyper::Method;
 
-use super::form::{SettingsArea, SettingsForm};
+use super::form::{Integration, SettingsArea, SettingsForm};
 use super::{PageResult, providers};
 use crate::http::admin::{self, Admin};
 use crate::http::console::Console;
@@ -34,7 +34,7 @@ async fn remove_provider(console: Console, method: Method, PathParams(name): Pat
     remove(console, method, form).await
 }
 
-async fn remove(console: Console, method: Method, form: SettingsForm) -> PageResult {
+pub(super) async fn remove(console: Console, method: Method, form: SettingsForm) -> PageResult {
     if method != Method::POST {
         return Ok(render(&confirmation_page(&console, &form, String::new())));
     }
@@ -59,6 +59,15 @@ fn confirmation_page<'a>(console: &'a Console, form: &SettingsForm, problem: Str
     let (headline, effect) = match form.area {
         SettingsArea::Mail => (text.settings_mail.remove(), text.settings_mail.remove_effect()),
         SettingsArea::Directory => (text.settings_directory.remove(), text.settings_directory.remove_effect()),
+        SettingsArea::Integration(Integration::Provisioning) => {
+            (text.settings_integration.target_remove(&form.name), text.settings_integration.target_remove_effect())
+        }
+        SettingsArea::Integration(Integration::Webhook) => {
+            (text.settings_integration.webhook_remove(&form.name), text.settings_integration.webhook_remove_effect())
+        }
+        SettingsArea::Integration(Integration::ScimSource) => {
+            (text.settings_integration.source_remove(&form.name), text.settings_integration.source_remove_effect())
+        }
         _ => (text.settings_provider.remove(&form.name), text.settings_provider.remove_effect()),
     };
     let back = frame.url_for(&form.submit_path());
