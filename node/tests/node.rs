@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rustls_pki_types::pem::PemObject;
 use serde_json::json;
 use symbolon_core::request::Work;
 
@@ -239,6 +240,22 @@ async fn the_key_exchange_is_the_hybrid_one() {
     assert_eq!(group, rustls::NamedGroup::X25519MLKEM768);
     drop(stream);
     world.stop().await;
+}
+
+#[tokio::test]
+async fn https_accepts_tls12_only_with_its_option() {
+    for options in [&[][..], &[("SYMBOLON_TLS__ALLOW_TLS12", "true")]] {
+        let world = TestNode::start_in(init_node_dir(), options).await;
+        let mut roots = rustls::RootCertStore::empty();
+        roots.add(rustls_pki_types::CertificateDer::from_pem_file(world.ca_path()).unwrap()).unwrap();
+        let config = rustls::ClientConfig::builder_with_provider(symbolon_server::pki::tls::provider());
+        let config = config.with_protocol_versions(&[&rustls::version::TLS12]).unwrap().with_root_certificates(roots);
+        let connector = tokio_rustls::TlsConnector::from(std::sync::Arc::new(config.with_no_client_auth()));
+        let stream = tokio::net::TcpStream::connect(world.node.address).await.unwrap();
+        let is_refused = connector.connect("localhost".try_into().unwrap(), stream).await.is_err();
+        assert_eq!(is_refused, options.is_empty());
+        world.stop().await;
+    }
 }
 
 #[tokio::test]

@@ -77,6 +77,7 @@ pub struct Settings {
     pub drain: Duration,
     pub tls_cert: PathBuf,
     pub tls_key: PathBuf,
+    pub allow_tls12: bool,
     pub acme: acme::AcmeSettings,
     pub mtls_listen: Option<SocketAddr>,
     pub mtls_address: String,
@@ -207,6 +208,7 @@ impl Settings {
             drain: Duration::ZERO,
             tls_cert: PathBuf::new(),
             tls_key: PathBuf::new(),
+            allow_tls12: false,
             acme: acme::AcmeSettings::default(),
             mtls_listen: None,
             mtls_address: String::new(),
@@ -366,6 +368,7 @@ impl Settings {
         let settings = Settings {
             tls_cert: new.tls_cert,
             tls_key: new.tls_key,
+            allow_tls12: new.allow_tls12,
             mtls_ca: new.mtls_ca,
             mtls_revoked: new.mtls_revoked,
             gossip_ca: new.gossip_ca,

@@ -379,6 +379,16 @@ const OPTIONS: &[ConfigOption] = &[
         },
     },
     ConfigOption {
+        key: "tls.allow_tls12",
+        kind: OptionKind::Flag,
+        default: Some("false"),
+        meaning: "Accept TLS 1.2 on `http.listen`, for clients without TLS 1.3, such as Entra ID's SCIM client.",
+        set: |s, v| {
+            s.allow_tls12 = v.into_bool();
+            Ok(())
+        },
+    },
+    ConfigOption {
         key: "mtls.listen",
         kind: OptionKind::Text,
         default: Some(""),

@@ -1,6 +1,6 @@
 //! Builds the node's TLS server and client configurations, with rustls and aws-lc. They use TLS 1.3 and prefer the
 //! hybrid key exchange X25519MLKEM768. Only third-party servers (providers, apps, directories) may use TLS 1.2, and
-//! LDAP clients if the operator allows it.
+//! HTTPS and LDAP clients if the operator allows it.
 
 mod acme_state;
 mod challenges;
@@ -135,7 +135,7 @@ impl ClientChain {
 
 /// The TLS configuration for a port that does not request client certificates.
 pub fn load_server_tls(cert: &Path, key: &Path) -> Result<Arc<ServerTls>, TlsError> {
-    let config = server_config(load_chain(cert, key)?, Arc::new(NoClientAuth))?;
+    let config = server_config(load_chain(cert, key)?, Arc::new(NoClientAuth), false)?;
     Ok(Arc::new(ServerTls { config, certificate: None, client_verifier: None, acme: None }))
 }
 
@@ -144,7 +144,7 @@ pub fn server_from_settings(settings: &Settings) -> Result<Arc<ServerTls>, TlsEr
     let (chain, key) = load_chain(&settings.tls_cert, &settings.tls_key)?;
     let certificate = CertificateReport::from_chain(&chain, &ExpectedCertificate::from_settings(settings));
     Ok(Arc::new(ServerTls {
-        config: server_config((chain, key), Arc::new(NoClientAuth))?,
+        config: server_config((chain, key), Arc::new(NoClientAuth), settings.allow_tls12)?,
         certificate,
         client_verifier: None,
         acme: None,
@@ -171,7 +171,7 @@ pub fn mtls_server_config(
             Some(built.map_err(|problem| file_error("mtls.revoked", revoked.unwrap_or(Path::new("")), problem))?)
         }
     };
-    let config = server_config(load_chain(cert, key)?, Arc::new(AnyClientVerifier(provider())))?;
+    let config = server_config(load_chain(cert, key)?, Arc::new(AnyClientVerifier(provider())), false)?;
     Ok(Arc::new(ServerTls { config, certificate: None, client_verifier: authorities, acme: None }))
 }
 
@@ -198,9 +198,11 @@ pub(crate) fn load_chain(cert: &Path, key: &Path) -> Result<ChainAndKey, TlsErro
 fn server_config(
     (chain, private): ChainAndKey,
     client_verifier: Arc<dyn ClientCertVerifier>,
+    allow_tls12: bool,
 ) -> Result<Arc<ServerConfig>, TlsError> {
+    let versions = if allow_tls12 { &[&TLS13, &TLS12][..] } else { &[&TLS13] };
     let mut config = ServerConfig::builder_with_provider(provider())
-        .with_protocol_versions(&[&TLS13])
+        .with_protocol_versions(versions)
         .map_err(TlsError::Pair)?
         .with_client_cert_verifier(client_verifier)
         .with_single_cert(chain, private)
