@@ -112,6 +112,7 @@ mod saml_documents;
 mod saml_setup;
 mod saved_characters;
 mod saved_files;
+mod scim_server;
 mod service;
 mod sessions;
 mod settings_api;

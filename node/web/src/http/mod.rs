@@ -15,6 +15,7 @@ mod ops;
 mod pages;
 mod peer;
 mod revocation_probe;
+mod scim;
 
 use std::cell::RefCell;
 use std::net::{IpAddr, SocketAddr};
@@ -283,6 +284,7 @@ impl server::Respond for Responder {
             let is_open = is_open_realm || cors::allows_cross_origin(request.uri().path());
             let started = self.app.clock.micros();
             let is_check = self.serves_checks && apps::forward_auth::is_check_path(request.uri().path());
+            let is_scim = request.uri().path().starts_with(scim::BASE_PATH);
             let page_context = (!is_check && error::accepts_html(request.headers()))
                 .then(|| pages::PageContext::new(&self.app, request.headers(), request.uri()));
             let mut response = catch_panic(self.dispatch(request, route, is_check)).await;
@@ -290,7 +292,9 @@ impl server::Respond for Responder {
             let error = content.as_ref().map(|content| content.error);
             if let Some(mut content) = content {
                 origin::log_rejection(&self.app, &content);
-                if let Some(page_context) = page_context {
+                if is_scim {
+                    scim::render_error(&mut response, &content);
+                } else if let Some(page_context) = page_context {
                     content.message = page_context.text.localize(&content.reason).into_owned();
                     response = problem::error_as_page(&response, &content, &page_context);
                 }
@@ -340,6 +344,7 @@ fn routes(app: Option<&Arc<App>>) -> Routes {
         .merge(password_login::routes())
         .merge(device::routes())
         .merge(apps::routes())
+        .merge(scim::routes())
         .merge(admin::routes().wrap(app, |routes, app| {
             routes
                 .layer(from_fn(input::flag_unexpected))

@@ -108,6 +108,7 @@ procedures! {
     "use-dpop" "a native app binds its tokens to a key",
     "provision-app" "an administrator provisions an app and offboards its user",
     "manage-integrations" "an administrator adds, edits and removes integrations in the console",
+    "receive-scim" "a SCIM source provisions a user and a group",
 }
 
 struct ProcedureRunner<'a> {

@@ -1,4 +1,4 @@
-//! Authenticates requests to the admin API that carry an API token (RFC 6750).
+//! Authenticates requests to the admin API and the SCIM server that carry an API token (RFC 6750).
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -8,6 +8,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
+use hyper::http::request::Parts;
 use symbolon_core::admin::{API_TOKEN_PREFIX, ApiTokenFault, AuthenticateApiToken, api_token_id};
 use symbolon_core::request::{Actor, Question, try_from_view};
 use symbolon_core::state::TokenAccess;
@@ -26,12 +27,10 @@ pub(super) struct AuthenticatedToken(pub(super) Arc<TokenAccess>);
 
 /// Checks the request's API token, if it has one. Other bearer tokens are ignored, because proxies add their own.
 pub(in crate::http) async fn check_api_token(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
-    let Some(token) = extract_api_token(request.headers()) else { return next.run(request).await };
     let (mut parts, body) = request.into_parts();
-    let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>();
-    let address = peer.map_or(Ipv6Addr::UNSPECIFIED.into(), |peer| peer.0.ip());
-    match authenticate(&app, token, address).await {
-        Ok(access) => {
+    match authenticate_request(&app, &parts).await {
+        Ok(None) => next.run(Request::from_parts(parts, body)).await,
+        Ok(Some(access)) => {
             parts.extensions.insert(AuthenticatedToken(Arc::new(access)));
             next.run(Request::from_parts(parts, body)).await
         }
@@ -41,6 +40,14 @@ pub(in crate::http) async fn check_api_token(State(app): State<Arc<App>>, reques
         }
         Err(error) => error.into_response(),
     }
+}
+
+/// The access that the request's API token gives; `None` if it has no such token.
+pub(in crate::http) async fn authenticate_request(app: &App, parts: &Parts) -> Result<Option<TokenAccess>, ApiError> {
+    let Some(token) = extract_api_token(&parts.headers) else { return Ok(None) };
+    let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>();
+    let address = peer.map_or(Ipv6Addr::UNSPECIFIED.into(), |peer| peer.0.ip());
+    authenticate(app, token, address).await.map(Some)
 }
 
 fn extract_api_token(headers: &HeaderMap) -> Option<Zeroizing<String>> {

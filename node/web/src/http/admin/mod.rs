@@ -156,6 +156,12 @@ impl Admin {
         Admin(Actor::User(session.user.clone()), Some(Arc::new(session.clone())), Vec::new())
     }
 
+    /// A SCIM source's token, if it may provision now.
+    pub(super) fn for_provisioning(app: &App, token: Actor, path: &str) -> Result<Admin, ApiError> {
+        let admin = Admin(token, None, Vec::new());
+        admin.require(app, path, &[Permission::Provision]).map(|()| admin)
+    }
+
     fn principal(&self) -> Principal {
         self.1.clone().map_or_else(|| self.0.clone().into(), Principal::Session)
     }

@@ -101,6 +101,10 @@ impl MethodHandlers {
         self.with_handler(Method::PUT, MethodRouter::put, AnyHandler::new(handler))
     }
 
+    pub(in crate::http) fn patch<T>(self, handler: impl Endpoint<T>) -> MethodHandlers {
+        self.with_handler(Method::PATCH, MethodRouter::patch, AnyHandler::new(handler))
+    }
+
     pub(in crate::http) fn delete<T>(self, handler: impl Endpoint<T>) -> MethodHandlers {
         self.with_handler(Method::DELETE, MethodRouter::delete, AnyHandler::new(handler))
     }

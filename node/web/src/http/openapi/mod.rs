@@ -9,6 +9,7 @@ mod operation;
 mod ops;
 mod page;
 mod saml;
+mod scim;
 mod shape;
 
 use std::sync::Arc;
@@ -46,6 +47,7 @@ fn build_document(app: &App) -> Value {
             apps::registration_operations(),
         ),
         ("SAML", "The SAML 2.0 identity provider. Each app has its own endpoints.", saml::saml_operations()),
+        ("SCIM", "Provision users and groups with the token of a SCIM source.", scim::scim_operations()),
         (
             "Keycloak realms",
             "The URLs of the realms in the settings section `keycloak`, also with the prefix `/auth`. Each realm's \

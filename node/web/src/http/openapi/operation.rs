@@ -71,6 +71,10 @@ pub(super) fn put(path: &str, summary: &str) -> Operation {
     Operation::new("put", path, summary)
 }
 
+pub(super) fn patch(path: &str, summary: &str) -> Operation {
+    Operation::new("patch", path, summary)
+}
+
 pub(super) fn delete(path: &str, summary: &str) -> Operation {
     Operation::new("delete", path, summary)
 }
@@ -197,6 +201,14 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
     pub(in crate::http) fn responds_empty(mut self, statuses: &[u16]) -> Operation {
         self.answers.extend(statuses.iter().map(|status| (*status, Map::new())));
         self.into_complete()
+    }
+
+    /// Replaces the body of the error responses that are declared so far.
+    pub(super) fn with_error_body(mut self, content_type: &str, example: &Value) -> Self {
+        for (_, content) in self.answers.range_mut(400..) {
+            *content = Map::from_iter([(content_type.to_owned(), json!({ "schema": infer_schema(example) }))]);
+        }
+        self
     }
 
     /// Declares error responses.

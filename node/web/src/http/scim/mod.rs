@@ -1,0 +1,195 @@
+//! The SCIM 2.0 server (RFC 7644), through which a source such as Entra ID or Okta provisions users and groups. This
+//! module handles the protocol's syntax. The core decides what a source may change, and what a change means.
+
+mod discovery;
+mod edit;
+mod error;
+mod filter;
+mod query;
+mod schema;
+
+use std::sync::Arc;
+
+use axum::extract::{FromRequestParts, Request};
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue, IF_MATCH, LOCATION};
+use hyper::http::request::Parts;
+use serde_json::Value;
+use symbolon_core::admin::scim::{
+    CreateScimResource, DeleteScimResource, ReadScimResource, ScimEdit, ScimResource, UpdateScimResource,
+};
+use symbolon_core::delivery::Freshness;
+use symbolon_core::request::{Actor, Question, Refusal};
+use symbolon_core::state::View;
+
+pub(super) use self::error::render_error;
+
+use self::edit::{Patch, parse_resource};
+use self::query::{Query, Resources};
+use self::schema::{GROUPS, ResourceType, USERS};
+use super::admin::{Admin, bearer, commit_change};
+use super::middleware::read::{self, PathParams, WaitParams};
+use super::middleware::routing::{Routes, get, post};
+use super::{ApiError, App};
+
+pub(super) const BASE_PATH: &str = "/scim/v2";
+pub(super) const MEDIA_TYPE: &str = "application/scim+json";
+
+pub(super) fn routes() -> Routes {
+    let one_resource = || get(show).put(replace).patch(modify).delete(delete);
+    Routes::new()
+        .route("/scim/v2/ServiceProviderConfig", get(discovery::show_configuration))
+        .route("/scim/v2/ResourceTypes", get(discovery::show_resource_types))
+        .route("/scim/v2/ResourceTypes/{id}", get(discovery::show_resource_types))
+        .route("/scim/v2/Schemas", get(discovery::show_schemas))
+        .route("/scim/v2/Schemas/{id}", get(discovery::show_schemas))
+        .route("/scim/v2/.search", post(search_all))
+        .route("/scim/v2/Users", get(list).post(create))
+        .route("/scim/v2/Users/.search", post(search))
+        .route("/scim/v2/Users/{id}", one_resource())
+        .route("/scim/v2/Groups", get(list).post(create))
+        .route("/scim/v2/Groups/.search", post(search))
+        .route("/scim/v2/Groups/{id}", one_resource())
+}
+
+/// A request with a source's valid token. Its body has not been read yet.
+struct ScimCall {
+    app: Arc<App>,
+    actor: Actor,
+    admin: Admin,
+    source: String,
+    resource_type: &'static ResourceType,
+    /// Empty if the path has none.
+    id: String,
+    query: Query,
+}
+
+impl FromRequestParts<Arc<App>> for ScimCall {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<ScimCall, ApiError> {
+        let remedy = "send a bearer token that `symbolon scim token` has created";
+        let access = bearer::authenticate_request(app, parts).await?;
+        let access = access.ok_or_else(|| ApiError::new(401, "invalid_token", remedy))?;
+        let source = access.source.clone().ok_or_else(|| ApiError::new(403, "insufficient_permission", remedy))?;
+        let actor = Actor::ApiToken(Arc::new(access));
+        let admin = Admin::for_provisioning(app, actor.clone(), parts.uri.path())?;
+        if app.handle.view().scim_source(&source).is_none_or(|source| source.is_paused) {
+            let message = format!("the SCIM source {source} is paused: an administrator can resume it");
+            return Err(ApiError::new(503, "unavailable", message).retryable());
+        }
+        if parts.headers.get(IF_MATCH).is_some_and(|tag| tag != "*") {
+            return Err(ApiError::new(412, "precondition_failed", "resources have no ETag: omit If-Match"));
+        }
+        let PathParams(mut ids) = PathParams::<Vec<String>>::from_request_parts(parts, app).await?;
+        let resource_type = if parts.uri.path().starts_with("/scim/v2/Groups") { GROUPS } else { USERS };
+        let (id, query) = (ids.pop().unwrap_or_default(), Query::from_uri(&parts.uri)?);
+        Ok(ScimCall { app: app.clone(), actor, admin, source, resource_type, id, query })
+    }
+}
+
+impl ScimCall {
+    async fn read_body(&self, mut request: Request) -> Result<Value, ApiError> {
+        if read::has_content_type(request.headers(), MEDIA_TYPE) {
+            request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        }
+        // The parser refuses deep nesting before it can exhaust the stack.
+        read::json(request, self.resource_type.max_body_bytes).await.map_err(|problem| match problem.status {
+            400 => error::bad_request(error::INVALID_SYNTAX, problem.message),
+            _ => problem,
+        })
+    }
+
+    /// Waits briefly for reachable peers, because a load balancer may send the source's next request to any of them.
+    async fn commit<T: Send + 'static>(
+        &self,
+        request: impl Question<Answer = Result<T, Refusal>>,
+    ) -> Result<T, ApiError> {
+        let wait = WaitParams::default().or_page_default();
+        Ok(commit_change(&self.app, self.admin.clone(), request, &wait).await?.0)
+    }
+
+    async fn update(&self, edit: ScimEdit) -> Result<ScimResource, ApiError> {
+        // A node that lacks a recent addition would acknowledge its removal without changing anything, and the source
+        // would never repeat it. A partitioned node continues with what it has.
+        self.app.confirm_current(Freshness::All).await;
+        let (source, kind, id) = (self.source.clone(), self.resource_type.kind, self.id.clone());
+        self.commit(UpdateScimResource { source, kind, id, edit }).await
+    }
+
+    fn resources(&self, resource_type: &'static ResourceType) -> Resources<'_> {
+        Resources { view: Arc::clone(&self.app.handle.view()), source: &self.source, resource_type }
+    }
+
+    fn respond_with(&self, resource: &ScimResource) -> Response {
+        respond(self.resources(self.resource_type).render(resource, &self.query).to_string())
+    }
+}
+
+fn respond(body: String) -> Response {
+    ([(CONTENT_TYPE, MEDIA_TYPE), (CACHE_CONTROL, "no-store")], body).into_response()
+}
+
+fn url_of(view: &View, type_name: &str, id: &str) -> String {
+    format!("{}{BASE_PATH}/{type_name}s/{id}", view.config.issuer.trim_end_matches('/'))
+}
+
+async fn list(call: ScimCall) -> Result<Response, ApiError> {
+    query::search(&[call.resources(call.resource_type)], &call.query).await.map(respond)
+}
+
+async fn search(call: ScimCall, request: Request) -> Result<Response, ApiError> {
+    let query = Query::from_json(&call.read_body(request).await?)?;
+    list(ScimCall { query, ..call }).await
+}
+
+async fn search_all(call: ScimCall, request: Request) -> Result<Response, ApiError> {
+    let query = Query::from_json(&call.read_body(request).await?)?;
+    query::search(&[call.resources(USERS), call.resources(GROUPS)], &query).await.map(respond)
+}
+
+async fn show(call: ScimCall) -> Result<Response, ApiError> {
+    let request =
+        ReadScimResource { source: call.source.clone(), kind: call.resource_type.kind, id: call.id.clone() };
+    let resource = call.app.execute(call.actor.clone(), request, None).await?.0?;
+    Ok(call.respond_with(&resource))
+}
+
+async fn create(call: ScimCall, request: Request) -> Result<Response, ApiError> {
+    let input = parse_resource(call.resource_type, &call.read_body(request).await?)?;
+    let request = CreateScimResource { source: call.source.clone(), kind: call.resource_type.kind, input };
+    let resource = call.commit(request).await?;
+    let location = url_of(&call.app.handle.view(), call.resource_type.name, &resource.id);
+    Ok((StatusCode::CREATED, [(LOCATION, location)], call.respond_with(&resource)).into_response())
+}
+
+async fn replace(call: ScimCall, request: Request) -> Result<Response, ApiError> {
+    let input = parse_resource(call.resource_type, &call.read_body(request).await?)?;
+    let edit: ScimEdit = Box::new(move |_, current| {
+        let mut input = input.clone();
+        // Okta may omit `externalId` from an update, which must not unlink the user from the provider.
+        if let Some(external_id) = current.attributes.get("externalId") {
+            input.attributes.entry("externalId").or_insert_with(|| external_id.clone());
+        }
+        Ok(input)
+    });
+    Ok(call.respond_with(&call.update(edit).await?))
+}
+
+async fn modify(call: ScimCall, request: Request) -> Result<Response, ApiError> {
+    let patch = Patch::parse(call.resource_type, &call.id, &call.read_body(request).await?).await?;
+    let edit: ScimEdit = Box::new(move |_, current| patch.apply(current).map_err(error::to_refusal));
+    let resource = call.update(edit).await?;
+    // Listing the members after each addition would make filling a group quadratic.
+    if call.resource_type.kind == GROUPS.kind && !call.query.selects_attributes() {
+        return Ok(StatusCode::NO_CONTENT.into_response());
+    }
+    Ok(call.respond_with(&resource))
+}
+
+async fn delete(call: ScimCall) -> Result<StatusCode, ApiError> {
+    let request =
+        DeleteScimResource { source: call.source.clone(), kind: call.resource_type.kind, id: call.id.clone() };
+    call.commit(request).await.map(|()| StatusCode::NO_CONTENT)
+}
