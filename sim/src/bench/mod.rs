@@ -16,6 +16,7 @@ mod machine;
 mod modes;
 mod pages;
 mod population;
+mod provisioning;
 mod replication;
 mod tokens;
 mod users;
@@ -42,7 +43,7 @@ pub struct BenchOptions {
     /// Runs each benchmark briefly, as a smoke test. The results are not representative.
     #[arg(long)]
     quick: bool,
-    /// Also measures 1,000,000 users and 640,000 grants, which takes much longer.
+    /// Also measures 1,000,000 users, 640,000 grants and the provisioning of 100,000 users, which takes much longer.
     #[arg(long, conflicts_with = "quick")]
     large: bool,
     /// Measures only these parts.
@@ -75,6 +76,8 @@ enum BenchSuite {
     Users,
     /// Time and peak memory of `symbolon import` with 10,000 and 100,000 users.
     Import,
+    /// Outbound SCIM with 1,000 and 10,000 users: the first synchronization, later changes, and a dead app.
+    Provisioning,
     /// Response times of console pages with 100,000 users and 1,000 apps, while users are continuously updated.
     Pages,
     /// Response times of audit searches and reports, and memory usage, with 100,000 users and 1,000,000 audit entries.
@@ -102,6 +105,8 @@ struct BenchConfig {
     users: &'static [u64],
     /// The numbers of users in the two imports that are compared.
     imports: [u64; 2],
+    /// Numbers of users that are sent to a SCIM app, growing.
+    provisioned_users: &'static [u64],
     /// Numbers of open grants, growing.
     grants: &'static [usize],
     /// The number of users on the node whose pages are measured.
@@ -119,12 +124,18 @@ const FULL: BenchConfig = BenchConfig {
     idle: Duration::from_secs(64),
     users: &[10_000, 100_000],
     imports: [10_000, 100_000],
+    provisioned_users: &[1_000, 10_000],
     grants: &[64_000],
     page_users: 100_000,
     visits: 200,
     audit_entries: 1_000_000,
 };
-const LARGE: BenchConfig = BenchConfig { users: &[10_000, 100_000, 1_000_000], grants: &[64_000, 640_000], ..FULL };
+const LARGE: BenchConfig = BenchConfig {
+    users: &[10_000, 100_000, 1_000_000],
+    grants: &[64_000, 640_000],
+    provisioned_users: &[1_000, 10_000, 100_000],
+    ..FULL
+};
 const QUICK: BenchConfig = BenchConfig {
     slice: Duration::from_millis(500),
     slices: 2,
@@ -132,6 +143,7 @@ const QUICK: BenchConfig = BenchConfig {
     idle: Duration::from_secs(6),
     users: &[100, 1_000],
     imports: [100, 1_000],
+    provisioned_users: &[100, 1_000],
     grants: &[128, 1_280],
     page_users: 2_000,
     visits: 20,
@@ -174,6 +186,9 @@ pub fn bench(arguments: &BenchOptions) -> Result<CommandStatus> {
     }
     if is_selected(BenchSuite::Import) {
         figures.extend(runtime.block_on(import::measure(&config))?);
+    }
+    if is_selected(BenchSuite::Provisioning) {
+        figures.extend(runtime.block_on(provisioning::measure(&config))?);
     }
     if is_selected(BenchSuite::Pages) {
         figures.extend(runtime.block_on(pages::measure(&config))?);
