@@ -127,6 +127,26 @@ tests:
               description: "The node keeps its current certificate and retries. Its log names the cause."
               runbook: docs/operate/alerts.md#acme-orders-failing
 
+  - name: failing deliveries alert once for the whole cluster
+    interval: 1m
+    input_series:
+      - series: 'symbolon_alarm{job="symbolon", instance="n1", alarm="delivery_failing"}'
+        values: '1x10'
+      - series: 'symbolon_alarm{job="symbolon", instance="n2", alarm="delivery_failing"}'
+        values: '1x10'
+    alert_rule_test:
+      - alertname: SymbolonDelivery
+        eval_time: 2m
+        exp_alerts: []
+      - alertname: SymbolonDelivery
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {job: symbolon, alarm: delivery_failing, severity: warning}
+            exp_annotations:
+              summary: "a SCIM app or a webhook is not receiving changes: delivery_failing"
+              description: "Run `symbolon provisioning list` and `symbolon webhook list` for the cause."
+              runbook: docs/operate/alerts.md#deliveries-failing-or-paused
+
   - name: data that differ ring
     interval: 15s
     input_series:

@@ -82,6 +82,17 @@ groups:
           description: "The node keeps its current certificate and retries. Its log names the cause."
           runbook: docs/operate/alerts.md#acme-orders-failing
 
+      - alert: SymbolonDelivery
+        # Every node raises these alarms.
+        expr: max by (job, alarm) (symbolon_alarm{alarm=~"delivery_.*"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "a SCIM app or a webhook is not receiving changes: {{ $labels.alarm }}"
+          description: "Run `symbolon provisioning list` and `symbolon webhook list` for the cause."
+          runbook: docs/operate/alerts.md#deliveries-failing-or-paused
+
       - alert: SymbolonClock
         expr: >-
           max by (job, instance) (abs(symbolon_peer_clock_offset_seconds)) > 3
