@@ -3,15 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use symbolon_core::fault::Message;
 use symbolon_core::state::{Destination, View};
 
 use super::{KINDS, all_destinations};
 use crate::http::App;
-
-const FAILING_DETAIL: &str = "deliveries to an app or webhook keep failing: see `symbolon provisioning list` and \
-                              `symbolon webhook list`";
-const PAUSED_DETAIL: &str = "deliveries to an app or webhook are waiting for an administrator: see `symbolon \
-                             provisioning list` and `symbolon webhook list`";
 
 /// The latest report of each running task.
 #[derive(Default)]
@@ -34,8 +30,25 @@ pub(in crate::http) fn alarms(app: &App, view: &View) -> Vec<(&'static str, Stri
     let is_failing =
         destinations.keys().filter_map(|it| view.delivery_failure(it)).any(|it| it.is_persistent(app.now()));
     let is_halted = app.deliveries.lock().values().any(|report| report.is_halted);
-    let failing = is_failing.then(|| ("delivery_failing", FAILING_DETAIL.to_owned()));
-    failing.into_iter().chain(is_halted.then(|| ("delivery_paused", PAUSED_DETAIL.to_owned()))).collect()
+    let raised = [("delivery_failing", is_failing), ("delivery_paused", is_halted)].into_iter().filter(|it| it.1);
+    raised.filter_map(|(name, _)| Some((name, alarm_message(name)?.text))).collect()
+}
+
+/// The description of an alarm, if it is about deliveries.
+pub(in crate::http) fn alarm_message(name: &str) -> Option<Message> {
+    match name {
+        "delivery_failing" => Some(Message::new(
+            "delivery_failing",
+            "deliveries keep failing: see `symbolon provisioning list` and `symbolon webhook list`",
+            &[],
+        )),
+        "delivery_paused" => Some(Message::new(
+            "delivery_paused",
+            "deliveries need an administrator: see `symbolon provisioning list` and `symbolon webhook list`",
+            &[],
+        )),
+        _ => None,
+    }
 }
 
 pub(in crate::http) fn update_gauges(app: &App, view: &View) {

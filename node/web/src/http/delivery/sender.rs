@@ -104,6 +104,11 @@ impl Delivery {
     pub(super) async fn is_turn(&mut self, has_work: bool) -> bool {
         let view = self.app.members.view();
         self.next_activity = (!view.pinned.is_empty()).then_some(self.next_activity.unwrap_or_default());
+        // No request will end the failure of work that was withdrawn. A peer may have work that this node cannot see.
+        if !has_work && self.retry.not_before <= self.app.clock.now().tick && !view.is_peer_failure(&self.destination)
+        {
+            self.record_success().await;
+        }
         let work = Pending { key: String::new(), author: None, progress: view.peer_activity(&self.destination) };
         !self.due(Vec::from_iter(has_work.then_some(work))).await.is_empty()
     }
@@ -123,10 +128,6 @@ impl Delivery {
         if !wait.is_zero() {
             self.wake_after(wait.min(self.kind.backoff.max)); // The wall clock may be corrected meanwhile.
             return Vec::new();
-        }
-        // No request will end the failure of work that was withdrawn. A peer may have work that this node cannot see.
-        if is_idle && !view.is_peer_failure(&self.destination) {
-            self.record_success().await;
         }
         if let Some(at) = self.schedule.next_due(now.tick) {
             self.wake_after(at.since(now.tick).min(RECHECK_INTERVAL));
@@ -160,7 +161,7 @@ impl Delivery {
         self.wake_after(self.retry.not_before.since(now.tick));
         if self.app.handle.view().delivery_failure(&destination).is_none_or(|known| known.problem != failure.problem)
         {
-            tracing::warn!(destination = %destination.section, problem = failure.problem, "a delivery failed, and will be retried");
+            tracing::warn!(destination = %destination.section, problem = failure.problem, "a delivery failed");
         }
         let changes =
             move |view: &View| Vec::from_iter(delivery::record_failure(view, &destination, &failure, now.wall));

@@ -167,15 +167,9 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// The problems that this node currently reports.
-fn current_problems(app: &App) -> Vec<String> {
+fn current_problems(app: &App) -> Vec<symbolon_api::readiness::Condition> {
     let readiness = ops::readiness(app);
-    readiness
-        .reasons
-        .into_iter()
-        .chain(readiness.alarms)
-        .filter(|problem| !has_own_notice(problem))
-        .map(|problem| problem.detail)
-        .collect()
+    readiness.reasons.into_iter().chain(readiness.alarms).filter(|problem| !has_own_notice(problem)).collect()
 }
 
 /// Whether the overview shows an alarm once for the whole cluster.

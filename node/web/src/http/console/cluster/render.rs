@@ -122,9 +122,18 @@ struct AdviceFragment<'a> {
     around: &'a RenderContext,
     split: Option<PartitionNotice<'a>>,
     /// The problems that this node reports, verbatim.
-    flaws: &'a [String],
+    flaws: &'a [Condition],
     /// The peers that report problems, by name.
     peers: Vec<(&'a str, Vec<&'a Condition>)>,
+}
+
+impl AdviceFragment<'_> {
+    fn describe(&self, problem: &Condition) -> String {
+        match crate::http::delivery::alarm_message(&problem.name) {
+            Some(message) => self.around.text.localize(&message).into_owned(),
+            None => self.around.text.localize_text(&problem.detail).into_owned(),
+        }
+    }
 }
 
 /// The explanation of a network partition, with advice on where to look first.
@@ -140,7 +149,7 @@ pub(super) struct OverviewData<'a> {
     pub(super) sample: &'a ClusterSample,
     /// The audit entries of the latest changes.
     pub(super) changes: Vec<AuditRow>,
-    pub(super) problems: &'a [String],
+    pub(super) problems: &'a [Condition],
 }
 
 impl OverviewData<'_> {
