@@ -48,6 +48,7 @@ mod console_time_zones;
 mod console_users;
 mod cors;
 mod crypto_interop;
+mod delivery;
 mod deployment_commands;
 mod device;
 mod directory;
