@@ -122,7 +122,7 @@ async fn add_target(api: &Api, name: &str, listener: &TcpListener) -> Result<()>
     let url = format!("http://{}/v2", listener.local_addr()?);
     let body = json!({ "values": { "url": url, "token": SCIM_TOKEN, "groups": [ALL_USERS_GROUP] } });
     api.put(&admin, "settings", &format!("provisioning.{id}"), &body).await?;
-    let path = format!("/api/admin/clients/{id}/provisioning/approve?wait=all");
+    let path = format!("/api/admin/clients/{id}/provisioning/approve");
     api.send_json(&admin, Method::POST, &path, Value::Null).await.map(drop)
 }
 

@@ -77,6 +77,7 @@ pub const COLLECTION_CHECKS: &[fn(&[u8]) -> bool] = &[
     round_trips::<TotpKey>,
     round_trips::<PasskeyHandle>,
     round_trips::<symbolon_core::state::ImportMarker>,
+    round_trips::<DeliveryRecord>,
 ];
 
 pub fn fuzz_stored_value(data: &[u8]) -> bool {
@@ -183,13 +184,13 @@ pub fn stored_value_seeds() -> Vec<Vec<u8>> {
     let values =
         values.into_iter().chain(policy_seeds()).chain(name_seeds()).chain([app_password()]).chain(saml_seeds());
     let values = values.chain(imported_hashes()).chain(imported_identity());
-    let marker = symbolon_core::state::ImportMarker {
-        key: Some("eva".into()),
-        sub: Some(sub),
-        email_hash: Some(7),
-        deletions: None,
-    };
-    values.chain([encode_value(&marker)]).zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
+    let marker = ImportMarker { key: Some("eva".into()), sub: Some(sub), email_hash: Some(7), deletions: None };
+    let values = values.chain([encode_value(&marker)]).chain(integration_seeds());
+    values.zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
+}
+
+fn integration_seeds() -> Vec<Vec<u8>> {
+    vec![encode_value(&DeliveryRecord { failure: Some(DeliveryFailure::default()), active_ms: 1 })]
 }
 
 fn upstream_identity(sub: Sub) -> UpstreamIdentity {
