@@ -5,7 +5,7 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use super::audit::MAX_ENTRY_BYTES;
-use crate::crdt::NodeId;
+use crate::crdt::{Digest, Incarnation, NodeId};
 
 /// Identifies and orders a replicated entry: its time in Unix milliseconds, and its ID.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -29,10 +29,37 @@ impl AuditKey {
         Some(AuditKey(at_ms, u128::from_str_radix(id, 16).ok()?.to_be_bytes()))
     }
 
+    /// The key of a new entry. Its ID consists of the stream, the number and a checksum. The checksum includes the
+    /// time, which distinguishes copies of one virtual machine.
+    pub fn numbered(at_ms: i64, stream: u64, number: u32) -> AuditKey {
+        let mut key = AuditKey(at_ms, ((u128::from(stream) << 64) | (u128::from(number) << 32)).to_be_bytes());
+        let checksum = Digest::of(&key.to_bytes()).0;
+        key.1[12..].copy_from_slice(&checksum[..4]);
+        key
+    }
+
+    /// Whether [`AuditKey::numbered`] made this key. Otherwise its stream and number are meaningless.
+    pub(crate) fn is_numbered(self) -> bool {
+        self == AuditKey::numbered(self.0, self.stream(), self.number())
+    }
+
+    pub(crate) fn stream(self) -> u64 {
+        (u128::from_be_bytes(self.1) >> 64) as u64
+    }
+
+    pub(crate) fn number(self) -> u32 {
+        (u128::from_be_bytes(self.1) >> 32) as u32
+    }
+
     /// The key of the entry's row.
     pub fn to_bytes(self) -> Vec<u8> {
         [&self.0.to_be_bytes()[..], &self.1].concat()
     }
+}
+
+/// Identifies the entries that one incarnation of a node writes, which it numbers consecutively.
+pub(crate) fn audit_stream(node: NodeId, incarnation: Incarnation) -> u64 {
+    u128::from_be_bytes(Digest::of(&[&node.0[..], &incarnation.0.to_be_bytes()].concat()).0) as u64
 }
 
 /// Converts an entry from a peer to the form in which `own` stores it. Returns `None` if it is invalid.

@@ -26,6 +26,7 @@ use crate::replica::recovered::store_digest;
 use crate::replica::{Effect, IdentityKeys, Row, Table, WriteId};
 use crate::state::{CellId, NodeRecord, Value, View};
 use crate::time::Wall;
+use crate::wire::audit_copy::{AuditKey, audit_stream};
 use crate::wire::mark::Mark;
 use crate::wire::row::{self, MetaRow};
 use digests::ViewDigests;
@@ -180,12 +181,12 @@ impl Journal {
         ReplicaId { node: self.head.identity.node, incarnation: self.head.identity.incarnation }
     }
 
-    /// A unique ID for a replicated audit entry. The time distinguishes copies of one virtual machine.
+    /// A unique ID for a replicated audit entry.
     pub fn new_audit_id(&mut self, at: Wall) -> String {
         let ReplicaId { node, incarnation } = self.replica_id();
         self.audit_id_count += 1;
-        let numbers = [incarnation.0, self.audit_id_count, at.0].map(u64::to_be_bytes);
-        blake3::Hasher::new().update(&node.0).update(numbers.as_flattened()).finalize().to_hex()[..32].to_owned()
+        let key = AuditKey::numbered(at.0 as i64, audit_stream(node, incarnation), self.audit_id_count as u32);
+        format!("{:032x}", u128::from_be_bytes(key.1))
     }
 
     /// The time of the node's last activity, according to the last write.
