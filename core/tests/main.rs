@@ -137,3 +137,4 @@ mod saml;
 mod settings;
 mod settings_general;
 mod user_index;
+mod webhooks;

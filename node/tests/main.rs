@@ -131,6 +131,7 @@ mod texts;
 mod two_nodes;
 mod upstream;
 mod upstream_types;
+mod webhooks;
 mod welcome;
 mod wycheproof;
 

@@ -5,6 +5,7 @@ mod freshness;
 mod outbound;
 mod progress;
 mod schedule;
+pub mod webhook;
 
 pub use freshness::Freshness;
 pub use outbound::{Failure, MAX_RESPONSE_BYTES, OutboundRequest, OutboundResponse, RetryAfter, SendResult, Verdict};

@@ -101,6 +101,8 @@ pub const COLLECTIONS: &[CollectionInfo] = &[
     typed_collection::<StoredSection>(CommitE7f74b7, By(guard::guard_section)),
     progress_collection::<super::DeliveryRecord>(),
     typed_collection::<SiteLogo>(CommitE7f74b7, Settings),
+    progress_collection::<super::WebhookProgress>(),
+    progress_collection::<super::WebhookLog>(),
     typed_collection::<super::Ownership>(CommitE7f74b7, By(guard::guard_ownership)),
     typed_collection::<super::AppliedMark>(CommitE7f74b7, Ordinary),
     typed_collection::<super::AppOrigin>(CommitE7f74b7, Ordinary),

@@ -93,6 +93,7 @@ mod validity;
 mod value;
 mod value_storage;
 mod view;
+mod webhooks;
 mod wrapping;
 
 pub use access::{AppDenial, AppRule, DenialReason, RESTRICTING_COLLECTIONS, SecondFactor};
@@ -192,6 +193,7 @@ pub use validity::CredentialKind;
 pub(crate) use validity::{CredentialRejection, Requirements, Revocable, Validity};
 pub use value::Value;
 pub use view::{Identity, JwsSigner, Readiness, Signer, View};
+pub use webhooks::{WEBHOOK_EVENTS, WebhookAttempt, WebhookLog, WebhookProgress, check_event_pattern};
 pub use wrapping::{WrappingKey, WrappingKeyId, WrappingKeyMeta, WrappingKeys};
 
 // Released names.

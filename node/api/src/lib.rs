@@ -46,3 +46,4 @@ pub mod settings;
 pub mod statistics;
 pub mod status;
 pub mod users;
+pub mod webhooks;

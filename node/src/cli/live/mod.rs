@@ -42,6 +42,7 @@ mod show;
 mod status;
 mod time_args;
 mod users;
+mod webhooks;
 
 use std::time::Duration;
 
@@ -100,6 +101,9 @@ pub(super) enum LiveCommand {
     /// List and revoke a user's sessions.
     #[command(subcommand)]
     Session(users::SessionCommand),
+    /// Manage webhooks, which report changes to other services.
+    #[command(subcommand)]
+    Webhook(webhooks::WebhookCommand),
     /// Manage API tokens for scripts and pipelines.
     ///
     /// To use a token, set the environment variable SYMBOLON_TOKEN and pass --url to any command.
@@ -238,6 +242,7 @@ pub(super) fn run(command: LiveCommand, globals: &GlobalArgs) -> Result<(), Fail
         LiveCommand::Invitation(command) => command.run(node).await,
         LiveCommand::Client(command) => command.run(node).await,
         LiveCommand::Session(command) => command.run(node).await,
+        LiveCommand::Webhook(command) => command.run(node).await,
         LiveCommand::Key(command) => command.run(node).await,
         LiveCommand::Saml(command) => command.run(node).await,
         LiveCommand::Token(command) => command.run(node).await,

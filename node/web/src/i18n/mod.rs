@@ -640,6 +640,11 @@ texts! {
         published, unused, other_apps, expiring, expired, compromised, publish, activate, unpublish, delete, create, pem(id),
         needs_email(app, link), needs_username(app), needs_identifier(app)
     }
+    webhooks: Webhooks {
+        title(name), active, paused, disabled, failing, counts(pending, failing), disabled_help, secret_help,
+        rotating(time), edit, rotate, rotate_question(name), rotate_effect, new_secret(name), shown_once, deliveries,
+        none, event, attempt, result, delivered, redeliver, redelivered(id)
+    }
     saml_events: SamlEvents {
         created(id), not_created, stored(id), deleted(id), compromised(id), not_changed(id), published(id, app),
         activated(id, app), unpublished(id, app), app_changed(app), app_not_changed(app)

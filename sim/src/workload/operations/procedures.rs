@@ -109,6 +109,7 @@ procedures! {
     "provision-app" "an administrator provisions an app and offboards its user",
     "manage-integrations" "an administrator adds, edits and removes integrations in the console",
     "receive-scim" "a SCIM source provisions a user and a group",
+    "use-webhook" "an administrator adds a webhook, redelivers a message and rotates the secret",
 }
 
 struct ProcedureRunner<'a> {

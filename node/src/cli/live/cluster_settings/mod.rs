@@ -11,7 +11,8 @@ use symbolon_api::error::ErrorBody;
 use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsTestBody, SettingsTestResult};
 
 pub(super) use self::output::print_presets;
-use self::values::{SectionChanges, SectionKeys};
+pub(super) use self::values::SectionChanges;
+use self::values::SectionKeys;
 use super::connection::{RemoteNode, path_segment};
 use super::edit::{self, ReadMode};
 use super::{UNCHANGED_MESSAGE, WaitArgs, apply_bodyless_change, show, submit_change};
@@ -138,7 +139,7 @@ impl SettingsCommand {
     }
 }
 
-fn section_path(section: &str) -> String {
+pub(super) fn section_path(section: &str) -> String {
     format!("{PATH}/{}", path_segment(section))
 }
 
@@ -181,7 +182,7 @@ fn with_same_users_hint(failure: Failure) -> Failure {
     }
 }
 
-async fn test_section(node: &RemoteNode, section: &str, body: &SettingsTestBody) -> Result<(), Failure> {
+pub(super) async fn test_section(node: &RemoteNode, section: &str, body: &SettingsTestBody) -> Result<(), Failure> {
     let reply = node.call(("POST", &format!("{}/test", section_path(section))), Some(&json!(body))).await?;
     let result: SettingsTestResult = reply.decode()?;
     if node.json { show::json(&reply.json) } else { output::print_test_result(&result) }?;

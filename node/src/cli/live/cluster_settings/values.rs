@@ -81,7 +81,7 @@ impl SectionChanges {
 
     /// The values to send to the node. Arguments take precedence over the preset. `inputs` caches files and secrets,
     /// so that a retry does not prompt again.
-    pub(super) fn resolve_values(
+    pub(in crate::cli) fn resolve_values(
         &self,
         section: &str,
         stored: &Value,

@@ -45,6 +45,7 @@ pub(super) mod settings;
 pub(super) mod settings_probe;
 pub(super) mod settings_test;
 mod users;
+pub(super) mod webhooks;
 
 pub(super) use access::effective_rule;
 pub(super) use api_tokens::parse_new_token as token_creation;
@@ -104,6 +105,7 @@ fn declared_routes() -> Routes {
         .merge(settings_test::routes())
         .merge(configuration::routes())
         .merge(mail::routes())
+        .merge(webhooks::routes())
         .merge(audit_log::routes())
 }
 

@@ -15,6 +15,7 @@ use symbolon_server_base::net::fetch;
 use symbolon_server_base::ports::ProbeReport;
 use zeroize::{Zeroize, Zeroizing};
 
+use crate::http::delivery::webhooks;
 use crate::http::pages::mails::{MailKind, Recipient};
 use crate::http::{App, ops};
 use crate::settings::SectionCandidate;
@@ -75,6 +76,9 @@ async fn check_with_timeout(
     to: Option<String>,
 ) -> ProbeReport {
     let checks = async {
+        if let Some(webhook) = candidate.webhook() {
+            return Ok(single_result(webhooks::send_test(app, webhook).await));
+        }
         match (candidate.mail(), candidate.directory(), candidate.upstream()) {
             (Some(mail), _, _) => check_mail(app, mail, to).await,
             (_, Some(directory), _) => check_directory(app, directory, user).await,

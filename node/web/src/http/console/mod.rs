@@ -28,6 +28,7 @@ mod replication_status;
 mod routing;
 mod settings;
 mod users;
+mod webhooks;
 mod zone;
 
 use std::net::SocketAddr;
@@ -70,6 +71,7 @@ pub(super) fn routes() -> Routes {
         .merge(audit_export::routes())
         .merge(advanced::routes())
         .merge(address::routes())
+        .merge(webhooks::routes())
         .merge(settings::routes())
         .merge(api_tokens::routes())
         .merge(users::routes())

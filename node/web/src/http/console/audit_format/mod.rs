@@ -345,6 +345,7 @@ impl AuditFormatter<'_> {
             "leave_cluster" => [done.node_left(event.place), refused.node_left(event.place)],
             "hand_over_audit_log" => [text.handed_over(event.place), refused.node_left(event.place)],
             "evict_audit_entries" => [text.evicted(event.place), refused.saved(object)],
+            "redeliver_webhook" => [self.text.webhooks.redelivered(object), refused.saved(object)],
             "import_users_file" => [text.users_file(), refused.saved(object)],
             "found_cluster" => [done.cluster_founded(), refused.cluster_founded()],
             "tell_roster" => [done.roster_changed(), refused.roster_changed()],

@@ -1,0 +1,143 @@
+//! Derives events from an audit entry, and signs them as the Standard Webhooks specification requires.
+
+use std::collections::BTreeSet;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use hmac::{Hmac, KeyInit, Mac};
+use serde_json::{Value as Json, json};
+use sha2::Sha256;
+
+use crate::delivery::{OutboundRequest, SendResult, Verdict};
+use crate::state::{View, WEBHOOK_EVENTS, Webhook, WebhookAttempt};
+use crate::time::Wall;
+use crate::wire::audit::{AuditEntry, FieldChange};
+
+/// The content of one request. It is the same for every webhook, node and attempt.
+#[derive(Clone, Debug)]
+pub struct WebhookMessage {
+    id: String,
+    /// The types of its events. There is at least one.
+    types: Vec<&'static str>,
+    body: String,
+}
+
+impl WebhookMessage {
+    /// The message for a stored audit entry with this RFC 3339 time. `None` if the entry is damaged.
+    pub fn from_entry(encoded: &[u8], timestamp: &str) -> Option<WebhookMessage> {
+        // Only a peer's copy has `node` and `written_ms`, and `entries` names internal records.
+        let entry: AuditEntry = serde_json::from_slice(encoded).ok()?;
+        let entry = AuditEntry { node: None, written_ms: None, entries: Vec::new(), new: false, ..entry };
+        Some(WebhookMessage::new(entry.entry_id.clone()?, &events(&entry), timestamp, json!(entry)))
+    }
+
+    /// The message of the Test button.
+    pub fn test(webhook: &Webhook, id: u128, timestamp: &str) -> WebhookMessage {
+        WebhookMessage::new(format!("{id:032x}"), &[("webhook.test", &webhook.name)], timestamp, json!({}))
+    }
+
+    fn new(id: String, events: &[(&'static str, &str)], timestamp: &str, mut data: Json) -> WebhookMessage {
+        data["events"] = events.iter().map(|(kind, subject)| json!({ "type": kind, "subject": subject })).collect();
+        let types = Vec::from_iter(events.iter().map(|(kind, _)| *kind));
+        let body = json!({ "type": types[0], "timestamp": timestamp, "data": data }).to_string();
+        WebhookMessage { id, types, body }
+    }
+
+    /// Whether the webhook's filter selects any of the message's events.
+    pub fn is_for(&self, webhook: &Webhook) -> bool {
+        self.types.iter().any(|kind| webhook.selects(kind))
+    }
+
+    /// The request for an attempt at `now`. It has two signatures during a rotation.
+    pub fn to_request(&self, webhook: &Webhook, now: Wall) -> OutboundRequest {
+        let content = format!("{}.{}.{}", self.id, now.seconds(), self.body);
+        let signatures = Vec::from_iter(webhook.signing_keys(now).iter().map(|key| sign(key, &content)));
+        OutboundRequest {
+            method: "POST",
+            url: webhook.url.clone(),
+            headers: vec![
+                ("content-type", "application/json".to_owned()),
+                ("webhook-id", self.id.clone()),
+                ("webhook-timestamp", now.seconds().to_string()),
+                ("webhook-signature", signatures.join(" ")),
+            ],
+            body: self.body.clone().into_bytes(),
+            ca: webhook.ca.clone().unwrap_or_default(),
+            reads_body: false,
+        }
+    }
+
+    /// Describes an attempt for the delivery log. `view` is the state from which `webhook` was read.
+    pub fn attempt(&self, view: &View, webhook: &Webhook, result: &SendResult, now: Wall) -> WebhookAttempt {
+        WebhookAttempt {
+            id: self.id.clone(),
+            event: self.types[0].to_owned(),
+            at: now,
+            node: view.identity.name.to_string(),
+            status: result.as_ref().ok().map(|response| response.status),
+            problem: match Verdict::of(result, now) {
+                Verdict::Success => None,
+                Verdict::Retry(failure) | Verdict::Rejected(failure) => Some(failure.problem),
+            },
+            settings_written: view.webhook_written(webhook),
+            number: 0,
+        }
+    }
+}
+
+fn sign(key: &[u8], content: &str) -> String {
+    let mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC accepts keys of any length");
+    format!("v1,{}", STANDARD.encode(mac.chain_update(content).finalize().into_bytes()))
+}
+
+/// The types and subjects of an entry's events. They follow from the changed fields, not from the request, so that
+/// every way of making a change has the same event.
+fn events(entry: &AuditEntry) -> Vec<(&'static str, &str)> {
+    let all = BTreeSet::from_iter(entry.changes.iter().filter_map(field_event));
+    // The fields of a new or deleted object are not updates.
+    let is_implied = |kind: &str, subject: &str| {
+        let category = kind.strip_suffix("updated").or(kind.strip_suffix("credentials_changed"));
+        let starts_or_ends =
+            |other: &str| matches!(category.and_then(|it| other.strip_prefix(it)), Some("created" | "deleted"));
+        all.iter().any(|(other, of)| *of == subject && starts_or_ends(other))
+    };
+    let mut events = Vec::from_iter(all.iter().copied().filter(|(kind, subject)| !is_implied(kind, subject)));
+    // Sessions are not objects with fields.
+    if matches!(&*entry.action, "end_session" | "end_sessions" | "end_everything") {
+        events.push(("session.revoked", entry.details.get("user").and_then(Json::as_str).unwrap_or(&entry.subject)));
+    }
+    if events.is_empty() {
+        events.push(("audit.other", &entry.subject));
+    }
+    events.sort_by_key(|(kind, _)| WEBHOOK_EVENTS.iter().position(|known| known == kind));
+    events
+}
+
+fn field_event(change: &FieldChange) -> Option<(&'static str, &str)> {
+    let (collection, subject) = change.object.split_once('/').unwrap_or((&change.object, &change.object));
+    let kind = match (collection, change.field.as_str(), &change.old, &change.new) {
+        ("users", "sub", _, Json::Null) => "user.deleted",
+        ("users", "sub", ..) => "user.created",
+        ("users", "disabled", _, Json::Bool(true)) => "user.disabled",
+        ("users", "disabled", Json::Bool(true), Json::Bool(false)) => "user.enabled",
+        ("users", "username", Json::String(_), Json::String(_)) => "user.renamed",
+        ("users", "group", ..) => "user.groups_changed",
+        (
+            "users",
+            "password" | "authenticator" | "recovery_codes" | "passkey" | "app_password" | "linked_account",
+            ..,
+        ) => "user.credentials_changed",
+        ("users", ..) => "user.updated",
+        ("groups", "name", Json::Null, _) => "group.created",
+        ("groups", "name", _, Json::Null) => "group.deleted",
+        ("groups", ..) => "group.updated",
+        ("clients", "client_name", Json::Null, _) => "app.created",
+        ("clients", "client_name", _, Json::Null) => "app.deleted",
+        ("clients", ..) => "app.updated",
+        ("api_tokens", "name", Json::Null, _) => "api_token.created",
+        ("api_tokens", "revoked", _, Json::Bool(true)) => "api_token.revoked",
+        ("settings" | "policies" | "role_groups", ..) => "settings.updated",
+        _ => return None,
+    };
+    Some((kind, subject))
+}

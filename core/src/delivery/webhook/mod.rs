@@ -1,0 +1,10 @@
+//! Webhooks: each replicated audit entry becomes one signed message, which is delivered at least once. The audit log
+//! is the queue, and only the progress through it is replicated.
+
+mod message;
+mod progress;
+mod queue;
+
+pub use message::WebhookMessage;
+pub use progress::{WebhookBatch, is_unsent, obsolete_records, search_range};
+pub use queue::{AttemptOutcome, Backlog, WebhookQueue};
