@@ -123,7 +123,7 @@ pub struct WebhookAttempt {
 }
 
 /// The latest attempt for each of a webhook's latest messages, newest first.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct WebhookLog {
     #[n(0)]

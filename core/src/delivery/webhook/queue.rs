@@ -14,8 +14,6 @@ use crate::wire::audit_copy::{AuditKey, audit_stream};
 const MAX_BATCH_ENTRIES: usize = 64;
 /// The lane of failed messages. Each other lane has the unsent entries of one stream.
 const RETRY_LANE: &str = "retry";
-/// Replaces that lane between retries. It has no entries, but tells the schedule that the failure is not over.
-const WAITING_LANE: &str = "waiting";
 
 /// A bounded window on the entries that are in one state. The rest stay on disk.
 #[derive(Debug)]
@@ -143,14 +141,14 @@ impl WebhookQueue {
             let progress = view.peer_progress(WebhookProgress::COLLECTION, &block_id(webhook, key));
             Pending { key: lane_of(key), author: author.map(|(node, _)| *node), progress }
         }));
-        if self.retry_at.is_some_and(|at| at <= now) && self.failed.keys.is_empty() {
-            // The round is over, or only other nodes have the failed entries.
-            self.postpone_retries(now);
+        if self.retry_at.is_some_and(|at| at <= now) {
+            if self.failed.keys.is_empty() {
+                // The round is over, or only other nodes have the failed entries.
+                self.postpone_retries(now);
+            } else {
+                lanes.push(Pending { key: RETRY_LANE.to_owned(), author: None, progress: self.retried_by_peers });
+            }
         }
-        lanes.extend(self.retry_at.map(|at| {
-            let key = if at <= now { RETRY_LANE } else { WAITING_LANE };
-            Pending { key: key.to_owned(), author: None, progress: self.retried_by_peers }
-        }));
         lanes
     }
 

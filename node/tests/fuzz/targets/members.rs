@@ -78,6 +78,8 @@ pub const COLLECTION_CHECKS: &[fn(&[u8]) -> bool] = &[
     round_trips::<PasskeyHandle>,
     round_trips::<symbolon_core::state::ImportMarker>,
     round_trips::<DeliveryRecord>,
+    round_trips::<WebhookProgress>,
+    round_trips::<WebhookLog>,
 ];
 
 pub fn fuzz_stored_value(data: &[u8]) -> bool {
@@ -190,7 +192,11 @@ pub fn stored_value_seeds() -> Vec<Vec<u8>> {
 }
 
 fn integration_seeds() -> Vec<Vec<u8>> {
-    vec![encode_value(&DeliveryRecord { failure: Some(DeliveryFailure::default()), active_ms: 1 })]
+    vec![
+        encode_value(&DeliveryRecord { failure: Some(DeliveryFailure::default()), active_ms: 1 }),
+        encode_value(&WebhookProgress::default()),
+        encode_value(&WebhookLog::default()),
+    ]
 }
 
 fn upstream_identity(sub: Sub) -> UpstreamIdentity {

@@ -71,6 +71,10 @@ async fn run_pass(cx: &mut Delivery, queue: &mut WebhookQueue, view: &View, webh
     let is_disabled = view.is_webhook_disabled(webhook);
     let pending = queue.unsent_count() + view.failing_webhook_messages(webhook);
     cx.report(pending, is_disabled);
+    if pending == 0 || webhook.is_paused {
+        // No request will end an earlier failure, so its alarm would stay.
+        cx.record_success().await;
+    }
     let lanes = if is_disabled || webhook.is_paused { Vec::new() } else { queue.lanes(view, webhook, now) };
     let due = cx.due(lanes).await;
     let keys = queue.next_batch(&due);
@@ -127,7 +131,7 @@ async fn send_batch(
 
 async fn commit(app: &App, webhook: Webhook, batch: WebhookBatch) -> Result<(), String> {
     let is_stored = app.commit_progress_with(move |view: &View| batch.changes(view, &webhook), None).await;
-    is_stored.then_some(()).ok_or_else(|| "the node's store is unavailable".to_owned())
+    is_stored.then_some(()).ok_or_else(|| "this node is not ready".to_owned())
 }
 
 async fn read_keys(app: &App, after: AuditKey, last: AuditKey) -> Result<Vec<AuditKey>, String> {
@@ -194,8 +198,9 @@ pub(in crate::http) async fn send_test(app: &App, mut webhook: Webhook) -> Resul
     let stored = app.handle.view().webhook(&webhook.name).filter(|stored| stored.secret == webhook.secret);
     webhook.previous_secret = stored.and_then(|stored| stored.previous_secret);
     let message = WebhookMessage::test(&webhook, u128::from_be_bytes(*app.crypto.bytes()), &timestamp(app.now()));
-    match Verdict::of(&app.send_outbound(message.to_request(&webhook, app.now())).await, app.now()) {
-        Verdict::Success => Ok("the receiver accepted a test message".to_owned()),
+    let result = app.send_outbound(message.to_request(&webhook, app.now())).await;
+    match Verdict::of(&result, app.now()) {
+        Verdict::Success => result.map(|response| format!("HTTP {}", response.status)),
         Verdict::Retry(failure) | Verdict::Rejected(failure) => Err(failure.problem),
     }
 }
