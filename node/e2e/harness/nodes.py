@@ -40,6 +40,12 @@ class Node:
             self.process.wait(PATIENCE_S)
             self.process = None
 
+    def kill(self) -> None:
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+            self.process = None
+
     def is_ready(self) -> bool:
         assert self.process and self.process.poll() is None, f"{self.name} ended: {(self.home / 'log').read_text()[-2000:]}"
         try:
@@ -57,6 +63,20 @@ class Node:
     def command(self, *arguments: str, typed: str = "") -> Any:
         """Runs a command of the binary under test with `--json`, and returns the parsed output."""
         return json.loads(self.run(SYMBOLON, "--json", *arguments, typed=typed).strip() or "null")
+
+
+def fake_clock(file: Path) -> dict[str, str]:
+    """The environment of a process whose wall clock `shift_clock` controls through this file. Requires faketime."""
+    shift_clock(file, 0)
+    library = subprocess.check_output(["faketime", "-m", "-f", "+0", "printenv", "LD_PRELOAD"], text=True).strip()
+    flags = dict.fromkeys(["FAKETIME_NO_CACHE", "FAKETIME_DONT_FAKE_MONOTONIC", "NO_FAKE_STAT"], "1")
+    return {"LD_PRELOAD": library, "FAKETIME_TIMESTAMP_FILE": str(file)} | flags
+
+
+def shift_clock(file: Path, offset_s: int) -> None:
+    draft = file.with_suffix(".next")
+    draft.write_text(f"{offset_s:+d}\n")
+    draft.replace(file)
 
 
 def form_cluster(nodes: list[Node], binary: Path, issuer: str = "") -> None:
