@@ -136,5 +136,6 @@ mod role_groups;
 mod saml;
 mod settings;
 mod settings_general;
+mod settings_integrations;
 mod user_index;
 mod webhooks;

@@ -20,14 +20,17 @@ use crate::common::cluster::Cluster;
 const DAY: Duration = Duration::from_secs(86_400);
 const PASSWORD: &str = "a long enough password";
 
-fn patch(cluster: &Cluster, index: usize, name: &str, values: Value) -> SaveSettings {
+pub fn patch(cluster: &Cluster, index: usize, name: &str, values: Value) -> SaveSettings {
     let section = SectionName::parse(name).expect("a section");
     let based_on = cluster.nodes[index].view.section(&section).map(|it| it.settings.clone());
     let mut settings = based_on.clone().unwrap_or_default();
     for (key, value) in values.as_object().expect("an object") {
-        settings
-            .values
-            .insert(key.clone(), value.as_u64().map_or(SettingValue::Flag(*value == true), SettingValue::Number));
+        let value = match value {
+            Value::String(text) => SettingValue::Text(text.clone()),
+            Value::Array(_) => SettingValue::List(serde_json::from_value(value.clone()).expect("strings")),
+            _ => value.as_u64().map_or(SettingValue::Flag(*value == true), SettingValue::Number),
+        };
+        settings.values.insert(key.clone(), value);
     }
     SaveSettings {
         updates: vec![SectionUpdate { section, settings, logo: None, dark_logo: None, based_on }],
@@ -35,17 +38,17 @@ fn patch(cluster: &Cluster, index: usize, name: &str, values: Value) -> SaveSett
     }
 }
 
-fn save_section(cluster: &mut Cluster, index: usize, name: &str, values: Value) {
+pub fn save_section(cluster: &mut Cluster, index: usize, name: &str, values: Value) {
     cluster.ask(index, patch(cluster, index, name, values)).expect("valid settings");
     cluster.run_ms(1_000);
 }
 
-fn removal(name: &str) -> RemoveSettings {
+pub fn removal(name: &str) -> RemoveSettings {
     RemoveSettings { section: SectionName::parse(name).expect("a section") }
 }
 
 /// Two nodes with the user eva.
-fn start() -> Cluster {
+pub fn start() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
     let (profile, password) =
         (json!({ "email": "eva@example.org" }), Some(Password::Plain(PASSWORD.to_owned().into())));
@@ -61,7 +64,7 @@ fn sign_in(cluster: &mut Cluster, index: usize) -> Session {
     passed.expect("her password").signed_in().expect("one factor").session
 }
 
-fn restart_without(cluster: &mut Cluster, capabilities: &[Capability]) {
+pub fn restart_without(cluster: &mut Cluster, capabilities: &[Capability]) {
     cluster.kill(1);
     let without = Without { capabilities: capabilities.iter().map(|it| it.0).collect(), ..Without::default() };
     cluster.nodes[1].config = Arc::new(Config { without, ..Config::clone(&cluster.nodes[1].config) });

@@ -119,6 +119,7 @@ mod sessions;
 mod settings_api;
 mod settings_cli;
 mod settings_general;
+mod settings_integrations;
 mod shared_browser;
 mod sign_in;
 mod sign_in_audit;

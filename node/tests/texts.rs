@@ -78,12 +78,12 @@ const IDENTICAL_TEXTS: &[(&str, &str)] = &[
     (
         "de",
         "App, Apps, Apps: {count}, Browser, Claim, Code, Keycloak, Logo, Name, Passkey, Passkeys, Realms, \
-         Scope, Scopes, Status, {time} UTC, {object}: {change}",
+         Scope, Scopes, Status, Webhooks, {time} UTC, {object}: {change}",
     ),
     (
         "fr",
         "Action, Actions, Claim, Code, Date, Description, Invitations, Keycloak, Logo, Menu, Pages, Realms, Scope, \
-         Scopes, Service, Sessions, Site, Type, active, minutes, {day} {month} {year}, {time} UTC",
+         Scopes, Service, Sessions, Site, Type, Webhooks, active, minutes, {day} {month} {year}, {time} UTC",
     ),
 ];
 

@@ -141,7 +141,7 @@ impl SettingsForm {
             SettingsArea::Integration(Integration::Webhook) => {
                 format!("/ui/settings/webhooks/{}/deliveries", self.name)
             }
-            SettingsArea::Integration(Integration::ScimSource) => format!("/ui/admin/scim-sources/{}", self.name),
+            SettingsArea::Integration(Integration::ScimSource) => format!("/ui/settings/scim/{}/tokens", self.name),
             area => area.path().to_owned(),
         }
     }
