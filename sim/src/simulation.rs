@@ -11,8 +11,9 @@ use symbolon_engine::{Bug, Build, Inspection, KeyedRng, Reseed, RunMode, TraceSt
 use crate::active_mutant::ActiveMutant;
 use crate::coverage::Situation;
 use crate::generators::{
-    branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions, generate_mixed,
-    generate_race, generate_recoveries, generate_scripted, generate_scripted_http, generate_with_load,
+    branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions, generate_integrations,
+    generate_mixed, generate_race, generate_recoveries, generate_scripted, generate_scripted_http,
+    generate_with_load,
 };
 use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
@@ -133,6 +134,7 @@ impl symbolon_engine::World for Simulation {
             _ if seed % 100 == 48 => generate_recoveries(seed),
             SimulationMode::Quick => generate(seed),
             SimulationMode::Whole if seed % 10 == 5 => generate_scripted_http(seed),
+            SimulationMode::Whole if seed % 10 == 8 => generate_integrations(seed),
             SimulationMode::Whole => generate_with_load(seed),
         };
         Plan {

@@ -6,7 +6,9 @@ pub mod crypto;
 pub(crate) mod directory;
 mod external;
 pub(crate) mod kerberos;
+pub(crate) mod receivers;
 pub mod rsa;
+pub(crate) mod scim_app;
 mod smtp;
 
 pub use self::external::ExternalServices;

@@ -53,6 +53,26 @@ const RACE_OPERATIONS: &[(&[&str], &[&str])] = &[
     (&["divert-mail", "forget-password", "use-link"], &["apply-admin", "apply-admin", "edit-mail", "sign-in"]),
 ];
 
+/// The operations of a plan with integrations, with their weights. Each seed omits about half of those of weight 1.
+const INTEGRATION_OPERATIONS: &[(&str, usize)] = &[
+    ("disable-user", 10),
+    ("fail-receiver", 6),
+    ("source-create", 5),
+    ("source-change", 4),
+    ("change-group", 4),
+    ("deny-app", 2),
+    ("restrict-app", 2),
+    ("manage-webhook", 2),
+    ("manage-scim", 1),
+    ("edit-user", 1),
+    ("rename-user", 1),
+    ("offboard-now", 1),
+    ("delete-user", 1),
+    ("add-user", 1),
+    ("recreate-group", 1),
+    ("sign-in", 1),
+];
+
 /// The mixed plan of a seed.
 pub fn generate_mixed(seed: u64, is_turmoil: bool) -> Plan {
     let ((mut plan, windows), rng) = (generate_faults(seed, is_turmoil), KeyedRng::new(seed, RNG_KEY));
@@ -170,6 +190,50 @@ pub(crate) fn generate_admin_race(seed: u64, is_turmoil: bool) -> Plan {
         plan.until = plan.until.max(Span::from_ms(at_ms + operation.duration_ms));
         let other = if nodes > 1 { rng.at(3).between(1, nodes - 1) } else { 0 };
         steps.push(step(at_ms, pick(rng.at(2), &[0, other]), perform.into()));
+    }
+    with_steps(plan, steps)
+}
+
+/// A turmoil plan in which an app is provisioned, a webhook receives events and a SCIM source manages users, while
+/// administrators change users and access rules. The receivers fail, in addition to the faults of a race or a mixed plan.
+pub(crate) fn generate_integrations(seed: u64) -> Plan {
+    let rng = KeyedRng::new(seed, RNG_KEY);
+    let draw = if rng.at(10).permille(600) { generate_faults } else { generate_partition };
+    let (plan, windows) = draw(seed, true);
+    let (mut mix, nodes) = (WorkloadMix::new(rng.at(0), true), plan.nodes.len() as u64);
+    (mix.users, mix.apps) = ([0, 0, 1].map(|index| EDITED_USERS[index]), [pick(rng.at(2), EDITED_APPS); 3]);
+    (mix.callers, mix.stray_permille) = (["", "", "", "", "", CALLERS[0]], 0);
+    let mut steps = mix.setup_steps(&plan, rng);
+    steps.truncate(SETUP_MS.len());
+    let perform = |name: &str, rng| mix.generate_step(Operation::find_by_name(name).expect("a valid name"), rng);
+    let connections = ["connect-webhook", "connect-scim", "connect-source"];
+    // On a slow network, creating the population takes longer.
+    let at = Some(Span::from_ms(if plan.weather == Default::default() {
+        FIRST_OPERATION_MS
+    } else {
+        SETUP_MS[1] + 1_500
+    }));
+    for (number, name) in (0..).zip(connections) {
+        let verb = Perform { by: String::new(), ..perform(name, rng.at(5).at(number)) }.into();
+        steps.push(Step { at, verb, ..steps[0].clone() });
+    }
+    let mut names = Vec::new();
+    for (number, (name, weight)) in (0..).zip(INTEGRATION_OPERATIONS) {
+        if *weight > 1 || rng.at(6).at(number).permille(500) {
+            names.extend(std::iter::repeat_n(*name, *weight));
+        }
+    }
+    names.extend(connections.get(rng.at(7).below(8) as usize).copied());
+    for (period, window) in (0..).zip(&windows) {
+        for rng in (0..(40 / windows.len() as u64).max(5)).map(|number| rng.at(8).at(period).at(number)) {
+            let (name, at_ms) = (pick(rng.at(0), &names), rng.at(1).between(window.start, window.end));
+            let (perform, node) =
+                (perform(name, rng.at(2)), pick(rng.at(3), &[0, rng.at(4).below(nodes), nodes - 1]));
+            if name == "source-create" && rng.at(5).permille(500) {
+                steps.push(step(at_ms, (node + 1) % nodes, perform.clone().into()));
+            }
+            steps.push(step(at_ms, node, perform.into()));
+        }
     }
     with_steps(plan, steps)
 }

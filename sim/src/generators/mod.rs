@@ -24,7 +24,7 @@ pub use self::candidates::generate_candidate;
 pub use self::client_load::{generate_with_load, generate_with_load_for};
 pub use self::codes::generate_code_redemptions;
 pub use self::generate::{generate, generate_for};
-pub(crate) use self::mixed::generate_admin_race;
+pub(crate) use self::mixed::{generate_admin_race, generate_integrations};
 pub use self::mixed::{generate_mixed, generate_race};
 pub use self::race_free::generate_race_free;
 pub(crate) use self::recovery::generate_recoveries;

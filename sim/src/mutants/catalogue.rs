@@ -14,6 +14,7 @@ use crate::active_mutant::ActiveMutant::{self, Core};
 const MUTANT_LISTS: &[&[CatalogueEntry]] = &[
     GENERAL_MUTANTS,
     super::workload::MUTANTS,
+    super::integrations::MUTANTS,
     settings::MUTANTS,
     configuration::MUTANTS,
     forward_auth::MUTANTS,

@@ -22,6 +22,7 @@ mod grants_and_recovery;
 mod imported_hashes;
 mod imported_identities;
 mod imports;
+mod integrations;
 mod invitations;
 mod kerberos;
 mod keycloak;

@@ -6,6 +6,7 @@ pub mod actions;
 pub mod byzantine;
 pub(crate) mod conditions;
 mod coverage;
+mod deliveries;
 mod logouts;
 mod names;
 mod newcomers;

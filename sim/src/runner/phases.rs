@@ -118,6 +118,7 @@ fn run_after_heal(cluster: &mut dyn SimulatedCluster) -> Option<u64> {
     run_final_checks(cluster, &healed, stood_ms, converged_ms, quiet);
     logouts::await_delivery(cluster);
     super::accountability::await_audit_repair(cluster);
+    super::deliveries::await_deliveries(cluster);
     converged_ms
 }
 

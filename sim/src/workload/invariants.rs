@@ -31,7 +31,7 @@ const MAX_FAST_LATENCY_MS: u64 = 15;
 const LOOKUP_FLOOD_REQUESTS: usize = 150;
 
 /// The name of a check, and the problem.
-type Violation = (&'static str, String);
+pub(super) type Violation = (&'static str, String);
 type Invariant = fn(&InvariantInput<'_>) -> Option<String>;
 
 const INVARIANTS: [(&str, Invariant); 5] = [
@@ -272,6 +272,7 @@ pub(crate) fn check(
     for exchange in std::mem::take(&mut model.unchecked) {
         check_exchange(&mut model, plan, &exchange)?;
     }
+    model.check_deliveries(plan)?;
     drop(model);
     nodes.try_for_each(|node| probe_node(workload, plan, at_ms, node))
 }

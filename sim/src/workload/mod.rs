@@ -4,11 +4,13 @@
 //! Each operation declares the documented behavior of its requests: which credentials they present, issue and revoke.
 //! The model combines that with the changes that each node has received, and predicts that the node must accept a
 //! credential, must reject it, or may do either. The invariants compare the prediction with each response. Neither
-//! the model nor the invariants know any particular feature.
+//! the model nor these invariants know any particular feature. What nodes send to other systems is checked in
+//! `integrations`.
 
 mod client;
 mod credential;
 mod fields;
+mod integrations;
 mod invariants;
 mod knowledge;
 mod model;
@@ -79,11 +81,12 @@ impl Workload {
 
 impl Check for Workload {
     fn watches(&self) -> KindSet {
-        KindSet::BOOTED | KindSet::PUBLISHED | KindSet::RECOVERY | KindSet::NOTED
+        KindSet::BOOTED | KindSet::PUBLISHED | KindSet::RECOVERY | KindSet::NOTED | KindSet::LANDED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         self.model().observe(moment, observation);
+        self.model().observe_integrations(moment.node, observation);
         operations::observe_recovery(&mut self.model(), moment, observation);
         Ok(())
     }

@@ -10,6 +10,7 @@ use symbolon_core::time::{Now, Tick, Wall};
 
 use super::credential::{Condition, Credential, RevocationScope};
 use super::fields::Edit;
+use super::integrations::Integrations;
 use super::invariants::{Exchange, ProbeProgress};
 use super::knowledge::{DeliveryStatus, RequestEffects};
 use crate::checks::{DiskContinuity, Moment, Observation};
@@ -121,6 +122,7 @@ pub(super) struct Model {
     /// The events that set each fact, with the value. `None` is an unknown value.
     pub writes: BTreeMap<String, Vec<(usize, Option<bool>)>>,
     pub edits: Vec<Edit>,
+    pub integrations: Integrations,
     /// The responses since the last tick.
     pub unchecked: Vec<Exchange>,
     pub malformed: Option<(usize, String)>,

@@ -94,6 +94,7 @@ vocabulary! { Condition, Condition::Fact:
     is_denied(user, app) "{user} is denied access to {app}",
     is_restricted(app) "{app} is restricted to staff",
     wants_factor(app) "a second factor is required for {app}",
+    is_approved(host) "provisioning to {host} is approved",
     is_read_only(app) "{app} is limited to the scope read",
 }
 

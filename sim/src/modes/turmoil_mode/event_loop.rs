@@ -113,6 +113,7 @@ impl TurmoilWorld {
         let host = |index| HostState::new(plan, index, record.clone(), register.clone(), mutant, reseed);
         let mut hosts: Vec<HostState> = (0..plan.nodes.len()).map(host).collect();
         hosts.iter_mut().for_each(|host| host.app_outages = run.app_outages.clone());
+        hosts.iter_mut().for_each(|host| host.receivers = run.names.workload.receivers());
         hosts.iter_mut().for_each(|host| host.tally = run.tally.clone());
         let crypto = hosts[0].crypto.clone();
         let configs = hosts.iter_mut().map(|host| (host.keys().node(), &mut host.config));

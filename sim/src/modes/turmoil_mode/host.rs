@@ -3,15 +3,18 @@
 use std::sync::Arc;
 
 use symbolon_core::admin::{PeerInfo, PinPeer};
+use symbolon_core::delivery::{OutboundRequest, SendResult};
 use symbolon_core::replica::Fact;
 use symbolon_core::request::{Actor, Work, WorkResult};
 use symbolon_core::state::View;
 use symbolon_server::cluster::link::{LinkEndpoint, Links};
-use symbolon_server::config::IssuerLocation;
+use symbolon_server::config::{IssuerLocation, MailSettings};
 use symbolon_server::mail::Smtp;
 use symbolon_server::net::callers::TrustedProxies;
 use symbolon_server::runtime::node::{Node, NodeError, NodeSetup};
-use symbolon_server::runtime::ports::{BlockingPool, BoxFuture, Entropy, Net, NoopConnector, Observer, Ports};
+use symbolon_server::runtime::ports::{
+    BlockingPool, BoxFuture, Connector, Entropy, Net, NoopConnector, Observer, Ports, Relay,
+};
 use symbolon_server::setup::branding::Branding;
 
 use super::clock::{SkewedClock, true_ms};
@@ -29,6 +32,7 @@ use crate::modes::simulated;
 use crate::scripts::jobs;
 
 const BOOT_STREAM: u64 = 202;
+const DELIVERY_STREAM: u64 = 209;
 /// The maximum number of concurrent connections to a node.
 const MAX_CONNECTIONS: usize = 256;
 
@@ -111,12 +115,40 @@ fn simulated_ports(host: Arc<HostState>, faults: Arc<NetworkFaults>, net: Arc<dy
         blocking_pool: Arc::new(InlinePool(host.clone())),
         directory: host.has_services.then(|| host.outside.clone() as _),
         mail: if host.has_services { host.outside.clone() } else { Arc::new(Smtp::default()) },
-        connector: if host.has_services { host.outside.clone().connector() } else { Arc::new(NoopConnector) },
+        connector: if host.has_services {
+            Arc::new(HostConnector(host.clone(), host.outside.clone().connector()))
+        } else {
+            Arc::new(NoopConnector)
+        },
         kerberos: None,
         acceptor: host.has_services.then(|| host.outside.clone() as _),
         pods: None,
         crypto: host.crypto.clone(),
         observer: Arc::new(TraceObserver(host)),
+    }
+}
+
+/// Adds the shared receivers to a node's own external services.
+struct HostConnector(Arc<HostState>, Arc<dyn Connector>);
+
+impl Connector for HostConnector {
+    fn relay(&self, mail: &MailSettings) -> Result<Option<Arc<dyn Relay>>, String> {
+        self.1.relay(mail)
+    }
+
+    fn deliver(&self, request: OutboundRequest) -> BoxFuture<SendResult> {
+        let (host, at_ms) = (self.0.clone(), true_ms());
+        Box::pin(async move {
+            let trace = |text: &str| {
+                let line = format!("{} {} {text}", request.method, request.url);
+                host.record.hash_bytes(true_ms(), host.index, line.as_bytes());
+            };
+            trace(&String::from_utf8_lossy(&request.body));
+            let rng = host.rng.at_ms(at_ms).at(DELIVERY_STREAM).at(at_ms);
+            let result = host.receivers.deliver(host.index, at_ms, rng, &request).await;
+            trace(&format!("{:?}", result.as_ref().map(|response| response.status)));
+            result
+        })
     }
 }
 

@@ -24,6 +24,7 @@ use super::sqlite::SqliteDisk;
 use crate::active_mutant::ActiveMutant;
 use crate::coverage::NamedCounters;
 use crate::environment::crypto::SeededRandom;
+use crate::environment::receivers::Receivers;
 use crate::environment::{self, ExternalServices, config_file};
 use crate::modes::simulated::{self, Clock};
 use crate::plan::{KeyedRng, Plan};
@@ -40,6 +41,7 @@ pub(super) struct HostState {
     pub register: Arc<SessionRegistry>,
     pub keyring: LinkSecretKeyring,
     pub app_outages: AppOutages,
+    pub receivers: Receivers,
     pub tally: NamedCounters,
     pub outside: Arc<ExternalServices>,
     /// Whether the node has a mail server and a directory, which scripts and the mixed workload need.
@@ -112,6 +114,7 @@ impl HostState {
             keyring,
             tally: NamedCounters::default(),
             app_outages: AppOutages::default(),
+            receivers: Receivers::default(),
             outside: Arc::new(ExternalServices::new(plan)),
             has_services: plan.has_scripts() || plan.has_workload(),
             disk: Mutex::new(TurmoilDisk::new(plan.weather.commit, mutant, sqlite)),

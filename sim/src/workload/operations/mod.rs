@@ -12,6 +12,7 @@ mod email;
 mod escalation;
 mod factors;
 mod general_settings;
+mod integrations;
 mod invitations;
 mod ldap;
 mod links;
@@ -121,10 +122,10 @@ impl Operation {
     pub fn all() -> impl Iterator<Item = &'static Operation> {
         let administrative =
             [escalation::OPERATIONS, edits::OPERATIONS, sections::OPERATIONS, lost_updates::OPERATIONS];
-        Operation::for_mixed_plans().chain(administrative.into_iter().flatten())
+        Operation::for_mixed_plans().chain(administrative.into_iter().flatten()).chain(integrations::OPERATIONS)
     }
 
-    /// The operations from which mixed plans and races choose. Only administrative races use the others.
+    /// The operations from which mixed plans and races choose. The others have plans of their own.
     pub fn for_mixed_plans() -> impl Iterator<Item = &'static Operation> {
         FEATURE_OPERATIONS.iter().copied().flatten()
     }

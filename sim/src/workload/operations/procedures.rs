@@ -10,6 +10,7 @@
 //! | `LDAP …` | See [`ldap_request`] |
 //! | `HEADERS`, `TEXT TEXT` | Yields the latest status and headers, or the text |
 //! | `MAIL PREFIX`, `LOGOUTS` | Yields the new email for an address, or the claims of the node's logout tokens |
+//! | `RECEIVED HOST [TEXT]` | Yields what a SCIM app or a webhook receiver has, after waiting for the text |
 //! | `as NAME` | Switches to another browser. That of `root` has the administrator's session |
 //! | `wait MS` | Lets time pass |
 //! | `header NAME VALUE` | Adds a header to the next request |
@@ -243,6 +244,7 @@ impl ProcedureRunner<'_> {
             "TEXT" => return Ok((None, rest.to_owned())),
             "HEADERS" => return page.map(|page| (None, format!("status {} {:?}", page.status, page.headers))),
             "MAIL" => return Ok((None, email::receive_mail(cx, path).await)),
+            "RECEIVED" => return Ok((None, integrations::await_received(cx, path, body).await)),
             "LOGOUTS" => {
                 let tokens = cx.gateway().external_services(cx.node).logout_tokens();
                 return Ok((None, tokens.iter().map(|token| unverified_claims(token).to_string()).collect()));

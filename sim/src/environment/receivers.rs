@@ -1,0 +1,155 @@
+//! Simulates the SCIM apps (`NAME.scim.example`) and webhook receivers (`NAME.hooks.example`) that all nodes share, and
+//! their faults. Each exists from its first request on.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use aws_lc_rs::hmac;
+use data_encoding::BASE64;
+use serde_json::json;
+use symbolon_core::delivery::{OutboundRequest, OutboundResponse, RetryAfter, SendResult};
+
+use super::scim_app::{ScimApp, header, text};
+use crate::plan::KeyedRng;
+
+/// The time that a request or a response travels.
+const LATENCY_MS: u64 = 5;
+/// Longer than a node waits for a response.
+const SILENCE_MS: u64 = 60_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ReceiverFault {
+    Unreachable,
+    /// The request is not processed, and gets this status.
+    Status(u16),
+    /// 429 with `Retry-After`.
+    RateLimited,
+    /// Requests and responses each take up to this many milliseconds, so those of two nodes overtake each other.
+    Slow(u64),
+    /// The request is processed, and then the connection is reset.
+    ResponseLost,
+    /// The request is processed, and never answered.
+    Silent,
+}
+
+/// A fault that affects a share of one host's requests.
+pub(crate) struct Outage {
+    pub host: String,
+    pub fault: ReceiverFault,
+    pub permille: u64,
+    pub until_ms: u64,
+}
+
+#[derive(Default)]
+pub(crate) struct WebhookReceiver {
+    /// If there are any, one of them must have signed each request.
+    pub keys: Vec<Vec<u8>>,
+    /// By `webhook-id`.
+    pub bodies: BTreeMap<String, String>,
+}
+
+/// A request that created an account or made it active again.
+pub(crate) struct Activation {
+    pub node: usize,
+    pub sent_ms: u64,
+    pub host: String,
+    pub user: String,
+}
+
+#[derive(Default)]
+pub(crate) struct ReceiverState {
+    pub apps: BTreeMap<String, ScimApp>,
+    pub webhooks: BTreeMap<String, WebhookReceiver>,
+    pub outages: Vec<Outage>,
+    /// The activations that the invariants have not checked yet.
+    pub activations: Vec<Activation>,
+    /// The first request that is wrong in any state of the cluster, with its sender.
+    pub violation: Option<(usize, &'static str)>,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Receivers(Arc<Mutex<ReceiverState>>);
+
+pub(crate) fn host_of(url: &str) -> &str {
+    url.split('/').nth(2).unwrap_or_default()
+}
+
+fn status(status: u16) -> OutboundResponse {
+    OutboundResponse { status, ..OutboundResponse::default() }
+}
+
+impl Receivers {
+    pub fn state(&self) -> MutexGuard<'_, ReceiverState> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub async fn deliver(&self, node: usize, at_ms: u64, rng: KeyedRng, request: &OutboundRequest) -> SendResult {
+        let host = host_of(&request.url);
+        let applies = |it: &&Outage| it.host == host && at_ms < it.until_ms && rng.permille(it.permille);
+        let fault = self.state().outages.iter().rfind(applies).map(|outage| outage.fault);
+        let delays_ms = match fault {
+            Some(ReceiverFault::Slow(max_ms)) => [0, 1].map(|way| rng.at(way).between(LATENCY_MS, max_ms)),
+            Some(ReceiverFault::Silent) => [LATENCY_MS, SILENCE_MS],
+            _ => [LATENCY_MS; 2],
+        };
+        tokio::time::sleep(Duration::from_millis(delays_ms[0])).await;
+        let response = match fault {
+            Some(ReceiverFault::Unreachable) => return Err("connection refused".into()),
+            Some(ReceiverFault::Status(code)) => status(code),
+            Some(ReceiverFault::RateLimited) => {
+                let delay = Duration::from_secs(rng.at(2).between(1, 5));
+                OutboundResponse { retry_after: Some(RetryAfter::Delay(delay)), ..status(429) }
+            }
+            _ if host.ends_with(".scim.example") => self.state().serve_scim(node, at_ms, request),
+            _ if host.ends_with(".hooks.example") => self.state().receive_event(node, request),
+            _ => return Err("the host does not exist".into()),
+        };
+        tokio::time::sleep(Duration::from_millis(delays_ms[1])).await;
+        if fault == Some(ReceiverFault::ResponseLost) { Err("connection reset".into()) } else { Ok(response) }
+    }
+}
+
+impl ReceiverState {
+    /// A host's accounts, groups and memberships, or the bodies of its events.
+    pub fn contents(&self, host: &str) -> String {
+        let events = self.webhooks.get(host).into_iter().flat_map(|it| it.bodies.values().cloned());
+        let app = self.apps.get(host).map(|app| json!([app.users.by_id, app.groups.by_id, app.members]).to_string());
+        events.chain(app).collect()
+    }
+
+    fn serve_scim(&mut self, node: usize, sent_ms: u64, request: &OutboundRequest) -> OutboundResponse {
+        let host = host_of(&request.url);
+        let app = self.apps.entry(host.to_owned()).or_default();
+        let active = |app: &ScimApp| -> BTreeSet<String> {
+            app.users.by_id.iter().filter(|(_, it)| it["active"] == true).map(|(id, _)| id.clone()).collect()
+        };
+        let (before, response) = (active(app), app.respond(request));
+        for id in active(app).difference(&before) {
+            let user = text(&app.users.by_id[id]["userName"]).to_owned();
+            self.activations.push(Activation { node, sent_ms, host: host.to_owned(), user });
+        }
+        response
+    }
+
+    fn receive_event(&mut self, node: usize, request: &OutboundRequest) -> OutboundResponse {
+        if let Some(code) = request.url.split_once("/status/").and_then(|(_, code)| code.parse().ok()) {
+            return status(code);
+        }
+        let receiver = self.webhooks.entry(host_of(&request.url).to_owned()).or_default();
+        let (id, body) = (header(request, "webhook-id"), String::from_utf8_lossy(&request.body));
+        let signed = format!("{id}.{}.{body}", header(request, "webhook-timestamp"));
+        let has_signed = |key: &Vec<u8>| {
+            let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), signed.as_bytes());
+            let expected = format!("v1,{}", BASE64.encode(tag.as_ref()));
+            header(request, "webhook-signature").split(' ').any(|it| it == expected)
+        };
+        if !receiver.keys.is_empty() && !receiver.keys.iter().any(has_signed) {
+            self.violation.get_or_insert((node, "a webhook request has no valid signature"));
+        }
+        if *receiver.bodies.entry(id.to_owned()).or_insert_with(|| body.to_string()) != body {
+            self.violation.get_or_insert((node, "two webhook requests have the same ID but different bodies"));
+        }
+        status(204)
+    }
+}

@@ -1,0 +1,200 @@
+//! The invariants of SCIM and webhooks. They compare what the simulated receivers have with the cluster's users, access
+//! rules and audit log, and never read the nodes' records of their own progress.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+use symbolon_core::replica::Table;
+use symbolon_core::state::{Profile, View};
+use symbolon_core::time::Now;
+use symbolon_core::wire::audit::AuditEntry;
+use symbolon_core::wire::audit_copy::AuditKey;
+
+use super::Workload;
+use super::invariants::Violation;
+use super::model::Model;
+use super::population::{STAFF, is_approved};
+use crate::checks::{DiskContinuity, Observation};
+use crate::environment::receivers::{Activation, Receivers, host_of};
+use crate::environment::scim_app::{ScimApp, text};
+use crate::plan::Plan;
+
+/// A node may act for this long on a majority that it has confirmed.
+const MAJORITY_VALID_MS: u64 = 3_000;
+/// The names of the accounts that an app had before provisioning begin with this.
+pub(super) const UNMANAGED_PREFIX: &str = "unmanaged";
+/// The users of the SCIM source. Each name is also the `externalId` and the full name.
+pub(super) const PROVISIONED_USERS: &[&str] = &["kim", "lee"];
+
+#[derive(Default)]
+pub(super) struct Integrations {
+    pub receivers: Receivers,
+    /// The apps for which an administrator may have approved sending without a majority.
+    pub overridden_hosts: BTreeSet<String>,
+    pub source_token: String,
+    /// The IDs that the source has received for each user or group, and the names that it has tried to delete.
+    pub source_ids: BTreeMap<&'static str, Vec<String>>,
+    pub deleted_by_source: BTreeSet<&'static str>,
+    /// For each receiver, the audit entries whose author had its webhook.
+    events: BTreeMap<String, Vec<(AuditKey, AuditEntry)>>,
+    lost_disks: usize,
+}
+
+impl Model {
+    pub fn observe_integrations(&mut self, node: usize, observation: &Observation<'_>) {
+        match observation {
+            Observation::Booted { disk: DiskContinuity::Broken, .. } => self.integrations.lost_disks += 1,
+            Observation::Landed(rows) => {
+                for webhook in self.nodes[node].view.iter().flat_map(|view| view.webhooks()) {
+                    let lines = rows.iter().filter(|it| it.table == Table::Audit).filter_map(|it| it.value.as_ref());
+                    let entries = lines.filter_map(|line| {
+                        Some((AuditKey::from_encoded(0, line)?, serde_json::from_slice::<AuditEntry>(line).ok()?))
+                    });
+                    // The workload's only filter is `user.*`.
+                    let is_selected = |it: &AuditEntry| {
+                        webhook.events.is_empty() || it.changes.iter().any(|it| it.object.starts_with("users/"))
+                    };
+                    let events = self.integrations.events.entry(host_of(&webhook.url).to_owned()).or_default();
+                    events.extend(entries.filter(|(_, it)| it.node.is_none() && is_selected(it)));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Checks the requests that the receivers have processed since the last call.
+    pub fn check_deliveries(&self, plan: &Plan) -> Result<(), (usize, Violation)> {
+        let mut receivers = self.integrations.receivers.state();
+        for Activation { node, sent_ms, host, user } in std::mem::take(&mut receivers.activations) {
+            if self.conditions.changed_ms() + MAJORITY_VALID_MS < sent_ms
+                && self.is_in_minority(plan, node)
+                && !self.integrations.overridden_hosts.contains(&host)
+            {
+                let problem = format!("a node that cannot reach a majority activates the account {user} at {host}");
+                return Err((node, ("activation", problem)));
+            }
+        }
+        receivers.violation.take().map_or(Ok(()), |(node, problem)| Err((node, ("webhooks", problem.to_owned()))))
+    }
+
+    /// A node that leaves during the run counts if it is reachable, and is not missed otherwise.
+    fn is_in_minority(&self, plan: &Plan, node: usize) -> bool {
+        let is_reachable = |peer: &usize| {
+            let (own, other) = (self.conditions.faults(node), self.conditions.faults(*peer));
+            *peer == node || other.process.is_some() && !own.blocked.contains(peer)
+        };
+        let (reachable, others): (Vec<_>, Vec<_>) = (0..plan.nodes.len()).partition(is_reachable);
+        let missed = others.into_iter().filter(|peer| plan.is_in_healed_set(*peer) && plan.runs_current_build(*peer));
+        reachable.len() <= missed.count()
+    }
+
+    fn find_wrong_account(&self, plan: &Plan, node: usize, now: Now) -> Option<String> {
+        let (view, receivers) = (self.view(node), self.integrations.receivers.state());
+        // An account is recorded on a majority before it is created. Without that record, it counts as the app's own.
+        let lost =
+            self.integrations.lost_disks + (0..plan.nodes.len()).filter(|it| !plan.is_in_healed_set(*it)).count();
+        view.provisioning_targets().filter(|target| !target.is_paused).find_map(|target| {
+            let host = host_of(&target.url);
+            self.evaluate(&is_approved(host), &self.knowledge_at(node, now)).filter(|it| *it)?;
+            let copies = if self.integrations.overridden_hosts.contains(host) { 1 } else { plan.nodes.len() / 2 + 1 };
+            let (app, admitted) = (receivers.apps.get(host)?, admitted_users(&view, &target.app));
+            let excess = find_excess_access(&view, app, &admitted).filter(|_| lost < copies);
+            // While a member is missing, restoring access can require an approval.
+            let missing =
+                find_missing_access(&view, app, &admitted).filter(|_| plan.heals.is_empty() && lost < copies);
+            excess.or(missing).map(|problem| format!("at {host}, {problem}"))
+        })
+    }
+
+    fn find_missing_event(&self, view: &View, log: &[AuditKey]) -> Option<String> {
+        let receivers = self.integrations.receivers.state();
+        view.webhooks().filter(|webhook| !webhook.is_paused).find_map(|webhook| {
+            let host = host_of(&webhook.url);
+            // A procedure's receiver has no keys, and may reject events.
+            let bodies = &receivers.webhooks.get(host).filter(|it| !it.keys.is_empty())?.bodies;
+            let (_, entry) = self.integrations.events.get(host)?.iter().find(|(key, entry)| {
+                log.iter().any(|it| it.1 == key.1)
+                    && entry.entry_id.as_ref().is_some_and(|id| !bodies.contains_key(id))
+            })?;
+            let author = entry.origin_name.as_deref().unwrap_or_default();
+            Some(format!("{host} has not received the event of {} on {author}", entry.action))
+        })
+    }
+
+    fn find_duplicate_user(&self, view: &View) -> Option<String> {
+        PROVISIONED_USERS.iter().find_map(|name| {
+            let ids = BTreeSet::from_iter(self.integrations.source_ids.get(name)?).len();
+            let has_name = |key: &str| view.user(key).is_some_and(|it| it.profile.name.as_deref() == Some(*name));
+            let users = view.all::<Profile>("").filter(|(key, _)| has_name(key)).count();
+            (users > 1 || ids > 1 && !self.integrations.deleted_by_source.contains(name))
+                .then(|| format!("{name} is one person at the source, but has {ids} IDs and {users} users"))
+        })
+    }
+}
+
+/// The enabled users whom an app's groups and denials admit, by `sub`.
+fn admitted_users<'a>(view: &'a View, app: &str) -> BTreeMap<String, &'a str> {
+    let (rules, denied) = (view.app_rules(app), view.denied_users(app));
+    let admit = |name: &'a str| {
+        let user = view.user(name).filter(|user| !user.is_disabled && !denied.contains(&name))?;
+        let mut required = rules.iter().flatten().filter_map(|rule| rule.groups.as_ref());
+        required.all(|groups| groups.iter().any(|it| view.is_member(name, it))).then(|| (user.sub.to_string(), name))
+    };
+    view.all::<Profile>("").filter_map(|(name, _)| admit(name)).collect()
+}
+
+fn is_in_staff(app: &ScimApp, account: &Value) -> bool {
+    let is_member = |group: &Value| app.members.contains(&(text(&group["id"]).into(), text(&account["id"]).into()));
+    app.groups.find("displayName", STAFF).into_iter().any(is_member)
+}
+
+fn find_excess_access(view: &View, app: &ScimApp, admitted: &BTreeMap<String, &str>) -> Option<String> {
+    app.users.by_id.values().find_map(|account| {
+        let (name, user) = (text(&account["userName"]), admitted.get(text(&account["externalId"])));
+        let problem = match (name.starts_with(UNMANAGED_PREFIX), account["active"] == true) {
+            (true, false) => "was deactivated, although it belongs to no user",
+            (false, true) if user.is_none() => "is active, although its user has no access",
+            _ if is_in_staff(app, account) && !user.is_some_and(|it| view.is_member(it, STAFF)) => {
+                "is still in staff"
+            }
+            _ => return None,
+        };
+        Some(format!("the account {name} {problem}"))
+    })
+}
+
+fn find_missing_access(view: &View, app: &ScimApp, admitted: &BTreeMap<String, &str>) -> Option<String> {
+    admitted.iter().find_map(|(sub, user)| {
+        let is_taken = app.users.find("userName", user).iter().any(|it| it["externalId"] != *sub);
+        let full_name = view.user(user)?.profile.name.as_deref();
+        let problem = match app.users.find("externalId", sub)[..] {
+            // A new user never gets the account of a former user with the same name.
+            _ if is_taken => return None,
+            [] => "has no account",
+            [account] if account["active"] != true => "has a deactivated account",
+            [account] if view.is_member(user, STAFF) && !is_in_staff(app, account) => "is missing from staff",
+            [account] if full_name.is_some_and(|it| account["displayName"] != it) => "has an outdated name",
+            [_] => return None,
+            _ => "has several accounts",
+        };
+        Some(format!("{user} {problem}"))
+    })
+}
+
+impl Workload {
+    pub(crate) fn receivers(&self) -> Receivers {
+        self.model().integrations.receivers.clone()
+    }
+
+    /// The first difference between a converged node, which has this audit log, and the external systems.
+    pub(crate) fn find_undelivered(&self, plan: &Plan, node: usize, now: Now, log: &[AuditKey]) -> Option<Violation> {
+        let model = self.model();
+        let view = model.nodes.get(node)?.view.as_ref()?;
+        let problems = [
+            ("identity", model.find_duplicate_user(view)),
+            ("provisioning", model.find_wrong_account(plan, node, now)),
+            ("webhooks", model.find_missing_event(view, log)),
+        ];
+        problems.into_iter().find_map(|(check, problem)| Some((check, problem?)))
+    }
+}

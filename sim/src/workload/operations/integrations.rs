@@ -1,0 +1,200 @@
+//! Workload operations for outbound SCIM, webhooks and a SCIM source, and the faults of their receivers.
+
+use data_encoding::BASE64;
+
+use super::admin::Admin;
+use super::*;
+use crate::environment::receivers::{Outage, ReceiverFault, host_of};
+use crate::environment::scim_app::{SCIM_TOKEN, ScimApp, text};
+use crate::scripts::http::with_json;
+use crate::workload::integrations::{PROVISIONED_USERS, UNMANAGED_PREFIX};
+
+const WEBHOOK: &str = "audit";
+const SOURCE: &str = "hr";
+/// The source's group, which is mapped to staff.
+const SOURCE_GROUP: &str = "team";
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("connect-scim", 1, "CALLER provisions APP at a new URL", |cx| Box::pin(connect_app(cx)))
+        .for_apps(EDITED_APPS)
+        .over_http(),
+    operation("manage-scim", 1, "CALLER approves, pauses or synchronizes the provisioning of APP", |cx| {
+        Box::pin(manage_app(cx))
+    })
+    .for_apps(EDITED_APPS)
+    .over_http(),
+    operation("connect-webhook", 1, "CALLER replaces the webhook", |cx| Box::pin(connect_webhook(cx))).over_http(),
+    operation("manage-webhook", 1, "CALLER pauses the webhook, rotates its secret or redelivers an event", |cx| {
+        Box::pin(manage_webhook(cx))
+    })
+    .over_http(),
+    operation("fail-receiver", 1, "a SCIM app or a webhook receiver fails", |cx| {
+        Box::pin(async { fail_receiver(cx) })
+    })
+    .over_http(),
+    operation("connect-source", 1, "CALLER adds a SCIM source", |cx| Box::pin(connect_source(cx))).over_http(),
+    operation("source-create", 1, "the SCIM source creates a user", |cx| Box::pin(create_source_user(cx)))
+        .over_http(),
+    operation("source-change", 1, "the SCIM source changes or deletes a user", |cx| Box::pin(change_source_user(cx)))
+        .over_http(),
+];
+
+fn or_skip<T>(value: Option<T>, what: &str) -> Outcome<T> {
+    value.ok_or_else(|| OperationError::Skipped(format!("no such {what}")))
+}
+
+async fn call(admin: &Admin<'_>, line: String, body: Value) -> Outcome<Value> {
+    admin.request().send(admin.send_http(api_route(line, body))).await
+}
+
+async fn pause_briefly(admin: &Admin<'_>, section: &str) -> Outcome {
+    let set =
+        |paused: bool| call(admin, format!("PATCH settings/{section}"), json!({ "values": { "paused": paused } }));
+    set(true).await?;
+    admin.cx.gateway().sleep(admin.cx.choose(&[100, 1_500])).await;
+    set(false).await.map(drop)
+}
+
+async fn connect_app(cx: &Client) -> Outcome {
+    let (admin, host) = (cx.admin().await?, format!("{}{}.scim.example", cx.app, cx.next_serial()));
+    let mut app = ScimApp { page_size: cx.choose(&[2, 3, 100]), has_cursors: cx.one_in(2), ..ScimApp::default() };
+    for number in 0..3 {
+        let name = json!({ "givenName": "Local", "familyName": "Account" });
+        let account = json!({ "userName": format!("{UNMANAGED_PREFIX}{number}"), "name": name, "active": true });
+        app.users.create(account).expect("the account is valid");
+    }
+    cx.workload.receivers().state().apps.insert(host.clone(), app);
+    let values = json!({ "url": format!("https://{host}/v2"), "token": SCIM_TOKEN, "groups": [STAFF] });
+    call(&admin, format!("PUT settings/provisioning.{}", cx.app), json!({ "values": values })).await?;
+    approve(&admin, &host).await
+}
+
+async fn approve(admin: &Admin<'_>, host: &str) -> Outcome {
+    let route = api_route(format!("POST clients/{}/provisioning/approve", admin.cx.app), json!({}));
+    admin.request().sets(is_approved(host), true).send(admin.send_http(route)).await.map(drop)
+}
+
+async fn manage_app(cx: &Client) -> Outcome {
+    let (admin, app) = (cx.admin().await?, cx.app);
+    let status = call(&admin, format!("GET clients/{app}/provisioning"), Value::Null).await?;
+    let host = host_of(text(&status["url"]));
+    match text(&status["state"]) {
+        "needs_approval" | "waiting_for_peers" => {
+            cx.workload.model().integrations.overridden_hosts.insert(host.to_owned());
+            approve(&admin, host).await
+        }
+        state if state == "paused" || cx.one_in(2) => pause_briefly(&admin, &format!("provisioning.{app}")).await,
+        _ => call(&admin, format!("POST clients/{app}/provisioning/sync"), json!({})).await.map(drop),
+    }
+}
+
+/// A secret that every receiver accepts, because concurrent edits can combine it with another URL.
+fn webhook_secret(cx: &Client, host: &str) -> String {
+    let keys =
+        Vec::from_iter((0..3).map(|number| format!("the secret of the simulated webhook {number}").into_bytes()));
+    let secret = format!("whsec_{}", BASE64.encode(&cx.choose(&keys)));
+    cx.workload.receivers().state().webhooks.entry(host.to_owned()).or_default().keys = keys;
+    secret
+}
+
+async fn connect_webhook(cx: &Client) -> Outcome {
+    let (admin, host) = (cx.admin().await?, format!("{WEBHOOK}{}.hooks.example", cx.next_serial()));
+    let mut values = json!({ "url": format!("https://{host}/events"), "secret": webhook_secret(cx, &host) });
+    if cx.one_in(4) {
+        values["events"] = json!(["user.*"]);
+    }
+    ignore_refusal(call(&admin, format!("DELETE settings/webhook.{WEBHOOK}"), Value::Null).await)?;
+    call(&admin, format!("PUT settings/webhook.{WEBHOOK}"), json!({ "values": values })).await.map(drop)
+}
+
+async fn manage_webhook(cx: &Client) -> Outcome {
+    let (admin, webhook) = (cx.admin().await?, or_skip(cx.snapshot().view.webhook(WEBHOOK), "webhook")?);
+    if webhook.is_paused || cx.one_in(3) {
+        return pause_briefly(&admin, &format!("webhook.{WEBHOOK}")).await;
+    }
+    // A redelivery waits for the receiver, which can take longer than this client waits.
+    let is_failing = cx.workload.receivers().state().outages.iter().any(|it| it.fault == ReceiverFault::Silent);
+    if is_failing || cx.one_in(2) {
+        let body = json!({ "values": { "secret": webhook_secret(cx, host_of(&webhook.url)) } });
+        return call(&admin, format!("PATCH settings/webhook.{WEBHOOK}"), body).await.map(drop);
+    }
+    let log = call(&admin, format!("GET webhooks/{WEBHOOK}/deliveries"), Value::Null).await?;
+    let id = or_skip(log["deliveries"][0]["id"].as_str(), "delivery")?;
+    call(&admin, format!("POST webhooks/{WEBHOOK}/deliveries/{id}/redeliver"), json!({})).await.map(drop)
+}
+
+fn fail_receiver(cx: &Client) -> Outcome {
+    use ReceiverFault::*;
+    let view = cx.snapshot().view;
+    let urls = Vec::from_iter(view.provisioning_targets().map(|it| it.url).chain(view.webhooks().map(|it| it.url)));
+    let host = host_of(or_skip(urls.get(cx.random_below(urls.len())), "receiver")?).to_owned();
+    let status = Status(cx.choose(&[401, 422, 500, 503]));
+    let fault =
+        cx.choose(&[Unreachable, status, RateLimited, Slow(300), Slow(2_000), ResponseLost, ResponseLost, Silent]);
+    let until_ms = cx.now().tick.0 + cx.choose(&[1_000, 3_000, 8_000]);
+    let outage = Outage { host, fault, permille: cx.choose(&[400, 1000]), until_ms };
+    cx.workload.receivers().state().outages.push(outage);
+    Ok(())
+}
+
+async fn connect_source(cx: &Client) -> Outcome {
+    let (admin, values) = (cx.admin().await?, json!({ "groups": [format!("{SOURCE_GROUP} = {STAFF}")] }));
+    call(&admin, format!("PUT settings/scim.{SOURCE}"), json!({ "values": values })).await?;
+    let body = json!({ "name": format!("{SOURCE}{}", cx.next_serial()), "owner": ROOT });
+    let created = call(&admin, format!("POST scim-sources/{SOURCE}/tokens"), body).await?;
+    cx.workload.model().integrations.source_token = string_field(&created, "token")?;
+    create_resource(cx, "Group", SOURCE_GROUP, json!({})).await
+}
+
+async fn send_as_source(cx: &Client, method: &str, path: &str, body: Value) -> Outcome<Page> {
+    let mut request = with_json(method.parse()?, &format!("/scim/v2/{path}"), &body);
+    request.authorization = Some(format!("Bearer {}", cx.workload.model().integrations.source_token));
+    cx.request().needs_peers(true).send(cx.send(request)).await
+}
+
+async fn create_resource(cx: &Client, kind: &str, name: &'static str, mut body: Value) -> Outcome {
+    body["schemas"] = json!([format!("urn:ietf:params:scim:schemas:core:2.0:{kind}")]);
+    (body["externalId"], body["displayName"]) = (json!(name), json!(name));
+    let id = string_field(&send_as_source(cx, "POST", &format!("{kind}s"), body).await?.json()?, "id")?;
+    cx.workload.model().integrations.source_ids.entry(name).or_default().push(id);
+    Ok(())
+}
+
+async fn create_source_user(cx: &Client) -> Outcome {
+    // The person may have been renamed at the source since an earlier attempt.
+    let (name, suffix) = (cx.choose(PROVISIONED_USERS), cx.choose(&["", "", "", ".new"]));
+    create_resource(cx, "User", name, json!({ "userName": format!("{name}{suffix}"), "active": true })).await
+}
+
+async fn change_source_user(cx: &Client) -> Outcome {
+    let latest_id = |name: &str| cx.workload.model().integrations.source_ids.get(name)?.last().cloned();
+    let name = cx.choose(PROVISIONED_USERS);
+    let id = or_skip(latest_id(name), "user")?;
+    let mut path = format!("Users/{id}");
+    let operation = match cx.random_below(8) {
+        0 => {
+            cx.workload.model().integrations.deleted_by_source.insert(name);
+            return send_as_source(cx, "DELETE", &path, Value::Null).await.map(drop);
+        }
+        1 => json!({ "op": "replace", "path": "userName", "value": format!("{name}.new") }),
+        2 | 3 => json!({ "op": "Replace", "path": "active", "value": cx.choose(&["False", "True"]) }),
+        4 => json!({ "op": "replace", "value": { "active": cx.one_in(2) } }),
+        _ => {
+            path = format!("Groups/{}", or_skip(latest_id(SOURCE_GROUP), "group")?);
+            json!({ "op": cx.choose(&["add", "Add", "Remove"]), "path": "members", "value": [{ "value": id }] })
+        }
+    };
+    let body = json!({ "schemas": ["urn:ietf:params:scim:api:messages:2.0:PatchOp"], "Operations": [operation] });
+    send_as_source(cx, "PATCH", &path, body).await.map(drop)
+}
+
+/// What a receiver has, as soon as that contains this text, or else after three seconds.
+pub(super) async fn await_received(cx: &Client, host: &str, expected: &str) -> String {
+    let contents = || cx.workload.receivers().state().contents(host);
+    for _ in 0..60 {
+        if !contents().contains(expected) {
+            cx.gateway().sleep(50).await;
+        }
+    }
+    contents()
+}
