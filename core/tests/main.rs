@@ -134,6 +134,7 @@ mod replica_wire;
 mod revocation;
 mod role_groups;
 mod saml;
+mod scim_sources;
 mod settings;
 mod settings_general;
 mod settings_integrations;

@@ -58,6 +58,15 @@ pub struct CreateApiToken {
     pub creator: Actor,
 }
 
+/// Creates the token with which a SCIM source authenticates.
+#[derive(Debug)]
+pub struct CreateScimToken {
+    /// The source's name.
+    pub source: String,
+    /// The token, with the role [`TokenRole::Scim`].
+    pub token: CreateApiToken,
+}
+
 /// A new token. Only its hash is stored.
 pub struct CreatedApiToken {
     /// The public part of the token.
@@ -144,7 +153,7 @@ fn eligible_owner(state: &View, user: &str, role: TokenRole) -> Result<TokenOwne
         TokenRole::HelpDesk if !state.has_effective_role(user) => {
             format!("{user} is neither an administrator nor a help desk member, so cannot own an API token")
         }
-        TokenRole::Admin | TokenRole::ReadOnly if !state.is_admin(user) => {
+        TokenRole::Admin | TokenRole::ReadOnly | TokenRole::Scim if !state.is_admin(user) => {
             format!("{user} is not an administrator, so cannot own an API token with this role")
         }
         _ => return Ok(owner),
@@ -250,6 +259,38 @@ impl Decision for CreateApiToken {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<CreatedApiToken> {
+        self.create(on, None)
+    }
+}
+
+impl Decision for CreateScimToken {
+    type Value = CreatedApiToken;
+    type Fault = Refusal;
+
+    const NAME: &'static str = CreateApiToken::NAME;
+
+    fn subject(&self) -> String {
+        self.token.subject()
+    }
+
+    fn details(&self, before: &View) -> AuditDetails {
+        let mut details = self.token.details(before);
+        details.insert("source".to_owned(), json!(self.source));
+        details
+    }
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<CreatedApiToken> {
+        let source = on.state.scim_source(&self.source);
+        let source = source.ok_or_else(|| Refusal::not_found("section", format!("scim.{}", self.source)))?;
+        self.token.create(on, Some((source.name, source.generation)))
+    }
+}
+
+impl CreateApiToken {
+    fn create(&self, on: &Context<'_>, source: Option<(String, u64)>) -> DecisionResult<CreatedApiToken> {
+        if source.is_some() != (self.role == TokenRole::Scim) {
+            return Err(Refusal::Forbidden(TokenDenial::Role).into());
+        }
         let (state, now) = (on.state, on.now.wall);
         let creator = managing_user(state, &self.creator)?;
         self.validate_request(state, now)?;
@@ -271,6 +312,7 @@ impl Decision for CreateApiToken {
             owner,
             former_owners,
             creator: mutate!(ApiTokenOutlivesCreator, creator, { None }),
+            source,
             resets: state.token_resets(),
             cutoffs: state.cutoffs(&[CutoffSubject::Everybody]).to_text(),
         };

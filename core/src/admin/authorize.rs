@@ -133,6 +133,12 @@ pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]
             return Ok(());
         }
     });
+    if let Principal::Actor(Actor::ApiToken(token)) = principal
+        && let Some(source) = &token.source
+    {
+        principal.require(before.state, before.now.wall, &[Permission::Provision])?;
+        return super::scim::check_confined(before.state, source, changes).map_err(Refusal::Forbidden);
+    }
     let needed = permissions_for(before.state, changes);
     match changes.iter().all(|change| matches!(change, Change::Pin(_) | Change::Say(StatementKind::Admit, ..))) {
         // The administrators of a joining node's users file may introduce peers before that file is imported.

@@ -120,6 +120,7 @@ impl Decision for DeleteGroup {
         let mut changes = vec![Change::remove::<Group>(&self.name)];
         changes.extend(on.state.alias_cells(Namespace::Groups, &self.name).into_iter().map(Change::Remove));
         changes.extend(on.state.memberships_in(&[&self.name]).map(Change::remove::<Membership>));
+        changes.extend(super::scim::forget_resource(on.state, Namespace::Groups, &self.name));
         changes.extend(Change::revoke(Revocation::Group(&self.name), on.state));
         Ok(((), changes))
     }

@@ -28,6 +28,7 @@ mod recovery;
 mod register;
 mod rename;
 mod roles;
+pub mod scim;
 mod sessions;
 mod settings;
 mod user_status;
@@ -35,9 +36,9 @@ mod users;
 
 pub use access::SetDenial;
 pub use api_tokens::{
-    API_TOKEN_PREFIX, ApiTokenFault, AuthenticateApiToken, CreateApiToken, CreatedApiToken, DEFAULT_TOKEN_LIFETIME,
-    MAX_ACTIVE_TOKENS, MAX_INACTIVE_TOKENS, MAX_RECENTLY_EXPIRED_TOKENS, RevokeApiToken, TransferApiToken,
-    api_token_id,
+    API_TOKEN_PREFIX, ApiTokenFault, AuthenticateApiToken, CreateApiToken, CreateScimToken, CreatedApiToken,
+    DEFAULT_TOKEN_LIFETIME, MAX_ACTIVE_TOKENS, MAX_INACTIVE_TOKENS, MAX_RECENTLY_EXPIRED_TOKENS, RevokeApiToken,
+    TransferApiToken, api_token_id,
 };
 pub use authorize::{OnBehalfOf, Principal, RecheckOnBehalfOf, authorize};
 pub use bulk::{BulkEdit, BulkStep, selected_user};
@@ -82,7 +83,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::fault::Invalid;
-use crate::state::{Collection, View, claims, schema_of};
+use crate::state::{Collection, View, claims, schema_of, status};
 
 /// The object kinds that can have custom claims.
 const KINDS_WITH_CLAIMS: [&str; 2] = ["user", "group"];
@@ -141,9 +142,12 @@ fn check_fields(prefix: &str, stored: &Value, patch: &Value, schema: &Value) -> 
 }
 
 /// Whether repeating a denial needs a new write. A peer may have lifted the stored denial a moment ago, and only a
-/// concurrent write wins against that. A configuration may lift its own denial, but not an administrator's.
+/// concurrent write wins against that. A configuration or a SCIM source may lift its own denial, but not an
+/// administrator's.
 fn must_rewrite_denial(state: &View, collection: Collection, id: &str) -> bool {
-    !state.pinned.is_empty() || state.is_restricted_by_apply(collection, id)
+    !state.pinned.is_empty()
+        || state.is_restricted_by_apply(collection, id)
+        || collection == status::USERS && state.is_disabled_by_scim(id)
 }
 
 /// Implements JSON merge patch (RFC 7396, section 2), except that removing members of a missing object does not

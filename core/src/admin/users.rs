@@ -281,6 +281,7 @@ impl Decision for DeleteUser {
         changes.extend(Change::revoke(Revocation::Delegations(&self.name, on.now.wall), on.state));
         changes.extend(Change::remove_if_present::<OffboardingSchedule>(on.state, &self.name));
         changes.extend(Change::remove_if_present::<OffboardingRecord>(on.state, &self.name));
+        changes.extend(super::scim::forget_resource(on.state, Namespace::Users, &self.name));
         let has_former_subjects = on.state.value(FormerSubjects::COLLECTION, &self.name).is_some();
         if trigger(Mutant::FormerSubjectInherited, has_former_subjects) {
             changes.push(Change::remove::<FormerSubjects>(&self.name));
@@ -365,7 +366,7 @@ fn invalidates_email(previous: &Profile, profile: &Profile) -> bool {
     previous.email.is_some() && (profile.email != previous.email || is_demoted)
 }
 
-fn new_user_changes(
+pub(super) fn new_user_changes(
     name: &str,
     profile: Profile,
     sub: Sub,

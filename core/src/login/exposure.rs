@@ -42,6 +42,8 @@ impl CredentialChannel {
         match actor {
             Actor::Operator => CredentialChannel::Trusted,
             Actor::User(user) if state.is_admin(user) => CredentialChannel::Trusted,
+            // A SCIM source decides who signs in as its users, so its changes count like those of a provider.
+            Actor::ApiToken(token) if token.source.is_some() => CredentialChannel::Session,
             Actor::ApiToken(token) => CredentialChannel::for_token(state, &token.id),
             Actor::User(_) | Actor::Anonymous(_) | Actor::Client(_) => CredentialChannel::LessPrivileged,
         }

@@ -21,6 +21,7 @@ mod own_profile;
 mod passkey;
 mod password;
 mod password_rules;
+pub(crate) mod provisioned;
 mod renewal;
 mod second_factor;
 pub mod session;

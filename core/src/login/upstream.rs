@@ -1,7 +1,7 @@
 //! Signs in users whom an upstream provider or the directory has authenticated.
 //!
-//! Each upstream account belongs to one local user, who is either created for it or links it while signed in. A
-//! matching name or email address never links an account to an existing user.
+//! Each upstream account belongs to one local user, who is created for it, provisioned for it, or links it while signed
+//! in. A matching name or email address never links an account to an existing user.
 
 mod claims;
 mod groups;
@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 
 use super::app_password::provider::record_sign_in;
 use super::directory::{DirectoryStatus, directory_status};
+use super::provisioned::{ProvisionedAccount, sync_mapped_groups};
 use super::second_factor::{self, FirstFactorResult};
 use super::session::{Session, amr};
 use crate::config::Upstream;
@@ -154,17 +155,7 @@ pub(super) fn sign_in(
     if via_directory {
         check_directory_sign_in(identity, known, on)?;
     }
-    let (user, sub, mut changes) = match known {
-        Some(UpstreamIdentity { user, sub, .. }) => (user.clone(), *sub, Vec::new()),
-        // The user's first sign-in may just have happened on another node. Ask peers before creating a duplicate.
-        None if !on.known.is_not_found(&on.state.newer_lookup(DataKey::Identity(id.clone()))) => {
-            return Err(EarlyExit::Missing(on.state.newer_lookup(DataKey::Identity(id)), UpstreamFault::Stranger));
-        }
-        None if !upstream.adds_users => return Err(UpstreamFault::Stranger.into()),
-        None => identity
-            .create_user(on, upstream, &id)
-            .map_err(|_| UpstreamFault::Untrue("a user cannot be created from its claims"))?,
-    };
+    let (user, sub, mut changes) = find_or_create_user(identity, upstream, on, &id)?;
     if let Some(removal) = remove_exposed_password(identity, upstream, on.state, &user) {
         // The removal revokes all sessions, so it must be written before this sign-in opens one.
         return Err(EarlyExit::Work(crate::request::Work::Settle(removal)));
@@ -196,6 +187,37 @@ pub(super) fn sign_in(
         other => other.ok(),
     };
     Ok((result.ok_or(UpstreamFault::NotReady)?, changes))
+}
+
+/// The user of an account, and the changes that create or link that user at the account's first sign-in.
+fn find_or_create_user(
+    identity: &ExternalIdentity,
+    upstream: &Upstream,
+    on: &Context<'_>,
+    id: &str,
+) -> Result<(String, Sub, Vec<Change>), EarlyExit<UpstreamFault>> {
+    let provisioned = ProvisionedAccount::find(on.state, identity, upstream, id)?;
+    let lookup = on.state.newer_lookup(DataKey::Identity(id.to_owned()));
+    let is_linked =
+        |user: &str| on.state.upstream_identities(user).iter().any(|(_, it)| it.issuer == upstream.account_issuer());
+    let found = match (on.state.upstream_identity(id), provisioned.user) {
+        (Some(UpstreamIdentity { user, sub, .. }), _) => Ok((user.clone(), *sub, Vec::new())),
+        // The user's first sign-in may just have happened on another node. Ask peers before creating a duplicate.
+        (None, _) if !on.known.is_not_found(&lookup) => {
+            return Err(EarlyExit::Missing(lookup, UpstreamFault::Stranger));
+        }
+        // A changed or reused `externalId` must not give a second person access to the user.
+        (None, Some((user, _))) if is_linked(user) => return Err(UpstreamFault::Stranger.into()),
+        (None, Some((user, sub))) => {
+            identity.link_to_user(on, upstream, id, user, sub).map(|changes| (user.to_owned(), sub, changes))
+        }
+        (None, None) if !upstream.adds_users => return Err(UpstreamFault::Stranger.into()),
+        (None, None) => identity.create_user(on, upstream, id),
+    };
+    let (user, sub, mut changes) =
+        found.map_err(|_| UpstreamFault::Untrue("a user cannot be created from its claims"))?;
+    changes.extend(provisioned.changes);
+    Ok((user, sub, changes))
 }
 
 /// Checks that the directory's password counts for this user, and that the directory admits the account.
@@ -300,7 +322,10 @@ impl ExternalIdentity {
         sub: Option<Sub>,
     ) -> Vec<Change> {
         let mut changes = self.membership_changes(state, upstream, user, sub);
-        changes.extend(self.update_profile(state, upstream, user));
+        sync_mapped_groups(state, user, &mut changes);
+        if state.scim_source_of(Namespace::Users, user).is_none() {
+            changes.extend(self.update_profile(state, upstream, user));
+        }
         changes
     }
 

@@ -11,6 +11,7 @@ use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
 use crate::delivery::CommitProgress;
 use crate::login::CredentialNotice;
 use crate::login::exposure::{CredentialChannel, prune_accepted_groups};
+use crate::login::provisioned::follow_group_mappings;
 use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::request::{
     Actor, AnyQuestion, AnyResponse, Change, Context, Outcome, Question, RequiredAcks, Unavailable, Work, WorkResult,
@@ -121,6 +122,7 @@ impl Replica {
         match outcome {
             Outcome::Done { answer, mut changes } => {
                 CredentialChannel::Session.record_exposure(&state, &mut changes);
+                follow_group_mappings(&state, &mut changes);
                 prune_accepted_groups(&state, &mut changes);
                 self.apply_and_respond(call, &pending, answer, changes);
             }

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use super::Refusal;
-use crate::crdt::NodeId;
+use crate::crdt::{Hlc, NodeId, ReplicaId};
 use crate::crypto::Secret32;
 use crate::fault::Invalid;
 use crate::mutants::mutate;
 use crate::state::{
     CellId, Collection, CollectionValue, EntryId, EntryKind, EntryValue, GrantId, Membership, Namespace, ObjectKind,
-    Ownership, PinnedPeer, Profile, Statement, StatementKind, Value, View, status,
+    Ownership, PinnedPeer, Profile, ScimMark, Statement, StatementKind, Value, View, status,
 };
 use crate::time::Wall;
 
@@ -90,6 +90,27 @@ impl Change {
             | Change::Invite(_)
             | Change::RotateSigningKey => None,
         }
+    }
+
+    /// Applies a change of a cell to a copy of the state, on which the next step of a request is decided.
+    pub(crate) fn preview(&self, state: &mut View) {
+        let replica = ReplicaId { node: state.identity.node, incarnation: state.identity.incarnation };
+        let stamp = Hlc::at(state.read.wall);
+        match self {
+            Change::Put(cell, value) => _ = state.cells.write(replica, cell.clone(), value.clone(), stamp),
+            Change::Remove(cell) => _ = state.cells.remove(replica, cell, stamp),
+            _ => {}
+        }
+        if let Some(cell) = self.cell() {
+            // Later decisions read this copy of the state, so its indexes must stay current.
+            state.update_user_name_index(cell);
+            state.update_settings_index(cell);
+            state.update_merge_index(cell);
+        }
+    }
+
+    pub(crate) fn scim_mark(id: String) -> Change {
+        Change::Put(CellId::of::<ScimMark>(id), ScimMark::value())
     }
 
     /// Writes an item to its collection.

@@ -88,7 +88,11 @@ impl View {
     /// Whether an active API token can act in its role.
     pub fn token_role_status(&self, id: &str) -> RoleStatus {
         let can_act = self.token_access(id).zip(self.get::<ApiToken>(id)).is_some_and(|(access, token)| {
-            let typical = if token.role == TokenRole::HelpDesk { Permission::CreateLinks } else { Permission::View };
+            let typical = match token.role {
+                TokenRole::HelpDesk => Permission::CreateLinks,
+                TokenRole::Scim => Permission::Provision,
+                TokenRole::Admin | TokenRole::ReadOnly => Permission::View,
+            };
             access.check(typical).is_ok()
         });
         if can_act { RoleStatus::Active } else { RoleStatus::Limited }

@@ -90,7 +90,7 @@ impl Namespace {
         [CellId::of::<Alias>(self.compound_id(key, &name)), CellId::of::<AliasOwner>(self.compound_id(&name, key))]
     }
 
-    fn compound_id(self, first: &str, second: &str) -> String {
+    pub(super) fn compound_id(self, first: &str, second: &str) -> String {
         format!("{}{SEPARATOR}{first}{SEPARATOR}{second}", self.noun())
     }
 
@@ -211,7 +211,7 @@ impl View {
     }
 
     /// The last parts of all IDs that begin with this namespace and this first part.
-    fn id_suffixes(&self, collection: Collection, namespace: Namespace, first: &str) -> Vec<&str> {
+    pub(super) fn id_suffixes(&self, collection: Collection, namespace: Namespace, first: &str) -> Vec<&str> {
         let prefix = namespace.compound_id(first, "");
         self.ids(collection, &prefix).map_while(|id| id.strip_prefix(&prefix)).collect()
     }

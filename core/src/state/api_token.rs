@@ -66,6 +66,9 @@ pub struct ApiToken {
     /// their account, until another administrator transfers it.
     #[n(10)]
     pub creator: Option<TokenOwner>,
+    /// The name and the generation of the source, for the role [`TokenRole::Scim`].
+    #[n(87)]
+    pub source: Option<(String, u64)>,
 }
 
 /// A user on whom a token depends.
@@ -169,6 +172,11 @@ impl ApiToken {
         self.owner.user == user || self.creator.as_ref().is_some_and(|creator| creator.user == user)
     }
 
+    /// The name of the SCIM source to which the token is confined.
+    pub fn source_name(&self) -> Option<&str> {
+        self.source.as_ref().map(|(name, _)| name.as_str())
+    }
+
     /// The former owners and the current one.
     pub fn owners(&self) -> impl Iterator<Item = &TokenOwner> {
         self.former_owners.iter().chain([&self.owner])
@@ -210,6 +218,9 @@ impl Revocable for StoredToken<'_> {
         // Concurrent transfers leave several versions, and disabling an owner of any of them must revoke the token.
         for token in &self.versions {
             token.owners().chain(&token.creator).try_for_each(|owner| require.owner_never_disabled(owner))?;
+        }
+        if let Some((name, generation)) = &self.latest.source {
+            require.scim_source_not_removed(name, *generation)?;
         }
         // Expiry comes last, because only a revocation ends the links that the token created.
         enforce(Mutant::ApiTokenNeverExpires, require.unexpired(self.latest.expires))

@@ -107,6 +107,8 @@ pub const COLLECTIONS: &[CollectionInfo] = &[
     typed_collection::<super::AppliedMark>(CommitE7f74b7, Ordinary),
     typed_collection::<super::AppOrigin>(CommitE7f74b7, Ordinary),
     typed_collection::<UpstreamIdentity>(Commit12eaf8d, By(guard::guard_upstream_identity)),
+    typed_collection::<super::ScimRecord>(Release::Current, Ordinary),
+    typed_collection::<super::ScimMark>(Release::Current, Ordinary),
     // A trusted issuer asserts identities, as an upstream provider does.
     crud_collection::<TrustedIssuer>(Commit12eaf8d, Administrators),
     typed_collection::<SharedSecrets>(Commit12eaf8d, Ordinary),

@@ -47,6 +47,8 @@ pub enum ProfileSource<'a> {
     Directory,
     /// The upstream provider that created the user.
     Provider(&'a Upstream),
+    /// The SCIM source with this name, which has no provider.
+    Scim(&'a str),
 }
 
 impl EmailChange {
@@ -106,13 +108,25 @@ impl View {
         if self.credential(name).is_some_and(Credential::is_in_directory) {
             return Some(ProfileSource::Directory);
         }
+        if let Some(record) = self.scim_record(super::Namespace::Users, name)
+            && let Some(source) = self.scim_source(&record.source)
+        {
+            return Some(
+                self.scim_provider(&source).map_or(ProfileSource::Scim(&record.source), ProfileSource::Provider),
+            );
+        }
+        let (_, identity) = self.creating_account(name)?;
+        self.upstreams().find(|upstream| upstream.issuer == identity.issuer).map(ProfileSource::Provider)
+    }
+
+    /// The linked account whose first sign-in created a user, with its ID.
+    pub(super) fn creating_account(&self, name: &str) -> Option<(String, &super::UpstreamIdentity)> {
         let sub = self.user(name)?.sub;
         // Older builds wrote no source record, but the subject derives from the account that created the user.
         let is_source = |account: &str| {
             !self.profile_source_records(account, name, sub).is_empty()
                 || sub == Sub::for_upstream_user(&self.config.cluster, account, None)
         };
-        let (_, identity) = self.upstream_identities(name).into_iter().find(|(account, _)| is_source(account))?;
-        self.upstreams().find(|upstream| upstream.issuer == identity.issuer).map(ProfileSource::Provider)
+        self.upstream_identities(name).into_iter().find(|(account, _)| is_source(account))
     }
 }

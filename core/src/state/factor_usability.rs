@@ -77,6 +77,9 @@ impl View {
     }
 
     fn has_password_or_linked_account(&self, user: &str) -> bool {
-        self.credential(user).is_some() || !self.upstream_identities(user).is_empty()
+        // A provisioned user's account is linked at their first sign-in.
+        self.credential(user).is_some()
+            || !self.upstream_identities(user).is_empty()
+            || self.scim_provider_of(user).is_some()
     }
 }

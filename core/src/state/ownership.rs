@@ -168,8 +168,11 @@ impl View {
 
     /// The values of a cell, each with whether a configuration wrote it.
     pub fn values_by_origin(&self, collection: Collection, id: &str) -> Vec<(&Value, bool)> {
-        let mark = AppliedMark::id(&CellId::new(collection, id));
-        let marks: Vec<_> = self.live_writes(AppliedMark::COLLECTION, &mark).collect();
+        self.marked_values(collection, id, &CellId::of::<AppliedMark>(AppliedMark::id(&CellId::new(collection, id))))
+    }
+
+    fn marked_values(&self, collection: Collection, id: &str, mark: &CellId) -> Vec<(&Value, bool)> {
+        let marks: Vec<_> = self.live_writes(mark.collection, &mark.id).collect();
         let siblings = self.cell(collection, id).into_iter().flat_map(Cell::siblings);
         let is_marked = |dot: Dot| {
             // A configuration writes its mark directly after the value, so the mark has the next sequence number.
@@ -182,7 +185,13 @@ impl View {
 
     /// Whether a cell has a restriction, and only configurations have written it.
     pub fn is_restricted_by_apply(&self, collection: Collection, id: &str) -> bool {
-        let mut values = self.values_by_origin(collection, id);
+        let mark = CellId::of::<AppliedMark>(AppliedMark::id(&CellId::new(collection, id)));
+        self.is_restricted_with_mark(collection, id, &mark)
+    }
+
+    /// Whether a cell has a restriction, and each write of it was directly followed by one of `mark`.
+    pub(super) fn is_restricted_with_mark(&self, collection: Collection, id: &str, mark: &CellId) -> bool {
+        let mut values = self.marked_values(collection, id, mark);
         values.retain(|(value, _)| status::is_denial(value) && !status::needs_former_subjects(value));
         !values.is_empty() && values.iter().all(|(_, is_applied)| *is_applied)
     }

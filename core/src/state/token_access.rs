@@ -22,6 +22,9 @@ pub enum TokenRole {
     /// Reads what an administrator can read.
     #[n(2)]
     ReadOnly,
+    /// Provisions the users and groups of one SCIM source. Older builds cannot read such a token, and reject it.
+    #[n(3)]
+    Scim,
 }
 
 /// A privilege that a token with the admin role has only if it was granted at creation.
@@ -56,6 +59,8 @@ pub enum Permission {
     Granted(TokenGrant),
     /// No token may make the request.
     Never,
+    /// Reading and changing a SCIM source's own users and groups.
+    Provision,
 }
 
 /// The rights of an API token at one moment.
@@ -67,6 +72,8 @@ pub struct TokenAccess {
     pub name: String,
     /// The owner's login name.
     pub owner: String,
+    /// The SCIM source to which the token is confined.
+    pub source: Option<String>,
     role: TokenRole,
     grants: BTreeSet<TokenGrant>,
     /// [`TokenRole::Admin`], [`TokenRole::HelpDesk`], or `None` if the owner has no role.
@@ -87,6 +94,10 @@ pub enum TokenDenial {
     Inactive,
     /// The request needs a user or the operator.
     Never,
+    /// A SCIM source tried to enable a user whom it did not disable.
+    DisabledByAdministrator,
+    /// A SCIM source tried to change what identifies a user with a role.
+    PrivilegedUser,
 }
 
 impl TokenDenial {
@@ -111,6 +122,16 @@ impl TokenDenial {
                 "the API token expired or was revoked while the request was in progress",
                 &[],
             ),
+            TokenDenial::DisabledByAdministrator => Message::new(
+                "scim_user_disabled_locally",
+                "an administrator disabled this user, so only an administrator can enable them",
+                &[],
+            ),
+            TokenDenial::PrivilegedUser => Message::new(
+                "scim_user_privileged",
+                "this user has a role: set change_privileged_email to let the source change their email or externalId",
+                &[],
+            ),
             TokenDenial::Never => Message::new(
                 "api_token_not_allowed",
                 "API tokens cannot make this request: sign in as an administrator, or run the command on a node's \
@@ -122,7 +143,7 @@ impl TokenDenial {
 }
 
 impl TokenRole {
-    /// All roles, the least privileged first.
+    /// The roles for the admin API, the least privileged first.
     pub const ALL: [TokenRole; 3] = [TokenRole::ReadOnly, TokenRole::HelpDesk, TokenRole::Admin];
 
     /// The stable name in requests and responses.
@@ -131,6 +152,7 @@ impl TokenRole {
             TokenRole::Admin => "admin",
             TokenRole::HelpDesk => "help-desk",
             TokenRole::ReadOnly => "read-only",
+            TokenRole::Scim => "scim",
         }
     }
 
@@ -141,6 +163,8 @@ impl TokenRole {
 
     pub(crate) fn allows(self, permission: Permission) -> bool {
         match permission {
+            Permission::Provision => matches!(self, TokenRole::Scim | TokenRole::Admin),
+            _ if self == TokenRole::Scim => false,
             Permission::ViewUsers => true,
             Permission::CreateLinks | Permission::RevokeAppPasswords => self != TokenRole::ReadOnly,
             Permission::View => self != TokenRole::HelpDesk,
@@ -180,6 +204,7 @@ impl TokenAccess {
         let is_granted = |grant| enforce(Mutant::ApiTokenGrantUnchecked, self.grants.contains(&grant));
         match permission {
             Permission::Never => Err(TokenDenial::Never),
+            Permission::Provision if self.source.is_none() => Err(TokenDenial::Role),
             _ if !self.role.allows(permission) => Err(TokenDenial::Role),
             _ if !owner_allows => Err(TokenDenial::OwnerRole),
             Permission::Granted(grant) if !is_granted(grant) => Err(TokenDenial::Grant(grant)),
@@ -219,6 +244,7 @@ impl View {
             id: id.to_owned(),
             name,
             owner,
+            source: token.source_name().map(str::to_owned),
             role: token.role,
             grants: token.grants.clone(),
             owner_role,

@@ -253,6 +253,12 @@ impl Requirements<'_> {
         self.enabled_user(&owner.user, owner.sub)
     }
 
+    /// The SCIM source exists, and was not removed and added again.
+    pub fn scim_source_not_removed(&self, name: &str, generation: u64) -> Validity {
+        let source = self.view.scim_source(name);
+        require(source.is_some_and(|source| source.generation == generation), CredentialRejection::Revoked)
+    }
+
     /// The app was not deleted.
     pub fn app_not_deleted(&self, id: &str) -> Validity {
         require(!self.view.is_denied(status::CLIENTS, id), CredentialRejection::DeletedApp)

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use serde_json::Value as Json;
 
 use super::{ApplyRun, DesiredObject, Fields};
-use crate::crdt::{Dot, Hlc, ReplicaId};
+use crate::crdt::Dot;
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce};
 use crate::request::{Change, Context, Decision, EarlyExit, Refusal};
@@ -59,19 +59,7 @@ impl Draft<'_> {
         let mark =
             change.cell().filter(|cell| ORIGIN_TRACKED_COLLECTIONS.contains(&cell.collection)).map(AppliedMark::id);
         let is_restriction = matches!(&change, Change::Put(_, value) if *value != status::reinstated_value());
-        let replica = ReplicaId { node: self.state.identity.node, incarnation: self.state.identity.incarnation };
-        let stamp = Hlc::at(self.state.read.wall);
-        match &change {
-            Change::Put(cell, value) => _ = self.state.cells.write(replica, cell.clone(), value.clone(), stamp),
-            Change::Remove(cell) => _ = self.state.cells.remove(replica, cell, stamp),
-            _ => {}
-        }
-        if let Some(cell) = change.cell() {
-            // Later decisions read this copy of the state, so its indexes must stay current.
-            self.state.update_user_name_index(cell);
-            self.state.update_settings_index(cell);
-            self.state.update_merge_index(cell);
-        }
+        change.preview(&mut self.state);
         self.changes.push(change);
         match mark {
             Some(id) if is_restriction => self.write(Change::put(id, &AppliedMark {})?),

@@ -44,6 +44,16 @@ impl ExternalIdentity {
         upstream.trusts_email && self.claims.get("email_verified").is_some_and(is_true)
     }
 
+    /// The value that a SCIM source's `externalId` must equal. A user could enter another's address, so that must be
+    /// verified.
+    pub(in crate::login) fn link_value(&self, upstream: &Upstream, claim: &str) -> Option<String> {
+        match claim {
+            "sub" => Some(self.subject.clone()),
+            "email" if !self.has_verified_email(upstream) => None,
+            _ => find_claim(&self.claims, claim)?.as_str().filter(|value| !value.is_empty()).map(str::to_owned),
+        }
+    }
+
     /// A claim that is text and fits into a profile.
     pub(super) fn string_claim(&self, claim: &str) -> Option<String> {
         let text = self.claims.get(claim)?.as_str()?;

@@ -10,8 +10,9 @@ use crate::state::{
     Consent, Credential, EmailChange, Enrolments, Exposure, FactorResets, FormerSubjects, GeneralSection, Group,
     Guard, ImportMarker, ImportedPassword, ImportedSecret, InvitationUse, McpServerMark, Membership, Namespace,
     ObjectKind, OffboardingRecord, OffboardingSchedule, Ownership, Passkey, PasskeyHandle, Profile, RecoveryCodes,
-    RoleGroups, SamlCertificate, Scope, SentInvitation, SettingValue, SharedSecrets, SiteLogo, StoredSection, Sub,
-    SubjectOwner, SubjectSalt, TotpKey, UpstreamIdentity, UserInvitation, UsersFileMarker, Value, View, status,
+    RoleGroups, SamlCertificate, ScimMark, ScimRecord, Scope, SentInvitation, SettingValue, SharedSecrets, SiteLogo,
+    StoredSection, Sub, SubjectOwner, SubjectSalt, TotpKey, UpstreamIdentity, UserInvitation, UsersFileMarker, Value,
+    View, status,
 };
 
 /// The fields for the current name of a user and of a group.
@@ -36,6 +37,7 @@ const INTERNAL_COLLECTIONS: &[Collection] = &[
     OffboardingRecord::COLLECTION,
     UsersFileMarker::COLLECTION,
     PasskeyHandle::COLLECTION,
+    ScimMark::COLLECTION,
     SentInvitation::COLLECTION,
     SharedSecrets::COLLECTION,
     SubjectOwner::COLLECTION,
@@ -54,7 +56,7 @@ pub(super) fn owning_user<'a>(view: &'a View, cell: &'a CellId) -> Option<&'a st
         Membership::COLLECTION | Consent::COLLECTION | AppPassword::COLLECTION => first_part,
         // These also have cells for former names and for the mail settings.
         Exposure::COLLECTION | status::APP_PASSWORDS => view.get::<Sub>(first_part).map(|_| first_part)?,
-        Alias::COLLECTION => Namespace::Users.split_id(id)?.0,
+        Alias::COLLECTION | ScimRecord::COLLECTION => Namespace::Users.split_id(id)?.0,
         Ownership::COLLECTION => Ownership::parse(id).filter(|(kind, ..)| *kind == ObjectKind::User)?.1,
         Passkey::COLLECTION => value()?.read::<Passkey>()?.owner.as_str(),
         AppDenial::COLLECTION => value()?.read::<AppDenial>()?.user.as_str(),
@@ -91,6 +93,7 @@ pub(super) fn describe_cell(view: &View, cell: &CellId) -> Option<AuditFields> {
         OffboardingSchedule::COLLECTION => AuditFields::new(Profile::NAME, id)
             .with_public("offboarding", json!(view.offboarding_schedule(id)?.at.seconds())),
         Alias::COLLECTION => current_name_field(view, id)?,
+        ScimRecord::COLLECTION => provisioned_fields(view, id)?,
         collection => {
             let value = view.value(collection, id)?;
             let listed = user_fields(view, cell, value)
@@ -100,6 +103,16 @@ pub(super) fn describe_cell(view: &View, cell: &CellId) -> Option<AuditFields> {
             listed.unwrap_or_else(|| AuditFields::new(collection.name(), id).with_secret("value", value.raw()))
         }
     })
+}
+
+/// The attributes that take effect also change the profile or the name, which have their own fields.
+fn provisioned_fields(view: &View, id: &str) -> Option<AuditFields> {
+    let record = view.get::<ScimRecord>(id)?;
+    let object = match Namespace::Users.split_id(id) {
+        Some((user, _)) => AuditFields::new(Profile::NAME, user),
+        None => AuditFields::new(Group::NAME, Namespace::Groups.split_id(id)?.0),
+    };
+    Some(object.with_all_public(json!({ "scim_source": record.source, "external_id": record.external_id() })))
 }
 
 fn current_name_field(view: &View, alias: &str) -> Option<AuditFields> {

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::Editable;
 use super::rules::{ConflictPolicy, Merger, merge_fields};
-use crate::state::{ClaimTypes, Claims, ExchangeRule, Group, Profile, Scope, TrustedIssuer};
+use crate::state::{ClaimTypes, Claims, ExchangeRule, Group, Profile, ScimRecord, Scope, TrustedIssuer};
 
 type TypedClaims = (Option<Claims>, Option<ClaimTypes>);
 
@@ -65,6 +65,26 @@ pub(super) fn keep_claim_removals(
             claims.take_if(|it| it.is_empty());
             types.take_if(|it| it.is_empty());
         }
+    }
+}
+
+impl Editable for ScimRecord {
+    fn merge(&mut self, theirs: &ScimRecord, merger: &mut Merger<'_>) {
+        // The cell's ID determines the other fields.
+        let ScimRecord { attributes, source: _, id: _, sub: _ } = self;
+        for name in BTreeSet::from_iter(attributes.keys().chain(theirs.attributes.keys()).cloned()) {
+            let mut value = attributes.remove(&name);
+            merger.later_wins(&name, &mut value, &theirs.attributes.get(&name).cloned());
+            attributes.extend(value.map(|value| (name, value)));
+        }
+        // Both edits came from one source, so an administrator has nothing to choose.
+        merger.conflicts.clear();
+    }
+
+    fn remove_grants(&mut self) {}
+
+    fn describe(&self) -> Json {
+        self.all_attributes().into()
     }
 }
 

@@ -12,7 +12,8 @@ use crate::codec;
 use crate::crdt::{Cell, Dot, Sibling};
 use crate::mutants::mutate;
 use crate::state::{
-    Client, ClusterPolicies, Collection, ExchangeRule, Group, Profile, Scope, StoredSection, TrustedIssuer, Value,
+    Client, ClusterPolicies, Collection, ExchangeRule, Group, Profile, ScimRecord, Scope, StoredSection,
+    TrustedIssuer, Value,
 };
 
 /// The concurrent values of an object, the latest last.
@@ -44,6 +45,7 @@ pub(super) const EDITABLE_KINDS: &[EditableKind] = &[
     editable_kind_for::<Profile>(),
     editable_kind_for::<Group>(),
     editable_kind_for::<Scope>(),
+    editable_kind_for::<ScimRecord>(),
     editable_kind_for::<TrustedIssuer>(),
     editable_kind_for::<ExchangeRule>(),
     editable_kind_for::<StoredSection>(),

@@ -1,0 +1,71 @@
+//! Applies a source's group resources to local groups.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+
+use super::{MemberEdit, StepResult, Transaction, ask_peers, forget_resource};
+use crate::admin::{EditGroup, RenameGroup, SetMembership};
+use crate::fault::Invalid;
+use crate::request::Refusal;
+use crate::state::name::{display_form, is_same_name};
+use crate::state::{NameClaimant, Namespace, ScimLookup, ScimRecord};
+
+/// The most bytes of a group's name that leave room for a suffix.
+const MAX_STEM_BYTES: usize = 80;
+
+impl Transaction<'_> {
+    /// Creates the local group, and returns its key.
+    pub(super) fn create_group(&mut self, record: &ScimRecord) -> StepResult<String> {
+        let key = self.choose_group_name(record, NameClaimant::Administrator)?;
+        self.run(&EditGroup { name: key.clone(), fields: json!({}) })?;
+        self.write(forget_resource(self.on.state, self.kind, &key));
+        Ok(key)
+    }
+
+    pub(super) fn rename_group(&mut self, key: &str, old: &ScimRecord, new: &ScimRecord) -> StepResult {
+        if old.name(self.kind) == new.name(self.kind) {
+            return Ok(());
+        }
+        let name = self.choose_group_name(new, NameClaimant::Rename(key))?;
+        self.run(&RenameGroup { group: key.to_owned(), name })
+    }
+
+    /// The group's own name, or that name with a suffix if it would stand for a local group or a role.
+    fn choose_group_name(&self, record: &ScimRecord, by: NameClaimant<'_>) -> Result<String, Refusal> {
+        let (state, name) = (&self.state, display_form(&record.name(self.kind)));
+        let stem = &name[..name.floor_char_boundary(MAX_STEM_BYTES)];
+        let is_free = |name: &String| {
+            !state.is_reserved_role_name(name, "")
+                && !state.maps_to_role_group(name)
+                && !self.source.groups.iter().any(|(_, target)| is_same_name(target, name))
+                && state.claim_name(Namespace::Groups, name, by).is_ok()
+        };
+        let candidates = [name.clone(), format!("{stem} ({})", record.source), format!("{stem} ({})", record.id)];
+        candidates.into_iter().find(is_free).ok_or(Refusal::Exists { what: "group", name })
+    }
+
+    pub(super) fn edit_members(&mut self, group: &str, edit: &MemberEdit) -> StepResult {
+        let state = self.state.clone();
+        let find = |id: &str| state.scim_matches(&self.source.name, Namespace::Users, ScimLookup::Id, id);
+        let mut joining = BTreeSet::new();
+        for id in &edit.add {
+            let users = find(id);
+            if users.is_empty() {
+                let unknown = Invalid::with_message("members", Refusal::not_found("user", id.as_str()).message());
+                return Err(ask_peers(&state, id, unknown.into()));
+            }
+            joining.extend(users.into_iter().map(|(user, _)| user));
+        }
+        let mut leaving = BTreeSet::from_iter(edit.remove.iter().flat_map(|id| find(id)).map(|(user, _)| user));
+        if edit.replace {
+            let members = state.members_after(group, "");
+            leaving.extend(members.filter(|user| !joining.contains(user) && self.owns(Namespace::Users, user)));
+        }
+        for user in joining.union(&leaving) {
+            let belongs = !leaving.contains(user);
+            self.run(&SetMembership { user: (*user).to_owned(), group: group.to_owned(), belongs })?;
+        }
+        Ok(())
+    }
+}

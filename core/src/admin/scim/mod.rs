@@ -1,0 +1,359 @@
+//! The requests of inbound SCIM (RFC 7644). They store what a source sent, and apply it to the local user or group
+//! through the requests that administrators use.
+
+mod confinement;
+mod groups;
+mod users;
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+
+pub(super) use self::confinement::check_confined;
+use super::{DeleteGroup, DeleteUser};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
+use crate::state::text::check_name;
+use crate::state::{DataKey, Membership, Namespace, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, View, status};
+pub use crate::state::{ScimAttributes, ScimLookup, ScimResource};
+
+/// The state that a request gives a resource.
+#[derive(Clone, Debug, Default)]
+pub struct ScimInput {
+    /// All attributes.
+    pub attributes: ScimAttributes,
+    /// A user's status, if this request states it.
+    pub active: Option<bool>,
+    /// The changes to a group's members.
+    pub members: MemberEdit,
+}
+
+/// Changes to a group's members, by their IDs. Members that the source did not provision are never affected.
+#[derive(Clone, Debug, Default)]
+pub struct MemberEdit {
+    /// Whether all members that are not in `add` leave.
+    pub replace: bool,
+    /// The users who join.
+    pub add: BTreeSet<String>,
+    /// The users who leave.
+    pub remove: BTreeSet<String>,
+}
+
+/// A pure function that computes a resource's new state from its state at commit.
+pub type ScimEdit = Box<dyn Fn(&View, &ScimResource) -> Result<ScimInput, Refusal> + Send + Sync>;
+
+/// Creates a user or a group. Every node derives the same `id`, so a retry on another node creates no second one.
+pub struct CreateScimResource {
+    /// The source's name.
+    pub source: String,
+    /// The resource type.
+    pub kind: Namespace,
+    /// The resource.
+    pub input: ScimInput,
+}
+
+/// Replaces or patches a resource, completely or not at all.
+pub struct UpdateScimResource {
+    /// The source's name.
+    pub source: String,
+    /// The resource type.
+    pub kind: Namespace,
+    /// The resource's `id`.
+    pub id: String,
+    /// The edit.
+    pub edit: ScimEdit,
+}
+
+/// Deletes a resource with its local user or group.
+#[derive(Debug)]
+pub struct DeleteScimResource {
+    /// The source's name.
+    pub source: String,
+    /// The resource type.
+    pub kind: Namespace,
+    /// The resource's `id`.
+    pub id: String,
+}
+
+/// Reads a resource, which another node may have created a moment ago.
+#[derive(Debug)]
+pub struct ReadScimResource {
+    /// The source's name.
+    pub source: String,
+    /// The resource type.
+    pub kind: Namespace,
+    /// The resource's `id`.
+    pub id: String,
+}
+
+type StepResult<T = ()> = Result<T, EarlyExit<Refusal>>;
+
+/// The changes of one request, and the state after them.
+struct Transaction<'a> {
+    on: &'a Context<'a>,
+    source: ScimSource,
+    kind: Namespace,
+    state: View,
+    changes: Vec<Change>,
+}
+
+impl<'a> Transaction<'a> {
+    fn begin(on: &'a Context<'a>, source: &str, kind: Namespace) -> Result<Transaction<'a>, Refusal> {
+        let source = on.state.scim_source(source).filter(|source| !source.is_paused).ok_or(Refusal::Unavailable)?;
+        Ok(Transaction { on, source, kind, state: View { read: on.now, ..on.state.clone() }, changes: Vec::new() })
+    }
+
+    fn write(&mut self, changes: Vec<Change>) {
+        changes.iter().for_each(|change| change.preview(&mut self.state));
+        self.changes.extend(changes);
+    }
+
+    fn changes_of(&self, decision: &impl Decision<Fault = Refusal>) -> StepResult<Vec<Change>> {
+        Ok(decision.judge(&Context { state: &self.state, ..*self.on })?.1)
+    }
+
+    fn run(&mut self, decision: &impl Decision<Fault = Refusal>) -> StepResult {
+        self.write(self.changes_of(decision)?);
+        Ok(())
+    }
+
+    /// Finds a resource's key and record. If two nodes created it under different names, this merges the copies.
+    fn open(&mut self, id: &str) -> StepResult<(&'a str, &'a ScimRecord)> {
+        let before = self.on.state;
+        let copies = before.scim_matches(&self.source.name, self.kind, ScimLookup::Id, id);
+        let &(key, record) = copies.first().ok_or_else(|| not_found(before, self.kind, id))?;
+        for &(copy, _) in &copies[1..] {
+            let memberships: Vec<(&str, &str)> = match self.kind {
+                Namespace::Users => before.groups_of(copy).map(|group| (key, group)).collect(),
+                Namespace::Groups => before.members_after(copy, "").map(|user| (user, key)).collect(),
+            };
+            for (user, group) in memberships {
+                if self.owns(Namespace::Users, user) && self.owns(Namespace::Groups, group) {
+                    let sub = before.get::<Sub>(user).copied();
+                    self.write(vec![Change::put(Membership::id(user, group), &Membership { sub })?]);
+                }
+            }
+            // The copies share the marks of their mapped groups, which the remaining one still needs.
+            let granted = ScimFact::Granted.id(&record.source, id, "");
+            let mut deletion = self.deletion(copy)?;
+            deletion.retain(|change| change.cell().is_none_or(|cell| !cell.id.starts_with(&granted)));
+            self.write(deletion);
+        }
+        Ok((key, record))
+    }
+
+    fn owns(&self, kind: Namespace, key: &str) -> bool {
+        self.state.scim_record(kind, key).is_some_and(|record| record.source == self.source.name)
+    }
+
+    fn deletion(&self, key: &str) -> StepResult<Vec<Change>> {
+        match self.kind {
+            Namespace::Users => self.changes_of(&DeleteUser { name: key.to_owned() }),
+            Namespace::Groups => self.changes_of(&DeleteGroup { name: key.to_owned() }),
+        }
+    }
+
+    /// Refuses a new name or `externalId` that another resource of the source has.
+    fn check_unique(&self, old: &ScimRecord, new: &ScimRecord) -> Result<(), Refusal> {
+        let name = new.name(self.kind);
+        check_name(ScimRecord::name_attribute(self.kind), name.trim())?;
+        let values = [
+            (ScimLookup::Name, Some(old.name(self.kind)), Some(name)),
+            (ScimLookup::ExternalId, old.external_id(), new.external_id()),
+        ];
+        for (by, previous, value) in values {
+            let Some(value) = value.filter(|value| Some(value) != previous.as_ref()) else { continue };
+            if self.state.scim_matches(&new.source, self.kind, by, &value).iter().any(|it| it.1.id != new.id) {
+                return Err(Refusal::Exists { what: self.kind.noun(), name: value });
+            }
+        }
+        Ok(())
+    }
+
+    /// The first unused one of the IDs that derive from a resource's identity at the source.
+    fn derive_id(&self, record: &ScimRecord) -> Sub {
+        let (state, source, identity) = (&self.state, record.source.as_str(), record.identity(self.kind));
+        let mut attempt = 0_u64;
+        loop {
+            let seed = format!("scim {source} {} {attempt} {identity}", self.kind.noun());
+            let sub = Sub::for_upstream_user(&state.config.cluster, &seed, None);
+            let id = sub.to_string();
+            if state.scim_marks(ScimFact::Attribute(self.kind, ScimLookup::Id), source, &id).is_empty()
+                && !state.has_scim_mark(&ScimFact::Retired.id(source, &id, ""))
+            {
+                return sub;
+            }
+            attempt += 1;
+        }
+    }
+
+    /// Stores a record, applies the rest of the request, and returns the resulting resource.
+    fn finish(mut self, key: &str, [old, new]: [&ScimRecord; 2], input: &ScimInput) -> DecisionResult<ScimResource> {
+        if old != new {
+            let (id, entries) = (new.cell_id(self.kind, key), new.index_ids(self.kind, key));
+            let (record, previous) = match old.id.is_empty() {
+                true => (Some(Change::put(id, new)?), BTreeSet::new()),
+                false => (Change::edit(&self.state, &id, new)?, old.index_ids(self.kind, key)),
+            };
+            let removed = previous.difference(&entries).map(|id| Change::remove::<ScimMark>(id));
+            let added = entries.difference(&previous).cloned().map(Change::scim_mark);
+            self.write(record.into_iter().chain(removed).chain(added).collect());
+        }
+        match (self.kind, input.active) {
+            (Namespace::Users, Some(active)) => self.set_active(key, new, active)?,
+            (Namespace::Users, None) => {}
+            (Namespace::Groups, _) => self.edit_members(key, &input.members)?,
+        }
+        Ok((read(&self.state, &new.source, self.kind, &new.id)?, self.changes))
+    }
+}
+
+/// Refuses a request unless the resource arrives with the changes that the reachable peers have.
+fn ask_peers(state: &View, id: &str, refusal: Refusal) -> EarlyExit<Refusal> {
+    match Sub::parse(id) {
+        Some(id) => EarlyExit::Missing(state.newer_lookup(DataKey::Identity(id.to_string())), refusal),
+        None => refusal.into(),
+    }
+}
+
+fn not_found(state: &View, kind: Namespace, id: &str) -> EarlyExit<Refusal> {
+    ask_peers(state, id, Refusal::not_found(kind.noun(), id))
+}
+
+fn read(state: &View, source: &str, kind: Namespace, id: &str) -> StepResult<ScimResource> {
+    state.scim_resource(source, kind, id).ok_or_else(|| not_found(state, kind, id))
+}
+
+fn audit_details(before: &View, source: &str, kind: Namespace, id: &str) -> AuditDetails {
+    let copies = before.scim_matches(source, kind, ScimLookup::Id, id);
+    let name = copies.first().map(|(key, _)| ("name", before.current_name(kind, key)));
+    let fields = [("source", source), ("kind", kind.noun())].into_iter().chain(name);
+    fields.map(|(field, value)| (field.to_owned(), json!(value))).collect()
+}
+
+/// The changes that end the claims of sources to a user or a group that is being deleted.
+pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<Change> {
+    let mut changes = Vec::new();
+    for record in state.stored_scim_records(kind, key) {
+        let (source, id) = (record.source.as_str(), record.id.as_str());
+        let mut marks = record.index_ids(kind, key);
+        let granted = state.scim_marks(ScimFact::Granted, source, id).into_iter();
+        marks.extend(granted.map(|group| ScimFact::Granted.id(source, id, group)));
+        if kind == Namespace::Users {
+            marks.insert(ScimMark::disabling_id(key));
+            // Cleaning up a deactivated user must not let them sign in again as a new one.
+            changes.extend(deletion_mark(record).filter(|_| state.is_denied(status::USERS, key)));
+        }
+        changes.extend(marks.iter().map(|mark| Change::remove::<ScimMark>(mark)));
+        changes.push(Change::remove::<ScimRecord>(&record.cell_id(kind, key)));
+        changes.push(Change::scim_mark(ScimFact::Retired.id(source, id, "")));
+    }
+    changes
+}
+
+fn deletion_mark(user: &ScimRecord) -> Option<Change> {
+    Some(Change::scim_mark(ScimFact::Deleted.id(&user.source, &user.external_id()?, "")))
+}
+
+impl Decision for CreateScimResource {
+    type Value = ScimResource;
+    type Fault = Refusal;
+
+    const NAME: &'static str = "scim_create";
+
+    fn subject(&self) -> String {
+        let name = self.input.attributes.get(ScimRecord::name_attribute(self.kind)).and_then(|name| name.as_str());
+        name.map(str::trim).filter(|name| check_name("name", name).is_ok()).unwrap_or_default().to_owned()
+    }
+
+    fn details(&self, before: &View) -> AuditDetails {
+        audit_details(before, &self.source, self.kind, "")
+    }
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<ScimResource> {
+        let mut transaction = Transaction::begin(on, &self.source, self.kind)?;
+        let absent = ScimRecord { source: self.source.clone(), ..ScimRecord::default() };
+        let (mut record, mut input) = (absent.with_attributes(&self.input.attributes)?, self.input.clone());
+        let id = transaction.derive_id(&record);
+        record.id = id.to_string();
+        transaction.check_unique(&absent, &record)?;
+        let key = match self.kind {
+            Namespace::Users => transaction.create_user(&mut record, id)?,
+            Namespace::Groups => transaction.create_group(&record)?,
+        };
+        // A user whom an administrator has disabled is provisioned all the same, and reported as inactive.
+        input.active = Some(input.active != Some(false)).filter(|_| !transaction.state.is_disabled_locally(&key));
+        transaction.finish(&key, [&absent, &record], &input)
+    }
+}
+
+impl Decision for UpdateScimResource {
+    type Value = ScimResource;
+    type Fault = Refusal;
+
+    const NAME: &'static str = "scim_update";
+
+    fn subject(&self) -> String {
+        Sub::parse(&self.id).map(|id| id.to_string()).unwrap_or_default()
+    }
+
+    fn details(&self, before: &View) -> AuditDetails {
+        audit_details(before, &self.source, self.kind, &self.id)
+    }
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<ScimResource> {
+        let mut transaction = Transaction::begin(on, &self.source, self.kind)?;
+        let (key, old) = transaction.open(&self.id)?;
+        let input = (self.edit)(&transaction.state, &read(&transaction.state, &self.source, self.kind, &self.id)?)?;
+        let new = old.with_attributes(&input.attributes)?;
+        transaction.check_unique(old, &new)?;
+        match self.kind {
+            Namespace::Users => transaction.update_user(key, old, &new)?,
+            Namespace::Groups => transaction.rename_group(key, old, &new)?,
+        }
+        transaction.finish(key, [old, &new], &input)
+    }
+}
+
+impl Decision for DeleteScimResource {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "scim_delete";
+
+    fn subject(&self) -> String {
+        Sub::parse(&self.id).map(|id| id.to_string()).unwrap_or_default()
+    }
+
+    fn details(&self, before: &View) -> AuditDetails {
+        audit_details(before, &self.source, self.kind, &self.id)
+    }
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+        let mut transaction = Transaction::begin(on, &self.source, self.kind)?;
+        let (key, record) = transaction.open(&self.id)?;
+        transaction.write(transaction.deletion(key)?);
+        if self.kind == Namespace::Users {
+            // Deleting a user and creating them again must not undo an administrator's disabling.
+            let blocked = ScimFact::Blocked.id(&self.source, &record.identity(self.kind), "");
+            let blocked = on.state.is_disabled_locally(key).then(|| Change::scim_mark(blocked));
+            transaction.write(deletion_mark(record).into_iter().chain(blocked).collect());
+            transaction.set_unprovisioned_active(record, false)?;
+        }
+        Ok(((), transaction.changes))
+    }
+}
+
+impl Decision for ReadScimResource {
+    type Value = ScimResource;
+    type Fault = Refusal;
+
+    const NAME: &'static str = "scim_read";
+
+    fn is_worth_a_line(_: &Result<ScimResource, Refusal>) -> bool {
+        false
+    }
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<ScimResource> {
+        Ok((read(on.state, &self.source, self.kind, &self.id)?, Vec::new()))
+    }
+}

@@ -1,0 +1,287 @@
+//! Tests inbound SCIM: the life cycle of provisioned users and groups, their sign-ins, and the limits of a source.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use symbolon_core::admin::scim::*;
+use symbolon_core::admin::*;
+use symbolon_core::config::Upstream;
+use symbolon_core::login::{ExternalIdentity, LogInFromUpstream, UpstreamFault};
+use symbolon_core::request::{Actor, Question, Refusal};
+use symbolon_core::state::Namespace::{self, Groups, Users};
+use symbolon_core::state::{SectionName, SectionSettings, SettingValue, TokenDenial, TokenRole, View};
+use symbolon_core::testkit::{ADMINS, USER};
+
+use crate::common::cluster::Cluster;
+
+const SOURCE: &str = "hr";
+
+struct Fixture {
+    cluster: Cluster,
+    token: Actor,
+    /// The node that receives the requests.
+    node: usize,
+}
+
+fn token_request(role: TokenRole) -> CreateApiToken {
+    let (name, lifetime) = (role.name().into(), Duration::from_secs(86_400));
+    CreateApiToken { name, role, grants: [].into(), lifetime, owner: Some(USER.into()), creator: Actor::Operator }
+}
+
+/// Splits the fields of a request. `members` replaces all members.
+fn input(mut attributes: ScimAttributes, fields: &Value) -> ScimInput {
+    attributes.extend(fields.as_object().expect("an object").clone());
+    let active = attributes.remove("active").and_then(|active| active.as_bool());
+    let add = attributes.remove("members").map(|ids| serde_json::from_value(ids).expect("IDs"));
+    let members = MemberEdit { replace: add.is_some(), add: add.unwrap_or_default(), remove: [].into() };
+    ScimInput { attributes, active, members }
+}
+
+impl Fixture {
+    fn new(nodes: usize) -> Fixture {
+        let mut cluster = Cluster::with_nodes(nodes);
+        for index in 0..nodes {
+            let work = Upstream { name: "work".into(), issuer: "https://work.example".into(), ..Upstream::default() };
+            let mut config = (*cluster.nodes[index].config).clone();
+            config.upstreams = vec![Upstream { adds_users: true, ..work }];
+            cluster.reconfigure(index, config);
+        }
+        cluster.run_ms(5_000);
+        let mut f = Fixture { cluster, token: Actor::Operator, node: 0 };
+        f.save_source(&["IT = admins"]);
+        let id = f
+            .ask(CreateScimToken { source: SOURCE.into(), token: token_request(TokenRole::Scim) })
+            .expect("valid")
+            .id;
+        f.token = Actor::ApiToken(f.view().token_access(&id).expect("it exists").into());
+        f.cluster.run_ms(2_000);
+        f
+    }
+
+    fn view(&self) -> &View {
+        &self.cluster.nodes[self.node].view
+    }
+
+    fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {
+        self.cluster.ask(self.node, question)
+    }
+
+    fn save_source(&mut self, mappings: &[&str]) {
+        let values = [
+            ("provider".into(), SettingValue::Text("work".into())),
+            ("link_claim".into(), SettingValue::Text("oid".into())),
+            ("groups".into(), SettingValue::List(mappings.iter().map(|it| (*it).to_owned()).collect())),
+        ];
+        let settings = SectionSettings { values: values.into(), ..SectionSettings::default() };
+        self.ask(SaveSettings::section(self.view(), SectionName::ScimSource(SOURCE.into()), settings))
+            .expect("valid");
+    }
+
+    fn create(&mut self, kind: Namespace, fields: Value) -> Result<ScimResource, Refusal> {
+        let input = input(ScimAttributes::new(), &fields);
+        self.ask(OnBehalfOf(self.token.clone(), CreateScimResource { source: SOURCE.into(), kind, input }))
+    }
+
+    fn hire(&mut self) -> ScimResource {
+        let emails = json!([{ "value": "Eva@work.example" }]);
+        self.create(Users, json!({ "userName": "Eva", "externalId": "e1", "emails": emails })).expect("a new user")
+    }
+
+    fn patch(&mut self, kind: Namespace, id: &str, fields: Value) -> Result<ScimResource, Refusal> {
+        let edit: ScimEdit = Box::new(move |_, current| Ok(input(current.attributes.clone(), &fields)));
+        let update = UpdateScimResource { source: SOURCE.into(), kind, id: id.into(), edit };
+        self.ask(OnBehalfOf(self.token.clone(), update))
+    }
+
+    fn set_active(&mut self, id: &str, active: bool) -> Result<bool, Refusal> {
+        self.patch(Users, id, json!({ "active": active })).map(|user| user.active)
+    }
+
+    fn delete(&mut self, kind: Namespace, id: &str) {
+        let deletion = DeleteScimResource { source: SOURCE.into(), kind, id: id.into() };
+        self.ask(OnBehalfOf(self.token.clone(), deletion)).expect("it exists");
+    }
+
+    fn sign_in(&mut self, subject: &str, oid: &str) -> Result<String, UpstreamFault> {
+        let claims = json!({ "oid": oid, "preferred_username": "eva" }).as_object().expect("an object").clone();
+        let who = ExternalIdentity { upstream: "work".into(), subject: subject.into(), claims, authenticated: None };
+        Ok(self.ask(LogInFromUpstream(who))?.signed_in().expect("no second factor").session.user)
+    }
+
+    /// Runs a step on each side of a partition, and heals it.
+    fn concurrently(&mut self, steps: [&dyn Fn(&mut Fixture); 2]) {
+        self.cluster.run_ms(2_000);
+        self.cluster.set_partitioned(0, 1, true);
+        for (node, step) in steps.into_iter().enumerate() {
+            self.node = node;
+            step(self);
+        }
+        self.cluster.set_partitioned(0, 1, false);
+        self.cluster.run_ms(30_000);
+        self.cluster.assert_converged();
+    }
+}
+
+#[test]
+fn user_is_created_renamed_deactivated_and_deleted() {
+    let mut f = Fixture::new(1);
+    let id = f.hire().id;
+    assert_eq!(f.view().user("eva").unwrap().sub.to_string(), id);
+    assert!(f.view().has_sign_in_method("eva"), "a password link must not bypass the provider");
+    assert_eq!(
+        f.view().scim_find(SOURCE, Users, ScimLookup::Email, "eva@WORK.example")[0].attributes["userName"],
+        "Eva"
+    );
+    assert_eq!(f.view().scim_resource("other", Users, &id), None);
+    assert_eq!(f.sign_in("s1", "e1").unwrap(), "eva");
+    assert_eq!(f.sign_in("s2", "e1"), Err(UpstreamFault::Stranger));
+
+    f.patch(Users, &id, json!({ "userName": "Eve", "emails": [] })).unwrap();
+    assert_eq!((f.view().user_name("eva"), &f.view().user("eva").unwrap().profile.email), ("eve", &None));
+    assert!(f.view().scim_find(SOURCE, Users, ScimLookup::Name, "eva").is_empty());
+    assert_eq!(f.view().exposure("eva"), None);
+    assert_eq!(f.set_active(&id, false), Ok(false));
+    assert_eq!(f.sign_in("s1", "e1"), Err(UpstreamFault::Disabled));
+    assert_eq!(f.set_active(&id, true), Ok(true));
+
+    f.delete(Users, &id);
+    assert!(f.view().user("eva").is_none() && f.view().scim_ids(SOURCE, Users).is_empty());
+    assert_eq!(f.sign_in("s1", "e1"), Err(UpstreamFault::Disabled));
+    assert_ne!(f.hire().id, id);
+    assert_eq!(f.sign_in("s1", "e1").unwrap(), "eva");
+}
+
+#[test]
+fn refused_request_changes_nothing() {
+    let mut f = Fixture::new(1);
+    let user = f.hire();
+    for taken in
+        [json!({ "userName": USER }), json!({ "userName": "EVA" }), json!({ "userName": "x", "externalId": "e1" })]
+    {
+        assert!(matches!(f.create(Users, taken), Err(Refusal::Exists { .. })));
+    }
+    for invalid in
+        [json!({ "userName": "eve", "emails": [{ "value": "x" }] }), json!({ "title": "x".repeat(16 << 10) })]
+    {
+        assert!(matches!(f.patch(Users, &user.id, invalid), Err(Refusal::Invalid(_))));
+    }
+    assert!(f.create(Groups, json!({ "displayName": "IT", "members": [user.id, "unknown"] })).is_err());
+    assert!(f.view().scim_ids(SOURCE, Groups).is_empty() && f.view().user_name("eva") == "eva");
+    assert_eq!(f.view().scim_resource(SOURCE, Users, &user.id).unwrap().attributes, user.attributes);
+}
+
+#[test]
+fn user_who_signed_in_before_provisioning_keeps_their_subject() {
+    let mut f = Fixture::new(1);
+    f.sign_in("s1", "e1").unwrap();
+    let sub = f.view().user("eva").unwrap().sub;
+    assert!(f.create(Users, json!({ "userName": "eva", "externalId": "e2" })).is_err());
+    let id = f.hire().id;
+    assert_eq!(f.view().user("eva").unwrap().sub, sub);
+    assert_eq!(f.view().scim_ids(SOURCE, Users), [id.as_str()]);
+    f.set_active(&id, false).unwrap();
+    assert!(f.view().user("eva").unwrap().is_disabled);
+}
+
+#[test]
+fn source_cannot_undo_an_administrators_disabling() {
+    let disable = |f: &mut Fixture| f.ask(SetDisabled { name: "eva".into(), disabled: true }).unwrap();
+    for nodes in [1, 2] {
+        let mut f = Fixture::new(nodes);
+        let id = f.hire().id;
+        let deactivate = |f: &mut Fixture| assert_eq!(f.set_active(&id, false), Ok(false));
+        if nodes == 1 {
+            deactivate(&mut f);
+            disable(&mut f);
+        } else {
+            f.concurrently([&disable, &deactivate]);
+        }
+        deactivate(&mut f);
+        assert_eq!(f.set_active(&id, true), Err(Refusal::Forbidden(TokenDenial::DisabledByAdministrator)));
+        f.delete(Users, &id);
+        let again = f.hire();
+        assert!(!again.active && f.set_active(&again.id, true).is_err());
+    }
+}
+
+#[test]
+fn only_a_mapping_grants_a_role_and_its_end_withdraws_it() {
+    let mut f = Fixture::new(1);
+    let id = f.hire().id;
+    for role in [ADMINS, "helpers"] {
+        let group = f.create(Groups, json!({ "displayName": role, "members": [id] })).unwrap();
+        assert_eq!(group.key, format!("{role} (hr)"));
+    }
+    let group = f.create(Groups, json!({ "displayName": "IT" })).unwrap().id;
+    let lesser = f.ask(token_request(TokenRole::Admin)).unwrap().id;
+    let lesser = Actor::ApiToken(f.view().token_access(&lesser).unwrap().into());
+    assert!(
+        f.ask(OnBehalfOf(lesser, SetMembership { user: "eva".into(), group: "IT".into(), belongs: true })).is_err()
+    );
+    assert!(!f.view().has_role("eva"));
+
+    for (fields, is_admin) in [
+        (json!({ "members": [id] }), true),
+        (json!({ "members": [] }), false),
+        (json!({ "members": [id], "displayName": "Sales" }), false),
+        (json!({ "displayName": "IT" }), true),
+    ] {
+        f.patch(Groups, &group, fields).unwrap();
+        assert_eq!(f.view().is_admin("eva"), is_admin);
+    }
+    for takeover in [json!({ "externalId": "e2" }), json!({ "emails": [{ "value": "x@work.example" }] })] {
+        assert_eq!(f.patch(Users, &id, takeover), Err(Refusal::Forbidden(TokenDenial::PrivilegedUser)));
+    }
+    f.save_source(&["IT = staff"]);
+    assert!(!f.view().is_admin("eva") && f.view().is_member("eva", "staff"));
+    f.delete(Groups, &group);
+    assert!(!f.view().is_member("eva", "staff"));
+}
+
+#[test]
+fn token_is_confined_and_ends_with_its_source() {
+    let mut f = Fixture::new(1);
+    let (id, token) = (f.hire().id, f.token.clone());
+    let denied = Err(Refusal::Forbidden(TokenDenial::Role));
+    assert_eq!(f.ask(OnBehalfOf(token.clone(), SetDisabled { name: USER.into(), disabled: true })), denied);
+    let promotion = SetMembership { user: "eva".into(), group: ADMINS.into(), belongs: true };
+    assert_eq!(f.ask(OnBehalfOf(token.clone(), promotion)), denied);
+    let password = Some(Password::Hash("hash".into()));
+    assert_eq!(f.ask(OnBehalfOf(token, EditUser { name: "eva".into(), profile: json!({}), password })), denied);
+
+    f.create(Groups, json!({ "displayName": "IT", "members": [id] })).unwrap();
+    assert!(f.view().is_admin("eva"));
+    f.ask(RemoveSettings { section: SectionName::ScimSource(SOURCE.into()) }).unwrap();
+    assert!(f.view().is_member("eva", "IT") && !f.view().is_admin("eva"));
+    f.save_source(&[]);
+    assert_eq!(f.set_active(&id, false), Err(Refusal::Forbidden(TokenDenial::Inactive)));
+}
+
+#[test]
+fn concurrent_creations_yield_one_user_and_edits_merge() {
+    for name in ["Eva", "eve"] {
+        let mut f = Fixture::new(2);
+        let retry = |f: &mut Fixture| _ = f.create(Users, json!({ "userName": name, "externalId": "e1" })).unwrap();
+        f.concurrently([&|f| _ = f.hire(), &retry]);
+        assert_eq!(f.view().scim_ids(SOURCE, Users).len(), 1);
+        let id = f.view().scim_ids(SOURCE, Users)[0].to_owned();
+        let set = |f: &mut Fixture, field: &str| _ = f.patch(Users, &id, json!({ field: "x" })).unwrap();
+        set(&mut f, "userType");
+        assert!(f.view().user("eve").is_none());
+        f.concurrently([&|f| set(f, "title"), &|f| set(f, "nickName")]);
+        let merged = f.view().scim_resource(SOURCE, Users, &id).unwrap().attributes;
+        assert!(merged.contains_key("title") && merged.contains_key("nickName"));
+    }
+}
+
+#[test]
+fn role_granted_concurrently_with_the_mappings_removal_is_withdrawn() {
+    let mut f = Fixture::new(2);
+    let id = f.hire().id;
+    let promote = |f: &mut Fixture| {
+        f.create(Groups, json!({ "displayName": "IT", "members": [id] })).unwrap();
+        assert!(f.view().is_admin("eva"));
+    };
+    f.concurrently([&|f| f.save_source(&[]), &promote]);
+    assert!(!f.view().is_admin("eva"));
+}
