@@ -19,8 +19,11 @@ pub struct ApiTokenInfo {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub creator: Option<String>,
     /// The token's role. The owner's current role limits it further.
-    #[schemars(extend("enum" = ["admin", "help-desk", "read-only"]))]
+    #[schemars(extend("enum" = ["admin", "help-desk", "read-only", "scim"]))]
     pub role: String,
+    /// The SCIM source to which a token with the role `scim` is confined.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<String>,
     /// The privileges beyond the role: `nodes`, `settings` and `administrators`.
     pub grants: Vec<String>,
     /// When the token was created, in Unix seconds.

@@ -41,6 +41,7 @@ pub mod readiness;
 pub mod receipt;
 pub mod recovery;
 pub mod saml;
+pub mod scim;
 pub mod sessions;
 pub mod settings;
 pub mod statistics;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Subcommand;
-use serde_json::json;
+use serde_json::{Value, json};
 use symbolon_api::api_tokens::{ApiTokenInfo, CreatedApiToken, NewApiToken, NewOwner};
 use symbolon_core::admin::{API_TOKEN_PREFIX, api_token_id};
 use symbolon_core::state::{TokenGrant, TokenRole, TokenStatus};
@@ -89,28 +89,33 @@ impl TokenCommand {
 impl CreateTokenArgs {
     async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let CreateTokenArgs { name, role, grant, expires_in, owner, wait } = self;
-        if owner.is_none() && node.local_identity().is_some() {
-            let why = "--owner is required on a node's host: name the user who is responsible for the token";
-            return Err(Failure::Usage(why.into()));
-        }
         let expires_in = expires_in.map(|lifetime| lifetime.as_secs());
         let body = json!(NewApiToken { name, role, grants: grant, expires_in, owner });
-        let applied = submit_change(node, ("POST", PATH), Some(&body), &wait).await?;
-        if node.json {
-            show::json(&applied.reply.json)?;
-        } else {
-            let CreatedApiToken { token, info } = applied.reply.decode()?;
-            // Standard output has only the token, so that a script can capture it.
-            eprintln!(
-                "symbolon: created API token {} ({}), which expires on {}. It is shown only once.",
-                show::printable(&info.name),
-                show::printable(&info.id),
-                format_expiry(&info)
-            );
-            show::line(&show::printable(&token))?;
-        }
-        applied.replicated
+        create(node, PATH, &body, &wait).await
     }
+}
+
+/// Creates a token, and prints it.
+pub(super) async fn create(node: &RemoteNode, path: &str, body: &Value, wait: &WaitArgs) -> Result<(), Failure> {
+    if body["owner"].is_null() && node.local_identity().is_some() {
+        let why = "--owner is required on a node's host: name the user who is responsible for the token";
+        return Err(Failure::Usage(why.into()));
+    }
+    let applied = submit_change(node, ("POST", path), Some(body), wait).await?;
+    if node.json {
+        show::json(&applied.reply.json)?;
+    } else {
+        let CreatedApiToken { token, info } = applied.reply.decode()?;
+        // Standard output has only the token, so that a script can capture it.
+        eprintln!(
+            "symbolon: created API token {} ({}), which expires on {}. It is shown only once.",
+            show::printable(&info.name),
+            show::printable(&info.id),
+            format_expiry(&info)
+        );
+        show::line(&show::printable(&token))?;
+    }
+    applied.replicated
 }
 
 fn format_expiry(token: &ApiTokenInfo) -> String {

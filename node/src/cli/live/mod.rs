@@ -37,6 +37,7 @@ mod recovery;
 mod rejection;
 mod saml;
 mod saved_session;
+mod scim;
 mod settings;
 mod show;
 mod status;
@@ -109,6 +110,11 @@ pub(super) enum LiveCommand {
     /// To use a token, set the environment variable SYMBOLON_TOKEN and pass --url to any command.
     #[command(subcommand, alias = "api-token")]
     Token(api_tokens::TokenCommand),
+    /// List the SCIM sources that provision users here, and create their tokens.
+    ///
+    /// Add a source with `symbolon settings set scim.NAME provider=PROVIDER`.
+    #[command(subcommand)]
+    Scim(scim::ScimCommand),
     /// List, rotate and revoke signing keys.
     #[command(subcommand)]
     Key(keys::KeyCommand),
@@ -246,6 +252,7 @@ pub(super) fn run(command: LiveCommand, globals: &GlobalArgs) -> Result<(), Fail
         LiveCommand::Key(command) => command.run(node).await,
         LiveCommand::Saml(command) => command.run(node).await,
         LiveCommand::Token(command) => command.run(node).await,
+        LiveCommand::Scim(command) => command.run(node).await,
         LiveCommand::Directory(command) => command.run(node).await,
         LiveCommand::Settings(command) => command.run(node).await,
         LiveCommand::Apply(args) => args.run(node).await,

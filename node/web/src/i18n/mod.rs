@@ -559,6 +559,10 @@ texts! {
         node_left(node), cluster_founded, roster_changed, key_replaced, key_withdrawn, session_key_added,
         administered(page), saved(thing), removed(thing), turned_away(person, app)
     }
+    scim_source: ScimSourcePage {
+        title(name), counts(users, groups), edit, paused, no_token, url, role, role_help, managed(name), deactivated,
+        created(name), updated(name), deleted(name), withdrawn, refused(name)
+    }
     api_tokens: ApiTokens {
         lead, none, none_lead, name, name_help, owned_by(user), role, expires, status, active, limited, expired,
         revoked, create, create_lead, days, days_help, read_only, read_only_help, help_desk, help_desk_help, admin,

@@ -71,8 +71,14 @@ const ROLES: [Role; 20] = [
 const ROUTES_REQUIRING_GRANT: [&str; 7] =
     ["members/", "nodes/", "settings", "keys/cluster", "keys/wrapping", "trusted_issuers/", "role-groups"];
 /// The paths below `/api/admin/` at which no API token can make a change.
-const ROUTES_DENIED_TO_TOKENS: [&str; 5] =
-    ["tokens", "tokens/{unknown}/owner", "database/accept", "database/resume", "members/found"];
+const ROUTES_DENIED_TO_TOKENS: [&str; 6] = [
+    "tokens",
+    "scim-sources/{unknown}/tokens",
+    "tokens/{unknown}/owner",
+    "database/accept",
+    "database/resume",
+    "members/found",
+];
 
 /// The headers with which browsers mark a request from another origin.
 const CROSS_ORIGIN_HEADERS: [&[(&str, &str)]; 11] = [

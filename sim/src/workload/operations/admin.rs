@@ -74,7 +74,7 @@ impl Admin<'_> {
         let by_token = match self.token_role() {
             None | Some(TokenRole::Admin) => true.into(),
             Some(TokenRole::HelpDesk) => help_desk.clone(),
-            Some(TokenRole::ReadOnly) => false.into(),
+            Some(TokenRole::ReadOnly | TokenRole::Scim) => false.into(),
         };
         by_token & (has_role(user, ADMINS) | has_role(user, HELPERS) & help_desk)
     }

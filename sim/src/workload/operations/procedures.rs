@@ -111,6 +111,7 @@ procedures! {
     "manage-integrations" "an administrator adds, edits and removes integrations in the console",
     "receive-scim" "a SCIM source provisions a user and a group",
     "use-webhook" "an administrator adds a webhook, redelivers a message and rotates the secret",
+    "manage-scim-source" "an administrator creates tokens for a SCIM source and removes it",
 }
 
 struct ProcedureRunner<'a> {

@@ -85,6 +85,7 @@ impl<'a> ProfileSection<'a> {
             managed: view.profile_source(user).map(|source| match source {
                 ProfileSource::Directory => text.in_directory(),
                 ProfileSource::Provider(provider) => text.at_provider(provider.label()),
+                ProfileSource::Scim(source) => text.at_provider(source),
             }),
             has_mail: app.mailer.is_configured(),
             pending: pending.map(|change| text.pending(&change.address, time_element(&app.text, change.expires))),

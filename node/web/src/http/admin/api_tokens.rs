@@ -10,7 +10,7 @@ use serde_json::json;
 use symbolon_api::api_tokens::{ApiTokenInfo, CreatedApiToken, NewApiToken, NewOwner};
 use symbolon_core::admin::{CreateApiToken, DEFAULT_TOKEN_LIFETIME, RevokeApiToken, TransferApiToken};
 use symbolon_core::login::LoginFault;
-use symbolon_core::request::{Actor, Refusal};
+use symbolon_core::request::{Actor, Receipt, Refusal};
 use symbolon_core::state::{ApiToken, TokenGrant, TokenRole, View};
 use symbolon_core::time::Wall;
 
@@ -60,6 +60,7 @@ fn render(view: &View, id: &str, now: Wall) -> Option<ApiTokenInfo> {
         owner: token.owner.user.clone(),
         creator: view.merged_token(id)?.creator.map(|creator| creator.user).filter(|user| *user != token.owner.user),
         role: token.role.name().to_owned(),
+        source: token.source_name().map(str::to_owned),
         grants: token.grants.iter().map(|grant| grant.name().to_owned()).collect(),
         created: token.created.seconds(),
         expires: token.expires.seconds(),
@@ -108,9 +109,17 @@ async fn create(
 ) -> Result<Response, ApiError> {
     let question = parse_new_token(&app, body, admin.0.clone())?;
     let (created, receipt) = commit_change(&app, admin, question, &wait.or_brief_wait()).await?;
+    created_response(&app, created, &receipt)
+}
+
+pub(super) fn created_response(
+    app: &App,
+    created: symbolon_core::admin::CreatedApiToken,
+    receipt: &Receipt,
+) -> Result<Response, ApiError> {
     let info = render(&app.handle.view(), &created.id, app.now()).ok_or(LoginFault::NotReady)?;
     let body = CreatedApiToken { token: created.token, info };
-    let mut response = (StatusCode::CREATED, with_receipt(body, &receipt)).into_response();
+    let mut response = (StatusCode::CREATED, with_receipt(body, receipt)).into_response();
     // The response contains the token's secret.
     no_store(response.headers_mut());
     Ok(response)

@@ -40,6 +40,7 @@ mod read_only;
 mod recovery;
 mod routing;
 pub(super) mod saml;
+pub(super) mod scim_sources;
 mod sessions;
 pub(super) mod settings;
 pub(super) mod settings_probe;
@@ -96,6 +97,7 @@ fn declared_routes() -> Routes {
         .merge(keys::routes())
         .merge(saml::routes())
         .merge(api_tokens::routes())
+        .merge(scim_sources::routes())
         .merge(app_passwords::routes())
         .merge(nodes::routes())
         .merge(recovery::routes())

@@ -50,14 +50,14 @@ struct ListPage<'a> {
     tokens: Vec<TokenRow<'a>>,
 }
 
-struct TokenRow<'a> {
-    id: &'a str,
-    token: &'a ApiToken,
-    role: SafeHtml<'a>,
-    grants: SafeHtml<'a>,
+pub(super) struct TokenRow<'a> {
+    pub id: &'a str,
+    pub token: &'a ApiToken,
+    pub role: SafeHtml<'a>,
+    pub grants: SafeHtml<'a>,
     /// The style and the text of the status.
-    badge: (&'static str, SafeHtml<'a>),
-    is_active: bool,
+    pub badge: (&'static str, SafeHtml<'a>),
+    pub is_active: bool,
 }
 
 #[derive(Template)]
@@ -115,6 +115,7 @@ pub(super) fn role_texts(texts: &Texts, role: TokenRole) -> (SafeHtml<'_>, SafeH
         TokenRole::Admin => (text.admin(), text.admin_help()),
         TokenRole::HelpDesk => (text.help_desk(), text.help_desk_help()),
         TokenRole::ReadOnly => (text.read_only(), text.read_only_help()),
+        TokenRole::Scim => (texts.scim_source.role(), texts.scim_source.role_help()),
     }
 }
 
@@ -128,7 +129,12 @@ pub(super) fn grant_texts(texts: &Texts, grant: TokenGrant) -> (SafeHtml<'_>, Sa
     }
 }
 
-fn token_row<'a>(console: &'a Console, view: &View, id: &'a str, token: &'a ApiToken) -> Option<TokenRow<'a>> {
+pub(super) fn token_row<'a>(
+    console: &'a Console,
+    view: &View,
+    id: &'a str,
+    token: &'a ApiToken,
+) -> Option<TokenRow<'a>> {
     let (texts, status) = (&*console.app.text, view.token_status(id, console.app.now())?);
     let text = &texts.api_tokens;
     let badge = match status {
@@ -164,6 +170,11 @@ async fn new(console: Console) -> Response {
     render(&new_page(&console, TokenRole::ReadOnly.name(), &[]))
 }
 
+/// Text that is not a number yields zero, which is refused with the same message as any other invalid lifetime.
+pub(super) fn lifetime_s(days: &str) -> u64 {
+    days.parse::<u64>().map_or(0, |days| days.saturating_mul(DAY_S))
+}
+
 async fn create(console: Console, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let [name, role, days] = ["name", "role", "days"].map(|field| form.get(field).unwrap_or_default().trim());
@@ -173,8 +184,7 @@ async fn create(console: Console, request: Request) -> Result<Response, Response
         name: name.to_owned(),
         role: role.to_owned(),
         grants: grants.iter().map(|grant| (*grant).to_owned()).collect(),
-        // Zero is refused with the same message as any other invalid lifetime.
-        expires_in: Some(days.parse::<u64>().map_or(0, |days| days.saturating_mul(DAY_S))),
+        expires_in: Some(lifetime_s(days)),
         owner: None,
     };
     let created = match token_creation(&console.app, body, Actor::User(console.session.user.clone())) {

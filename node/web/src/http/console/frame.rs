@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use askama::Template;
 use symbolon_core::admin::apply::managed_by;
-use symbolon_core::state::{ObjectKind, View};
+use symbolon_core::state::{Namespace, ObjectKind, View};
 use symbolon_core::time::Wall;
 
 use super::replication_status::ReplicationStatus;
@@ -85,7 +85,7 @@ struct Toast<'a> {
     frame: &'a Frame,
 }
 
-/// Marks an object that configurations manage, as a badge in a list or as a note on its page.
+/// Marks an object that configurations or a SCIM source manage, as a badge in a list or as a note on its page.
 #[derive(Template)]
 #[template(path = "console/managed.html")]
 struct ManagedNotice<'a> {
@@ -106,6 +106,16 @@ impl ManagedNotice<'_> {
             ObjectKind::Scope => text.scope_edits(command),
             _ => text.edits(command),
         }
+    }
+
+    /// The name of the SCIM source that manages this object.
+    fn scim_source(&self) -> Option<String> {
+        let kind = [Namespace::Users, Namespace::Groups].into_iter().find(|kind| kind.noun() == self.kind.name())?;
+        self.frame.view.scim_source_of(kind, &self.key).map(|source| source.name)
+    }
+
+    fn is_deactivated_by_source(&self) -> bool {
+        self.kind == ObjectKind::User && self.frame.view.is_disabled_by_scim(&self.key)
     }
 
     /// The key as one argument of a shell command.
@@ -178,7 +188,7 @@ impl Frame {
         Toast { frame: self }
     }
 
-    /// The note for the page of an object. It is empty unless a configuration manages the object.
+    /// The note for the page of an object. It is empty unless a configuration or a SCIM source manages the object.
     pub(in crate::http) fn managed_note(&self, kind: &str, key: impl Display) -> String {
         self.render_managed_notice(kind, key.to_string(), false)
     }

@@ -26,6 +26,7 @@ mod my_apps;
 mod rename;
 mod replication_status;
 mod routing;
+mod scim_source;
 mod settings;
 mod users;
 mod webhooks;
@@ -74,6 +75,7 @@ pub(super) fn routes() -> Routes {
         .merge(webhooks::routes())
         .merge(settings::routes())
         .merge(api_tokens::routes())
+        .merge(scim_source::routes())
         .merge(users::routes())
         .merge(groups::routes())
         .merge(group::routes())

@@ -131,6 +131,7 @@ impl AuditFormatter<'_> {
             (_, "dark_logo") => self.text.settings_site.dark_logo(),
             (_, "password") => text.password(),
             (_, "client_secret") => text.client_secret(),
+            (_, "scim_source") => self.text.scim_source.role(),
             (_, "managed_by") => text.managed_by(),
             ("users", "username") => text.username(),
             ("users", "given_name") => user.given_name(),

@@ -8,6 +8,7 @@ mod changes;
 mod import;
 mod names;
 mod saml;
+mod scim_source;
 
 use std::sync::Arc;
 
@@ -114,6 +115,7 @@ impl AuditFormatter<'_> {
             self.describe_user(event).or_else(|| self.describe_access(event)).or_else(|| self.describe_app(event));
         let wording = wording
             .or_else(|| self.describe_api_token(event))
+            .or_else(|| self.describe_scim_source(event))
             .or_else(|| self.describe_app_password(event))
             .or_else(|| self.describe_import(event))
             .or_else(|| self.describe_saml(event));

@@ -165,9 +165,11 @@ fn sign_in_methods<'a>(viewer: &'a ConsoleUser, view: &View, name: &str) -> Vec<
         SafeHtml::escape(known.map_or(issuer, Upstream::label))
     };
     let accounts = view.upstream_identities(name);
+    let mut issuers = Vec::from_iter(accounts.iter().map(|(_, account)| account.issuer.as_str()));
+    issuers.extend(view.scim_provider_of(name).map(Upstream::account_issuer).filter(|it| !issuers.contains(it)));
     let accounts: Vec<SafeHtml<'a>> = match viewer.is_admin() {
-        true => accounts.into_iter().map(|(_, account)| provider(&account.issuer)).collect(),
-        false => accounts.first().map(|_| text.by_provider()).into_iter().collect(),
+        true => issuers.into_iter().map(provider).collect(),
+        false => issuers.first().map(|_| text.by_provider()).into_iter().collect(),
     };
     password.into_iter().chain(passkey).chain(accounts).collect()
 }

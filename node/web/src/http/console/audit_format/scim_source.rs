@@ -1,0 +1,19 @@
+//! Formats audit log entries about the requests of SCIM sources.
+
+use super::{AuditEvent, AuditFormatter};
+use crate::i18n::SafeHtml;
+
+impl AuditFormatter<'_> {
+    /// The sentences for a source's request, and for its refusal.
+    pub(super) fn describe_scim_source(&self, event: &AuditEvent<'_>) -> Option<[SafeHtml<'_>; 2]> {
+        let (text, name) = (&self.text.scim_source, event.details["name"].as_str().unwrap_or(event.subject));
+        let done = match event.action {
+            "scim_create" => text.created(name),
+            "scim_update" => text.updated(name),
+            "scim_delete" => text.deleted(name),
+            "scim_withdraw" => text.withdrawn(),
+            _ => return None,
+        };
+        Some([done, text.refused(name)])
+    }
+}
