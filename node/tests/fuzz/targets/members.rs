@@ -80,6 +80,8 @@ pub const COLLECTION_CHECKS: &[fn(&[u8]) -> bool] = &[
     round_trips::<DeliveryRecord>,
     round_trips::<WebhookProgress>,
     round_trips::<WebhookLog>,
+    round_trips::<ScimRecord>,
+    round_trips::<ScimMark>,
 ];
 
 pub fn fuzz_stored_value(data: &[u8]) -> bool {
@@ -196,6 +198,8 @@ fn integration_seeds() -> Vec<Vec<u8>> {
         encode_value(&DeliveryRecord { failure: Some(DeliveryFailure::default()), active_ms: 1 }),
         encode_value(&WebhookProgress::default()),
         encode_value(&WebhookLog::default()),
+        encode_value(&ScimRecord { attributes: [("title".into(), "1".into())].into(), ..ScimRecord::default() }),
+        encode_value(&ScimMark {}),
     ]
 }
 
@@ -334,6 +338,7 @@ fn api_token(sub: Sub) -> ApiToken {
         expires: Wall(9),
         former_owners: vec![owner.clone()],
         creator: Some(owner.clone()),
+        source: None,
         owner,
         resets: KnownWrites::default(),
         cutoffs: String::new(),
