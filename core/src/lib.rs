@@ -25,6 +25,7 @@ pub mod link;
 pub mod login;
 pub mod mutants;
 pub mod oauth;
+pub mod provisioning;
 pub mod query;
 pub mod replica;
 pub mod request;

@@ -48,7 +48,7 @@ impl<'a> AppIdentity<'a> {
 }
 
 /// See [`AppIdentity::subject`].
-pub(super) fn subject_for_app(view: &View, app: &str, user: &str, sub: Sub) -> String {
+pub(crate) fn subject_for_app(view: &View, app: &str, user: &str, sub: Sub) -> String {
     let own = view.former_subjects(user, sub).and_then(|former| former.by_app.get(app));
     own.cloned().unwrap_or_else(|| view.public_subject(user, sub))
 }

@@ -9,6 +9,7 @@ mod profile;
 pub mod saml;
 
 pub use identity::AppIdentity;
+pub(crate) use identity::subject_for_app;
 pub(crate) use profile::{check_auth_method, check_profile, foreign_field_error};
 pub use profile::{has_field, is_foreign_field};
 

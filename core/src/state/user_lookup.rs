@@ -170,6 +170,12 @@ impl View {
         others.any(|other| self.user(other).is_some_and(has_address))
     }
 
+    /// The users who may have the same verified email address as this one.
+    pub(crate) fn users_with_address_of(&self, user: &str) -> Vec<&Arc<str>> {
+        let addresses = self.cell(Profile::COLLECTION, user).into_iter().flat_map(|cell| email_addresses(cell, true));
+        addresses.flat_map(|address| self.aliases.candidate_users(&address)).collect()
+    }
+
     /// Whether any user has this email address, verified or not.
     pub fn is_address_in_use(&self, address: &str) -> bool {
         let address = normalize_name(address);

@@ -32,6 +32,7 @@ const CORE: &[(&str, &[&str])] = &[
             "time",
         ],
     ),
+    ("provisioning", &["apps", "delivery", "request", "state", "crdt", "time", "uri", "mutants"]),
     ("testkit", &["replica", "admin", "request", "wire", "state", "config"]),
     (
         "replica",

@@ -1,0 +1,378 @@
+//! Compares the ledger with what the app has. Differences are recorded in the ledger, and the planner then repairs
+//! them under its usual conditions.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::Value as Json;
+
+use super::desired::{SCAN_STEP, record_ids};
+use super::scim::{self, GROUPS, ScimError, ScimRequest, ScimResult, USERS};
+use super::{Planner, RecordUpdate, TargetMark, digest};
+use crate::crdt::VersionVector;
+use crate::request::Change;
+use crate::state::provisioning::{Presence, ledger_id};
+use crate::state::{
+    CellId, CollectionValue, ProvisionedGroup, ProvisionedUser, ProvisioningMark, ProvisioningTarget, View,
+};
+use crate::time::{Now, Tick, Wall};
+use crate::uri;
+
+const INTERVAL: Duration = Duration::from_secs(3600);
+/// An app can apply a request after its sender has given up. The second comparison finds very late ones.
+const FOLLOW_UP_DELAYS: [Duration; 2] = [Duration::from_secs(30), Duration::from_secs(150)];
+const PAGE_SIZE: usize = 100;
+/// Accounts beyond this many pages are read one at a time.
+const MAX_PAGES: usize = 10_000;
+/// The number of attempts at a request that fails although the app is up.
+const MAX_ATTEMPTS: u32 = 3;
+/// How long a record without an account is kept, in case its creation is still under way.
+const EMPTY_RECORD_LIFETIME: Duration = Duration::from_secs(24 * 3600);
+const NO_SUCH_MEMBER: &str = "00000000-0000-4000-8000-000000000000";
+
+/// Decides when a node wants a comparison.
+#[derive(Debug, Default)]
+pub struct ComparisonSchedule {
+    /// The earliest follow-up, and those of the latest event.
+    follow_ups: Vec<Tick>,
+}
+
+impl ComparisonSchedule {
+    /// Notes the start of a target's task. An earlier process may have had requests under way.
+    pub fn note_start(&mut self, view: &View, target: &ProvisioningTarget, now: Tick) {
+        if TargetMark::Started.get(view, target).is_some_and(|mark| mark.at <= view.booted) {
+            self.note_doubt(now);
+        }
+    }
+
+    /// Notes an event after which the app may differ from the ledger, such as a request without a response.
+    pub fn note_doubt(&mut self, now: Tick) {
+        self.follow_ups.truncate(1);
+        self.follow_ups.extend(FOLLOW_UP_DELAYS.map(|delay| now.after(delay)));
+        self.follow_ups.sort_unstable();
+    }
+
+    /// Whether a comparison should run. One that any node started late enough counts.
+    pub fn is_due(&mut self, view: &View, target: &ProvisioningTarget, now: Now) -> bool {
+        let age = comparison_age(view, target, now.wall);
+        self.follow_ups.retain(|due| *due > now.tick || now.tick.since(*due) < age);
+        age >= INTERVAL
+            || self.follow_ups.iter().any(|due| *due <= now.tick)
+            || TargetMark::SyncRequested.get(view, target).is_some()
+    }
+}
+
+fn comparison_age(view: &View, target: &ProvisioningTarget, now: Wall) -> Duration {
+    let last = TargetMark::Compared.get(view, target).or_else(|| TargetMark::Started.get(view, target));
+    last.map_or(Duration::ZERO, |mark| mark.at.distance(now))
+}
+
+/// What a comparison needs next.
+#[derive(Debug)]
+pub enum ComparisonStep {
+    /// Send this request, and pass the response to [`Comparison::receive`].
+    Send(ScimRequest),
+    /// Let other tasks run, then continue.
+    Yield,
+    /// Commit the findings, then [`Comparison::completion`].
+    Done,
+}
+
+#[derive(Clone, Debug)]
+enum Query {
+    /// A group, by its ledger ID and remote ID.
+    Group(Arc<str>, String),
+    /// A search for the groups of a nonexistent user, which detects an app that ignores the filter.
+    FilterTest,
+    /// A page of users, by its paging parameter.
+    Page(String),
+    /// The deactivation of a second account that a late request has created.
+    Duplicate(String),
+    /// The account of the record under review, by its remote ID.
+    Account(String),
+    /// The same, by its external ID.
+    UnconfirmedAccount(String),
+    /// The groups of the account under review.
+    GroupsOf(String),
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Observation {
+    is_active: Option<bool>,
+    has_other_attributes: bool,
+}
+
+/// A record that is being compared.
+#[derive(Debug)]
+struct Review {
+    stored: ProvisionedUser,
+    record: ProvisionedUser,
+    update: RecordUpdate,
+}
+
+/// One pass over an app: first its groups, then its pages of users, then each record of the ledger.
+#[derive(Debug, Default)]
+pub struct Comparison {
+    started: Wall,
+    /// The state at the start. Groups and pages do not reflect records that were written later.
+    version: VersionVector,
+    request: Option<ProvisioningMark>,
+    is_hourly: bool,
+    /// A stack, whose top is being sent.
+    queries: Vec<Query>,
+    attempts: u32,
+    /// The hashes of the managed members of each group.
+    members: BTreeMap<String, BTreeSet<u64>>,
+    /// Whether to query each account's groups, because the app returns groups without members, as AWS does.
+    queries_memberships: bool,
+    /// The managed accounts in the pages, by the hash of their remote ID.
+    listed: BTreeMap<u64, Observation>,
+    /// The hash of the first ID of each page.
+    pages: BTreeSet<u64>,
+    listed_count: usize,
+    last_record: Arc<str>,
+    review: Option<Review>,
+    /// Corrections of user records, for the caller to take and commit.
+    pub updates: Vec<RecordUpdate>,
+    /// Corrections of group records, likewise.
+    pub changes: Vec<Change>,
+    /// Whether concurrent changes left a difference undecided.
+    pub needs_repeat: bool,
+}
+
+fn group_ids(view: &View, target: &ProvisioningTarget) -> Vec<Arc<str>> {
+    let prefix = ledger_id(target.generation, "");
+    view.ids(ProvisionedGroup::COLLECTION, &prefix).take_while(|id| id.starts_with(&prefix)).cloned().collect()
+}
+
+impl Comparison {
+    /// Starts a comparison.
+    pub fn new(view: &View, target: &ProvisioningTarget, now: Wall) -> Comparison {
+        let groups = group_ids(view, target).into_iter();
+        let groups = groups.filter_map(|id| Some(Query::Group(id.clone(), view.provisioned_group(&id).remote_id?)));
+        Comparison {
+            started: now,
+            version: view.cells.vector().clone(),
+            request: TargetMark::SyncRequested.get(view, target).cloned(),
+            is_hourly: comparison_age(view, target, now) >= INTERVAL,
+            queries: [Query::Page(String::new()), Query::FilterTest].into_iter().chain(groups).collect(),
+            queries_memberships: true,
+            ..Comparison::default()
+        }
+    }
+
+    /// Performs a bounded amount of work. It repeats a request until its response has been received.
+    pub fn step(&mut self, planner: &Planner, view: &View) -> ComparisonStep {
+        for _ in 0..SCAN_STEP {
+            if matches!(self.queries.last(), Some(Query::FilterTest))
+                && (self.members.is_empty() || !self.queries_memberships)
+            {
+                self.queries_memberships = false;
+                self.queries.pop();
+            }
+            if let Some(query) = self.queries.last() {
+                return ComparisonStep::Send(match query {
+                    Query::Group(_, id) => ScimRequest::read(GROUPS, id),
+                    Query::FilterTest => ScimRequest::search(GROUPS, "members.value", NO_SUCH_MEMBER),
+                    Query::Page(position) => ScimRequest::list(USERS, &format!("count={PAGE_SIZE}{position}")),
+                    Query::Duplicate(id) => ScimRequest::set_active(id, false),
+                    Query::Account(id) => ScimRequest::read(USERS, id),
+                    Query::UnconfirmedAccount(id) => ScimRequest::search(USERS, "externalId", id),
+                    Query::GroupsOf(id) => ScimRequest::search(GROUPS, "members.value", id),
+                });
+            }
+            self.finish_review();
+            let prefix = ledger_id(planner.target().generation, "");
+            let Some(id) = record_ids(view, prefix, &self.last_record).next() else { return ComparisonStep::Done };
+            self.begin_review(view, &id);
+            self.last_record = id;
+        }
+        ComparisonStep::Yield
+    }
+
+    fn predates_start(&self, view: &View, cell: &CellId) -> bool {
+        view.cells.get(cell).is_some_and(|cell| cell.is_covered_by(&self.version))
+    }
+
+    fn begin_review(&mut self, view: &View, id: &Arc<str>) {
+        let Some(stored) = view.provisioned_user(id) else { return };
+        let mut record = stored.clone();
+        if let Some(remote_id) = &stored.remote_id {
+            let (hash, is_old) =
+                (digest(&[remote_id]), self.predates_start(view, &CellId::of::<ProvisionedUser>(id.clone())));
+            if self.queries_memberships {
+                self.queries.push(Query::GroupsOf(remote_id.clone()));
+            } else {
+                for (group, members) in &self.members {
+                    correct_membership(&mut record, group, members.contains(&hash));
+                }
+                if !is_old && record != stored {
+                    (record, self.needs_repeat) = (stored.clone(), true);
+                }
+            }
+            // Pages can skip accounts, and AWS has only one, so only a direct read shows that an account is gone.
+            match self.listed.remove(&hash).filter(|_| is_old) {
+                Some(observation) => correct_account(&mut record, observation),
+                None => self.queries.push(Query::Account(remote_id.clone())),
+            }
+        } else if stored.active == Presence::Absent {
+            self.queries.push(Query::UnconfirmedAccount(stored.external_id.clone()));
+        }
+        self.review = Some(Review { stored, record, update: RecordUpdate::removal(view, id) });
+    }
+
+    fn finish_review(&mut self) {
+        let Some(Review { stored, record, update }) = self.review.take() else { return };
+        let is_empty = record.remote_id.is_none() && record.active == Presence::Absent;
+        if record != stored {
+            self.updates.push(update.with_record(record));
+        } else if is_empty && record.confirmed_at.is_none_or(|at| self.started.since(at) > EMPTY_RECORD_LIFETIME) {
+            self.updates.push(update);
+        }
+    }
+
+    /// Processes the response to the last request. What the app refuses to return is skipped.
+    pub fn receive(&mut self, planner: &Planner, view: &View, result: ScimResult) {
+        self.attempts += 1;
+        let status = result.as_ref().map_or_else(|error| error.status, |_| 200);
+        if matches!(status, 0 | 500..) && self.attempts < MAX_ATTEMPTS {
+            return;
+        }
+        self.attempts = 0;
+        let Some(query) = self.queries.pop() else { return };
+        match (query, result) {
+            (Query::Group(id, remote_id), result) => self.receive_group(planner, view, &id, remote_id, result),
+            (Query::FilterTest, Ok(list)) => self.queries_memberships = scim::items(&list, "Resources").is_empty(),
+            (Query::Page(_), Ok(page)) => self.receive_page(planner, view, &page),
+            (query, result) => self.receive_for_review(planner, view, &query, result),
+        }
+    }
+
+    fn receive_group(&mut self, planner: &Planner, view: &View, id: &str, remote_id: String, result: ScimResult) {
+        let (record, is_old) =
+            (view.provisioned_group(id), self.predates_start(view, &CellId::of::<ProvisionedGroup>(id)));
+        match result {
+            Ok(group) if scim::remote_id(&group, "id").is_ok() => {
+                let names = scim::text(&group, "displayName").zip(record.name.as_deref());
+                if is_old && names.is_some_and(|(found, sent)| !scim::is_same_name(found, sent)) {
+                    self.changes.extend(Change::put(id, &ProvisionedGroup { name: None, ..record }).ok());
+                }
+                let members = scim::items(&group, "members");
+                self.queries_memberships &= members.is_empty();
+                let ids = members.iter().filter_map(|member| scim::remote_id(member, "value").ok());
+                let managed = ids.filter(|id| planner.owner(view, id).is_some());
+                self.members.insert(remote_id, managed.map(|id| digest(&[&id])).collect());
+            }
+            Err(error) if error.status == 404 && is_old => self.changes.push(Change::remove::<ProvisionedGroup>(id)),
+            _ => {}
+        }
+    }
+
+    fn receive_page(&mut self, planner: &Planner, view: &View, page: &Json) {
+        let users = scim::items(page, "Resources");
+        let Some(first) = users.first().and_then(|user| scim::remote_id(user, "id").ok()) else { return };
+        // An app that ignores `startIndex` returns the same page again.
+        if !self.pages.insert(digest(&[&first])) || self.pages.len() > MAX_PAGES {
+            return;
+        }
+        self.listed_count += users.len();
+        if let Some(cursor) = scim::text(page, "nextCursor") {
+            self.queries.push(Query::Page(format!("&cursor={}", uri::encode(cursor))));
+        } else if scim::total_results(page).is_none_or(|total| self.listed_count < total) {
+            self.queries.push(Query::Page(format!("&startIndex={}", self.listed_count + 1)));
+        }
+        for user in users {
+            let Ok(remote_id) = scim::remote_id(user, "id") else { continue };
+            if let Some(id) = planner.owner(view, &remote_id) {
+                self.listed.insert(digest(&[&remote_id]), observe(planner, view, id, user));
+            } else if scim::is_active(user) == Some(true)
+                && scim::text(user, "externalId").is_some_and(|id| planner.is_duplicate(view, &remote_id, id))
+            {
+                self.queries.push(Query::Duplicate(remote_id));
+            }
+        }
+    }
+
+    fn receive_for_review(&mut self, planner: &Planner, view: &View, query: &Query, result: ScimResult) {
+        let Some(Review { record, .. }) = &mut self.review else { return };
+        match (query, result) {
+            (Query::Account(_), Ok(user)) => {
+                correct_account(record, observe(planner, view, &self.last_record, &user))
+            }
+            (Query::Account(_), Err(ScimError { status: 404, .. })) => {
+                record.forget_account();
+                self.queries.clear();
+            }
+            (Query::UnconfirmedAccount(id), Ok(list)) => {
+                let found = scim::find(&list, "externalId", id).ok().flatten();
+                if found.is_some_and(|user| scim::is_active(user) != Some(false)) {
+                    record.active = Presence::InDoubt;
+                }
+            }
+            (Query::GroupsOf(_), Ok(list)) => {
+                let Ok(groups) = scim::resources(&list) else { return };
+                let ids = Vec::from_iter(groups.iter().filter_map(|group| scim::remote_id(group, "id").ok()));
+                let is_complete = scim::total_results(&list).is_none_or(|total| total <= ids.len())
+                    && scim::text(&list, "nextCursor").is_none();
+                for group in self.members.keys().filter(|group| is_complete || ids.contains(group)) {
+                    correct_membership(record, group, ids.contains(group));
+                }
+            }
+            // Without this filter, the groups count as empty. Adding a member again is harmless.
+            (Query::GroupsOf(_), Err(ScimError { status: 400 | 501, .. })) => {
+                self.queries_memberships = false;
+                self.members.keys().for_each(|group| correct_membership(record, group, false));
+            }
+            _ => {}
+        }
+    }
+
+    /// The changes that record the end of the comparison.
+    pub fn completion(&self, planner: &Planner, view: &View) -> Vec<Change> {
+        let target = planner.target();
+        let mut changes = Vec::from_iter(TargetMark::Compared.set(view, target, self.started, 0));
+        if TargetMark::SyncRequested.get(view, target) == self.request.as_ref() {
+            changes.extend(TargetMark::SyncRequested.clear(view, target));
+        }
+        // A group that is no longer sent was kept until now, to detect members that late requests have added.
+        let sent = BTreeSet::from_iter(planner.scope.groups.keys().map(|key| ledger_id(target.generation, key)));
+        let unused = group_ids(view, target).into_iter().filter(|id| self.is_hourly && !sent.contains(&**id));
+        changes.extend(unused.map(|id| Change::remove::<ProvisionedGroup>(&id)));
+        changes
+    }
+}
+
+/// Attributes that the app does not return are not compared, because it may not store them.
+fn observe(planner: &Planner, view: &View, id: &str, user: &Json) -> Observation {
+    let has_other_attributes = planner.scope.desired(view, id).is_some_and(|desired| {
+        let differs = |found: Option<&str>, sent: &str| found.is_some_and(|found| !scim::is_same_name(found, sent));
+        let emails = scim::items(user, "emails");
+        let lacks = |sent: &str| !emails.is_empty() && emails.iter().all(|it| differs(scim::text(it, "value"), sent));
+        desired.attributes().any(|(path, sent)| differs(scim::text(user, path), sent))
+            || desired.email.as_deref().is_some_and(lacks)
+    });
+    Observation { is_active: scim::is_active(user), has_other_attributes }
+}
+
+fn corrected(recorded: Presence, is_present: bool) -> Presence {
+    match (recorded, is_present) {
+        (Presence::Present, false) => Presence::Lost,
+        (Presence::Absent, true) => Presence::InDoubt,
+        _ => recorded,
+    }
+}
+
+fn correct_account(record: &mut ProvisionedUser, observation: Observation) {
+    record.active = observation.is_active.map_or(record.active, |is_active| corrected(record.active, is_active));
+    record.digest = record.digest.filter(|_| !observation.has_other_attributes);
+}
+
+fn correct_membership(record: &mut ProvisionedUser, group: &str, is_member: bool) {
+    let presence = match record.membership(group) {
+        // Some apps reject the addition of an existing member.
+        Presence::InDoubt | Presence::Lost if is_member && record.problem.is_some() => Presence::Present,
+        recorded => corrected(recorded, is_member),
+    };
+    record.set_membership(group, presence);
+}

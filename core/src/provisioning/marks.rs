@@ -1,0 +1,136 @@
+//! Approvals and other marks on a target, and the removal of a former target's ledger.
+
+use serde_json::json;
+
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
+use crate::state::provisioning::ledger_id;
+use crate::state::{
+    CellId, CollectionValue, ProvisionedGroup, ProvisionedUser, ProvisioningMark, ProvisioningTarget, View,
+};
+use crate::time::Wall;
+
+/// The meaning of a [`ProvisioningMark`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TargetMark {
+    /// The first run was approved.
+    Started,
+    /// A large removal was approved.
+    RemovalsApproved,
+    /// The mark's node may activate and add without its peers.
+    PeersWaived,
+    /// A comparison was requested.
+    SyncRequested,
+    /// A sender cannot reach enough members.
+    WaitingForPeers,
+    /// The start of the last complete comparison.
+    Compared,
+}
+
+impl TargetMark {
+    fn id(self, target: &ProvisioningTarget) -> String {
+        let name = match self {
+            TargetMark::Started => "started",
+            TargetMark::RemovalsApproved => "removals",
+            TargetMark::PeersWaived => "waived",
+            TargetMark::SyncRequested => "sync",
+            TargetMark::WaitingForPeers => "waiting",
+            TargetMark::Compared => "compared",
+        };
+        ledger_id(target.generation, name)
+    }
+
+    /// The mark, if the target has it.
+    pub fn get<'a>(self, view: &'a View, target: &ProvisioningTarget) -> Option<&'a ProvisioningMark> {
+        view.get(&self.id(target))
+    }
+
+    pub(super) fn set(self, view: &View, target: &ProvisioningTarget, at: Wall, removals: usize) -> Option<Change> {
+        Change::put(self.id(target), &ProvisioningMark { at, node: view.identity.node.to_string(), removals }).ok()
+    }
+
+    pub(super) fn clear(self, view: &View, target: &ProvisioningTarget) -> Option<Change> {
+        Change::remove_if_present::<ProvisioningMark>(view, &self.id(target))
+    }
+}
+
+/// Approves what a target is waiting for: its first run, a large removal, or sending without enough members.
+#[derive(Clone, Debug)]
+pub struct ApproveProvisioning {
+    /// The client ID.
+    pub app: String,
+    /// The number of held removals that the administrator saw. A larger number stays held.
+    pub removals: usize,
+}
+
+/// Requests a comparison with the app, and an immediate retry of everything that failed.
+#[derive(Clone, Debug)]
+pub struct SyncProvisioning {
+    /// The client ID.
+    pub app: String,
+}
+
+fn require_target(view: &View, app: &str) -> Result<ProvisioningTarget, Refusal> {
+    view.provisioning_target(app).ok_or_else(|| Refusal::not_found("provisioning target", app))
+}
+
+impl Decision for ApproveProvisioning {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "approve_provisioning";
+
+    fn subject(&self) -> String {
+        self.app.clone()
+    }
+
+    fn details(&self, _: &View) -> AuditDetails {
+        AuditDetails::from_iter([("removals".to_owned(), json!(self.removals))])
+    }
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+        let (view, target) = (on.state, require_target(on.state, &self.app)?);
+        let mark = if TargetMark::Started.get(view, &target).is_none() {
+            TargetMark::Started
+        } else if self.removals > 0 {
+            TargetMark::RemovalsApproved
+        } else if TargetMark::WaitingForPeers.get(view, &target).is_some() {
+            TargetMark::PeersWaived
+        } else {
+            return Ok(((), Vec::new()));
+        };
+        Ok(((), Vec::from_iter(mark.set(view, &target, on.now.wall, self.removals))))
+    }
+}
+
+impl Decision for SyncProvisioning {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "sync_provisioning";
+
+    fn subject(&self) -> String {
+        self.app.clone()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+        let target = require_target(on.state, &self.app)?;
+        Ok(((), Vec::from_iter(TargetMark::SyncRequested.set(on.state, &target, on.now.wall, 0))))
+    }
+}
+
+/// Removes up to `limit` records of targets that no longer exist.
+pub fn obsolete_records(view: &View, limit: usize) -> Vec<Change> {
+    let current = Vec::from_iter(view.provisioning_targets().map(|target| ledger_id(target.generation, "")));
+    let mut changes = Vec::new();
+    for collection in [ProvisioningMark::COLLECTION, ProvisionedGroup::COLLECTION, ProvisionedUser::COLLECTION] {
+        let mut ids = view.ids(collection, "");
+        while let Some(id) = ids.next().filter(|_| changes.len() < limit && view.knows(collection)) {
+            match current.iter().find(|prefix| id.starts_with(prefix.as_str())) {
+                // A space follows the separator in ASCII, so this skips the whole ledger.
+                Some(prefix) => ids = view.ids(collection, &prefix.replace(char::is_control, " ")),
+                None => changes.push(Change::Remove(CellId::new(collection, id.clone()))),
+            }
+        }
+    }
+    changes
+}

@@ -1,0 +1,39 @@
+//! Outbound SCIM 2.0: keeps an app's accounts and groups equal to its access rule.
+//!
+//! A [`Planner`] tracks the differences between the desired state and the replicated ledger. [`AccountSync`] and
+//! [`GroupSync`] turn one difference into requests, and a [`Comparison`] checks the ledger against the app. The node
+//! sends the requests and commits the records. `docs/internals/provisioning.md` explains the design.
+
+mod account;
+mod comparison;
+mod desired;
+mod group;
+mod marks;
+mod planner;
+mod scim;
+mod status;
+
+pub use account::{AccountSync, RecordUpdate};
+pub use comparison::{Comparison, ComparisonSchedule, ComparisonStep};
+pub use desired::{Lane, PendingAction};
+pub use group::{GroupSync, MemberAdditions};
+pub use marks::{ApproveProvisioning, SyncProvisioning, TargetMark, obsolete_records};
+pub use planner::{Batch, Planner};
+pub use scim::{ScimError, ScimRequest, ScimResult, check_connection, may_concern_one_item, parse_response};
+pub use status::{
+    AccountState, AccountStatus, MAX_STATUS_ITEMS, PendingItem, PlanCounts, ProvisioningState, ProvisioningStatus,
+    StatusScan, user_accounts,
+};
+
+use crate::state::{Destination, ProvisioningTarget, SectionName};
+
+/// The target as the delivery mechanism identifies it.
+pub fn destination(target: &ProvisioningTarget) -> Destination {
+    Destination { section: SectionName::Provisioning(target.app.clone()), generation: target.generation.to_string() }
+}
+
+/// A hash that is equal on all nodes and in all builds.
+fn digest(parts: &[&str]) -> u64 {
+    let hash = blake3::hash(parts.join("\n").as_bytes());
+    u64::from_le_bytes(std::array::from_fn(|index| hash.as_bytes()[index]))
+}

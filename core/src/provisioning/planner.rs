@@ -1,0 +1,359 @@
+//! Tracks a target's pending differences as the state changes, and selects those to send next.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::desired::{AccountScan, Lane, SCAN_STEP, TargetScope, record_ids};
+use super::{TargetMark, digest};
+use crate::crdt::{Cell, VersionVector};
+use crate::delivery::{Backoff, Freshness};
+use crate::request::Change;
+use crate::state::provisioning::{Presence, ledger_id};
+use crate::state::{
+    Alias, AppDenial, CellId, CollectionValue, FormerSubjects, Membership, OffboardingRecord, Profile,
+    ProvisionedUser, ProvisioningTarget, Sub, SubjectOwner, View, status,
+};
+use crate::time::{Now, Tick, Wall};
+
+/// The maximum number of items in a batch. It also limits the members that one request adds, as AWS requires.
+const MAX_BATCH_ITEMS: usize = 100;
+/// More pending removals than this share of the accounts need approval, within the two bounds below.
+const REMOVAL_LIMIT_PERCENT: usize = 20;
+const MIN_REMOVAL_LIMIT: usize = 10;
+const MAX_REMOVAL_LIMIT: usize = 500;
+/// The lanes to which that limit applies, each separately, so that a wrong rule does not delay a disabled user.
+const GUARDED_LANES: [Lane; 2] = [Lane::Disable, Lane::Unassign];
+/// How long a sender waits before it queries unreachable members again.
+const PEER_RETRY: Duration = Duration::from_secs(3);
+/// How long an approval to send without peers lasts at most.
+const WAIVER_LIFETIME: Duration = Duration::from_secs(3600);
+const MAX_ITEM_RETRY: Duration = Duration::from_secs(3600);
+
+/// The number of users with differences in each lane.
+pub(super) type LaneSizes = [usize; Lane::ALL.len()];
+
+/// Items of one lane that are due.
+#[derive(Clone, Debug)]
+pub struct Batch {
+    /// The lane.
+    pub lane: Lane,
+    /// The ledger IDs of users, or the keys of groups.
+    pub ids: Vec<Arc<str>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct QueueEntry {
+    due: Tick,
+    attempts: u32,
+    /// A hash of the desired state. When it changes, the backoff ends.
+    goal: u64,
+}
+
+#[derive(Debug, Default)]
+struct Queue {
+    entries: BTreeMap<Arc<str>, QueueEntry>,
+    by_time: BTreeSet<(Tick, Arc<str>)>,
+}
+
+impl Queue {
+    fn replace(&mut self, id: &Arc<str>, entry: Option<QueueEntry>) {
+        if let Some(old) = self.entries.remove(id) {
+            self.by_time.remove(&(old.due, id.clone()));
+        }
+        if let Some(entry) = entry {
+            self.entries.insert(id.clone(), entry);
+            self.by_time.insert((entry.due, id.clone()));
+        }
+    }
+
+    fn set_goal(&mut self, id: &Arc<str>, goal: Option<u64>, now: Tick) {
+        if self.entries.get(id).map(|entry| entry.goal) != goal {
+            self.replace(id, goal.map(|goal| QueueEntry { due: now, attempts: 0, goal }));
+        }
+    }
+}
+
+/// One node's queues for a target. They are derived from the replicated state, and are not stored.
+#[derive(Debug)]
+pub struct Planner {
+    pub(super) scope: TargetScope,
+    /// The changes that `scan` and `dirty` account for.
+    version: VersionVector,
+    scan: Option<AccountScan>,
+    changed_cells: Vec<CellId>,
+    dirty: BTreeSet<Arc<str>>,
+    /// The users whose address becomes usable when another user changes.
+    sharing_email: BTreeSet<Arc<str>>,
+    queues: [Queue; Lane::ALL.len()],
+    /// The ledger IDs of the accounts that may be active.
+    accounts: BTreeSet<Arc<str>>,
+    /// Ledger IDs by the hash of their remote ID and external ID. Entries can be outdated.
+    owners: BTreeMap<u64, Arc<str>>,
+    /// The result of the last confirmation that fell short, and when to try again.
+    shortfall: Option<(Freshness, Tick)>,
+}
+
+impl Planner {
+    /// A planner that has examined no user yet.
+    pub fn new(view: &View, target: ProvisioningTarget) -> Planner {
+        Planner {
+            scope: TargetScope::read(view, target),
+            version: view.cells.vector().clone(),
+            scan: Some(AccountScan::default()),
+            changed_cells: Vec::new(),
+            dirty: BTreeSet::new(),
+            sharing_email: BTreeSet::new(),
+            queues: Default::default(),
+            accounts: BTreeSet::new(),
+            owners: BTreeMap::new(),
+            shortfall: None,
+        }
+    }
+
+    /// The target as of the last update.
+    pub fn target(&self) -> &ProvisioningTarget {
+        &self.scope.target
+    }
+
+    /// Starts an update to a newer view, which [`Planner::advance`] completes.
+    pub fn begin_update(&mut self, view: &View, target: ProvisioningTarget, now: Tick) {
+        if target != self.scope.target {
+            // A new token may fix what the app has rejected.
+            *self = Planner::new(view, target.clone());
+        }
+        let (scope, vector) = (TargetScope::read(view, target), view.cells.vector());
+        // The list of changed cells lacks removals whose tombstones were already dropped.
+        if scope != self.scope || !vector.covers(&self.version) || !self.version.covers(view.cells.floor()) {
+            self.rescan();
+        } else if *vector != self.version {
+            self.changed_cells.extend(view.cells.uncovered_keys(&self.version));
+            self.dirty.append(&mut self.sharing_email);
+        }
+        for key in self.scope.groups.keys().chain(scope.groups.keys()) {
+            let pending = scope.groups.get(key).filter(|group| group.pending_action().is_some());
+            let goal = pending.map(|group| digest(&[&group.name]));
+            self.queues[Lane::Groups as usize].set_goal(&key.as_str().into(), goal, now);
+        }
+        (self.scope, self.version) = (scope, vector.clone());
+    }
+
+    /// Examines all users during the next update.
+    pub fn rescan(&mut self) {
+        if self.scan.replace(AccountScan::default()).is_none() {
+            // The scan does not find users who were deleted before they had a record.
+            self.dirty.extend(self.queues[Lane::Add as usize].entries.keys().cloned());
+        }
+    }
+
+    /// Performs a bounded part of the update. Returns false once it is complete.
+    pub fn advance(&mut self, view: &View, now: Tick) -> bool {
+        for _ in 0..SCAN_STEP {
+            if let Some(cell) = self.changed_cells.pop() {
+                self.note_change(view, &cell);
+            } else if let Some(id) = self.dirty.pop_first() {
+                self.examine(view, &id, now);
+            } else {
+                let generation = self.scope.target.generation;
+                match self.scan.as_mut().and_then(|scan| scan.next_ids(view, generation)) {
+                    Some(ids) => self.dirty.extend(ids),
+                    None => self.scan = None,
+                }
+                return self.scan.is_some();
+            }
+        }
+        true
+    }
+
+    fn note_change(&mut self, view: &View, cell: &CellId) {
+        let id = &cell.id;
+        match cell.collection {
+            ProvisionedUser::COLLECTION if id.starts_with(&ledger_id(self.scope.target.generation, "")) => {
+                self.dirty.insert(id.clone());
+            }
+            Profile::COLLECTION => {
+                self.note_user(view, id);
+                view.users_with_address_of(id).into_iter().for_each(|other| self.note_user(view, other));
+            }
+            Sub::COLLECTION | status::USERS | FormerSubjects::COLLECTION | OffboardingRecord::COLLECTION => {
+                self.note_user(view, id);
+            }
+            Membership::COLLECTION => {
+                Membership::parse(id).into_iter().for_each(|(user, _)| self.note_user(view, user))
+            }
+            // A contested subject disables all of its owners.
+            SubjectOwner::COLLECTION => {
+                let siblings = view.cells.get(cell).into_iter().flat_map(Cell::siblings);
+                let owners = siblings.filter_map(|sibling| sibling.value.read::<SubjectOwner>()?.user.as_deref());
+                owners.for_each(|user| self.note_user(view, user));
+            }
+            // A removed denial does not name its user, and an alias can conflict with that of another user.
+            AppDenial::COLLECTION if id.ends_with(&self.scope.target.app) => self.rescan(),
+            Alias::COLLECTION if self.scope.has_current_names => self.rescan(),
+            _ => {}
+        }
+    }
+
+    /// Marks the current and all former owners of a login name for examination.
+    fn note_user(&mut self, view: &View, user: &str) {
+        let generation = self.scope.target.generation;
+        let prefix = ProvisionedUser::id_prefix(generation, user);
+        let queued = self.queues[Lane::Add as usize].entries.range(Arc::<str>::from(prefix.as_str())..);
+        self.dirty.extend(queued.map(|(id, _)| id.clone()).take_while(|id| id.starts_with(&prefix)));
+        self.dirty.extend(record_ids(view, prefix, ""));
+        if let Some(sub) = view.get::<Sub>(user) {
+            self.dirty.insert(ProvisionedUser::id(generation, user, *sub).into());
+        }
+    }
+
+    fn examine(&mut self, view: &View, id: &Arc<str>, now: Tick) {
+        let account = self.scope.account(view, id);
+        let (differences, record) = (account.differences(), &account.record);
+        let goal = account.desired.as_ref().filter(|_| !differences.is_empty()).map_or(0, |desired| {
+            desired.digest() ^ digest(&Vec::from_iter(desired.groups.iter().map(String::as_str)))
+        });
+        for lane in Lane::ALL {
+            let is_pending = differences.iter().any(|difference| difference.lane == lane);
+            self.queues[lane as usize].set_goal(id, is_pending.then_some(goal), now);
+        }
+        match record.active {
+            Presence::Absent => self.accounts.remove(id),
+            _ => self.accounts.insert(id.clone()),
+        };
+        if let Some(remote_id) = &record.remote_id {
+            self.owners.insert(digest(&["id", remote_id]), id.clone());
+            self.owners.insert(digest(&["externalId", &record.external_id]), id.clone());
+        }
+        if account.desired.is_some_and(|desired| desired.shares_email) {
+            self.sharing_email.insert(id.clone());
+        }
+    }
+
+    /// The ledger ID of the record that has this remote ID.
+    pub(super) fn owner(&self, view: &View, remote_id: &str) -> Option<&Arc<str>> {
+        let id = self.owners.get(&digest(&["id", remote_id]))?;
+        (view.provisioned_user(id)?.remote_id? == remote_id).then_some(id)
+    }
+
+    /// Whether the ledger has an account with this external ID, but under another remote ID.
+    pub(super) fn is_duplicate(&self, view: &View, remote_id: &str, external_id: &str) -> bool {
+        let record = self.owners.get(&digest(&["externalId", external_id])).and_then(|id| view.provisioned_user(id));
+        record.is_some_and(|it| it.external_id == external_id && it.remote_id.is_some_and(|own| own != remote_id))
+    }
+
+    fn lane_sizes(&self) -> LaneSizes {
+        self.queues.each_ref().map(|queue| queue.entries.len())
+    }
+
+    /// The number of queued items. A user counts once in each lane.
+    pub fn pending(&self) -> usize {
+        self.lane_sizes().iter().sum()
+    }
+
+    /// The lanes whose removals need approval.
+    pub fn held_lanes(&self, view: &View) -> Vec<Lane> {
+        held_lanes(view, self.target(), &self.lane_sizes(), self.accounts.len())
+    }
+
+    /// Whether an administrator has allowed this node to send without its peers.
+    pub fn are_peers_waived(&self, view: &View, now: Wall) -> bool {
+        TargetMark::PeersWaived.get(view, self.target()).is_some_and(|mark| {
+            mark.node == view.identity.node.to_string() && mark.at.distance(now) < WAIVER_LIFETIME
+        })
+    }
+
+    /// The earliest time at which a confirmation of this freshness is worth trying.
+    pub fn confirmable_at(&self, required: Freshness) -> Tick {
+        self.shortfall.filter(|(reached, _)| *reached < required).map_or(Tick(0), |(_, retry)| retry)
+    }
+
+    /// Records the result of a confirmation. Returns a change of the status that all nodes show.
+    pub fn note_freshness(
+        &mut self,
+        view: &View,
+        required: Freshness,
+        reached: Freshness,
+        now: Now,
+    ) -> Option<Change> {
+        if reached < required {
+            self.shortfall = Some((reached, now.tick.after(PEER_RETRY)));
+        }
+        let mark = TargetMark::WaitingForPeers;
+        if !needs_more_than(&self.lane_sizes(), reached) {
+            return mark.clear(view, self.target());
+        }
+        let is_new = reached < required && mark.get(view, self.target()).is_none();
+        mark.set(view, self.target(), now.wall, 0).filter(|_| is_new)
+    }
+
+    /// Removes the approvals whose work is done, so that they do not apply to later changes.
+    pub fn finished_marks(&self, view: &View) -> Vec<Change> {
+        let (sizes, mut marks) = (self.lane_sizes(), Vec::new());
+        if large_lanes(&sizes, self.accounts.len()).is_empty() {
+            marks.push(TargetMark::RemovalsApproved);
+        }
+        if !needs_more_than(&sizes, Freshness::Alone) {
+            marks.extend([TargetMark::WaitingForPeers, TargetMark::PeersWaived]);
+        }
+        marks.into_iter().filter_map(|mark| mark.clear(view, self.target())).collect()
+    }
+
+    /// The lanes that have items and are not held, each with the time at which it can be sent.
+    fn open_lanes(&self, view: &View, now: Wall) -> Vec<(Lane, Tick)> {
+        let (held, is_waived) = (self.held_lanes(view), self.are_peers_waived(view, now));
+        Vec::from_iter(Lane::ALL.into_iter().filter(|lane| !held.contains(lane)).filter_map(|lane| {
+            let due = self.queues[lane as usize].by_time.first()?.0;
+            Some((lane, if is_waived { due } else { due.max(self.confirmable_at(lane.required_freshness())) }))
+        }))
+    }
+
+    /// The most urgent items that are due.
+    pub fn next_batch(&self, view: &View, now: Now) -> Option<Batch> {
+        let (lane, _) = self.open_lanes(view, now.wall).into_iter().find(|(_, due)| *due <= now.tick)?;
+        let due = self.queues[lane as usize].by_time.iter().take_while(|(due, _)| *due <= now.tick);
+        Some(Batch { lane, ids: due.take(MAX_BATCH_ITEMS).map(|(_, id)| id.clone()).collect() })
+    }
+
+    /// The time until another lane becomes due.
+    pub fn next_delay(&self, view: &View, now: Now) -> Option<Duration> {
+        let times = self.open_lanes(view, now.wall).into_iter().map(|(_, due)| due);
+        times.filter(|due| *due > now.tick).min().map(|due| due.since(now.tick))
+    }
+
+    /// Moves an item to the end of its lane after an attempt. The next update removes it if it succeeded. Only an
+    /// attempt that `is_complete` lengthens the item's backoff: a failure of the whole app has its own.
+    pub fn note_attempt(&mut self, lane: Lane, id: &Arc<str>, is_complete: bool, now: Tick) {
+        let queue = &mut self.queues[lane as usize];
+        let Some(mut entry) = queue.entries.get(id).copied() else { return };
+        let mut delay = Duration::ZERO;
+        if is_complete {
+            delay = Backoff::PROVISIONING.delay(entry.attempts);
+            entry.attempts = entry.attempts.saturating_add(1);
+        }
+        if delay >= Backoff::PROVISIONING.max {
+            // If the app rejects thousands of users, they are retried at about one per second.
+            delay = delay.max(Duration::from_secs(queue.entries.len() as u64)).min(MAX_ITEM_RETRY);
+        }
+        queue.replace(id, Some(QueueEntry { due: now.after(delay), ..entry }));
+        if lane != Lane::Groups {
+            self.dirty.insert(id.clone());
+        }
+    }
+}
+
+/// Whether any pending item requires more than this freshness.
+pub(super) fn needs_more_than(sizes: &LaneSizes, reached: Freshness) -> bool {
+    Lane::ALL.into_iter().any(|lane| sizes[lane as usize] > 0 && lane.required_freshness() > reached)
+}
+
+fn large_lanes(sizes: &LaneSizes, accounts: usize) -> Vec<Lane> {
+    let limit = (accounts * REMOVAL_LIMIT_PERCENT / 100).clamp(MIN_REMOVAL_LIMIT, MAX_REMOVAL_LIMIT);
+    GUARDED_LANES.into_iter().filter(|lane| sizes[*lane as usize] > limit).collect()
+}
+
+/// The removal guard: the lanes with unusually many removals, unless an approval covers them all.
+pub(super) fn held_lanes(view: &View, target: &ProvisioningTarget, sizes: &LaneSizes, accounts: usize) -> Vec<Lane> {
+    let large = large_lanes(sizes, accounts);
+    let approved = TargetMark::RemovalsApproved.get(view, target).map_or(0, |mark| mark.removals);
+    if large.iter().map(|lane| sizes[*lane as usize]).sum::<usize>() > approved { large } else { Vec::new() }
+}

@@ -1,0 +1,244 @@
+//! Builds SCIM requests (RFC 7644) and reads their responses. It uses only what AWS Identity Center supports, and
+//! reads only the attributes that it needs, because apps deviate from the schemas in many ways.
+
+use serde_json::{Value as Json, json};
+
+use super::desired::DesiredAccount;
+use crate::delivery::{Failure, OutboundRequest, SendResult, Verdict};
+use crate::state::ProvisioningTarget;
+use crate::state::provisioning::check_remote_id;
+use crate::time::Wall;
+use crate::uri;
+
+pub(super) const USERS: &str = "Users";
+pub(super) const GROUPS: &str = "Groups";
+const MEDIA_TYPE: &str = "application/scim+json";
+
+/// A request to an app, without its address and token.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScimRequest {
+    method: &'static str,
+    path: String,
+    body: Option<Json>,
+}
+
+/// A request that did not succeed.
+#[derive(Clone, Debug, Default)]
+pub struct ScimError {
+    /// The HTTP status, or 0 without a usable response.
+    pub status: u16,
+    /// Whether the attribute or member to remove did not exist.
+    pub is_no_target: bool,
+    /// A description for administrators.
+    pub problem: String,
+}
+
+/// The body of a successful response, or the error.
+pub type ScimResult = Result<Json, ScimError>;
+
+impl ScimError {
+    pub(super) fn new(problem: &str) -> ScimError {
+        ScimError { problem: Failure::new(problem).problem, ..ScimError::default() }
+    }
+}
+
+impl ScimRequest {
+    /// A search without results, for [`check_connection`]. Unlike discovery, it always requires the token.
+    pub fn connection_test() -> ScimRequest {
+        ScimRequest::search(USERS, "userName", "symbolon-connection-test")
+    }
+
+    /// Whether the request can change the app.
+    pub fn is_write(&self) -> bool {
+        self.body.is_some()
+    }
+
+    /// The HTTP request for a target.
+    pub fn for_target(&self, target: &ProvisioningTarget) -> OutboundRequest {
+        let mut headers = vec![
+            ("authorization", format!("Bearer {}", target.token.as_str())),
+            ("accept", format!("{MEDIA_TYPE}, application/json")),
+        ];
+        headers.extend(self.is_write().then(|| ("content-type", MEDIA_TYPE.to_owned())));
+        OutboundRequest {
+            method: self.method,
+            url: format!("{}/{}", target.url, self.path),
+            headers,
+            body: self.body.as_ref().map(|body| body.to_string().into_bytes()).unwrap_or_default(),
+            ca: target.ca.clone().unwrap_or_default(),
+            reads_body: true,
+        }
+    }
+
+    pub(super) fn list(endpoint: &str, query: &str) -> ScimRequest {
+        ScimRequest { method: "GET", path: format!("{endpoint}?{query}"), body: None }
+    }
+
+    pub(super) fn search(endpoint: &str, attribute: &str, value: &str) -> ScimRequest {
+        // A filter's value is a JSON string (RFC 7644, section 3.4.2.2).
+        ScimRequest::list(endpoint, &format!("filter={}", uri::encode(&format!("{attribute} eq {}", json!(value)))))
+    }
+
+    pub(super) fn read(endpoint: &str, id: &str) -> ScimRequest {
+        ScimRequest { method: "GET", path: format!("{endpoint}/{}", uri::encode(id)), body: None }
+    }
+
+    fn patch(endpoint: &str, id: &str, operations: &[Json]) -> ScimRequest {
+        let body = json!({ "schemas": ["urn:ietf:params:scim:api:messages:2.0:PatchOp"], "Operations": operations });
+        ScimRequest { method: "PATCH", body: Some(body), ..ScimRequest::read(endpoint, id) }
+    }
+
+    pub(super) fn create_user(account: &DesiredAccount) -> ScimRequest {
+        let mut body = json!({ "schemas": ["urn:ietf:params:scim:schemas:core:2.0:User"], "active": true });
+        for (path, value) in account.attributes() {
+            *path.split('.').fold(&mut body, |parent, name| &mut parent[name]) = json!(value);
+        }
+        if let Some(address) = &account.email {
+            body["emails"] = email_list(address);
+        }
+        ScimRequest { method: "POST", path: USERS.to_owned(), body: Some(body) }
+    }
+
+    /// Never sets `active`, so that a stale node can send it.
+    pub(super) fn update_user(id: &str, account: &DesiredAccount, had_email: bool) -> ScimRequest {
+        let mut operations = Vec::from_iter(account.attributes().map(|(path, value)| replace(path, &json!(value))));
+        match &account.email {
+            Some(address) => operations.push(replace("emails", &email_list(address))),
+            None if had_email => operations.push(json!({ "op": "remove", "path": "emails" })),
+            None => {}
+        }
+        ScimRequest::patch(USERS, id, &operations)
+    }
+
+    pub(super) fn set_active(id: &str, is_active: bool) -> ScimRequest {
+        ScimRequest::patch(USERS, id, &[replace("active", &json!(is_active))])
+    }
+
+    pub(super) fn create_group(name: &str) -> ScimRequest {
+        let body = json!({ "schemas": ["urn:ietf:params:scim:schemas:core:2.0:Group"], "displayName": name });
+        ScimRequest { method: "POST", path: GROUPS.to_owned(), body: Some(body) }
+    }
+
+    pub(super) fn rename_group(id: &str, name: &str) -> ScimRequest {
+        ScimRequest::patch(GROUPS, id, &[replace("displayName", &json!(name))])
+    }
+
+    /// Adds or removes a list of members. Removing them in this way is not standard.
+    pub(super) fn change_members(group: &str, operation: &str, members: &[&str]) -> ScimRequest {
+        let members = Vec::from_iter(members.iter().map(|id| json!({ "value": id })));
+        ScimRequest::patch(GROUPS, group, &[json!({ "op": operation, "path": "members", "value": members })])
+    }
+
+    pub(super) fn remove_member(group: &str, member: &str) -> ScimRequest {
+        let path = format!("members[value eq {}]", json!(member));
+        ScimRequest::patch(GROUPS, group, &[json!({ "op": "remove", "path": path })])
+    }
+}
+
+fn replace(path: &str, value: &Json) -> Json {
+    json!({ "op": "replace", "path": path, "value": value })
+}
+
+fn email_list(address: &str) -> Json {
+    json!([{ "value": address, "type": "work", "primary": true }])
+}
+
+/// Reads a response.
+///
+/// # Errors
+/// If the failure is temporary, or concerns the whole app. The inner error is the app's rejection of this request.
+pub fn parse_response(target: &ProvisioningTarget, result: &SendResult, now: Wall) -> Result<ScimResult, Failure> {
+    let (status, bytes) = result.as_ref().map_or((0, &[][..]), |response| (response.status, &response.body[..]));
+    let body: Json = serde_json::from_slice(bytes).unwrap_or_default();
+    let explain = |failure: &Failure| match text(&body, "detail") {
+        // Some apps repeat the token in their errors.
+        Some(detail) => {
+            let detail = detail.replace(target.token.as_str(), "[redacted]");
+            Failure::new(&format!("{}: {detail}", failure.problem)).problem
+        }
+        None => failure.problem.clone(),
+    };
+    match Verdict::of(result, now) {
+        // A proxy's sign-in page must not count as a confirmation.
+        Verdict::Success if !body.is_object() && bytes.trim_ascii().starts_with(b"<") => Err(not_scim()),
+        Verdict::Success => Ok(Ok(body)),
+        Verdict::Retry(failure) => Err(Failure { problem: explain(&failure), ..failure }),
+        Verdict::Rejected(failure) => {
+            let is_no_target = text(&body, "scimType") == Some("noTarget");
+            Ok(Err(ScimError { status, is_no_target, problem: explain(&failure) }))
+        }
+    }
+}
+
+/// Whether a failure could be caused either by one item or by the whole app, so that a connection test must decide.
+/// For example, a proxy returns 404 while its app is down, and an app returns 403 for its owner's account.
+pub fn may_concern_one_item(result: &SendResult) -> bool {
+    result
+        .as_ref()
+        .ok()
+        .is_none_or(|response| matches!(response.status, 403 | 404 | 500 | 501) && response.retry_after.is_none())
+}
+
+/// Checks the response to [`ScimRequest::connection_test`].
+///
+/// # Errors
+/// If the app is unreachable, rejects the token, or does not serve SCIM at this URL.
+pub fn check_connection(target: &ProvisioningTarget, result: &SendResult, now: Wall) -> Result<(), Failure> {
+    let listed = parse_response(target, result, now)?.and_then(|body| resources(&body).map(|_| ()));
+    listed.map_err(|error| Failure::new(&error.problem))
+}
+
+fn not_scim() -> Failure {
+    Failure::new("the response is not valid SCIM; check that the URL is the app's SCIM base URL")
+}
+
+/// The attribute at a dotted path. Names ignore case (RFC 7643, section 2.1).
+pub(super) fn attribute<'a>(resource: &'a Json, path: &str) -> Option<&'a Json> {
+    path.split('.').try_fold(resource, |parent, name| {
+        parent.as_object()?.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value)
+    })
+}
+
+pub(super) fn text<'a>(resource: &'a Json, path: &str) -> Option<&'a str> {
+    attribute(resource, path)?.as_str()
+}
+
+pub(super) fn items<'a>(resource: &'a Json, path: &str) -> &'a [Json] {
+    attribute(resource, path).and_then(Json::as_array).map(Vec::as_slice).unwrap_or_default()
+}
+
+/// An ID that the app has assigned. Some apps return numbers.
+pub(super) fn remote_id(resource: &Json, path: &str) -> Result<String, ScimError> {
+    match attribute(resource, path) {
+        Some(Json::String(id)) if check_remote_id(id).is_ok() => Ok(id.clone()),
+        Some(Json::Number(id)) => Ok(id.to_string()),
+        _ => Err(ScimError::new("the app returned a resource without a valid ID")),
+    }
+}
+
+pub(super) fn is_active(user: &Json) -> Option<bool> {
+    let value = attribute(user, "active")?;
+    value.as_bool().or_else(|| value.as_str()?.to_lowercase().parse().ok())
+}
+
+pub(super) fn is_same_name(one: &str, other: &str) -> bool {
+    one.to_lowercase() == other.to_lowercase()
+}
+
+pub(super) fn total_results(list: &Json) -> Option<usize> {
+    attribute(list, "totalResults")?.as_u64()?.try_into().ok()
+}
+
+/// The resources of a list response. Any other body is an error, because it does not show that nothing matches.
+pub(super) fn resources(list: &Json) -> Result<&[Json], ScimError> {
+    match attribute(list, "totalResults").or_else(|| attribute(list, "Resources")) {
+        Some(_) => Ok(items(list, "Resources")),
+        None => Err(ScimError::new(&not_scim().problem)),
+    }
+}
+
+/// The result of a search. It is checked, because some apps ignore filters that they do not support.
+pub(super) fn find<'a>(list: &'a Json, path: &str, value: &str) -> Result<Option<&'a Json>, ScimError> {
+    let matches = |found: &str| found == value || path != "externalId" && is_same_name(found, value);
+    Ok(resources(list)?.iter().find(|resource| text(resource, path).is_some_and(matches)))
+}

@@ -1,0 +1,221 @@
+//! The ledger of outbound SCIM: what each app has confirmed. Every cell ID starts with its target's generation.
+
+use std::collections::BTreeMap;
+
+use minicbor::{Decode, Encode};
+
+use super::text::check_text;
+use super::{Collection, CollectionValue, Sub, View};
+use crate::codec;
+use crate::crdt::Cell;
+use crate::fault::Invalid;
+use crate::time::Wall;
+
+/// The maximum length of an ID that an app assigns.
+const MAX_REMOTE_ID_BYTES: usize = 256;
+const SEPARATOR: char = '\u{1f}';
+
+/// Whether an account is active in the app, or is a member of a group there.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub(crate) enum Presence {
+    #[default]
+    #[n(0)]
+    Absent,
+    #[n(1)]
+    Present,
+    /// A request may have been sent, or nodes disagree.
+    #[n(2)]
+    InDoubt,
+    /// In doubt, after a removal that the ledger does not explain. A partitioned member may have sent it.
+    #[n(3)]
+    Lost,
+}
+
+/// A user's account in one app.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct ProvisionedUser {
+    #[n(0)]
+    pub(crate) remote_id: Option<String>,
+    /// This and `user_name` find an account whose creation was never confirmed, even after the user's deletion.
+    #[n(1)]
+    pub(crate) external_id: String,
+    #[n(2)]
+    pub(crate) user_name: String,
+    #[n(3)]
+    pub(crate) active: Presence,
+    /// A hash of the confirmed attributes. `None` if they are in doubt.
+    #[n(4)]
+    pub(crate) digest: Option<u64>,
+    /// Whether an email address was sent. Only such an address is ever removed.
+    #[n(5)]
+    pub(crate) has_email: bool,
+    /// The memberships that are not absent, by the group's remote ID.
+    #[n(6)]
+    pub(crate) groups: BTreeMap<String, Presence>,
+    /// When the app last confirmed `active`.
+    #[n(7)]
+    pub(crate) confirmed_at: Option<Wall>,
+    /// Why the last attempt failed.
+    #[n(8)]
+    pub(crate) problem: Option<String>,
+}
+
+/// A group in one app.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct ProvisionedGroup {
+    #[n(0)]
+    pub(crate) remote_id: Option<String>,
+    /// The confirmed name. `None` if it is in doubt.
+    #[n(1)]
+    pub(crate) name: Option<String>,
+    /// Why the last attempt failed.
+    #[n(2)]
+    pub(crate) problem: Option<String>,
+}
+
+/// An approval, a request or a status of a whole target. The cell's ID gives its meaning.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct ProvisioningMark {
+    #[n(0)]
+    pub(crate) at: Wall,
+    /// The ID of the node that wrote it.
+    #[n(1)]
+    pub(crate) node: String,
+    /// The number of approved removals.
+    #[n(2)]
+    pub(crate) removals: usize,
+}
+
+impl Presence {
+    fn merge(self, other: Presence) -> Presence {
+        match (self, other) {
+            _ if self == other => self,
+            (Presence::Lost, _) | (_, Presence::Lost) => Presence::Lost,
+            _ => Presence::InDoubt,
+        }
+    }
+
+    pub(crate) fn doubted(self) -> Presence {
+        self.merge(Presence::InDoubt)
+    }
+}
+
+impl ProvisionedUser {
+    /// The ID has the login name, to find the records of a changed user, and the subject, because names are reused.
+    pub(crate) fn id(generation: u64, user: &str, sub: Sub) -> String {
+        format!("{}{sub}", ProvisionedUser::id_prefix(generation, user))
+    }
+
+    pub(crate) fn id_prefix(generation: u64, user: &str) -> String {
+        format!("{}{SEPARATOR}", ledger_id(generation, user))
+    }
+
+    pub(crate) fn parse_id(id: &str) -> Option<(&str, Sub)> {
+        let (user, sub) = id.split_once(SEPARATOR)?.1.split_once(SEPARATOR)?;
+        Some((user, Sub::parse(sub)?))
+    }
+
+    pub(crate) fn membership(&self, group: &str) -> Presence {
+        self.groups.get(group).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn set_membership(&mut self, group: &str, presence: Presence) {
+        match presence {
+            Presence::Absent => self.groups.remove(group),
+            _ => self.groups.insert(group.to_owned(), presence),
+        };
+    }
+
+    /// Records that the app no longer has the account.
+    pub(crate) fn forget_account(&mut self) {
+        (self.remote_id, self.digest) = (None, None);
+        self.groups.clear();
+        if self.active == Presence::Present {
+            self.active = Presence::Lost;
+        }
+    }
+
+    /// Combines the records of two senders. The order in which the app applied their requests is unknown, so
+    /// everything on which they disagree is in doubt.
+    pub(crate) fn merge(self, other: ProvisionedUser) -> ProvisionedUser {
+        let is_same = self.remote_id == other.remote_id;
+        let merge = |one: Presence, other| if is_same { one.merge(other) } else { one.merge(other).doubted() };
+        let groups = self.groups.keys().chain(other.groups.keys());
+        ProvisionedUser {
+            groups: groups.map(|id| (id.clone(), merge(self.membership(id), other.membership(id)))).collect(),
+            active: merge(self.active, other.active),
+            digest: self.digest.filter(|_| is_same && self.digest == other.digest),
+            has_email: self.has_email || other.has_email,
+            confirmed_at: self.confirmed_at.max(other.confirmed_at),
+            remote_id: self.remote_id.max(other.remote_id),
+            problem: self.problem.or(other.problem),
+            external_id: self.external_id.max(other.external_id),
+            user_name: self.user_name.max(other.user_name),
+        }
+    }
+}
+
+/// The ID of a target's cell. With an empty name, it is the prefix of all of them.
+pub(crate) fn ledger_id(generation: u64, name: &str) -> String {
+    format!("{generation:016x}{SEPARATOR}{name}")
+}
+
+/// Checks an ID from an app, which becomes a segment of a URL's path.
+pub(crate) fn check_remote_id(id: &str) -> Result<(), Invalid> {
+    if matches!(id, "" | "." | "..") {
+        return Err(Invalid::new("id", "must not be empty"));
+    }
+    check_text("id", id, MAX_REMOTE_ID_BYTES)
+}
+
+impl CollectionValue for ProvisionedUser {
+    const COLLECTION: Collection = Collection(80);
+    const NAME: &'static str = "provisioned_users";
+
+    fn check(&self) -> Result<(), Invalid> {
+        self.remote_id.iter().chain(self.groups.keys()).try_for_each(|id| check_remote_id(id))
+    }
+}
+
+impl CollectionValue for ProvisionedGroup {
+    const COLLECTION: Collection = Collection(81);
+    const NAME: &'static str = "provisioned_groups";
+
+    fn check(&self) -> Result<(), Invalid> {
+        self.remote_id.as_deref().map_or(Ok(()), check_remote_id)
+    }
+}
+
+impl CollectionValue for ProvisioningMark {
+    const COLLECTION: Collection = Collection(82);
+    const NAME: &'static str = "provisioning_marks";
+
+    fn check(&self) -> Result<(), Invalid> {
+        Ok(())
+    }
+}
+
+impl View {
+    /// The merged record with this ID. It is decoded on every call, so that scans keep nothing in memory.
+    pub(crate) fn provisioned_user(&self, id: &str) -> Option<ProvisionedUser> {
+        let siblings = self.cell(ProvisionedUser::COLLECTION, id)?.siblings();
+        let records = siblings.filter_map(|sibling| codec::from_cbor::<ProvisionedUser>(sibling.value.raw()).ok());
+        records.filter(|record| record.check().is_ok()).reduce(ProvisionedUser::merge)
+    }
+
+    /// The merged record with this ID, or an empty one.
+    pub(crate) fn provisioned_group(&self, id: &str) -> ProvisionedGroup {
+        let siblings = self.cell(ProvisionedGroup::COLLECTION, id).into_iter().flat_map(Cell::siblings);
+        let records = siblings.filter_map(|sibling| sibling.value.read::<ProvisionedGroup>()).cloned();
+        let merged = records.reduce(|one, other| ProvisionedGroup {
+            name: one.name.filter(|name| Some(name) == other.name.as_ref()),
+            remote_id: one.remote_id.max(other.remote_id),
+            problem: one.problem.or(other.problem),
+        });
+        merged.unwrap_or_default()
+    }
+}
