@@ -98,6 +98,7 @@ mod password_login;
 mod pods;
 mod policies;
 mod provisioning_admin;
+mod provisioning_engine;
 mod proxy_settings;
 mod public_address;
 mod recipe_life_cycle;

@@ -82,6 +82,9 @@ pub const COLLECTION_CHECKS: &[fn(&[u8]) -> bool] = &[
     round_trips::<WebhookLog>,
     round_trips::<ScimRecord>,
     round_trips::<ScimMark>,
+    round_trips::<ProvisionedUser>,
+    round_trips::<ProvisionedGroup>,
+    round_trips::<ProvisioningMark>,
 ];
 
 pub fn fuzz_stored_value(data: &[u8]) -> bool {
@@ -200,6 +203,9 @@ fn integration_seeds() -> Vec<Vec<u8>> {
         encode_value(&WebhookLog::default()),
         encode_value(&ScimRecord { attributes: [("title".into(), "1".into())].into(), ..ScimRecord::default() }),
         encode_value(&ScimMark {}),
+        encode_value(&ProvisionedUser::default()),
+        encode_value(&ProvisionedGroup::default()),
+        encode_value(&ProvisioningMark::default()),
     ]
 }
 

@@ -15,7 +15,7 @@ use symbolon_server_base::net::fetch;
 use symbolon_server_base::ports::ProbeReport;
 use zeroize::{Zeroize, Zeroizing};
 
-use crate::http::delivery::webhooks;
+use crate::http::delivery::{provisioning, webhooks};
 use crate::http::pages::mails::{MailKind, Recipient};
 use crate::http::{App, ops};
 use crate::settings::SectionCandidate;
@@ -76,6 +76,10 @@ async fn check_with_timeout(
     to: Option<String>,
 ) -> ProbeReport {
     let checks = async {
+        if let Some(target) = candidate.provisioning_target() {
+            provisioning::test_provisioning(app, &target).await?;
+            return Ok(single_result(Ok("the app accepts the token, and responds to SCIM searches".to_owned())));
+        }
         if let Some(webhook) = candidate.webhook() {
             return Ok(single_result(webhooks::send_test(app, webhook).await));
         }

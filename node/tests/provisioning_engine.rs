@@ -1,0 +1,250 @@
+//! Outbound SCIM against a mock app with the documented limits of AWS Identity Center. The simulator covers clusters.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use crate::common::TestNode;
+use crate::common::receiver::{MockReceiver, Received, Reply};
+
+const STATUS: &str = "clients/crm/provisioning";
+
+/// It ignores `startIndex`, returns groups without members, and removes members only by a list of values.
+#[derive(Default)]
+struct MockApp {
+    /// Users and groups, by path.
+    resources: BTreeMap<String, Value>,
+    /// Pairs of a group's path and a user's ID.
+    members: BTreeSet<(String, String)>,
+    created: usize,
+    /// Runs after a request was applied, and can replace the response.
+    fault: Option<fn(&Received) -> Option<Reply>>,
+}
+
+impl MockApp {
+    fn create(&mut self, endpoint: &str, mut resource: Value) -> Reply {
+        self.created += 1;
+        resource["id"] = json!(self.created.to_string());
+        Reply::json(201, self.resources.entry(format!("{endpoint}/{}", self.created)).or_insert(resource))
+    }
+
+    fn user(&mut self, name: &str) -> &mut Value {
+        self.resources.values_mut().find(|user| user["userName"] == name).expect("an account")
+    }
+
+    /// The names of the active accounts, each followed by one `+` per group.
+    fn active(&self) -> Vec<String> {
+        let users = self.resources.values().filter(|user| user["active"] == true);
+        let mut names = Vec::from_iter(users.map(|user| {
+            let groups = self.members.iter().filter(|(_, member)| user["id"] == *member).count();
+            format!("{}{}", user["userName"].as_str().expect("a name"), "+".repeat(groups))
+        }));
+        names.sort();
+        names
+    }
+
+    fn respond(&mut self, request: &Received) -> Reply {
+        let (path, query) = request.target.split_once('?').unwrap_or((&request.target, ""));
+        match (request.method.as_str(), self.resources.get(path)) {
+            ("POST", _) if request.body.contains("broken") => Reply::json(500, &json!({ "detail": "bad s3cret" })),
+            ("POST", _) => self.create(path, request.json()),
+            ("GET", Some(resource)) => Reply::json(200, resource),
+            ("GET", None) if !query.is_empty() => self.list(path, query),
+            ("PATCH", Some(_)) => self.patch(path, &request.json()),
+            _ => Reply::status(404),
+        }
+    }
+
+    fn list(&self, endpoint: &str, query: &str) -> Reply {
+        let query: BTreeMap<String, String> = serde_urlencoded::from_str(query).expect("a query");
+        let filter = query.get("filter").and_then(|filter| filter.split_once(" eq "));
+        let matching = self.resources.iter().filter(|(path, resource)| match filter {
+            _ if !path.starts_with(endpoint) => false,
+            Some(("members.value", id)) => self.members.contains(&((*path).clone(), id.replace('"', ""))),
+            Some((name, value)) => resource[name] == value.trim_matches('"'),
+            None => true,
+        });
+        let all = Vec::from_iter(matching.map(|(_, resource)| resource));
+        Reply::json(200, &json!({ "totalResults": all.len(), "Resources": all[..all.len().min(2)] }))
+    }
+
+    fn patch(&mut self, path: &str, body: &Value) -> Reply {
+        for operation in body["Operations"].as_array().expect("operations") {
+            let ids = operation["value"].as_array().into_iter().flatten().filter_map(|it| it["value"].as_str());
+            let pairs = Vec::from_iter(ids.map(|id| (path.to_owned(), id.to_owned())));
+            match (operation["op"].as_str(), operation["path"].as_str().expect("a path")) {
+                (Some("add"), "members") if pairs.len() <= 100 => self.members.extend(pairs),
+                (Some("remove"), "members") => self.members.retain(|pair| !pairs.contains(pair)),
+                (_, name) if name.starts_with("members") => return Reply::status(400),
+                (_, name) => {
+                    let resource = self.resources.get_mut(path).expect("a resource");
+                    *name.split('.').fold(resource, |parent, key| &mut parent[key]) = operation["value"].clone();
+                }
+            }
+        }
+        Reply::status(204)
+    }
+}
+
+struct Fixture {
+    node: TestNode,
+    server: MockReceiver,
+    app: Arc<Mutex<MockApp>>,
+}
+
+impl Fixture {
+    /// A target for the group `sales`, which is not approved yet.
+    async fn start(users: &[&str]) -> Fixture {
+        let app = Arc::new(Mutex::new(MockApp::default()));
+        let shared = app.clone();
+        let server = MockReceiver::start(move |request: &Received| {
+            let mut app = shared.lock().expect("no panic");
+            let reply = app.respond(request);
+            app.fault.and_then(|fault| fault(request)).unwrap_or(reply)
+        });
+        let it = Fixture { server: server.await, node: TestNode::start().await, app };
+        it.node.login("alice", "alice123").await.expect(200);
+        it.api("PUT", "groups/sales", json!({})).await;
+        let client = json!({
+            "client_id": "crm", "client_name": "CRM", "for": ["sales"],
+            "saml_entity_id": "https://crm.example", "saml_acs_urls": ["https://crm.example/acs"],
+        });
+        it.api("POST", "clients", client).await;
+        let values = json!({ "values": { "url": it.server.url, "token": "s3cret" } });
+        it.api("PUT", "settings/provisioning.crm", values).await;
+        for name in users {
+            it.hire(name).await;
+        }
+        it
+    }
+
+    fn app(&self) -> MutexGuard<'_, MockApp> {
+        self.app.lock().expect("no panic")
+    }
+
+    async fn api(&self, method: &str, path: &str, body: Value) -> Value {
+        let answer = self.node.json(method, &format!("/api/admin/{path}"), Some(body).filter(Value::is_object)).await;
+        let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+        assert!(answer.status < 300, "{method} {path}: {body}");
+        body
+    }
+
+    async fn hire(&self, name: &str) {
+        self.api("POST", "users", json!({ "username": name, "groups": ["sales"] })).await;
+    }
+
+    async fn request(&self, action: &str) {
+        self.api("POST", &format!("{STATUS}/{action}"), Value::Null).await;
+    }
+
+    async fn wait_for(&self, is_reached: impl Fn(&Value) -> bool) -> Value {
+        let start = Instant::now();
+        loop {
+            let status = self.api("GET", STATUS, Value::Null).await;
+            if is_reached(&status) {
+                return status;
+            }
+            assert!(start.elapsed() < Duration::from_secs(30), "{status}");
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    async fn synchronized_accounts(&self) -> Vec<String> {
+        self.wait_for(|status| status["state"] == "in_sync").await;
+        self.app().active()
+    }
+}
+
+#[tokio::test]
+async fn account_follows_its_user_and_never_passes_to_a_namesake() {
+    let it = Fixture::start(&["eva", "tom"]).await;
+    it.app().create("/Users", json!({ "userName": "tom", "active": true }));
+    it.request("approve").await;
+    assert_eq!(it.synchronized_accounts().await, ["eva+", "tom+"]);
+
+    let before = it.server.requests().len();
+    it.api("PATCH", "users/eva", json!({ "name": "Eva Example" })).await;
+    it.synchronized_accounts().await;
+    let sent = it.server.requests().split_off(before);
+    assert!(sent.len() == 1 && !sent[0].body.contains("active"), "{sent:?}");
+    assert_eq!(it.app().user("eva")["name"], json!({ "givenName": "Eva", "familyName": "Example" }));
+
+    it.api("DELETE", "users/eva/groups/sales", Value::Null).await;
+    assert_eq!(it.synchronized_accounts().await, ["tom+"]);
+    assert_eq!(it.app().members.len(), 1);
+    it.api("PUT", "users/eva/groups/sales", Value::Null).await;
+    assert_eq!(it.synchronized_accounts().await, ["eva+", "tom+"]);
+
+    it.api("DELETE", "users/eva", Value::Null).await;
+    it.hire("eva").await;
+    it.wait_for(|status| status["failing"] == 1 && status["pending"] == 1).await;
+    assert_eq!(it.app().active(), ["tom+"]);
+    it.app().user("eva")["userName"] = json!("former");
+    assert_eq!(it.synchronized_accounts().await, ["eva+", "tom+"]);
+}
+
+#[tokio::test]
+async fn comparison_repairs_managed_accounts_beyond_the_first_page() {
+    let it = Fixture::start(&["ada", "eva", "ida", "tom"]).await;
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    it.api("DELETE", "users/tom", Value::Null).await;
+    it.synchronized_accounts().await;
+    it.app().create("/Users", json!({ "userName": "owner", "active": true }));
+    it.app().user("ada")["active"] = json!(false);
+    it.app().user("tom")["active"] = json!(true);
+    it.app().user("ida")["userName"] = json!("renamed");
+    it.app().resources.retain(|_, user| user["userName"] != "eva");
+    it.app().members.clear();
+    it.request("sync").await;
+    assert_eq!(it.synchronized_accounts().await, ["ada+", "eva+", "ida+", "owner"]);
+
+    it.app().resources.retain(|path, _| path.starts_with("/Users"));
+    it.app().members.clear();
+    it.hire("max").await;
+    assert_eq!(it.synchronized_accounts().await, ["ada+", "eva+", "ida+", "max+", "owner"]);
+}
+
+#[tokio::test]
+async fn unconfirmed_account_of_a_deleted_user_is_deactivated_after_retry_after() {
+    let it = Fixture::start(&["eva"]).await;
+    it.app().fault =
+        Some(|request| (request.target == "/Users").then(|| Reply::status(503).header("retry-after", "2")));
+    it.request("approve").await;
+    let creation = it.server.wait_for(|request| request.target == "/Users").await;
+    it.api("DELETE", "users/eva", Value::Null).await;
+    assert!(it.synchronized_accounts().await.is_empty());
+    let next = it.server.wait_for(|request| request.at > creation.at).await;
+    assert!(next.at - creation.at >= Duration::from_millis(1990));
+}
+
+#[tokio::test]
+async fn proxy_that_returns_404_confirms_no_deactivation() {
+    let it = Fixture::start(&["eva"]).await;
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    it.app().fault = Some(|_| Some(Reply::status(404)));
+    it.api("DELETE", "users/eva", Value::Null).await;
+    assert_eq!(it.wait_for(|status| status["error"].is_string()).await["plan"]["deactivate"], 1);
+}
+
+#[tokio::test]
+async fn rejected_user_and_held_removals_block_no_other_user() {
+    let it = Fixture::start(&["broken"]).await;
+    for number in 0..101 {
+        it.hire(&format!("u{number}")).await;
+    }
+    it.request("approve").await;
+    let status = it.wait_for(|status| status["pending"] == 1).await;
+    assert!(status["items"][0]["error"].as_str().unwrap().ends_with("bad [redacted]"), "{status}");
+    assert_eq!(it.app().members.len(), 101);
+
+    it.api("PATCH", "clients/crm", json!({ "for": [] })).await;
+    it.api("DELETE", "users/u7", Value::Null).await;
+    let status = it.wait_for(|status| status["pending"] == 101).await;
+    assert_eq!((status["state"].as_str(), it.app().active().len()), (Some("removals_held"), 100));
+    it.request("approve").await;
+    assert!(it.synchronized_accounts().await.is_empty());
+}
