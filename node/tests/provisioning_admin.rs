@@ -159,6 +159,7 @@ async fn cli_approves_and_reports_the_confirmation_of_an_offboarding() {
     assert_eq!(run("provisioning sync crm")["changed"], true);
     run("settings set provisioning.crm paused=true");
     assert!(offboard("tom").contains("deactivation pending: provisioning is paused"));
+    assert!(node.run_failing(&["provisioning", "approve", "crm"]).contains("paused"));
     run("settings remove provisioning.crm");
     assert_eq!(run("provisioning list"), json!([]));
 }

@@ -117,7 +117,7 @@ fn describe_state(status: &AppProvisioning) -> String {
             they may have revoked this access."
                 .into()
         }
-        "pending" => "Changes are being sent.".into(),
+        "pending" => "Syncing.".into(),
         "in_sync" => "In sync: the app has confirmed every change.".into(),
         other => other.into(),
     }

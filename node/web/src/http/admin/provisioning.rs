@@ -84,6 +84,15 @@ impl ProvisioningReport {
         id: &str,
         reviewed: Option<&str>,
     ) -> Result<ApproveProvisioning, ApiError> {
+        // The status of a paused app does not show what would be approved.
+        if self.status.state == ProvisioningState::Paused {
+            let template = "provisioning is paused: resume it in its settings, then review the plan";
+            return Err(ApiError::with_message(
+                409,
+                "conflict",
+                Message::new("provisioning_is_paused", template, &[]),
+            ));
+        }
         if reviewed.is_some() && reviewed != self.plan_id.as_deref() {
             let template = "the plan has changed or was already approved: review the current status";
             return Err(ApiError::with_message(

@@ -57,6 +57,7 @@ impl<'a> StateSummary<'a> {
             }
             ProvisioningState::Failing => ("bad", text.failing(), text.failing_lead()),
             ProvisioningState::WaitingForPeers => ("warn", text.waiting(), text.waiting_lead()),
+            ProvisioningState::Pending if status.pending == 0 => ("warn", text.pending(), text.sync_requested()),
             ProvisioningState::Pending => ("warn", text.pending(), text.pending_lead(status.pending)),
             ProvisioningState::InSync => ("ok", text.in_sync(), text.in_sync_lead()),
         };
