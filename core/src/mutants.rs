@@ -265,7 +265,7 @@ pub enum Mutant {
     ImportRestoresUser,
     ImportGrantsRole,
     BulkInvitesTwice,
-    FailedScimRequestConfirmed,
+    RejectedAccountAbandoned,
     MinorityActivatesAccounts,
     FailedEventDropped,
     ScimIdDependsOnNode,

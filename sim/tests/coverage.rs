@@ -6,7 +6,7 @@ use std::path::Path;
 
 use symbolon_engine::World as _;
 use symbolon_sim::coverage::{Coverage, Situation};
-use symbolon_sim::generators::{generate, generate_mixed};
+use symbolon_sim::generators::{generate, generate_integrations, generate_mixed};
 use symbolon_sim::modes::{core_mode, turmoil_mode};
 use symbolon_sim::plan::{Plan, StepAction};
 use symbolon_sim::report::CoverageReport;
@@ -153,9 +153,15 @@ fn is_procedure(name: &str) -> bool {
 /// The steps of a plan for each operation that seeds generate.
 fn operations() -> Vec<(String, String)> {
     let mut all = BTreeMap::<String, BTreeSet<_>>::new();
-    for plan in (0..1000).map(|seed| generate_mixed(seed, true)) {
+    let mixed = (0..1000).map(|seed| (generate_mixed(seed, true), true));
+    // The other operations of these plans depend on each other, and their procedures request the same routes.
+    let integrations = (0..100).map(|seed| (generate_integrations(seed), false));
+    for (plan, is_mixed) in mixed.chain(integrations) {
         for step in plan.steps() {
             let StepAction::Perform(it) = &step.verb else { continue };
+            if !is_mixed && !is_procedure(&it.name) {
+                continue;
+            }
             let arguments = format!("by = {:?}, user = {:?}, app = {:?}", it.by, it.user, it.app);
             let is_usual = ["", "root"].contains(&it.by.as_str()) && !["desk", "jana"].contains(&it.user.as_str());
             all.entry(it.name.clone()).or_default().extend(is_usual.then_some(arguments));

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::digest;
 use crate::apps::subject_for_app;
 use crate::delivery::Freshness;
+use crate::mutants::mutate;
 use crate::state::provisioning::{Presence, ledger_id};
 use crate::state::{
     AppRule, Client, CollectionValue, Group, Namespace, ProvisionedGroup, ProvisionedGroups, ProvisionedUser,
@@ -85,7 +86,7 @@ impl Lane {
     pub fn required_freshness(self) -> Freshness {
         match self {
             Lane::Offboard | Lane::Disable | Lane::Unassign | Lane::Update => Freshness::Alone,
-            Lane::Groups | Lane::Add => Freshness::Majority,
+            Lane::Groups | Lane::Add => mutate!(MinorityActivatesAccounts, Freshness::Majority, { Freshness::Alone }),
             Lane::Restore => Freshness::All,
         }
     }
@@ -257,6 +258,11 @@ impl Account {
     /// The differences, in the order in which they are sent.
     pub fn differences(&self) -> Vec<Difference> {
         let (record, mut all) = (&self.record, Vec::new());
+        mutate!(RejectedAccountAbandoned, {
+            if record.problem.is_some() {
+                return Vec::new();
+            }
+        });
         let mut add = |lane, action, group: &str| all.push(Difference { lane, action, group: group.to_owned() });
         if self.desired.is_none() && record.active != Presence::Absent {
             add(self.removal_lane, PendingAction::Deactivate, "");

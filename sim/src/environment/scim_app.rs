@@ -132,9 +132,9 @@ impl ScimApp {
         let found = match &terms[..] {
             [] => resources.by_id.values().collect(),
             [(name, value)] if ["externalId", resources.name].contains(name) => resources.find(name, value),
-            [("id", group), ("members", user)] if is_group => {
-                let is_member = self.members.contains(&(group.clone(), user.clone()));
-                Vec::from_iter(resources.by_id.get(group).filter(|_| is_member))
+            [("members.value", user)] if is_group => {
+                let is_member = |group: &&Value| self.members.contains(&(text(&group["id"]).into(), user.clone()));
+                resources.by_id.values().filter(is_member).collect()
             }
             _ => return Err((400, "the filter is not supported")),
         };

@@ -196,7 +196,7 @@ pub(crate) fn generate_admin_race(seed: u64, is_turmoil: bool) -> Plan {
 
 /// A turmoil plan in which an app is provisioned, a webhook receives events and a SCIM source manages users, while
 /// administrators change users and access rules. The receivers fail, in addition to the faults of a race or a mixed plan.
-pub(crate) fn generate_integrations(seed: u64) -> Plan {
+pub fn generate_integrations(seed: u64) -> Plan {
     let rng = KeyedRng::new(seed, RNG_KEY);
     let draw = if rng.at(10).permille(600) { generate_faults } else { generate_partition };
     let (plan, windows) = draw(seed, true);
@@ -223,6 +223,7 @@ pub(crate) fn generate_integrations(seed: u64) -> Plan {
             names.extend(std::iter::repeat_n(*name, *weight));
         }
     }
+    names.push(pick(rng.at(9), Operation::integration_procedures()).name);
     names.extend(connections.get(rng.at(7).below(8) as usize).copied());
     for (period, window) in (0..).zip(&windows) {
         for rng in (0..(40 / windows.len() as u64).max(5)).map(|number| rng.at(8).at(period).at(number)) {

@@ -7,8 +7,8 @@ use super::entry::{CatalogueEntry, mutant};
 use crate::active_mutant::ActiveMutant::Core;
 
 pub(super) const MUTANTS: &[CatalogueEntry] = &[
-    mutant("failed-scim-request-confirmed", Core(FailedScimRequestConfirmed), ByTurmoilSeeds(8))
-        .effect("A change to an account counts as delivered although its request failed.")
+    mutant("rejected-account-abandoned", Core(RejectedAccountAbandoned), ByTurmoilSeeds(8))
+        .effect("An account is never sent again after the app has rejected one request for it.")
         .violates("manual: after an outage, an app's accounts match its access rule"),
     mutant("minority-activates-accounts", Core(MinorityActivatesAccounts), ByTurmoilSeeds(8))
         .effect("A partitioned node activates accounts in an app.")

@@ -11,6 +11,7 @@ use serde_json::json;
 
 pub(super) use self::confinement::check_confined;
 use super::{DeleteGroup, DeleteUser};
+use crate::mutants::mutate;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
 use crate::state::text::check_name;
 use crate::state::{DataKey, Membership, Namespace, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, View, status};
@@ -175,6 +176,7 @@ impl<'a> Transaction<'a> {
         let mut attempt = 0_u64;
         loop {
             let seed = format!("scim {source} {} {attempt} {identity}", self.kind.noun());
+            let seed = mutate!(ScimIdDependsOnNode, seed, { format!("{seed} {}", state.identity.node) });
             let sub = Sub::for_upstream_user(&state.config.cluster, &seed, None);
             let id = sub.to_string();
             if state.scim_marks(ScimFact::Attribute(self.kind, ScimLookup::Id), source, &id).is_empty()

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::mutants::{Mutant, enforce};
 use crate::request::Change;
 use crate::state::{CollectionValue, View, Webhook, WebhookAttempt, WebhookLog, WebhookProgress};
 use crate::time::Wall;
@@ -64,7 +65,7 @@ impl WebhookBatch {
             let (id, (word, mask)) = (block_id(webhook, *key), bit(*key));
             let mut added = WebhookProgress { span_ms: (key.0, key.0), ..WebhookProgress::default() };
             added.attempted[word] = mask;
-            if attempt.as_ref().is_none_or(|attempt| attempt.problem.is_none()) {
+            if attempt.as_ref().is_none_or(|attempt| enforce(Mutant::FailedEventDropped, attempt.problem.is_none())) {
                 added.done[word] = mask;
             }
             let known = blocks.remove(&id).or_else(|| view.webhook_progress(&id));

@@ -79,7 +79,8 @@ async fn manage_app(cx: &Client) -> Outcome {
     let status = call(&admin, format!("GET clients/{app}/provisioning"), Value::Null).await?;
     let host = host_of(text(&status["url"]));
     match text(&status["state"]) {
-        "needs_approval" | "waiting_for_peers" => {
+        "needs_approval" => approve(&admin, host).await,
+        "waiting_for_peers" => {
             cx.workload.model().integrations.overridden_hosts.insert(host.to_owned());
             approve(&admin, host).await
         }
@@ -112,9 +113,7 @@ async fn manage_webhook(cx: &Client) -> Outcome {
     if webhook.is_paused || cx.one_in(3) {
         return pause_briefly(&admin, &format!("webhook.{WEBHOOK}")).await;
     }
-    // A redelivery waits for the receiver, which can take longer than this client waits.
-    let is_failing = cx.workload.receivers().state().outages.iter().any(|it| it.fault == ReceiverFault::Silent);
-    if is_failing || cx.one_in(2) {
+    if cx.one_in(2) {
         let body = json!({ "values": { "secret": webhook_secret(cx, host_of(&webhook.url)) } });
         return call(&admin, format!("PATCH settings/webhook.{WEBHOOK}"), body).await.map(drop);
     }

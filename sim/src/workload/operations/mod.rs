@@ -122,7 +122,10 @@ impl Operation {
     pub fn all() -> impl Iterator<Item = &'static Operation> {
         let administrative =
             [escalation::OPERATIONS, edits::OPERATIONS, sections::OPERATIONS, lost_updates::OPERATIONS];
-        Operation::for_mixed_plans().chain(administrative.into_iter().flatten()).chain(integrations::OPERATIONS)
+        Operation::for_mixed_plans()
+            .chain(administrative.into_iter().flatten())
+            .chain(integrations::OPERATIONS)
+            .chain(procedures::INTEGRATIONS)
     }
 
     /// The operations from which mixed plans and races choose. The others have plans of their own.
@@ -134,8 +137,12 @@ impl Operation {
         procedures::OPERATIONS
     }
 
+    pub fn integration_procedures() -> &'static [Operation] {
+        procedures::INTEGRATIONS
+    }
+
     pub fn is_procedure(&self) -> bool {
-        Operation::procedures().iter().any(|it| it.name == self.name)
+        Operation::procedures().iter().chain(procedures::INTEGRATIONS).any(|it| it.name == self.name)
     }
 
     pub fn find_by_name(name: &str) -> Option<&'static Operation> {

@@ -39,15 +39,15 @@ use crate::scripts::passkeys::Ceremony;
 use crate::workload::client::TIMEOUT;
 
 macro_rules! procedures {
-    ($($name:literal $title:literal,)*) => {
-        pub(super) const OPERATIONS: &[Operation] = &[$(
+    ($list:ident: $($name:literal $title:literal,)*) => {
+        pub(super) const $list: &[Operation] = &[$(
             operation($name, 1, $title, |cx| Box::pin(run(cx, include_str!(concat!("procedures/", $name, ".txt")))))
                 .over_http(),
         )*];
     };
 }
 
-procedures! {
+procedures! { OPERATIONS:
     "connect-recipe" "an administrator adds an app from a recipe",
     "connect-proxy" "an administrator protects a site",
     "connect-saml" "an administrator connects a SAML app and replaces its certificate",
@@ -107,6 +107,10 @@ procedures! {
     "notify-user" "an administrator turns on security notifications and backups",
     "mistype-forms" "an administrator submits forms with mistakes",
     "use-dpop" "a native app binds its tokens to a key",
+}
+
+// Only plans with integrations run these.
+procedures! { INTEGRATIONS:
     "provision-app" "an administrator provisions an app and offboards its user",
     "manage-integrations" "an administrator adds, edits and removes integrations in the console",
     "receive-scim" "a SCIM source provisions a user and a group",
