@@ -10,7 +10,7 @@ use crate::fault::{Invalid, Message};
 use crate::mutants::{Mutant, trigger};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
 use crate::state::{
-    Capability, Client, CollectionValue, MAX_INTEGRATIONS, MAX_PROVIDERS, PreviousSecret, SectionName,
+    Capability, Client, CollectionValue, MAX_INTEGRATIONS, MAX_PROVIDERS, PreviousSigningSecret, SectionName,
     SectionSettings, SiteLogo, StoredSection, View, Webhook,
 };
 
@@ -169,7 +169,7 @@ impl SectionUpdate {
         let new = secrets.get(key).ok_or_else(|| Refusal::invalid(key, "is required"))?;
         value.created = current.created;
         value.previous_secret = match current.settings.secrets.get(key) {
-            Some(old) if old != new => Some(PreviousSecret::new(old, on.now.wall)),
+            Some(old) if old != new => Some(PreviousSigningSecret::new(old, on.now.wall)),
             _ => current.previous_secret.clone(),
         };
         Ok(())

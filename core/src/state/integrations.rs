@@ -84,13 +84,13 @@ pub struct Webhook {
     /// The signing secret, with its prefix.
     pub secret: Zeroizing<String>,
     /// The secret before the latest rotation.
-    pub previous_secret: Option<PreviousSecret>,
+    pub previous_secret: Option<PreviousSigningSecret>,
 }
 
 /// A webhook's secret before its latest rotation.
 #[derive(Clone, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
-pub struct PreviousSecret {
+pub struct PreviousSigningSecret {
     #[n(0)]
     secret: String,
     #[n(1)]
@@ -200,10 +200,10 @@ impl Webhook {
     }
 }
 
-impl PreviousSecret {
+impl PreviousSigningSecret {
     /// A secret that is replaced at this time.
-    pub(crate) fn new(secret: &str, now: Wall) -> PreviousSecret {
-        PreviousSecret { secret: secret.to_owned(), until: now.after(ROTATION_OVERLAP) }
+    pub(crate) fn new(secret: &str, now: Wall) -> PreviousSigningSecret {
+        PreviousSigningSecret { secret: secret.to_owned(), until: now.after(ROTATION_OVERLAP) }
     }
 }
 
@@ -289,8 +289,8 @@ impl fmt::Debug for Webhook {
     }
 }
 
-impl fmt::Debug for PreviousSecret {
+impl fmt::Debug for PreviousSigningSecret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PreviousSecret").field("until", &self.until).finish_non_exhaustive()
+        f.debug_struct("PreviousSigningSecret").field("until", &self.until).finish_non_exhaustive()
     }
 }

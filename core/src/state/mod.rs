@@ -143,7 +143,8 @@ pub use imported_factor::{PasskeyHandle, TotpAlgorithm, TotpKey};
 pub(crate) use imported_hash::ImportedHashCursor;
 pub use imported_hash::{ImportedPassword, ImportedSecret, MAX_IMPORTED_HASH_BYTES};
 pub use integrations::{
-    MAX_INTEGRATIONS, PreviousSecret, ProvisionedGroups, ProvisioningTarget, ScimSource, UserNameSource, Webhook,
+    MAX_INTEGRATIONS, PreviousSigningSecret, ProvisionedGroups, ProvisioningTarget, ScimSource, UserNameSource,
+    Webhook,
 };
 pub use invitation::{InvitationCreator, InvitationStatus, InvitationUse, UserInvitation};
 pub use issuer::TrustedIssuer;

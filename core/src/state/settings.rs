@@ -9,7 +9,7 @@ use std::fmt;
 use minicbor::{Decode, Encode};
 
 use super::text::check_scope_token;
-use super::{Capability, Collection, CollectionValue, GeneralSection, PreviousSecret};
+use super::{Capability, Collection, CollectionValue, GeneralSection, PreviousSigningSecret};
 use crate::fault::Invalid;
 use crate::mutants::mutate;
 use crate::time::Wall;
@@ -98,7 +98,7 @@ pub struct StoredSection {
     pub created: Option<Wall>,
     /// A webhook's secret before its latest rotation.
     #[n(5)]
-    pub previous_secret: Option<PreviousSecret>,
+    pub previous_secret: Option<PreviousSigningSecret>,
 }
 
 /// A logo of the pages. Its cell has the ID [`SiteLogo::ID`] or [`SiteLogo::DARK_ID`].

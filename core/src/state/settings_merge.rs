@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use zeroize::Zeroizing;
 
-use super::{PreviousSecret, SectionName, SectionSettings, SettingValue, StoredSection, Value};
+use super::{PreviousSigningSecret, SectionName, SectionSettings, SettingValue, StoredSection, Value};
 use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use crate::crdt::{Cell, Sibling, latest};
 use crate::mutants::{Mutant, mutate, trigger};
@@ -44,7 +44,7 @@ pub struct MergedSection {
     /// When a webhook was first created.
     pub created: Option<Wall>,
     /// A webhook's secret before its latest rotation.
-    pub previous_secret: Option<PreviousSecret>,
+    pub previous_secret: Option<PreviousSigningSecret>,
 }
 
 impl MergedSection {
