@@ -101,6 +101,7 @@ impl EditGroup {
         on.state.claim_name(Namespace::Groups, &self.name, by).map_err(Refusal::from)?;
         let mut changes = vec![Change::put(self.name.as_str(), &group)?];
         changes.extend(Change::clear_previous_groups(on.state, &[&self.name]));
+        changes.extend(super::scim::forget_resource(on.state, Namespace::Groups, &self.name));
         Ok((group, changes))
     }
 }

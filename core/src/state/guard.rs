@@ -67,8 +67,7 @@ fn old_and_new_values<'a, T: CollectionValue>(
 /// Whether a membership confers a role, or requires two-factor authentication of a user with a role.
 fn affects_role(state: &View, user: &str, group: &str) -> bool {
     let is_in_policy = || state.policies().two_factor_groups.iter().any(|listed| state.group_key(listed) == group);
-    let is_mapped = || state.is_mapped_to_role(group) && state.scim_record(Namespace::Users, user).is_some();
-    state.confers_role(group) || state.has_role(user) && is_in_policy() || is_mapped()
+    state.confers_role(group) || state.has_role(user) && is_in_policy() || state.is_mapped_to_role(group)
 }
 
 pub(super) fn guard_membership(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {

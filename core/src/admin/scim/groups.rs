@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 
-use super::{MemberEdit, StepResult, Transaction, ask_peers, forget_resource};
+use super::{MemberEdit, StepResult, Transaction, ask_peers};
 use crate::admin::{EditGroup, RenameGroup, SetMembership};
 use crate::fault::Invalid;
 use crate::request::Refusal;
@@ -19,7 +19,6 @@ impl Transaction<'_> {
     pub(super) fn create_group(&mut self, record: &ScimRecord) -> StepResult<String> {
         let key = self.choose_group_name(record, NameClaimant::Administrator)?;
         self.run(&EditGroup { name: key.clone(), fields: json!({}) })?;
-        self.write(forget_resource(self.on.state, self.kind, &key));
         Ok(key)
     }
 

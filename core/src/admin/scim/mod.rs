@@ -232,7 +232,7 @@ fn audit_details(before: &View, source: &str, kind: Namespace, id: &str) -> Audi
     fields.map(|(field, value)| (field.to_owned(), json!(value))).collect()
 }
 
-/// The changes that end the claims of sources to a user or a group that is being deleted.
+/// The changes that end the claims of sources to a user or a group that is being deleted, or whose key is reused.
 pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<Change> {
     let mut changes = Vec::new();
     for record in state.stored_scim_records(kind, key) {
