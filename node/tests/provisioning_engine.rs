@@ -241,6 +241,12 @@ async fn rejected_user_and_held_removals_block_no_other_user() {
     assert!(status["items"][0]["error"].as_str().unwrap().ends_with("bad [redacted]"), "{status}");
     assert_eq!(it.app().members.len(), 101);
 
+    // The members of a group that was deleted in the app need no removal, and so no approval.
+    it.app().resources.retain(|path, _| path.starts_with("/Users"));
+    it.app().members.clear();
+    it.request("sync").await;
+    it.wait_for(|status| status["pending"] == 1 && it.app().members.len() == 101).await;
+
     it.api("PATCH", "clients/crm", json!({ "for": [] })).await;
     it.api("DELETE", "users/u7", Value::Null).await;
     let status = it.wait_for(|status| status["pending"] == 101).await;

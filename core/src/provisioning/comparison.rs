@@ -264,7 +264,9 @@ impl Comparison {
                 let managed = ids.filter(|id| planner.owner(view, id).is_some());
                 self.members.insert(remote_id, managed.map(|id| digest(&[&id])).collect());
             }
-            Err(error) if error.status == 404 && is_old => self.changes.push(Change::remove::<ProvisionedGroup>(id)),
+            Err(error) if error.status == 404 && is_old => {
+                self.changes.extend(Change::put(id, &ProvisionedGroup::lost(&remote_id)).ok());
+            }
             _ => {}
         }
     }

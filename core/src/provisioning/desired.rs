@@ -110,6 +110,8 @@ pub(super) struct TargetScope {
     rules: Vec<Option<AppRule>>,
     /// The groups of the rules that exist.
     admitted_groups: Vec<String>,
+    /// The remote IDs of groups that were deleted in the app. Their members must not count as a large removal.
+    lost_groups: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -181,7 +183,10 @@ impl TargetScope {
             (key, SentGroup { name, record })
         }));
         let has_current_names = client.is_some_and(|client| client.current_names == Some(true));
-        TargetScope { target, groups, has_current_names, rules, admitted_groups }
+        let mut lost_groups = BTreeSet::from_iter(groups.values().filter_map(|group| group.record.lost_id.clone()));
+        // An app can assign an ID again.
+        lost_groups.retain(|id| groups.values().all(|group| group.record.remote_id.as_ref() != Some(id)));
+        TargetScope { target, groups, has_current_names, rules, admitted_groups, lost_groups }
     }
 
     /// The desired account for a ledger ID. `None` if the user should have no active one.
@@ -219,7 +224,8 @@ impl TargetScope {
     }
 
     pub fn account(&self, view: &View, id: &str) -> Account {
-        let (desired, record) = (self.desired(view, id), view.provisioned_user(id).unwrap_or_default());
+        let (desired, mut record) = (self.desired(view, id), view.provisioned_user(id).unwrap_or_default());
+        record.groups.retain(|group, _| !self.lost_groups.contains(group));
         let exists = |(user, sub): &(&str, Sub)| view.get::<Sub>(user) == Some(sub);
         let has_removals = record.active != Presence::Absent || !record.groups.is_empty();
         let removal_lane = match ProvisionedUser::parse_id(id).filter(exists) {

@@ -43,8 +43,9 @@ impl GroupSync {
         match self.confirmed_id(planner, result) {
             Ok(None) => return,
             Ok(remote_id) => {
+                let lost_id = self.group.record.lost_id.take();
                 self.group.record =
-                    ProvisionedGroup { remote_id, name: Some(self.group.name.clone()), problem: None };
+                    ProvisionedGroup { remote_id, lost_id, name: Some(self.group.name.clone()), problem: None };
             }
             Err(error) => self.group.record.problem = Some(error.problem),
         }
@@ -56,7 +57,7 @@ impl GroupSync {
         let SentGroup { name, record } = &mut self.group;
         if record.remote_id.is_some() {
             match result {
-                Err(error) if error.status == 404 => record.remote_id = None,
+                Err(error) if error.status == 404 => record.lost_id = record.remote_id.take(),
                 other => drop(other?),
             }
             return Ok(record.remote_id.clone());
@@ -139,7 +140,7 @@ impl MemberAdditions {
             (Some(_), Err(error)) if error.status == 404 => {
                 let lost = planner.scope.groups.iter().filter(|(_, it)| it.record.remote_id.as_ref() == Some(&group));
                 let ids = lost.map(|(key, _)| ledger_id(planner.target().generation, key));
-                self.lost_groups.extend(ids.map(|id| Change::remove::<ProvisionedGroup>(&id)));
+                self.lost_groups.extend(ids.filter_map(|id| Change::put(id, &ProvisionedGroup::lost(&group)).ok()));
             }
             // Halving the list isolates a rejected member. That would take too long after a timeout.
             (Some(error), _) | (None, Err(error)) if members.len() > 1 && error.status != 0 => {

@@ -74,6 +74,16 @@ pub struct ProvisionedGroup {
     /// Why the last attempt failed.
     #[n(2)]
     pub(crate) problem: Option<String>,
+    /// The remote ID that the group had before it was deleted in the app.
+    #[n(3)]
+    pub(crate) lost_id: Option<String>,
+}
+
+impl ProvisionedGroup {
+    /// The record of a group that the app no longer has.
+    pub(crate) fn lost(remote_id: &str) -> ProvisionedGroup {
+        ProvisionedGroup { lost_id: Some(remote_id.to_owned()), ..ProvisionedGroup::default() }
+    }
 }
 
 /// An approval, a request or a status of a whole target. The cell's ID gives its meaning.
@@ -215,6 +225,7 @@ impl View {
             name: one.name.filter(|name| Some(name) == other.name.as_ref()),
             remote_id: one.remote_id.max(other.remote_id),
             problem: one.problem.or(other.problem),
+            lost_id: one.lost_id.max(other.lost_id),
         });
         merged.unwrap_or_default()
     }
