@@ -2,7 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::json;
 use symbolon_core::delivery::{
@@ -13,6 +13,7 @@ use symbolon_core::state::{CellId, CollectionValue, DeliveryRecord, Destination,
 use symbolon_core::time::Wall;
 use symbolon_server::config;
 use symbolon_server::net::fetch::DeliveryClient;
+use tokio::time::Instant;
 
 use crate::common::receiver::{MockReceiver, Reply};
 use crate::common::{TEST_TIMEOUT, TestNode};
