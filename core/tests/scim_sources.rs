@@ -208,10 +208,8 @@ fn source_cannot_undo_an_administrators_disabling() {
 fn only_a_mapping_grants_a_role_and_its_end_withdraws_it() {
     let mut f = Fixture::new(1);
     let id = f.hire().id;
-    for role in [ADMINS, "helpers"] {
-        let group = f.create(Groups, json!({ "displayName": role, "members": [id] })).unwrap();
-        assert_eq!(group.key, format!("{role} (hr)"));
-    }
+    let namesake = f.create(Groups, json!({ "displayName": ADMINS, "members": [id] })).unwrap();
+    assert_eq!(namesake.key, format!("{ADMINS} (hr)"));
     let group = f.create(Groups, json!({ "displayName": "IT" })).unwrap().id;
     let lesser = f.ask(token_request(TokenRole::Admin)).unwrap().id;
     let lesser = Actor::ApiToken(f.view().token_access(&lesser).unwrap().into());
@@ -266,11 +264,26 @@ fn concurrent_creations_yield_one_user_and_edits_merge() {
         assert_eq!(f.view().scim_ids(SOURCE, Users).len(), 1);
         let id = f.view().scim_ids(SOURCE, Users)[0].to_owned();
         let set = |f: &mut Fixture, field: &str| _ = f.patch(Users, &id, json!({ field: "x" })).unwrap();
-        set(&mut f, "userType");
         assert!(f.view().user("eve").is_none());
         f.concurrently([&|f| set(f, "title"), &|f| set(f, "nickName")]);
         let merged = f.view().scim_resource(SOURCE, Users, &id).unwrap().attributes;
         assert!(merged.contains_key("title") && merged.contains_key("nickName"));
+    }
+}
+
+#[test]
+fn merged_copy_passes_on_its_disabling() {
+    for by_source in [true, false] {
+        let mut f = Fixture::new(2);
+        let retry = |f: &mut Fixture| {
+            f.create(Users, json!({ "userName": "eve", "externalId": "e1", "active": false })).unwrap();
+            if !by_source {
+                f.ask(SetDisabled { name: "eve".into(), disabled: true }).unwrap();
+            }
+        };
+        f.concurrently([&|f| _ = f.hire(), &retry]);
+        assert!(f.view().user("eve").is_none() && f.view().user("eva").unwrap().is_disabled);
+        assert_eq!(f.view().is_disabled_by_scim("eva"), by_source);
     }
 }
 

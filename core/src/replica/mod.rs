@@ -39,6 +39,7 @@ mod restored_members;
 mod revoke;
 mod roles;
 mod roster;
+mod scim;
 mod stats;
 mod token_keys;
 mod wrapping;

@@ -7,7 +7,6 @@ use super::Replica;
 use super::implicit_audit::cell_name;
 use super::parts::ChangeScope;
 use crate::admin::OffboardUser;
-use crate::login::provisioned::withdraw_unmapped_roles;
 use crate::request::{Change, Context, Decision, WorkResults};
 use crate::state::{Activity, OffboardingSchedule, WriteKind};
 use crate::wire::audit::MAX_ENTRIES;
@@ -32,20 +31,7 @@ impl Replica {
         for (user, schedule) in Vec::from_iter(due.map(|(user, schedule)| (user.to_owned(), schedule.clone()))) {
             self.offboard_user(user, schedule);
         }
-        self.end_unmapped_roles();
-    }
-
-    /// Withdraws the roles that a SCIM source's mappings no longer grant after a merge.
-    fn end_unmapped_roles(&mut self) {
-        let changes = withdraw_unmapped_roles(self.journal.head());
-        if changes.is_empty() {
-            return;
-        }
-        let (mut draft, mut basis) = (self.draft_operator_audit("scim_withdraw", &changes), ChangeScope::default());
-        draft.entry.actor = format!("node {}", self.journal.head().identity.name);
-        draft.entry.entries = changes.iter().filter_map(Change::cell).take(MAX_ENTRIES).map(cell_name).collect();
-        changes.into_iter().for_each(|change| self.apply_change(change, &mut basis));
-        self.commit_audit(draft, basis.cells);
+        self.repair_provisioned_users();
     }
 
     fn offboard_user(&mut self, user: String, schedule: OffboardingSchedule) {

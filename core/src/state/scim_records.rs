@@ -219,6 +219,14 @@ impl ScimRecord {
     }
 }
 
+/// The source, type and `id` in an entry of the index by `id`.
+fn parse_id_entry(entry: &str) -> Option<(&str, Namespace, &str)> {
+    let (source, rest) = entry.split_once('/')?;
+    [Namespace::Users, Namespace::Groups].into_iter().find_map(|kind| {
+        Some((source, kind, rest.strip_prefix(kind.noun())?.strip_prefix("-id/")?.get(..UUID_CHARS)?))
+    })
+}
+
 impl View {
     /// The record of a provisioned user or group. It outlasts the removal of its source.
     pub fn scim_record(&self, kind: Namespace, key: &str) -> Option<&ScimRecord> {
@@ -262,7 +270,7 @@ impl View {
     }
 
     /// The keys and records with an attribute value. One `id` has several if two nodes created it under different
-    /// names. The first one counts, and that is a disabled one if there is any.
+    /// names. Until they are merged, the first one counts, which is a disabled one if there is any.
     pub(crate) fn scim_matches(
         &self,
         source: &str,
@@ -279,6 +287,25 @@ impl View {
             }
         }
         found
+    }
+
+    /// Notes whether the resource of a changed index entry has several keys.
+    pub(super) fn index_scim_copies(&mut self, cell: &CellId) {
+        if cell.collection == ScimMark::COLLECTION
+            && let Some((source, kind, id)) = parse_id_entry(&cell.id)
+        {
+            let fact = ScimFact::Attribute(kind, ScimLookup::Id);
+            // A deleted copy leaves only its retired ID.
+            let is_retired = self.has_scim_mark(&ScimFact::Retired.id(source, id, ""));
+            if self.scim_marks(fact, source, id).len() + usize::from(is_retired) > 1 {
+                self.merges.scim_copies.insert(fact.id(source, id, "").into());
+            }
+        }
+    }
+
+    /// The source, type and `id` of each resource that was created under several keys.
+    pub(crate) fn copied_scim_resources(&self) -> impl Iterator<Item = (&str, Namespace, &str)> {
+        self.merges.scim_copies.iter().filter_map(|entry| parse_id_entry(entry))
     }
 
     fn is_scim_active(&self, kind: Namespace, key: &str) -> bool {

@@ -2,6 +2,7 @@
 //! through the requests that administrators use.
 
 mod confinement;
+mod copies;
 mod groups;
 mod users;
 
@@ -10,11 +11,12 @@ use std::collections::BTreeSet;
 use serde_json::json;
 
 pub(super) use self::confinement::check_confined;
+pub(crate) use self::copies::merge_next_copies;
 use super::{DeleteGroup, DeleteUser};
 use crate::mutants::mutate;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
 use crate::state::text::check_name;
-use crate::state::{DataKey, Membership, Namespace, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, View, status};
+use crate::state::{DataKey, Namespace, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, View, status};
 pub use crate::state::{ScimAttributes, ScimLookup, ScimResource};
 
 /// The state that a request gives a resource.
@@ -100,7 +102,11 @@ struct Transaction<'a> {
 impl<'a> Transaction<'a> {
     fn begin(on: &'a Context<'a>, source: &str, kind: Namespace) -> Result<Transaction<'a>, Refusal> {
         let source = on.state.scim_source(source).filter(|source| !source.is_paused).ok_or(Refusal::Unavailable)?;
-        Ok(Transaction { on, source, kind, state: View { read: on.now, ..on.state.clone() }, changes: Vec::new() })
+        Ok(Transaction::new(on, source, kind))
+    }
+
+    fn new(on: &'a Context<'a>, source: ScimSource, kind: Namespace) -> Transaction<'a> {
+        Transaction { on, source, kind, state: View { read: on.now, ..on.state.clone() }, changes: Vec::new() }
     }
 
     fn write(&mut self, changes: Vec<Change>) {
@@ -115,31 +121,6 @@ impl<'a> Transaction<'a> {
     fn run(&mut self, decision: &impl Decision<Fault = Refusal>) -> StepResult {
         self.write(self.changes_of(decision)?);
         Ok(())
-    }
-
-    /// Finds a resource's key and record. If two nodes created it under different names, this merges the copies.
-    fn open(&mut self, id: &str) -> StepResult<(&'a str, &'a ScimRecord)> {
-        let before = self.on.state;
-        let copies = before.scim_matches(&self.source.name, self.kind, ScimLookup::Id, id);
-        let &(key, record) = copies.first().ok_or_else(|| not_found(before, self.kind, id))?;
-        for &(copy, _) in &copies[1..] {
-            let memberships: Vec<(&str, &str)> = match self.kind {
-                Namespace::Users => before.groups_of(copy).map(|group| (key, group)).collect(),
-                Namespace::Groups => before.members_after(copy, "").map(|user| (user, key)).collect(),
-            };
-            for (user, group) in memberships {
-                if self.owns(Namespace::Users, user) && self.owns(Namespace::Groups, group) {
-                    let sub = before.get::<Sub>(user).copied();
-                    self.write(vec![Change::put(Membership::id(user, group), &Membership { sub })?]);
-                }
-            }
-            // The copies share the marks of their mapped groups, which the remaining one still needs.
-            let granted = ScimFact::Granted.id(&record.source, id, "");
-            let mut deletion = self.deletion(copy)?;
-            deletion.retain(|change| change.cell().is_none_or(|cell| !cell.id.starts_with(&granted)));
-            self.write(deletion);
-        }
-        Ok((key, record))
     }
 
     fn owns(&self, kind: Namespace, key: &str) -> bool {
@@ -236,6 +217,11 @@ fn audit_details(before: &View, source: &str, kind: Namespace, id: &str) -> Audi
 pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<Change> {
     let mut changes = Vec::new();
     for record in state.stored_scim_records(kind, key) {
+        changes.push(Change::remove::<ScimRecord>(&record.cell_id(kind, key)));
+        // A leftover record may belong to a resource that exists under another key.
+        if state.scim_record(kind, key) != Some(record) {
+            continue;
+        }
         let (source, id) = (record.source.as_str(), record.id.as_str());
         let mut marks = record.index_ids(kind, key);
         let granted = state.scim_marks(ScimFact::Granted, source, id).into_iter();
@@ -246,7 +232,6 @@ pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<C
             changes.extend(deletion_mark(record).filter(|_| state.is_denied(status::USERS, key)));
         }
         changes.extend(marks.iter().map(|mark| Change::remove::<ScimMark>(mark)));
-        changes.push(Change::remove::<ScimRecord>(&record.cell_id(kind, key)));
         changes.push(Change::scim_mark(ScimFact::Retired.id(source, id, "")));
     }
     changes

@@ -80,7 +80,7 @@ impl Transaction<'_> {
         }
     }
 
-    fn set_status(&mut self, key: &str, active: bool) -> StepResult {
+    pub(super) fn set_status(&mut self, key: &str, active: bool) -> StepResult {
         // With peers, a repeated deactivation is written again, because one of them may just have enabled the user.
         if !active && self.state.pinned.is_empty() && self.state.is_denied(status::USERS, key) {
             return Ok(());

@@ -37,6 +37,8 @@ pub struct MergeIndex {
     markers: OrdSet<CellId>,
     /// The apps of which some version has a field for mapping claims.
     pub(in crate::state) mapping_apps: OrdSet<Arc<str>>,
+    /// The SCIM resources that have had several keys, by the common start of their index entries.
+    pub(in crate::state) scim_copies: OrdSet<Arc<str>>,
 }
 
 /// An object whose concurrent edits could not all be kept. Its next write ends the conflict.
@@ -76,7 +78,10 @@ impl View {
     /// Builds the index for all cells.
     pub(crate) fn index_merges(&mut self) {
         let cells = self.cells.clone();
-        cells.iter().for_each(|(id, _)| self.update_mapping_index(id));
+        cells.iter().for_each(|(id, _)| {
+            self.update_mapping_index(id);
+            self.index_scim_copies(id);
+        });
         let special =
             cells.iter().filter(|(id, cell)| cell.siblings().nth(1).is_some() || is_deleted(id.collection, cell));
         special.for_each(|(id, _)| self.update_merge_index(id));
@@ -85,6 +90,7 @@ impl View {
     /// Updates the index after a cell has changed.
     pub(crate) fn update_merge_index(&mut self, id: &CellId) {
         self.update_mapping_index(id);
+        self.index_scim_copies(id);
         // Which profiles and app versions count depends on these cells: see `object_versions`.
         match id.collection {
             Sub::COLLECTION => return self.update_merge_index(&CellId::of::<Profile>(id.id.clone())),

@@ -561,7 +561,7 @@ texts! {
     }
     scim_source: ScimSourcePage {
         title(name), counts(users, groups), edit, paused, no_token, url, role, role_help, managed(name), deactivated,
-        created(name), updated(name), deleted(name), withdrawn, refused(name)
+        created(name), updated(name), deleted(name), merged, withdrawn, refused(name)
     }
     api_tokens: ApiTokens {
         lead, none, none_lead, name, name_help, owned_by(user), role, expires, status, active, limited, expired,

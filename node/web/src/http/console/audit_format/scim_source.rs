@@ -11,6 +11,7 @@ impl AuditFormatter<'_> {
             "scim_create" => text.created(name),
             "scim_update" => text.updated(name),
             "scim_delete" => text.deleted(name),
+            "scim_merge" => text.merged(),
             "scim_withdraw" => text.withdrawn(),
             _ => return None,
         };

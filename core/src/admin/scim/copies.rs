@@ -1,0 +1,75 @@
+//! Merges the copies of a resource that several nodes created under different names. The copy with the lowest key
+//! remains, so that nodes which merge concurrently never delete each other's choice.
+
+use super::{StepResult, Transaction, not_found};
+use crate::admin::SetDisabled;
+use crate::request::{Change, Context};
+use crate::state::{Membership, Namespace, ScimFact, ScimLookup, ScimRecord, Sub, status};
+
+/// The changes that merge the copies of one resource; none if no resource needs that.
+pub(crate) fn merge_next_copies(on: &Context<'_>) -> Vec<Change> {
+    for (source, kind, id) in on.state.copied_scim_resources() {
+        let Some(source) = on.state.scim_source(source) else { continue };
+        let mut transaction = Transaction::new(on, source, kind);
+        if transaction.settle(id).is_ok() && !transaction.changes.is_empty() {
+            return transaction.changes;
+        }
+    }
+    Vec::new()
+}
+
+impl<'a> Transaction<'a> {
+    /// Finds a resource's key and record, and merges its other copies into it.
+    pub(super) fn open(&mut self, id: &str) -> StepResult<(&'a str, &'a ScimRecord)> {
+        let before = self.on.state;
+        let copies = before.scim_matches(&self.source.name, self.kind, ScimLookup::Id, id);
+        let &(key, record) = copies.iter().min_by_key(|it| it.0).ok_or_else(|| not_found(before, self.kind, id))?;
+        for &(copy, _) in copies.iter().filter(|it| it.0 != key) {
+            let memberships: Vec<(&str, &str)> = match self.kind {
+                Namespace::Users => before.groups_of(copy).map(|group| (key, group)).collect(),
+                Namespace::Groups => before.members_after(copy, "").map(|user| (user, key)).collect(),
+            };
+            for (user, group) in memberships {
+                if self.owns(Namespace::Users, user) && self.owns(Namespace::Groups, group) {
+                    let sub = before.get::<Sub>(user).copied();
+                    self.write(vec![Change::put(Membership::id(user, group), &Membership { sub })?]);
+                }
+            }
+            self.inherit_disabling(key, copy)?;
+            // The resource still exists, so the marks about its ID stay. They also lead `settle` to the copy's key.
+            let facts = [ScimFact::Granted, ScimFact::Retired, ScimFact::Attribute(self.kind, ScimLookup::Id)];
+            let kept = facts.map(|fact| fact.id(&record.source, id, ""));
+            let mut deletion = self.deletion(copy)?;
+            deletion
+                .retain(|it| it.cell().is_none_or(|cell| !kept.iter().any(|id| cell.id.starts_with(id.as_str()))));
+            self.write(deletion);
+        }
+        Ok((key, record))
+    }
+
+    /// Also applies the deletion or disabling of a copy by a node that had not received the merge.
+    fn settle(&mut self, id: &str) -> StepResult {
+        let (before, (key, record)) = (self.on.state, self.open(id)?);
+        if before.has_scim_mark(&ScimFact::Retired.id(&record.source, id, "")) {
+            self.write(self.deletion(key)?);
+            return Ok(());
+        }
+        for copy in before.scim_marks(ScimFact::Attribute(self.kind, ScimLookup::Id), &record.source, id) {
+            if before.user(copy).is_none() && self.inherit_disabling(key, copy)? {
+                self.write(vec![Change::reinstate(status::USERS, copy)]);
+            }
+        }
+        Ok(())
+    }
+
+    /// Disables a user if the copy is disabled, and returns whether it is.
+    fn inherit_disabling(&mut self, key: &str, copy: &str) -> StepResult<bool> {
+        let is_disabled = self.kind == Namespace::Users && self.state.is_denied(status::USERS, copy);
+        if is_disabled && self.state.is_disabled_by_scim(copy) {
+            self.set_status(key, false)?;
+        } else if is_disabled {
+            self.run(&SetDisabled { name: key.to_owned(), disabled: true })?;
+        }
+        Ok(is_disabled)
+    }
+}
