@@ -99,9 +99,9 @@ impl Model {
             let copies = if self.integrations.overridden_hosts.contains(host) { 1 } else { plan.nodes.len() / 2 + 1 };
             let (app, admitted) = (receivers.apps.get(host)?, admitted_users(&view, &target.app));
             let excess = find_excess_access(&view, app, &admitted).filter(|_| lost < copies);
-            // While a member is missing, restoring access can require an approval.
-            let missing =
-                find_missing_access(&view, app, &admitted).filter(|_| plan.heals.is_empty() && lost < copies);
+            // While a member is missing or runs an older release, granting access can require an approval.
+            let is_complete = plan.heals.is_empty() && !self.has_older_member();
+            let missing = find_missing_access(&view, app, &admitted).filter(|_| is_complete && lost < copies);
             excess.or(missing).map(|problem| format!("at {host}, {problem}"))
         })
     }
