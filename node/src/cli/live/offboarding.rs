@@ -126,6 +126,8 @@ fn app_row(app: &OffboardingApp) -> Value {
         "notified" => "ends by back-channel logout",
         "next_request" => "ends at the next request",
         "token_expiry" => "ends when the token expires",
+        "not_notified" if app.provisioning.as_ref().is_some_and(|it| it.state == "deactivated") =>
+            "may continue: check in the app",
         "not_notified" => "continues: end it in the app",
         other => other,
     });

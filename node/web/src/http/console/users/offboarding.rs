@@ -86,10 +86,14 @@ impl<'a> OffboardingSummary<'a> {
         let text = &console.app.text.offboarding;
         let is_disabled = view.user(user).is_some_and(|known| known.is_disabled);
         let apps = if is_disabled { view.apps_to_clean_up(user) } else { Vec::new() };
+        let accounts = user_accounts(view, user);
+        let is_deactivated =
+            |id: &str| accounts.iter().any(|it| it.app == id && it.state == AccountState::Deactivated);
         let session_end = |app: &CleanupApp<'_>| match AppSessionEnd::for_client(app.client) {
             AppSessionEnd::Notified => text.notified(),
             AppSessionEnd::NextRequest => text.next_request(),
             AppSessionEnd::TokenExpiry => text.token_expiry(),
+            AppSessionEnd::NotNotified if is_deactivated(app.id) => console.app.text.provisioning.session(),
             AppSessionEnd::NotNotified => text.not_notified(),
         };
         OffboardingSummary {
@@ -102,7 +106,7 @@ impl<'a> OffboardingSummary<'a> {
             }),
             apps: apps.iter().take(MAX_APPS).map(|app| (*app, session_end(app))).collect(),
             more_apps: apps.len().saturating_sub(MAX_APPS),
-            accounts: user_accounts(view, user)
+            accounts: accounts
                 .into_iter()
                 .filter_map(|account| AccountRow::new(&console.app.text, view, account))
                 .collect(),
