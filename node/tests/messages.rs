@@ -279,6 +279,7 @@ fn no_translation_outlives_its_sentence() {
 
 /// Questions that change nothing, and whose refusal leaves no audit line.
 const UNAUDITED_REQUESTS: &[&str] = &[
+    "commit_progress",
     "accept_saml_request",
     "ask_for_passkey",
     "begin_authenticator_enrolment",
