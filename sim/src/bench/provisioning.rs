@@ -30,7 +30,7 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 /// The node has finished once it has sent nothing for this long.
 const QUIET_PERIOD: Duration = Duration::from_secs(1);
 /// The number of users who are disabled, one at a time, in each measurement.
-const CHANGES: u64 = 5;
+const CHANGES: u64 = 20;
 /// How much more a user may cost than in the next smaller run.
 const TOLERANCE: f64 = 1.5;
 
