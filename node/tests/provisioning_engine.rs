@@ -222,6 +222,36 @@ async fn unconfirmed_account_of_a_deleted_user_is_deactivated_after_retry_after(
 }
 
 #[tokio::test]
+async fn new_section_deactivates_users_who_left_in_the_meantime() {
+    let it = Fixture::start(&["ada", "eva", "tom"]).await;
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    for path in ["settings/provisioning.crm", "users/ada", "users/eva/groups/sales"] {
+        it.api("DELETE", path, Value::Null).await;
+    }
+    let values = json!({ "values": { "url": it.server.url, "token": "s3cret" } });
+    it.api("PUT", "settings/provisioning.crm", values).await;
+    it.request("approve").await;
+    assert_eq!(it.synchronized_accounts().await, ["tom+"]);
+}
+
+#[tokio::test]
+async fn rapid_series_of_removals_is_held() {
+    let it = Fixture::start(&[]).await;
+    for number in 0..22 {
+        it.hire(&format!("u{number}")).await;
+    }
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    for number in 0..22 {
+        it.api("DELETE", &format!("users/u{number}"), Value::Null).await;
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    it.wait_for(|status| status["state"] == "removals_held").await;
+    assert!(it.app().active().len() >= 12);
+}
+
+#[tokio::test]
 async fn proxy_that_returns_404_confirms_no_deactivation() {
     let it = Fixture::start(&["eva"]).await;
     it.request("approve").await;

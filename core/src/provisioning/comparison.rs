@@ -10,11 +10,14 @@ use serde_json::Value as Json;
 use super::desired::{SCAN_STEP, record_ids};
 use super::scim::{self, GROUPS, ScimError, ScimRequest, ScimResult, USERS};
 use super::{Planner, RecordUpdate, TargetMark, digest};
+use crate::apps::subject_for_app;
 use crate::crdt::VersionVector;
 use crate::request::Change;
 use crate::state::provisioning::{Presence, ledger_id};
+use crate::state::text::check_name;
 use crate::state::{
-    CellId, CollectionValue, ProvisionedGroup, ProvisionedUser, ProvisioningMark, ProvisioningTarget, View,
+    CellId, CollectionValue, ProvisionedGroup, ProvisionedUser, ProvisioningMark, ProvisioningTarget, Sub,
+    SubjectOwnership, View,
 };
 use crate::time::{Now, Tick, Wall};
 use crate::uri;
@@ -131,6 +134,8 @@ pub struct Comparison {
     /// The hash of the first ID of each page.
     pages: BTreeSet<u64>,
     listed_count: usize,
+    /// The ledger IDs of the orphaned accounts in the pages.
+    orphans: BTreeSet<Arc<str>>,
     last_record: Arc<str>,
     review: Option<Review>,
     /// Corrections of user records, for the caller to take and commit.
@@ -292,6 +297,12 @@ impl Comparison {
                 && scim::text(user, "externalId").is_some_and(|id| planner.is_duplicate(view, &remote_id, id))
             {
                 self.queries.push(Query::Duplicate(remote_id));
+            } else if let Some((id, record)) = orphan_record(planner, view, user, remote_id)
+                && self.orphans.insert(id.clone())
+            {
+                self.updates.push(RecordUpdate::removal(view, &id).with_record(record));
+                // The groups were read before this account counted as managed.
+                self.needs_repeat = true;
             }
         }
     }
@@ -343,6 +354,40 @@ impl Comparison {
         changes.extend(unused.map(|id| Change::remove::<ProvisionedGroup>(&id)));
         changes
     }
+}
+
+/// A ledger ID and record for an active account whose user has neither access nor a record, as after a change of the
+/// URL. Only the external ID identifies the user: an equal name does not justify a deactivation.
+fn orphan_record(
+    planner: &Planner,
+    view: &View,
+    user: &Json,
+    remote_id: String,
+) -> Option<(Arc<str>, ProvisionedUser)> {
+    let external_id = scim::text(user, "externalId").filter(|_| scim::is_active(user) != Some(false))?;
+    let user_name =
+        scim::text(user, "userName").filter(|name| check_name("userName", name).is_ok()).unwrap_or(external_id);
+    let target = planner.target();
+    let id = match view.subject_ownership(external_id)? {
+        SubjectOwnership::User(name) => {
+            let sub = *view.get::<Sub>(&name)?;
+            let is_own = subject_for_app(view, &target.app, &name, sub) == external_id;
+            is_own.then(|| ProvisionedUser::id(target.generation, &name, sub))?
+        }
+        // An imported subject that is not a UUID could equal an unrelated ID.
+        SubjectOwnership::Deleted => ProvisionedUser::id(target.generation, user_name, Sub::parse(external_id)?),
+    };
+    if view.provisioned_user(&id).is_some() || planner.scope.desired(view, &id).is_some() {
+        return None;
+    }
+    let record = ProvisionedUser {
+        remote_id: Some(remote_id),
+        external_id: external_id.to_owned(),
+        user_name: user_name.to_owned(),
+        active: Presence::InDoubt,
+        ..ProvisionedUser::default()
+    };
+    Some((id.into(), record))
 }
 
 /// Attributes that the app does not return are not compared, because it may not store them.

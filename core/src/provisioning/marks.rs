@@ -90,7 +90,9 @@ impl Decision for ApproveProvisioning {
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let (view, target) = (on.state, require_target(on.state, &self.app)?);
         let mark = if TargetMark::Started.get(view, &target).is_none() {
-            TargetMark::Started
+            // The comparison finds the accounts that an earlier target left active.
+            let marks = [TargetMark::Started, TargetMark::SyncRequested];
+            return Ok(((), marks.into_iter().filter_map(|mark| mark.set(view, &target, on.now.wall, 0)).collect()));
         } else if self.removals > 0 {
             TargetMark::RemovalsApproved
         } else if TargetMark::WaitingForPeers.get(view, &target).is_some() {

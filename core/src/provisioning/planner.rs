@@ -24,6 +24,10 @@ const MIN_REMOVAL_LIMIT: usize = 10;
 const MAX_REMOVAL_LIMIT: usize = 500;
 /// The lanes to which that limit applies, each separately, so that a wrong rule does not delay a disabled user.
 const GUARDED_LANES: [Lane; 2] = [Lane::Disable, Lane::Unassign];
+/// Items that are queued less than this apart form a burst. It exceeds the delay of batched replication.
+const BURST_GAP: Duration = Duration::from_secs(3);
+/// Limits how long continuous changes can delay a removal without an alarm.
+const MAX_BURST_TIME: Duration = Duration::from_secs(60);
 /// How long a sender waits before it queries unreachable members again.
 const PEER_RETRY: Duration = Duration::from_secs(3);
 /// How long an approval to send without peers lasts at most.
@@ -54,6 +58,26 @@ struct QueueEntry {
 struct Queue {
     entries: BTreeMap<Arc<str>, QueueEntry>,
     by_time: BTreeSet<(Tick, Arc<str>)>,
+    burst: Burst,
+}
+
+/// The latest series of new items in a queue. Bulk actions commit their users separately, so the removal guard must
+/// wait for the end of the series to see its size.
+#[derive(Debug, Default)]
+struct Burst {
+    start: Tick,
+    end: Tick,
+    items: usize,
+}
+
+impl Burst {
+    fn note_item(&mut self, now: Tick) {
+        if now >= self.end {
+            (self.start, self.items) = (now, 0);
+        }
+        self.items += 1;
+        self.end = now.after(BURST_GAP).min(self.start.after(MAX_BURST_TIME));
+    }
 }
 
 impl Queue {
@@ -68,6 +92,9 @@ impl Queue {
     }
 
     fn set_goal(&mut self, id: &Arc<str>, goal: Option<u64>, now: Tick) {
+        if goal.is_some() && !self.entries.contains_key(id) {
+            self.burst.note_item(now);
+        }
         if self.entries.get(id).map(|entry| entry.goal) != goal {
             self.replace(id, goal.map(|goal| QueueEntry { due: now, attempts: 0, goal }));
         }
@@ -302,7 +329,11 @@ impl Planner {
     fn open_lanes(&self, view: &View, now: Wall) -> Vec<(Lane, Tick)> {
         let (held, is_waived) = (self.held_lanes(view), self.are_peers_waived(view, now));
         Vec::from_iter(Lane::ALL.into_iter().filter(|lane| !held.contains(lane)).filter_map(|lane| {
-            let due = self.queues[lane as usize].by_time.first()?.0;
+            let queue = &self.queues[lane as usize];
+            let mut due = queue.by_time.first()?.0;
+            if GUARDED_LANES.contains(&lane) && queue.burst.items > MIN_REMOVAL_LIMIT {
+                due = due.max(queue.burst.end);
+            }
             Some((lane, if is_waived { due } else { due.max(self.confirmable_at(lane.required_freshness())) }))
         }))
     }
