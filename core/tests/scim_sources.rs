@@ -237,6 +237,30 @@ fn only_a_mapping_grants_a_role_and_its_end_withdraws_it() {
 }
 
 #[test]
+fn local_changes_do_not_block_the_withdrawal_of_a_role() {
+    let mut f = Fixture::new(1);
+    let (eva, max) = (f.hire().id, f.create(Users, json!({ "userName": "max" })).unwrap().id);
+    let group = f.create(Groups, json!({ "displayName": "IT", "members": [eva, max] })).unwrap().id;
+    f.ask(DeleteUser { name: "max".into() }).unwrap();
+    f.patch(Groups, &group, json!({ "members": [max] })).unwrap();
+    assert!(!f.view().is_admin("eva"));
+
+    f.patch(Groups, &group, json!({ "members": [eva] })).unwrap();
+    f.ask(SetMembership { user: USER.into(), group: "IT".into(), belongs: true }).unwrap();
+    f.delete(Groups, &group);
+    assert!(!f.view().is_admin("eva") && f.view().is_admin(USER));
+}
+
+#[test]
+fn new_group_does_not_take_a_name_that_is_referenced_elsewhere() {
+    let mut f = Fixture::new(1);
+    let values = [("groups".into(), SettingValue::List(vec!["Finance = payroll".into()]))];
+    let settings = SectionSettings { values: values.into(), ..SectionSettings::default() };
+    f.ask(SaveSettings::section(f.view(), SectionName::ScimSource("other".into()), settings)).unwrap();
+    assert_eq!(f.create(Groups, json!({ "displayName": "payroll" })).unwrap().key, "payroll (hr)");
+}
+
+#[test]
 fn token_is_confined_and_ends_with_its_source() {
     let mut f = Fixture::new(1);
     let (id, token) = (f.hire().id, f.token.clone());

@@ -64,10 +64,16 @@ fn old_and_new_values<'a, T: CollectionValue>(
     stored.chain(value).filter_map(Value::read::<T>)
 }
 
-/// Whether a membership confers a role, or requires two-factor authentication of a user with a role.
+impl View {
+    /// Whether a membership confers a role, or requires two-factor authentication of a user with a role.
+    pub(crate) fn affects_role_directly(&self, user: &str, group: &str) -> bool {
+        let is_in_policy = || self.policies().two_factor_groups.iter().any(|listed| self.group_key(listed) == group);
+        self.confers_role(group) || self.has_role(user) && is_in_policy()
+    }
+}
+
 fn affects_role(state: &View, user: &str, group: &str) -> bool {
-    let is_in_policy = || state.policies().two_factor_groups.iter().any(|listed| state.group_key(listed) == group);
-    state.confers_role(group) || state.has_role(user) && is_in_policy() || state.is_mapped_to_role(group)
+    state.affects_role_directly(user, group) || state.is_mapped_to_role(group)
 }
 
 pub(super) fn guard_membership(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {

@@ -259,7 +259,7 @@ impl View {
     }
 
     /// Whether a rule or a mapping uses a name for a group that does not exist yet, and so not for the group `key`.
-    fn is_group_name_referenced(&self, name: &str, key: &str) -> bool {
+    pub(crate) fn is_group_name_referenced(&self, name: &str, key: &str) -> bool {
         let rules = self.ids(AppRule::COLLECTION, "").flat_map(|client| self.app_rules(client)).flatten();
         let in_rules = rules.flat_map(|rule| rule.groups.iter().flatten());
         let sources = self.upstreams().chain(self.directory());

@@ -87,7 +87,7 @@ impl Confinement<'_> {
                 let (own_user, own_group) =
                     (self.manages(Namespace::Users, user), self.manages(Namespace::Groups, group));
                 if is_removal {
-                    own_user || own_group && !(state.has_role(user) && needs_grant())
+                    own_user || own_group && !state.affects_role_directly(user, group)
                 } else {
                     own_user && own_group && !state.confers_role(group)
                 }

@@ -8,8 +8,8 @@ use super::{MemberEdit, StepResult, Transaction, ask_peers};
 use crate::admin::{EditGroup, RenameGroup, SetMembership};
 use crate::fault::Invalid;
 use crate::request::Refusal;
-use crate::state::name::{display_form, is_same_name};
-use crate::state::{NameClaimant, Namespace, ScimLookup, ScimRecord};
+use crate::state::name::display_form;
+use crate::state::{NameClaimant, Namespace, ScimFact, ScimLookup, ScimRecord};
 
 /// The most bytes of a group's name that leave room for a suffix.
 const MAX_STEM_BYTES: usize = 80;
@@ -30,14 +30,15 @@ impl Transaction<'_> {
         self.run(&RenameGroup { group: key.to_owned(), name })
     }
 
-    /// The group's own name, or that name with a suffix if it would stand for a local group or a role.
+    /// The group's own name, or that name with a suffix if it would gain what was meant for another group.
     fn choose_group_name(&self, record: &ScimRecord, by: NameClaimant<'_>) -> Result<String, Refusal> {
         let (state, name) = (&self.state, display_form(&record.name(self.kind)));
         let stem = &name[..name.floor_char_boundary(MAX_STEM_BYTES)];
+        let key = if let NameClaimant::Rename(key) = by { key } else { "" };
         let is_free = |name: &String| {
             !state.is_reserved_role_name(name, "")
                 && !state.maps_to_role_group(name)
-                && !self.source.groups.iter().any(|(_, target)| is_same_name(target, name))
+                && !state.is_group_name_referenced(name, key)
                 && state.claim_name(Namespace::Groups, name, by).is_ok()
         };
         let candidates = [name.clone(), format!("{stem} ({})", record.source), format!("{stem} ({})", record.id)];
@@ -50,7 +51,8 @@ impl Transaction<'_> {
         let mut joining = BTreeSet::new();
         for id in &edit.add {
             let users = find(id);
-            if users.is_empty() {
+            // The source still lists a user whom an administrator deleted, which must not block its removals.
+            if users.is_empty() && !state.has_scim_mark(&ScimFact::Retired.id(&self.source.name, id, "")) {
                 let unknown = Invalid::with_message("members", Refusal::not_found("user", id.as_str()).message());
                 return Err(ask_peers(&state, id, unknown.into()));
             }

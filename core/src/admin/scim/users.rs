@@ -82,7 +82,7 @@ impl Transaction<'_> {
 
     pub(super) fn set_status(&mut self, key: &str, active: bool) -> StepResult {
         // With peers, a repeated deactivation is written again, because one of them may just have enabled the user.
-        if !active && self.state.pinned.is_empty() && self.state.is_denied(status::USERS, key) {
+        if !active && self.state.pinned.is_empty() && self.state.is_disabled_by_scim(key) {
             return Ok(());
         }
         let mut changes = self.changes_of(&SetDisabled { name: key.to_owned(), disabled: !active })?;
