@@ -303,6 +303,20 @@ async fn failed_patch_changes_nothing() {
 }
 
 #[tokio::test]
+async fn name_conflict_or_protection_does_not_keep_a_user_active() {
+    let source = Source::start().await;
+    let (_, user) = source.create("Users", json!({ "userName": "eva" })).await;
+    for (attribute, status, active) in [("shoeSize", 400, true), ("userName", 409, false)] {
+        source.patch(&user, &[op("replace", "active", false), op("add", attribute, "alice")]).await.expect(status);
+        assert_eq!(source.get(&user).await["active"], active);
+    }
+    source.patch(&user, &[op("replace", "active", true)]).await.expect(200);
+    source.nodes[0].json("PATCH", "/api/admin/users/eva", Some(json!({ "protected": true }))).await.expect(204);
+    source.send("DELETE", &user, "").await.expect(403);
+    assert_eq!(source.get(&user).await["active"], false);
+}
+
+#[tokio::test]
 async fn oversized_nested_and_malformed_requests_are_refused() {
     let source = Source::start().await;
     let (_, user) = source.create("Users", employee("Eva")).await;

@@ -17,7 +17,7 @@ use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue, IF_MATCH, LOCATION
 use hyper::http::request::Parts;
 use serde_json::Value;
 use symbolon_core::admin::scim::{
-    CreateScimResource, DeleteScimResource, ReadScimResource, ScimEdit, ScimResource, UpdateScimResource,
+    CreateScimResource, DeleteScimResource, ReadScimResource, ScimEdit, ScimInput, ScimResource, UpdateScimResource,
 };
 use symbolon_core::delivery::Freshness;
 use symbolon_core::request::{Actor, Question, Refusal};
@@ -115,7 +115,28 @@ impl ScimCall {
         // would never repeat it. A partitioned node continues with what it has.
         self.app.confirm_current(Freshness::All).await;
         let (source, kind, id) = (self.source.clone(), self.resource_type.kind, self.id.clone());
-        self.commit(UpdateScimResource { source, kind, id, edit }).await
+        let deactivates = kind == USERS.kind && {
+            let view = self.app.handle.view();
+            let input = view.scim_resource(&source, kind, &id).and_then(|user| edit(&view, &user).ok());
+            input.is_some_and(|input| input.active == Some(false))
+        };
+        match self.commit(UpdateScimResource { source, kind, id, edit }).await {
+            Err(refusal) if deactivates => Err(self.deactivate_despite(refusal).await),
+            result => result,
+        }
+    }
+
+    /// Ends a user's access if a local protection or name conflict blocks the valid request that would have ended it.
+    /// The source would repeat that request forever, with the same result.
+    async fn deactivate_despite(&self, mut refusal: ApiError) -> ApiError {
+        let edit: ScimEdit = Box::new(|_, current| {
+            Ok(ScimInput { attributes: current.attributes.clone(), active: Some(false), ..ScimInput::default() })
+        });
+        let request = UpdateScimResource { source: self.source.clone(), kind: USERS.kind, id: self.id.clone(), edit };
+        if matches!(refusal.status, 403 | 409) && self.commit(request).await.is_ok() {
+            refusal.message.push_str("; the user was only deactivated");
+        }
+        refusal
     }
 
     fn resources(&self, resource_type: &'static ResourceType) -> Resources<'_> {
@@ -191,5 +212,8 @@ async fn modify(call: ScimCall, request: Request) -> Result<Response, ApiError> 
 async fn delete(call: ScimCall) -> Result<StatusCode, ApiError> {
     let request =
         DeleteScimResource { source: call.source.clone(), kind: call.resource_type.kind, id: call.id.clone() };
-    call.commit(request).await.map(|()| StatusCode::NO_CONTENT)
+    match call.commit(request).await {
+        Err(refusal) if call.resource_type.kind == USERS.kind => Err(call.deactivate_despite(refusal).await),
+        result => result.map(|()| StatusCode::NO_CONTENT),
+    }
 }
