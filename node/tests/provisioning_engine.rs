@@ -285,3 +285,31 @@ async fn rejected_user_and_held_removals_block_no_other_user() {
     it.request("approve").await;
     assert!(it.synchronized_accounts().await.is_empty());
 }
+
+#[tokio::test]
+async fn rejected_removal_of_a_non_member_never_empties_the_group() {
+    let it = Fixture::start(&["eva"]).await;
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    assert!(it.app().resources.values().all(|resource| resource["externalId"].is_string()));
+    it.app().fault = Some(|request| {
+        let reads_group = request.method == "GET" && request.target.starts_with("/Groups/");
+        reads_group.then(|| Reply::json(200, &json!({ "members": [{ "value": "owner" }] })))
+    });
+    let before = it.server.requests().len();
+    it.api("DELETE", "users/eva", Value::Null).await;
+    assert!(it.synchronized_accounts().await.is_empty());
+    let sent = it.server.requests().split_off(before);
+    assert!(!sent.iter().any(|request| request.body.contains(r#""members""#)), "{sent:?}");
+}
+
+#[tokio::test]
+async fn attribute_that_the_app_returns_empty_is_not_sent_again() {
+    let it = Fixture::start(&["eva"]).await;
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    it.app().user("eva")["externalId"] = json!("");
+    it.request("sync").await;
+    it.synchronized_accounts().await;
+    assert_eq!(it.app().user("eva")["externalId"], "");
+}

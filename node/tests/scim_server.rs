@@ -363,3 +363,14 @@ async fn token_reaches_only_its_own_active_source() {
     source.token = admin.expect(201).json()["token"].as_str().expect("a token").to_owned();
     assert_error(source.send("GET", "Users", "").await, 403, "");
 }
+
+#[tokio::test]
+async fn alternative_spellings_are_accepted_and_member_lists_are_limited() {
+    let source = Source::start().await;
+    let body = json!({ "userName": "eva", "roles": [{ "value": "r1", "displayName": "Reader" }] });
+    let (eva, user) = source.create("Users", body).await;
+    assert_eq!(source.get(&user).await["roles"][0]["display"], "Reader");
+    assert_eq!(source.count("Users", "not(title pr)").await, 1);
+    let group = json!({ "displayName": "Sales", "members": vec![eva; 50_001] });
+    assert_error(source.send("POST", "Groups", group).await, 400, "invalidValue");
+}

@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 
 use super::Planner;
 use super::desired::{Account, DesiredAccount, Difference, Lane, PendingAction};
-use super::scim::{self, ScimError, ScimRequest, ScimResult, USERS};
+use super::scim::{self, GROUPS, ScimError, ScimRequest, ScimResult, USERS};
 use crate::crdt::{Cell, Dot};
 use crate::request::Change;
 use crate::state::provisioning::Presence;
@@ -61,7 +61,9 @@ enum Step {
     Update,
     SetActive(bool),
     RemoveMember(String),
-    /// The form of removal that AWS documents. It comes second, because a standard app would empty the group.
+    /// Reads the group after a rejected removal, because some apps reject the removal of a non-member.
+    CheckMember(String),
+    /// The form of removal that AWS documents. It comes last, because a standard app would empty the group.
     RemoveListedMember(String),
 }
 
@@ -177,6 +179,7 @@ impl AccountSync {
             Step::Update => ScimRequest::update_user(id?, desired?, record.has_email),
             Step::SetActive(is_active) => ScimRequest::set_active(id?, *is_active),
             Step::RemoveMember(group) => ScimRequest::remove_member(group, id?),
+            Step::CheckMember(group) => ScimRequest::read(GROUPS, group),
             Step::RemoveListedMember(group) => ScimRequest::change_members(group, "remove", &[id?]),
         })
     }
@@ -192,7 +195,7 @@ impl AccountSync {
             self.problem.get_or_insert(error.problem);
             self.rejected.push(match step {
                 Step::FindByName | Step::Create => Step::FindByExternalId,
-                Step::RemoveListedMember(group) => Step::RemoveMember(group),
+                Step::CheckMember(group) | Step::RemoveListedMember(group) => Step::RemoveMember(group),
                 other => other,
             });
             self.next_step()
@@ -230,7 +233,10 @@ impl AccountSync {
             }
             Step::SetActive(true) => (record.active, record.confirmed_at) = (Presence::Present, Some(now)),
             Step::SetActive(false) => (record.active, record.confirmed_at) = (Presence::Absent, Some(now)),
-            Step::RemoveMember(group) | Step::RemoveListedMember(group) => {
+            Step::CheckMember(group) if record.remote_id.as_deref().is_some_and(|id| scim::may_contain(body, id)) => {
+                return Ok(Some(Step::RemoveListedMember(group.clone())));
+            }
+            Step::RemoveMember(group) | Step::CheckMember(group) | Step::RemoveListedMember(group) => {
                 record.set_membership(group, Presence::Absent)
             }
         }
@@ -255,13 +261,13 @@ impl AccountSync {
                 record.has_email = false;
                 Ok(Some(Step::Update))
             }
-            (Step::RemoveMember(group) | Step::RemoveListedMember(group), status)
+            (Step::RemoveMember(group) | Step::CheckMember(group) | Step::RemoveListedMember(group), status)
                 if status == 404 || error.is_no_target =>
             {
                 record.set_membership(group, Presence::Absent);
                 Ok(self.next_step())
             }
-            (Step::RemoveMember(group), 400) => Ok(Some(Step::RemoveListedMember(group.clone()))),
+            (Step::RemoveMember(group), 400) => Ok(Some(Step::CheckMember(group.clone()))),
             _ => Err(error),
         }
     }

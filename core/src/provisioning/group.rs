@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::desired::{PendingAction, SentGroup};
 use super::scim::{self, GROUPS, ScimError, ScimRequest, ScimResult};
-use super::{AccountSync, Planner};
+use super::{AccountSync, Planner, digest};
 use crate::request::Change;
 use crate::state::provisioning::{Presence, ledger_id};
 use crate::state::{ProvisionedGroup, View};
@@ -33,7 +33,7 @@ impl GroupSync {
         let SentGroup { name, record } = &self.group;
         (!self.is_finished).then(|| match &record.remote_id {
             Some(id) => ScimRequest::rename_group(id, name),
-            None if self.has_searched => ScimRequest::create_group(name),
+            None if self.has_searched => ScimRequest::create_group(name, digest(&[self.id.as_str(), &name[..]])),
             None => ScimRequest::search(GROUPS, "displayName", name),
         })
     }

@@ -114,8 +114,13 @@ impl ScimRequest {
         ScimRequest::patch(USERS, id, &[replace("active", &json!(is_active))])
     }
 
-    pub(super) fn create_group(name: &str) -> ScimRequest {
-        let body = json!({ "schemas": ["urn:ietf:params:scim:schemas:core:2.0:Group"], "displayName": name });
+    /// GitHub requires an external ID, although Symbolon finds groups by name.
+    pub(super) fn create_group(name: &str, external_id: u64) -> ScimRequest {
+        let body = json!({
+            "schemas": ["urn:ietf:params:scim:schemas:core:2.0:Group"],
+            "displayName": name,
+            "externalId": format!("{external_id:016x}"),
+        });
         ScimRequest { method: "POST", path: GROUPS.to_owned(), body: Some(body) }
     }
 
@@ -149,8 +154,11 @@ fn email_list(address: &str) -> Json {
 /// If the failure is temporary, or concerns the whole app. The inner error is the app's rejection of this request.
 pub fn parse_response(target: &ProvisioningTarget, result: &SendResult, now: Wall) -> Result<ScimResult, Failure> {
     let (status, bytes) = result.as_ref().map_or((0, &[][..]), |response| (response.status, &response.body[..]));
+    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
     let body: Json = serde_json::from_slice(bytes).unwrap_or_default();
-    let explain = |failure: &Failure| match text(&body, "detail") {
+    // Not every app uses the standard error format.
+    let detail = ["detail", "Errors.description", "message"].into_iter().find_map(|path| text(&body, path));
+    let explain = |failure: &Failure| match detail {
         // Some apps repeat the token in their errors.
         Some(detail) => {
             let detail = detail.replace(target.token.as_str(), "[redacted]");
@@ -199,8 +207,9 @@ pub(super) fn attribute<'a>(resource: &'a Json, path: &str) -> Option<&'a Json> 
     })
 }
 
+/// An empty string counts as unassigned. Slack returns one for the external ID that it was sent.
 pub(super) fn text<'a>(resource: &'a Json, path: &str) -> Option<&'a str> {
-    attribute(resource, path)?.as_str()
+    attribute(resource, path)?.as_str().filter(|value| !value.is_empty())
 }
 
 pub(super) fn items<'a>(resource: &'a Json, path: &str) -> &'a [Json] {
@@ -214,6 +223,12 @@ pub(super) fn remote_id(resource: &Json, path: &str) -> Result<String, ScimError
         Some(Json::Number(id)) => Ok(id.to_string()),
         _ => Err(ScimError::new("the app returned a resource without a valid ID")),
     }
+}
+
+/// Whether an account may be in a group. An empty list proves nothing, because AWS never returns members.
+pub(super) fn may_contain(group: &Json, account: &str) -> bool {
+    let members = items(group, "members");
+    members.is_empty() || members.iter().any(|member| remote_id(member, "value").ok().is_none_or(|id| id == account))
 }
 
 pub(super) fn is_active(user: &Json) -> Option<bool> {

@@ -184,6 +184,8 @@ fn standardize(filter: &str) -> String {
                 is_quoted = !is_quoted;
                 output.push_str(if !is_quoted && std::mem::take(&mut owes_bracket) { "\"]" } else { "\"" });
             }
+            // The RFC's grammar allows `not(`, but the parser requires a space.
+            '(' if !is_quoted && output.ends_with(['t', 'T']) => output.push_str(" ("),
             '[' if !is_quoted => output.push_str("[("),
             ']' if !is_quoted => {
                 // The bracket must close after one comparison, so its operand must be the next string.

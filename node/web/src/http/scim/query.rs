@@ -61,7 +61,8 @@ impl Query {
         let names = |name: &str| {
             let lists: Option<Vec<&str>> = values_of(field(request, name)).iter().map(Value::as_str).collect();
             let names = lists.iter().flatten().flat_map(|list| list.split(',')).map(str::trim);
-            let names: Vec<String> = names.filter(|name| !name.is_empty()).map(str::to_owned).collect();
+            let names: Vec<String> =
+                names.filter(|name| !name.is_empty()).take(MAX_SELECTED + 1).map(str::to_owned).collect();
             match lists.is_some() && names.len() <= MAX_SELECTED {
                 true => Ok(names),
                 false => Err(invalid(name, &format!("must list at most {MAX_SELECTED} names"))),

@@ -9,6 +9,8 @@ use crate::http::ApiError;
 
 /// The maximum number of values of one attribute, except for a group's members.
 const MAX_VALUES: usize = 100;
+/// The maximum number of members in one list of a request. A group can have more.
+const MAX_LISTED_MEMBERS: usize = 50_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum DataType {
@@ -223,7 +225,9 @@ impl Attribute {
     pub(super) fn normalize_fields(&self, fields: &Map<String, Value>) -> Result<Map<String, Value>, ApiError> {
         let mut normalized = Map::new();
         for (name, value) in fields {
-            match self.child(name) {
+            // Some clients label roles and members with `displayName`.
+            let alias = || self.child("display").filter(|_| name == "displayName");
+            match self.child(name).or_else(alias) {
                 // Clients send back what they have read (RFC 7644, section 3.5.1).
                 Some(child) if child.is_read_only => {}
                 Some(child) => {
@@ -242,8 +246,9 @@ impl Attribute {
 
     /// Checks the values of a multi-valued attribute as a whole.
     pub(super) fn check_values(&self, items: &[Value]) -> Result<(), ApiError> {
-        if items.len() > MAX_VALUES && self.name != GROUPS.relation {
-            return Err(bad_request(INVALID_VALUE, format!("{} can have at most {MAX_VALUES} values", self.name)));
+        let limit = if self.name == GROUPS.relation { MAX_LISTED_MEMBERS } else { MAX_VALUES };
+        if items.len() > limit {
+            return Err(bad_request(INVALID_VALUE, format!("{} can have at most {limit} values", self.name)));
         }
         if items.iter().filter(|item| item["primary"] == true).count() > 1 {
             return Err(bad_request(INVALID_VALUE, format!("{} can have only one primary value", self.name)));
