@@ -18,7 +18,11 @@ fn section() -> SectionName {
 }
 
 fn cluster_with_webhook(nodes: usize) -> (Cluster, Webhook) {
-    let (mut cluster, mut settings) = (Cluster::with_nodes(nodes), SectionSettings::default());
+    with_webhook(Cluster::with_nodes(nodes))
+}
+
+fn with_webhook(mut cluster: Cluster) -> (Cluster, Webhook) {
+    let mut settings = SectionSettings::default();
     settings.values.insert("url".into(), SettingValue::Text("https://hr.example/".into()));
     let save = SaveSettings::section(&cluster.nodes[0].view, section(), settings);
     cluster.ask(0, save).expect("valid settings");
@@ -55,6 +59,23 @@ fn every_node_derives_the_same_messages() {
     let events = own.iter().map(|body| serde_json::from_str::<Json>(body).unwrap()["data"]["events"].take());
     let expected = ["user.created", "user.renamed", "user.deleted"];
     assert_eq!(Vec::from_iter(events), expected.map(|kind| json!([{ "type": kind, "subject": "eva" }])));
+}
+
+#[test]
+fn change_after_a_clock_correction_is_queued() {
+    let set_clock = |cluster: &mut Cluster, skew_ms: i64| {
+        cluster.nodes[0].skew_ms = skew_ms;
+        cluster.reboot(0);
+        cluster.run_ms(180_000);
+    };
+    let mut cluster = Cluster::with_nodes(1);
+    set_clock(&mut cluster, 7_200_000);
+    let (mut cluster, webhook) = with_webhook(cluster);
+    set_clock(&mut cluster, 0);
+    assert_eq!(cluster.nodes[0].view.failing_webhook_messages(&webhook), 0);
+    cluster.define_scope(0, "later");
+    cluster.reboot(0);
+    assert_eq!(cluster.nodes[0].view.failing_webhook_messages(&webhook), 1);
 }
 
 #[test]

@@ -6,5 +6,6 @@ mod progress;
 mod queue;
 
 pub use message::WebhookMessage;
+pub(crate) use progress::queue_early_entry;
 pub use progress::{WebhookBatch, is_unsent, obsolete_records, search_range};
 pub use queue::{AttemptOutcome, Backlog, WebhookQueue};

@@ -43,6 +43,20 @@ pub fn is_unsent(view: &View, webhook: &Webhook, key: AuditKey) -> bool {
     entry_state(view, webhook, key) == EntryState::Unsent
 }
 
+/// Queues this node's new entry for the webhooks that it precedes only by the clock. The search for unsent entries
+/// starts at a webhook's creation time, so the entry is recorded as a retry.
+pub(crate) fn queue_early_entry(view: &View, key: AuditKey) -> Vec<Change> {
+    let (word, mask) = bit(key);
+    let queue = |webhook: Webhook| {
+        let id = block_id(&webhook, key);
+        let mut added = WebhookProgress { span_ms: (key.0, key.0), ..WebhookProgress::default() };
+        added.attempted[word] = mask;
+        let block = view.webhook_progress(&id).into_iter().fold(added, WebhookProgress::unite);
+        Change::put(id, &block).ok()
+    };
+    view.webhooks().filter(|webhook| key.0 < webhook.created.0 as i64).filter_map(queue).collect()
+}
+
 /// The keys between which the entry with this ID lies, if the webhook has processed it.
 pub fn search_range(view: &View, webhook: &Webhook, id: [u8; 16]) -> Option<(AuditKey, AuditKey)> {
     let (first_ms, last_ms) = view.webhook_progress(&block_id(webhook, AuditKey(0, id)))?.span_ms;

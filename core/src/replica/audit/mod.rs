@@ -11,9 +11,11 @@ use std::collections::BTreeSet;
 use self::split::EntrySplitter;
 use super::Replica;
 use super::implicit_audit::{UserSync, cell_name};
+use super::parts::ChangeScope;
 use super::requests::UndecidedRequest;
+use crate::delivery::webhook::queue_early_entry;
 use crate::request::{Actor, Change};
-use crate::state::{Capability, CellId, EntryKind, SessionClients, View};
+use crate::state::{Activity, Capability, CellId, EntryKind, SessionClients, View, WriteKind};
 use crate::time::Wall;
 use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
 
@@ -110,10 +112,20 @@ impl Replica {
         let now = self.clock.wall();
         let (first, last) = if wrote_cells { (earliest, self.clock.last_timestamp().wall()) } else { (now, now) };
         let parts = splitter.finish();
+        // Recovery commands also run on a node that must not write cells.
+        let may_write_cells = wrote_cells
+            || (self.journal.durable().may(Activity::Write(WriteKind::Restriction))
+                && self.clock.allows_writes(&self.gossip));
         for (remaining, mut part) in (0..parts.len() as u64).rev().zip(parts) {
             let at = Wall(last.0.saturating_sub(remaining).max(first.0));
-            part.entry_id = Some(self.journal.new_audit_id(at));
+            let key = self.journal.new_audit_key(at);
+            part.entry_id = Some(format!("{:032x}", u128::from_be_bytes(key.1)));
             self.journal.append_audit(&part, at);
+            if may_write_cells {
+                for change in queue_early_entry(self.journal.head(), key) {
+                    self.apply_change(change, &mut ChangeScope::default());
+                }
+            }
         }
     }
 }

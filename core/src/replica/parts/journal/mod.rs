@@ -182,11 +182,10 @@ impl Journal {
     }
 
     /// A unique ID for a replicated audit entry.
-    pub fn new_audit_id(&mut self, at: Wall) -> String {
+    pub fn new_audit_key(&mut self, at: Wall) -> AuditKey {
         let ReplicaId { node, incarnation } = self.replica_id();
         self.audit_id_count += 1;
-        let key = AuditKey::numbered(at.0 as i64, audit_stream(node, incarnation), self.audit_id_count as u32);
-        format!("{:032x}", u128::from_be_bytes(key.1))
+        AuditKey::numbered(at.0 as i64, audit_stream(node, incarnation), self.audit_id_count as u32)
     }
 
     /// The time of the node's last activity, according to the last write.
