@@ -23,7 +23,7 @@ fn cluster_with_webhook(nodes: usize) -> (Cluster, Webhook) {
 
 fn with_webhook(mut cluster: Cluster) -> (Cluster, Webhook) {
     let mut settings = SectionSettings::default();
-    settings.values.insert("url".into(), SettingValue::Text("https://hr.example/".into()));
+    settings.values.insert("url".into(), SettingValue::Text("https://hr.example/private-path?private-query".into()));
     let save = SaveSettings::section(&cluster.nodes[0].view, section(), settings);
     cluster.ask(0, save).expect("valid settings");
     cluster.run_ms(5000);
@@ -76,6 +76,15 @@ fn change_after_a_clock_correction_is_queued() {
     cluster.define_scope(0, "later");
     cluster.reboot(0);
     assert_eq!(cluster.nodes[0].view.failing_webhook_messages(&webhook), 1);
+}
+
+#[test]
+fn audit_entries_contain_only_the_host_of_the_url() {
+    let (mut cluster, _) = cluster_with_webhook(1);
+    cluster.ask(0, RemoveSettings { section: section() }).unwrap();
+    let rows = cluster.nodes[0].disk.iter().filter(|(key, _)| key.0 == Table::Audit);
+    let log = String::from_iter(rows.map(|(_, row)| String::from_utf8_lossy(row)));
+    assert!(log.contains("hr.example") && !log.contains("private-"), "{log}");
 }
 
 #[test]

@@ -52,6 +52,7 @@ const CORE: &[(&str, &[&str])] = &[
             "crypto",
             "fault",
             "time",
+            "uri",
             "mutants",
         ],
     ),

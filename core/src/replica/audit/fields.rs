@@ -10,9 +10,9 @@ use crate::state::{
     Consent, Credential, EmailChange, Enrolments, Exposure, FactorResets, FormerSubjects, GeneralSection, Group,
     Guard, ImportMarker, ImportedPassword, ImportedSecret, InvitationUse, McpServerMark, Membership, Namespace,
     ObjectKind, OffboardingRecord, OffboardingSchedule, Ownership, Passkey, PasskeyHandle, Profile, RecoveryCodes,
-    RoleGroups, SamlCertificate, ScimMark, ScimRecord, Scope, SentInvitation, SettingValue, SharedSecrets, SiteLogo,
-    StoredSection, Sub, SubjectOwner, SubjectSalt, TotpKey, UpstreamIdentity, UserInvitation, UsersFileMarker, Value,
-    View, status,
+    RoleGroups, SamlCertificate, ScimMark, ScimRecord, Scope, SectionName, SentInvitation, SettingValue,
+    SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner, SubjectSalt, TotpKey, UpstreamIdentity,
+    UserInvitation, UsersFileMarker, Value, View, status,
 };
 
 /// The fields for the current name of a user and of a group.
@@ -197,7 +197,7 @@ fn cluster_fields(cell: &CellId, value: &Value) -> Option<AuditFields> {
         SamlCertificate::COLLECTION => {
             object.with_public("expires", json!(value.read::<SamlCertificate>()?.expires.seconds()))
         }
-        StoredSection::COLLECTION => section_fields(object, value.read()?),
+        StoredSection::COLLECTION => section_fields(object, &cell.id, value.read()?),
         SiteLogo::COLLECTION => {
             let field = if &*cell.id == SiteLogo::DARK_ID { "dark_logo" } else { "logo" };
             AuditFields::new(StoredSection::NAME, SiteLogo::ID).with_secret(field, value.raw())
@@ -222,7 +222,7 @@ fn collection_name(kind: ObjectKind) -> &'static str {
     }
 }
 
-fn section_fields(object: AuditFields, section: &StoredSection) -> AuditFields {
+fn section_fields(object: AuditFields, name: &str, section: &StoredSection) -> AuditFields {
     if section.is_removed {
         return object;
     }
@@ -232,6 +232,11 @@ fn section_fields(object: AuditFields, section: &StoredSection) -> AuditFields {
         SettingValue::Number(number) => (key.clone(), json!(number)),
         SettingValue::List(items) => (key.clone(), json!(items)),
     });
-    let object = object.with_all_public(Json::Object(values.collect()));
+    let mut object = object.with_all_public(Json::Object(values.collect()));
+    if let Some(SectionName::Webhook(_)) = SectionName::parse(name) {
+        // Many receivers have a token in their URL, and this entry is sent to the other webhooks.
+        let url = section.settings.text("url");
+        object = object.with_secret("url", url.as_bytes()).with_public("host", json!(crate::uri::authority(url)));
+    }
     section.settings.secrets.iter().fold(object, |object, (key, secret)| object.with_secret(key, secret.as_bytes()))
 }

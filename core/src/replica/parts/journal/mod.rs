@@ -181,7 +181,7 @@ impl Journal {
         ReplicaId { node: self.head.identity.node, incarnation: self.head.identity.incarnation }
     }
 
-    /// A unique ID for a replicated audit entry.
+    /// A unique key for a replicated audit entry.
     pub fn new_audit_key(&mut self, at: Wall) -> AuditKey {
         let ReplicaId { node, incarnation } = self.replica_id();
         self.audit_id_count += 1;
