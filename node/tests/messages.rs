@@ -307,6 +307,7 @@ const UNAUDITED_REQUESTS: &[&str] = &[
     "read_ticket",
     "remember_browser",
     "resume_enrolment",
+    "scim_read",
     "session",
     "trust_browser",
     "why",

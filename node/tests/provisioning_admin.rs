@@ -122,6 +122,18 @@ async fn console_approves_the_plan_and_shows_why_a_deactivation_fails() {
 }
 
 #[tokio::test]
+async fn status_reports_withheld_addresses_and_unknown_groups() {
+    let app = start_app(Arc::default()).await;
+    let world = start_node(&app).await;
+    api(&world, "PATCH", SECTION, json!({ "values": { "groups": ["misspelled"] } }), 200).await;
+    let before = api(&world, "GET", STATUS, Value::Null, 200).await;
+    assert_eq!(before["unknown_groups"], json!(["misspelled"]));
+    api(&world, "POST", "users", json!({ "username": "eva", "email": "eva@example.org" }), 201).await;
+    let after = api(&world, "GET", STATUS, Value::Null, 200).await;
+    assert_eq!(after["withheld_emails"], before["withheld_emails"].as_u64().unwrap() + 1);
+}
+
+#[tokio::test]
 async fn approval_covers_only_the_reviewed_plan() {
     let app = start_app(Arc::default()).await;
     let world = start_node(&app).await;

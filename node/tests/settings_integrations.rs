@@ -37,6 +37,11 @@ async fn forms_add_and_remove_integrations_and_invalid_values_name_their_key() {
         }
         alice.post(list, &form).await.expect(400);
     }
+    for (days, needs_token) in [("29", true), ("31", false)] {
+        alice.post("/ui/settings/scim/crm/tokens", &[("days", days)]).await.expect(200);
+        let list = world.json("GET", "/api/admin/scim-sources", None).await.json();
+        assert_eq!(list["sources"][0]["needs_token"], needs_token);
+    }
     for (kind, values, key) in [
         ("provisioning", json!({ "url": "https://other.example" }), "token"),
         ("provisioning", json!({ "url": "https://crm.example/Users/", "token": "a" }), "url"),

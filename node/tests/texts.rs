@@ -78,12 +78,13 @@ const IDENTICAL_TEXTS: &[(&str, &str)] = &[
     (
         "de",
         "App, Apps, Apps: {count}, Browser, Claim, Code, Keycloak, Logo, Name, Passkey, Passkeys, Realms, \
-         Scope, Scopes, Status, Webhooks, {time} UTC, {object}: {change}",
+         Scope, Scopes, Status, Webhook {name}, Webhooks, {time} UTC, {object}: {change}",
     ),
     (
         "fr",
         "Action, Actions, Claim, Code, Date, Description, Invitations, Keycloak, Logo, Menu, Pages, Realms, Scope, \
-         Scopes, Service, Sessions, Site, Type, Webhooks, active, minutes, {day} {month} {year}, {time} UTC",
+         Scopes, Service, Sessions, Site, Type, Webhook {name}, Webhooks, active, minutes, \
+         {day} {month} {year}, {time} UTC",
     ),
 ];
 

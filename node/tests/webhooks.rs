@@ -103,5 +103,9 @@ async fn filter_matches_each_way_of_disabling_despite_rejected_messages() {
     let redeliver = format!("/ui/settings/webhooks/hr/deliveries/{}/redeliver", first.header("webhook-id"));
     assert!(page.contains(&redeliver) && !page.contains("whsec_"), "{page}");
     alice.post(&redeliver, &[]).await.expect(303);
+    let tested = alice.post("/ui/settings/webhooks/hr", &[("action", "test_saved")]).await.expect(200);
+    assert!(html(&tested).contains("data-result"));
+    let form = [("name", "new"), ("url", "https://new.example"), ("events", "user.*, app.*"), ("paused", "on")];
+    assert!(html(&alice.post("/ui/settings/webhooks", &form).await.expect(200)).contains("whsec_"));
     assert!(html(&alice.post("/ui/settings/webhooks/hr/secret", &[]).await.expect(200)).contains("whsec_"));
 }

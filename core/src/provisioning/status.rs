@@ -5,7 +5,7 @@ use super::planner::{LaneSizes, held_lanes, needs_more_than};
 use super::{TargetMark, destination};
 use crate::delivery::Freshness;
 use crate::state::provisioning::Presence;
-use crate::state::{ProvisionedUser, ProvisioningTarget, Sub, View};
+use crate::state::{Group, ProvisionedGroups, ProvisionedUser, ProvisioningTarget, Sub, UserNameSource, View};
 use crate::time::Wall;
 
 /// The maximum number of items that a status lists.
@@ -105,6 +105,12 @@ pub struct ProvisioningStatus {
     pub failing: usize,
     /// The number of users whose removal needs approval.
     pub held_removals: usize,
+    /// The number of users whose email address is not sent, because it is unverified or shared.
+    pub withheld_emails: usize,
+    /// The number of renamed users and groups that are sent under their original names.
+    pub withheld_renames: usize,
+    /// The names in the `groups` setting that match no group.
+    pub unknown_groups: Vec<String>,
     /// Up to [`MAX_STATUS_ITEMS`] items: the failing ones, then the most urgent.
     pub items: Vec<PendingItem>,
     /// Why the whole app fails.
@@ -143,7 +149,13 @@ impl<'a> StatusScan<'a> {
     /// Starts the scan.
     pub fn new(view: &'a View, target: ProvisioningTarget) -> StatusScan<'a> {
         let (scope, mut status) = (TargetScope::read(view, target), ProvisioningStatus::default());
+        if let ProvisionedGroups::Listed(names) = &scope.target.groups {
+            status
+                .unknown_groups
+                .extend(names.iter().filter(|name| view.get::<Group>(view.group_key(name)).is_none()).cloned());
+        }
         for (key, group) in &scope.groups {
+            status.withheld_renames += usize::from(group.name != view.group_name(key));
             status.groups += usize::from(group.record.remote_id.is_some());
             if let Some(action) = group.pending_action() {
                 status.plan.count(action);
@@ -164,6 +176,14 @@ impl<'a> StatusScan<'a> {
             self.accounts += usize::from(account.record.active != Presence::Absent);
             status.active_accounts += usize::from(account.record.active == Presence::Present);
             status.plan.add_members += account.desired.as_ref().map_or(0, |desired| desired.uncreated_groups);
+            if let Some((desired, (user, _))) = account.desired.as_ref().zip(ProvisionedUser::parse_id(&id)) {
+                let has_email = view.peek_enabled_user(user).is_some_and(|(_, profile)| profile.email.is_some());
+                status.withheld_emails += usize::from(has_email && desired.email.is_none());
+                if self.scope.target.user_name == UserNameSource::Username {
+                    status.withheld_renames +=
+                        usize::from(desired.user_name.as_deref() != Some(view.user_name(user)));
+                }
+            }
             let differences = account.differences();
             let Some((first, (user, sub))) = differences.first().zip(ProvisionedUser::parse_id(&id)) else {
                 continue;

@@ -177,7 +177,7 @@ pub(crate) fn ledger_id(generation: u64, name: &str) -> String {
 /// Checks an ID from an app, which becomes a segment of a URL's path.
 pub(crate) fn check_remote_id(id: &str) -> Result<(), Invalid> {
     if matches!(id, "" | "." | "..") {
-        return Err(Invalid::new("id", "must not be empty"));
+        return Err(Invalid::new("id", "is required"));
     }
     check_text("id", id, MAX_REMOTE_ID_BYTES)
 }

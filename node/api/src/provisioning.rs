@@ -35,6 +35,12 @@ pub struct AppProvisioning {
     pub failing: usize,
     /// The number of users whose removal requires approval.
     pub held_removals: usize,
+    /// The number of users whose email address is not sent, because it is unverified or shared.
+    pub withheld_emails: usize,
+    /// The number of renamed users and groups that are sent under their original names.
+    pub withheld_renames: usize,
+    /// The names in the `groups` setting that match no group.
+    pub unknown_groups: Vec<String>,
     /// The first 100 pending users and groups: failures first, then removals.
     pub items: Vec<ProvisioningItem>,
     /// Why requests to the app fail.

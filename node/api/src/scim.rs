@@ -22,6 +22,8 @@ pub struct ScimSourceInfo {
     pub groups: usize,
     /// The number of its active tokens.
     pub tokens: usize,
+    /// Whether it has no active token that is valid for another 30 days.
+    pub needs_token: bool,
 }
 
 impl PageItem for ScimSourceInfo {

@@ -79,6 +79,10 @@ pub(super) fn normalize(section: &SectionName, settings: &mut SectionSettings) -
             (SectionName::Provisioning(_), "url", SettingValue::Text(url)) => {
                 url.truncate(url.trim_end_matches('/').len())
             }
+            (SectionName::Webhook(_), "events", SettingValue::List(items)) => {
+                // A blank item stays, and is refused: an empty list would select all events.
+                *items = items.iter().flat_map(|item| item.split(',')).map(|event| event.trim().to_owned()).collect();
+            }
             (SectionName::ScimSource(_), "groups", SettingValue::List(items)) => {
                 for item in items {
                     let (theirs, ours) =

@@ -147,6 +147,16 @@ fn print_status(status: &AppProvisioning) -> Result<(), Failure> {
         ("Memberships to add", plan.add_members),
     ];
     lines.extend(counts.iter().filter(|(_, count)| *count > 0).map(|(label, count)| format!("  {label}: {count}")));
+    let withheld = [
+        ("Unverified or shared email addresses", status.withheld_emails, "email_verified=true on the user"),
+        ("New names of users and groups", status.withheld_renames, "current_names=true on the app"),
+    ];
+    for (what, count, setting) in withheld.into_iter().filter(|(_, count, _)| *count > 0) {
+        lines.push(format!("{what} that are not sent: {count}. Sending them requires {setting}."));
+    }
+    for name in &status.unknown_groups {
+        lines.push(format!("The group {name:?} does not exist. Create it, or correct the groups setting."));
+    }
     lines.iter().try_for_each(|line| show::line(&show::printable(line)))?;
     if !status.items.is_empty() {
         show::line("")?;

@@ -44,7 +44,10 @@ impl ScimCommand {
                 if node.json {
                     return show::json(&rows.into());
                 }
-                show::table(&["name", "provider", "users", "groups", "tokens", "paused", "url"].map(field), &rows)
+                show::table(
+                    &["name", "provider", "users", "groups", "tokens", "needs_token", "paused", "url"].map(field),
+                    &rows,
+                )
             }
             ScimCommand::Token { source, name, expires_in, owner, wait } => {
                 let body = json!(NewScimToken { name, expires_in: expires_in.map(|it| it.as_secs()), owner });

@@ -60,11 +60,12 @@ impl ProvisioningReport {
     pub(in crate::http) async fn for_app(app: &App, view: &View, id: &str) -> Result<ProvisioningReport, ApiError> {
         let found = provisioning_status(view, id).await.zip(view.provisioning_target(id));
         let Some((mut status, target)) = found else {
-            let template = "provisioning is not set up for app {id:?}";
             return Err(match view.get::<Client>(id) {
-                Some(_) => {
-                    ApiError::with_message(404, "not_found", Message::new("not_provisioned", template, &[&id]))
-                }
+                Some(_) => ApiError::with_message(
+                    404,
+                    "not_found",
+                    Message::new("not_provisioned", "provisioning is not set up for app {id:?}", &[&id]),
+                ),
                 None => not_found("client", id),
             });
         };
@@ -86,19 +87,25 @@ impl ProvisioningReport {
     ) -> Result<ApproveProvisioning, ApiError> {
         // The status of a paused app does not show what would be approved.
         if self.status.state == ProvisioningState::Paused {
-            let template = "provisioning is paused: resume it in its settings, then review the plan";
             return Err(ApiError::with_message(
                 409,
                 "conflict",
-                Message::new("provisioning_is_paused", template, &[]),
+                Message::new(
+                    "provisioning_is_paused",
+                    "provisioning is paused: resume it in its settings, then review the plan",
+                    &[],
+                ),
             ));
         }
         if reviewed.is_some() && reviewed != self.plan_id.as_deref() {
-            let template = "the plan has changed or was already approved: review the current status";
             return Err(ApiError::with_message(
                 409,
                 "conflict",
-                Message::new("provisioning_plan_changed", template, &[]),
+                Message::new(
+                    "provisioning_plan_changed",
+                    "the plan has changed or was already approved: review the current status",
+                    &[],
+                ),
             ));
         }
         Ok(ApproveProvisioning { app: id.to_owned(), removals: self.status.held_removals })
@@ -132,6 +139,9 @@ impl ProvisioningReport {
             pending: status.pending,
             failing: status.failing,
             held_removals: status.held_removals,
+            withheld_emails: status.withheld_emails,
+            withheld_renames: status.withheld_renames,
+            unknown_groups: status.unknown_groups,
             items: items.collect(),
             error: status.error,
             retry_at: status.retry_at.map(Wall::seconds),

@@ -25,6 +25,8 @@ use crate::http::{ApiError, App};
 /// The longest lifetime of an API token, because sources cannot renew theirs.
 const DEFAULT_LIFETIME_S: u64 = 366 * 24 * 3600;
 
+const TOKEN_WARNING_S: u64 = 30 * 24 * 3600;
+
 pub(super) fn routes() -> Routes {
     Routes::new()
         .at("/api/admin/scim-sources")
@@ -40,12 +42,19 @@ pub(super) fn routes() -> Routes {
         })
 }
 
+/// Whether a source has no active token, or will soon have none.
+pub(in crate::http) fn needs_token(view: &View, source: &str, now: Wall) -> bool {
+    let soon_s = now.seconds() + TOKEN_WARNING_S;
+    !view.active_tokens(now).any(|(_, token)| token.source_name() == Some(source) && token.expires.seconds() > soon_s)
+}
+
 pub(in crate::http) fn describe_source(view: &View, source: ScimSource, now: Wall) -> ScimSourceInfo {
     ScimSourceInfo {
         url: format!("{}/scim/v2", view.config.issuer.trim_end_matches('/')),
         users: view.scim_ids(&source.name, Namespace::Users).len(),
         groups: view.scim_ids(&source.name, Namespace::Groups).len(),
         tokens: view.active_tokens(now).filter(|(_, token)| token.source_name() == Some(&*source.name)).count(),
+        needs_token: needs_token(view, &source.name, now),
         name: source.name,
         provider: source.provider,
         paused: source.is_paused,

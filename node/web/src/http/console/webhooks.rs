@@ -66,6 +66,10 @@ struct SecretPage<'a> {
     secret: &'a str,
 }
 
+pub(super) fn secret_page(console: &Console, name: &str, secret: &str) -> Response {
+    render(&SecretPage { frame: console.frame(MenuItem::Settings, ""), name, secret })
+}
+
 fn find(console: &Console, name: &str) -> Result<Webhook, Response> {
     console.view().webhook(name).ok_or_else(|| {
         let (app, text) = (&console.app, &console.app.text.problem);
@@ -146,9 +150,7 @@ async fn rotate(console: Console, PathParams(name): PathParams) -> Result<Respon
     let admin =
         Admin::authorize(&console.app, &console.session, &console.path).map_err(IntoResponse::into_response)?;
     Ok(match webhooks::rotate_secret(&console.app, admin, &name, &WaitParams::default().or_page_default()).await {
-        Ok((new, _)) => {
-            render(&SecretPage { frame: console.frame(MenuItem::Settings, ""), name: &name, secret: &new.secret })
-        }
+        Ok((new, _)) => secret_page(&console, &name, &new.secret),
         Err(error) => reject_form(&rotation_page(&console, &name, console.translate_error(error).message)?),
     })
 }

@@ -8,6 +8,7 @@ use symbolon_core::state::{Client, SectionName};
 
 use super::form::{Integration, SettingsArea, SettingsForm};
 use super::{PageResult, labels, remove, show_form, stored_section};
+use crate::http::admin::scim_sources::needs_token;
 use crate::http::console::frame::{Frame, MenuItem};
 use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::console::{Console, query_param};
@@ -65,7 +66,7 @@ struct IntegrationRow<'a> {
     /// The URL, or a source's provider.
     detail: &'a str,
     is_paused: bool,
-    is_contested: bool,
+    needs_attention: bool,
 }
 
 fn can_provision(console: &Console, app: &str) -> bool {
@@ -87,11 +88,18 @@ async fn list(console: Console, kind: Integration, query: String) -> PageResult 
     }
     let (view, prefix) = (console.view(), kind.form("", false).section());
     let rows = view.sections().filter_map(|(name, section)| {
+        let has_problem = match name {
+            SectionName::ScimSource(source) => needs_token(&view, source, console.app.now()),
+            SectionName::Webhook(webhook) => {
+                view.webhook(webhook).is_some_and(|it| view.failing_webhook_messages(&it) > 0)
+            }
+            _ => false,
+        };
         Some(IntegrationRow {
             form: kind.form(name.to_string().strip_prefix(prefix.as_str())?, false),
             detail: section.settings.text(if kind == Integration::ScimSource { "provider" } else { "url" }),
             is_paused: section.settings.flag("paused") == Some(true),
-            is_contested: section.is_contested,
+            needs_attention: section.is_contested || has_problem,
         })
     });
     let apps = view.all::<Client>("").take_while(|_| kind == Integration::Provisioning);

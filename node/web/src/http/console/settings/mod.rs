@@ -17,12 +17,12 @@ use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use symbolon_api::settings::{SettingsBody, SettingsSection, SettingsTestBody};
 use symbolon_core::admin::EditTarget;
-use symbolon_core::state::{GeneralSection, MAX_SITE_LOGO_BYTES, View};
+use symbolon_core::state::{GeneralSection, MAX_SITE_LOGO_BYTES, View, Webhook};
 
 use self::draft::SettingsDraft;
-use self::form::{Control, SettingsArea, SettingsForm};
+use self::form::{Control, Integration, SettingsArea, SettingsForm};
 use self::page::SubmitOutcome;
-use super::{Console, query_param};
+use super::{Console, query_param, webhooks};
 use crate::http::ApiError;
 use crate::http::admin::{self, Admin};
 use crate::http::console::routing::{Requirement, Routes, get};
@@ -129,6 +129,11 @@ async fn process_form(console: &Console, form: &SettingsForm, files: &Files, edi
         draft = SettingsDraft::from_values(section.values.clone());
         draft.test_input = fields.get(draft::TEST_INPUT).unwrap_or_default().trim().to_owned();
     }
+    if fields.get("action") == Some("test_saved") {
+        // The button on a status page submits no values.
+        draft = SettingsDraft::from_values(section.values.clone());
+        draft.basis = page::snapshot(&console.app.text, form, &section).baseline();
+    }
     // Conflicting lists of allowed groups appear as an empty one. Submitting that must not open the provider to all.
     if !section.values.contains_key("allowed_groups") {
         draft.values.retain(|key, value| key != "allowed_groups" || !value.is_null());
@@ -147,7 +152,7 @@ async fn process_form(console: &Console, form: &SettingsForm, files: &Files, edi
         (StatusCode::BAD_REQUEST, SubmitOutcome::Refused)
     } else {
         let result = match fields.get("action") {
-            Some("test") => test_settings(console, form, &section, &draft).await,
+            Some("test" | "test_saved") => test_settings(console, form, &section, &draft).await,
             _ => save(console, form, &section, &draft, &edit).await,
         };
         match result {
@@ -175,6 +180,14 @@ async fn save(
         let unchanged = page::snapshot(&console.app.text, form, section).unchanged_fields(&edit.form);
         body.values.retain(|key, _| !unchanged.contains(&key.as_str()));
     }
+    // A stored secret is never shown, so that of a new webhook is generated here.
+    let needs_secret = form.is_new
+        && form.area == SettingsArea::Integration(Integration::Webhook)
+        && body.values.get(Webhook::SECRET_KEY).is_none_or(serde_json::Value::is_null);
+    let secret = needs_secret.then(|| Webhook::generate_secret(&console.app.crypto));
+    if let Some(secret) = &secret {
+        body.values.insert(Webhook::SECRET_KEY.to_owned(), secret.as_str().into());
+    }
     let (name, wait) = (form.section(), WaitParams::default().or_page_default());
     let save = |precondition| {
         admin::settings::save(
@@ -187,6 +200,9 @@ async fn save(
         )
     };
     let (_, receipt) = edit.commit(save).await?;
+    if let Some(secret) = &secret {
+        return Ok(webhooks::secret_page(console, &form.name, secret));
+    }
     Ok(console.redirect_with_notice(&form.status_path(), "saved", &receipt))
 }
 
