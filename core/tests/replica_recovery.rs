@@ -6,8 +6,10 @@ use symbolon_core::admin::{
     AcceptDatabase, DeleteUser, DuringBootstrap, EditUser, Password, RecoveryReview, SetDisabled, WithdrawSigningKey,
 };
 use symbolon_core::config::{Config, StaticUser};
+use symbolon_core::delivery::CommitProgress;
 use symbolon_core::login::{FirstFactorResult, LogIn, LoginFault, OpenSession};
 use symbolon_core::oauth::jwks_is_complete;
+use symbolon_core::provisioning::{ApproveProvisioning, Comparison, Lane, Planner};
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::request::{Actor, Unavailable};
 use symbolon_core::state::{CollectionValue, Profile, RecoveryMark};
@@ -16,6 +18,7 @@ use symbolon_core::wire::imports::{self, ImportRecord};
 
 use crate::common::cluster::{Cluster, Disk, config, scope};
 use crate::members_common::World;
+use crate::settings_general::{save_section, start};
 
 /// Longer than a node waits for unreachable peers.
 const PAST_PEER_TIMEOUT_MS: u64 = 40_000;
@@ -199,6 +202,34 @@ fn restored_members_do_not_confirm_each_other_and_acceptance_revokes_sessions_an
         assert!(keys.iter().all(|kid| !cluster.nodes[index].view.token_keys.contains_key(kid)));
         assert!(cluster.ask(index, alice()).is_err() && cluster.ask(index, login(USER, PASSWORD)).is_ok());
     }
+}
+
+#[test]
+fn accepted_database_holds_activations_until_an_approval_follows_the_comparison() {
+    let cluster = &mut start();
+    let app = cluster.create_client(0);
+    save_section(cluster, 0, &format!("provisioning.{app}"), serde_json::json!({ "url": "https://a.example" }));
+    let approve = |cluster: &mut Cluster| {
+        cluster.ask(0, ApproveProvisioning { app: app.clone(), removals: 0 }).expect("it is provisioned");
+        let view = &cluster.nodes[0].view;
+        let mut planner = Planner::new(view, view.provisioning_target(&app).expect("a target"));
+        while planner.advance(view, cluster.now(0).tick) {}
+        (planner.held_lanes(view), planner)
+    };
+    assert!(approve(cluster).0.is_empty());
+    let backup = cluster.nodes[0].disk.clone();
+    (0..cluster.nodes.len()).for_each(|index| cluster.kill(index));
+    restore(cluster, 0, &backup);
+    cluster.run_ms(PAST_PEER_TIMEOUT_MS);
+    cluster.ask(0, AcceptDatabase).expect("it is unconfirmed");
+    cluster.run_ms(PAST_PEER_TIMEOUT_MS);
+    let (held, planner) = approve(cluster);
+    assert_eq!(held, [Lane::Add]);
+
+    let view = &cluster.nodes[0].view;
+    let completion = Comparison::new(view, planner.target(), cluster.now(0).wall).completion(&planner, view);
+    assert!(cluster.ask(0, CommitProgress(Box::new(move |_| completion.clone()))));
+    assert!(approve(cluster).0.is_empty());
 }
 
 #[test]

@@ -236,6 +236,22 @@ async fn new_section_deactivates_users_who_left_in_the_meantime() {
 }
 
 #[tokio::test]
+async fn first_run_spares_accounts_that_another_provider_may_manage() {
+    let it = Fixture::start(&[]).await;
+    let uuid = "5f0c1c1e-8a5b-4c57-9d53-0a4be1f0c001";
+    let users = json!([{ "name": "ada", "sub": uuid }, { "name": "eva", "sub": "42", "disabled": true }]);
+    it.api("POST", "import", json!({ "options": { "source": "test" }, "records": { "users": users } })).await;
+    for (name, id) in [("ada", uuid), ("owner", "42")] {
+        it.app().create("/Users", json!({ "userName": name, "externalId": id, "active": true }));
+    }
+    it.request("approve").await;
+    assert_eq!(it.synchronized_accounts().await, ["ada", "owner"]);
+    it.api("PUT", "users/ada/offboarding", json!({})).await;
+    it.request("sync").await;
+    assert_eq!(it.synchronized_accounts().await, ["owner"]);
+}
+
+#[tokio::test]
 async fn rapid_series_of_removals_is_held() {
     let it = Fixture::start(&[]).await;
     for number in 0..22 {

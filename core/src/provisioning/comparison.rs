@@ -17,7 +17,7 @@ use crate::state::provisioning::{Presence, ledger_id};
 use crate::state::text::check_name;
 use crate::state::{
     CellId, CollectionValue, ProvisionedGroup, ProvisionedUser, ProvisioningMark, ProvisioningTarget, Sub,
-    SubjectOwnership, View,
+    SubjectOwner, SubjectOwnership, View,
 };
 use crate::time::{Now, Tick, Wall};
 use crate::uri;
@@ -368,14 +368,18 @@ fn orphan_record(
     let user_name =
         scim::text(user, "userName").filter(|name| check_name("userName", name).is_ok()).unwrap_or(external_id);
     let target = planner.target();
+    // An imported subject that is not a UUID could equal an unrelated ID.
+    let uuid = Sub::parse(external_id)?;
+    let is_imported = view.value(SubjectOwner::COLLECTION, &SubjectOwner::id(external_id)).is_some();
     let id = match view.subject_ownership(external_id)? {
+        // During a migration, the former identity provider may still manage this account.
+        SubjectOwnership::User(name) if is_imported && view.peek_enabled_user(&name).is_some() => return None,
         SubjectOwnership::User(name) => {
             let sub = *view.get::<Sub>(&name)?;
             let is_own = subject_for_app(view, &target.app, &name, sub) == external_id;
             is_own.then(|| ProvisionedUser::id(target.generation, &name, sub))?
         }
-        // An imported subject that is not a UUID could equal an unrelated ID.
-        SubjectOwnership::Deleted => ProvisionedUser::id(target.generation, user_name, Sub::parse(external_id)?),
+        SubjectOwnership::Deleted => ProvisionedUser::id(target.generation, user_name, uuid),
     };
     if view.provisioned_user(&id).is_some() || planner.scope.desired(view, &id).is_some() {
         return None;

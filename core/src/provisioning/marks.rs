@@ -16,6 +16,8 @@ pub enum TargetMark {
     Started,
     /// A large removal was approved.
     RemovalsApproved,
+    /// A database was accepted that may lack revocations, so nothing is activated or added without a new approval.
+    ActivationsHeld,
     /// The mark's node may activate and add without its peers.
     PeersWaived,
     /// A comparison was requested.
@@ -27,16 +29,20 @@ pub enum TargetMark {
 }
 
 impl TargetMark {
-    fn id(self, target: &ProvisioningTarget) -> String {
-        let name = match self {
+    fn name(self) -> &'static str {
+        match self {
             TargetMark::Started => "started",
             TargetMark::RemovalsApproved => "removals",
+            TargetMark::ActivationsHeld => "held",
             TargetMark::PeersWaived => "waived",
             TargetMark::SyncRequested => "sync",
             TargetMark::WaitingForPeers => "waiting",
             TargetMark::Compared => "compared",
-        };
-        ledger_id(target.generation, name)
+        }
+    }
+
+    fn id(self, target: &ProvisioningTarget) -> String {
+        ledger_id(target.generation, self.name())
     }
 
     /// The mark, if the target has it.
@@ -53,7 +59,26 @@ impl TargetMark {
     }
 }
 
-/// Approves what a target is waiting for: its first run, a large removal, or sending without enough members.
+/// Holds the activations of every started target, and requests the comparison that lists them in its plan.
+pub(crate) fn hold_activations(view: &View, at: Wall) -> Vec<Change> {
+    let value = ProvisioningMark { at, node: view.identity.node.to_string(), removals: 0 };
+    let mut changes = Vec::new();
+    for id in view.ids(ProvisioningMark::COLLECTION, "").filter(|_| view.knows(ProvisioningMark::COLLECTION)) {
+        let Some(prefix) = id.strip_suffix(TargetMark::Started.name()) else { continue };
+        for mark in [TargetMark::ActivationsHeld, TargetMark::SyncRequested] {
+            changes.extend(Change::put(format!("{prefix}{}", mark.name()), &value).ok());
+        }
+    }
+    changes
+}
+
+/// Until the comparison ends, the plan lacks the accounts that an approval would reactivate.
+pub(super) fn can_approve_activations(view: &View, target: &ProvisioningTarget) -> bool {
+    TargetMark::ActivationsHeld.get(view, target).is_some() && TargetMark::SyncRequested.get(view, target).is_none()
+}
+
+/// Approves what a target is waiting for: its first run, a large removal, activations after a restore, or sending
+/// without enough members.
 #[derive(Clone, Debug)]
 pub struct ApproveProvisioning {
     /// The client ID.
@@ -95,6 +120,8 @@ impl Decision for ApproveProvisioning {
             return Ok(((), marks.into_iter().filter_map(|mark| mark.set(view, &target, on.now.wall, 0)).collect()));
         } else if self.removals > 0 {
             TargetMark::RemovalsApproved
+        } else if can_approve_activations(view, &target) {
+            return Ok(((), Vec::from_iter(TargetMark::ActivationsHeld.clear(view, &target))));
         } else if TargetMark::WaitingForPeers.get(view, &target).is_some() {
             TargetMark::PeersWaived
         } else {

@@ -17,6 +17,7 @@ pub use account::{AccountSync, RecordUpdate};
 pub use comparison::{Comparison, ComparisonSchedule, ComparisonStep};
 pub use desired::{Lane, PendingAction};
 pub use group::{GroupSync, MemberAdditions};
+pub(crate) use marks::hold_activations;
 pub use marks::{ApproveProvisioning, SyncProvisioning, TargetMark, obsolete_records};
 pub use planner::{Batch, Planner};
 pub use scim::{ScimError, ScimRequest, ScimResult, check_connection, may_concern_one_item, parse_response};

@@ -277,9 +277,14 @@ impl Planner {
         self.lane_sizes().iter().sum()
     }
 
-    /// The lanes whose removals need approval.
+    /// The lanes whose items need approval.
     pub fn held_lanes(&self, view: &View) -> Vec<Lane> {
-        held_lanes(view, self.target(), &self.lane_sizes(), self.accounts.len())
+        let sizes = self.lane_sizes();
+        let mut held = held_lanes(view, self.target(), &sizes, self.accounts.len());
+        if TargetMark::ActivationsHeld.get(view, self.target()).is_some() {
+            held.extend([Lane::Add, Lane::Restore].into_iter().filter(|lane| sizes[*lane as usize] > 0));
+        }
+        held
     }
 
     /// Whether an administrator has allowed this node to send without its peers.

@@ -1,6 +1,7 @@
 //! Reports what is pending or failing. It reads only the replicated state, so every node reports the same.
 
 use super::desired::{Account, AccountScan, Lane, PendingAction, TargetScope};
+use super::marks::can_approve_activations;
 use super::planner::{LaneSizes, held_lanes, needs_more_than};
 use super::{TargetMark, destination};
 use crate::delivery::Freshness;
@@ -21,6 +22,8 @@ pub enum ProvisioningState {
     NeedsApproval,
     /// An unusually large removal needs approval.
     RemovalsHeld,
+    /// Activations and additions need approval, because the database was restored.
+    ActivationsHeld,
     /// Activations and additions wait for unreachable members, or for approval.
     WaitingForPeers,
     /// The app is unavailable, or rejects an item.
@@ -39,6 +42,7 @@ impl ProvisioningState {
             ProvisioningState::Paused => "paused",
             ProvisioningState::NeedsApproval => "needs_approval",
             ProvisioningState::RemovalsHeld => "removals_held",
+            ProvisioningState::ActivationsHeld => "activations_held",
             ProvisioningState::WaitingForPeers => "waiting_for_peers",
             ProvisioningState::Failing => "failing",
             ProvisioningState::Pending => "pending",
@@ -215,6 +219,7 @@ impl<'a> StatusScan<'a> {
             (target.is_paused, ProvisioningState::Paused),
             (!has(TargetMark::Started), ProvisioningState::NeedsApproval),
             (status.held_removals > 0, ProvisioningState::RemovalsHeld),
+            (can_approve_activations(view, target), ProvisioningState::ActivationsHeld),
             (is_waiting, ProvisioningState::WaitingForPeers),
             (status.error.is_some() || status.failing > 0, ProvisioningState::Failing),
             (status.pending > 0 || status.is_sync_requested, ProvisioningState::Pending),

@@ -6,6 +6,7 @@ use super::parts::{DeferredEffect, RestoredKeys};
 use super::{Fact, Replica};
 use crate::gossip::Peer;
 use crate::mutants::{mutate, perform};
+use crate::provisioning::hold_activations;
 use crate::request::{Change, Revocation};
 use crate::state::{Capability, CellId, CutoffSubject, RecoveryMark, status};
 use crate::time::Wall;
@@ -43,6 +44,7 @@ impl Replica {
             self.accept_database(latest);
         } else if is_alone {
             self.apply_revocation(Revocation::Everything, latest);
+            self.hold_provisioning();
         }
         let mut draft = self.draft_operator_audit("restore_backup", &[Change::Audit]);
         draft.entry.written_ms = Some(backup_time.0);
@@ -66,6 +68,7 @@ impl Replica {
         let Some(since) = self.recovery.awaiting_confirmation_since() else { return };
         let peer = self.gossip.peers.values().find(|peer| peer.has_confirmed(since)).map(|peer| peer.node);
         if let Some(by) = peer.filter(|_| self.recovery.recovery_mark().is_some()) {
+            let is_from_backup = self.recovery.recovery_mark() == Some(RecoveryMark::Restored);
             // An acceptance on another node could not revoke the keys that only this database contained.
             let restored = self.recovery.clear_mark();
             let is_superseded = |keys: &RestoredKeys| {
@@ -73,6 +76,9 @@ impl Replica {
             };
             if let Some(keys) = restored.filter(is_superseded) {
                 self.revoke_keys(&keys);
+                if is_from_backup {
+                    self.hold_provisioning();
+                }
             }
             self.journal.rewrite_record(0);
             self.journal.defer(DeferredEffect::LogEvent(Fact::Confirmed { by }));
@@ -101,6 +107,7 @@ impl Replica {
         self.recovery.clear_mark();
         self.recovery.stop_waiting();
         self.apply_revocation(Revocation::Database, now);
+        self.hold_provisioning();
         perform!(AcceptKeepsKeys, {
             self.withdraw_signing_keys(&RestoredKeys::from_view(self.journal.head()));
             self.replace_wrapping_keys();
@@ -108,6 +115,13 @@ impl Replica {
         self.replicate_import_record();
         self.import_users_file();
         self.journal.rewrite_record(0);
+    }
+
+    /// Provisioning would otherwise reactivate the accounts of users who have left since the backup.
+    fn hold_provisioning(&mut self) {
+        for change in hold_activations(self.journal.head(), self.clock.wall()) {
+            self.apply_change(change, &mut Default::default());
+        }
     }
 
     fn revoke_keys(&mut self, keys: &RestoredKeys) {

@@ -17,8 +17,8 @@ pub struct AppProvisioning {
     pub client_id: String,
     /// The app's SCIM base URL.
     pub url: String,
-    /// The first that applies of `paused`, `needs_approval`, `removals_held`, `waiting_for_peers`, `failing`, `pending`
-    /// and `in_sync`.
+    /// The first that applies of `paused`, `needs_approval`, `removals_held`, `activations_held`, `waiting_for_peers`,
+    /// `failing`, `pending` and `in_sync`.
     pub state: String,
     /// The pending changes.
     pub plan: ProvisioningPlan,

@@ -14,7 +14,7 @@ use super::Workload;
 use super::invariants::Violation;
 use super::model::Model;
 use super::population::{STAFF, is_approved};
-use crate::checks::{DiskContinuity, Observation};
+use crate::checks::{DiskContinuity, Observation, RecoveryStep};
 use crate::environment::receivers::{Activation, Receivers, host_of};
 use crate::environment::scim_app::{ScimApp, text};
 use crate::plan::Plan;
@@ -38,12 +38,15 @@ pub(super) struct Integrations {
     /// For each receiver, the audit entries whose author had its webhook.
     events: BTreeMap<String, Vec<(AuditKey, AuditEntry)>>,
     lost_disks: usize,
+    /// Whether the operator may have accepted a database, after which activations require an approval.
+    has_accepted_database: bool,
 }
 
 impl Model {
     pub fn observe_integrations(&mut self, node: usize, observation: &Observation<'_>) {
         match observation {
             Observation::Booted { disk: DiskContinuity::Broken, .. } => self.integrations.lost_disks += 1,
+            Observation::Recovery(RecoveryStep::Accepting) => self.integrations.has_accepted_database = true,
             Observation::Landed(rows) => {
                 for webhook in self.nodes[node].view.iter().flat_map(|view| view.webhooks()) {
                     let lines = rows.iter().filter(|it| it.table == Table::Audit).filter_map(|it| it.value.as_ref());
@@ -100,7 +103,8 @@ impl Model {
             let (app, admitted) = (receivers.apps.get(host)?, admitted_users(&view, &target.app));
             let excess = find_excess_access(&view, app, &admitted).filter(|_| lost < copies);
             // While a member is missing or runs an older release, granting access can require an approval.
-            let is_complete = plan.heals.is_empty() && !self.has_older_member();
+            let is_complete =
+                plan.heals.is_empty() && !self.has_older_member() && !self.integrations.has_accepted_database;
             let missing = find_missing_access(&view, app, &admitted).filter(|_| is_complete && lost < copies);
             excess.or(missing).map(|problem| format!("at {host}, {problem}"))
         })

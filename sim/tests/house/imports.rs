@@ -32,12 +32,12 @@ const CORE: &[(&str, &[&str])] = &[
             "time",
         ],
     ),
-    ("provisioning", &["apps", "delivery", "request", "state", "crdt", "time", "uri", "mutants"]),
     ("testkit", &["replica", "admin", "request", "wire", "state", "config"]),
     (
         "replica",
         &[
             "admin",
+            "provisioning",
             "delivery",
             "login",
             "request",
@@ -56,6 +56,7 @@ const CORE: &[(&str, &[&str])] = &[
             "mutants",
         ],
     ),
+    ("provisioning", &["apps", "delivery", "request", "state", "crdt", "time", "uri", "mutants"]),
     ("query", &["admission", "envelope", "wire", "state", "crdt", "config", "crypto", "fault", "time"]),
     (
         "admin",

@@ -111,6 +111,11 @@ fn describe_state(status: &AppProvisioning) -> String {
         "removals_held" => {
             format!("An unusually large removal needs approval. Users affected: {}.", status.held_removals)
         }
+        "activations_held" => {
+            "The database was restored, so activations and additions need approval. First remove any access that \
+            was revoked since the backup."
+                .into()
+        }
         "failing" => "Failing. Changes are retried automatically.".into(),
         "waiting_for_peers" => {
             "Additions are waiting for unreachable nodes. Approve them only if those nodes are down: \

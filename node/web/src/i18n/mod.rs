@@ -381,7 +381,7 @@ texts! {
         activate, update, deactivate, create_group, rename_group, add_member, remove_member, url, active_accounts,
         compared, comparison, sync_lead, sync_requested, sync, accounts, account, active, deactivated,
         activation_pending, deactivation_pending, confirmed(time), offboarding_effect, accounts_remain,
-        audit_approved(app), audit_sync(app), audit_refused(app), session
+        restored_lead, audit_approved(app), audit_sync(app), audit_refused(app), session
     }
     offboarding: Offboarding {
         button, title(name), lead, now, later, time, time_help(zone), invalid_time, schedule, scheduled(time,

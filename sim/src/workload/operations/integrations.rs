@@ -80,7 +80,7 @@ async fn manage_app(cx: &Client) -> Outcome {
     let host = host_of(text(&status["url"]));
     match text(&status["state"]) {
         "needs_approval" => approve(&admin, host).await,
-        "waiting_for_peers" => {
+        "waiting_for_peers" | "activations_held" => {
             cx.workload.model().integrations.overridden_hosts.insert(host.to_owned());
             approve(&admin, host).await
         }

@@ -71,7 +71,9 @@ impl ProvisioningReport {
         };
         status.retry_at = status.retry_at.filter(|at| *at > app.now());
         let size = match status.state {
-            ProvisioningState::NeedsApproval | ProvisioningState::WaitingForPeers => Some(status.pending),
+            ProvisioningState::NeedsApproval
+            | ProvisioningState::ActivationsHeld
+            | ProvisioningState::WaitingForPeers => Some(status.pending),
             ProvisioningState::RemovalsHeld => Some(status.held_removals),
             _ => None,
         };

@@ -144,7 +144,7 @@ impl Provisioner {
         let now = self.cx.app.clock.now();
         let batch = self.planner.next_batch(view, now);
         // A stale node would deactivate the users whom the majority has enabled.
-        let to_compare = if self.sync_request.is_some() { Freshness::Alone } else { Freshness::Majority };
+        let to_compare = Freshness::Majority;
         let should_compare = self.schedule.is_due(view, self.planner.target(), now)
             && self.planner.confirmable_at(to_compare) <= now.tick;
         self.comparison.take_if(|_| !should_compare);

@@ -55,6 +55,7 @@ impl<'a> StateSummary<'a> {
             ProvisioningState::RemovalsHeld => {
                 ("bad", text.needs_approval(), text.removals_lead(status.held_removals))
             }
+            ProvisioningState::ActivationsHeld => ("bad", text.needs_approval(), text.restored_lead()),
             ProvisioningState::Failing => ("bad", text.failing(), text.failing_lead()),
             ProvisioningState::WaitingForPeers => ("warn", text.waiting(), text.waiting_lead()),
             ProvisioningState::Pending if status.pending == 0 => ("warn", text.pending(), text.sync_requested()),
