@@ -117,8 +117,7 @@ impl Model {
             // A procedure's receiver has no keys, and may reject events.
             let bodies = &receivers.webhooks.get(host).filter(|it| !it.keys.is_empty())?.bodies;
             let (_, entry) = self.integrations.events.get(host)?.iter().find(|(key, entry)| {
-                // As the manual states, the nodes' clocks decide which entries precede the webhook.
-                log.iter().any(|it| it.1 == key.1 && it.0 >= webhook.created.0 as i64)
+                log.iter().any(|it| it.1 == key.1)
                     && entry.entry_id.as_ref().is_some_and(|id| !bodies.contains_key(id))
             })?;
             let author = entry.origin_name.as_deref().unwrap_or_default();
