@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use minicbor::{Decode, Encode};
 
 use super::text::check_text;
-use super::{Collection, CollectionValue, Sub, View};
+use super::{Collection, CollectionValue, Sub, SubjectOwnership, View};
 use crate::codec;
 use crate::crdt::Cell;
 use crate::fault::Invalid;
@@ -214,7 +214,15 @@ impl View {
     pub(crate) fn provisioned_user(&self, id: &str) -> Option<ProvisionedUser> {
         let siblings = self.cell(ProvisionedUser::COLLECTION, id)?.siblings();
         let records = siblings.filter_map(|sibling| codec::from_cbor::<ProvisionedUser>(sibling.value.raw()).ok());
-        records.filter(|record| record.check().is_ok()).reduce(ProvisionedUser::merge)
+        let record = records.filter(|record| record.check().is_ok()).reduce(ProvisionedUser::merge)?;
+        // After two copies of one person were merged, the remaining user must be able to adopt the other's account.
+        let was_merged = |(user, sub): (&str, Sub)| {
+            self.get::<Sub>(user) != Some(&sub)
+                && matches!(self.subject_ownership(&sub.to_string()), Some(SubjectOwnership::User(_)))
+        };
+        let is_settled = record.active == Presence::Absent && record.groups.is_empty();
+        let is_released = is_settled && ProvisionedUser::parse_id(id).is_some_and(was_merged);
+        (!is_released).then_some(record)
     }
 
     /// The merged record with this ID, or an empty one.

@@ -4,7 +4,7 @@
 use super::{StepResult, Transaction, not_found};
 use crate::admin::SetDisabled;
 use crate::request::{Change, Context};
-use crate::state::{Membership, Namespace, ScimFact, ScimLookup, ScimRecord, Sub, status};
+use crate::state::{CellId, Membership, Namespace, ScimFact, ScimLookup, ScimRecord, Sub, SubjectOwner, status};
 
 /// The changes that merge the copies of one resource; none if no resource needs that.
 pub(crate) fn merge_next_copies(on: &Context<'_>) -> Vec<Change> {
@@ -42,6 +42,11 @@ impl<'a> Transaction<'a> {
             let mut deletion = self.deletion(copy)?;
             deletion
                 .retain(|it| it.cell().is_none_or(|cell| !kept.iter().any(|id| cell.id.starts_with(id.as_str()))));
+            // The remaining user still has this subject, so it must not be reserved as that of a deleted one.
+            if let Some(sub) = record.sub {
+                let owner = CellId::of::<SubjectOwner>(sub.to_string());
+                deletion.retain(|it| it.cell().is_none_or(|cell| *cell != owner));
+            }
             self.write(deletion);
         }
         Ok((key, record))
