@@ -303,13 +303,15 @@ async fn failed_patch_changes_nothing() {
 }
 
 #[tokio::test]
-async fn name_conflict_or_protection_does_not_keep_a_user_active() {
+async fn refused_put_and_delete_still_deactivate_but_patch_is_atomic() {
     let source = Source::start().await;
     let (_, user) = source.create("Users", json!({ "userName": "eva" })).await;
-    for (attribute, status, active) in [("shoeSize", 400, true), ("userName", 409, false)] {
+    for (attribute, status) in [("shoeSize", 400), ("userName", 409)] {
         source.patch(&user, &[op("replace", "active", false), op("add", attribute, "alice")]).await.expect(status);
-        assert_eq!(source.get(&user).await["active"], active);
+        assert_eq!(source.get(&user).await["active"], true);
     }
+    source.send("PUT", &user, json!({ "userName": "alice", "active": false })).await.expect(409);
+    assert_eq!(source.get(&user).await["active"], false);
     source.patch(&user, &[op("replace", "active", true)]).await.expect(200);
     source.nodes[0].json("PATCH", "/api/admin/users/eva", Some(json!({ "protected": true }))).await.expect(204);
     source.send("DELETE", &user, "").await.expect(403);

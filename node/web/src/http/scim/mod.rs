@@ -115,19 +115,11 @@ impl ScimCall {
         // would never repeat it. A partitioned node continues with what it has.
         self.app.confirm_current(Freshness::All).await;
         let (source, kind, id) = (self.source.clone(), self.resource_type.kind, self.id.clone());
-        let deactivates = kind == USERS.kind && {
-            let view = self.app.handle.view();
-            let input = view.scim_resource(&source, kind, &id).and_then(|user| edit(&view, &user).ok());
-            input.is_some_and(|input| input.active == Some(false))
-        };
-        match self.commit(UpdateScimResource { source, kind, id, edit }).await {
-            Err(refusal) if deactivates => Err(self.deactivate_despite(refusal).await),
-            result => result,
-        }
+        self.commit(UpdateScimResource { source, kind, id, edit }).await
     }
 
     /// Ends a user's access if a local protection or name conflict blocks the valid request that would have ended it.
-    /// The source would repeat that request forever, with the same result.
+    /// The source would repeat that request forever. A `PATCH` is excluded: it is atomic (RFC 7644, section 3.5.2).
     async fn deactivate_despite(&self, mut refusal: ApiError) -> ApiError {
         let edit: ScimEdit = Box::new(|_, current| {
             Ok(ScimInput { attributes: current.attributes.clone(), active: Some(false), ..ScimInput::default() })
@@ -187,6 +179,7 @@ async fn create(call: ScimCall, request: Request) -> Result<Response, ApiError> 
 
 async fn replace(call: ScimCall, request: Request) -> Result<Response, ApiError> {
     let input = parse_resource(call.resource_type, &call.read_body(request).await?)?;
+    let deactivates = call.resource_type.kind == USERS.kind && input.active == Some(false);
     let edit: ScimEdit = Box::new(move |_, current| {
         let mut input = input.clone();
         // Okta may omit `externalId` from an update, which must not unlink the user from the provider.
@@ -195,7 +188,10 @@ async fn replace(call: ScimCall, request: Request) -> Result<Response, ApiError>
         }
         Ok(input)
     });
-    Ok(call.respond_with(&call.update(edit).await?))
+    match call.update(edit).await {
+        Err(refusal) if deactivates => Err(call.deactivate_despite(refusal).await),
+        result => Ok(call.respond_with(&result?)),
+    }
 }
 
 async fn modify(call: ScimCall, request: Request) -> Result<Response, ApiError> {
