@@ -381,7 +381,8 @@ texts! {
         activate, update, deactivate, create_group, rename_group, add_member, remove_member, url, active_accounts,
         compared, comparison, sync_lead, sync_requested, sync, accounts, account, active, deactivated,
         activation_pending, deactivation_pending, confirmed(time), offboarding_effect, accounts_remain,
-        restored_lead, audit_approved(app), audit_sync(app), audit_refused(app), session
+        restored_lead, audit_approved(app), audit_sync(app), audit_refused(app), session,
+        unknown_group(name), withheld_emails(count), withheld_renames(count)
     }
     offboarding: Offboarding {
         button, title(name), lead, now, later, time, time_help(zone), invalid_time, schedule, scheduled(time,
@@ -561,7 +562,7 @@ texts! {
     }
     scim_source: ScimSourcePage {
         title(name), counts(users, groups), edit, paused, no_token, url, role, role_help, managed(name), deactivated,
-        created(name), updated(name), deleted(name), merged, withdrawn, refused(name)
+        created(name), updated(name), deleted(name), merged, withdrawn, refused(name), token_expiring
     }
     api_tokens: ApiTokens {
         lead, none, none_lead, name, name_help, owned_by(user), role, expires, status, active, limited, expired,
