@@ -173,6 +173,7 @@ async fn cli_approves_and_reports_the_confirmation_of_an_offboarding() {
     run("settings set provisioning.crm paused=true");
     assert!(offboard("tom").contains("deactivation pending: provisioning is paused"));
     assert!(node.run_failing(&["provisioning", "approve", "crm"]).contains("paused"));
-    run("settings remove provisioning.crm");
+    let removal = node.run(&["settings", "remove", "provisioning.crm"], "");
+    assert!(String::from_utf8_lossy(&removal.stdout).contains("stay active"));
     assert_eq!(run("provisioning list"), json!([]));
 }

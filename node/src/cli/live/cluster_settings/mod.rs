@@ -121,7 +121,11 @@ impl SettingsCommand {
                 save(node, &section, ReadMode::Nothing, |_| Ok(values.clone()), &options).await
             }
             SettingsCommand::Remove { section, wait } => {
-                let (done, unchanged) = (format!("removed {section}"), format!("the cluster does not set {section}"));
+                let (mut done, unchanged) =
+                    (format!("removed {section}"), format!("the cluster does not set {section}"));
+                if section.starts_with("provisioning.") {
+                    done.push_str("; its accounts stay active until you deactivate them in the app");
+                }
                 apply_bodyless_change(node, ("DELETE", &section_path(&section)), &wait, &done, &unchanged).await
             }
             SettingsCommand::Test { section, changes, to, user } => {
