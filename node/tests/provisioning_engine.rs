@@ -329,3 +329,48 @@ async fn attribute_that_the_app_returns_empty_is_not_sent_again() {
     it.synchronized_accounts().await;
     assert_eq!(it.app().user("eva")["externalId"], "");
 }
+
+#[tokio::test]
+async fn unrelated_account_with_an_imported_subject_is_neither_adopted_nor_deactivated() {
+    let it = Fixture::start(&[]).await;
+    let users = json!([{ "name": "eva", "sub": "42" }]);
+    it.api("POST", "import", json!({ "options": { "source": "test" }, "records": { "users": users } })).await;
+    it.api("PUT", "users/eva/groups/sales", Value::Null).await;
+    it.app().create("/Users", json!({ "userName": "owner", "externalId": "42", "active": true }));
+    it.request("approve").await;
+    it.wait_for(|status| status["failing"] == 1).await;
+    assert_eq!(it.app().active(), ["owner"]);
+    for id in ["43", "42"] {
+        it.app().user("owner")["externalId"] = json!(id);
+        it.request("sync").await;
+        assert_eq!(it.synchronized_accounts().await, ["eva+", "owner"]);
+    }
+}
+
+#[tokio::test]
+async fn account_that_the_app_creates_as_inactive_is_activated() {
+    let it = Fixture::start(&[]).await;
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    it.app().fault = Some(|request| {
+        (request.target == "/Users").then(|| Reply::json(201, &json!({ "id": "2", "active": false })))
+    });
+    it.hire("eva").await;
+    assert_eq!(it.synchronized_accounts().await, ["eva+"]);
+    assert!(it.server.requests().iter().any(|request| request.method == "PATCH" && request.body.contains("active")));
+}
+
+#[tokio::test]
+async fn group_that_exceeds_the_response_limit_gains_and_loses_members() {
+    let it = Fixture::start(&["eva"]).await;
+    it.app().fault = Some(|request| {
+        let lists_members = request.target.contains("displayName") && !request.target.contains("excludedAttributes");
+        (lists_members || request.method == "PATCH" && request.body.contains(r#""members""#))
+            .then(|| Reply::json(200, &json!("x".repeat(symbolon_core::delivery::MAX_RESPONSE_BYTES))))
+    });
+    it.request("approve").await;
+    assert_eq!(it.synchronized_accounts().await, ["eva+"]);
+    it.api("DELETE", "users/eva", Value::Null).await;
+    it.synchronized_accounts().await;
+    assert!(it.app().members.is_empty());
+}

@@ -223,7 +223,10 @@ impl AccountSync {
             Step::Create | Step::Update => {
                 if *step == Step::Create {
                     record.remote_id = Some(scim::remote_id(body, "id")?);
-                    (record.active, record.confirmed_at) = (Presence::Present, Some(now));
+                    // An account that the app has created as inactive stays in doubt, so its activation follows.
+                    if scim::is_active(body) != Some(false) {
+                        (record.active, record.confirmed_at) = (Presence::Present, Some(now));
+                    }
                 }
                 record.digest = desired.as_ref().map(DesiredAccount::digest);
                 record.has_email = desired.as_ref().is_some_and(|desired| desired.email.is_some());
@@ -311,6 +314,12 @@ impl AccountSync {
     fn adoption_obstacle(&self, planner: &Planner, view: &View, found: &Json) -> Option<&'static str> {
         let external_id = scim::text(found, "externalId");
         let is_own = external_id == Some(self.account.record.external_id.as_str());
+        if is_own && !scim::is_account_of(found, &self.account.record) {
+            return Some(
+                "an account with another name has this user's external ID; in the app, rename it if it is this \
+                 user's, or else change its external ID",
+            );
+        }
         let owner = scim::remote_id(found, "id").ok().and_then(|id| planner.owner(view, &id));
         if owner.is_some_and(|owner| *owner != self.id)
             || !is_own && external_id.is_some_and(|subject| view.subject_ownership(subject).is_some())

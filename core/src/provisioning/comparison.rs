@@ -293,9 +293,7 @@ impl Comparison {
             let Ok(remote_id) = scim::remote_id(user, "id") else { continue };
             if let Some(id) = planner.owner(view, &remote_id) {
                 self.listed.insert(digest(&[&remote_id]), observe(planner, view, id, user));
-            } else if scim::is_active(user) == Some(true)
-                && scim::text(user, "externalId").is_some_and(|id| planner.is_duplicate(view, &remote_id, id))
-            {
+            } else if scim::is_active(user) == Some(true) && planner.is_duplicate(view, &remote_id, user) {
                 self.queries.push(Query::Duplicate(remote_id));
             } else if let Some((id, record)) = orphan_record(planner, view, user, remote_id)
                 && self.orphans.insert(id.clone())
@@ -319,7 +317,8 @@ impl Comparison {
             }
             (Query::UnconfirmedAccount(id), Ok(list)) => {
                 let found = scim::find(&list, "externalId", id).ok().flatten();
-                if found.is_some_and(|user| scim::is_active(user) != Some(false)) {
+                if found.is_some_and(|user| scim::is_account_of(user, record) && scim::is_active(user) != Some(false))
+                {
                     record.active = Presence::InDoubt;
                 }
             }

@@ -34,7 +34,7 @@ impl GroupSync {
         (!self.is_finished).then(|| match &record.remote_id {
             Some(id) => ScimRequest::rename_group(id, name),
             None if self.has_searched => ScimRequest::create_group(name, digest(&[self.id.as_str(), &name[..]])),
-            None => ScimRequest::search(GROUPS, "displayName", name),
+            None => ScimRequest::find_group(name),
         })
     }
 

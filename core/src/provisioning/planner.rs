@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde_json::Value as Json;
+
 use super::desired::{AccountScan, Lane, SCAN_STEP, TargetScope, record_ids};
-use super::{TargetMark, digest};
+use super::{TargetMark, digest, scim};
 use crate::crdt::{Cell, VersionVector};
 use crate::delivery::{Backoff, Freshness};
 use crate::request::Change;
@@ -155,7 +157,6 @@ impl Planner {
             self.rescan();
         } else if *vector != self.version {
             self.changed_cells.extend(view.cells.uncovered_keys(&self.version));
-            self.dirty.append(&mut self.sharing_email);
         }
         for key in self.scope.groups.keys().chain(scope.groups.keys()) {
             let pending = scope.groups.get(key).filter(|group| group.pending_action().is_some());
@@ -223,6 +224,7 @@ impl Planner {
 
     /// Marks the current and all former owners of a login name for examination.
     fn note_user(&mut self, view: &View, user: &str) {
+        self.dirty.append(&mut self.sharing_email);
         let generation = self.scope.target.generation;
         let prefix = ProvisionedUser::id_prefix(generation, user);
         let queued = self.queues[Lane::Add as usize].entries.range(Arc::<str>::from(prefix.as_str())..);
@@ -262,10 +264,11 @@ impl Planner {
         (view.provisioned_user(id)?.remote_id? == remote_id).then_some(id)
     }
 
-    /// Whether the ledger has an account with this external ID, but under another remote ID.
-    pub(super) fn is_duplicate(&self, view: &View, remote_id: &str, external_id: &str) -> bool {
+    /// Whether the ledger has the user of this account, but under another remote ID.
+    pub(super) fn is_duplicate(&self, view: &View, remote_id: &str, user: &Json) -> bool {
+        let Some(external_id) = scim::text(user, "externalId") else { return false };
         let record = self.owners.get(&digest(&["externalId", external_id])).and_then(|id| view.provisioned_user(id));
-        record.is_some_and(|it| it.external_id == external_id && it.remote_id.is_some_and(|own| own != remote_id))
+        record.is_some_and(|it| scim::is_account_of(user, &it) && it.remote_id.is_some_and(|own| own != remote_id))
     }
 
     fn lane_sizes(&self) -> LaneSizes {

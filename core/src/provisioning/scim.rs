@@ -5,8 +5,8 @@ use serde_json::{Value as Json, json};
 
 use super::desired::DesiredAccount;
 use crate::delivery::{Failure, OutboundRequest, SendResult, Verdict};
-use crate::state::ProvisioningTarget;
 use crate::state::provisioning::check_remote_id;
+use crate::state::{ProvisionedUser, ProvisioningTarget, Sub};
 use crate::time::Wall;
 use crate::uri;
 
@@ -77,6 +77,13 @@ impl ScimRequest {
     pub(super) fn search(endpoint: &str, attribute: &str, value: &str) -> ScimRequest {
         // A filter's value is a JSON string (RFC 7644, section 3.4.2.2).
         ScimRequest::list(endpoint, &format!("filter={}", uri::encode(&format!("{attribute} eq {}", json!(value)))))
+    }
+
+    /// Omits the members, which could exceed the size limit of a response.
+    pub(super) fn find_group(name: &str) -> ScimRequest {
+        let mut request = ScimRequest::search(GROUPS, "displayName", name);
+        request.path.push_str("&excludedAttributes=members");
+        request
     }
 
     pub(super) fn read(endpoint: &str, id: &str) -> ScimRequest {
@@ -229,6 +236,13 @@ pub(super) fn remote_id(resource: &Json, path: &str) -> Result<String, ScimError
 pub(super) fn may_contain(group: &Json, account: &str) -> bool {
     let members = items(group, "members");
     members.is_empty() || members.iter().any(|member| remote_id(member, "value").ok().is_none_or(|id| id == account))
+}
+
+/// Whether an account has a record's external ID. One that is not a UUID could equal an ID from another identity
+/// provider, so the name must then match too.
+pub(super) fn is_account_of(user: &Json, record: &ProvisionedUser) -> bool {
+    let has_name = text(user, "userName").is_some_and(|name| is_same_name(name, &record.user_name));
+    text(user, "externalId").is_some_and(|id| id == record.external_id && (has_name || Sub::parse(id).is_some()))
 }
 
 pub(super) fn is_active(user: &Json) -> Option<bool> {

@@ -92,10 +92,17 @@ impl OriginClient {
             None => self.connector.connect(UrlSource::Administrator, request.uri()).await?,
         };
         let response = connection.send(request).await?;
-        let (head, body) = read_response(response, outbound.reads_body.then_some(MAX_RESPONSE_BYTES)).await?;
+        let status = response.status().as_u16();
+        let (head, body) = match read_response(response, outbound.reads_body.then_some(MAX_RESPONSE_BYTES)).await {
+            // The status confirms the change. Some apps also return the whole group, however large it is.
+            Err(_) if outbound.method == "PATCH" => {
+                return Ok(OutboundResponse { status, retry_after: None, body: Vec::new() });
+            }
+            result => result?,
+        };
         self.connection = Some((connection, Instant::now()));
         let retry_after = head.headers.get(RETRY_AFTER).and_then(parse_retry_after);
-        Ok(OutboundResponse { status: head.status.as_u16(), retry_after, body: body.into() })
+        Ok(OutboundResponse { status, retry_after, body: body.into() })
     }
 
     async fn take_connection(&mut self) -> Option<OpenConnection> {
