@@ -303,6 +303,16 @@ async fn failed_patch_changes_nothing() {
 }
 
 #[tokio::test]
+async fn collections_accept_a_trailing_slash() {
+    let source = Source::start().await;
+    for (endpoint, name) in [("Users/", "userName"), ("Groups/", "displayName")] {
+        source.create(endpoint, json!({ name: "eva" })).await;
+        assert_eq!(source.count(endpoint, "id pr").await, 1);
+        assert_eq!(source.count(endpoint, "externalId pr").await, 0);
+    }
+}
+
+#[tokio::test]
 async fn refused_put_and_delete_still_deactivate_but_patch_is_atomic() {
     let source = Source::start().await;
     let (_, user) = source.create("Users", json!({ "userName": "eva" })).await;

@@ -53,9 +53,14 @@ async fn webfinger(
     Ok((headers, json!({ "subject": subject, "links": links }).to_string()).into_response())
 }
 
-/// Removes extra slashes from a request's path. This applies only to pages and well-known documents, because
-/// alternative spellings of other endpoints would bypass a proxy that blocks them by path.
+/// Removes extra slashes from a request's path. This applies only to pages, well-known documents and SCIM's
+/// collections, because alternative spellings of other endpoints would bypass a proxy that blocks them by path.
 pub(in crate::http) fn normalize_path<B>(app: &App, request: &mut Request<B>) {
+    match request.uri().path() {
+        "/scim/v2/Users/" => set_path(request, "/scim/v2/Users"),
+        "/scim/v2/Groups/" => set_path(request, "/scim/v2/Groups"),
+        _ => {}
+    }
     if !matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS) {
         return;
     }
