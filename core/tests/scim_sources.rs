@@ -3,16 +3,18 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use symbolon_core::admin::apply::{self, ApplyRun, ApplySteps, DesiredObject};
 use symbolon_core::admin::scim::*;
 use symbolon_core::admin::*;
 use symbolon_core::config::Upstream;
 use symbolon_core::login::{ExternalIdentity, LogInFromUpstream, UpstreamFault};
-use symbolon_core::request::{Actor, Question, Refusal};
+use symbolon_core::request::{Actor, Context, Question, Refusal, WorkResults};
 use symbolon_core::state::Namespace::{self, Groups, Users};
-use symbolon_core::state::{SectionName, SectionSettings, SettingValue, TokenDenial, TokenRole, View};
+use symbolon_core::state::{ObjectKind, SectionName, SectionSettings, SettingValue, TokenDenial, TokenRole, View};
 use symbolon_core::testkit::{ADMINS, USER};
 
 use crate::common::cluster::Cluster;
+use crate::oauth_fixture::World;
 
 const SOURCE: &str = "hr";
 
@@ -308,6 +310,48 @@ fn merged_copy_passes_on_its_disabling() {
         f.concurrently([&|f| _ = f.hire(), &retry]);
         assert!(f.view().user("eve").is_none() && f.view().user("eva").unwrap().is_disabled);
         assert_eq!(f.view().is_disabled_by_scim("eva"), by_source);
+    }
+}
+
+#[test]
+fn protected_copy_blocks_neither_the_merge_nor_the_end_of_access() {
+    for is_deleted in [false, true] {
+        let mut f = Fixture::new(2);
+        let first = |f: &mut Fixture| {
+            let id = f.hire().id;
+            if is_deleted {
+                f.delete(Users, &id);
+            }
+        };
+        let retry = |f: &mut Fixture| {
+            let created = f.create(Users, json!({ "userName": "eve", "externalId": "e1" })).unwrap().created;
+            f.ask(EditUser { name: "eve".into(), profile: json!({ "protected": true }), password: None }).unwrap();
+            let at = created.after(Duration::from_secs(3_600));
+            f.ask(ScheduleOffboarding { name: "eve".into(), at, by: Actor::Operator }).unwrap();
+        };
+        f.concurrently([&first, &retry]);
+        let (kept, removed) = if is_deleted { ("eve", "eva") } else { ("eva", "eve") };
+        let user = f.view().user(kept).unwrap();
+        assert_eq!((user.is_disabled, user.profile.protected), (is_deleted, Some(true)));
+        assert!(f.view().user(removed).is_none() && f.view().offboarding_schedule(kept).is_some());
+    }
+}
+
+#[test]
+fn user_disabled_by_source_and_files_is_enabled_by_neither() {
+    let (mut f, world) = (Fixture::new(1), World::new());
+    let id = f.hire().id;
+    f.set_active(&id, false).unwrap();
+    for disabled in [true, false] {
+        let (configuration, actor) = ("main".to_owned(), Actor::Operator);
+        let run = ApplyRun { configuration, actor, adopt: true, delete: false, overwrite: false, same_users: false };
+        let user =
+            || DesiredObject::new(ObjectKind::User, "eva", json!({ "disabled": disabled }).as_object().cloned());
+        let (known, now) = (WorkResults::default(), world.clock_reading());
+        let on = Context { state: f.view(), known: &known, now, crypto: &world.crypto };
+        let digest = apply::plan(&on, &run, &[user()]).unwrap().steps.remove(0).1.digest;
+        f.ask(ApplySteps { run, steps: vec![(user(), digest)] }).unwrap();
+        assert_eq!(f.set_active(&id, true), Err(Refusal::Forbidden(TokenDenial::DisabledByAdministrator)));
     }
 }
 

@@ -282,7 +282,12 @@ impl Draft<'_> {
         if self.changes.is_empty() {
             return Vec::new();
         }
-        self.diff_fields(before, &current_fields(&self.state, self.object.kind, self.key).unwrap_or_default())
+        let (kind, key) = (self.object.kind, self.key);
+        let mut changes = self.diff_fields(before, &current_fields(&self.state, kind, key).unwrap_or_default());
+        if kind == ObjectKind::User && self.on.state.is_disabled_by_scim(key) && self.state.is_disabled_locally(key) {
+            changes.push(FieldChange { field: "disabled".to_owned(), from: json!("by SCIM"), to: json!(true) });
+        }
+        changes
     }
 
     fn diff_fields(&self, before: &Fields, after: &Fields) -> Vec<FieldChange> {

@@ -8,7 +8,8 @@ use super::{DENIED_APPS_FIELD, DesiredObject, FieldChange, Fields, apps};
 use crate::admin::{AddUser, EditGroup, EditUser, Password, SetDisabled, SetMembership, apply_json_patch};
 use crate::fault::Invalid;
 use crate::mutants::mutate;
-use crate::state::{AppDenial, CollectionValue, Group, ObjectKind, Profile, status};
+use crate::request::Change;
+use crate::state::{AppDenial, AppliedMark, CellId, CollectionValue, Group, Namespace, ObjectKind, Profile, status};
 
 /// Whether creating the object requires the node to hash a password.
 pub(super) fn has_password(object: &DesiredObject) -> bool {
@@ -124,6 +125,12 @@ pub(super) fn is_restricted_by_administrator(draft: &Draft<'_>) -> bool {
 }
 
 pub(super) fn set_disabled(draft: &mut Draft<'_>, disabled: bool) -> DraftResult {
+    let (state, key) = (&draft.state, draft.key);
+    if disabled && state.is_disabled_by_scim(key) && state.scim_source_of(Namespace::Users, key).is_some() {
+        draft.decide(&SetDisabled { name: key.to_owned(), disabled })?;
+        // The source and the files have both disabled the user, so neither may enable them.
+        return draft.write(Change::remove::<AppliedMark>(&AppliedMark::id(&CellId::new(status::USERS, key))));
+    }
     if draft.state.is_denied(status::USERS, draft.key) == disabled {
         return Ok(());
     }

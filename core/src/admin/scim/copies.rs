@@ -1,10 +1,14 @@
 //! Merges the copies of a resource that several nodes created under different names. The copy with the lowest key
 //! remains, so that nodes which merge concurrently never delete each other's choice.
 
+use serde_json::json;
+
 use super::{StepResult, Transaction, not_found};
-use crate::admin::SetDisabled;
+use crate::admin::{EditGroup, EditUser, SetDisabled};
 use crate::request::{Change, Context};
-use crate::state::{CellId, Membership, Namespace, ScimFact, ScimLookup, ScimRecord, Sub, SubjectOwner, status};
+use crate::state::{
+    CellId, Group, Membership, Namespace, ScimFact, ScimLookup, ScimRecord, Sub, SubjectOwner, status,
+};
 
 /// The changes that merge the copies of one resource; none if no resource needs that.
 pub(crate) fn merge_next_copies(on: &Context<'_>) -> Vec<Change> {
@@ -36,6 +40,11 @@ impl<'a> Transaction<'a> {
                 }
             }
             self.inherit_disabling(key, copy)?;
+            self.inherit_offboarding(key, copy)?;
+            if self.is_protected(copy) {
+                self.set_protected(key, true)?;
+                self.set_protected(copy, false)?;
+            }
             // The resource still exists, so the marks about its ID stay. They also lead `settle` to the copy's key.
             let facts = [ScimFact::Granted, ScimFact::Retired, ScimFact::Attribute(self.kind, ScimLookup::Id)];
             let kept = facts.map(|fact| fact.id(&record.source, id, ""));
@@ -56,13 +65,45 @@ impl<'a> Transaction<'a> {
     fn settle(&mut self, id: &str) -> StepResult {
         let (before, (key, record)) = (self.on.state, self.open(id)?);
         if before.has_scim_mark(&ScimFact::Retired.id(&record.source, id, "")) {
-            self.write(self.deletion(key)?);
+            if !self.is_protected(key) {
+                self.write(self.deletion(key)?);
+            } else if self.kind == Namespace::Users && !self.state.is_disabled_locally(key) {
+                self.run(&SetDisabled { name: key.to_owned(), disabled: true })?;
+            }
             return Ok(());
         }
         for copy in before.scim_marks(ScimFact::Attribute(self.kind, ScimLookup::Id), &record.source, id) {
             if before.user(copy).is_none() && self.inherit_disabling(key, copy)? {
                 self.write(vec![Change::reinstate(status::USERS, copy)]);
             }
+        }
+        Ok(())
+    }
+
+    fn is_protected(&self, key: &str) -> bool {
+        match self.kind {
+            Namespace::Users => self.state.user(key).is_some_and(|user| user.profile.protected == Some(true)),
+            Namespace::Groups => self.state.get::<Group>(key).is_some_and(|group| group.protected == Some(true)),
+        }
+    }
+
+    fn set_protected(&mut self, key: &str, protected: bool) -> StepResult {
+        let (name, fields) = (key.to_owned(), json!({ "protected": protected }));
+        match self.kind {
+            Namespace::Users => self.run(&EditUser { name, profile: fields, password: None }),
+            Namespace::Groups => self.run(&EditGroup { name, fields }),
+        }
+    }
+
+    /// Gives a user the copy's scheduled offboarding, unless their own is earlier.
+    fn inherit_offboarding(&mut self, key: &str, copy: &str) -> StepResult {
+        if self.kind == Namespace::Users
+            && let Some(mut schedule) = self.state.offboarding_schedule(copy).cloned()
+            && let Some(sub) = self.state.get::<Sub>(key).copied()
+            && self.state.offboarding_schedule(key).is_none_or(|own| own.at > schedule.at)
+        {
+            schedule.sub = sub;
+            self.write(vec![Change::put(key, &schedule)?]);
         }
         Ok(())
     }
