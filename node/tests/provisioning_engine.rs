@@ -374,3 +374,11 @@ async fn group_that_exceeds_the_response_limit_gains_and_loses_members() {
     it.synchronized_accounts().await;
     assert!(it.app().members.is_empty());
 }
+
+#[tokio::test]
+async fn group_is_created_in_an_app_that_rejects_excluded_attributes() {
+    let it = Fixture::start(&["eva"]).await;
+    it.app().fault = Some(|request| request.target.contains("excludedAttributes").then(|| Reply::status(400)));
+    it.request("approve").await;
+    assert_eq!(it.synchronized_accounts().await, ["eva+"]);
+}

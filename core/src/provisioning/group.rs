@@ -15,6 +15,8 @@ pub struct GroupSync {
     id: String,
     group: SentGroup,
     has_searched: bool,
+    /// Whether the app has rejected `excludedAttributes`, which AWS does not document.
+    needs_plain_search: bool,
     is_finished: bool,
 }
 
@@ -25,7 +27,7 @@ impl GroupSync {
         // A rename without a response leaves the name in doubt.
         group.record.name = None;
         let id = ledger_id(planner.target().generation, key);
-        Some(GroupSync { id, group, has_searched: false, is_finished: false })
+        Some(GroupSync { id, group, has_searched: false, needs_plain_search: false, is_finished: false })
     }
 
     /// The next request. `None` if the attempt is finished.
@@ -34,6 +36,7 @@ impl GroupSync {
         (!self.is_finished).then(|| match &record.remote_id {
             Some(id) => ScimRequest::rename_group(id, name),
             None if self.has_searched => ScimRequest::create_group(name, digest(&[self.id.as_str(), &name[..]])),
+            None if self.needs_plain_search => ScimRequest::search(GROUPS, "displayName", name),
             None => ScimRequest::find_group(name),
         })
     }
@@ -61,6 +64,11 @@ impl GroupSync {
                 other => drop(other?),
             }
             return Ok(record.remote_id.clone());
+        }
+        let is_rejected = result.as_ref().is_err_and(|error| matches!(error.status, 400 | 501));
+        if is_rejected && !self.has_searched && !self.needs_plain_search {
+            self.needs_plain_search = true;
+            return Ok(None);
         }
         let body = result?;
         if std::mem::replace(&mut self.has_searched, true) {
