@@ -161,6 +161,11 @@ impl SectionKeys {
             return Ok(SectionKeys(options::all().filter_map(policy_field).collect()));
         }
         SectionName::parse(section).map(|name| SectionKeys(settings::fields(&name))).ok_or_else(|| {
+            if let Some((kind @ ("webhook" | "scim"), name)) = section.split_once('.') {
+                return Failure::Usage(format!(
+                    "invalid {kind} name {name:?}: use 1 to 32 lowercase letters, digits or hyphens"
+                ));
+            }
             Failure::Usage(format!(
                 "unknown section {section:?}: use mail, directory, pages, policies, accounts, lifetimes, backups, \
                  audit, keycloak, provisioning.APP, webhook.NAME, scim.NAME or upstream.NAME, where NAME \
