@@ -37,6 +37,8 @@ async fn commands_rotate_redeliver_and_resume_after_410() {
     let add = format!("webhook add hr url={} events+=group.created", receiver.url);
     run("group add earlier");
     assert!(fails(&format!("{add} events+=group.fired")));
+    let misnamed = solo.run_failing(&["webhook", "add", "HR", &format!("url={}", receiver.url)]);
+    assert!(misnamed.contains("invalid webhook name"));
     let old = run(&add)["secret"].take();
     assert!(fails(&add));
     run("webhook test hr");
@@ -108,4 +110,17 @@ async fn filter_matches_each_way_of_disabling_despite_rejected_messages() {
     let form = [("name", "new"), ("url", "https://new.example"), ("events", "user.*, app.*"), ("paused", "on")];
     assert!(html(&alice.post("/ui/settings/webhooks", &form).await.expect(200)).contains("whsec_"));
     assert!(html(&alice.post("/ui/settings/webhooks/hr/secret", &[]).await.expect(200)).contains("whsec_"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn revoking_app_access_is_a_session_event() {
+    let receiver = MockReceiver::start(|_: &Received| Reply::status(204)).await;
+    let solo = SingleNode::start("");
+    let run = |line: &str| solo.run_json(&Vec::from_iter(line.split(' ')), "");
+    run(&format!("webhook add hr url={} events=session.revoked", receiver.url));
+    run("user add eva --no-password");
+    run("client add Wiki client_id=wiki");
+    run("session end wiki --app-of eva");
+    wait_for_event(&receiver, "session.revoked", "eva").await;
+    assert_eq!(receiver.requests().len(), 1);
 }

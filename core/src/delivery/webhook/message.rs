@@ -105,6 +105,8 @@ fn events(entry: &AuditEntry) -> Vec<(&'static str, &str)> {
     // Sessions are not objects with fields.
     if matches!(&*entry.action, "end_session" | "end_sessions" | "end_everything") {
         events.push(("session.revoked", entry.details.get("user").and_then(Json::as_str).unwrap_or(&entry.subject)));
+    } else if entry.action == "take_back_access" {
+        events.extend(entry.subject.rsplit_once(" of ").map(|(_, user)| ("session.revoked", user)));
     }
     if events.is_empty() {
         events.push(("audit.other", &entry.subject));
