@@ -7,7 +7,7 @@ use super::entry::{CatalogueEntry, mutant};
 use crate::active_mutant::ActiveMutant::Core;
 
 pub(super) const MUTANTS: &[CatalogueEntry] = &[
-    mutant("rejected-account-abandoned", Core(RejectedAccountAbandoned), ByTurmoilSeeds(88))
+    mutant("rejected-account-abandoned", Core(RejectedAccountAbandoned), ByTurmoilSeeds(408))
         .effect("An account is never sent again after the app has rejected one request for it.")
         .violates("manual: after an outage, an app's accounts match its access rule"),
     mutant("minority-activates-accounts", Core(MinorityActivatesAccounts), ByTurmoilSeeds(78))
