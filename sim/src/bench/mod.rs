@@ -49,7 +49,7 @@ pub struct BenchOptions {
     /// Measures only these parts.
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<BenchSuite>,
-    /// The number of users for the `pages` and `audit` benchmarks, which also create one app per 100 users.
+    /// The number of users for `provisioning`, and for `pages` and `audit`, which also create one app per 100 users.
     #[arg(long)]
     people: Option<u64>,
     /// Writes the figures to this file, as JSON.
@@ -188,7 +188,7 @@ pub fn bench(arguments: &BenchOptions) -> Result<CommandStatus> {
         figures.extend(runtime.block_on(import::measure(&config))?);
     }
     if is_selected(BenchSuite::Provisioning) {
-        figures.extend(runtime.block_on(provisioning::measure(&config))?);
+        figures.extend(runtime.block_on(provisioning::measure(&config, arguments.people))?);
     }
     if is_selected(BenchSuite::Pages) {
         figures.extend(runtime.block_on(pages::measure(&config))?);

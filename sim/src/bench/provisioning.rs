@@ -28,9 +28,9 @@ use crate::report::print_note;
 /// The benchmark fails if the app waits this long for an expected request.
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 /// The node has finished once it has sent nothing for this long.
-const QUIET_PERIOD: Duration = Duration::from_secs(1);
-/// The number of users who are disabled, one at a time, in each measurement.
-const CHANGES: u64 = 20;
+const QUIET_PERIOD: Duration = Duration::from_secs(2);
+/// The number of users who are disabled, one at a time, in each measurement. More would trigger the removal guard.
+const CHANGES: u64 = 8;
 /// How much more a user may cost than in the next smaller run.
 const TOLERANCE: f64 = 1.5;
 
@@ -50,9 +50,12 @@ struct SteadyState {
     tokens_per_s: f64,
 }
 
-pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
+/// If `users` is given, compares that number with a tenth of it. Both are raised to what the changes require.
+pub(super) async fn measure(config: &BenchConfig, users: Option<u64>) -> Result<Vec<Figure>> {
+    let users = users.map(|users| users.max(20 * CHANGES));
+    let sizes = users.map_or_else(|| config.provisioned_users.to_vec(), |users| vec![users / 10, users]);
     let (mut all, mut previous_us) = (Vec::new(), None);
-    for users in config.provisioned_users {
+    for users in &sizes {
         print_note(&format!("provisioning {users} users …"));
         let (time, mut figures) = measure_node(config, *users).await?;
         let per_user = Figure::new("time_per_user", time.as_micros() as f64 / *users as f64, "µs");
