@@ -111,6 +111,7 @@ async fn console_approves_the_plan_and_shows_why_a_deactivation_fails() {
     }
     let offboarding = api(&world, "GET", "users/bob/offboarding", Value::Null, 200).await;
     assert_eq!(offboarding["apps"][0]["provisioning"]["state"], "deactivation_pending");
+    assert!(html(&alice.get("/ui/people/bob").await).contains(r#"/ui/people/bob">Refresh</a>"#));
 
     is_locked.store(false, Ordering::SeqCst);
     alice.post(PAGE, &[("sync", "yes")]).await.expect(303);

@@ -54,6 +54,8 @@ pub(super) struct OffboardingSummary<'a> {
     pub(super) apps: Vec<(CleanupApp<'a>, SafeHtml<'a>)>,
     pub(super) more_apps: usize,
     pub(super) accounts: Vec<AccountRow<'a>>,
+    /// The path of the user's page, while an account has a pending change.
+    pub(super) refresh_path: Option<String>,
 }
 
 /// A user's account in an app that is provisioned with SCIM.
@@ -89,6 +91,9 @@ impl<'a> OffboardingSummary<'a> {
         let accounts = user_accounts(view, user);
         let is_deactivated =
             |id: &str| accounts.iter().any(|it| it.app == id && it.state == AccountState::Deactivated);
+        let is_pending = accounts
+            .iter()
+            .any(|it| matches!(it.state, AccountState::ActivationPending | AccountState::DeactivationPending));
         let session_end = |app: &CleanupApp<'_>| match AppSessionEnd::for_client(app.client) {
             AppSessionEnd::Notified => text.notified(),
             AppSessionEnd::NextRequest => text.next_request(),
@@ -106,6 +111,7 @@ impl<'a> OffboardingSummary<'a> {
             }),
             apps: apps.iter().take(MAX_APPS).map(|app| (*app, session_end(app))).collect(),
             more_apps: apps.len().saturating_sub(MAX_APPS),
+            refresh_path: is_pending.then(|| user_page_path(user)),
             accounts: accounts
                 .into_iter()
                 .filter_map(|account| AccountRow::new(&console.app.text, view, account))
