@@ -95,7 +95,7 @@ impl OriginClient {
         let status = response.status().as_u16();
         let (head, body) = match read_response(response, outbound.reads_body.then_some(MAX_RESPONSE_BYTES)).await {
             // The status confirms the change. Some apps also return the whole group, however large it is.
-            Err(_) if outbound.method == "PATCH" => {
+            Err(_) if outbound.method == "PATCH" && outbound.url.contains("/Groups/") => {
                 return Ok(OutboundResponse { status, retry_after: None, body: Vec::new() });
             }
             result => result?,
