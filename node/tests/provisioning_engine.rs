@@ -320,6 +320,32 @@ async fn rejected_removal_of_a_non_member_never_empties_the_group() {
 }
 
 #[tokio::test]
+async fn visible_member_is_removed_by_list_only_if_the_app_rejects_the_path() {
+    fn reject(request: &Received, scim_type: &str) -> Option<Reply> {
+        if request.method == "GET" && request.target.starts_with("/Groups/") {
+            return Some(Reply::json(200, &json!({ "members": [{ "value": "2" }, { "value": "owner" }] })));
+        }
+        let error = json!({ "scimType": scim_type, "detail": "cannot remove" });
+        request.body.contains("members[").then(|| Reply::json(400, &error))
+    }
+    let it = Fixture::start(&[]).await;
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    it.hire("eva").await;
+    assert_eq!(it.synchronized_accounts().await, ["eva+"]);
+    assert_eq!(it.app().user("eva")["id"], "2");
+
+    it.app().fault = Some(|request| reject(request, "mutability"));
+    it.api("DELETE", "users/eva", Value::Null).await;
+    let status = it.wait_for(|status| status["failing"] == 1 && it.app().active().is_empty()).await;
+    assert!(status["items"].to_string().contains("cannot remove"), "{status}");
+    assert_eq!(it.app().members.len(), 1);
+
+    it.app().fault = Some(|request| reject(request, "invalidPath"));
+    it.wait_for(|_| it.app().members.is_empty()).await;
+}
+
+#[tokio::test]
 async fn attribute_that_the_app_returns_empty_is_not_sent_again() {
     let it = Fixture::start(&["eva"]).await;
     it.request("approve").await;

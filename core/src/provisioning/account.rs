@@ -62,8 +62,9 @@ enum Step {
     SetActive(bool),
     RemoveMember(String),
     /// Reads the group after a rejected removal, because some apps reject the removal of a non-member.
-    CheckMember(String),
-    /// The form of removal that AWS documents. It comes last, because a standard app would empty the group.
+    CheckMember(String, ScimError),
+    /// The form of removal that AWS documents. A standard app would empty the group, so it is sent only to an app
+    /// that hides the members or has rejected the standard path itself.
     RemoveListedMember(String),
 }
 
@@ -179,7 +180,7 @@ impl AccountSync {
             Step::Update => ScimRequest::update_user(id?, desired?, record.has_email),
             Step::SetActive(is_active) => ScimRequest::set_active(id?, *is_active),
             Step::RemoveMember(group) => ScimRequest::remove_member(group, id?),
-            Step::CheckMember(group) => ScimRequest::read(GROUPS, group),
+            Step::CheckMember(group, _) => ScimRequest::read(GROUPS, group),
             Step::RemoveListedMember(group) => ScimRequest::change_members(group, "remove", &[id?]),
         })
     }
@@ -195,7 +196,7 @@ impl AccountSync {
             self.problem.get_or_insert(error.problem);
             self.rejected.push(match step {
                 Step::FindByName | Step::Create => Step::FindByExternalId,
-                Step::CheckMember(group) | Step::RemoveListedMember(group) => Step::RemoveMember(group),
+                Step::CheckMember(group, _) | Step::RemoveListedMember(group) => Step::RemoveMember(group),
                 other => other,
             });
             self.next_step()
@@ -236,10 +237,15 @@ impl AccountSync {
             }
             Step::SetActive(true) => (record.active, record.confirmed_at) = (Presence::Present, Some(now)),
             Step::SetActive(false) => (record.active, record.confirmed_at) = (Presence::Absent, Some(now)),
-            Step::CheckMember(group) if record.remote_id.as_deref().is_some_and(|id| scim::may_contain(body, id)) => {
+            Step::CheckMember(group, error)
+                if record.remote_id.as_deref().is_some_and(|id| scim::may_contain(body, id)) =>
+            {
+                if !error.is_invalid_path && !scim::items(body, "members").is_empty() {
+                    return Err(error.clone());
+                }
                 return Ok(Some(Step::RemoveListedMember(group.clone())));
             }
-            Step::RemoveMember(group) | Step::CheckMember(group) | Step::RemoveListedMember(group) => {
+            Step::RemoveMember(group) | Step::CheckMember(group, _) | Step::RemoveListedMember(group) => {
                 record.set_membership(group, Presence::Absent)
             }
         }
@@ -264,13 +270,13 @@ impl AccountSync {
                 record.has_email = false;
                 Ok(Some(Step::Update))
             }
-            (Step::RemoveMember(group) | Step::CheckMember(group) | Step::RemoveListedMember(group), status)
+            (Step::RemoveMember(group) | Step::CheckMember(group, _) | Step::RemoveListedMember(group), status)
                 if status == 404 || error.is_no_target =>
             {
                 record.set_membership(group, Presence::Absent);
                 Ok(self.next_step())
             }
-            (Step::RemoveMember(group), 400) => Ok(Some(Step::CheckMember(group.clone()))),
+            (Step::RemoveMember(group), 400) => Ok(Some(Step::CheckMember(group.clone(), error))),
             _ => Err(error),
         }
     }

@@ -23,12 +23,14 @@ pub struct ScimRequest {
 }
 
 /// A request that did not succeed.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScimError {
     /// The HTTP status, or 0 without a usable response.
     pub status: u16,
     /// Whether the attribute or member to remove did not exist.
     pub is_no_target: bool,
+    /// Whether the `scimType` is `invalidPath` or `invalidFilter`.
+    pub is_invalid_path: bool,
     /// A description for administrators.
     pub problem: String,
 }
@@ -180,7 +182,8 @@ pub fn parse_response(target: &ProvisioningTarget, result: &SendResult, now: Wal
         Verdict::Retry(failure) => Err(Failure { problem: explain(&failure), ..failure }),
         Verdict::Rejected(failure) => {
             let is_no_target = text(&body, "scimType") == Some("noTarget");
-            Ok(Err(ScimError { status, is_no_target, problem: explain(&failure) }))
+            let is_invalid_path = matches!(text(&body, "scimType"), Some("invalidPath" | "invalidFilter"));
+            Ok(Err(ScimError { status, is_no_target, is_invalid_path, problem: explain(&failure) }))
         }
     }
 }

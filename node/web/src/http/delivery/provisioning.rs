@@ -200,7 +200,8 @@ impl Provisioner {
             let test = self.cx.send(ScimRequest::connection_test().for_target(target)).await;
             check_connection(target, &test, self.cx.app.now()).map_err(Interruption::AppFailed)?;
             parsed =
-                Ok(parsed.unwrap_or_else(|it| Err(ScimError { status, is_no_target: false, problem: it.problem })));
+                Ok(parsed
+                    .unwrap_or_else(|it| Err(ScimError { status, problem: it.problem, ..ScimError::default() })));
         } else if status == 404 {
             return Err(Interruption::NotAllowed); // Without the test, it does not show that an account is gone.
         }
