@@ -303,6 +303,20 @@ async fn failed_patch_changes_nothing() {
 }
 
 #[tokio::test]
+async fn source_needs_a_token_while_the_owner_is_not_an_administrator() {
+    let node = TestNode::start_member().await;
+    let membership = "/api/admin/users/bob/groups/admins";
+    node.json("PUT", membership, None).await.expect(204);
+    node.json("PUT", "/api/admin/settings/scim.hr", Some(json!({ "values": {} }))).await.expect(200);
+    node.json("POST", "/api/admin/scim-sources/hr/tokens", Some(json!({ "owner": "bob" }))).await.expect(201);
+    for (method, needs_token) in [("DELETE", true), ("PUT", false)] {
+        node.json(method, membership, None).await.expect(204);
+        let list = node.json("GET", "/api/admin/scim-sources", None).await.json();
+        assert_eq!(list["sources"][0]["needs_token"], needs_token);
+    }
+}
+
+#[tokio::test]
 async fn collections_accept_a_trailing_slash() {
     let source = Source::start().await;
     for (endpoint, name) in [("Users/", "userName"), ("Groups/", "displayName")] {

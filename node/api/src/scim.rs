@@ -22,7 +22,7 @@ pub struct ScimSourceInfo {
     pub groups: usize,
     /// The number of its active tokens.
     pub tokens: usize,
-    /// Whether it has no active token that is valid for another 30 days.
+    /// Whether it has no active token that is valid for another 30 days and owned by an administrator.
     pub needs_token: bool,
 }
 

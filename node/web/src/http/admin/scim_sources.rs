@@ -10,7 +10,7 @@ use symbolon_api::api_tokens::CreatedApiToken;
 use symbolon_api::scim::{NewScimToken, ScimSourceInfo};
 use symbolon_core::admin::{CreateApiToken, CreateScimToken};
 use symbolon_core::request::Actor;
-use symbolon_core::state::{Namespace, ScimSource, TokenRole, View};
+use symbolon_core::state::{Namespace, Permission, ScimSource, TokenRole, View};
 use symbolon_core::time::Wall;
 
 use super::api_tokens::created_response;
@@ -42,10 +42,14 @@ pub(super) fn routes() -> Routes {
         })
 }
 
-/// Whether a source has no active token, or will soon have none.
+/// Whether a source has no token that may provision, or will soon have none.
 pub(in crate::http) fn needs_token(view: &View, source: &str, now: Wall) -> bool {
     let soon_s = now.seconds() + TOKEN_WARNING_S;
-    !view.active_tokens(now).any(|(_, token)| token.source_name() == Some(source) && token.expires.seconds() > soon_s)
+    !view.active_tokens(now).any(|(id, token)| {
+        token.source_name() == Some(source)
+            && token.expires.seconds() > soon_s
+            && view.token_access(id).is_some_and(|access| access.check(Permission::Provision).is_ok())
+    })
 }
 
 pub(in crate::http) fn describe_source(view: &View, source: ScimSource, now: Wall) -> ScimSourceInfo {
