@@ -78,7 +78,7 @@ async fn check_with_timeout(
     let checks = async {
         if let Some(target) = candidate.provisioning_target() {
             provisioning::test_provisioning(app, &target).await?;
-            return Ok(single_result(Ok("the app is reachable and accepted the token".to_owned())));
+            return Ok(single_result(Ok(format!("GET {}/Users: OK", target.url))));
         }
         if let Some(webhook) = candidate.webhook() {
             return Ok(single_result(webhooks::send_test(app, webhook).await));
