@@ -88,6 +88,8 @@ const IGNORED_PREFIXES: &[&str] = &[
     "-----BEGIN ",
     "<!doctype html>",
     "Active Directory",
+    "GET ",
+    "by SCIM",
     "Basic realm=",
     "Bearer realm=",
     "Client id",
