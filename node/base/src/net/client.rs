@@ -185,8 +185,9 @@ impl Client {
         let is_configuration = request.uri().path().starts_with(symbolon_api::configuration::PATH);
         // Deleting a large group takes many writes.
         let deletes_group = request.method() == "DELETE" && request.uri().path().contains("/api/admin/groups/");
-        let (timeout, max_bytes) =
-            if is_configuration || deletes_group { CONFIGURATION_LIMITS } else { (TIMEOUT, MAX_RESPONSE_BYTES) };
+        // A provisioning status examines every user.
+        let is_slow = is_configuration || deletes_group || request.uri().path().contains("/provisioning");
+        let (timeout, max_bytes) = if is_slow { CONFIGURATION_LIMITS } else { (TIMEOUT, MAX_RESPONSE_BYTES) };
         let timeout = if request.uri().path() == "/api/auth/login" { SIGN_IN_TIMEOUT } else { timeout };
         let limit = timeout + Duration::from_millis(wait_ms.unwrap_or(0));
         let answer = async {
