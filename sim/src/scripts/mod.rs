@@ -6,8 +6,9 @@
 //! revoke it according to the manual. Each script presents the credentials again: valid ones must be accepted, and
 //! revoked ones rejected. Each new credential is also misused as an attacker would.
 //!
-//! Scripts observe only responses. They never read the replicated state, and import none of the product's limit
-//! constants.
+//! Scripts import none of the product's limit constants, but they are not black-box tests. They read a node's
+//! published view to evaluate requests with the core, to look up IDs and capabilities, to check that a rejected
+//! request changed nothing, and in core mode to read what the admin API would list.
 
 mod access;
 mod account_conflicts;
