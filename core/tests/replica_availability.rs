@@ -125,6 +125,19 @@ fn lookup_does_not_wait_for_a_dead_peer() {
 }
 
 #[test]
+fn lookup_needs_no_answer_from_a_peer_that_refused_connections_and_is_now_silent() {
+    for count in [2, 3] {
+        let mut cluster = Cluster::with_nodes(count);
+        cluster.kill(1);
+        cluster.run_ms(65_000);
+        drop_traffic(&mut cluster, 1);
+        assert_eq!(cluster.try_ask(0, ForceLookup(DataKey::Client("unknown".into()))), Ok(()));
+        let key = cluster.try_ask(0, ForceLookup(DataKey::TokenKey("unknown".into())));
+        assert_eq!(key.is_ok(), count == 3, "a token's key requires one answer");
+    }
+}
+
+#[test]
 fn changes_that_a_dead_peer_announced_turn_from_503_into_an_alarm() {
     let mut cluster = Cluster::with_nodes(2);
     let mut small_parts: Config = config("");

@@ -80,7 +80,15 @@ impl Replica {
     /// Resumes the requests whose missing data has arrived, whose peers have all responded, or that have timed out.
     pub(super) fn resume_pulls(&mut self) {
         let now = self.clock.tick();
-        for pull in self.questions.take_due_pulls(now) {
+        for mut pull in self.questions.take_due_pulls(now) {
+            // A peer whose last round failed quickly was asked again in case it has returned. If it is silent this
+            // time, it is still known to be unreachable, and must not make the lookup inconclusive.
+            let is_unreachable = |node: &NodeId| {
+                self.gossip.peers.get(node).is_some_and(|peer| peer.failures_since_contact() > 0)
+                    && !self.awaits_changes_of(*node)
+            };
+            let unreachable: Vec<NodeId> = pull.overdue_peers(now).filter(is_unreachable).collect();
+            pull.skip_peers(&unreachable);
             match pull.result(&self.newest_view(), now) {
                 None => self.questions.requeue_pull(pull),
                 Some(result) => {

@@ -93,11 +93,16 @@ impl PendingPull {
 
     /// Does not wait for these unreachable peers, unless the lookup cannot succeed without them.
     pub fn skip_peers(&mut self, peers: &[NodeId]) {
-        let is_required =
-            self.wanted.of_all || (self.needs_peer_response() && peers.len() == self.awaited_peers.len());
+        let leaves_no_response = self.response_count == 0 && peers.len() == self.awaited_peers.len();
+        let is_required = self.wanted.of_all || (self.needs_peer_response() && leaves_no_response);
         if trigger(Mutant::DeadPeerAwaited, !is_required) {
             peers.iter().for_each(|node| self.stop_waiting_for(*node, false));
         }
+    }
+
+    /// The peers that have not answered by the deadline.
+    pub fn overdue_peers(&self, now: Tick) -> impl Iterator<Item = NodeId> {
+        self.awaited_peers.iter().copied().filter(move |_| self.deadline <= now)
     }
 
     /// The result of the lookup on this view, or `None` if peers may still answer.
