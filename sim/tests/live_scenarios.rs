@@ -345,6 +345,56 @@ async fn timed_step_starts_without_waiting_and_blocks_the_next_untimed_step() {
     assert!(begin.elapsed() > Duration::from_millis(3500), "the end comes after all that is under way");
 }
 
+/// Traffic that keeps running while n1 is killed. Each traffic step is as short as possible: one round.
+fn traffic_during_a_kill(failover: bool) -> String {
+    format!(
+        r#"
+        nodes = 2
+        [[step]]
+        on = "n1"
+        do = {{ create-client = "shop", auth = "client_secret_post" }}
+        [[expect]]
+        within = "30s"
+        converged = true
+        [[step]]
+        do = {{ traffic = "1ms", clients = ["shop"], loops = 1, gap = "10ms", failover = {failover}, keep-running = true }}
+        [[step]]
+        on = "n1"
+        do = {{ kill = true }}
+        [[step]]
+        do = {{ traffic = "1ms", clients = ["shop"], loops = 1, failover = {failover} }}
+        "#
+    )
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn traffic_survives_a_killed_node_only_with_failover() {
+    let outcomes = assert_passes(&traffic_during_a_kill(true)).await;
+    let summary = outcomes[5].saw.as_ref().unwrap();
+    assert!(summary.contains("retries") && !summary.contains(": 0;"), "{summary}");
+    let outcomes = run(&traffic_during_a_kill(false)).await;
+    assert!(outcomes[5].saw.is_err(), "{outcomes:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failure_of_running_traffic_is_reported_by_the_next_traffic_step() {
+    let outcomes = run(r#"
+        nodes = 1
+        [[step]]
+        do = { create-client = "shop", auth = "client_secret_post" }
+        [[step]]
+        do = { traffic = "1ms", clients = ["shop"], loops = 1, gap = "10ms", failover = true, keep-running = true }
+        [[step]]
+        do = { kill = true }
+        [[step]]
+        do = { restart = true }
+        [[step]]
+        do = { traffic = "1ms", clients = ["shop"], loops = 1 }
+        "#)
+    .await;
+    assert!(outcomes[5].saw.as_ref().is_err_and(|error| error.contains("requests failed")), "{outcomes:#?}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_excluded_from_the_heal_stay_isolated() {
     let outcomes = assert_passes(

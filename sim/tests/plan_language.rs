@@ -136,7 +136,7 @@ const ACTIONS: &[&str] = &[
     "equivocate = \"x\", to = [\"n1\", \"n2\"]",
     "lie-about-time = \"-1h\"",
     "wait = \"1s\"",
-    "traffic = \"35s\", short = \"5s\", clients = [\"c\"], loops = 2",
+    "traffic = \"35s\", short = \"5s\", clients = [\"c\"], loops = 2, failover = true",
 ];
 
 #[test]
@@ -385,6 +385,16 @@ fn references_to_unknown_objects_are_rejected() {
     assert_rejected(overlap, "p.toml:5: an earlier step already creates the client `c-2`");
     let twice = "[[step]]\ndo = { create-client = \"c\" }\n".repeat(2);
     assert_rejected(&twice, "p.toml:5: an earlier step already creates the client `c`");
+}
+
+#[test]
+fn running_traffic_requires_a_later_step_that_reports_it() {
+    let client = "[[step]]\ndo = { create-client = \"c\" }\n";
+    let running = "[[step]]\ndo = { traffic = \"1s\", clients = [\"c\"], keep-running = true }\n";
+    let last = "[[step]]\ndo = { traffic = \"1s\", clients = [\"c\"] }\n";
+    assert!(plan(&format!("{client}{running}{running}{last}")).is_ok());
+    assert_rejected(&format!("{client}{last}{running}"), "p.toml:7: `keep-running` requires");
+    assert_rejected(&format!("{client}{running}{last}at = \"1s\"\n"), "p.toml:5: `keep-running` requires");
 }
 
 #[test]

@@ -82,6 +82,8 @@ pub struct NodeRecord {
     pub requests: u64,
     /// Requests with the right answer.
     pub successes: u64,
+    /// Further requests that the node could not serve, and that were retried on another node.
+    pub retries: u64,
     /// The median latency of requests with the right answer.
     pub p50_ms: f64,
     /// The 99th percentile of the latency of requests with the right answer.
@@ -173,6 +175,7 @@ impl NodeRecord {
             name: name.into(),
             requests: traffic.requests,
             successes: traffic.successes,
+            retries: traffic.retries,
             p50_ms: traffic.quantile_ms(0.5),
             p99_ms: traffic.quantile_ms(0.99),
             pushes: gossip.pushes,

@@ -64,9 +64,11 @@ impl TerminalReport {
         };
         let Some(at_ms) = act.at_ms else {
             let ms = style(format!("{:>8} ms", format_ms(act.elapsed_ms))).dim();
-            self.print_line(
-                format!("  {mark} {ms}  {:<6} {:<34} {}", act.on, act.title, style(&act.saw).dim()).trim_end(),
-            );
+            // A result with several parts, as that of traffic with failover, is too wide for one line.
+            let mut parts = act.saw.splitn(if act.pass { usize::MAX } else { 1 }, "; ");
+            let first = style(parts.next().unwrap_or_default()).dim();
+            self.print_line(format!("  {mark} {ms}  {:<6} {:<38} {first}", act.on, act.title).trim_end());
+            parts.for_each(|part| self.print_line(&format!("{:26}{}", "", style(part).bold())));
             return;
         };
         let at = style(format!("{:>4}.{:03} s", at_ms / 1000, at_ms % 1000)).dim();
@@ -81,19 +83,22 @@ impl TerminalReport {
     pub fn print_statistics(&self, nodes: &[NodeRecord]) {
         self.print_heading("Statistics");
         self.print_line(
-            &style(format!("    {:<6}{:<40}    {}", "", "   ── traffic ", "── gossip sent ")).dim().to_string(),
+            &style(format!("    {:<6}{:<50}    {}", "", "   ── traffic ", "── gossip sent since the node started "))
+                .dim()
+                .to_string(),
         );
         self.print_line(&format!(
-            "    {:<6}{:>10}{:>10}{:>10}{:>10}    {:>8}{:>10}{:>10}{:>8}{:>10}",
-            "", "requests", "success", "p50", "p99", "pushes", "bytes", "average", "skips", "skipped"
+            "    {:<6}{:>10}{:>10}{:>10}{:>10}{:>10}    {:>8}{:>10}{:>10}{:>8}{:>10}",
+            "", "requests", "success", "retries", "p50", "p99", "pushes", "bytes", "average", "skips", "skipped"
         ));
         for node in nodes {
             let success = 100.0 * node.successes as f64 / (node.requests.max(1)) as f64;
             self.print_line(&format!(
-                "    {:<6}{:>10}{:>10}{:>10}{:>10}    {:>8}{:>10}{:>10}{:>8}{:>10}",
+                "    {:<6}{:>10}{:>10}{:>10}{:>10}{:>10}    {:>8}{:>10}{:>10}{:>8}{:>10}",
                 node.name,
                 format_thousands(node.requests),
                 format!("{success:.1} %"),
+                format_thousands(node.retries),
                 format!("{:.1} ms", node.p50_ms),
                 format!("{:.1} ms", node.p99_ms),
                 node.pushes,
@@ -156,9 +161,14 @@ impl Progress for TerminalReport {
         let (now, end) = (elapsed.as_secs(), total.as_secs());
         let message =
             format!("{now} of {end} s   {} requests   {per_s:.0}/s   {failures} failed", format_thousands(requests));
+        let mut last_progress = self.last_progress.lock().expect("nobody panics while holding it");
+        // Printing a step finishes the bar, and a finished bar is not drawn.
+        if self.bar.is_finished() {
+            self.bar.reset();
+            *last_progress = Duration::ZERO;
+        }
         self.bar.set_length(u64::try_from(total.as_millis()).unwrap_or(u64::MAX));
         self.bar.set_position(u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX));
-        let mut last_progress = self.last_progress.lock().expect("nobody panics while holding it");
         if self.bar.is_hidden() && elapsed >= *last_progress + PROGRESS_INTERVAL {
             *last_progress = elapsed;
             self.print_line(&format!("              …  {message}"));

@@ -16,7 +16,7 @@ use super::disk::{self, SlowDiskGuard};
 use super::expect::convergence_expectation;
 use super::network::{LiveLinkFaults, Network};
 use super::node::{ClockTrust, READY_TIMEOUT};
-use super::traffic::NodeTraffic;
+use super::traffic::{NodeTraffic, TrafficLoops};
 use crate::client::api::{Client, Session};
 use crate::plan::{InitialMembership, NodeSelector, Plan, Span, StepAction};
 use crate::runner::{IssuedCredential, NameBindings};
@@ -37,6 +37,8 @@ pub(super) struct LiveState {
     pub names: NameBindings,
     /// The results of traffic, by node.
     pub traffic: Vec<NodeTraffic>,
+    /// The loops of a step with `keep-running`, until the next traffic step takes over their results.
+    pub running_traffic: Option<TrafficLoops>,
     /// For each node, the last administrator who logged in there.
     pub operators: BTreeMap<usize, AdminLogin>,
     /// The pairs `(node, peer)` for which `peer` is already pinned on `node`.

@@ -10,6 +10,8 @@ use crate::plan::{Expect, NodeSelector, Presence, SessionLiveness, Span, TokenAc
 
 /// The pause between two polls of an expectation that does not hold yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
+/// The pause grows to this length during a long wait, so that polling does not keep the machine busy.
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The result of polling one node once. The error describes the mismatch.
 type PollResult = Result<(), String>;
@@ -43,7 +45,7 @@ impl LiveContext {
             match missing {
                 None => break,
                 Some(seen) if begin.elapsed() >= within => bail!("{seen}{}", timeout_suffix(within)),
-                Some(_) => tokio::time::sleep(POLL_INTERVAL).await,
+                Some(_) => tokio::time::sleep((begin.elapsed() / 10).clamp(POLL_INTERVAL, MAX_POLL_INTERVAL)).await,
             }
         }
         let label = |(index, met_after): (&usize, &Option<Duration>)| {

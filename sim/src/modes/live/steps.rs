@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail};
 
 use super::cluster::random_key;
 use super::context::{AdminLogin, LiveContext};
-use super::traffic::{self, Progress};
+use super::traffic::{Progress, TrafficLoops, TrafficSource, TrafficTally};
 use crate::client::CallResult;
 use crate::plan::action::{ActionKind, Login, Traffic};
 use crate::plan::{Step, StepAction};
@@ -79,8 +79,9 @@ impl LiveContext {
         if let Some(user) = call.ends_sessions_of() {
             self.replace_admin(user).await?;
         }
-        Ok(match action {
-            StepAction::SetClusterKey(set) => format!("{}, identical on each node", set.key),
+        Ok(match (action, &result) {
+            (_, CallResult::Client(client)) => format!("ID {}", client.id),
+            (StepAction::SetClusterKey(set), _) => format!("{}, identical on each node", set.key),
             _ => result.summary(),
         })
     }
@@ -96,11 +97,20 @@ impl LiveContext {
 
     async fn traffic_step(&self, traffic: &Traffic, indices: &[usize], progress: &dyn Progress) -> Result<String> {
         let clients = traffic.clients.iter().map(|name| self.client(name)).collect::<Result<Vec<_>>>()?;
-        let apis: Vec<_> = indices.iter().map(|index| self.node(*index).api.clone()).collect();
-        let seen = traffic::run_traffic(traffic, traffic.duration(self.short).0, apis, clients, progress).await;
-        for (index, seen) in indices.iter().zip(&seen.nodes) {
-            self.state().traffic[*index].merge(seen);
+        let nodes = indices.iter().map(|index| (*index, self.node(*index).api.clone())).collect();
+        let source = Arc::new(TrafficSource { settings: traffic.clone(), nodes, clients });
+        let earlier = self.state().running_traffic.take();
+        let tally = match earlier {
+            Some(loops) => loops.stop().await,
+            None => TrafficTally::new(self.plan.nodes.len()),
+        };
+        let report = TrafficLoops::start(&source, tally).run_for(traffic.duration(self.short).0, progress).await;
+        let mut state = self.state();
+        state.traffic.iter_mut().zip(&report.nodes).for_each(|(total, node)| total.merge(node));
+        let summary = report.summarize(&source)?;
+        if traffic.keep_running {
+            state.running_traffic = Some(TrafficLoops::start(&source, TrafficTally::new(self.plan.nodes.len())));
         }
-        seen.summarize()
+        Ok(summary)
     }
 }

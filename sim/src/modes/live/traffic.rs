@@ -1,12 +1,14 @@
 //! Sustained traffic: loops that get a token on one node and introspect it on the next, over all nodes and clients.
+//! With failover, a request that a node cannot serve is retried on the next, as `symbolon check loop` does.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
+use tokio::task::JoinSet;
 
-use crate::client::api::{Api, Client};
+use crate::client::api::{Api, Client, StatusError};
 use crate::numbers::format_thousands;
 use crate::plan::action::Traffic;
 
@@ -22,7 +24,10 @@ pub trait Progress: Sync {
 /// The results of the requests to one node.
 #[derive(Clone, Debug, Default)]
 pub struct NodeTraffic {
+    /// Requests that ended at this node, successfully or not.
     pub requests: u64,
+    /// Further requests that this node could not serve, and that were retried on another node.
+    pub retries: u64,
     /// Requests that got the right answer.
     pub successes: u64,
     /// How long each successful request took, in microseconds.
@@ -30,110 +35,175 @@ pub struct NodeTraffic {
     pub first_failure: Option<String>,
 }
 
-/// The results of one traffic step, in the order of its nodes.
+/// The results of one traffic step, in the order of the plan's nodes.
 #[derive(Clone, Debug)]
 pub struct TrafficReport {
     pub nodes: Vec<NodeTraffic>,
     pub elapsed: Duration,
+    /// The longest time without a successful response.
+    pub longest_gap: Duration,
 }
 
-#[derive(Default)]
-struct TrafficCounters {
-    requests: AtomicU64,
-    failures: AtomicU64,
+/// The nodes and clients of a traffic step, and how its requests are sent.
+pub(super) struct TrafficSource {
+    pub settings: Traffic,
+    /// The step's nodes, each with its index in the plan.
+    pub nodes: Vec<(usize, Api)>,
+    pub clients: Vec<Client>,
 }
 
-/// Runs the loops of a traffic step for this long.
-pub(super) async fn run_traffic(
-    traffic: &Traffic,
-    duration: Duration,
-    apis: Vec<Api>,
-    clients: Vec<Client>,
-    progress: &dyn Progress,
-) -> TrafficReport {
-    let begin = Instant::now();
-    let counters = Arc::<TrafficCounters>::default();
-    let (apis, clients) = (Arc::new(apis), Arc::new(clients));
-    let gap = traffic.gap.map(|span| span.0);
-    let mut loops = tokio::task::JoinSet::new();
-    for first in 0..traffic.loops {
-        let (apis, clients, counters) = (apis.clone(), clients.clone(), counters.clone());
-        loops.spawn(async move {
-            let mut stats = vec![NodeTraffic::default(); apis.len()];
-            let mut turn = first;
-            while begin.elapsed() < duration {
-                issue_and_introspect(turn, &apis, &clients, &mut stats, &counters).await;
-                turn += 1;
-                if let Some(gap) = gap {
-                    tokio::time::sleep(gap).await;
+/// Request loops that run until they are stopped or dropped.
+pub(super) struct TrafficLoops {
+    tasks: JoinSet<()>,
+    is_stopped: Arc<AtomicBool>,
+    tally: Arc<Mutex<TrafficTally>>,
+}
+
+/// The results so far, which all loops share.
+#[derive(Clone)]
+pub(super) struct TrafficTally {
+    nodes: Vec<NodeTraffic>,
+    started_at: Instant,
+    last_success: Instant,
+    longest_gap: Duration,
+}
+
+impl TrafficLoops {
+    /// Starts the loops, which add their results to `tally`. Each completes at least one round.
+    pub(super) fn start(source: &Arc<TrafficSource>, tally: TrafficTally) -> TrafficLoops {
+        let (is_stopped, tally) = (Arc::<AtomicBool>::default(), Arc::new(Mutex::new(tally)));
+        let mut tasks = JoinSet::new();
+        for first in 0..source.settings.loops {
+            let (source, is_stopped, tally) = (source.clone(), is_stopped.clone(), tally.clone());
+            tasks.spawn(async move {
+                for turn in first.. {
+                    source.issue_and_introspect(turn, &tally).await;
+                    if let Some(gap) = source.settings.gap {
+                        tokio::time::sleep(gap.0).await;
+                    }
+                    if is_stopped.load(Ordering::Relaxed) {
+                        break;
+                    }
+                }
+            });
+        }
+        TrafficLoops { tasks, is_stopped, tally }
+    }
+
+    /// Reports progress for this long, and then stops the loops.
+    pub(super) async fn run_for(self, duration: Duration, progress: &dyn Progress) -> TrafficReport {
+        let begin = Instant::now();
+        while let Some(remaining) = duration.checked_sub(begin.elapsed()) {
+            let (requests, failures) = count_requests(&lock(&self.tally).nodes);
+            progress.tell(duration - remaining, duration, requests, failures);
+            tokio::time::sleep(remaining.min(PROGRESS_INTERVAL)).await;
+        }
+        let TrafficTally { nodes, started_at, longest_gap, .. } = self.stop().await;
+        TrafficReport { nodes, elapsed: started_at.elapsed(), longest_gap }
+    }
+
+    /// Waits until each loop has finished its round.
+    pub(super) async fn stop(self) -> TrafficTally {
+        self.is_stopped.store(true, Ordering::Relaxed);
+        self.tasks.join_all().await;
+        lock(&self.tally).clone()
+    }
+}
+
+impl TrafficSource {
+    /// Gets a token from one node, and introspects it on the next. The client changes less often than the node, so that
+    /// all pairs occur.
+    async fn issue_and_introspect(&self, turn: usize, tally: &Mutex<TrafficTally>) {
+        let client = &self.clients[turn / self.nodes.len() % self.clients.len()];
+        let Some((issuer, token)) = self.send(turn, client, None, tally).await else { return };
+        self.send(issuer + 1, client, Some(&token), tally).await;
+    }
+
+    /// Requests a token, or introspects the given one, at the node whose turn it is. With failover, the other nodes
+    /// are tried once each while nodes are unavailable. Returns the turn that succeeded, and the token.
+    async fn send(
+        &self,
+        first: usize,
+        client: &Client,
+        token: Option<&str>,
+        tally: &Mutex<TrafficTally>,
+    ) -> Option<(usize, String)> {
+        let last = if self.settings.failover { first + self.nodes.len() - 1 } else { first };
+        for turn in first..=last {
+            let (index, api) = &self.nodes[turn % self.nodes.len()];
+            let begin = Instant::now();
+            let response = match token {
+                None => api.request_client_token(client, None).await.context("token"),
+                Some(token) => require_active(api, client, token).await.map(|()| token.to_owned()),
+            };
+            let mut tally = lock(tally);
+            match response {
+                Ok(token) => {
+                    tally.record_success(*index, begin.elapsed());
+                    return Some((turn, token));
+                }
+                Err(error) if turn < last && is_unavailable(&error) => tally.nodes[*index].retries += 1,
+                Err(error) => {
+                    tally.record_failure(*index, &error);
+                    break;
                 }
             }
-            stats
-        });
-    }
-    let mut nodes = vec![NodeTraffic::default(); apis.len()];
-    let mut every = tokio::time::interval(PROGRESS_INTERVAL);
-    loop {
-        tokio::select! {
-            biased;
-            done = loops.join_next() => match done {
-                Some(Ok(stats)) => nodes.iter_mut().zip(&stats).for_each(|(node, stats)| node.merge(stats)),
-                Some(Err(panic)) => std::panic::resume_unwind(panic.into_panic()),
-                None => break,
-            },
-            _ = every.tick() => {
-                let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-                progress.tell(begin.elapsed().min(duration), duration, count(&counters.requests), count(&counters.failures));
-            }
         }
+        None
     }
-    TrafficReport { nodes, elapsed: begin.elapsed() }
 }
 
-/// Gets a token from one node, and introspects it on the next. The client changes less often than the node, so that all
-/// pairs occur.
-async fn issue_and_introspect(
-    turn: usize,
-    apis: &[Api],
-    clients: &[Client],
-    stats: &mut [NodeTraffic],
-    counters: &TrafficCounters,
-) {
-    let (issuer, reader) = (turn % apis.len(), (turn + 1) % apis.len());
-    let client = &clients[turn / apis.len() % clients.len()];
-    let begin = Instant::now();
-    let token = apis[issuer].request_client_token(client, None).await;
-    let elapsed = begin.elapsed();
-    stats[issuer].record_request(elapsed, counters, token.as_ref().err().map(|error| format!("token: {error:#}")));
-    let Ok(token) = token else { return };
-    let begin = Instant::now();
-    let failure = match apis[reader].introspect(client, &token).await {
-        Ok(true) => None,
-        Ok(false) => Some("a token just issued by the previous node is not active".into()),
-        Err(error) => Some(format!("introspect: {error:#}")),
-    };
-    stats[reader].record_request(begin.elapsed(), counters, failure);
+#[derive(Debug, thiserror::Error)]
+#[error("a token just issued by the previous node is not active")]
+struct InactiveToken;
+
+async fn require_active(api: &Api, client: &Client, token: &str) -> Result<()> {
+    if api.introspect(client, token).await.context("introspect")? { Ok(()) } else { Err(InactiveToken.into()) }
+}
+
+/// Whether a node failed to serve a request, as opposed to rejecting it. Retrying a rejection could hide a wrong answer.
+fn is_unavailable(error: &anyhow::Error) -> bool {
+    !error.is::<InactiveToken>()
+        && error.downcast_ref::<StatusError>().is_none_or(|error| error.status.is_server_error())
+}
+
+fn lock(tally: &Mutex<TrafficTally>) -> MutexGuard<'_, TrafficTally> {
+    tally.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The number of requests, and how many of them failed.
+fn count_requests(nodes: &[NodeTraffic]) -> (u64, u64) {
+    let requests: u64 = nodes.iter().map(|node| node.requests).sum();
+    (requests, requests - nodes.iter().map(|node| node.successes).sum::<u64>())
+}
+
+impl TrafficTally {
+    /// An empty tally for a plan with this many nodes.
+    pub(super) fn new(nodes: usize) -> TrafficTally {
+        let (nodes, now) = (vec![NodeTraffic::default(); nodes], Instant::now());
+        TrafficTally { nodes, started_at: now, last_success: now, longest_gap: Duration::ZERO }
+    }
+
+    fn record_success(&mut self, index: usize, latency: Duration) {
+        let node = &mut self.nodes[index];
+        node.requests += 1;
+        node.successes += 1;
+        node.latencies_us.push(u32::try_from(latency.as_micros()).unwrap_or(u32::MAX));
+        self.longest_gap = self.longest_gap.max(self.last_success.elapsed());
+        self.last_success = Instant::now();
+    }
+
+    fn record_failure(&mut self, index: usize, error: &anyhow::Error) {
+        self.nodes[index].requests += 1;
+        self.nodes[index].first_failure.get_or_insert_with(|| format!("{error:#}"));
+    }
 }
 
 impl NodeTraffic {
-    fn record_request(&mut self, elapsed: Duration, counters: &TrafficCounters, failure: Option<String>) {
-        self.requests += 1;
-        counters.requests.fetch_add(1, Ordering::Relaxed);
-        match failure {
-            None => {
-                self.successes += 1;
-                self.latencies_us.push(u32::try_from(elapsed.as_micros()).unwrap_or(u32::MAX));
-            }
-            Some(failure) => {
-                counters.failures.fetch_add(1, Ordering::Relaxed);
-                self.first_failure.get_or_insert(failure);
-            }
-        }
-    }
-
-    /// Adds the results that another loop had with the same node.
+    /// Adds the results that another step had with the same node.
     pub(super) fn merge(&mut self, other: &NodeTraffic) {
         self.requests += other.requests;
+        self.retries += other.retries;
         self.successes += other.successes;
         self.latencies_us.extend_from_slice(&other.latencies_us);
         if self.first_failure.is_none() {
@@ -151,18 +221,38 @@ impl NodeTraffic {
 
 impl TrafficReport {
     /// Summarizes the traffic in one line. A failed request, or a node that got no request, makes the result an error.
-    pub(super) fn summarize(&self) -> Result<String> {
-        let requests: u64 = self.nodes.iter().map(|node| node.requests).sum();
-        let failures = requests - self.nodes.iter().map(|node| node.successes).sum::<u64>();
-        let first = self.nodes.iter().find_map(|node| node.first_failure.as_deref());
-        if let Some(first) = first {
+    pub(super) fn summarize(&self, source: &TrafficSource) -> Result<String> {
+        let (requests, failures) = count_requests(&self.nodes);
+        if let Some(first) = self.nodes.iter().find_map(|node| node.first_failure.as_deref()) {
             bail!("{failures} of {requests} requests failed, the first with: {first}");
         }
-        if self.nodes.iter().any(|node| node.requests == 0) {
+        if source.nodes.iter().any(|(index, _)| self.nodes[*index].requests + self.nodes[*index].retries == 0) {
             bail!("a node received no requests");
         }
         let per_s = requests as f64 / self.elapsed.as_secs_f64();
         let (requests, per_s) = (format_thousands(requests), format_thousands(per_s as u64));
-        Ok(format!("{requests} requests, {per_s}/s, none failed"))
+        let summary = format!("{requests} requests, {per_s}/s, none failed");
+        if !source.settings.failover {
+            return Ok(summary);
+        }
+        let retries = format_thousands(self.nodes.iter().map(|node| node.retries).sum());
+        let gap_ms = self.longest_gap.as_millis();
+        Ok(format!("{summary}; retries on another node: {retries}; longest gap between responses: {gap_ms} ms"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hyper::StatusCode;
+
+    use super::*;
+
+    #[test]
+    fn only_an_unavailable_node_causes_a_retry() {
+        let status = |status| anyhow::Error::from(StatusError { status, text: String::new() }).context("token");
+        assert!(is_unavailable(&std::io::Error::from(std::io::ErrorKind::ConnectionRefused).into()));
+        assert!(is_unavailable(&status(StatusCode::SERVICE_UNAVAILABLE)));
+        assert!(!is_unavailable(&status(StatusCode::UNAUTHORIZED)));
+        assert!(!is_unavailable(&InactiveToken.into()));
     }
 }

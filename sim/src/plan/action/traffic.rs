@@ -18,6 +18,12 @@ pub struct Traffic {
     pub loops: usize,
     /// The pause of a loop after each round.
     pub gap: Option<Span>,
+    /// Whether a request that a node cannot serve is retried on the step's other nodes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub failover: bool,
+    /// Whether the loops continue during the following steps. The next traffic step ends them, and reports their results.
+    #[serde(default, rename = "keep-running", skip_serializing_if = "std::ops::Not::not")]
+    pub keep_running: bool,
 }
 
 fn default_concurrency() -> usize {
