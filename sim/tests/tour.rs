@@ -63,6 +63,7 @@ fn tour_command_reports_and_renders_the_failure() {
     assert_eq!(output.status.code(), Some(1), "{outcome}");
     let last = outcome.lines().last().expect("it prints something");
     assert!(last.starts_with("FAIL expectation at 5.") && last.contains("n3: still present"), "{last}");
+    assert!(outcome.contains(&page.display().to_string()), "{outcome}");
     let page = std::fs::read_to_string(page).expect("the page was written");
     assert!(page.contains("still present, after 2000 ms"));
 }

@@ -74,6 +74,9 @@ impl ReplayCommand {
         if !self.story {
             write!(out, "\n{}", timeline(history, self.which.detail_level()))?;
         }
+        if let Some(file) = &self.html {
+            writeln!(out, "\nTo step through this run in the debugger, open {} in a browser.", file.display())?;
+        }
         print_verdict(&mut out, &plan, verdict, history)
     }
 
