@@ -15,7 +15,7 @@ export PATH := $(PYTHON_HOME)/bin:$(LINTERS_HOME)/bin:$(PATH)
 
 # The demo's switches: empty and 0 mean off.
 on = $(filter-out 0,$(1))
-DEMO_FLAGS = $(if $(call on,$(INTERACTIVE)),--interactive) $(if $(call on,$(SHORT)),--short)
+DEMO_FLAGS = $(if $(call on,$(INTERACTIVE)),--interactive,--ports auto) $(if $(call on,$(SHORT)),--short)
 
 # The cargo profile. The demo, replays and tests share one `dev` build. Targets that need speed default to `release`,
 # and packages and benchmarks to `dist`, which adds link-time optimization.
@@ -51,9 +51,16 @@ build: tools ## build `symbolon` and `symbolon-sim` in release mode; PROFILE=dev
 	$(BUILD)
 
 .PHONY: demo
-demo: tools ## run three real nodes through scenarios/demo.toml; SHORT=1 is quick, INTERACTIVE=1 leaves them up, PROFILE=release is optimized
+demo: tools ## run three real nodes through a kill and a partition, then simulate both; SHORT=1 is quick, INTERACTIVE=1 leaves them up, PROFILE=release is optimized
 	$(BUILD)
 	$(SIM) run scenarios/demo.toml --world live $(DEMO_FLAGS)
+ifeq ($(call on,$(INTERACTIVE)),)
+	@$(SIM) replay scenarios/demo-simulated.toml --html $(TARGET)/demo.html
+	@printf '\nNext, try:\n'; printf '  %-54s# %s\n' \
+	    'make replay SEED=scenarios/tour/gone-too-early.toml' 'see how the simulator explains a failure' \
+	    'make sim SEEDS=0..100 PROFILE=dev' 'test 100 clusters with random faults' \
+	    'make demo SHORT=1 INTERACTIVE=1' 'keep the three nodes running, and send your own requests'
+endif
 
 .PHONY: test
 test: tools ## run every test of the default features
@@ -123,9 +130,10 @@ fuzz: tools ## fuzz the parsers: make fuzz TIME=60 [TARGETS="message form"] [KEE
 	@KEEP='$(call on,$(KEEP))' .ci/fuzz $(or $(TIME),60) $(TARGETS)
 
 .PHONY: replay
-replay: $(if $(SEED),tools,$(if $(filter replay,$(MAKECMDGOALS)),$(error a seed is missing, as in `make replay SEED=91`))) ## replay a seed or a scenario and print its timeline: make replay SEED=91 [WORLD=] [PROFILE=release]
+replay: HTML = $(TARGET)/replay.html
+replay: $(if $(SEED),tools,$(if $(filter replay,$(MAKECMDGOALS)),$(error a seed is missing, as in `make replay SEED=91`))) ## replay a seed or a scenario to get its timeline and debugger page: make replay SEED=91 [WORLD=] [HTML=] [PROFILE=release]
 	$(BUILD)
-	$(SIM) replay $(SEED) $(call flag,world,$(WORLD))
+	$(SIM) replay $(SEED) $(call flag,world,$(WORLD)) $(call flag,html,$(HTML))
 
 .PHONY: docs
 docs: ## build the manual as a searchable site in target/book; installs mdBook into target/mdbook if it is missing

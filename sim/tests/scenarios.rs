@@ -7,6 +7,7 @@ use symbolon_engine::history::History;
 use symbolon_engine::report::timeline::{DetailLevel, timeline};
 use symbolon_sim::checks::Failure;
 use symbolon_sim::modes::{core_mode, turmoil_mode};
+use symbolon_sim::plan::action::ActionKind;
 use symbolon_sim::plan::{LinkSetting, Plan, PlanItem, StepAction};
 
 /// The legend that explains a timeline to its reader.
@@ -141,6 +142,18 @@ fn every_scenario_passes_with_other_seeds() {
         let failures = failures(&scenarios(), |plan| core_mode::run(&Plan { seed, ..plan.clone() }).failure);
         assert!(failures.is_empty(), "with --seed {seed}:\n{}", failures.join("\n"));
     }
+}
+
+/// `make demo` presents the simulated scenario as having the faults of the live one.
+#[test]
+fn simulated_demo_has_the_faults_of_the_live_demo() {
+    let faults = |name: &str| {
+        let (_, plan) = read_scenarios().find(|(stem, _)| stem == name).expect("the scenario exists");
+        let faults = plan.steps().filter(|step| step.verb.kind() == ActionKind::Fault);
+        faults.map(|step| (step.on.clone(), step.verb.clone())).collect::<Vec<_>>()
+    };
+    assert!(matches!(faults("demo")[..], [(_, StepAction::Kill(_)), (_, StepAction::Partition(_))]));
+    assert_eq!(faults("demo-simulated"), faults("demo"));
 }
 
 /// Regression plans must pass. Each is the smallest plan that showed a bug which is fixed now.
