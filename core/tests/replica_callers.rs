@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use symbolon_core::admin::RotateSigningKey;
+use symbolon_core::admin::{PinPeer, RotateSigningKey};
 use symbolon_core::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_PEERS, PULL_TIMEOUT};
 use symbolon_core::replica::CallId;
 use symbolon_core::request::{
@@ -62,6 +62,70 @@ fn unmet_write_concern_times_out() {
     let receipt = receipt(&mut cluster, call).expect("its time is over");
     assert!(!receipt.concern_met);
     assert_eq!(receipt.held_by, [cluster.nodes[1].keys.node()]);
+}
+
+/// Writes on the first node, and asserts that the response waits until exactly these peers have the change.
+#[track_caller]
+fn assert_reachable_write_reaches(cluster: &mut Cluster, peers: &[usize]) {
+    let call = begin_write(cluster, RequiredAcks::Reachable, 200);
+    cluster.run_ms(100);
+    let receipt = receipt(cluster, call).expect("no unreachable peer is awaited");
+    assert!(receipt.concern_met);
+    assert_eq!(receipt.held_by, Vec::from_iter(peers.iter().map(|index| cluster.nodes[*index].keys.node())));
+}
+
+#[test]
+fn reachable_concern_waits_for_a_peer_that_has_just_joined() {
+    let mut cluster = Cluster::unpinned(2);
+    for (index, other) in [(0, 1), (1, 0)] {
+        // The second node refuses the first round, because it does not know the first node yet.
+        cluster.ask(index, PinPeer(cluster.peer_info(other))).expect("a valid peer");
+        cluster.run_ms(1);
+    }
+    assert_reachable_write_reaches(&mut cluster, &[1]);
+}
+
+#[test]
+fn reachable_concern_skips_a_stopped_peer_and_waits_for_it_after_its_restart() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.kill(1);
+    cluster.run_ms(65_000);
+    assert_reachable_write_reaches(&mut cluster, &[]);
+    cluster.boot(1).expect("an intact disk");
+    cluster.run_ms(1);
+    assert_reachable_write_reaches(&mut cluster, &[1]);
+}
+
+#[test]
+fn reachable_concern_waits_for_a_peer_that_returned_before_a_lost_round_timed_out() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.run_ms(3_000);
+    cluster.silent.insert((0, 1));
+    cluster.define_scope(0, "lost");
+    cluster.run_ms(1_000);
+    cluster.silent.clear();
+    cluster.reboot(1);
+    let failed = cluster.stats(0).rounds_failed;
+    assert!((0..500).any(|_| {
+        cluster.run_ms(10);
+        cluster.stats(0).rounds_failed > failed
+    }));
+    assert_reachable_write_reaches(&mut cluster, &[1]);
+}
+
+#[test]
+fn acknowledgment_of_a_returning_peer_does_not_replace_that_of_a_reachable_one() {
+    let mut cluster = Cluster::with_nodes(3);
+    cluster.kill(2);
+    cluster.run_ms(65_000);
+    cluster.nodes[1].disk_blocked = true;
+    let call = begin_write(&mut cluster, RequiredAcks::Reachable, 1_000);
+    cluster.boot(2).expect("an intact disk");
+    cluster.run_ms(500);
+    assert_eq!(receipt(&mut cluster, call), None);
+    cluster.unblock_disk(1);
+    cluster.run_ms(100);
+    assert_eq!(receipt(&mut cluster, call).expect("both have acknowledged").held_by.len(), 2);
 }
 
 #[test]

@@ -45,6 +45,9 @@ pub(super) struct Reachability {
     last_contact: Option<Tick>,
     /// True if the last round failed only after a caller would have stopped waiting.
     fails_slowly: bool,
+    /// True if the last round failed slowly although the peer sent a message in the meantime. This happens when a round
+    /// is lost shortly before the peer returns.
+    had_contact_during_failure: bool,
     /// True if the peer has sent a message since our clock was last in doubt.
     contact_since_clock_doubt: bool,
 }
@@ -62,6 +65,7 @@ impl Reachability {
             clock_vote: None,
             last_contact: None,
             fails_slowly: false,
+            had_contact_during_failure: false,
             contact_since_clock_doubt: false,
         }
     }
@@ -92,8 +96,17 @@ impl Peer {
     }
 
     /// Records how long a round took to fail.
-    pub(super) fn record_failure_duration(&mut self, waited: Duration) {
-        self.reachability.fails_slowly = waited >= PULL_TIMEOUT;
+    pub(super) fn record_failure_duration(&mut self, waited: Duration, now: Tick) {
+        let reach = &mut self.reachability;
+        reach.fails_slowly = waited >= PULL_TIMEOUT;
+        reach.had_contact_during_failure =
+            reach.fails_slowly && reach.last_contact.is_some_and(|at| now.since(at) < waited);
+    }
+
+    /// Returns true unless a round has failed that began after the peer's last message. A peer that has just joined or
+    /// restarted serves requests before a round of this node succeeds, which [`Peer::is_reachable`] requires.
+    pub(crate) fn may_be_serving(&self) -> bool {
+        self.reachability.failures_since_contact == 0 || self.reachability.had_contact_during_failure
     }
 
     /// Returns true if the peer is known to be unreachable, and asking it again would delay a caller. A host that

@@ -214,7 +214,7 @@ impl Gossip {
         });
         if let Some(peer) = self.peers.get_mut(&node) {
             let waited = peer.open_round.take().map_or(Duration::ZERO, |round| now.since(round.sent));
-            peer.record_failure_duration(waited);
+            peer.record_failure_duration(waited, now);
             // Only a slow failure suggests that the message was too large for the link.
             if waited > config.round_timeout / 2 {
                 peer.known.window.shrink();
@@ -262,6 +262,12 @@ impl Gossip {
             (peer.urgent, peer.not_before) = (true, peer.not_before.min(now.after(WATCH_INTERVAL)));
         }
         self.contact_lagging(|_| true, WATCH_INTERVAL, now);
+    }
+
+    /// Ends the backoff of peers that have returned, because a caller waits for their acknowledgments.
+    pub(crate) fn retry_returned_peers(&mut self, now: Tick) {
+        let returned = self.peers.values_mut().filter(|peer| peer.may_be_serving() && peer.not_before > now);
+        returned.for_each(|peer| peer.schedule_urgent_round(false, now));
     }
 
     /// Contacts all peers at once, because only they can confirm a clock that is in doubt.

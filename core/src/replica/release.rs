@@ -3,7 +3,7 @@
 
 use super::parts::{AckRequirement, ChangeScope, Continuation, DeferredEffect, PendingWrite, WaitingCaller};
 use super::{CallId, Effect, Fact, Replica, WriteId};
-use crate::crdt::{ArrivalCursor, VersionVector};
+use crate::crdt::{ArrivalCursor, NodeId, VersionVector};
 use crate::fault::Reject;
 use crate::gossip::BATCHED_PUSH_DELAY;
 use crate::request::{AnyResponse, Receipt, RequiredAcks, Unavailable, WriteConcern};
@@ -110,11 +110,17 @@ impl Replica {
         // A quorum for a sign-in does not wait for the entries of earlier changes.
         let audit = if needs_peer_entries { 0 } else { view.recent_audit.last_number() };
         let needed = AckRequirement { vector, arrivals, record, audit, needs_peer_entries };
+        let required_peers = match concern.holders {
+            RequiredAcks::Reachable => self.serving_peers().collect(),
+            _ => Vec::new(),
+        };
+        self.gossip.retry_returned_peers(self.clock.tick());
         self.questions.defer_response(WaitingCaller {
             call,
             answer,
             last_cutoff,
             required_acks: wanted,
+            required_peers,
             changed,
             deadline: until,
             requirement: needed,
@@ -129,10 +135,9 @@ impl Replica {
     }
 
     fn respond_to_waiting(&mut self, waiting: WaitingCaller) {
-        let WaitingCaller { call, answer, last_cutoff, required_acks: wanted, changed, requirement: needed, .. } =
-            waiting;
-        let held_by = needed.acked_peers(&self.gossip);
-        let concern_met = held_by.len() >= wanted;
+        let held_by = waiting.requirement.acked_peers(&self.gossip);
+        let concern_met = waiting.is_concern_met(&held_by);
+        let WaitingCaller { call, answer, last_cutoff, changed, .. } = waiting;
         let receipt = Receipt {
             changed,
             held_by,
@@ -158,7 +163,12 @@ impl Replica {
             // This node also stores the change, so half of its peers, rounded up, complete a majority.
             RequiredAcks::Majority => peers.div_ceil(2),
             RequiredAcks::All => peers,
-            RequiredAcks::Reachable => self.gossip.peers.values().filter(|peer| peer.is_reachable()).count(),
+            RequiredAcks::Reachable => self.serving_peers().count(),
         }
+    }
+
+    /// The peers that may receive the caller's next request.
+    fn serving_peers(&self) -> impl Iterator<Item = NodeId> {
+        self.gossip.peers.values().filter(|peer| peer.may_be_serving()).map(|peer| peer.node)
     }
 }

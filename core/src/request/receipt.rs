@@ -22,7 +22,7 @@ pub enum RequiredAcks {
     Majority,
     /// All peers.
     All,
-    /// All peers that responded to the latest contact.
+    /// All peers except those with which a round has failed since their last message.
     Reachable,
 }
 

@@ -142,9 +142,18 @@ pub struct WaitingCaller {
     pub last_cutoff: u64,
     /// The number of peers that must store the change.
     pub required_acks: usize,
+    /// The peers that must be among them.
+    pub required_peers: Vec<NodeId>,
     pub changed: bool,
     pub deadline: Tick,
     pub requirement: AckRequirement,
+}
+
+impl WaitingCaller {
+    /// Returns true if the acknowledgments of these peers meet the write concern.
+    pub fn is_concern_met(&self, acked: &[NodeId]) -> bool {
+        acked.len() >= self.required_acks && self.required_peers.iter().all(|peer| acked.contains(peer))
+    }
 }
 
 /// The data that a peer must acknowledge before a change counts as replicated to it.

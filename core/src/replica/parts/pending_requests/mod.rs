@@ -73,7 +73,7 @@ impl PendingRequests {
     /// Removes and returns the responses whose changes have replicated to enough peers, or that have timed out.
     pub fn take_ready_responses(&mut self, gossip: &Gossip, now: Tick) -> Vec<WaitingCaller> {
         let is_done = |waiting: &WaitingCaller| {
-            waiting.deadline <= now || waiting.requirement.acked_peers(gossip).len() >= waiting.required_acks
+            waiting.deadline <= now || waiting.is_concern_met(&waiting.requirement.acked_peers(gossip))
         };
         let (done, open) = std::mem::take(&mut self.awaiting_acks).into_iter().partition(is_done);
         self.awaiting_acks = open;

@@ -124,6 +124,7 @@ impl TurmoilWorld {
             self.report_failure(READINESS, node, readiness::check_exchange(self, &exchange));
             self.report_failure(AVAILABILITY, node, unavailable::check_server_error(self, &exchange));
             self.report_failure(RECEIPTS, node, receipts::check_receipt(self, &exchange));
+            self.report_failure(RECEIPTS, node, receipts::check_default_wait(self, &exchange));
         }
         readiness::poll_due_nodes(self);
     }

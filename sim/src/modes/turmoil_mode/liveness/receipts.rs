@@ -1,6 +1,6 @@
 //! Checks the invariant `receipts`: a change with a write concern gets an accurate replication receipt. Each peer in
 //! the receipt has the change on its disk, and the node waits until enough peers have it or the timeout expires, but
-//! no longer.
+//! no longer. A revocation without a write concern waits for a peer that has restarted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,6 +27,12 @@ const TIMEOUTS_MS: [u64; 4] = [20, 300, 1000, 2400];
 const LOOKUPS_MS: u64 = 1200;
 /// The time that one request to leave may spend on handing over the audit log, before its timeout begins.
 const HANDOVER_MS: u64 = 9000;
+/// The time that a revocation without a write concern waits for reachable peers.
+const DEFAULT_WAIT_MS: u64 = 200;
+/// The final path segments below `/api/admin/users/` at which a `DELETE` or `PUT` always revokes.
+const REVOCATIONS: [(&str, &str); 3] = [("DELETE", "/sessions"), ("DELETE", "/factors"), ("PUT", "/disabled")];
+/// A node that has been ready for this many message delays has contacted all of its peers.
+const CONTACT_DELAYS: u64 = 12;
 /// The length of the kind and the ID with which the row key of an expiring entry begins.
 const ENTRY_ID_BYTES: usize = 17;
 
@@ -134,6 +140,50 @@ pub(super) fn check_receipt(world: &TurmoilWorld, exchange: &HttpExchange) -> Re
         check_response_time(world, exchange, &receipt, timeout_ms)
     });
     checked.map_err(|problem| anyhow!("answered {}?{query} {problem}", exchange.method_and_path()))
+}
+
+/// Checks that a revocation which returns before its default timeout has reached a peer that has restarted.
+pub(super) fn check_default_wait(world: &TurmoilWorld, exchange: &HttpExchange) -> Result<()> {
+    let (node, asked_ms, request) = (exchange.node, exchange.asked_ms, &exchange.request);
+    let is_revocation = request.path.starts_with("/api/admin/users/")
+        && REVOCATIONS.iter().any(|(method, end)| request.method == *method && request.path.ends_with(end));
+    let is_early = exchange.answered_ms - asked_ms + TOLERANCE_MS < DEFAULT_WAIT_MS;
+    if !is_revocation || !is_early || !exchange.reply.as_ref().is_some_and(|reply| reply.status.is_success()) {
+        return Ok(());
+    }
+    let changes = world.liveness.nodes[node].changes.iter().filter(|change| change.at_ms + TOLERANCE_MS >= asked_ms);
+    for peer in (0..world.hosts.len()).filter(|peer| *peer != node && has_returned(world, node, *peer, asked_ms)) {
+        ensure!(
+            changes.clone().any(|change| change.is_stored_on_peer(world, node, peer)),
+            "answered {} without waiting for {}, which has restarted and is reachable",
+            exchange.method_and_path(),
+            world.run.plan.nodes[peer]
+        );
+    }
+    Ok(())
+}
+
+/// Whether the start of `peer` is the latest change of the faults, and the peer had certainly contacted `node` by
+/// `asked_ms`.
+fn has_returned(world: &TurmoilWorld, node: usize, peer: usize, asked_ms: u64) -> bool {
+    let (conditions, faults, plan) = (&world.run.conditions, &world.liveness.faults, &world.run.plan);
+    let started_ms = conditions.started_ms(peer);
+    let delay_ms = plan.weather.latency.max.ms() + STEP_MS + plan.weather.commit.max.ms();
+    let ready_ms = asked_ms.saturating_sub(CONTACT_DELAYS * delay_ms);
+    let is_connected = |from: usize, to: usize| {
+        let (timeline, to) = (&world.liveness.nodes[from], world.hosts[to].keys().node());
+        let interruptions = [timeline.startup, timeline.peers_changed, timeline.superseded];
+        plan.runs_current_build(from)
+            && conditions.hosts[from] == Default::default()
+            && !interruptions.iter().any(|period| period.maybe_active_since(ready_ms))
+            && timeline.view.as_ref().is_some_and(|view| view.pinned.contains_key(&to))
+            && timeline.failed_rounds_ms.get(&to).is_none_or(|failed_ms| *failed_ms < started_ms)
+    };
+    conditions.changed_ms() == started_ms
+        && conditions.can_communicate(node, peer)
+        && !(conditions.is_lossy() || faults.hostile)
+        && is_connected(node, peer)
+        && is_connected(peer, node)
 }
 
 /// The node and every peer that the receipt names have stored the change.

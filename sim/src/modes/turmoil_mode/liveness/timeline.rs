@@ -74,6 +74,8 @@ pub(super) struct NodeTimeline {
     pub changes: VecDeque<DurableChange>,
     /// The peers that answered a gossip round with 503 in this step of time.
     pub unavailable_peers: Vec<NodeId>,
+    /// The time of the latest failed round with each peer.
+    pub failed_rounds_ms: BTreeMap<NodeId, u64>,
     /// The time at which the callers' allowance of lookups is full again.
     lookups_refilled_ms: u64,
     /// The instants at which the callers may have used up that allowance.
@@ -160,7 +162,10 @@ impl NodeTimeline {
             }
             Fact::Apart { reason } => set_reasons(&mut self.apart, reason.as_slice(), at_ms),
             Fact::Superseded { .. } => self.superseded.record_instant(at_ms),
-            Fact::RoundFailed { with, reason: Some(Reject::Unavailable) } => self.unavailable_peers.push(*with),
+            Fact::RoundFailed { with, reason } => {
+                self.failed_rounds_ms.insert(*with, at_ms);
+                self.unavailable_peers.extend((*reason == Some(Reject::Unavailable)).then_some(*with));
+            }
             _ => {}
         }
     }
