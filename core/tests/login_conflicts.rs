@@ -10,8 +10,8 @@ use symbolon_core::config::{CUTOFF_TTL, Config, Without};
 use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::login::*;
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
-use symbolon_core::request::{Context, Outcome, Question, WorkResults};
-use symbolon_core::state::{CollectionValue, FactorResets, View};
+use symbolon_core::request::{Actor, Context, Outcome, Question, WorkResults};
+use symbolon_core::state::{CollectionValue, DenialReason, Enrolment, FactorResets, View};
 
 use crate::common::cluster::Cluster;
 use crate::software_key::SoftwareKey;
@@ -168,6 +168,63 @@ fn factors_enrolled_after_a_reset_beat_those_that_did_not_know_of_it() {
     let (stolen, _) = partitioned(&mut cluster, recover, |cluster| enrol(cluster, 1, &old_codes[0]));
     assert!(!accepts_totp_secret(&mut cluster, 1, &stolen) && sign_in(&mut cluster, 1, &old_codes[1]).is_none());
     assert!(accepts_totp_secret(&mut cluster, 1, &own.0) && sign_in(&mut cluster, 1, &own.1[0]).is_some());
+}
+
+fn reset_and_enrol(cluster: &mut Cluster, index: usize) -> (Vec<u8>, PlainRecoveryCodes) {
+    cluster.ask(index, ResetFactors { name: "eva".into() }).expect("she exists");
+    enrol(cluster, index, "")
+}
+
+fn password_alone_signs_in(cluster: &mut Cluster, index: usize) -> bool {
+    matches!(submit_password(cluster, index, LEAKED), Some(FirstFactorResult::In(_)))
+}
+
+#[test]
+fn concurrent_resets_with_new_factors_require_an_enrolment_link_without_a_policy() {
+    let mut cluster = cluster();
+    let (app, mut own) = (cluster.create_client(0), Default::default());
+    let other =
+        partitioned(&mut cluster, |cluster| own = reset_and_enrol(cluster, 0), |cluster| reset_and_enrol(cluster, 1));
+    for (index, (secret, codes)) in [own, other].into_iter().enumerate() {
+        assert!(!password_alone_signs_in(&mut cluster, index));
+        assert!(!accepts_totp_secret(&mut cluster, index, &secret));
+        assert!(sign_in(&mut cluster, index, &codes[0]).is_none());
+        let view = &cluster.nodes[index].view;
+        assert_eq!(view.enrolment("eva", cluster.now(index).wall), Some(Enrolment::AfterReset));
+        // LDAP binds, app passwords and tokens depend on this check.
+        assert_eq!(view.may_use_after("eva", &app, false), Err(DenialReason::NoSecondFactor));
+    }
+
+    let Some(FirstFactorResult::Half(Ticket(ticket))) = submit_password(&mut cluster, 0, LEAKED) else {
+        panic!("the password must lead to the enrollment")
+    };
+    let mut proof = EnrolmentProof { ticket, link: None };
+    assert_eq!(cluster.ask(0, BeginPasskeyEnrolment(proof.clone())).err(), Some(AccountFault::LinkRequired));
+    let link = cluster.ask(0, MakeEnrolmentLink { user: "eva".into(), maker: Actor::Operator });
+    let link = link.expect("she has no factor").expect("a wrapping key");
+    proof.link = link.address.rsplit('/').next().map(|value| value.to_owned().into());
+    let options = cluster.ask(0, BeginPasskeyEnrolment(proof.clone())).expect("the link permits it");
+    let answer = SoftwareKey::new(7, "issuer.example").create(&options);
+    let (credential, factor) = (answer.id.clone(), FactorToEnrol::Passkey { name: String::new(), answer });
+    let enrolled = cluster.ask(0, Enrol { proof, user: "eva".into(), factor }).expect("a valid passkey");
+
+    // No policy applies, so she may remove her last factor, although the invalid authenticator apps are still stored.
+    let session = sign_in(&mut cluster, 0, &enrolled.codes[0]).expect("a new recovery code");
+    cluster.ask(0, RemovePasskey { session, credential }).expect("a fresh session");
+    cluster.run_ms(2_000);
+    assert!(password_alone_signs_in(&mut cluster, 1));
+}
+
+#[test]
+fn reset_that_no_factor_follows_leaves_the_password_alone() {
+    let mut cluster = cluster();
+    partitioned(&mut cluster, reset_factors, |cluster| reset_and_enrol(cluster, 1));
+    assert!(password_alone_signs_in(&mut cluster, 1));
+
+    partitioned(&mut cluster, |cluster| drop(reset_and_enrol(cluster, 0)), |cluster| reset_and_enrol(cluster, 1));
+    assert!(!password_alone_signs_in(&mut cluster, 0));
+    reset_factors(&mut cluster);
+    assert!(password_alone_signs_in(&mut cluster, 0));
 }
 
 #[test]

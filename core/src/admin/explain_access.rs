@@ -304,7 +304,7 @@ impl Enrolment {
                  grace period; run `symbolon user link {user}`"
             ),
             Enrolment::AfterReset => format!(
-                "no: a policy requires two-factor authentication, and the second factors of {user} were reset or \
+                "no: two-factor authentication is required, and the second factors of {user} were reset or \
                  removed; run `symbolon user link {user}`"
             ),
         }

@@ -4,7 +4,7 @@
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
 
-use super::{Collection, CollectionValue, CutoffVector, Sub, View};
+use super::{Collection, CollectionValue, CutoffVector, RecoveryCodes, Sub, View};
 use crate::crdt::ReplicaId;
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, trigger};
@@ -97,6 +97,25 @@ impl View {
     /// Whether the user's factors were ever reset, or lost in an import. An enrolment under a policy counts as a reset.
     pub(super) fn has_factor_resets(&self, user: &str, sub: Sub) -> bool {
         self.all_of_person::<FactorResets>(sub, user).next().is_some() || !self.reset_vector(user, sub).0.is_empty()
+    }
+
+    /// Whether the user turned on two-factor authentication after every reset, but has no valid factor because the
+    /// resets were concurrent. No side of the partition accepted the password alone, so the merged state must not.
+    ///
+    /// The recovery codes are the evidence: turning two-factor authentication on writes them, and turning it off or a
+    /// further reset removes them.
+    pub(crate) fn has_conflicting_enrolments(&self, user: &str) -> bool {
+        let Some(cell) = self.cell(RecoveryCodes::COLLECTION, user) else { return false };
+        if cell.siblings().nth(1).is_none() || self.has_second_factor(user) {
+            return false;
+        }
+        let Some(sub) = self.user(user).map(|user| user.sub) else { return false };
+        let all = cell.siblings().filter_map(|sibling| sibling.value.read::<RecoveryCodes>());
+        let mut known = CutoffVector::default();
+        for resets in all.filter(|codes| codes.sub == sub).filter_map(|codes| codes.resets.as_ref()) {
+            known.0.join(&resets.to_vector().0);
+        }
+        !known.0.is_empty() && known.0.covers(&self.reset_vector(user, sub).0)
     }
 
     fn reset_vector(&self, user: &str, sub: Sub) -> CutoffVector {

@@ -219,10 +219,11 @@ impl View {
         values.map(|value| value.read().unwrap_or(&*UNREADABLE_FALLBACK))
     }
 
-    /// Whether a policy requires two-factor authentication of a user.
+    /// Whether a user needs two-factor authentication, because a policy requires it or because concurrent enrolments
+    /// invalidated each other.
     pub fn requires_two_factors(&self, user: &str) -> bool {
         let mut all = self.stored_policies().map(|stored| &stored.policies).chain(&self.config.policies);
-        all.any(|policies| policies.applies_to_user(self, user))
+        all.any(|policies| policies.applies_to_user(self, user)) || self.has_conflicting_enrolments(user)
     }
 
     /// Whether a user has an authenticator app, recovery codes or a usable passkey.
@@ -252,9 +253,12 @@ impl View {
         !self.requires_two_factors(user) || self.counts_as_two_factors(user, is_mfa)
     }
 
-    /// How a user can set up the second factor that a policy requires. `None` if they need not.
+    /// How a user can set up a required second factor. `None` if they need not.
     pub fn enrolment(&self, user: &str, now: Wall) -> Option<Enrolment> {
         let sub = self.user(user).filter(|_| self.must_enrol(user))?.sub;
+        if self.has_conflicting_enrolments(user) {
+            return Some(Enrolment::AfterReset);
+        }
         let authors = self.stored_policies().filter_map(|stored| stored.author.as_ref());
         let mut own = authors.filter(|author| author.sub == sub && now < author.until);
         if let Some(author) = own.find(|author| self.postdates_all_resets(user, sub, author.resets.as_ref())) {

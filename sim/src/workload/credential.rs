@@ -26,6 +26,8 @@ pub(super) enum Condition {
     Recent(String, Range<u64>),
     /// True if the node has the effects of this event, and unknown otherwise.
     Received(usize),
+    /// Concurrent resets have invalidated every second factor that this user set up after them.
+    FactorConflict(String),
     Not(Box<Condition>),
     And(Box<[Condition; 2]>),
 }

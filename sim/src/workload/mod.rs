@@ -9,6 +9,7 @@
 
 mod client;
 mod credential;
+mod factor_conflicts;
 mod fields;
 mod integrations;
 mod invariants;

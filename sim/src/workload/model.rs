@@ -452,15 +452,33 @@ impl Model {
         })
     }
 
+    /// The writes of a fact that the node may have, except those that it has certainly overwritten.
+    pub fn latest_writes<'a>(
+        &'a self,
+        fact: &str,
+        at: &'a NodeKnowledge,
+    ) -> impl Iterator<Item = (usize, Option<bool>)> {
+        let writes = self.possible_writes(fact, at);
+        writes.clone().filter(move |(event, _)| {
+            !writes.clone().any(|(later, _)| {
+                self.is_certain(later, at) && delivery_status(&self.events[later].seen, *event) == DeliveryStatus::Yes
+            })
+        })
+    }
+
+    /// Whether an event has taken effect, and the node has received it.
+    pub fn is_certain(&self, event: usize, at: &NodeKnowledge) -> bool {
+        self.events[event].status == EventStatus::Applied
+            && delivery_status(&at.received, event) == DeliveryStatus::Yes
+    }
+
     /// `None` if the node's state allows both answers, as it does after conflicting concurrent writes.
     pub fn evaluate(&self, condition: &Condition, at: &NodeKnowledge) -> Option<bool> {
-        let is_certain = |event: usize| {
-            self.events[event].status == EventStatus::Applied
-                && delivery_status(&at.received, event) == DeliveryStatus::Yes
-        };
+        let is_certain = |event| self.is_certain(event, at);
         match condition {
             Condition::Constant(value) => *value,
             Condition::Received(event) => is_certain(*event).then_some(true),
+            Condition::FactorConflict(user) => self.has_factor_conflict(user, at),
             Condition::Not(inner) => self.evaluate(inner, at).map(|value| !value),
             Condition::And(parts) => match self.evaluate(&parts[0], at) {
                 Some(false) => Some(false),
@@ -470,14 +488,9 @@ impl Model {
             // Most facts are never written, so they skip the iterators below.
             Condition::Fact(fact) if !self.writes.contains_key(fact) => Some(false),
             Condition::Fact(fact) => {
-                let writes = self.possible_writes(fact, at);
-                let certain = || writes.clone().filter(|(event, _)| is_certain(*event));
-                let is_overwritten = |event| {
-                    certain()
-                        .any(|(later, _)| delivery_status(&self.events[later].seen, event) == DeliveryStatus::Yes)
-                };
-                let latest = writes.clone().filter(|(event, _)| !is_overwritten(*event)).map(|(_, value)| value);
-                let mut values = latest.chain(certain().next().is_none().then_some(Some(false)));
+                let may_be_unset = !self.possible_writes(fact, at).any(|(event, _)| is_certain(event));
+                let latest = self.latest_writes(fact, at).map(|(_, value)| value);
+                let mut values = latest.chain(may_be_unset.then_some(Some(false)));
                 values.next()?.filter(|first| values.all(|value| value == Some(*first)))
             }
             Condition::Recent(fact, span_s) => {
@@ -497,6 +510,9 @@ impl Model {
         let value = self.evaluate(condition, at);
         match condition {
             Condition::Constant(_) | Condition::Received(_) => Vec::new(),
+            Condition::FactorConflict(user) => Vec::from_iter(
+                (value == Some(true)).then(|| format!("concurrent resets left {user} without a factor")),
+            ),
             Condition::Not(inner) => self.explain(inner, at),
             Condition::And(parts) => {
                 let decisive = parts.iter().filter(|part| self.evaluate(part, at) == value);

@@ -90,6 +90,7 @@ vocabulary! { Condition, Condition::Fact:
     is_disabled(user) "{user} is disabled",
     is_locked(user) "{user} is locked in the directory",
     has_factor(user) "{user} is using two-factor authentication",
+    is_reset(user) "a factor reset is recorded for {user}",
     is_member(user, group) "{user} is in {group}",
     is_denied(user, app) "{user} is denied access to {app}",
     is_restricted(app) "{app} is restricted to staff",
@@ -115,8 +116,10 @@ fn has_two_factors(user: &str, is_mfa: bool) -> Condition {
 }
 
 pub(super) fn meets_policy(user: &str, is_mfa: bool) -> Condition {
-    !(staff_requires_mfa() & is_member(user, STAFF) | admins_require_mfa() & !has_no_role(user))
-        | has_two_factors(user, is_mfa)
+    let is_required = staff_requires_mfa() & is_member(user, STAFF) | admins_require_mfa() & !has_no_role(user);
+    // A passkey survives a conflict if it was added with knowledge of all resets.
+    let survives_conflict = !Condition::FactorConflict(user.to_owned()) | Condition::from(is_mfa) & UNKNOWN;
+    (!is_required | has_two_factors(user, is_mfa)) & survives_conflict
 }
 
 pub(super) fn has_app_access(user: &str, app: &str) -> Condition {

@@ -116,7 +116,7 @@ impl UserAction {
                 let mut points = vec![text.factors_lead()];
                 let has_first_factor = view.credential(user).is_some() || !view.upstream_identities(user).is_empty();
                 points.extend((!has_first_factor).then(|| text.factors_only_method()));
-                points.push(if view.requires_two_factors(user) {
+                points.push(if view.policies().applies_to_user(view, user) {
                     text.factors_required()
                 } else {
                     text.factors_end()
