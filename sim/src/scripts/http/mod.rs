@@ -76,6 +76,8 @@ pub struct Browsers {
     script: Browser,
     /// Browsers of an administrator and a help desk member that stay signed in, and so become stale.
     long_lived: [Browser; 2],
+    /// The roles in which every route was requested.
+    tried_roles: Vec<roles::Role>,
     /// The number of scripts so far.
     script_count: u64,
 }

@@ -20,7 +20,7 @@ pub(super) const HELP_DESK: &str = "helpdesk";
 pub(super) const TEST_USER_PASSWORD: &str = "single-operation password";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Role {
+pub(super) enum Role {
     Anonymous,
     User,
     /// An app with an access token of its own.
@@ -67,19 +67,6 @@ const ROLES: [Role; 20] = [
     Role::RevokedToken,
 ];
 
-/// The paths below `/api/admin/`, by prefix, at which an API token needs a grant for any change.
-const ROUTES_REQUIRING_GRANT: [&str; 7] =
-    ["members/", "nodes/", "settings", "keys/cluster", "keys/wrapping", "trusted_issuers/", "role-groups"];
-/// The paths below `/api/admin/` at which no API token can make a change.
-const ROUTES_DENIED_TO_TOKENS: [&str; 6] = [
-    "tokens",
-    "scim-sources/{unknown}/tokens",
-    "tokens/{unknown}/owner",
-    "database/accept",
-    "database/resume",
-    "members/found",
-];
-
 /// The headers with which browsers mark a request from another origin.
 const CROSS_ORIGIN_HEADERS: [&[(&str, &str)]; 11] = [
     &[("origin", "https://evil.example"), ("sec-fetch-site", "cross-site")],
@@ -111,19 +98,17 @@ impl Role {
         use RequiredAccess::*;
         let (access, is_read) = (route.access, route.method == Method::GET);
         let path = route.path.strip_prefix("/api/admin/").unwrap_or_default();
-        let is_open_to_tokens = is_read || !ROUTES_DENIED_TO_TOKENS.contains(&path);
-        let needs_grant = !is_read && ROUTES_REQUIRING_GRANT.iter().any(|prefix| path.starts_with(prefix));
         match self {
             _ if matches!(access, Public | Peer) => true,
             _ if self.api_token().is_some() && path.is_empty() => access == OwnPage,
             Role::ReadOnlyToken => is_read || path == "configuration/plan",
             Role::HelpDeskToken => matches!(access, HelpDesk | FreshHelpDesk),
-            Role::AdminToken => is_open_to_tokens && !needs_grant,
-            Role::GrantedToken => is_open_to_tokens,
+            Role::AdminToken => !matches!(access, Granted | NoToken | Operator),
+            Role::GrantedToken => !matches!(access, NoToken | Operator),
             Role::RevokedToken => false,
             Role::Anonymous | Role::ServiceToken | Role::DisabledAdministrator => access == OwnPage,
             Role::User | Role::DemotedAdministrator => matches!(access, OwnPage | User | FreshUser),
-            Role::HelpDesk => !matches!(access, Admin | FreshAdmin | Operator),
+            Role::HelpDesk => matches!(access, OwnPage | User | FreshUser | HelpDesk | FreshHelpDesk),
             Role::StaleHelpDesk => matches!(access, OwnPage | User | HelpDesk),
             Role::Administrator => access != Operator,
             Role::StaleAdministrator => matches!(access, OwnPage | User | HelpDesk | Admin),
@@ -311,6 +296,15 @@ impl HttpNode {
         Ok(())
     }
 
+    /// A random role. A run repeats none until it has tried them all.
+    fn choose_role(&self) -> Role {
+        let drawn = self.choose(&ROLES);
+        let tried = &mut self.browsers.borrow_mut().tried_roles;
+        let untried = [drawn].into_iter().chain(ROLES).find(|role| !tried.contains(role));
+        tried.extend(untried);
+        untried.unwrap_or(drawn)
+    }
+
     fn stale_browser(&self, role: Role) -> Option<Browser> {
         let browser = self.browsers.borrow().long_lived[usize::from(role == Role::StaleHelpDesk)].clone();
         let signed_in_s = browser.session(&self.probe())?.authenticated.seconds();
@@ -395,7 +389,7 @@ impl ScriptRunner {
     pub async fn try_routes(&mut self) -> Result<()> {
         check_route_table()?;
         let node = &self.http()?.clone();
-        let role = match node.choose(&ROLES) {
+        let role = match node.choose_role() {
             role @ Role::StaleHelpDesk if node.stale_browser(role).is_none() => Role::HelpDesk,
             role @ Role::StaleAdministrator if node.stale_browser(role).is_none() => Role::OtherSite,
             role if role.api_token().is_some() && !self.supports_api_tokens() => Role::Anonymous,
