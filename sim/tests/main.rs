@@ -15,6 +15,7 @@ mod live_push_lost;
 mod live_scenarios;
 mod liveness;
 mod mixed_workload;
+mod mutant_catalog;
 mod nightly;
 mod page;
 mod plan_language;

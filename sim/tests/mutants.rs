@@ -1,5 +1,5 @@
-//! Tests that the simulator quickly detects each mutant (a deliberately injected bug), that the failure replays
-//! identically, and that its plan shrinks.
+//! Tests that a check detects each mutant (a deliberately injected bug), that the failure replays identically, and
+//! that its plan shrinks. `mutant_catalog.rs` counts the mutants by the kind of run that detects them.
 
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -30,16 +30,16 @@ const CPU_BUDGET: Duration = Duration::from_secs(60);
 /// A limit that is enough to see a plan shrink.
 const QUICK_SHRINK_LIMITS: ShrinkLimits = ShrinkLimits { runs: 16, time: Duration::from_secs(120) };
 
-/// The runs that notice one of the bugs that random seeds find, and all bugs that have a plan of their own.
+/// The runs that detect one mutant with a recorded seed, and every mutant with a dedicated scenario in core mode.
 fn sample_detections() -> impl Iterator<Item = (&'static CatalogueEntry, Detection)> {
-    let is_wanted = |entry: &&CatalogueEntry| entry.name == "order-of-arrival" || needs_dedicated_plan(entry);
+    let is_wanted = |entry: &&CatalogueEntry| entry.name == "order-of-arrival" || has_core_scenario(entry);
     CATALOGUE.iter().filter(is_wanted).map(|entry| {
         let catch = find_mutant(entry, None, CPU_BUDGET).catch;
         (entry, catch.unwrap_or_else(|| panic!("{} is not caught", entry.name)))
     })
 }
 
-fn needs_dedicated_plan(entry: &CatalogueEntry) -> bool {
+fn has_core_scenario(entry: &CatalogueEntry) -> bool {
     matches!(entry.shown, DetectionMethod::ByPlan(_))
 }
 
@@ -54,8 +54,8 @@ fn every_mutant_is_caught() {
     });
 }
 
-/// Runs the plan that was shrunk from a seed, if the mutant has one.
-fn replay_shrunk(entry: &CatalogueEntry) -> Option<SearchOutcome> {
+/// Runs the mutant's saved plan, if it has one. Its recorded seed is then not run.
+fn replay_saved(entry: &CatalogueEntry) -> Option<SearchOutcome> {
     let found = format!("sim/tests/shrunk/{}.toml", entry.name);
     let plan = Plan::parse(&found, &std::fs::read_to_string(format!("{ROOT}/{found}")).ok()?).expect("a valid plan");
     let catch = symbolon_engine::mutant_search::mutant_failure(&entry.simulation(), &plan).map(|failure| Detection {
@@ -70,7 +70,7 @@ fn assert_caught(entries: impl Iterator<Item = &'static CatalogueEntry>) {
     let (mut missed, mut obscure) = (Vec::new(), Vec::new());
     for entry in entries {
         let hunt =
-            without_panic_output(|| replay_shrunk(entry).unwrap_or_else(|| find_mutant(entry, None, CPU_BUDGET)));
+            without_panic_output(|| replay_saved(entry).unwrap_or_else(|| find_mutant(entry, None, CPU_BUDGET)));
         let check = hunt.catch.as_ref().map(|catch| catch.failure.check);
         println!("{:<26} {check:?} after {} runs, {:?}", entry.name, hunt.runs, hunt.spent);
         match hunt.catch {
@@ -138,7 +138,7 @@ fn a_shrunk_plan_shows_the_same_bug_and_nothing_else() {
     for (entry, catch) in sample_detections() {
         let shrunk = catch.shrink(entry, QUICK_SHRINK_LIMITS).expect("the plan fails");
         let acts = (catch.plan.acts.len(), shrunk.plan.acts.len());
-        assert!(needs_dedicated_plan(entry) || acts.1 < acts.0 / 2, "{}: {acts:?}", entry.name);
+        assert!(has_core_scenario(entry) || acts.1 < acts.0 / 2, "{}: {acts:?}", entry.name);
         let written = Plan::parse("least.toml", &shrunk.plan.to_toml()).expect("the text is a plan");
         let failure = run_with_mutant(&written, Some(entry.planted)).failure.expect("the shrunk plan still fails");
         assert_eq!(failure.check, catch.failure.check, "{}", entry.name);
@@ -149,18 +149,6 @@ fn a_shrunk_plan_shows_the_same_bug_and_nothing_else() {
             shrunk.limit
         );
         assert!(shrunk.runs <= QUICK_SHRINK_LIMITS.runs, "{} runs", shrunk.runs);
-    }
-}
-
-#[test]
-fn few_mutants_need_a_directed_plan_and_each_matches_its_file() {
-    let rare: Vec<_> = CATALOGUE.iter().filter(|entry| needs_dedicated_plan(entry)).collect();
-    assert!(!rare.is_empty() && rare.len() * 8 <= CATALOGUE.len(), "{} of {}", rare.len(), CATALOGUE.len());
-    for entry in rare {
-        let DetectionMethod::ByPlan(directed) = entry.shown else { continue };
-        let text = std::fs::read_to_string(format!("{ROOT}/{}", directed.file)).expect("the file is there");
-        let read = Plan::parse(directed.file, &text).expect("the text is a plan");
-        assert_eq!(read, directed.plan(), "{}: this build has an older one", directed.file);
     }
 }
 

@@ -20,19 +20,18 @@ pub struct CatalogueEntry {
 /// The kind of run in which a check detects a mutant.
 #[derive(Clone, Copy, Debug)]
 pub enum DetectionMethod {
-    /// Random seeds detect the bug. This seed did when the catalogue entry was written, so a short search begins with
-    /// it.
+    /// This seed detected the bug in core mode when the entry was written, so a short search begins with it. If
+    /// `sim/tests/shrunk/` has a plan for the mutant, the tests replay that instead, and do not run the seed.
     BySeeds(u64),
-    /// Random seeds detect the bug in turmoil mode only. A short search begins with this seed.
+    /// Like [`BySeeds`](Self::BySeeds), in turmoil mode.
     ByTurmoilSeeds(u64),
-    /// A dedicated scenario detects the mutant. The triggering history is so rare that only one in thousands of seeds
-    /// produces it.
+    /// A dedicated scenario detects the mutant in core mode. No seeds are searched.
     ByPlan(&'static DirectedScenario),
-    /// A plan that was written for the bug and runs in turmoil mode, where nodes serve HTTP and replica links.
+    /// A dedicated scenario detects the mutant in turmoil mode. No seeds are searched.
     InWhole(&'static DirectedScenario),
 }
 
-/// A scenario file that reproduces the rare history needed to detect a mutant.
+/// A scenario file that reproduces the history needed to detect a mutant.
 #[derive(Debug)]
 pub struct DirectedScenario {
     pub file: &'static str,
@@ -59,7 +58,7 @@ impl CatalogueEntry {
         CatalogueEntry { source, ..self }
     }
 
-    /// The plan that was written for the bug. Most bugs have none, because random seeds find them.
+    /// The mutant's dedicated scenario, or `None` if it has a recorded seed.
     pub fn directed_scenario(&self) -> Option<&'static DirectedScenario> {
         match self.shown {
             DetectionMethod::BySeeds(_) | DetectionMethod::ByTurmoilSeeds(_) => None,
