@@ -1,4 +1,4 @@
-"""Leaves what the tests beside this file open years later: the directory of a node with something of everything in it, and the names that callers know.
+"""Creates the fixtures of a release: the directory of a node that uses every feature, and the public names in `names/`.
 
 Run it with the binary of a commit that was released, and add that commit to RELEASES in mod.rs:
 
@@ -25,8 +25,15 @@ import urllib.error
 import urllib.parse
 import urllib.request
 
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.dont_write_bytecode = True
+sys.path.append(os.path.join(HERE, "../../e2e"))
+
+from harness.checks import until  # noqa: E402
+from harness.receiver import Receiver  # noqa: E402
+
 BIN, COMMIT = os.path.abspath(sys.argv[1]), sys.argv[2]
-OUT = os.path.join(os.path.dirname(os.path.abspath(__file__)), COMMIT)
+OUT, NAMES = os.path.join(HERE, COMMIT), os.path.join(HERE, "names")
 NEEDED = ["symbolon.toml", "users.toml", "identity.key", "identity.peers", "identity.cluster", "identity.imports", "tls/ca.pem", "data/symbolon.db"]
 
 
@@ -139,7 +146,7 @@ def use(url, left):
 
 
 def fill_more(node, url, left, top):
-    """Adds the objects that exist since e7f74b7, and records how the API shows them."""
+    """Adds the objects that exist since e7f74b7, and returns their paths in the admin API."""
     node("app", "add", "wiki", "https://wiki.example", "protect=true", "public_paths=/health")
     node("app", "add", "mail", "ldap=true", "for=staff", "second_factor=required")
     node("app", "add", "crm", "saml_entity_id=https://crm.example", "saml_acs_urls=https://crm.example/acs")
@@ -179,8 +186,44 @@ def fill_more(node, url, left, top):
     node("session", "end", "wiki", "--app-of", "ivy")
     node("user", "rename", "ben", "benjamin")
     left["passwords"] = {name: password for name in ["ben", "benjamin", "ivy", "kim"]}
-    paths = ["clients/wiki", "clients/mail", "clients/crm", "clients/tools", "users/benjamin", "users/ivy", "users/max", "invitations",
-             "settings/pages", "settings/policies", "settings/upstream.work", "saml-certificates"]
+    return ["clients/wiki", "clients/mail", "clients/crm", "clients/tools", "users/benjamin", "users/ivy", "users/max", "invitations",
+            "settings/pages", "settings/policies", "settings/upstream.work", "saml-certificates"]
+
+
+def fill_integrations(node, url, left):
+    """Adds the objects that exist since bd046471, and returns their paths in the admin API."""
+    receiver = Receiver()
+    node("webhook", "add", "hr", f"url={receiver.url}/hooks", "events+=user.created")
+    node("settings", "set", "scim.work", "provider=work")
+    left["scim_token"] = json.loads(node("--json", "scim", "token", "work", "--owner", "ada"))["token"]
+    user = {"schemas": ["urn:ietf:params:scim:schemas:core:2.0:User"], "userName": "sam", "externalId": "sam-1"}
+    headers = {"Authorization": "Bearer " + left["scim_token"], "Content-Type": "application/scim+json"}
+    left["scim_user"] = json.load(urllib.request.urlopen(urllib.request.Request(url + "/scim/v2/Users", json.dumps(user).encode(), headers)))
+
+    node("app", "add", "desk", "https://desk.example/cb", "for=staff", "claim_mappings.cost.source=attribute",
+         "claim_mappings.cost.from=cost_center", "claim_mappings.cost.claim=org.cost")
+    node("user", "set", "eva", "attributes.cost_center=4711")
+    node("settings", "set", "provisioning.desk", f"url={receiver.url}/scim", "token=-", typed="secret\n")
+    node("provisioning", "approve", "desk", "--yes")
+    until("the app is provisioned", lambda: '"in_sync"' in node("--json", "provisioning", "status", "desk"))
+    until("the message is delivered", lambda: '"delivered"' in node("--json", "webhook", "deliveries", "hr"))
+    # The tests must send nothing to the receiver's port, which may then belong to another program.
+    node("webhook", "pause", "hr")
+    node("settings", "set", "provisioning.desk", "paused=true")
+
+    node("group", "add", "helpdesk")
+    node("group", "roles", "--helper-group", "helpdesk")
+    node("settings", "set", "audit", "retention_days=730")
+    for name in ["ina", "leo", "zoe"]:
+        node("user", "invite", name)
+    node("user", "offboard", "leo")
+    node("user", "offboard", "zoe", "--at", time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 30 * 86400)))
+    return ["clients/desk", "clients/desk/provisioning", "settings/provisioning.desk", "webhooks", "webhooks/hr/deliveries", "scim-sources",
+            "role-groups", "settings/audit", "users/sam", "users/ina", "users/leo/offboarding", "users/zoe/offboarding",
+            "audit?subject=leo"]
+
+
+def record_objects(url, left, paths):
     bearer = {"Authorization": "Bearer " + left["api_tokens"]["valid"][0]}
     left["objects"] = {path: json.loads(Browser(url).ask("/api/admin/" + path, headers=bearer)[0]) for path in paths}
     assert not any("error" in shown for shown in left["objects"].values()), left["objects"]
@@ -197,6 +240,16 @@ def commands(path=()):
     for name in re.findall(r"(?m)^  ([a-z][a-z-]*)(?:\s|$)", listed[1]) if listed else []:
         if name != "help":
             yield from commands((*path, name))
+
+
+def merged(file, lines):
+    """Adds these lines to those of earlier releases, whose names may be missing from the help. Joins the options of each command."""
+    known = {}
+    with open(os.path.join(NAMES, file)) as earlier:
+        for line in [*earlier.read().splitlines(), *lines]:
+            name, *flags = re.split(" (?=-)", line)
+            known.setdefault(name, set()).update(flags)
+    return "\n".join(" ".join([name, *sorted(flags)]) for name, flags in sorted(known.items()))
 
 
 def options():
@@ -233,7 +286,7 @@ def main():
         node = functools.partial(run, "--config", config)
         left = fill(node, url)
         use(url, left)
-        fill_more(node, url, left, top)
+        record_objects(url, left, fill_more(node, url, left, top) + fill_integrations(node, url, left))
         people = json.loads(run("--config", config, "user", "list", "--json"))
         left["eva"]["sub"] = next(user["sub"] for user in people if user["username"] == "eva")
         interface = names(json.loads(Browser(url).ask("/api/openapi.json")[0]))
@@ -246,13 +299,14 @@ def main():
         shutil.copyfile(os.path.join(home, file), os.path.join(OUT, "n1", file))
     shutil.rmtree(top)
     texts = {
-        "expected.json": json.dumps(left, indent=1),
-        "openapi.json": json.dumps({part: interface[part] for part in ["openapi", "paths", "components"]}, separators=(",", ":"), sort_keys=True),
-        "commands.txt": "\n".join(commands()),
-        "options.txt": "\n".join(options()),
+        f"{OUT}/expected.json": json.dumps(left, indent=1),
+        # The tests have shown that this document contains the names of the one that it replaces.
+        f"{NAMES}/openapi.json": json.dumps({part: interface[part] for part in ["openapi", "paths", "components"]}, separators=(",", ":"), sort_keys=True),
+        f"{NAMES}/commands.txt": merged("commands.txt", commands()),
+        f"{NAMES}/options.txt": merged("options.txt", options()),
     }
     for file, text in texts.items():
-        with open(os.path.join(OUT, file), "w") as out:
+        with open(file, "w") as out:
             out.write(text + "\n")
 
 

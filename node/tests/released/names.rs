@@ -6,18 +6,10 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::{RELEASES, release_dir};
 use crate::common::{TestNode, symbolon};
 
 /// Schemas may name themselves.
 const MAX_DEPTH: usize = 8;
-
-/// The lines of this file from all releases.
-fn released_lines(file: &str) -> BTreeSet<String> {
-    let read =
-        |release: &&str| std::fs::read_to_string(release_dir(release).join(file)).expect("it lies beside this test");
-    RELEASES.iter().map(read).flat_map(|text| text.lines().map(str::to_owned).collect::<Vec<_>>()).collect()
-}
 
 /// The names of all routes, with their methods, parameters and fields.
 fn api_names(document: &Value) -> BTreeSet<String> {
@@ -64,9 +56,7 @@ fn collect_fields(document: &Value, schema: &Value, before: &str, depth: usize, 
 
 #[tokio::test]
 async fn every_route_with_its_methods_and_fields_is_there() {
-    let described = released_lines("openapi.json");
-    let then: BTreeSet<String> =
-        described.iter().flat_map(|document| api_names(&serde_json::from_str(document).expect("JSON"))).collect();
+    let then = api_names(&serde_json::from_str(include_str!("names/openapi.json")).expect("JSON"));
     assert!(then.contains("POST /api/admin/clients: takes client_name"), "names are found");
     let now = api_names(&TestNode::start_plain().await.get("/api/openapi.json").await.expect(200).json());
     let lost: Vec<&String> = then.difference(&now).collect();
@@ -76,7 +66,7 @@ async fn every_route_with_its_methods_and_fields_is_there() {
 /// A command or an option that help does not show any more still works.
 #[test]
 fn every_command_takes_its_options() {
-    for line in released_lines("commands.txt") {
+    for line in include_str!("names/commands.txt").lines() {
         let (options, command): (Vec<&str>, Vec<&str>) = line.split(' ').partition(|word| word.starts_with('-'));
         let command = command.strip_prefix(&["symbolon"]).unwrap_or(&command);
         let help = symbolon(&[command, &["--help"]].concat());
@@ -94,13 +84,13 @@ fn every_command_takes_its_options() {
 
 #[test]
 fn every_option_of_the_configuration_is_known() {
-    for line in released_lines("options.txt") {
+    for line in include_str!("names/options.txt").lines() {
         let (section, key) = line.split_once('.').expect("a section and a key");
         let header = if section == "upstream" { "[[upstream]]" } else { &format!("[{section}]") };
         // No option takes a table, so each gives an error. An unknown option gives a different error.
         let text = format!("{header}\n{key} = {{}}\n");
         let problems = symbolon_server::config::parse(Path::new("symbolon.toml"), &text, []).expect_err("no table");
-        let of_it = problems.iter().find(|problem| problem.key.as_deref() == Some(&*line)).expect("it complains");
+        let of_it = problems.iter().find(|problem| problem.key.as_deref() == Some(line)).expect("it complains");
         assert!(!of_it.message.starts_with("unknown"), "{of_it}");
     }
 }

@@ -206,6 +206,12 @@ async fn stores_since_e7f74b7_keep_their_settings_apps_and_credentials() {
                 assert_eq!(status_with_auth(&world, "/forward-auth/wiki/check", basic).await, status, "{login}");
             }
         }
+        if let Some(token) = expected["scim_token"].as_str() {
+            let path = format!("/scim/v2/Users/{}", expected["scim_user"]["id"].as_str().expect("an id"));
+            let request = Request::get(&path).header("authorization", format!("Bearer {token}"));
+            let now = world.send(request.body(Default::default()).expect("a request")).await.expect(200).json();
+            assert_contains(&now, &expected["scim_user"], &path);
+        }
         world.login("ada", expected["ada"]["password"].as_str().expect("a password")).await.expect(200);
         for (path, released) in expected["objects"].as_object().expect("an object") {
             let now = world.json("GET", &format!("/api/admin/{path}"), None).await.expect(200).json();
