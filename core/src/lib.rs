@@ -10,6 +10,7 @@ pub mod admission;
 pub mod apps;
 pub mod characters;
 mod codec;
+mod compact;
 #[rustfmt::skip]
 mod compat;
 pub mod config;

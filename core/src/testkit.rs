@@ -6,6 +6,7 @@ pub mod kerberos;
 use std::collections::BTreeMap;
 
 use crate::admin::PeerInfo;
+use crate::compact::CollectTree;
 use crate::config::{Config, StaticUser};
 use crate::replica::{IdentityKeys, Row, Table};
 use crate::request::{ArbiterReply, ArbiterRequest, DirectoryResponse, Work, WorkResult};
@@ -87,7 +88,7 @@ pub fn disk_rows(disk: &Disk) -> impl Iterator<Item = Row> + '_ {
 /// beside the identity.
 pub fn disk_after_loss(disk: &Disk) -> Disk {
     let kept = disk.iter().filter(|((table, _), _)| matches!(table, Table::Pinned | Table::Imports));
-    kept.map(|(key, value)| (key.clone(), value.clone())).collect()
+    kept.map(|(key, value)| (key.clone(), value.clone())).collect_tree()
 }
 
 /// A disk on which these peers are pinned, and nothing else is stored.
@@ -96,7 +97,7 @@ pub fn disk_with_pins(peers: impl IntoIterator<Item = PeerInfo>) -> Disk {
         let peer = PinnedPeer::new(node, gossip_key, kem_key, address);
         ((Table::Pinned, node.0.to_vec()), row::encode_pinned(&peer))
     };
-    peers.into_iter().map(row).collect()
+    peers.into_iter().map(row).collect_tree()
 }
 
 // Released names.

@@ -4,6 +4,7 @@ use serde_json::{Value as Json, json};
 
 use super::rename::group_name_to_store;
 use super::{apply_patch, must_rewrite_denial};
+use crate::compact::CollectTree;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
 use crate::state::{AppDenial, AppRule, Client, CollectionValue, View, WriteKind};
 
@@ -26,7 +27,7 @@ pub struct SetDenial {
 /// Removes the access rule's fields from a request body and returns them.
 pub(super) fn extract_rule_fields(patch: &mut Json) -> Json {
     let fields = patch.as_object_mut().into_iter().flat_map(|patch| RULE_FIELDS.map(|name| patch.remove_entry(name)));
-    Json::Object(fields.flatten().collect())
+    Json::Object(fields.flatten().collect_tree())
 }
 
 /// Returns the change that applies a request's patch to an app's access rule, or `None` if nothing changes.
@@ -69,7 +70,7 @@ pub(super) fn change_rule(state: &View, client: &str, patch: &Json) -> Result<Op
 fn patched_rule(state: &View, previous: &AppRule, patch: &Json) -> Result<AppRule, Refusal> {
     let rule = apply_patch("app", previous, patch)?;
     let key = |typed: &String| group_name_to_store(state, typed, previous.groups.iter().flatten());
-    Ok(AppRule { groups: rule.groups.as_ref().map(|groups| groups.iter().map(key).collect()), ..rule })
+    Ok(AppRule { groups: rule.groups.as_ref().map(|groups| groups.iter().map(key).collect_tree()), ..rule })
 }
 
 /// Describes a rule change for the audit log: the new values of `for` and `second_factor` if they differ, and

@@ -10,6 +10,7 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
+use crate::compact::{CollectTree, CompactSort};
 use crate::config::MAX_USER_INVITATION_TTL;
 use crate::mutants::{Mutant, mutate, trigger};
 use crate::request::{
@@ -179,7 +180,11 @@ fn audit_subject(id: &str) -> String {
 }
 
 fn non_null_details<const N: usize>(fields: [(&str, serde_json::Value); N]) -> AuditDetails {
-    fields.into_iter().filter(|(_, value)| !value.is_null()).map(|(key, value)| (key.to_owned(), value)).collect()
+    fields
+        .into_iter()
+        .filter(|(_, value)| !value.is_null())
+        .map(|(key, value)| (key.to_owned(), value))
+        .collect_tree()
 }
 
 impl CreateApiToken {
@@ -227,9 +232,9 @@ fn prune_inactive_tokens(state: &View, now: Wall) -> Vec<Change> {
             _ => inactive.push((token.created, &**id)),
         }
     }
-    recent.sort_unstable();
+    recent.compact_sort();
     inactive.extend(recent.into_iter().rev().skip(MAX_RECENTLY_EXPIRED_TOKENS));
-    inactive.sort_unstable();
+    inactive.compact_sort();
     let tokens = inactive.into_iter().rev().skip(MAX_INACTIVE_TOKENS).map(|(_, id)| Change::remove::<ApiToken>(id));
     let is_obsolete = |(id, revoked): &(&str, Wall)| {
         state.get::<ApiToken>(id).is_none() && state.has_expired(revoked.after(REVOCATION_TTL), now)

@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 
 use super::users::patch_profile;
 use super::{EditUser, SetDisabled, SetMembership, must_rewrite_denial};
+use crate::compact::CollectTree;
 use crate::request::Refusal;
 use crate::state::name::normalize_name;
 use crate::state::{CollectionValue, Group, NameClaimant, Namespace, Profile, User, View, status};
@@ -91,13 +92,13 @@ impl BulkEdit {
         if let Some(Value::Object(claims)) = profile.get_mut("claims") {
             claims.retain(|claim, _| old["claims"][claim] != new["claims"][claim]);
         }
-        let before = profile.keys().map(|field| (field.clone(), old[field].clone())).collect();
+        let before = profile.keys().map(|field| (field.clone(), old[field].clone())).collect_tree();
         let is_settled = user.is_disabled && !must_rewrite_denial(view, status::USERS, name);
         let disabled = (disabled && !is_settled).then_some(true);
         let mut edit = BulkEdit { profile, before, disabled, ..BulkEdit::default() };
         if let Some(groups) = groups {
-            let wanted: BTreeSet<String> = groups.iter().map(|group| view.group_key(group).to_owned()).collect();
-            let current: BTreeSet<String> = view.groups_of(name).map(str::to_owned).collect();
+            let wanted: BTreeSet<String> = groups.iter().map(|group| view.group_key(group).to_owned()).collect_tree();
+            let current: BTreeSet<String> = view.groups_of(name).map(str::to_owned).collect_tree();
             (edit.add_groups, edit.remove_groups) = (&wanted - &current, &current - &wanted);
             // Roles cannot be changed in bulk, so a row that omits a role group keeps the membership.
             edit.remove_groups.retain(|group| !view.confers_role(group));

@@ -12,6 +12,7 @@ use super::key_set::with_key_set;
 use super::rename::{check_rename_support, group_name_to_store};
 use super::{access, apply_patch};
 use crate::apps;
+use crate::compact::CollectTree;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
 use crate::mutants::perform;
@@ -125,7 +126,7 @@ pub(super) fn parse_profile(profile: &Json) -> Result<Client, Invalid> {
         let fits = |grant: &&Grant| {
             grant.by_default && grant.for_people == signs_users_in && (grant.for_public || !is_public)
         };
-        client.grants = grants::ALL.iter().filter(fits).map(|grant| grant.name.to_owned()).collect();
+        client.grants = grants::ALL.iter().filter(fits).map(|grant| grant.name.to_owned()).collect_tree();
     }
     Ok(client)
 }

@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::compact::CollectTree;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::{EditConflict, View};
 
@@ -32,7 +33,10 @@ impl Decision for ResolveConflict {
     }
 
     fn details(&self, before: &View) -> AuditDetails {
-        self.find_conflict(before).map(|conflict| ("fields".to_owned(), json!(conflict.fields))).into_iter().collect()
+        self.find_conflict(before)
+            .map(|conflict| ("fields".to_owned(), json!(conflict.fields)))
+            .into_iter()
+            .collect_tree()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value as Json;
 
 use super::apply_patch;
+use crate::compact::CollectTree;
 use crate::login::exposure;
 use crate::mutants::mutate;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
@@ -178,7 +179,7 @@ impl Decision for PrepareGroupDeletion {
     }
 
     fn details(&self, _: &View) -> AuditDetails {
-        AuditDetails::from_iter([("deleting".to_owned(), true.into())])
+        [("deleting".to_owned(), true.into())].collect_tree()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {

@@ -9,6 +9,7 @@ use serde_json::json;
 use zeroize::Zeroizing;
 
 use super::{AddUser, Password};
+use crate::compact::CollectTree;
 use crate::config::{MAX_OPEN_USER_INVITATIONS, MAX_USER_INVITATION_TTL, USER_INVITATION_RETENTION};
 use crate::fault::Invalid;
 use crate::login::exposure::CredentialChannel;
@@ -159,7 +160,7 @@ impl Decision for CreateInvitation {
             ("max_uses", json!(self.max_uses)),
             ("expires_in_s", json!(self.lifetime.as_secs())),
         ];
-        fields.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
+        fields.into_iter().map(|(key, value)| (key.to_owned(), value)).collect_tree()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<NewInvitation> {
@@ -183,7 +184,7 @@ impl Decision for CreateInvitation {
             created: now,
             expires: now.after(self.lifetime),
             max_uses: self.max_uses,
-            groups: self.groups.iter().map(with_cutoffs).collect(),
+            groups: self.groups.iter().map(with_cutoffs).collect_tree(),
             cutoffs: state.encoded_cutoffs(CutoffSubject::Everybody),
             creator,
         };
@@ -315,7 +316,7 @@ impl Decision for UseInvitation {
     }
 
     fn details(&self, _: &View) -> AuditDetails {
-        AuditDetails::from_iter([("invitation".to_owned(), json!(UserInvitation::id_from_secret(&self.secret)))])
+        [("invitation".to_owned(), json!(UserInvitation::id_from_secret(&self.secret)))].collect_tree()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<String, InvitationFault> {

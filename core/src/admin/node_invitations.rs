@@ -4,6 +4,7 @@ use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 
 use super::Invitation;
 use super::members::{Join, invitation_id};
+use crate::compact::CompactSort;
 use crate::config::INVITATION_TTL;
 use crate::crdt::NodeId;
 use crate::crypto::Crypto;
@@ -61,7 +62,7 @@ pub fn node_invitations(state: &View, now: Wall, crypto: &Crypto) -> Vec<ListedI
     let list = |stored: NodeInvitation<'_>| {
         let (entry, statement) = (stored.entry, Statement::from_bytes(stored.statement)?);
         let mut joined: Vec<NodeId> = state.roster.invited_nodes(entry.id).collect();
-        joined.sort_unstable();
+        joined.compact_sort();
         joined.dedup();
         let status = if stored.is_revoked {
             InvitationStatus::Revoked
@@ -79,7 +80,7 @@ pub fn node_invitations(state: &View, now: Wall, crypto: &Crypto) -> Vec<ListedI
         (!state.has_expired(expires, now)).then_some(ListedInvitation { id, inviter, expires, status, joined })
     };
     let mut invitations: Vec<ListedInvitation> = state.stored_node_invitations().filter_map(list).collect();
-    invitations.sort_by_key(|invitation| invitation.expires);
+    invitations.compact_sort_by_key(|invitation| invitation.expires);
     invitations
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::SetDisabled;
+use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::mutants::perform;
 use crate::request::{Actor, AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
@@ -76,7 +77,7 @@ impl Decision for OffboardUser {
                 authorizations: state.apps_of(name, now).len(),
                 app_passwords: state.app_passwords(name).len(),
                 api_tokens: state.tokens_of(name, now).count(),
-                apps: apps.map(|app| (app.id.to_owned(), app.was_used)).collect(),
+                apps: apps.map(|app| (app.id.to_owned(), app.was_used)).collect_tree(),
             };
             // A revocation is never refused for the sake of its record.
             changes.extend(Change::put(name, &record).ok());
@@ -96,7 +97,7 @@ impl Decision for ScheduleOffboarding {
     }
 
     fn details(&self, _: &View) -> AuditDetails {
-        AuditDetails::from_iter([("scheduled_ms".to_owned(), json!(self.at.0))])
+        [("scheduled_ms".to_owned(), json!(self.at.0))].collect_tree()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {

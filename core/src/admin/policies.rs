@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::apply_patch;
+use crate::compact::CollectTree;
 use crate::config::Policies;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::{Capability, ClusterPolicies, CollectionValue, PolicyAuthor, View};
@@ -32,7 +33,7 @@ impl SetPolicies {
         let base = if self.replaces { Policies::default() } else { state.cluster_policies() };
         let mut policies = state.with_defaults(apply_patch("policies", &base, &self.values)?);
         let keys = policies.two_factor_groups.iter().map(|group| state.group_key(group).to_owned());
-        policies.two_factor_groups = keys.collect();
+        policies.two_factor_groups = keys.collect_tree();
         policies.check()?;
         Ok(policies)
     }
@@ -64,7 +65,7 @@ impl Decision for SetPolicies {
             return AuditDetails::new();
         };
         let Value::Object(values) = json!(policies) else { return AuditDetails::new() };
-        values.into_iter().filter(|(key, value)| former[key] != *value).collect()
+        values.into_iter().filter(|(key, value)| former[key] != *value).collect_tree()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
@@ -96,7 +97,7 @@ impl Decision for SetPolicies {
         };
         let author =
             self.policy_author(on, &policies).or_else(|| stored.iter().find_map(|stored| stored.author.clone()));
-        let value = ClusterPolicies { since: policies.audiences().map(since).collect(), policies, author };
+        let value = ClusterPolicies { since: policies.audiences().map(since).collect_tree(), policies, author };
         Ok(((), vec![Change::put(id, &value)?]))
     }
 }

@@ -3,6 +3,7 @@
 
 use serde_json::{Value, json};
 
+use crate::compact::CompactSort;
 use crate::request::{AuditDetails, Context, Outcome, Question};
 use crate::state::{Client, CollectionInfo, Group, Permission, SectionName, View, WriteKind};
 
@@ -38,7 +39,7 @@ impl EditTarget {
                 let client = state.get::<Client>(id)?;
                 let mut rules: Vec<_> = state.app_rules(id).into_iter().map(|it| minicbor::to_vec(it).ok()).collect();
                 // The revision must not depend on the order in which a node stores concurrent rules.
-                rules.sort();
+                rules.compact_sort();
                 json!([client, client.created.0, rules])
             }
             EditTarget::User(name) => {

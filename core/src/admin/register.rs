@@ -14,6 +14,7 @@ use zeroize::Zeroizing;
 use super::clients::{
     generate_secret, parse_profile, remove_shared_secret, store_shared_secret, validate_profile as check_client,
 };
+use crate::compact::CollectTree;
 use crate::config::Registration;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
@@ -255,7 +256,7 @@ fn parse_metadata(on: &Context<'_>, document: &Value, stored: &Client) -> Result
         METADATA_FIELDS.contains(&name.as_str()) && is_supported_metadata(on, name, value)
     };
     let mut accepted: Map<String, Value> =
-        metadata.clone().into_iter().filter(|(name, value)| is_accepted(name, value)).collect();
+        metadata.clone().into_iter().filter(|(name, value)| is_accepted(name, value)).collect_tree();
     accepted.entry("client_name").or_insert_with(|| "Unnamed app".into());
     accepted.insert("grant_types".into(), json!(ALLOWED_GRANT_TYPES));
     let mut client = parse_profile(&accepted.into()).map_err(to_oauth_error)?;

@@ -3,6 +3,7 @@
 
 use serde_json::json;
 
+use crate::compact::CollectTree;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::name::normalize_name;
 use crate::state::{
@@ -128,5 +129,5 @@ pub(super) fn group_name_to_store<'a>(
 }
 
 fn rename_details(previous: &str, name: &str) -> AuditDetails {
-    [("former_name".to_owned(), json!(previous)), ("name".to_owned(), json!(name))].into_iter().collect()
+    [("former_name".to_owned(), json!(previous)), ("name".to_owned(), json!(name))].into_iter().collect_tree()
 }

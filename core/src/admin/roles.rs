@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::compact::CollectTree;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::{Capability, Group, RoleGroups, View};
 
@@ -29,7 +30,7 @@ impl Decision for SetRoleGroups {
 
     fn details(&self, before: &View) -> AuditDetails {
         let fields = ["admin_group", "helper_group"].into_iter().zip(self.group_keys(before));
-        fields.map(|(field, key)| (field.to_owned(), json!(key))).collect()
+        fields.map(|(field, key)| (field.to_owned(), json!(key))).collect_tree()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {

@@ -6,6 +6,7 @@ use std::mem::discriminant;
 
 use serde_json::json;
 
+use crate::compact::CollectTree;
 use crate::fault::{Invalid, Message};
 use crate::mutants::{Mutant, trigger};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
@@ -76,7 +77,7 @@ impl Decision for SaveSettings {
             update.changed_keys(before).into_iter().map(|key| format!("{}.{key}", update.section)).collect()
         };
         let keys: Vec<String> = self.updates.iter().flat_map(qualified).collect();
-        let mut details = AuditDetails::from_iter([("keys".to_owned(), json!(keys))]);
+        let mut details = [("keys".to_owned(), json!(keys))].collect_tree::<AuditDetails>();
         if self.same_users {
             details.insert("same_users".to_owned(), json!(true));
         }
@@ -85,7 +86,8 @@ impl Decision for SaveSettings {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let stored = on.state.sections().map(|(name, _)| name);
-        let names: BTreeSet<&SectionName> = stored.chain(self.updates.iter().map(|update| &update.section)).collect();
+        let names: BTreeSet<&SectionName> =
+            stored.chain(self.updates.iter().map(|update| &update.section)).collect_tree();
         let is_provider = |name: &SectionName| matches!(name, SectionName::Upstream(_));
         let is_new = |update: &SectionUpdate| is_provider(&update.section) && update.based_on.is_none();
         if self.updates.iter().any(is_new) && names.iter().filter(|name| is_provider(name)).count() > MAX_PROVIDERS {
@@ -317,7 +319,7 @@ impl SectionUpdate {
             [("logo", &self.logo, before.site_logo()), ("dark_logo", &self.dark_logo, before.dark_site_logo())];
         let logos =
             logos.into_iter().filter(|(_, new, old)| self.section == SectionName::Pages && new.as_ref() != *old);
-        values.chain(secrets).cloned().chain(logos.map(|(key, ..)| key.to_owned())).collect()
+        values.chain(secrets).cloned().chain(logos.map(|(key, ..)| key.to_owned())).collect_tree()
     }
 }
 
@@ -368,7 +370,7 @@ impl Decision for RemoveSettings {
         }
         if trigger(Mutant::RemovedProviderKeepsSessions, section.is_user_source()) {
             let stored = state.stored_sections(section);
-            let issuers = stored.iter().filter_map(|value| value.account_issuer(section)).collect();
+            let issuers = stored.iter().filter_map(|value| value.account_issuer(section)).collect_tree();
             let users = state.users_with_account(&issuers);
             changes.extend(users.into_iter().flat_map(|user| Change::revoke(Revocation::User(user), state)));
         }

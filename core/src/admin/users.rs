@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 use zeroize::Zeroizing;
 
 use super::{SetMembership, apply_patch, must_rewrite_denial};
+use crate::compact::CollectTree;
 use crate::config::StaticUser;
 use crate::fault::Invalid;
 use crate::login::{exposure, foreign_hash};
@@ -149,8 +150,8 @@ impl UpdateUser {
     /// The groups that the user joins, and those that the user leaves.
     fn membership_diff<'a>(&'a self, state: &'a View) -> [Vec<&'a str>; 2] {
         let Some(groups) = &self.groups else { return Default::default() };
-        let current: BTreeSet<&str> = state.groups_of(&self.edit.name).collect();
-        let wanted: BTreeSet<&str> = groups.iter().map(String::as_str).collect();
+        let current: BTreeSet<&str> = state.groups_of(&self.edit.name).collect_tree();
+        let wanted: BTreeSet<&str> = groups.iter().map(String::as_str).collect_tree();
         [wanted.difference(&current).copied().collect(), current.difference(&wanted).copied().collect()]
     }
 }
@@ -167,7 +168,10 @@ impl Decision for UpdateUser {
 
     fn details(&self, before: &View) -> AuditDetails {
         let lists = ["groups_added", "groups_removed"].into_iter().zip(self.membership_diff(before));
-        lists.filter(|(_, groups)| !groups.is_empty()).map(|(key, groups)| (key.to_owned(), json!(groups))).collect()
+        lists
+            .filter(|(_, groups)| !groups.is_empty())
+            .map(|(key, groups)| (key.to_owned(), json!(groups)))
+            .collect_tree()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {

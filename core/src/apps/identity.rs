@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::compact::CollectTree;
 use crate::state::{Client, Namespace, Sub, View};
 
 /// A user as one app sees them. This is not an access check: see [`View::may_use_after`].
@@ -30,7 +31,7 @@ impl<'a> AppIdentity<'a> {
             sub: found.sub,
             display_name: found.profile.name.as_deref().filter(|full| !full.trim().is_empty()).unwrap_or(name),
             email: found.profile.verified_address().filter(|address| !view.is_other_users_email(address, user)),
-            groups: view.groups_of(user).filter_map(|group| Self::group_name(view, client, group)).collect(),
+            groups: view.groups_of(user).filter_map(|group| Self::group_name(view, client, group)).collect_tree(),
         })
     }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use imbl::{OrdMap, OrdSet};
 
 use super::digest::{Digest, Fingerprint, HashSum};
+use crate::compact::{CollectTree, CompactSort};
 use crate::mutants::mutate;
 use crate::time::Wall;
 
@@ -288,10 +289,10 @@ impl<T: Entry> ExpiringMap<T> {
     ) -> Vec<Span> {
         // Replicas purge at different times, so a partly purged span can differ without any entry being missing.
         let mark = self.purge_mark.max(their_mark);
-        let ours: BTreeMap<Span, Digest> = self.epoch_digests(&known).into_iter().collect();
-        let theirs: BTreeMap<Span, Digest> = theirs.iter().copied().collect();
+        let ours: BTreeMap<Span, Digest> = self.epoch_digests(&known).into_iter().collect_tree();
+        let theirs: BTreeMap<Span, Digest> = theirs.iter().copied().collect_tree();
         let mut spans: Vec<Span> = ours.keys().chain(theirs.keys()).copied().collect();
-        spans.sort_unstable();
+        spans.compact_sort();
         spans.dedup();
         spans.retain(|span| known(span.0) && span.1.start() > mark && ours.get(span) != theirs.get(span));
         spans

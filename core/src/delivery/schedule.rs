@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::compact::CompactSort;
 use crate::crdt::NodeId;
 use crate::time::Tick;
 
@@ -112,7 +113,7 @@ impl<K: Ord + Clone> DeliverySchedule<K> {
     pub fn due(&self, now: Tick) -> Vec<K> {
         let mut due: Vec<_> =
             self.0.iter().map(|(key, it)| (it.due_at(), key)).filter(|(at, _)| *at <= now).collect();
-        due.sort_unstable();
+        due.compact_sort();
         due.into_iter().take(MAX_DUE_KEYS).map(|(_, key)| key.clone()).collect()
     }
 

@@ -11,6 +11,7 @@ use rand_core::{Rng, SeedableRng};
 use super::compose::SentSummary;
 use super::peer::{OpenRound, Peer};
 use super::{ExchangeId, Stats};
+use crate::compact::CompactSort;
 use crate::config::GossipConfig;
 use crate::crdt::{Digest, NodeId};
 use crate::mutants::{Mutant, mutate, trigger};
@@ -291,7 +292,7 @@ impl Gossip {
         let mut candidates: Vec<(u32, NodeId)> = self.peers.values().map(|p| (p.stats.failures, p.node)).collect();
         self.shuffle(&mut candidates);
         // The sort is stable, so peers with equal failure counts stay in random order.
-        candidates.sort_by_key(|(failures, _)| *failures);
+        candidates.compact_sort_by_key(|(failures, _)| *failures);
         candidates.into_iter().take(count).map(|(_, node)| node).collect()
     }
 

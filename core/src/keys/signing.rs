@@ -12,6 +12,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use zeroize::Zeroizing;
 
 use super::{MAX_ACCESS_TTL, thumbprint};
+use crate::compact::CompactSort;
 use crate::config::{Config, MAX_FURTHER_KEYS, MAX_TOKEN_KEYS};
 use crate::crypto::{Crypto, JwsAlgorithm, JwsPrivateKey};
 use crate::mutants::{Mutant, enforce, mutate};
@@ -212,7 +213,7 @@ fn newest_active_key<'a>(remaining: &[&'a OwnKey]) -> Option<&'a OwnKey> {
 
 fn oldest_first<'a>(keys: impl Iterator<Item = &'a OwnKey>) -> Vec<&'a OwnKey> {
     let mut keys = keys.collect::<Vec<_>>();
-    keys.sort_by_key(|key| (key.published.published, key.kid()));
+    keys.compact_sort_by_key(|key| (key.published.published, key.kid()));
     keys
 }
 

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use data_encoding::BASE32_NOPAD;
 
 use super::{account, passkey, webauthn};
+use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce, mutate, perform, trigger};
 use crate::request::{Change, Context};
@@ -107,9 +108,9 @@ pub fn derive_subjects(state: &View, user: &str, source: SourceSubjects<'_>) -> 
     let former = FormerSubjects {
         sub,
         public: source.sub.filter(|subject| *subject != own).map(str::to_owned),
-        by_app: by_app.map(|(client, subject)| (client.clone(), subject.clone())).collect(),
+        by_app: by_app.map(|(client, subject)| (client.clone(), subject.clone())).collect_tree(),
     };
-    let reserved: BTreeSet<String> = former.all().map(SubjectOwner::id).chain([own]).collect();
+    let reserved: BTreeSet<String> = former.all().map(SubjectOwner::id).chain([own]).collect_tree();
     let owner = SubjectOwner { sub, user: Some(user.to_owned()), former: None };
     let mut changes = reserved.iter().map(|id| Change::put(id.as_str(), &owner)).collect::<Result<Vec<_>, _>>()?;
     let has_former = former.all().next().is_some();

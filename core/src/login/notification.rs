@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::compact::CollectTree;
 use crate::mutants::mutate;
 use crate::request::Change;
 use crate::state::{Authenticator, CollectionValue, Credential, Passkey, RecoveryCodes, Sub, View};
@@ -46,7 +47,8 @@ impl CredentialNotice {
             return Vec::new();
         }
         // Only the last change of each cell takes effect.
-        let cells = BTreeMap::from_iter(changes.iter().filter_map(|change| Some((change.cell()?, change))));
+        let cells =
+            changes.iter().filter_map(|change| Some((change.cell()?, change))).collect_tree::<BTreeMap<_, _>>();
         let mut users: BTreeMap<&str, BTreeSet<CredentialEvent>> = BTreeMap::new();
         for (user, event) in cells.values().filter_map(|change| credential_event(change, before)) {
             users.entry(user).or_default().insert(event);

@@ -10,6 +10,7 @@ use super::encrypted::{self, DecryptError};
 use super::link::Link;
 use super::password::LoginFault;
 use super::session::Session;
+use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::mutants::mutate;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Revocation};
@@ -160,7 +161,7 @@ impl Decision for RequestEmailChange {
     }
 
     fn details(&self, _: &View) -> AuditDetails {
-        email_address(&self.address).into_iter().map(|address| ("email".to_owned(), json!(address))).collect()
+        email_address(&self.address).into_iter().map(|address| ("email".to_owned(), json!(address))).collect_tree()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<EmailConfirmation, AccountFault> {

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::{ExternalIdentity, UpstreamFault};
+use crate::compact::CollectTree;
 use crate::config::Upstream;
 use crate::request::Change;
 use crate::state::{
@@ -59,7 +60,7 @@ pub(crate) fn sync_mapped_groups(state: &View, user: &str, changes: &mut Vec<Cha
     let mut groups = Vec::from_iter(direct.filter_map(|group| state.scim_record(Namespace::Groups, group)));
     groups.retain(|group| group.source == record.source);
     let matching = mappings.iter().filter(|(theirs, _)| groups.iter().any(|group| group.matches_mapping(theirs)));
-    let wanted = BTreeSet::from_iter(matching.map(|(_, ours)| state.group_key(ours)));
+    let wanted = matching.map(|(_, ours)| state.group_key(ours)).collect_tree::<BTreeSet<_>>();
     for &group in granted.iter().filter(|group| !wanted.contains(**group)) {
         changes.push(Change::remove::<Membership>(&Membership::id(user, group)));
         changes.push(Change::remove::<ScimMark>(&mark(group)));

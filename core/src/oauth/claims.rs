@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 
 use super::jwt::CLUSTER_ISSUER_CLAIM;
 use super::keycloak::roles;
+use crate::compact::CollectTree;
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::state::{Client, CollectionValue, Namespace, Profile, TOKEN_CLAIMS, User, View};
 
@@ -158,7 +159,7 @@ impl ClaimSelector<'_> {
         let custom = custom.filter_map(|custom| custom.values.get(GROUPS)).flatten().cloned();
         let names = self.view.groups_of(user).filter(|group| self.passes_group_filter(client, group));
         let names = names.map(|group| self.view.name_for_app(Some(client), Namespace::Groups, group).to_owned());
-        names.chain(custom).collect()
+        names.chain(custom).collect_tree()
     }
 
     /// Whether the client's filter matches a group, by its key or by the name under which the client knows it.

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::claims::{OFFLINE_ACCESS, STANDARD_SCOPES, claims_supported};
 use super::{grants, jose, pairwise};
+use crate::compact::CollectTree;
 use crate::config::{Config, Registration};
 use crate::crypto::JwsAlgorithm;
 use crate::state::{ClientAuthMethod, View};
@@ -85,7 +86,7 @@ pub fn discovery(config: &Config) -> Value {
             let path = metadata[name].as_str().and_then(|address| address.strip_prefix(base)).unwrap_or_default();
             (name.to_owned(), Value::from(format!("{}{path}", origin.trim_end_matches('/'))))
         });
-        metadata["mtls_endpoint_aliases"] = Value::Object(aliases.into_iter().collect());
+        metadata["mtls_endpoint_aliases"] = Value::Object(aliases.into_iter().collect_tree());
         metadata["tls_client_certificate_bound_access_tokens"] = true.into();
     }
     metadata

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 
 use super::verify::is_key_retired;
+use crate::compact::CollectTree;
 use crate::crypto::JwsAlgorithm;
 use crate::keys::jwk_members;
 use crate::state::{TokenKey, View};
@@ -37,8 +38,10 @@ pub fn jwks_max_age(view: &View) -> Duration {
 
 fn to_jwk(key: &TokenKey) -> Value {
     let published = &key.published;
-    let mut jwk: Map<String, Value> =
-        jwk_members(&published.public).into_iter().map(|(name, value)| (name.to_owned(), value.into())).collect();
+    let mut jwk: Map<String, Value> = jwk_members(&published.public)
+        .into_iter()
+        .map(|(name, value)| (name.to_owned(), value.into()))
+        .collect_tree();
     jwk.insert("use".into(), "sig".into());
     jwk.insert("alg".into(), published.algorithm().name().into());
     jwk.insert("kid".into(), (&*published.kid).into());

@@ -10,6 +10,7 @@ use super::AccessTokenClaims;
 use super::claims::for_access_token;
 use super::keycloak::roles::{self, Role};
 use super::keycloak::tokens;
+use crate::compact::CollectTree;
 use crate::mutants::mutate;
 use crate::state::attributes::{Attributes, GROUP_NAME, GROUP_PATH, INHERITED_GROUPS, SERVICE_GROUPS};
 use crate::state::claim_mapping::{CLIENT_PLACEHOLDER, IDENTITY_CLAIMS, is_reserved_claim};
@@ -61,7 +62,7 @@ impl<'a> ClaimMapper<'a> {
         }
         let (attributes, mut roles): (Vec<_>, BTreeSet<_>) = match account {
             ClaimSubject::User(user) => {
-                (attributes_by_precedence(view, user), roles::user_roles(view, user).collect())
+                (attributes_by_precedence(view, user), roles::user_roles(view, user).collect_tree())
             }
             ClaimSubject::Service => {
                 let roles = app.keycloak_service_roles.as_deref().unwrap_or_default();
@@ -123,7 +124,7 @@ impl<'a> ClaimMapper<'a> {
         let owners =
             self.roles.iter().map(|role| role.0).filter(|it| resolves && !it.is_empty() && *it != self.client_id);
         let mut remaining_bytes = MAX_AUDIENCE_BYTES;
-        for name in fixed.filter_map(|it| it.value.as_deref()).chain(BTreeSet::from_iter(owners)) {
+        for name in fixed.filter_map(|it| it.value.as_deref()).chain(owners.collect_tree::<BTreeSet<_>>()) {
             if !all.iter().any(|known| known == name)
                 && self.view.is_mappable_audience(name)
                 && is_allowed(name)
@@ -272,13 +273,17 @@ impl<'a> ClaimMapper<'a> {
             (!is_inherited && (self.app.may_see_group(key) || self.app.may_see_group(name))).then(|| shown.to_owned())
         };
         let ClaimSubject::User(user) = self.account else {
-            return own.get(SERVICE_GROUPS).iter().filter_map(|it| show(it, it, Attributes::default())).collect();
+            return own
+                .get(SERVICE_GROUPS)
+                .iter()
+                .filter_map(|it| show(it, it, Attributes::default()))
+                .collect_tree();
         };
         let of_user = |key: &str| {
             let name = self.view.name_for_app(Some(self.app), Namespace::Groups, key);
             show(key, name, self.view.get(key).map(Attributes::for_group).unwrap_or_default())
         };
-        self.view.groups_of(user).filter_map(of_user).collect()
+        self.view.groups_of(user).filter_map(of_user).collect_tree()
     }
 }
 

@@ -15,6 +15,7 @@ use super::grants::{GrantRequest, SignIn, refresh_token};
 use super::sealed::{self, DecryptCache, DecryptError, PayloadKind, PendingPayload};
 use super::token::{GrantedTokens, current_signer};
 use super::{Form, OAuthError};
+use crate::compact::CollectTree;
 use crate::login::Session;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit};
 use crate::state::{
@@ -269,7 +270,7 @@ impl ClaimRequest {
         let is_reserved = |name: &str| RESERVED_CLAIMS.contains(&name) || TOKEN_CLAIMS.contains(&name);
         let is_chosen = |name: &String| self.filter.is_empty() || self.filter.contains(name);
         let chosen = claims.iter().filter(|(name, _)| is_chosen(name) && !is_reserved(name));
-        chosen.map(|(name, values)| (name.clone(), values.join(","))).collect()
+        chosen.map(|(name, values)| (name.clone(), values.join(","))).collect_tree()
     }
 }
 

@@ -13,6 +13,7 @@ use super::keycloak::tokens::RefreshEnvelope;
 use super::mcp::authenticate_for_tokens;
 use super::sealed::PendingPayload;
 use super::{AccessTokenClaims, ClientRequest, Confirmation, OAuthError, UnsignedJwt, jwt};
+use crate::compact::CollectTree;
 use crate::request::{AuditDetails, Context, Decision, DecisionResult};
 use crate::state::{Activity, Client, JwsSigner, Signer, View};
 use crate::time::Now;
@@ -111,7 +112,7 @@ impl Decision for IssueToken {
     /// Records the user and the MCP server for which the token was requested.
     fn details(&self, _before: &View) -> AuditDetails {
         let found = [("user", &self.0.user), ("mcp_server", &self.0.mcp_server)].into_iter();
-        found.filter_map(|(name, value)| Some((name.to_owned(), value.get()?.as_str().into()))).collect()
+        found.filter_map(|(name, value)| Some((name.to_owned(), value.get()?.as_str().into()))).collect_tree()
     }
 
     /// Polling for a pending authorization is not a rejection, so it gets no audit entry.

@@ -11,6 +11,7 @@ use super::desired::{SCAN_STEP, record_ids};
 use super::scim::{self, GROUPS, ScimError, ScimRequest, ScimResult, USERS};
 use super::{Planner, RecordUpdate, TargetMark, digest};
 use crate::apps::subject_for_app;
+use crate::compact::{CollectTree, CompactSort};
 use crate::crdt::VersionVector;
 use crate::request::Change;
 use crate::state::provisioning::{Presence, ledger_id};
@@ -53,7 +54,7 @@ impl ComparisonSchedule {
     pub fn note_doubt(&mut self, now: Tick) {
         self.follow_ups.truncate(1);
         self.follow_ups.extend(FOLLOW_UP_DELAYS.map(|delay| now.after(delay)));
-        self.follow_ups.sort_unstable();
+        self.follow_ups.compact_sort();
     }
 
     /// Whether a comparison should run. One that any node started late enough counts.
@@ -267,7 +268,7 @@ impl Comparison {
                 self.queries_memberships &= members.is_empty();
                 let ids = members.iter().filter_map(|member| scim::remote_id(member, "value").ok());
                 let managed = ids.filter(|id| planner.owner(view, id).is_some());
-                self.members.insert(remote_id, managed.map(|id| digest(&[&id])).collect());
+                self.members.insert(remote_id, managed.map(|id| digest(&[&id])).collect_tree());
             }
             Err(error) if error.status == 404 && is_old => {
                 self.changes.extend(Change::put(id, &ProvisionedGroup::lost(&remote_id)).ok());
@@ -348,7 +349,8 @@ impl Comparison {
             changes.extend(TargetMark::SyncRequested.clear(view, target));
         }
         // A group that is no longer sent was kept until now, to detect members that late requests have added.
-        let sent = BTreeSet::from_iter(planner.scope.groups.keys().map(|key| ledger_id(target.generation, key)));
+        let sent =
+            planner.scope.groups.keys().map(|key| ledger_id(target.generation, key)).collect_tree::<BTreeSet<_>>();
         let unused = group_ids(view, target).into_iter().filter(|id| self.is_hourly && !sent.contains(&**id));
         changes.extend(unused.map(|id| Change::remove::<ProvisionedGroup>(&id)));
         changes

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::digest;
 use crate::apps::subject_for_app;
+use crate::compact::CollectTree;
 use crate::delivery::Freshness;
 use crate::mutants::mutate;
 use crate::state::provisioning::{Presence, ledger_id};
@@ -177,13 +178,17 @@ impl TargetScope {
                 names.iter().map(|name| view.group_key(name).to_owned()).filter(exists).collect()
             }
         };
-        let groups = BTreeMap::from_iter(keys.into_iter().map(|key| {
-            let name = view.name_for_app(client, Namespace::Groups, &key).to_owned();
-            let record = view.provisioned_group(&ledger_id(target.generation, &key));
-            (key, SentGroup { name, record })
-        }));
+        let groups = keys
+            .into_iter()
+            .map(|key| {
+                let name = view.name_for_app(client, Namespace::Groups, &key).to_owned();
+                let record = view.provisioned_group(&ledger_id(target.generation, &key));
+                (key, SentGroup { name, record })
+            })
+            .collect_tree::<BTreeMap<_, _>>();
         let has_current_names = client.is_some_and(|client| client.current_names == Some(true));
-        let mut lost_groups = BTreeSet::from_iter(groups.values().filter_map(|group| group.record.lost_id.clone()));
+        let mut lost_groups =
+            groups.values().filter_map(|group| group.record.lost_id.clone()).collect_tree::<BTreeSet<_>>();
         // An app can assign an ID again.
         lost_groups.retain(|id| groups.values().all(|group| group.record.remote_id.as_ref() != Some(id)));
         TargetScope { target, groups, has_current_names, rules, admitted_groups, lost_groups }
@@ -217,7 +222,7 @@ impl TargetScope {
             family_name: text_or(&profile.family_name, family),
             display_name,
             email,
-            groups: groups.iter().filter_map(|group| group.record.remote_id.clone()).collect(),
+            groups: groups.iter().filter_map(|group| group.record.remote_id.clone()).collect_tree(),
             uncreated_groups: groups.iter().filter(|group| group.record.remote_id.is_none()).count(),
             shares_email,
         })

@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::compact::CollectTree;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::provisioning::ledger_id;
 use crate::state::{
@@ -109,7 +110,7 @@ impl Decision for ApproveProvisioning {
     }
 
     fn details(&self, _: &View) -> AuditDetails {
-        AuditDetails::from_iter([("removals".to_owned(), json!(self.removals))])
+        [("removals".to_owned(), json!(self.removals))].collect_tree()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use serde_json::json;
 
 use super::Replica;
+use crate::compact::CollectTree;
 use crate::crdt::{Changes, NodeId, VersionVector};
 use crate::request::{AuditDetails, Change};
 use crate::state::{CellId, CollectionValue, ImportedPassword, Membership, Profile, View};
@@ -66,7 +67,7 @@ impl UserSync {
         }
         let lists = [("groups_added", added), ("groups_removed", removed)].into_iter();
         let details = lists.filter(|(_, groups)| !groups.is_empty());
-        let details = details.map(|(key, groups)| (key.to_owned(), json!(groups))).collect();
+        let details = details.map(|(key, groups)| (key.to_owned(), json!(groups))).collect_tree();
         let is_new = user.as_deref().is_some_and(|user| before.user(user).is_none());
         Some(UserSync { action: SYNC_USER_ACTION, user, is_new, details })
     }

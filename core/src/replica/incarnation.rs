@@ -14,6 +14,7 @@ use super::parts::{
 };
 use super::recovered::LoadedState;
 use super::{Effects, Fact, IdentityKeys, Replica};
+use crate::compact::CollectTree;
 use crate::config::{Config, MAX_INCARNATIONS, MAX_LOCAL_SECTIONS, OPEN_INCARNATIONS, RECORD_RENEWAL};
 use crate::crdt::{DottedStore, ExpiringMap, Hlc, Incarnation, NodeId, ReplicaId, VersionVector};
 use crate::crypto::{Crypto, JwsAlgorithm};
@@ -163,7 +164,7 @@ impl Replica {
             wrapping: wrapping.keys.iter().map(|key| key.id).collect(),
             obeys: self.journal.head().enforced_restrictions(),
             capabilities: self.journal.head().capabilities(),
-            local_sections: config.local_sections.clone().into_iter().take(MAX_LOCAL_SECTIONS).collect(),
+            local_sections: config.local_sections.clone().into_iter().take(MAX_LOCAL_SECTIONS).collect_tree(),
             role_groups: self.journal.head().role_groups_to_announce(),
             unconfirmed: self.recovery.recovery_mark(),
             signed: self.clock.wall(),

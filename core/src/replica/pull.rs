@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use super::parts::{PendingPull, PullResult};
 use super::requests::UndecidedRequest;
 use super::{CallId, Replica};
+use crate::compact::CollectTree;
 use crate::config::PULL_PEERS;
 use crate::crdt::{Hlc, NodeId};
 use crate::mutants::mutate;
@@ -72,7 +73,7 @@ impl Replica {
             | DataKey::TokenKey(_)
             | DataKey::Entry(_) => {
                 let count = if wanted.of_all { usize::MAX } else { PULL_PEERS };
-                self.gossip.select_peers_to_query(count).into_iter().collect()
+                self.gossip.select_peers_to_query(count).into_iter().collect_tree()
             }
         }
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Fact, Replica, Table};
+use crate::compact::CollectTree;
 use crate::config::{Config, INVITATION_TTL};
 use crate::crdt::NodeId;
 use crate::crypto::{Crypto, PublicPoint};
@@ -73,7 +74,7 @@ pub fn resolve_cluster_key(
         };
     }
     let signed = stored.iter().filter(|one| one.is_signed(crypto, &one.author)).map(|one| one.author);
-    let mut keys: BTreeSet<PublicPoint> = signed.collect();
+    let mut keys: BTreeSet<PublicPoint> = signed.collect_tree();
     match (keys.pop_first(), keys.is_empty()) {
         (Some(key), true) => Ok(Some(key)),
         (Some(_), false) => Err(ClusterKeyError::Several),
@@ -213,10 +214,10 @@ impl Replica {
         let own = self.keys.node();
         let removed = before.members().filter(|node| !after.is_member(*node));
         // Pins outlive the database, so a pinned node can lose its membership without ever having been in `before`.
-        let unvouched: BTreeSet<NodeId> = after.orphaned().collect();
+        let unvouched: BTreeSet<NodeId> = after.orphaned().collect_tree();
         let is_excluded = |node: &NodeId| after.is_removed(*node) || unvouched.contains(node);
         let out = self.journal.head().pinned.keys().copied().filter(is_excluded);
-        let departed: BTreeSet<NodeId> = removed.chain(out).filter(|node| *node != own).collect();
+        let departed: BTreeSet<NodeId> = removed.chain(out).filter(|node| *node != own).collect_tree();
         if after == *before && departed.is_empty() {
             self.pin_members();
             return self.store_admissions();

@@ -7,6 +7,7 @@ use imbl::OrdMap;
 
 use super::parts::last_token_expiry_of;
 use crate::admission;
+use crate::compact::CompactSort;
 use crate::crypto::Crypto;
 use crate::keys::thumbprint;
 use crate::state::{KeyStage, NodeRecord, PublishedKey, TokenKey, View};
@@ -43,7 +44,7 @@ pub(super) fn rebuild_token_keys(view: &View, crypto: &Crypto) -> Option<OrdMap<
         }
     }
     union.reverse(); // For each kid, the current record wins over former ones.
-    union.sort_by(|one, other| one.published.kid.cmp(&other.published.kid));
+    union.compact_sort_by(|one, other| one.published.kid.cmp(&other.published.kid));
     union.dedup_by(|later, earlier| later.published.kid == earlier.published.kid);
     let is_known = |(key, known): (&Arc<TokenKey>, &Arc<TokenKey>)| Arc::ptr_eq(key, known);
     let is_same = union.len() == view.token_keys.len() && union.iter().zip(view.token_keys.values()).all(is_known);

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::Change;
+use crate::compact::CollectTree;
 use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::state::{
     ApiToken, AppPassword, Capability, CellId, Client, CollectionValue, Consent, CutoffSubject, Namespace,
@@ -141,7 +142,7 @@ fn revoke_user(cutoff: Change, user: &str, state: &View) -> Vec<Change> {
 
 fn revoke_names(user: &str, state: &View) -> Vec<Change> {
     let aliases = state.aliases_of(Namespace::Users, user).into_iter().map(|alias| name::normalize_name(&alias.name));
-    let names: BTreeSet<String> = aliases.chain([name::normalize_name(user)]).collect();
+    let names: BTreeSet<String> = aliases.chain([name::normalize_name(user)]).collect_tree();
     let marks = names
         .iter()
         .filter(|_| state.supports(Capability::APP_PASSWORDS))

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::text::{check_name, check_text};
 use super::{Client, Collection, CollectionValue, NodeRecord, Sub, View};
 use crate::codec;
+use crate::compact::CollectTree;
 use crate::crdt::Cell;
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce, trigger};
@@ -353,7 +354,7 @@ impl View {
 
     /// The collections of restrictions that this build enforces.
     pub fn enforced_restrictions(&self) -> BTreeSet<Collection> {
-        RESTRICTING_COLLECTIONS.into_iter().filter(|collection| self.knows(*collection)).collect()
+        RESTRICTING_COLLECTIONS.into_iter().filter(|collection| self.knows(*collection)).collect_tree()
     }
 
     /// The names of the members whose builds do not enforce all restrictions.
@@ -362,7 +363,7 @@ impl View {
             |record: &NodeRecord| RESTRICTING_COLLECTIONS.iter().all(|collection| record.obeys.contains(collection));
         // Only nodes with a published signing key can grant access. A peer whose record is unknown has none.
         let serving = self.token_keys.values().filter_map(|key| self.nodes.get(&key.owner));
-        serving.filter(|record| !obeys(record)).map(|record| &*record.name).collect()
+        serving.filter(|record| !obeys(record)).map(|record| &*record.name).collect_tree()
     }
 
     fn app_denial(&self, sub: Sub, client: &str) -> Option<DenialReason> {

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use super::{ApiToken, AppProtocol, Client, DenialReason, Permission, Profile, Sub, TokenRole, View};
+use crate::compact::CollectTree;
 use crate::mutants::mutate;
 
 /// Why a user can use an app.
@@ -65,7 +66,7 @@ impl View {
         };
         let (_, profile) = self.peek_enabled_user(user)?;
         let named = self.app_rules(client).into_iter().flatten().flat_map(|rule| rule.groups.iter().flatten());
-        let groups = named.map(String::as_str).filter(|group| self.is_member(user, group)).collect();
+        let groups = named.map(String::as_str).filter(|group| self.is_member(user, group)).collect_tree();
         Some(AppAccess { profile, groups, needs_second_factor })
     }
 

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use super::session_list::{ClientIdHash, app_lines, hash_client_id};
 use super::{Client, CollectionValue, Consent, EntryKind, EntryValue, Sub, View, list_entry_id};
 use crate::codec;
+use crate::compact::CollectTree;
 use crate::crdt::{ArrivalCursor, Cell, MAX_ARRIVALS, VersionVector};
 use crate::time::Wall;
 
@@ -43,7 +44,7 @@ impl AppIndex {
             cursor: view.entries.arrivals_end(),
             users: Vec::new(),
             positions: BTreeMap::new(),
-            clients: view.all::<Client>("").map(|(id, _)| (hash_client_id(id), id.clone())).collect(),
+            clients: view.all::<Client>("").map(|(id, _)| (hash_client_id(id), id.clone())).collect_tree(),
             apps: BTreeMap::new(),
             signed_in: BTreeSet::new(),
         };

@@ -11,6 +11,7 @@ use super::{
     AppProtocol, CellId, Client, Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject,
     KnownWrites, Requirements, Revocable, RevocationMark, Sub, Validity, View, status,
 };
+use crate::compact::CompactSort;
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce, trigger};
@@ -160,7 +161,7 @@ impl View {
     pub fn app_passwords(&self, user: &str) -> Vec<(&str, &AppPassword)> {
         let stored = self.stored_app_passwords(user);
         let mut all: Vec<_> = stored.filter(|(_, one)| !self.is_app_password_revoked(user, one)).collect();
-        all.sort_by_key(|(_, password)| password.created);
+        all.compact_sort_by_key(|(_, password)| password.created);
         all
     }
 

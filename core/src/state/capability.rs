@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::compact::CollectTree;
 use crate::crdt::NodeId;
 use crate::state::View;
 
@@ -142,7 +143,7 @@ impl View {
 
     /// The capabilities that this node announces.
     pub fn capabilities(&self) -> BTreeSet<Capability> {
-        Capability::ALL.iter().copied().filter(|capability| self.supports(*capability)).collect()
+        Capability::ALL.iter().copied().filter(|capability| self.supports(*capability)).collect_tree()
     }
 
     /// The names of the serving members whose records do not announce the capability. A peer whose record has not
@@ -150,6 +151,6 @@ impl View {
     pub fn members_without(&self, capability: Capability) -> BTreeSet<&str> {
         let serving = self.token_keys.values().filter_map(|key| self.nodes.get(&key.owner));
         let serving = serving.map(|record| &**record).chain(self.outdated_peers());
-        serving.filter(|record| !record.capabilities.contains(&capability)).map(|record| &*record.name).collect()
+        serving.filter(|record| !record.capabilities.contains(&capability)).map(|record| &*record.name).collect_tree()
     }
 }

@@ -9,6 +9,7 @@
 use std::cmp::Reverse;
 
 use super::{CutoffSubject, CutoffVector, FIRST_FACTOR_AUTHOR, RevocationMark, View};
+use crate::compact::CompactSort;
 use crate::crdt::{NodeId, ReplicaId};
 use crate::mutants::mutate;
 
@@ -41,7 +42,7 @@ impl View {
         let is_awaited =
             |(author, number): &(ReplicaId, u64)| *author != own && !self.has_mark(mark, *author, *number);
         let mut awaited: Vec<_> = names.0.iter().filter(is_awaited).collect();
-        awaited.sort_by_key(|(_, number)| Reverse(*number));
+        awaited.compact_sort_by_key(|(_, number)| Reverse(*number));
         names.0.extend(
             awaited.into_iter().take(MAX_AWAITED_MARKS).map(|(author, number)| (awaited_mark_key(author), number)),
         );

@@ -12,6 +12,7 @@ use sha2::{Digest, Sha256};
 
 use super::text::check_text;
 use super::{CellId, Collection, CollectionValue, ResetCounts, Sub, TotpKey, Value, View};
+use crate::compact::{CollectTree, CompactSort};
 use crate::crdt::{Sibling, latest};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey};
 use crate::fault::Invalid;
@@ -222,7 +223,7 @@ impl View {
         let is_valid =
             |passkey: &&Passkey| passkey.sub == sub && self.postdates_all_resets(user, sub, passkey.resets.as_ref());
         let mut own: Vec<&Passkey> = own.filter(is_valid).collect();
-        own.sort_by_key(|passkey| passkey.added);
+        own.compact_sort_by_key(|passkey| passkey.added);
         own
     }
 
@@ -251,8 +252,8 @@ impl View {
         if known.iter().all(|codes| codes.resets.is_some()) {
             known.retain(is_valid);
         }
-        let hashes = known.iter().map(|codes| codes.hashes.iter().map(|hash| **hash).collect());
-        hashes.reduce(|one: BTreeSet<[u8; 16]>, other| one.intersection(&other).copied().collect())
+        let hashes = known.iter().map(|codes| codes.hashes.iter().map(|hash| **hash).collect_tree());
+        hashes.reduce(|one: BTreeSet<[u8; 16]>, other| one.intersection(&other).copied().collect_tree())
     }
 
     /// Whether a user has to present a second factor after the password.

@@ -10,6 +10,7 @@ use minicbor::{Decode, Encode};
 use super::text::{MAX_NAME_BYTES, check_text};
 use super::{CellId, Collection, CollectionValue, Sub, Value, View};
 use crate::codec;
+use crate::compact::CollectTree;
 use crate::config::{MAX_ID_BYTES, MAX_VALUE_BYTES};
 use crate::crdt::{Cell, DottedStore, latest};
 use crate::fault::Invalid;
@@ -256,7 +257,7 @@ impl View {
 
     /// The [`Sub`] of the user with this login name, and those of users who were created concurrently under that name.
     fn stored_subs(&self, user: &str) -> BTreeSet<Sub> {
-        self.cell(Sub::COLLECTION, user).into_iter().flat_map(decode_subs).collect()
+        self.cell(Sub::COLLECTION, user).into_iter().flat_map(decode_subs).collect_tree()
     }
 
     fn subject_owners<'a>(&'a self, id: &str) -> impl Iterator<Item = &'a SubjectOwner> + use<'a> {

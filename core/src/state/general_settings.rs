@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::{Capability, MAX_ACCESS_TTL_S, SectionName, SectionSettings, SettingValue, View};
+use crate::compact::CompactSort;
 use crate::config::MAX_STAY_TTL;
 use crate::mutants::mutate;
 use crate::time::Wall;
@@ -223,7 +224,7 @@ impl BackupSchedule {
     /// because either clock may have been wrong.
     pub fn expired_backups(self, existing: &[Wall], latest: Wall) -> Vec<Wall> {
         let mut past = Vec::from_iter(existing.iter().copied().filter(|created| *created <= latest));
-        past.sort();
+        past.compact_sort();
         past.truncate(past.len().saturating_sub(self.keep));
         past
     }

@@ -16,6 +16,7 @@ use super::{
     Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject, CutoffVector, Group,
     KnownWrites, Requirements, Revocable, RevocationMark, Sub, Validity, View, status,
 };
+use crate::compact::{CollectTree, CompactSort};
 use crate::config::{MAX_INVITATION_GROUPS, MAX_INVITATION_USES};
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce, mutate, trigger};
@@ -240,7 +241,7 @@ impl View {
     /// The accounts that were created with an invitation, oldest first.
     pub fn invitation_uses(&self, id: &str) -> Vec<&InvitationUse> {
         let mut uses: Vec<&InvitationUse> = self.invitation_use_ids(id).filter_map(|id| self.get(id)).collect();
-        uses.sort_by_key(|one| one.at);
+        uses.compact_sort_by_key(|one| one.at);
         uses
     }
 
@@ -251,7 +252,7 @@ impl View {
             let was_deleted = self.was_group_deleted_since(group, known);
             self.get::<Group>(group).is_some() && !was_deleted && self.may_invite_to_group(group)
         };
-        invitation.groups.iter().filter(is_granted).map(|(group, _)| group.clone()).collect()
+        invitation.groups.iter().filter(is_granted).map(|(group, _)| group.clone()).collect_tree()
     }
 
     /// Whether a group was deleted after these cutoffs were read, even if its name is in use again.

@@ -9,6 +9,7 @@ use std::borrow::Cow;
 use super::api_token::ALL_TOKENS;
 use super::{AppPassword, Collection, KnownWrites, Value, View, status};
 use crate::codec;
+use crate::compact::CompactSort;
 use crate::crdt::{Cell, Dot, Op, Sibling};
 use crate::time::Wall;
 
@@ -97,7 +98,7 @@ impl View {
     fn replaced_writes(&self, mark: RevocationMark<'_>) -> Vec<Dot> {
         let RevocationMark::User(_) = mark else { return Vec::new() };
         let mut replaced: Vec<_> = self.mark_history(mark).iter().filter(|op| op.value.is_none()).collect();
-        replaced.sort_unstable_by_key(|op| op.hlc);
+        replaced.compact_sort_by_key(|op| op.hlc);
         replaced.iter().rev().take(MAX_REPLACED_WRITES).map(|op| op.dot).collect()
     }
 

@@ -4,6 +4,7 @@
 use minicbor::{Decode, Encode};
 
 use super::{AppProtocol, Client, Collection, CollectionValue, DenialReason, View, status};
+use crate::compact::CompactSort;
 use crate::config::MAX_MCP_CLIENT_ID_BYTES;
 use crate::crdt::Cell;
 use crate::fault::Invalid;
@@ -127,7 +128,7 @@ impl View {
         };
         let mut servers: Vec<_> =
             self.mcp_servers().filter(|(_, server)| server.mcp_resource.as_ref() == Some(&url)).collect();
-        servers.sort_by_key(|(id, server)| (server.created, *id));
+        servers.compact_sort_by_key(|(id, server)| (server.created, *id));
         servers
     }
 

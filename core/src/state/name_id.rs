@@ -9,6 +9,7 @@ use minicbor::Decoder;
 use super::chunked_set::ChunkedSet;
 use super::name::normalize_name;
 use super::{Client, CollectionValue, Profile, UserRange, Value, View};
+use crate::compact::CollectTree;
 use crate::crdt::Cell;
 
 /// The CBOR key of [`Profile::claims`].
@@ -67,7 +68,7 @@ impl View {
     pub(super) fn index_name_id_claim(&mut self, app: &str) {
         let versions = self.cell(Client::COLLECTION, app).into_iter().flat_map(Cell::siblings);
         let claims = versions.filter_map(|version| version.value.read::<Client>()?.name_id_claim());
-        for claim in BTreeSet::from_iter(claims.map(Arc::<str>::from)) {
+        for claim in claims.map(Arc::<str>::from).collect_tree::<BTreeSet<_>>() {
             let index = self.aliases.name_id_index();
             if index.postings_for(&claim).is_some() || index.0.len() == MAX_INDEXED_CLAIMS {
                 continue;

@@ -8,6 +8,7 @@ use minicbor::{Decode, Encode};
 use super::session_list::{app_lines, hash_client_id, list_entry_id};
 use super::text::check_text;
 use super::{AppProtocol, Capability, CellId, Client, Collection, CollectionValue, Sub, View, status};
+use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::time::Wall;
 
@@ -178,7 +179,7 @@ impl View {
         let record = self.offboarding_record(user);
         let disabled_at = self.written(status::USERS, user).filter(|_| self.is_denied(status::USERS, user));
         let listed = self.entries.get(&list_entry_id(known.sub)).into_iter().flat_map(app_lines);
-        let mut used: BTreeSet<_> = listed.map(|(id, _)| id).collect();
+        let mut used: BTreeSet<_> = listed.map(|(id, _)| id).collect_tree();
         used.extend(self.consents(user).map(|(client, _)| hash_client_id(client)));
         used.extend(self.stored_app_passwords(user).map(|(_, password)| hash_client_id(&password.client)));
         let mut apps = Vec::from_iter(self.all::<Client>("").filter_map(|(id, client)| {

@@ -8,6 +8,7 @@ use minicbor::{Decode, Encode};
 
 use super::{CellId, Collection, CollectionValue, Group, Scope, Value, View, status};
 use crate::codec;
+use crate::compact::CollectTree;
 use crate::config::MAX_VALUE_BYTES;
 use crate::crdt::{Cell, Dot};
 use crate::fault::Invalid;
@@ -163,7 +164,7 @@ impl View {
             let own = versions.filter(|it| enforce(Mutant::OwnershipByName, it.identity == identity));
             Some((Ownership::parse(id)?.2.to_owned(), own.cloned().reduce(Ownership::join)?))
         };
-        self.ownership_ids(kind, key).into_iter().filter_map(record).collect()
+        self.ownership_ids(kind, key).into_iter().filter_map(record).collect_tree()
     }
 
     /// The values of a cell, each with whether a configuration wrote it.

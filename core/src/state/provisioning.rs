@@ -7,6 +7,7 @@ use minicbor::{Decode, Encode};
 use super::text::check_text;
 use super::{Collection, CollectionValue, Sub, SubjectOwnership, View};
 use crate::codec;
+use crate::compact::CollectTree;
 use crate::crdt::Cell;
 use crate::fault::Invalid;
 use crate::time::Wall;
@@ -156,7 +157,7 @@ impl ProvisionedUser {
         let merge = |one: Presence, other| if is_same { one.merge(other) } else { one.merge(other).doubted() };
         let groups = self.groups.keys().chain(other.groups.keys());
         ProvisionedUser {
-            groups: groups.map(|id| (id.clone(), merge(self.membership(id), other.membership(id)))).collect(),
+            groups: groups.map(|id| (id.clone(), merge(self.membership(id), other.membership(id)))).collect_tree(),
             active: merge(self.active, other.active),
             digest: self.digest.filter(|_| is_same && self.digest == other.digest),
             has_email: self.has_email || other.has_email,

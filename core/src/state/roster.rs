@@ -13,6 +13,7 @@ use sha2::{Digest, Sha256};
 
 use super::entry::{EntryId, EntryKind, EntryValue};
 use crate::codec;
+use crate::compact::CollectTree;
 use crate::config::{MAX_MEMBERS, MAX_OUT};
 use crate::crdt::NodeId;
 use crate::crypto::keys::node_id;
@@ -447,7 +448,7 @@ impl Roster {
             let needs_admission = |node: &NodeId| is_successor && self.is_member(*node) && !remaining.contains(node);
             dependents.into_iter().filter(needs_admission).collect::<Vec<_>>()
         };
-        requested.into_iter().take(MAX_LEAVING_MEMBERS).flat_map(of_leaver).collect()
+        requested.into_iter().take(MAX_LEAVING_MEMBERS).flat_map(of_leaver).collect_tree()
     }
 }
 

@@ -9,6 +9,7 @@ use super::name::normalize_name;
 use super::{
     CellId, Collection, CollectionValue, Group, Namespace, ScimSource, Sub, UpstreamIdentity, Value, View, status,
 };
+use crate::compact::CollectTree;
 use crate::config::Upstream;
 use crate::fault::{Invalid, Message};
 use crate::time::Wall;
@@ -158,7 +159,8 @@ impl ScimRecord {
 
     /// This record with other attributes.
     pub(crate) fn with_attributes(&self, attributes: &ScimAttributes) -> Result<ScimRecord, Invalid> {
-        let attributes = BTreeMap::from_iter(attributes.iter().map(|(name, it)| (name.clone(), it.to_string())));
+        let attributes =
+            attributes.iter().map(|(name, it)| (name.clone(), it.to_string())).collect_tree::<BTreeMap<_, _>>();
         if attributes.iter().map(|(name, json)| name.len() + json.len()).sum::<usize>() > MAX_SCIM_ATTRIBUTE_BYTES {
             let message = Message::new(
                 "scim_resource_too_large",
@@ -175,7 +177,7 @@ impl ScimRecord {
     }
 
     pub(crate) fn all_attributes(&self) -> ScimAttributes {
-        self.attributes.keys().map(|name| (name.clone(), self.attribute(name))).collect()
+        self.attributes.keys().map(|name| (name.clone(), self.attribute(name))).collect_tree()
     }
 
     pub(crate) fn name(&self, kind: Namespace) -> String {
@@ -328,7 +330,8 @@ impl View {
 
     /// A source's resources with this attribute value, in the order of their IDs.
     pub fn scim_find(&self, source: &str, kind: Namespace, by: ScimLookup, value: &str) -> Vec<ScimResource> {
-        let ids = BTreeSet::from_iter(self.scim_matches(source, kind, by, value).into_iter().map(|it| &*it.1.id));
+        let ids =
+            self.scim_matches(source, kind, by, value).into_iter().map(|it| &*it.1.id).collect_tree::<BTreeSet<_>>();
         ids.into_iter().filter_map(|id| self.scim_resource(source, kind, id)).collect()
     }
 

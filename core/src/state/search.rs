@@ -8,6 +8,7 @@ use minicbor::Decoder;
 
 use super::name::normalize_name;
 use super::{CellId, CollectionValue, Membership, Namespace, Profile, Value, View, status};
+use crate::compact::CollectTree;
 use crate::crdt::Cell;
 
 /// The CBOR keys of two fields of [`Profile`].
@@ -109,7 +110,7 @@ impl View {
         for (_, group) in self.memberships(range) {
             *sizes.entry(group).or_default() += 1;
         }
-        sizes.into_iter().map(|(group, size)| (group.into(), size)).collect()
+        sizes.into_iter().map(|(group, size)| (group.into(), size)).collect_tree()
     }
 
     /// Login names of the users in a part of the list who are disabled, in order.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::entry::{EntryId, EntryKind, EntryValue};
 use super::{Client, CollectionValue, Consent, CutoffSubject, KnownCutoffs, Sub, View};
+use crate::compact::{CollectTree, CompactSort};
 use crate::time::Wall;
 
 /// The maximum number of sessions, and of apps, listed per user. Those that expire last are kept.
@@ -255,7 +256,7 @@ impl View {
             self.session_list_lines(user, BROWSER_LINE, now).filter(|line| self.is_session_active(line, user));
         let mut sessions: Vec<ListedSession> =
             lines.filter_map(|line| ListedSession::from_list_item(&line)).collect();
-        sessions.sort_by_key(|session| std::cmp::Reverse((session.since, session.sid)));
+        sessions.compact_sort_by_key(|session| std::cmp::Reverse((session.since, session.sid)));
         sessions
     }
 
@@ -301,7 +302,7 @@ impl View {
     /// The apps that have a refresh token of a user, or the user's consent, sorted by client ID.
     pub fn apps_of(&self, user: &str, now: Wall) -> Vec<ListedApp> {
         let allowed = self.consents(user).filter_map(|(client, _)| Some((client, self.consented_app(user, client)?)));
-        let mut apps: BTreeMap<&str, ListedApp> = allowed.collect();
+        let mut apps: BTreeMap<&str, ListedApp> = allowed.collect_tree();
         let lines: Vec<SessionListItem<'_>> = self.session_list_lines(user, APP_LINE, now).collect();
         // Clients are scanned only if the user has a connected app.
         let unstored = self.consents(user).filter(|(_, consent)| consent.client_name.is_some());

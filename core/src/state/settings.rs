@@ -10,6 +10,7 @@ use minicbor::{Decode, Encode};
 
 use super::text::check_scope_token;
 use super::{Capability, Collection, CollectionValue, GeneralSection, PreviousSigningSecret};
+use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::mutants::mutate;
 use crate::time::Wall;
@@ -306,7 +307,8 @@ impl SectionSettings {
     /// A short hash by which nodes compare their settings. It omits the secrets, and the CA because a node's own
     /// configuration only names its file.
     pub fn fingerprint(&self) -> u32 {
-        let values: BTreeMap<&String, &SettingValue> = self.values.iter().filter(|(key, _)| *key != "ca").collect();
+        let values: BTreeMap<&String, &SettingValue> =
+            self.values.iter().filter(|(key, _)| *key != "ca").collect_tree();
         let hash = blake3::hash(&crate::codec::to_cbor(&values));
         u32::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at]))
     }

@@ -9,6 +9,7 @@ use super::{
     Capability, CellId, CollectionValue, MergedSection, SectionName, SiteLogo, StoredSection, UpstreamIdentity,
     Value, View,
 };
+use crate::compact::CollectTree;
 use crate::config::Upstream;
 use crate::crdt::{Cell, Dot, DottedStore, VersionVector};
 use crate::mutants::mutate;
@@ -52,7 +53,7 @@ impl SettingsIndex {
         }
         let values = || cell.siblings().filter_map(|it| Some((it.dot, it.value.read::<StoredSection>()?)));
         let dots = values().filter(|(_, value)| value.is_removed).map(|(dot, _)| dot).collect();
-        let issuers = values().filter_map(|(_, value)| value.account_issuer(&name)).collect();
+        let issuers = values().filter_map(|(_, value)| value.account_issuer(&name)).collect_tree();
         if name.is_user_source() {
             self.removals.insert(name, Arc::new(UserSourceRemoval { dots, issuers }));
         }
@@ -151,7 +152,7 @@ impl View {
             let stored = SectionName::parse(section).and_then(|name| self.section(&name));
             let stored = stored.map(|merged| merged.settings.fingerprint());
             let applied = members.iter().map(|record| record.local_sections.get(*section).copied().or(stored));
-            applied.chain(stored.map(Some)).collect::<BTreeSet<_>>().len() > 1
+            applied.chain(stored.map(Some)).collect_tree::<BTreeSet<_>>().len() > 1
         });
         overriding
     }
@@ -208,6 +209,6 @@ impl View {
             .filter(|link| !link.is_removed && issuers.contains(&link.issuer))
             .filter(|link| self.user(&link.user).is_some_and(|user| user.sub == link.sub))
             .map(|link| link.user.as_str())
-            .collect()
+            .collect_tree()
     }
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use zeroize::Zeroizing;
 
 use super::{PreviousSigningSecret, SectionName, SectionSettings, SettingValue, StoredSection, Value};
+use crate::compact::CollectTree;
 use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use crate::crdt::{Cell, Sibling, latest};
 use crate::mutants::{Mutant, mutate, trigger};
@@ -84,7 +85,7 @@ impl MergedSection {
         }
         // If every version manages a group, the provider must still remove its members when no mapping is left.
         let mapped = |version: &&StoredSection| {
-            BTreeSet::from_iter(version.settings.group_mappings().into_iter().map(|(_, group)| group))
+            version.settings.group_mappings().into_iter().map(|(_, group)| group).collect_tree::<BTreeSet<_>>()
         };
         let managed_groups = versions
             .iter()

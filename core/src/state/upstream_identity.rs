@@ -7,6 +7,7 @@ use minicbor::{Decode, Encode};
 
 use super::text::{MAX_URI_BYTES, check_name, check_text};
 use super::{CellId, Collection, CollectionValue, ConflictRule, Sub, Value, View};
+use crate::compact::{CollectTree, CompactSort};
 use crate::crdt::{Sibling, earliest, latest};
 use crate::fault::Invalid;
 use crate::time::Wall;
@@ -159,7 +160,7 @@ impl View {
     /// The groups that this user has because of an account. Concurrent values are combined.
     pub fn groups_from_account(&self, account: &str, user: &str, sub: Sub) -> BTreeSet<String> {
         let records = self.user_identity_records(&UpstreamIdentity::groups_cell_id(account), user, sub);
-        records.into_iter().flat_map(|one| one.groups.iter().flatten().cloned()).collect()
+        records.into_iter().flat_map(|one| one.groups.iter().flatten().cloned()).collect_tree()
     }
 
     /// The concurrent values that record an account as the source of this user's profile.
@@ -199,7 +200,7 @@ impl View {
             listed.into_iter().filter_map(|account| self.upstream_identity(&account).map(|owner| (account, owner)));
         // A listed account may now belong to another user. Only the account's own cell decides.
         let mut own: Vec<_> = own.filter(|(_, owner)| owner.user == user).collect();
-        own.sort_by_key(|(_, owner)| owner.added);
+        own.compact_sort_by_key(|(_, owner)| owner.added);
         own
     }
 

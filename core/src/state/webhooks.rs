@@ -7,6 +7,7 @@ use std::sync::Arc;
 use minicbor::{Decode, Encode};
 
 use super::{Collection, CollectionValue, SectionName, StoredSection, View, Webhook};
+use crate::compact::CompactSort;
 use crate::crdt::Cell;
 use crate::fault::{Invalid, Message};
 use crate::time::Wall;
@@ -136,7 +137,7 @@ impl WebhookLog {
 
     pub(crate) fn new(mut attempts: Vec<WebhookAttempt>) -> WebhookLog {
         let mut seen = BTreeSet::new();
-        attempts.sort_by_key(|attempt| Reverse((attempt.number, attempt.at)));
+        attempts.compact_sort_by_key(|attempt| Reverse((attempt.number, attempt.at)));
         attempts.retain(|attempt| seen.len() < Self::MAX_MESSAGES && seen.insert(attempt.id.clone()));
         WebhookLog { attempts }
     }

@@ -10,6 +10,7 @@ use crate::codec::{
     EncodeResult, VecEncoder, WireFault, decode_with, encode_into, expect_array_len, read_byte_array, read_fields,
     read_list, read_text,
 };
+use crate::compact::CollectTree;
 use crate::config::{MAX_ADDRESS_BYTES, MAX_ID_BYTES, MAX_LOCAL_SECTIONS, MAX_TOKEN_KEYS, MAX_WRAPPING_KEYS};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey, Signature, SigningKey, VerifyingKey};
@@ -260,9 +261,9 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
         kem_key: kem_key.ok_or(missing)?,
         token_keys: token_keys.into_iter().flatten().collect(),
         wrapping,
-        obeys: obeys.into_iter().collect(),
-        capabilities: capabilities.into_iter().collect(),
-        local_sections: local_sections.into_iter().collect(),
+        obeys: obeys.into_iter().collect_tree(),
+        capabilities: capabilities.into_iter().collect_tree(),
+        local_sections: local_sections.into_iter().collect_tree(),
         role_groups,
         unconfirmed,
         signed,

@@ -8,7 +8,7 @@ use crate::source::{self, Source};
 use crate::{Finding, lines, uphold};
 
 /// Each module of the core with all modules that it may import. A module may import only modules that are further
-/// down.
+/// down. `compact` extends the standard library, so every module may import it.
 const CORE: &[(&str, &[&str])] = &[
     (
         "compat",
@@ -99,6 +99,7 @@ const CORE: &[(&str, &[&str])] = &[
     ("dn", &[]),
     ("uri", &[]),
     ("mutants", &[]),
+    ("compact", &[]),
 ];
 
 /// The modules of a crate, the top layer first. A module imports only from layers further down, never from its own.
@@ -176,7 +177,7 @@ const AT_PORTS: [&str; 2] = ["sim/src/client/", "sim/src/environment/"];
 
 fn core_layers(sources: &[Source]) -> Vec<Finding> {
     forbidden_imports(sources, "core/src/", |room| {
-        CORE.iter().find(|(name, _)| *name == room).map(|(_, allowed)| allowed.to_vec())
+        CORE.iter().find(|(name, _)| *name == room).map(|(_, allowed)| [allowed, &["compact"][..]].concat())
     })
 }
 

@@ -8,6 +8,7 @@ use super::objects::to_fields;
 use crate::admin::clients::{hash_custom_secret, parse_profile, replace_secret};
 use crate::admin::rename::group_name_to_store;
 use crate::admin::{ClientOptions, CreateClientWithOptions, EditClient, SetDenial, access, new_client};
+use crate::compact::CollectTree;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
 use crate::oauth::grants::Grant;
@@ -41,7 +42,7 @@ pub(super) fn current_fields(state: &View, id: &str) -> Option<Fields> {
     if rules.iter().any(|rule| (&rule.groups, rule.second_factor) != (&rules[0].groups, rules[0].second_factor)) {
         fields.insert(CONFLICT_FIELD.to_owned(), json!(true));
     }
-    let denied: NameSet = state.denied_users(id).into_iter().map(str::to_owned).collect();
+    let denied: NameSet = state.denied_users(id).into_iter().map(str::to_owned).collect_tree();
     fields.extend((!denied.is_empty()).then(|| ("denied".to_owned(), json!(denied))));
     Some(fields)
 }
@@ -112,7 +113,7 @@ pub(super) fn apply_app(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
     if profile.contains_key("redirect_uris") {
         profile.entry("scope").or_insert_with(|| json!(DEFAULT_SCOPE));
     }
-    draft.record.fields = draft.object.secrets.keys().cloned().collect();
+    draft.record.fields = draft.object.secrets.keys().cloned().collect_tree();
     let stored = draft.state.get::<Client>(draft.key).cloned();
     match &stored {
         None => create_app(draft, with_common_defaults(draft.on.state, new_client(&json!(profile))?))?,
@@ -230,7 +231,7 @@ fn set_rule(draft: &mut Draft<'_>, mut wanted: AppRule, is_new: bool) -> DraftRe
     let key = |group: &String| {
         group_name_to_store(&draft.state, group, stored.iter().flat_map(|it| it.groups.iter().flatten()))
     };
-    wanted.groups = wanted.groups.map(|groups| groups.iter().map(key).collect());
+    wanted.groups = wanted.groups.map(|groups| groups.iter().map(key).collect_tree());
     // A new app replaces the rule that a deleted one has left.
     let manual = if is_new { Vec::new() } else { manual_rules(draft) };
     if !is_new && is_disabled_by_administrator(draft) {
@@ -270,8 +271,8 @@ fn write_rule(draft: &mut Draft<'_>, rule: &Json) -> DraftResult {
 
 fn set_denials(draft: &mut Draft<'_>, listed: &NameSet) -> DraftResult {
     let wanted: NameSet =
-        listed.iter().filter_map(|user| Some(draft.state.find_by_username(user)?.to_string())).collect();
-    let current: NameSet = draft.state.denied_users(draft.key).into_iter().map(str::to_owned).collect();
+        listed.iter().filter_map(|user| Some(draft.state.find_by_username(user)?.to_string())).collect_tree();
+    let current: NameSet = draft.state.denied_users(draft.key).into_iter().map(str::to_owned).collect_tree();
     for user in wanted.symmetric_difference(&current) {
         let sub = draft.state.user(user).ok_or_else(|| Refusal::not_found("user", user.as_str()))?.sub;
         let denied = wanted.contains(user);

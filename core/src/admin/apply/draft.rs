@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use serde_json::Value as Json;
 
 use super::{ApplyRun, DesiredObject, Fields};
+use crate::compact::CollectTree;
 use crate::crdt::Dot;
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce};
@@ -119,7 +120,7 @@ impl Draft<'_> {
             None => (wanted.clone(), wanted.clone()),
         };
         let (declared, kept, stricter) = (show(wanted), show(&result), show(&stricter));
-        for field in BTreeSet::from_iter(declared.keys().chain(kept.keys())) {
+        for field in declared.keys().chain(kept.keys()).collect_tree::<BTreeSet<_>>() {
             if declared.get(field) != kept.get(field) {
                 let code = match (applied.is_some(), kept.get(field) == stricter.get(field)) {
                     (true, true) => "field_changed",

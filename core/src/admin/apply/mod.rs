@@ -23,6 +23,7 @@ pub use plan::plan;
 pub use release::{ReleaseObjects, ReleaseSelection};
 
 use super::{PrepareGroupDeletion, SectionUpdate};
+use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::request::{Actor, AuditDetails, Context, Decision, DecisionResult, Refusal};
 use crate::state::{ObjectKind, Ownership, Permission, View};
@@ -277,7 +278,7 @@ impl Decision for ApplySteps {
             // A step's digest starts with the name of its action.
             format!("{} {} {}", digest.split(':').next().unwrap_or_default(), object.kind.name(), object.name)
         };
-        AuditDetails::from_iter([("steps".to_owned(), json!(self.steps.iter().map(describe).collect::<Vec<_>>()))])
+        [("steps".to_owned(), json!(self.steps.iter().map(describe).collect::<Vec<_>>()))].collect_tree()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {

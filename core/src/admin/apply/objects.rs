@@ -4,6 +4,7 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use super::{Fields, apps, settings};
+use crate::compact::CollectTree;
 use crate::mutants::{Mutant, enforce};
 use crate::state::{
     ClaimTypes, Claims, Client, CollectionValue, CustomClaims, Group, ObjectKind, Ownership, Profile, Scope, View,
@@ -121,7 +122,7 @@ fn with_typed_claims(mut fields: Fields, claims: Option<&Claims>, types: Option<
     if let Some(values) = claims {
         let own = CustomClaims { group: None, values, types };
         let typed = values.keys().filter_map(|name| Some((name.clone(), own.json_value(name)?)));
-        fields.insert("claims".to_owned(), Json::Object(typed.collect()));
+        fields.insert("claims".to_owned(), Json::Object(typed.collect_tree()));
     }
     fields.retain(|field, value| field != "claim_types" && !value.as_object().is_some_and(Fields::is_empty));
     fields

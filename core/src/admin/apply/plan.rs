@@ -9,6 +9,7 @@ use super::draft::{NameSet, read_name_set};
 use super::objects::{current_fields, object_identity, object_key, owned_objects};
 use super::settings::POLICIES_SECTION;
 use super::{Action, ApplyProblem, ApplyRun, DesiredObject, Fields, MAX_OBJECTS, MAX_PROBLEMS, Plan, apps, step};
+use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::request::{Actor, Context, EarlyExit, Refusal};
 use crate::state::{ObjectKind, SectionName, View};
@@ -43,7 +44,7 @@ pub fn plan(on: &Context<'_>, run: &ApplyRun, objects: &[DesiredObject]) -> Resu
             plan.problems.push(problem(Some(index), object, Refusal::invalid("name", text)));
         }
     }
-    let owned: ObjectKeys = owned_objects(on.state, &run.configuration).collect();
+    let owned: ObjectKeys = owned_objects(on.state, &run.configuration).collect_tree();
     let dropped: ObjectKeys = &owned - &listed;
     let removals: Vec<DesiredObject> =
         dropped.iter().map(|(kind, key)| DesiredObject::new(*kind, key, None)).collect();
@@ -108,7 +109,7 @@ fn referenced_objects(kind: ObjectKind, fields: &Fields) -> Result<Vec<(&'static
         ObjectKind::App => vec![
             ("for", ObjectKind::Group, apps::allowed_groups(fields)?.unwrap_or_default()),
             listed_in("denied", ObjectKind::User)?,
-            ("scope", ObjectKind::Scope, scopes.map(str::to_owned).collect()),
+            ("scope", ObjectKind::Scope, scopes.map(str::to_owned).collect_tree()),
         ],
         // A misspelled name would exempt the group from the policy.
         ObjectKind::Settings => vec![listed_in("two_factor_groups", ObjectKind::Group)?],

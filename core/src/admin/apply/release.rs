@@ -5,6 +5,7 @@ use serde_json::json;
 use super::objects::{object_key, owned_objects};
 use super::step::ownership_id_by_listed_name;
 use super::{ApplyRun, MAX_BATCH_STEPS};
+use crate::compact::CollectTree;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::{ObjectKind, Ownership, View};
 
@@ -49,7 +50,7 @@ impl Decision for ReleaseObjects {
 
     fn details(&self, before: &View) -> AuditDetails {
         let objects = self.select(before).objects.into_iter().map(|(kind, key)| format!("{} {key}", kind.name()));
-        AuditDetails::from_iter([("objects".to_owned(), json!(Vec::from_iter(objects)))])
+        [("objects".to_owned(), json!(Vec::from_iter(objects)))].collect_tree()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<ReleaseSelection> {

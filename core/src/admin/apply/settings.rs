@@ -8,6 +8,7 @@ use super::Fields;
 use super::draft::{Draft, DraftResult};
 use super::objects::to_fields;
 use crate::admin::{RemoveSettings, SaveSettings, SetPolicies};
+use crate::compact::CollectTree;
 use crate::request::{Actor, Change, Refusal};
 use crate::state::{ClusterPolicies, Editable, ObjectKind, SectionName, SectionSettings, StoredSection, View};
 
@@ -37,7 +38,7 @@ pub(super) fn current_fields(state: &View, key: &str) -> Option<Fields> {
     let name = SectionName::parse(key)?;
     let values = to_fields(&without_secrets(&state.section(&name)?.settings).describe()).into_iter();
     let images = state.section_images(&name).into_iter();
-    Some(values.chain(images.map(|(key, image)| (key.to_owned(), json!(STANDARD.encode(image))))).collect())
+    Some(values.chain(images.map(|(key, image)| (key.to_owned(), json!(STANDARD.encode(image))))).collect_tree())
 }
 
 fn without_secrets(settings: &SectionSettings) -> StoredSection {

@@ -12,6 +12,7 @@ use super::{
 };
 use crate::admin::authorize::permissions_for;
 use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, PutItem, RemoveItem};
+use crate::compact::CollectTree;
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, mutate, trigger};
@@ -291,7 +292,7 @@ impl Draft<'_> {
     }
 
     fn diff_fields(&self, before: &Fields, after: &Fields) -> Vec<FieldChange> {
-        let mut fields: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+        let mut fields: BTreeSet<&String> = before.keys().chain(after.keys()).collect_tree();
         fields.retain(|field| before.get(*field) != after.get(*field));
         fields.extend(&self.new_secrets);
         let change = |field: &String| {

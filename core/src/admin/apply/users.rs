@@ -6,6 +6,7 @@ use super::draft::{Draft, DraftResult, NameSet, diff_as_patch, read_name_set, wi
 use super::objects::{group_fields, object_identity, profile_fields};
 use super::{DENIED_APPS_FIELD, DesiredObject, FieldChange, Fields, apps};
 use crate::admin::{AddUser, EditGroup, EditUser, Password, SetDisabled, SetMembership, apply_json_patch};
+use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::mutants::mutate;
 use crate::request::Change;
@@ -21,7 +22,7 @@ pub(super) fn apply_user(draft: &mut Draft<'_>, fields: &Fields, before: Option<
     let disabled = fields.get("disabled").map_or(Some(false), Json::as_bool);
     let disabled = disabled.ok_or_else(|| Invalid::new("disabled", "must be true or false"))?;
     let (declared, current) = (apply_json_patch("user", json!({}), &json!(profile))?, draft.on.state.user(draft.key));
-    let listed = &draft.record.fields | &profile.keys().cloned().collect();
+    let listed = &draft.record.fields | &profile.keys().cloned().collect_tree();
     let managed_fields = |it: &Profile| {
         let mut fields = profile_fields(it);
         fields.retain(|field, _| listed.contains(field));
@@ -38,7 +39,7 @@ pub(super) fn apply_user(draft: &mut Draft<'_>, fields: &Fields, before: Option<
             }
         }
     }
-    draft.record.fields = profile.keys().cloned().collect();
+    draft.record.fields = profile.keys().cloned().collect_tree();
     set_groups(draft, &read_name_set(fields, "groups")?)?;
     set_disabled(draft, disabled)
 }
@@ -71,7 +72,7 @@ fn create_user(draft: &mut Draft<'_>, profile: &Fields) -> DraftResult {
 fn set_groups(draft: &mut Draft<'_>, listed: &NameSet) -> DraftResult {
     let keys = listed.iter().map(|group| draft.state.group_key(group).to_owned());
     let (wanted, missing): (NameSet, NameSet) = keys.partition(|group| draft.state.get::<Group>(group).is_some());
-    let current: NameSet = draft.state.groups_of(draft.key).map(str::to_owned).collect();
+    let current: NameSet = draft.state.groups_of(draft.key).map(str::to_owned).collect_tree();
     let (mut withdrawn, added) = draft.merge_access(&wanted, &current);
     mutate!(ApplyRestoresMembership, {
         withdrawn.clear();
@@ -119,7 +120,7 @@ pub(super) fn is_restricted_by_administrator(draft: &Draft<'_>) -> bool {
     let Some(user) = state.user(key) else { return false };
     let is_manual = |app: &str| !draft.may_lift_restriction(AppDenial::COLLECTION, &AppDenial::id(user.sub, app));
     (state.is_denied(status::USERS, key) && !draft.may_lift_restriction(status::USERS, key))
-        || !draft.record.granted.is_subset(&state.groups_of(key).map(str::to_owned).collect())
+        || !draft.record.granted.is_subset(&state.groups_of(key).map(str::to_owned).collect_tree())
         || state.denied_clients(user.sub).any(is_manual)
         || state.offboarding_schedule(key).is_some()
 }

@@ -5,6 +5,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Options, RecordError, Records, Selection, UserRecord, subject_in_use};
+use crate::compact::CollectTree;
 use crate::config::MAX_IMPORT_SHARED_EMAIL;
 use crate::fault::Message;
 use crate::state::SubjectOwner;
@@ -154,7 +155,7 @@ impl<'a> ConsistencyChecker<'a> {
         self.groups.add_references(&user.groups, location);
         self.apps.add_references(user.denied_apps.iter().chain(user.app_subjects.keys()), location);
         let subjects = user.sub.iter().chain(user.app_subjects.values()).map(|sub| SubjectOwner::id(sub));
-        for sub in subjects.collect::<BTreeSet<_>>() {
+        for sub in subjects.collect_tree::<BTreeSet<_>>() {
             let first = earlier_location(&mut self.subjects, sub.clone(), location);
             let error = first.map(|first| {
                 Message::new(

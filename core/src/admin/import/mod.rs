@@ -19,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
+use crate::compact::CollectTree;
 use crate::config::MAX_IMPORT_BATCH;
 use crate::fault::{Invalid, Message};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
@@ -130,7 +131,7 @@ impl Decision for Import {
             ("apps", apps.map(|id| options.apps.local_name(id).to_owned()).collect::<Vec<_>>()),
         ];
         let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
-        let mut details: AuditDetails = lists.map(|(key, names)| (key.to_owned(), json!(names))).collect();
+        let mut details: AuditDetails = lists.map(|(key, names)| (key.to_owned(), json!(names))).collect_tree();
         details.extend(options.administrators.then(|| ("administrators".to_owned(), json!(true))));
         details
     }

@@ -8,6 +8,7 @@ use super::groups::GroupTarget;
 use super::{Consequence, ImportPass, Options, RecordProblem, UserRecord, apps, check_mapping_unchanged};
 use crate::admin::access::check_cluster_support;
 use crate::admin::apply_json_patch;
+use crate::compact::CollectTree;
 use crate::fault::Message;
 use crate::login::imported::{self, SourceSubjects};
 use crate::mutants::{Mutant, enforce, mutate};
@@ -120,9 +121,13 @@ impl<'a> ImportPass<'a> {
     /// Reports each `NameID` claim whose value an existing user, or an earlier one of this batch, also has.
     fn add_name_ids(&mut self, profile: &Profile, consequences: &mut Vec<Consequence>) {
         let state = self.on.state;
-        for claim in BTreeSet::from_iter(state.name_id_claims()) {
-            let values =
-                BTreeSet::from_iter(profile.claim_values(claim).iter().map(String::as_str).map(normalize_name));
+        for claim in state.name_id_claims().collect_tree::<BTreeSet<_>>() {
+            let values = profile
+                .claim_values(claim)
+                .iter()
+                .map(String::as_str)
+                .map(normalize_name)
+                .collect_tree::<BTreeSet<_>>();
             if values.is_empty() {
                 continue;
             }
@@ -196,7 +201,7 @@ impl<'a> ImportPass<'a> {
     /// The user's subjects for the selected apps, by their client IDs here.
     fn app_subjects(&self, user: &UserRecord, is_selected: impl Fn(&str) -> bool) -> BTreeMap<String, String> {
         let selected = user.app_subjects.iter().filter(|(app, _)| is_selected(app));
-        selected.map(|(app, subject)| (self.client_id(app).to_owned(), subject.clone())).collect()
+        selected.map(|(app, subject)| (self.client_id(app).to_owned(), subject.clone())).collect_tree()
     }
 
     /// Denies a user access to an app, also to one that is skipped or not written yet.

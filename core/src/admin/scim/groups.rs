@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::{MemberEdit, StepResult, Transaction, ask_peers};
 use crate::admin::{EditGroup, RenameGroup, SetMembership};
+use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::request::Refusal;
 use crate::state::name::display_form;
@@ -58,7 +59,8 @@ impl Transaction<'_> {
             }
             joining.extend(users.into_iter().map(|(user, _)| user));
         }
-        let mut leaving = BTreeSet::from_iter(edit.remove.iter().flat_map(|id| find(id)).map(|(user, _)| user));
+        let mut leaving =
+            edit.remove.iter().flat_map(|id| find(id)).map(|(user, _)| user).collect_tree::<BTreeSet<_>>();
         if edit.replace {
             let members = state.members_after(group, "");
             leaving.extend(members.filter(|user| !joining.contains(user) && self.owns(Namespace::Users, user)));

@@ -13,6 +13,7 @@ use serde_json::json;
 pub(super) use self::confinement::check_confined;
 pub(crate) use self::copies::merge_next_copies;
 use super::{DeleteGroup, DeleteUser};
+use crate::compact::CollectTree;
 use crate::mutants::mutate;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
 use crate::state::text::check_name;
@@ -210,7 +211,7 @@ fn audit_details(before: &View, source: &str, kind: Namespace, id: &str) -> Audi
     let copies = before.scim_matches(source, kind, ScimLookup::Id, id);
     let name = copies.first().map(|(key, _)| ("name", before.current_name(kind, key)));
     let fields = [("source", source), ("kind", kind.noun())].into_iter().chain(name);
-    fields.map(|(field, value)| (field.to_owned(), json!(value))).collect()
+    fields.map(|(field, value)| (field.to_owned(), json!(value))).collect_tree()
 }
 
 /// The changes that end the claims of sources to a user or a group that is being deleted, or whose key is reused.

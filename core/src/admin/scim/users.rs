@@ -5,6 +5,7 @@ use serde_json::{Map, Value as Json, json};
 use super::{StepResult, Transaction, forget_resource};
 use crate::admin::users::{new_user_changes, patch_profile};
 use crate::admin::{EditUser, RenameUser, SetDisabled};
+use crate::compact::CollectTree;
 use crate::request::{Change, Refusal};
 use crate::state::name::is_same_name;
 use crate::state::{NameClaimant, Namespace, ObjectKind, Profile, ScimFact, ScimMark, ScimRecord, Sub, View, status};
@@ -53,7 +54,8 @@ impl Transaction<'_> {
     fn profile_patch(&self, key: &str, old: Option<&ScimRecord>, new: &ScimRecord) -> Json {
         let previous = standard_claims(old.unwrap_or(&ScimRecord::default()));
         let changed = standard_claims(new).into_iter().zip(previous).filter(|(new, old)| new != old);
-        let mut patch = Map::from_iter(changed.map(|((claim, value), _)| (claim.to_owned(), json!(value))));
+        let mut patch =
+            changed.map(|((claim, value), _)| (claim.to_owned(), json!(value))).collect_tree::<Map<_, _>>();
         if let Some(email) = patch.get("email").and_then(Json::as_str) {
             let current = self.state.user(key).and_then(|user| user.profile.email.as_deref());
             if current.is_some_and(|current| is_same_name(current, email)) {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::x509;
+use crate::compact::CollectTree;
 use crate::config::MAX_SAML_CERTIFICATES;
 use crate::crypto::JwsAlgorithm;
 use crate::mutants::perform;
@@ -203,10 +204,7 @@ impl Decision for SetAppCertificate {
     }
 
     fn details(&self, _: &View) -> AuditDetails {
-        AuditDetails::from_iter([
-            (CERTIFICATE_FIELD.into(), json!(self.certificate)),
-            ("step".into(), json!(self.step.name())),
-        ])
+        [(CERTIFICATE_FIELD.into(), json!(self.certificate)), ("step".into(), json!(self.step.name()))].collect_tree()
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::claims::{self, NameIdSource};
 use super::requested::derived_attributes;
 use super::xml::is_representable;
+use crate::compact::CollectTree;
 use crate::config::{MAX_SAML_ACS_URLS, MAX_SAML_ATTRIBUTES, MAX_SAML_REQUESTED_ATTRIBUTES};
 use crate::fault::Invalid;
 use crate::request::{Change, Context, Refusal};
@@ -122,7 +123,7 @@ fn carried_over_indexes(known: &Client, urls: &[String]) -> Vec<String> {
 
 fn check_indexes(client: &Client) -> Result<(), Invalid> {
     let (indexes, urls) = (&client.saml_acs_indexes, client.saml_acs_urls.len());
-    let distinct: BTreeSet<u16> = indexes.iter().filter_map(|index| index.parse().ok()).collect();
+    let distinct: BTreeSet<u16> = indexes.iter().filter_map(|index| index.parse().ok()).collect_tree();
     match indexes.is_empty() || (indexes.len() == urls && distinct.len() == urls) {
         true => Ok(()),
         false => Err(Invalid::new(

@@ -8,6 +8,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use serde_json::{Value as Json, json};
 use sha2::Sha256;
 
+use crate::compact::{CollectTree, CompactSort};
 use crate::delivery::{OutboundRequest, SendResult, Verdict};
 use crate::state::{View, WEBHOOK_EVENTS, Webhook, WebhookAttempt};
 use crate::time::Wall;
@@ -93,7 +94,7 @@ fn sign(key: &[u8], content: &str) -> String {
 /// The types and subjects of an entry's events. They follow from the changed fields, not from the request, so that
 /// every way of making a change has the same event.
 fn events(entry: &AuditEntry) -> Vec<(&'static str, &str)> {
-    let all = BTreeSet::from_iter(entry.changes.iter().filter_map(field_event));
+    let all = entry.changes.iter().filter_map(field_event).collect_tree::<BTreeSet<_>>();
     // The fields of a new or deleted object are not updates.
     let is_implied = |kind: &str, subject: &str| {
         let category = kind.strip_suffix("updated").or(kind.strip_suffix("credentials_changed"));
@@ -111,7 +112,7 @@ fn events(entry: &AuditEntry) -> Vec<(&'static str, &str)> {
     if events.is_empty() {
         events.push(("audit.other", &entry.subject));
     }
-    events.sort_by_key(|(kind, _)| WEBHOOK_EVENTS.iter().position(|known| known == kind));
+    events.compact_sort_by_key(|(kind, _)| WEBHOOK_EVENTS.iter().position(|known| known == kind));
     events
 }
 

@@ -6,6 +6,7 @@ use serde_json::json;
 use zeroize::Zeroizing;
 
 use super::{ParsedPassword, is_app_password};
+use crate::compact::CollectTree;
 use crate::config::MAX_APP_PASSWORDS;
 use crate::fault::Invalid;
 use crate::login::{AccountFault, LoginFault, Session};
@@ -117,7 +118,7 @@ fn removal_change(user: &str, id: &str) -> Change {
 }
 
 fn password_audit_details(name: &str, client: &str) -> AuditDetails {
-    [("name", name), ("app", client)].into_iter().map(|(key, value)| (key.to_owned(), json!(value))).collect()
+    [("name", name), ("app", client)].into_iter().map(|(key, value)| (key.to_owned(), json!(value))).collect_tree()
 }
 
 impl Decision for CreateAppPassword {
@@ -183,7 +184,7 @@ impl Decision for RevokeAppPasswords {
     }
 
     fn details(&self, before: &View) -> AuditDetails {
-        let Some(id) = &self.id else { return [("all".to_owned(), json!(true))].into_iter().collect() };
+        let Some(id) = &self.id else { return [("all".to_owned(), json!(true))].into_iter().collect_tree() };
         let password = before.get::<AppPassword>(&AppPassword::cell_id(&self.user, id));
         password.map(|password| password_audit_details(&password.name, &password.client)).unwrap_or_default()
     }

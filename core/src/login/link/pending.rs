@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::{Link, LinkFault, LinkPayload, LinkPurpose, MakeLink};
 use crate::codec;
+use crate::compact::CollectTree;
 use crate::mutants::{Mutant, trigger};
 use crate::request::{Actor, AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
 use crate::state::{CollectionValue, InvitationDelivery, SentInvitation, View};
@@ -52,7 +53,7 @@ fn invitation_changes(
 }
 
 fn audit_details(user: &str, delivery: InvitationDelivery) -> AuditDetails {
-    AuditDetails::from_iter([("user".to_owned(), json!(user)), ("delivery".to_owned(), json!(delivery.code()))])
+    [("user".to_owned(), json!(user)), ("delivery".to_owned(), json!(delivery.code()))].collect_tree()
 }
 
 /// Records an invitation that [`MakeLink`] has just created.

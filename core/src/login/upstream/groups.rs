@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::{ExternalIdentity, is_directory};
+use crate::compact::CollectTree;
 use crate::config::{Upstream, UpstreamProtocol};
 use crate::mutants::{Mutant, enforce};
 use crate::request::Change;
@@ -26,25 +27,26 @@ impl ExternalIdentity {
         }
         let is_member = |group: &str| state.is_member(user, group);
         let managed = upstream.groups.iter().map(|(_, group)| group).chain(&upstream.managed_groups);
-        let mapped: BTreeSet<&str> = managed.map(|group| state.group_key(group)).collect();
+        let mapped: BTreeSet<&str> = managed.map(|group| state.group_key(group)).collect_tree();
         let account = UpstreamIdentity::id(upstream.account_issuer(), &self.subject);
         let granted = sub.map(|sub| state.groups_from_account(&account, user, sub)).unwrap_or_default();
         // A group that has become a role group keeps the members that the directory added before.
         let is_kept = |group: &str| granted.contains(group) && is_member(group) && !mapped.contains(group);
         let own = self.directory_groups(state, upstream, is_kept);
-        let wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(state, upstream)).collect();
+        let wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(state, upstream)).collect_tree();
 
         // A user who was in one of the directory's groups before the directory listed it for them stays a member when
         // the directory stops listing it.
         let is_new = |group: &str| enforce(Mutant::DirectoryTakesAll, !is_member(group));
         let grants =
             |group: &&String| !mapped.contains(group.as_str()) && (granted.contains(*group) || is_new(group));
-        let grants: BTreeSet<String> = own.iter().filter(grants).cloned().collect();
+        let grants: BTreeSet<String> = own.iter().filter(grants).cloned().collect_tree();
 
         let mut changes = create_missing_groups(state, upstream, user, &wanted);
         let joins = wanted.iter().filter(|group| !is_member(group));
         changes.extend(joins.filter_map(|group| Change::put(Membership::id(user, group), &Membership { sub }).ok()));
-        let owned = mapped.into_iter().chain(granted.iter().map(String::as_str)).collect::<BTreeSet<_>>().into_iter();
+        let owned =
+            mapped.into_iter().chain(granted.iter().map(String::as_str)).collect_tree::<BTreeSet<_>>().into_iter();
         let leaves = owned.filter(|group| !wanted.contains(*group) && is_member(group));
         changes.extend(leaves.map(|group| Change::remove::<Membership>(&Membership::id(user, group))));
         if grants != granted {
@@ -62,7 +64,7 @@ impl ExternalIdentity {
         self.directory_groups(state, upstream, |_| false)
             .into_iter()
             .chain(self.mapped_groups(state, upstream))
-            .collect()
+            .collect_tree()
     }
 
     /// Whether this account is in one of the provider's allowed groups, if there are any.
@@ -111,7 +113,7 @@ impl ExternalIdentity {
         // A directory group with the same name must not bypass the HBAC rules.
         let hbac = upstream.hbac_group().map(|group| state.group_key(group));
         let own = self.list_claim(ExternalIdentity::OWN_GROUPS).into_iter().map(local_name).filter(is_ordinary);
-        own.filter(|name| Some(name.as_str()) != hbac).collect()
+        own.filter(|name| Some(name.as_str()) != hbac).collect_tree()
     }
 }
 

@@ -11,6 +11,7 @@ use super::pushed::RawParams;
 use super::redirect::{App, Redirect};
 use super::unverified::evict_old_clients;
 use super::{Authorization, AuthorizationRequest};
+use crate::compact::CollectTree;
 use crate::login::{OpenSession, Session};
 use crate::mutants::{Mutant, trigger};
 use crate::oauth::authorization_details;
@@ -134,9 +135,9 @@ fn requested_consent(
     params: &AuthorizationParams<'_>,
     redirect: &Redirect<'_>,
 ) -> Consent {
-    let to_set = |to_set: &[String]| to_set.iter().cloned().collect::<BTreeSet<_>>();
+    let to_set = |to_set: &[String]| to_set.iter().cloned().collect_tree::<BTreeSet<_>>();
     Consent {
-        scopes: params.scope.split(' ').filter(|name| !name.is_empty()).map(str::to_owned).collect(),
+        scopes: params.scope.split(' ').filter(|name| !name.is_empty()).map(str::to_owned).collect_tree(),
         claims: &to_set(&params.claims.userinfo) | &to_set(&params.claims.id_token),
         resources: match &params.mcp {
             Some(mcp) => mcp.consent_entries(on.state, &session.user),

@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use serde_json::{Map, Value};
 
 use super::{Authorization, error_page, error_page_with_reason};
+use crate::compact::CollectTree;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Message;
 use crate::oauth::Form;
@@ -235,7 +236,7 @@ impl Redirect<'_> {
     /// These parameters as a signed JWT for the app; `None` if this node has no key to sign with.
     fn sign_response(&self, on: &Context<'_>, parameters: &[(&'static str, &str)]) -> Option<String> {
         let mut claims: Map<String, Value> =
-            parameters.iter().map(|(name, value)| ((*name).to_owned(), Value::from(*value))).collect();
+            parameters.iter().map(|(name, value)| ((*name).to_owned(), Value::from(*value))).collect_tree();
         claims.insert("aud".into(), self.id.into());
         claims.insert("exp".into(), (on.now.wall.seconds() + SIGNED_RESPONSE_TTL_S).into());
         Some(on.state.jws_signer(JwsAlgorithm::Es256)?.build_jwt("JWT", &claims).sign())

@@ -5,6 +5,7 @@
 use super::progress::{self, RequestProgress};
 use super::redirect::App;
 use super::{Authorization, Authorize};
+use crate::compact::CompactSort;
 use crate::config::MAX_MCP_CLIENTS_PER_USER;
 use crate::login::{OpenSession, Session, SessionFault};
 use crate::oauth::Form;
@@ -61,7 +62,7 @@ pub(super) fn evict_old_clients(on: &Context<'_>, session: &Session, key: &str) 
     let others = view.consents(user).filter(|(other, consent)| *other != key && consent.client_name.is_some());
     let latest = |client| view.access_of(user, client, on.now.wall).map(|access| access.latest);
     let mut others: Vec<_> = others.map(|(client, _)| (latest(client), client)).collect();
-    others.sort_unstable();
+    others.compact_sort();
     others.truncate((others.len() + 1).saturating_sub(MAX_MCP_CLIENTS_PER_USER));
     others
         .into_iter()

@@ -23,6 +23,7 @@ use super::super::{
 };
 use super::GrantRequest;
 use crate::codec;
+use crate::compact::CompactSort;
 use crate::crypto::JwsAlgorithm;
 use crate::request::EarlyExit;
 use crate::state::{ClaimTarget, Client, CutoffSubject, GrantId, JwsSigner, KnownCutoffs, MAX_ACCESS_TTL_S, View};
@@ -360,7 +361,7 @@ fn account_claims(
 /// claims go first, and always entirely, because a service could mistake a truncated list for a complete one.
 pub(super) fn drop_oversized_claims(mut claims: Map<String, Value>, mut budget: usize) -> (Map<String, Value>, bool) {
     let mut sizes: Vec<(usize, String)> = claims.iter().map(|claim| (json_bytes(&claim), claim.0.clone())).collect();
-    sizes.sort_unstable();
+    sizes.compact_sort();
     let mut lacks_groups = false;
     for (size, name) in sizes {
         if size <= budget {

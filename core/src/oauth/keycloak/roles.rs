@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value, json};
 
+use crate::compact::CollectTree;
 use crate::state::attributes::{CLIENT_ROLES, REALM_ROLES};
 use crate::state::{Client, View};
 
@@ -28,7 +29,7 @@ pub(in crate::oauth) fn user_roles<'a>(view: &'a View, user: &'a str) -> impl It
 }
 
 pub(in crate::oauth) fn parse_roles<'a>(view: &View, roles: &'a [String]) -> BTreeSet<Role<'a>> {
-    roles.iter().map(|role| parse_role(view, role)).collect()
+    roles.iter().map(|role| parse_role(view, role)).collect_tree()
 }
 
 /// Whether a list names the role, or all roles of its client.
@@ -93,9 +94,9 @@ fn to_role_claims<'a>(roles: impl Iterator<Item = Role<'a>>) -> Map<String, Valu
         by_owner.entry(owner).or_default().insert(role);
     }
     let mut by_owner: Map<String, Value> =
-        by_owner.into_iter().map(|(owner, roles)| (owner.to_owned(), json!({ "roles": roles }))).collect();
+        by_owner.into_iter().map(|(owner, roles)| (owner.to_owned(), json!({ "roles": roles }))).collect_tree();
     let of_realm = by_owner.remove("");
     let of_clients = (!by_owner.is_empty()).then_some(Value::Object(by_owner));
     let claims = ROLE_CLAIMS.into_iter().zip([of_realm, of_clients]);
-    claims.filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
+    claims.filter_map(|(name, value)| Some((name.to_owned(), value?))).collect_tree()
 }

@@ -4,6 +4,7 @@
 use serde_json::{Map, Value};
 
 use super::roles;
+use crate::compact::CollectTree;
 use crate::oauth::{AccessTokenClaims, Confirmation, jwt};
 use crate::state::{Client, View};
 
@@ -44,7 +45,7 @@ pub(in crate::oauth) fn service_username(client_id: &str) -> String {
 pub(in crate::oauth) fn session_claims(sid: &str, nonce: Option<&str>) -> Map<String, Value> {
     let nonce = nonce.filter(|nonce| nonce.len() <= MAX_NONCE_BYTES).map(|nonce| ("nonce", nonce));
     let claims = [("sid", sid), ("session_state", sid)].into_iter().chain(nonce);
-    claims.map(|(name, value)| (name.to_owned(), value.into())).collect()
+    claims.map(|(name, value)| (name.to_owned(), value.into())).collect_tree()
 }
 
 /// Gives a refresh token the form of a JWT, because keycloak-js and other libraries decode it. The sealed token takes

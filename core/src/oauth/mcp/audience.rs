@@ -4,6 +4,7 @@
 use minicbor::{Decode, Encode};
 
 use super::is_reserved_scope;
+use crate::compact::CompactSort;
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::Context;
 use crate::state::{
@@ -98,7 +99,7 @@ pub(in crate::oauth) fn build_server_records(
         }
     }
     // Records of existing servers come first, so that the limit drops those of plain URLs.
-    records.sort_by_key(|record| record.server.is_empty());
+    records.compact_sort_by_key(|record| record.server.is_empty());
     records.truncate(MAX_SERVER_RECORDS);
     (!records.is_empty()).then_some(records)
 }

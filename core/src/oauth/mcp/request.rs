@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::McpGrant;
+use crate::compact::CollectTree;
 use crate::mutants::perform;
 use crate::oauth::claims::{OFFLINE_ACCESS, STANDARD_SCOPES};
 use crate::oauth::{Form, OAuthError};
@@ -73,7 +74,7 @@ impl McpRequest {
             }
         });
         let server = hash.finalize().to_hex();
-        self.scope.split(' ').chain([""]).map(|scope| format!("{}:{scope}", &server[..32])).collect()
+        self.scope.split(' ').chain([""]).map(|scope| format!("{}:{scope}", &server[..32])).collect_tree()
     }
 }
 
@@ -108,7 +109,7 @@ fn requested_server<'a>(
 /// clients copy them from the discovery document if the server publishes no scopes.
 fn resolve_scope(server: &Client, client: &Client, requested: &str) -> Result<String, OAuthError> {
     let requested = || requested.split(' ').filter(|name| !name.is_empty());
-    let mut names: BTreeSet<&str> = requested().filter(|name| server.scopes.contains(*name)).collect();
+    let mut names: BTreeSet<&str> = requested().filter(|name| server.scopes.contains(*name)).collect_tree();
     if names.is_empty() {
         if !server.scopes.is_empty() && !requested().all(is_reserved_scope) {
             return Err(OAuthError::invalid_scope("the MCP server has none of the requested scopes"));

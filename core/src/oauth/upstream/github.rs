@@ -5,6 +5,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
 use super::{Metadata, bearer_request, fetch};
+use crate::compact::CollectTree;
 use crate::config::{MAX_GITHUB_PAGES, Upstream};
 use crate::login::UpstreamFault;
 use crate::request::{Context, EarlyExit};
@@ -92,7 +93,7 @@ pub(super) fn fetch_claims(
         ("email", json!(email)),
         (upstream.groups_claim.as_str(), json!(groups)),
     ];
-    Ok(claims.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
+    Ok(claims.into_iter().map(|(name, value)| (name.to_owned(), value)).collect_tree())
 }
 
 /// GitHub's own hosts serve the API on a subdomain, and GitHub Enterprise Server serves it under a path.

@@ -4,6 +4,7 @@
 use serde_json::{Value as Json, json};
 
 use super::values::AuditFields;
+use crate::compact::CollectTree;
 use crate::state::{
     Alias, AliasOwner, ApiToken, AppCertificates, AppDenial, AppLogo, AppOrigin, AppPassword, AppRule, AppliedMark,
     Authenticator, CellId, Client, ClientSecret, ClusterPolicies, Collection, CollectionInfo, CollectionValue,
@@ -232,7 +233,7 @@ fn section_fields(object: AuditFields, name: &str, section: &StoredSection) -> A
         SettingValue::Number(number) => (key.clone(), json!(number)),
         SettingValue::List(items) => (key.clone(), json!(items)),
     });
-    let mut object = object.with_all_public(Json::Object(values.collect()));
+    let mut object = object.with_all_public(Json::Object(values.collect_tree()));
     if let Some(SectionName::Webhook(_)) = SectionName::parse(name) {
         // Many receivers have a token in their URL, and this entry is sent to the other webhooks.
         let url = section.settings.text("url");

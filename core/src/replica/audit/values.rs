@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 
+use crate::compact::CollectTree;
 use crate::wire::audit::{FieldChange, REDACTED, truncate_text};
 
 /// The largest value that is recorded in full, as JSON.
@@ -69,7 +70,7 @@ fn is_image(field: &str, text: &str) -> bool {
 pub(super) fn diff_fields(old: Option<AuditFields>, new: Option<AuditFields>) -> Vec<FieldChange> {
     let Some(object) = new.as_ref().or(old.as_ref()).map(|fields| fields.object.clone()) else { return Vec::new() };
     let [old, new] = [old, new].map(|fields| fields.map(|fields| fields.values).unwrap_or_default());
-    let names = BTreeSet::from_iter(old.keys().chain(new.keys()));
+    let names = old.keys().chain(new.keys()).collect_tree::<BTreeSet<_>>();
     let change = |name: &String| {
         let [old, new] = [&old, &new].map(|values| match values.get(name) {
             None => Json::Null,

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::compact::CollectTree;
 use crate::config::Config;
 use crate::crdt::NodeId;
 use crate::mutants::{Mutant, trigger};
@@ -66,7 +67,7 @@ impl RecoveryState {
         let mark = initial_recovery_mark(loaded, node, stored).filter(|_| is_supported);
         // Without a record, it is unknown which users the former database had imported, so all of them count.
         let assumed = config.users.iter().filter(|user| mark.is_some() && check_name("user", &user.name).is_ok());
-        let users = || assumed.map(|user| user.name.clone()).collect::<BTreeSet<_>>();
+        let users = || assumed.map(|user| user.name.clone()).collect_tree::<BTreeSet<_>>();
         let record = stored.cloned().unwrap_or_else(|| ImportRecord { node, is_joining: false, users: users() });
         let awaited_since = mark.map(|_| now);
         // Without a cluster key, no node can have been expelled.

@@ -8,6 +8,7 @@ use zeroize::Zeroizing;
 
 use super::ReplicaContext;
 use super::journal::{former_records_of, is_retired_in, is_unretired, last_token_expiry_of};
+use crate::compact::CollectTree;
 use crate::config::MAX_TOKEN_KEYS;
 use crate::crypto::{Crypto, JwsAlgorithm};
 use crate::gossip::Peer;
@@ -60,7 +61,7 @@ impl SigningState {
         let lost = published.filter(|key| !has_private(&key.kid) && key.stage != KeyStage::Upcoming);
         let orphans =
             lost.map(|key| PublishedKey { stage: retiring_stage(key.stage, until), ..key.clone() }).collect();
-        let recovered: BTreeSet<Arc<str>> = own.iter().map(|key| key.published.kid.clone()).collect();
+        let recovered: BTreeSet<Arc<str>> = own.iter().map(|key| key.published.kid.clone()).collect_tree();
         let is_settled = recovered.is_empty(); // Peers can only know more about recovered keys.
         let loaded_version = record.map_or(0, |record| record.version);
         SigningState {
@@ -242,7 +243,7 @@ impl SigningState {
         let published: Vec<PublishedKey> = JwsAlgorithm::ALL.into_iter().flat_map(of).collect();
         let known = if resets_acks { BTreeMap::new() } else { std::mem::take(&mut self.first_record_versions) };
         let since = |kid: &Arc<str>| known.get(kid).copied().unwrap_or(version);
-        self.first_record_versions = published.iter().map(|key| (key.kid.clone(), since(&key.kid))).collect();
+        self.first_record_versions = published.iter().map(|key| (key.kid.clone(), since(&key.kid))).collect_tree();
         published
     }
 

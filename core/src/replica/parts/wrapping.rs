@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::ReplicaContext;
+use crate::compact::CompactSort;
 use crate::config::{CUTOFF_TTL, MAX_WRAPPING_KEYS};
 use crate::crdt::NodeId;
 use crate::crypto::Secret32;
@@ -88,7 +89,7 @@ impl WrappingState {
     /// Reads which keys the replicated state names. Returns those that this node also has, newest first.
     pub fn refresh_keys(&mut self, view: &View) -> Vec<WrappingKey> {
         self.listed_keys = view.wrapping_keys().map(|(id, meta)| (meta.created, id)).collect();
-        self.listed_keys.sort_unstable();
+        self.listed_keys.compact_sort();
         let available = self.listed_keys.iter().rev().filter_map(|(created, id)| {
             let secret = self.secrets.get(id)?;
             let known = view.wrapping.get(*id).filter(|known| known.created == *created);

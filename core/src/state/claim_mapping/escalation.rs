@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::{ClaimMapping, ClaimSource};
+use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::mutants::mutate;
 use crate::state::attributes::{Attributes, CLIENT_ROLES, GROUP_NAME, GROUP_PATH, REALM_ROLES, SERVICE_GROUPS};
@@ -93,13 +94,16 @@ impl View {
             return false;
         }
         let changes_role_group = |name: &str| {
-            let [before, after] = [before, after].map(|it| BTreeSet::from_iter(it.all_values(name)));
+            let [before, after] = [before, after].map(|it| it.all_values(name).collect_tree::<BTreeSet<_>>());
             before.symmetric_difference(&after).any(|value| self.resembles_role_group(value))
         };
         // A custom claim that an attribute hides takes effect when the attribute is removed.
         let is_changed = |name: &str| before.values_by_source(name) != after.values_by_source(name);
         self.mapping_apps().flat_map(Client::identity_attributes).any(is_changed)
-            || BTreeSet::from_iter(self.mapping_apps().flat_map(Client::group_attributes))
+            || self
+                .mapping_apps()
+                .flat_map(Client::group_attributes)
+                .collect_tree::<BTreeSet<_>>()
                 .into_iter()
                 .any(changes_role_group)
     }
@@ -121,7 +125,7 @@ impl View {
         // Any other mapping of a redefined claim can replace its value, even one with the usual source.
         let claim = |mapping: &ClaimMapping| mapping.claim_path().into_iter().next();
         let redefined =
-            BTreeSet::from_iter(app.claim_mappings.values().filter(|it| it.redefines_identity()).map(claim));
+            app.claim_mappings.values().filter(|it| it.redefines_identity()).map(claim).collect_tree::<BTreeSet<_>>();
         let sending = app.claim_mappings.iter().filter(|it| it.1.source != ClaimSource::Omit);
         (sending.filter(|it| redefined.contains(&claim(it.1))).collect(), all)
     }

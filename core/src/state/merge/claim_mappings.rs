@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::rules::{ConflictPolicy, Merger};
+use crate::compact::CollectTree;
 use crate::mutants::mutate;
 use crate::state::{ClaimMapping, ClaimSource, ClaimTarget, Claims, Client};
 
@@ -11,7 +12,8 @@ use crate::state::{ClaimMapping, ClaimSource, ClaimTarget, Claims, Client};
 pub(super) fn merge_mappings(ours: &mut Client, theirs: &Client, merger: &mut Merger<'_>) {
     let has_defaults = ours.mapped_claims_only != Some(true);
     let hides = |it: &ClaimMapping| it.source == ClaimSource::Omit || has_defaults && it.claim.is_some();
-    for name in BTreeSet::from_iter(ours.claim_mappings.keys().chain(theirs.claim_mappings.keys()).cloned()) {
+    for name in ours.claim_mappings.keys().chain(theirs.claim_mappings.keys()).cloned().collect_tree::<BTreeSet<_>>()
+    {
         let (mut own, other) = (ours.claim_mappings.remove(&name), theirs.claim_mappings.get(&name).cloned());
         let any = mutate!(RemovedMappingReturns, None, { own.clone().or(other.clone()) });
         if merger.merge_unless_conflict("claim_mappings", Some(&name), &mut own, &other) {
@@ -60,7 +62,7 @@ fn intersect_mappings(own: &ClaimMapping, other: &ClaimMapping) -> Option<ClaimM
 fn with_targets(mut mapping: ClaimMapping, applies: impl Fn(ClaimTarget) -> bool) -> Option<ClaimMapping> {
     let possible = mapping.source.targets().iter().copied();
     if possible.clone().any(|target| applies(target) != mapping.applies_to(target)) {
-        mapping.targets = Some(possible.filter(|target| applies(*target)).collect());
+        mapping.targets = Some(possible.filter(|target| applies(*target)).collect_tree());
     }
     Some(mapping).filter(|it| it.targets.as_ref().is_none_or(|targets| !targets.is_empty()))
 }
@@ -87,7 +89,7 @@ impl Merger<'_> {
             return;
         }
         let mut merged = Claims::new();
-        for scope in BTreeSet::from_iter(ours.iter().chain(theirs).flat_map(Claims::keys)) {
+        for scope in ours.iter().chain(theirs).flat_map(Claims::keys).collect_tree::<BTreeSet<_>>() {
             let [mut own, other] = [&*ours, theirs].map(|all| all.as_ref()?.get(scope).cloned());
             if self.merge_unless_conflict(field, Some(scope), &mut own, &other) {
                 own = match (own, other) {

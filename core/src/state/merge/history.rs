@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::codec::{self, WireFault};
+use crate::compact::{CollectTree, CompactSort};
 use crate::config::MAX_VALUE_BYTES;
 use crate::crdt::{Dot, Incarnation, NodeId, ReplicaId, Sibling};
 use crate::state::Value;
@@ -70,7 +71,7 @@ impl EditHistory {
     /// A history in which each of `writes` changed `unit`, after the writes of `context`.
     pub fn new(context: &[Dot], unit: MergeUnit, writes: &[Dot]) -> EditHistory {
         let context = if context.len() < MAX_WRITERS { context } else { &[] };
-        let seen = context.iter().chain(writes).map(|dot| (dot.replica, dot.seq)).collect();
+        let seen = context.iter().chain(writes).map(|dot| (dot.replica, dot.seq)).collect_tree();
         EditHistory { version_vector: seen, log: writes.iter().map(|dot| (unit, *dot)).collect() }
     }
 
@@ -80,11 +81,11 @@ impl EditHistory {
 
     /// The units with a change that the other history lacks.
     pub fn changes_unseen_by(&self, other: &EditHistory) -> MergeUnitSet {
-        MergeUnitSet(self.log.iter().filter(|(_, dot)| !other.has_seen(*dot)).map(|(unit, _)| *unit).collect())
+        MergeUnitSet(self.log.iter().filter(|(_, dot)| !other.has_seen(*dot)).map(|(unit, _)| *unit).collect_tree())
     }
 
     pub fn creations(&self) -> BTreeSet<MergeUnit> {
-        self.log.iter().map(|(unit, _)| *unit).filter(|unit| unit.is_creation()).collect()
+        self.log.iter().map(|(unit, _)| *unit).filter(|unit| unit.is_creation()).collect_tree()
     }
 
     /// Whether this object was created after the other one had been deleted.
@@ -99,7 +100,7 @@ impl EditHistory {
         let mut joined = self.clone();
         joined.log.extend(other.log.iter().filter(|entry| !self.log.contains(entry)));
         // Entries that both sides have seen are the first to be evicted.
-        joined.log.sort_by_key(|(_, dot)| !(self.has_seen(*dot) && other.has_seen(*dot)));
+        joined.log.compact_sort_by_key(|(_, dot)| !(self.has_seen(*dot) && other.has_seen(*dot)));
         for (replica, seq) in &other.version_vector {
             joined.version_vector.entry(*replica).and_modify(|own| *own = *seq.max(own)).or_insert(*seq);
         }
@@ -144,7 +145,7 @@ impl EditHistory {
             })?;
             Ok((
                 writer(own)?,
-                EditHistory { version_vector: seen.iter().map(|dot| (dot.replica, dot.seq)).collect(), log },
+                EditHistory { version_vector: seen.iter().map(|dot| (dot.replica, dot.seq)).collect_tree(), log },
             ))
         });
         read.ok().filter(|(own, _)| *own == sibling.dot).map(|(_, history)| history)

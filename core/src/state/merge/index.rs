@@ -7,6 +7,7 @@ use imbl::{OrdMap, OrdSet};
 use serde_json::Value as Json;
 
 use super::siblings::{EDITABLE_KINDS, EditableKind, MergeResult};
+use crate::compact::CompactSort;
 use crate::crdt::{Cell, Dot, Hlc, NodeId, ReplicaId, Sibling};
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, trigger};
@@ -133,7 +134,7 @@ impl View {
             _ if all.iter().any(|it| it.hlc != Hlc::LOWEST) => all.retain(|it| it.hlc != Hlc::LOWEST),
             _ => {}
         }
-        all.sort_by_key(|sibling| (sibling.hlc, sibling.dot));
+        all.compact_sort_by_key(|sibling| (sibling.hlc, sibling.dot));
         all
     }
 

@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::Editable;
 use super::rules::{ConflictPolicy, Merger, merge_fields};
+use crate::compact::CollectTree;
 use crate::state::{ClaimTypes, Claims, ExchangeRule, Group, Profile, ScimRecord, Scope, TrustedIssuer};
 
 type TypedClaims = (Option<Claims>, Option<ClaimTypes>);
@@ -24,7 +25,7 @@ impl Merger<'_> {
             return;
         }
         let (mut claims, mut types) = (Claims::new(), ClaimTypes::new());
-        for name in BTreeSet::from_iter(ours.0.iter().chain(&theirs.0).flat_map(Claims::keys)) {
+        for name in ours.0.iter().chain(&theirs.0).flat_map(Claims::keys).collect_tree::<BTreeSet<_>>() {
             let [mut claim, other] = [&*ours, theirs].map(|(claims, types)| {
                 Some((claims.as_ref()?.get(name)?.clone(), types.as_ref().and_then(|types| types.get(name)).cloned()))
             });
@@ -72,7 +73,7 @@ impl Editable for ScimRecord {
     fn merge(&mut self, theirs: &ScimRecord, merger: &mut Merger<'_>) {
         // The cell's ID determines the other fields.
         let ScimRecord { attributes, source: _, id: _, sub: _ } = self;
-        for name in BTreeSet::from_iter(attributes.keys().chain(theirs.attributes.keys()).cloned()) {
+        for name in attributes.keys().chain(theirs.attributes.keys()).cloned().collect_tree::<BTreeSet<_>>() {
             let mut value = attributes.remove(&name);
             merger.later_wins(&name, &mut value, &theirs.attributes.get(&name).cloned());
             attributes.extend(value.map(|value| (name, value)));

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::history::MergeUnit;
+use crate::compact::CollectTree;
 
 /// The element that stands for the order of a list. No real element contains a control character.
 const ORDER_ELEMENT: &str = "\0";
@@ -219,7 +220,7 @@ impl<'a> Merger<'a> {
         ours: &mut BTreeMap<String, String>,
         theirs: &BTreeMap<String, String>,
     ) {
-        for key in BTreeSet::from_iter(ours.keys().chain(theirs.keys()).cloned()) {
+        for key in ours.keys().chain(theirs.keys()).cloned().collect_tree::<BTreeSet<_>>() {
             let mut value = ours.remove(&key);
             if !self.merge_unless_conflict(field, Some(&key), &mut value, &theirs.get(&key).cloned()) {
                 ours.extend(value.map(|value| (key, value)));

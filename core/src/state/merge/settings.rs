@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::Editable;
 use super::rules::{Merger, merge_fields};
+use crate::compact::CollectTree;
 use crate::config::{Policies, TwoFactorScope};
 use crate::state::settings_merge::{KEYS_REQUIRING_AGREEMENT, TRUST_FLAGS};
 use crate::state::{ClusterPolicies, GeneralSettingKey, SectionSettings, SettingValue, StoredSection, Webhook};
@@ -39,7 +40,7 @@ fn merge_keys(
     rule: impl FnOnce(&mut SectionSettings, &SectionSettings),
 ) -> SettingValues {
     let [mut ours, theirs] = sides.each_mut().map(|side| {
-        let values = keys.iter().filter_map(|key| side.values.remove_entry(*key)).collect();
+        let values = keys.iter().filter_map(|key| side.values.remove_entry(*key)).collect_tree();
         SectionSettings { values, ..SectionSettings::default() }
     });
     rule(&mut ours, &theirs);
@@ -175,7 +176,7 @@ impl Editable for ClusterPolicies {
             let start = *since.get(&audience).into_iter().chain(theirs.since.get(&audience)).min()?;
             Some((audience, start))
         };
-        *since = policies.audiences().filter_map(earliest).collect();
+        *since = policies.audiences().filter_map(earliest).collect_tree();
         *author = author.iter().chain(&theirs.author).max_by_key(|author| author.until).cloned();
     }
 
@@ -183,7 +184,7 @@ impl Editable for ClusterPolicies {
     fn remove_grants(&mut self) {
         (self.policies.two_factor, self.policies.two_factor_groups) = (TwoFactorScope::Everyone, Default::default());
         let start = self.since.values().max().copied().unwrap_or_default();
-        self.since = self.policies.audiences().map(|audience| (audience, start)).collect();
+        self.since = self.policies.audiences().map(|audience| (audience, start)).collect_tree();
     }
 
     fn describe(&self) -> Json {

@@ -9,6 +9,7 @@ use super::history::{EditHistory, MergeUnit, MergeUnitSet};
 use super::rules::{ChangedSide, ConflictPolicy};
 use super::{CombinedValue, Editable, changed_fields, changed_units, is_valid_and_safe, merge_values};
 use crate::codec;
+use crate::compact::{CollectTree, CompactSort};
 use crate::crdt::{Cell, Dot, Sibling};
 use crate::mutants::mutate;
 use crate::state::{
@@ -91,7 +92,7 @@ fn merge_all<T: Editable>(
     let mut all = Vec::from_iter(
         all.into_iter().zip(is_superseded).filter_map(|(one, is_superseded)| (!is_superseded).then_some(one)),
     );
-    all.sort_by_key(|(one, _)| one.value.creation_identity());
+    all.compact_sort_by_key(|(one, _)| one.value.creation_identity());
     all.into_iter().reduce(|(theirs, their_history), (ours, our_history)| {
         let mut merged = merge_pair((&ours.value, &our_history), (&theirs.value, &their_history));
         merged.conflicts.extend(theirs.conflicts);
@@ -134,7 +135,7 @@ fn merge_pair<T: Editable>(
 fn merge<T: Editable>(versions: &ConcurrentVersions<'_>) -> Option<MergeResult> {
     let values = decode_all::<T>(versions).filter(|values| values.iter().any(|value| *value != values[0]))?;
     let latest = values.last()?;
-    let differences = || values.iter().flat_map(|value| changed_fields(latest, value)).collect();
+    let differences = || values.iter().flat_map(|value| changed_fields(latest, value)).collect_tree();
     let Some((merged, _)) = mutate!(LatestEditWins, merge_all(versions, &values), { None }) else {
         return Some(MergeResult { value: None, conflicts: differences(), is_suspended: false });
     };
@@ -159,7 +160,7 @@ fn merge<T: Editable>(versions: &ConcurrentVersions<'_>) -> Option<MergeResult> 
 pub(in crate::state) fn merge_section(cell: &Cell<Value>, removals: u32) -> Option<MergeResult> {
     let is_current = |it: &Sibling<&Value>| it.value.read().is_some_and(|it: &StoredSection| it.removals == removals);
     let mut versions = Vec::from_iter(cell.siblings().filter(is_current));
-    versions.sort_by_key(|version| (version.hlc, version.dot));
+    versions.compact_sort_by_key(|version| (version.hlc, version.dot));
     merge::<StoredSection>(&versions)
 }
 
@@ -179,7 +180,7 @@ fn attach_history<T: Editable>(
                 .iter()
                 .filter(|_| merged.value == new)
                 .map(|field| MergeUnit::for_field(field, None))
-                .collect(),
+                .collect_tree(),
         );
         (merged.value, history.record_write(&resolved, dot))
     };
