@@ -17,31 +17,34 @@ const WILDCARD: &str = "https://*.home.example";
 const PAGE: &str = "x-forwarded-proto:https\nx-forwarded-host:wiki.home.example\nx-forwarded-method:GET\n\
                     x-forwarded-uri:/a?b=c\naccept:text/html";
 
-static FLOW: LazyLock<Flow> = LazyLock::new(|| {
+/// A protected app, and one completed sign-in to it. They are created together, because the corpus contains the
+/// sign-in's cookie, which depends on the random numbers that the world has used before.
+static SITE: LazyLock<(Flow, [String; 3])> = LazyLock::new(|| {
     let mut flow = Flow::new();
     let app =
         Client { name: "Home".into(), protect: Some(true), origins: vec![WILDCARD.into()], ..Client::default() };
     flow.world.put("home", &app);
     flow.world.put(&AppOrigin::id(WILDCARD, "home"), &AppOrigin {});
-    flow
+    let signed_in = sign_in(&flow);
+    (flow, signed_in)
 });
 
 /// The callback's query, the cookie of that sign-in, and the resulting cookie of the site.
-static SIGN_IN: LazyLock<[String; 3]> = LazyLock::new(|| {
+fn sign_in(flow: &Flow) -> [String; 3] {
     let verdict = immediate_response(
-        FLOW.world.decide(&ForwardAuthCheck { app: "home".into(), headers: headers(PAGE.as_bytes()) }),
+        flow.world.decide(&ForwardAuthCheck { app: "home".into(), headers: headers(PAGE.as_bytes()) }),
     );
     let Some(ProxyVerdict::SignIn(pending, location)) = verdict else { panic!("{verdict:?}") };
     let query = |url: &str| url.split_once('?').expect("a query").1.to_owned();
     let back =
-        immediate_response(FLOW.world.decide(&Authorize::new(&query(&location), Some(FLOW.cookie.clone().into()))));
+        immediate_response(flow.world.decide(&Authorize::new(&query(&location), Some(flow.cookie.clone().into()))));
     let Some(Authorization::Back(back)) = back else { panic!("{back:?}") };
     let pending = format!("{}={}", pending.name, pending.value);
     let headers = headers(format!("{PAGE}\ncookie:{pending}").as_bytes());
-    let done = immediate_response(FLOW.world.decide(&Callback { query: query(&back).into(), headers }));
+    let done = immediate_response(flow.world.decide(&Callback { query: query(&back).into(), headers }));
     let Some(Ok(CallbackResult::Continue { cookies, .. })) = done else { panic!("{done:?}") };
     [query(&back), pending, format!("{}={}", cookies[0].name, cookies[0].value)]
-});
+}
 
 /// One header in each line.
 fn headers(lines: &[u8]) -> Headers {
@@ -55,21 +58,22 @@ fn headers(lines: &[u8]) -> Headers {
 /// The first line is the path of a check, or else the query of a callback. Only the genuine cookie admits a request,
 /// and a browser is redirected only to the issuer or the site.
 pub fn fuzz_request(data: &[u8]) -> bool {
+    let (flow, [_, _, genuine_cookie]) = &*SITE;
     let (first, lines) = data.split_at(data.iter().position(|byte| *byte == b'\n').unwrap_or(data.len()));
     let (first, text) = (String::from_utf8_lossy(first), String::from_utf8_lossy(lines));
-    drop(FLOW.world.decide(&SignOutAtSite { headers: headers(lines) }));
+    drop(flow.world.decide(&SignOutAtSite { headers: headers(lines) }));
     let Some(path) = CheckPath::parse(&first) else {
         let done = immediate_response(
-            FLOW.world.decide(&Callback { query: first.to_string().into(), headers: headers(lines) }),
+            flow.world.decide(&Callback { query: first.to_string().into(), headers: headers(lines) }),
         );
         let Some(Ok(CallbackResult::Continue { location, .. })) = done else { return false };
         assert!(location.starts_with("https://wiki.home.example/") && HeaderValue::try_from(&location).is_ok());
         return true;
     };
     let forwarded = path.forwarded(headers(lines).iter()).collect();
-    match immediate_response(FLOW.world.decide(&ForwardAuthCheck { app: path.app.into_owned(), headers: forwarded }))
+    match immediate_response(flow.world.decide(&ForwardAuthCheck { app: path.app.into_owned(), headers: forwarded }))
     {
-        Some(ProxyVerdict::Session(user)) => assert!(user.user == "eva" && text.contains(&SIGN_IN[2])),
+        Some(ProxyVerdict::Session(user)) => assert!(user.user == "eva" && text.contains(genuine_cookie)),
         Some(ProxyVerdict::SignIn(cookie, location)) => {
             assert!(location.starts_with(&format!("{ISSUER}/authorize?")));
             assert!(cookie.name.len() + cookie.value.len() + location.len() < 3800);
@@ -82,7 +86,7 @@ pub fn fuzz_request(data: &[u8]) -> bool {
 }
 
 pub fn request_seeds() -> Vec<Vec<u8>> {
-    let [query, pending, cookie] = &*SIGN_IN;
+    let (_, [query, pending, cookie]) = &*SITE;
     let examples = [
         format!("/forward-auth/home/check\n{PAGE}"),
         format!("/forward-auth/home/status/a\n{PAGE}\ncookie:a=b; {cookie}\nauthorization:Basic ZXZhOnN5bWI="),

@@ -60,6 +60,11 @@ pub fn external_issuer(jwks: String) -> TrustedIssuer {
 }
 
 impl Provider {
+    /// Cryptography with a new random stream, so that no result depends on the inputs that ran before.
+    pub fn crypto(&self) -> Crypto {
+        Crypto { random: soft_crypto(2).random, ..self.flow.world.crypto.clone() }
+    }
+
     /// Decides a question. The replay cache is empty each time.
     pub fn decide<Q: Question>(&self, question: &Q) -> Outcome<Q::Answer> {
         self.decide_on(&self.flow.world.view, question)
@@ -73,7 +78,7 @@ impl Provider {
             state: &state,
             known: &WorkResults::default(),
             now: world.clock_reading(),
-            crypto: &world.crypto,
+            crypto: &self.crypto(),
         })
     }
 

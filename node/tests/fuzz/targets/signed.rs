@@ -117,7 +117,7 @@ pub fn dpop_proof_seeds() -> Vec<Vec<u8>> {
     let header = json!({ "alg": "ES256", "typ": "dpop+jwt", "jwk": key.jwk() });
     let claims = json!({ "htm": "POST", "htu": format!("{ISSUER}/token"), "jti": "a", "iat": PROVIDER.now_s() });
     let world = &flow.world;
-    let nonce = fresh_nonce(&world.view, world.clock_reading(), &world.crypto);
+    let nonce = fresh_nonce(&world.view, world.clock_reading(), &PROVIDER.crypto());
     let mut with_nonce = claims.clone();
     with_nonce["nonce"] = nonce.into();
     vec![encode_input(&header, &claims), encode_input(&header, &with_nonce)]

@@ -59,9 +59,9 @@ fn begin_sign_in(protocol: UpstreamProtocol) -> PendingSignIn {
 /// Decides a request, with `respond` supplying the provider's responses. Returns the answer, if one is reached.
 fn decide<Q: Question>(state: &View, question: &Q, respond: impl Fn(&str) -> Option<String>) -> Option<Q::Answer> {
     let world = &PROVIDER.flow.world;
-    let mut known = WorkResults::default();
+    let (mut known, crypto) = (WorkResults::default(), PROVIDER.crypto());
     for _ in 0..MAX_CALLS {
-        let on = Context { state, known: &known, now: world.clock_reading(), crypto: &world.crypto };
+        let on = Context { state, known: &known, now: world.clock_reading(), crypto: &crypto };
         match question.decide(&on) {
             Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => return Some(answer),
             Outcome::Work(Work::Call(call)) => {
