@@ -16,10 +16,9 @@ const MAX_MESSAGE_BYTES: usize = 8192;
 pub(crate) struct SignatureCache(Box<[Mutex<CacheSet>]>);
 
 /// The cache key of a signature.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SignatureDigest([u8; 32]);
 
-#[derive(Default)]
 struct CacheSet {
     digests: [SignatureDigest; SLOTS_PER_ROW],
     oldest: usize,
@@ -27,7 +26,9 @@ struct CacheSet {
 
 impl Default for SignatureCache {
     fn default() -> SignatureCache {
-        SignatureCache((0..ROWS).map(|_| Mutex::default()).collect())
+        // Every command creates a cache, and without optimization a constant is much faster than `Default`.
+        const EMPTY: CacheSet = CacheSet { digests: [SignatureDigest([0; 32]); SLOTS_PER_ROW], oldest: 0 };
+        SignatureCache((0..ROWS).map(|_| Mutex::new(EMPTY)).collect())
     }
 }
 
