@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use symbolon_core::config::Config;
 use symbolon_core::crypto::PublicPoint;
-use symbolon_core::crypto::soft::{self, SeededRandom};
 use symbolon_core::replica::{BootError, ClusterKeyError, Table};
 use symbolon_core::state::{Statement, StatementKind};
 use symbolon_core::wire::row;
 
+use crate::common::cluster::fast_crypto;
 use crate::members_common::World;
 
 /// Restarts a node with the given configuration of its cluster.
@@ -26,7 +26,7 @@ fn restart_with(
 
 /// The key of another cluster, and its statement about a node.
 fn foreign_cluster_key(world: &World, index: usize) -> (PublicPoint, Statement) {
-    let key = soft::crypto(Arc::new(SeededRandom::new([98; 32]))).generate_signing_key().1;
+    let key = fast_crypto(98).generate_signing_key().1;
     let now = world.cluster.now(index).wall;
     (key.public(), Statement::sign(&*key, &key.public(), (StatementKind::Admit, world.id(index)), None, now))
 }

@@ -10,7 +10,6 @@ use symbolon_core::config::{
     MAX_STAGED_CELLS,
 };
 use symbolon_core::crdt::{Cell, Dot, Hlc, Incarnation, Op};
-use symbolon_core::crypto::soft::{self, SeededRandom};
 use symbolon_core::envelope::{Packet, Purpose};
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::{CallId, Event, Fact, IdentityKeys};
@@ -19,7 +18,7 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::message::{self, Body, Message, WireEntry};
 use symbolon_core::wire::record;
 
-use crate::common::cluster::{Cluster, RevokeAll, scope};
+use crate::common::cluster::{Cluster, RevokeAll, fast_crypto, scope};
 use crate::common::forger::part;
 
 /// Two nodes that know each other and are at rest.
@@ -94,7 +93,7 @@ fn no_flipped_bit_gets_through() {
 #[test]
 fn unknown_sender_is_rejected() {
     let mut cluster = idle_pair();
-    let stranger = IdentityKeys::generate(&soft::crypto(Arc::new(SeededRandom::new([99; 32]))));
+    let stranger = IdentityKeys::generate(&fast_crypto(99));
     let mut foreign = valid_packet(&cluster);
     foreign.sender = stranger.node().0;
     let frame = cluster.seal_as(&stranger, 0, &foreign);
@@ -389,7 +388,7 @@ fn record_requires_its_own_nodes_signature() {
     let first = cluster.nodes[0].keys.node();
     let second = cluster.nodes[1].view.nodes.get(&cluster.nodes[1].keys.node()).expect("its own").clone();
     let (key, id) = {
-        let crypto = soft::crypto(Arc::new(SeededRandom::new([98; 32])));
+        let crypto = fast_crypto(98);
         (crypto.generate_signing_key().1, crate::common::forger::cluster_id("test"))
     };
     let mut wrong_hand = (*second).clone();
@@ -412,7 +411,7 @@ fn only_a_record_with_its_own_signature_supersedes_a_node() {
     let mut cluster = idle_pair();
     let before = cluster.nodes[0].view.identity.incarnation;
     let own = cluster.nodes[1].view.nodes.get(&cluster.nodes[0].keys.node()).expect("known").clone();
-    let key = soft::crypto(Arc::new(SeededRandom::new([97; 32]))).generate_signing_key().1;
+    let key = fast_crypto(97).generate_signing_key().1;
     let mut later = (*own).clone();
     later.incarnation = Incarnation(u64::MAX);
     let later = record::sign(later, &*key, &crate::common::forger::cluster_id("test"));

@@ -11,7 +11,6 @@ use symbolon_core::admin::{CreateClient, NewClientCredentials, PeerInfo, PinPeer
 use symbolon_core::config::Config;
 use symbolon_core::crdt::{NodeId, ReplicaId};
 use symbolon_core::crypto::Crypto;
-use symbolon_core::crypto::soft::{self, SeededRandom};
 use symbolon_core::fault::Reject;
 use symbolon_core::gossip::Stats;
 use symbolon_core::replica::{
@@ -26,6 +25,8 @@ use symbolon_core::state::{
 use symbolon_core::testkit;
 pub use symbolon_core::testkit::Disk;
 use symbolon_core::time::{Now, Tick, Wall};
+
+pub use super::fast_crypto::fast_crypto;
 
 /// The wall clock at the beginning.
 pub const EPOCH_MS: u64 = 1_800_000_000_000;
@@ -221,7 +222,7 @@ impl Cluster {
 
     pub fn add(&mut self, name: &str) -> usize {
         let index = self.nodes.len();
-        let crypto = soft::crypto(Arc::new(SeededRandom::new([index as u8 + 1; 32])));
+        let crypto = fast_crypto(index as u8 + 1);
         let keys = IdentityKeys::generate(&crypto);
         let config = Arc::new(config(name));
         let view = {

@@ -2,8 +2,13 @@
 
 pub mod cluster;
 pub mod envelope;
+#[allow(dead_code, reason = "only the simulator forges signatures")]
+#[path = "../../../sim/src/environment/fake_algorithms.rs"]
+mod fake_algorithms;
+mod fast_crypto;
 pub mod forger;
 #[cfg(feature = "mutants")]
 pub mod mutant_checks;
+pub mod sample;
 pub mod stall;
 pub mod toy_jws;

@@ -13,12 +13,11 @@ use symbolon_core::admin::{
 use symbolon_core::config::Config;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::SigningKey;
-use symbolon_core::crypto::soft::{self, SeededRandom};
 use symbolon_core::request::{Change, Context, Outcome, Question, Refusal};
 use symbolon_core::state::{Statement, StatementKind};
 use symbolon_core::time::Wall;
 
-use crate::common::cluster::Cluster;
+use crate::common::cluster::{Cluster, fast_crypto};
 
 pub struct World {
     pub cluster: Cluster,
@@ -49,7 +48,7 @@ impl Question for PublishStatements {
 impl World {
     /// A cluster of `count` members, each admitted by the cluster key.
     pub fn of(count: usize) -> World {
-        let key = soft::crypto(Arc::new(SeededRandom::new([99; 32]))).generate_signing_key().1;
+        let key = fast_crypto(99).generate_signing_key().1;
         let mut world = World {
             cluster: Cluster::unpinned(count),
             key,
@@ -294,7 +293,7 @@ fn random_step(world: &mut World, random: &mut ChaCha8Rng) -> Result<(), String>
 /// The attacker publishes statements that admit fake nodes and remove honest ones.
 fn attack_membership(world: &mut World, random: &mut ChaCha8Rng, victim: usize) {
     let Some(stolen) = world.stolen else { return };
-    let crypto = soft::crypto(Arc::new(SeededRandom::new([100 + world.fake_node_keys.len() as u8; 32])));
+    let crypto = fast_crypto(100 + world.fake_node_keys.len() as u8);
     let fake = crypto.generate_signing_key().1;
     let named = |key: &Arc<dyn SigningKey>| NodeId(symbolon_core::crypto::node_id(&key.public()));
     let (own, wall) = (world.cluster.nodes[stolen].keys.clone(), world.wall());

@@ -5,6 +5,7 @@ pub(crate) mod config_file;
 pub mod crypto;
 pub(crate) mod directory;
 mod external;
+mod fake_algorithms;
 pub(crate) mod kerberos;
 pub(crate) mod receivers;
 pub mod rsa;
@@ -12,8 +13,8 @@ pub(crate) mod scim_app;
 mod smtp;
 
 pub use self::external::ExternalServices;
+pub use self::fake_algorithms::random_bytes;
 pub(crate) use self::smtp::MailFault;
-use crate::plan::KeyedRng;
 
 /// The wall clock time at which every run begins, in Unix milliseconds. Purge marks advance five seconds later, while
 /// faults are injected, so that some clocks are stepped across them.
@@ -23,12 +24,3 @@ pub const EPOCH_MS: u64 = 1_800_000_015_000;
 pub const FILE_USER: &str = "file-user";
 /// The password of [`FILE_USER`] in the users file.
 pub const FILE_PASSWORD: &str = "first password";
-
-/// Expands a random draw into `N` bytes. `N` should be a multiple of 8, because any remaining bytes stay zero.
-pub fn random_bytes<const N: usize>(rng: KeyedRng) -> [u8; N] {
-    let mut bytes = [0; N];
-    for (at, piece) in bytes.chunks_exact_mut(8).enumerate() {
-        piece.copy_from_slice(&rng.at(at as u64).to_u64().to_le_bytes());
-    }
-    bytes
-}
