@@ -11,7 +11,7 @@ use symbolon_core::time::Wall;
 
 use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::solo::SingleNode;
-use crate::common::{TEST_TIMEOUT, TestNode, init_node_dir};
+use crate::common::{TEST_TIMEOUT, TestNode, WITH_RSA, init_node_dir, init_node_dir_with_rsa};
 use crate::software_key::SoftwareKey;
 
 const APP: &str = "https://notes.example/back";
@@ -93,7 +93,7 @@ async fn start_node() -> TestNode {
         ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
         ("SYMBOLON_PAGES__HELP", "Ada, room 7"),
     ];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
+    let world = TestNode::start_in(init_node_dir_with_rsa(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/groups/crew", Some(json!({}))).await.expect(200);
     world
@@ -282,7 +282,7 @@ async fn concurrent_rules_from_two_nodes_are_both_shown() {
 
 #[test]
 fn app_reusing_a_deleted_id_reports_the_inherited_rule() {
-    let node = SingleNode::start("");
+    let node = SingleNode::start(WITH_RSA);
     for add in [["app", "add", "gitea", "https://git.example"], ["app", "add", "notes", APP]] {
         node.run_json(&[&add[..], &["for=admins"]].concat(), "");
         node.run_json(&["app", "delete", add[2]], "");

@@ -91,6 +91,7 @@ fn sign_in_passes_under_the_strictest_policies() {
 }
 
 #[test]
+#[ignore = "waits for a fixed timeout; FULL=1 runs it"]
 fn a_node_that_hangs_or_is_cut_off_is_named() {
     let cluster = TestCluster::start();
     let third = Pid::from_child(&cluster.nodes[2].as_ref().expect("it runs").0);

@@ -9,13 +9,13 @@ use symbolon_core::oauth::pkce_challenge;
 
 use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::offset_clock::OffsetClock;
-use crate::common::{TestNode, WriteGate, free_address, init_node_dir, path_in, symbolon};
+use crate::common::{TestNode, WriteGate, free_address, init_node_dir, init_node_dir_with_rsa, path_in, symbolon};
 
 const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 
 /// A node whose pages browsers find at [`ISSUER`], and which commands reach by its configuration.
 async fn start_node() -> TestNode {
-    let dir = init_node_dir();
+    let dir = init_node_dir_with_rsa();
     let config = path_in(dir.path(), "node/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init wrote it");
     let listen = free_address();

@@ -3,7 +3,7 @@
 use symbolon_server::recipes::built_in_recipes;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TestNode, init_node_dir};
+use crate::common::{TestNode, init_node_dir_with_rsa};
 
 /// Whether the first test marker in this HTML says "tested", and the marker's content.
 fn first_tested_badge(html: &str) -> (bool, &str) {
@@ -14,7 +14,7 @@ fn first_tested_badge(html: &str) -> (bool, &str) {
 #[tokio::test]
 async fn the_catalog_and_the_settings_page_distinguish_tested_recipes() {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
+    let world = TestNode::start_in(init_node_dir_with_rsa(), &options).await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await;
     let catalog = html(&alice.get("/ui/apps/new").await.expect(200));
@@ -51,7 +51,7 @@ async fn the_catalog_and_the_settings_page_distinguish_tested_recipes() {
 #[tokio::test]
 async fn missing_ldap_listener_is_reported_once_above_the_settings() {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
+    let world = TestNode::start_in(init_node_dir_with_rsa(), &options).await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await;
     let page = html(&alice.post("/ui/apps/new/protocol?kind=ldap", &[("name", "Mail")]).await.expect(200));

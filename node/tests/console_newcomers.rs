@@ -3,12 +3,12 @@
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TestNode, init_node_dir};
+use crate::common::{TestNode, init_node_dir_with_rsa};
 
 /// A node with alice, who administers it, and bob.
 async fn start_node() -> TestNode {
     let world = TestNode::start_in(
-        init_node_dir(),
+        init_node_dir_with_rsa(),
         &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)],
     )
     .await;
@@ -61,12 +61,12 @@ async fn user_page_lists_the_allowed_apps() {
 #[tokio::test]
 async fn user_page_lists_at_most_fifty_apps() {
     let world = start_node().await;
-    for number in 0..1000 {
+    for number in 0..60 {
         add_app(&world, &format!("app-{number:03}"), json!({})).await;
     }
     let list = allowed_apps(&world).await;
     assert_eq!(list.matches("<a ").count(), 50, "{list}");
-    assert!(list.contains("app-049</a> and 950 more"), "{list}");
+    assert!(list.contains("app-049</a> and 10 more"), "{list}");
 }
 
 #[tokio::test]

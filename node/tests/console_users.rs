@@ -8,13 +8,13 @@ use serde_json::json;
 
 use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::offset_clock::OffsetClock;
-use crate::common::{TestNode, WriteGate, init_node_dir};
+use crate::common::{TestNode, WriteGate, init_node_dir, init_node_dir_with_rsa};
 
 const ENVIRONMENT: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 
 /// A node with alice, who is signed in and administers it, and bob.
 async fn start_node() -> TestNode {
-    let world = TestNode::start_in(init_node_dir(), &ENVIRONMENT).await;
+    let world = TestNode::start_in(init_node_dir_with_rsa(), &ENVIRONMENT).await;
     world.login("alice", "alice123").await.expect(200);
     world
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, TestResponse, init_node_dir};
+use crate::common::{TestNode, TestResponse, init_node_dir_with_rsa};
 
 const SHOWN_VALUES_FIELD: &str = "shown_values";
 const WIKI: &str = "clients/wiki";
@@ -16,7 +16,7 @@ fn uris(names: &str) -> Vec<String> {
 
 async fn start_node() -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
+    let world = TestNode::start_in(init_node_dir_with_rsa(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     let wiki = json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": uris("abc") });
     world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);

@@ -260,6 +260,7 @@ async fn stalled_write_times_out() {
 }
 
 #[tokio::test]
+#[ignore = "waits for a fixed timeout; FULL=1 runs it"]
 async fn client_that_never_reads_is_disconnected() {
     let world = TestNode::start_plain().await;
     let mut stream = TcpStream::connect(world.node.address).await.expect("it listens");
@@ -270,6 +271,7 @@ async fn client_that_never_reads_is_disconnected() {
 }
 
 #[tokio::test]
+#[ignore = "waits for a fixed timeout; FULL=1 runs it"]
 async fn slow_client_is_disconnected() {
     let (plain, over_tls) = tokio::join!(TestNode::start_plain(), TestNode::start());
     let began = tokio::time::Instant::now();

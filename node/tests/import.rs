@@ -6,7 +6,7 @@ use symbolon_core::config::MAX_IMPORT_BATCH;
 use symbolon_server::http::{report_shared_emails, split_import};
 
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, path_in};
+use crate::common::{TestNode, WITH_RSA, path_in};
 
 /// More users than fit into one batch.
 const USER_COUNT: usize = MAX_IMPORT_BATCH + 10;
@@ -78,7 +78,7 @@ fn directory_addresses_reach_saml_apps_only_if_they_are_trusted() {
 
 #[test]
 fn second_keycloak_realm_is_refused_unless_it_is_merged() {
-    let solo = SingleNode::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
+    let solo = SingleNode::start(WITH_RSA);
     let import = |realm: &str, flags: &[&str]| {
         let file = path_in(solo.dir.path(), "realm.json");
         let app = json!({ "clientId": format!("{realm}-app"), "redirectUris": ["https://app.example/callback"] });
@@ -173,7 +173,7 @@ fn batches_respect_the_limits_and_duplicates_between_them_are_found() {
 
 #[test]
 fn keycloak_repair_replaces_copied_claims_once() {
-    let solo = SingleNode::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
+    let solo = SingleNode::start(WITH_RSA);
     let file = path_in(solo.dir.path(), "realm.json");
     let config = json!({ "claim.name": "team", "user.attribute": "unit", "id.token.claim": "true" });
     let mapper = json!({ "protocolMapper": "oidc-usermodel-attribute-mapper", "config": config });

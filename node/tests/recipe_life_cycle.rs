@@ -11,7 +11,7 @@ use symbolon_server::recipes::{
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, init_node_dir};
+use crate::common::{TestNode, WITH_RSA, init_node_dir_with_rsa};
 
 const HTTPS: &str = "https://app.example";
 const HTTP: &str = "http://app.example:8080";
@@ -192,7 +192,7 @@ fn life_cycle_fields_are_optional_in_recipe_files_and_checked() {
 
 #[test]
 fn app_add_limits_access_to_the_roles_unless_a_rule_is_given_or_inherited() {
-    let node = SingleNode::start("");
+    let node = SingleNode::start(WITH_RSA);
     let rule_of = |id: &str, fields: &[&str]| {
         node.run_json(&[&["app", "add", id, HTTPS], fields].concat(), "");
         node.run_json(&["app", "show", id], "")["for"].clone()
@@ -224,7 +224,7 @@ fn app_add_limits_access_to_the_roles_unless_a_rule_is_given_or_inherited() {
 
 #[test]
 fn app_add_names_users_whose_address_is_not_verified() {
-    let node = SingleNode::start("");
+    let node = SingleNode::start(WITH_RSA);
     for fields in [
         &["unset", "email=unset@example.org"][..],
         &["revoked", "email=revoked@example.org", "email_verified=false"],
@@ -254,7 +254,7 @@ fn app_add_names_users_whose_address_is_not_verified() {
 /// A node whose pages browsers find at [`ISSUER`], with an API session of an administrator.
 async fn start_node() -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
+    let world = TestNode::start_in(init_node_dir_with_rsa(), &options).await;
     world.login("alice", "alice123").await.expect(200);
     world
 }

@@ -7,8 +7,8 @@ use serde_json::json;
 use symbolon_server::recipes::quote::{QuoteContext, Syntax};
 use symbolon_server::recipes::{Recipe, RenderContext, SettingCondition, all, connect, docs, read, registrations};
 
-use crate::common;
 use crate::common::solo::SingleNode;
+use crate::common::{self, WITH_RSA};
 
 /// Values for everything that a recipe may name.
 fn values(recipe: &Recipe) -> BTreeMap<String, String> {
@@ -183,7 +183,7 @@ fn values_are_quoted_for_their_syntax() {
 
 #[test]
 fn an_app_is_connected_by_one_command() {
-    let node = SingleNode::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
+    let node = SingleNode::start(WITH_RSA);
     let message = node.run_failing(&["app", "add", "grafana"]);
     assert!(message.contains("symbolon app add grafana https://"), "{message}");
     let added = node.run_json(&["app", "add", "grafana", "grafana.example.org/", "admin=it"], "");
@@ -255,7 +255,7 @@ fn an_app_with_the_code_grant_keeps_its_redirect_uri() {
 
 #[test]
 fn settings_match_the_location_of_the_server() {
-    let node = SingleNode::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
+    let node = SingleNode::start(WITH_RSA);
     let warning = "cannot reach the issuer URL https://127.0.0.1";
     for (name, address, is_elsewhere) in [
         ("miniflux", "https://Reader.Example.org/News/", true),
@@ -288,7 +288,7 @@ fn settings_match_the_location_of_the_server() {
 
 #[test]
 fn ca_counts_as_private_only_if_apps_see_its_certificates() {
-    let node = SingleNode::start("");
+    let node = SingleNode::start(WITH_RSA);
     node.run_json(&["app", "add", "miniflux", "https://reader.example.org"], "");
     let knows = |config: &str| {
         let output = common::symbolon(&["--config", config, "--json", "app", "settings", "miniflux"]);

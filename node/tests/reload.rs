@@ -21,7 +21,7 @@ use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use crate::common::{ChildGuard, TEST_TIMEOUT, free_address, init_node_dir, open_pty, path_in, symbolon};
+use crate::common::{ChildGuard, TEST_TIMEOUT, free_address, init_node_dir_with_rsa, open_pty, path_in, symbolon};
 
 /// A node in a process of its own, with its log in a file.
 struct NodeProcess {
@@ -44,7 +44,7 @@ impl NodeProcess {
 
     /// A node that logs to this terminal, or to its file.
     async fn start_with(terminal: Option<OwnedFd>) -> NodeProcess {
-        let (dir, address) = (init_node_dir(), free_address());
+        let (dir, address) = (init_node_dir_with_rsa(), free_address());
         let home = dir.path().join("node");
         let config = home.join("symbolon.toml");
         let text = fs::read_to_string(&config).expect("init made it").replace("127.0.0.1:0", &address.to_string());

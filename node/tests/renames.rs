@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, init_node_dir};
+use crate::common::{TestNode, WITH_RSA, init_node_dir};
 
 /// A node on which alice is signed in, and bob is in the group staff.
 async fn start_node() -> TestNode {
@@ -99,7 +99,7 @@ fn commands_rename_and_accept_new_group_names_in_lists() {
 
 #[test]
 fn commands_handle_group_names_that_differ_in_case() {
-    let node = SingleNode::start("");
+    let node = SingleNode::start(WITH_RSA);
     let run = |command: &str| node.run_json(&command.split(' ').collect::<Vec<_>>(), "");
     let stderr = |command: &str, code| {
         let output = node.run(&command.split(' ').collect::<Vec<_>>(), "");

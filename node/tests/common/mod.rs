@@ -45,26 +45,46 @@ pub use ports::free_address;
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 pub const FORM_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
 
-/// The administrator alice and the regular user bob. Both have the password alice123.
+/// The administrator alice and the regular user bob. Both have the password alice123, hashed at the lowest cost.
 const USERS: &str = r#"
 [[user]]
 name = "alice"
-password_hash = "$argon2id$v=19$m=19456,t=2,p=1$MLfyeNuoPSBn+0iqlxcWEA$BQ6p0j/nLLCHDbPXDJSFZDl3DHvy4rk+vqv7zujHTPk"
+password_hash = "$argon2id$v=19$m=8,t=1,p=1$MHxTrrnD7D3qPlHcCxccPA$98EfA2plRWtqLV6paU3/YmWi1nVeXfR87yCZwgD/PqM"
 groups = ["admins"]
 
 [[user]]
 name = "bob"
-password_hash = "$argon2id$v=19$m=19456,t=2,p=1$MLfyeNuoPSBn+0iqlxcWEA$BQ6p0j/nLLCHDbPXDJSFZDl3DHvy4rk+vqv7zujHTPk"
+password_hash = "$argon2id$v=19$m=8,t=1,p=1$MHxTrrnD7D3qPlHcCxccPA$98EfA2plRWtqLV6paU3/YmWi1nVeXfR87yCZwgD/PqM"
 groups = ["staff"]
 "#;
 
-/// A directory as `symbolon init` makes it, with alice and bob.
+/// The configuration lines that keep RS256, which many recipes require, enabled on a [`solo::SingleNode`].
+pub const WITH_RSA: &str = "[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]";
+
+/// A directory as `symbolon init` makes it, with alice and bob, and without RS256.
 pub fn init_node_dir() -> TempDir {
+    let dir = init_node_dir_with_rsa();
+    disable_rsa(dir.path().join("node/symbolon.toml"));
+    dir
+}
+
+/// Like [`init_node_dir`], with the configuration unchanged.
+pub fn init_node_dir_with_rsa() -> TempDir {
     let dir = tempfile::tempdir().expect("a directory");
     let output = symbolon(&["init", &path_in(dir.path(), "node"), "--listen", "127.0.0.1:0"]);
     assert!(output.status.success(), "{output:?}");
     std::fs::write(dir.path().join("node/users.toml"), USERS).expect("our directory");
     dir
+}
+
+/// Turns RS256 off, unless the configuration has its own `[tokens]` section. Generating an RSA key would take longer
+/// than the rest of a typical test.
+pub fn disable_rsa(config: impl AsRef<Path>) {
+    let text = std::fs::read_to_string(&config).expect("init wrote it");
+    if !text.lines().any(|line| line == "[tokens]") {
+        let edited = text.replace("\n[gossip]\n", "\n[tokens]\nid_token_algorithms = [\"ES256\"]\n\n[gossip]\n");
+        std::fs::write(config, edited).expect("it can be written");
+    }
 }
 
 pub fn path_in(dir: &Path, name: &str) -> String {

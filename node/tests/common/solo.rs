@@ -7,7 +7,7 @@ use tempfile::TempDir;
 
 use super::output::test_output;
 use super::trio::{eventually, run_with_input};
-use super::{ChildGuard, free_address, init_node_dir, path_in, symbolon};
+use super::{ChildGuard, disable_rsa, free_address, init_node_dir, path_in, symbolon};
 
 /// One node.
 pub struct SingleNode {
@@ -39,6 +39,7 @@ impl SingleNode {
         let config = solo.config();
         let text = std::fs::read_to_string(&config).expect("init wrote it");
         std::fs::write(&config, edit(&text, &listen)).expect("it can be written");
+        disable_rsa(&config);
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(test_output());
         solo.process = Some(ChildGuard(command.spawn().expect("the binary runs")));

@@ -10,7 +10,7 @@ use symbolon_server::net::client::{Client, NodeResponse};
 use tempfile::TempDir;
 
 use super::output::test_output;
-use super::{ChildGuard, TEST_TIMEOUT, free_address, init_node_dir, path_in, symbolon};
+use super::{ChildGuard, TEST_TIMEOUT, disable_rsa, free_address, init_node_dir, path_in, symbolon};
 
 /// Three nodes that are one cluster.
 pub struct TestCluster {
@@ -46,6 +46,7 @@ impl TestCluster {
             let like = path_in(dir.path(), "node");
             let output = symbolon(&["init", &home, "--name", name, "--listen", &listen, "--like", &like]);
             assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+            disable_rsa(format!("{home}/symbolon.toml"));
             origins.push(format!("https://{listen}"));
         }
         // The template is never served, so the first node imports the users in its place.
