@@ -13,6 +13,7 @@ use symbolon_core::state::{
     Sub, status,
 };
 
+use crate::common::sample::sample_or_full;
 use crate::oauth_fixture::flow::{EVA, Flow};
 use crate::oauth_fixture::*;
 
@@ -88,7 +89,7 @@ fn access_explanation_matches_actual_access() {
     let tokens = flow.redeem(&code, "").expect("everybody may use it");
     let mut drawn = RandomState { rng: ChaCha8Rng::seed_from_u64(1), flow };
     let mut seen = BTreeSet::new();
-    for number in 0..RANDOM_STATE_COUNT {
+    for number in 0..sample_or_full(300, RANDOM_STATE_COUNT) {
         drawn.randomize();
         let why = ExplainAccess { user: "eva".into(), client: "web".into() };
         let Outcome::Done { answer: Ok(Told { barred, .. }), .. } = drawn.flow.world.decide(&why) else {

@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use symbolon_core::crdt::{Delta, Dot, Hlc, VersionVector};
 
+use crate::common::sample::sample_or_full;
 use crate::crdt_common::{Key, LiveValues, Store, Value, full_delta, hlc, live_values, replica, sync};
 
 /// A few stores, and at most one delta in transfer.
@@ -161,15 +162,15 @@ fn explore(nodes: usize, keys: u8, depth: usize) -> usize {
 
 #[test]
 fn merge_laws_hold_for_two_replicas_and_one_key() {
-    assert!(explore(2, 1, 7) > 5000);
+    assert!(explore(2, 1, sample_or_full(5, 7)) > sample_or_full(500, 5000));
 }
 
 #[test]
 fn merge_laws_hold_for_two_replicas_and_two_keys() {
-    assert!(explore(2, 2, 5) > 5000);
+    assert!(explore(2, 2, sample_or_full(4, 5)) > sample_or_full(500, 5000));
 }
 
 #[test]
 fn merge_laws_hold_for_three_replicas_and_one_key() {
-    assert!(explore(3, 1, 5) > 5000);
+    assert!(explore(3, 1, sample_or_full(4, 5)) > sample_or_full(500, 5000));
 }

@@ -1,6 +1,6 @@
 //! All tests of the core as one program, so that the fixtures are compiled and linked once.
 //!
-//! `cargo test --workspace --test core oauth_token::` runs one file. Every test that needs the feature `mutants` has
+//! `make test AREA=core ONLY=oauth_token::` runs one file. Every test that needs the feature `mutants` has
 //! the word `mutant` in its path, so that this filter runs them all.
 
 mod common;

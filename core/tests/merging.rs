@@ -12,6 +12,7 @@ use symbolon_core::request::Change;
 use symbolon_core::state::*;
 
 use crate::common::cluster::{Cluster, Write};
+use crate::common::sample::sample_or_full;
 
 fn isolate(cluster: &mut Cluster, is_apart: bool) {
     cluster.run_ms(2_000);
@@ -256,7 +257,7 @@ fn check_random_history<T: CollectionValue>(
 }
 
 fn check_merges<T: CollectionValue>(cases: &[MergeCase], parse: fn(&Value) -> T, show: fn(&T) -> Value) {
-    check_random_history(1, cases, parse, show);
+    check_random_history(1, &cases[..cases.len().min(sample_or_full(12, usize::MAX))], parse, show);
     let mut cluster = cluster_with_objects(cases, parse);
     isolate(&mut cluster, true);
     for node in 0..3 {

@@ -12,12 +12,14 @@ use symbolon_sim::modes::core_mode::{run, run_with_mutant};
 use symbolon_sim::plan::{Plan, PlanItem};
 use symbolon_sim::simulation::SimulationMode;
 
+use crate::common::sample::sample_or_full;
+
 /// Few enough seeds for a developer who waits. `symbolon-sim fuzz` runs more.
 const SEEDS: u64 = 25;
 
 #[test]
 fn the_first_seeds_pass_all_checks() {
-    for seed in 0..SEEDS {
+    for seed in 0..sample_or_full(10, SEEDS) {
         let verdict = run(&generate(seed));
         assert_eq!(verdict.failure, None, "symbolon-sim replay {seed}");
     }
@@ -34,7 +36,7 @@ fn generated_plans_have_the_expected_size() {
 
 #[test]
 fn the_same_seed_gives_the_same_trace() {
-    for seed in 0..5 {
+    for seed in 0..sample_or_full(2, 5) {
         let plan = generate(seed);
         assert_eq!(run(&plan).trace, run(&plan).trace, "seed {seed}");
     }

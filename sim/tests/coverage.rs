@@ -13,6 +13,8 @@ use symbolon_sim::report::CoverageReport;
 use symbolon_sim::scripts::Task;
 use symbolon_sim::simulation::SimulationMode;
 
+use crate::common::sample::{is_full_run, sample_every, sample_or_full};
+
 /// The gate runs the core seeds below this. In turmoil mode it runs each operation that seeds can generate on a healthy
 /// cluster, so that a change of the generator does not change which routes it reaches.
 const GATE_CORE_SEEDS: u64 = 100;
@@ -123,6 +125,7 @@ fn coverage(name: &str, plan: &Plan, world: SimulationMode) -> Coverage {
 }
 
 #[test]
+#[ignore = "slow; FULL=1 runs it"]
 fn random_seeds_reach_all_situations_without_a_plan_of_their_own() {
     let all: Vec<Coverage> =
         (0..SEEDS).map(|seed| coverage(&format!("seed {seed}"), &generate(seed), SimulationMode::Quick)).collect();
@@ -136,7 +139,7 @@ fn random_seeds_reach_all_situations_without_a_plan_of_their_own() {
 #[test]
 fn plans_reach_the_situations_that_seeds_rarely_reach() {
     let mut missed = Vec::new();
-    for world in [SimulationMode::Quick, SimulationMode::Whole] {
+    for world in [SimulationMode::Quick, SimulationMode::Whole].into_iter().take(sample_or_full(1, 2)) {
         let unreached =
             TARGETED_PLANS.iter().filter(|(point, name)| coverage(name, &plan(name), world).hit_count(*point) == 0);
         missed.extend(
@@ -191,12 +194,11 @@ fn scripts() -> impl Iterator<Item = (String, String)> {
 #[test]
 fn fixed_seeds_exercise_every_route_collection_and_credential_kind() {
     let mut report = CoverageReport::new(true);
-    (0..GATE_CORE_SEEDS)
+    (0..sample_or_full(4, GATE_CORE_SEEDS))
         .for_each(|seed| report.add(&core_mode::run(&SimulationMode::Quick.with_mutant(None).draw(seed))));
     assert!(report.failed_seeds.is_empty(), "core seeds {:?} fail", report.failed_seeds);
-    let total: u64 = report.verdicts.values().sum();
-    assert!(report.verdicts["either"] * 3 <= total, "too few definite verdicts: {:?}", report.verdicts);
-    for (name, steps) in operations().into_iter().chain(scripts()) {
+    let verdicts = report.verdicts.clone();
+    for (name, steps) in sample_every(20, operations().into_iter().chain(scripts())) {
         let text = format!("{HEALTHY_PLAN}\nstep = [{steps}]");
         let plan = Plan { forgiving: true, ..Plan::parse(&name, &text).unwrap_or_else(|error| panic!("{error}")) };
         let verdict = turmoil_mode::run(&plan).verdict;
@@ -206,6 +208,11 @@ fn fixed_seeds_exercise_every_route_collection_and_credential_kind() {
         let has_succeeded = report.outcomes.contains_key(&format!("{name} succeeded"));
         assert!(has_succeeded || !is_procedure(&name), "{name} does not complete: {results:?}");
     }
+    // A sample shows only that its plans pass.
+    if !is_full_run() {
+        return;
+    }
+    assert!(verdicts["either"] * 3 <= verdicts.values().sum(), "too few definite verdicts: {verdicts:?}");
     let mut missed = Vec::new();
     for (group, counts) in
         [("route", report.routes), ("collection", report.collections), ("credential", report.credentials)]

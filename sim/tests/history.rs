@@ -13,6 +13,8 @@ use symbolon_sim::modes::core_mode;
 use symbolon_sim::plan::Plan;
 use symbolon_sim::simulation::SimulationMode;
 
+use crate::common::sample::sample_or_full;
+
 /// One node is cut off when a client is deleted. The expectation fails, because the cut lasts longer than the node has
 /// time to learn of the deletion.
 const PARTITION_PLAN: &str = r#"
@@ -72,7 +74,7 @@ fn history_of(text: &str) -> History {
 
 #[test]
 fn recording_changes_nothing() {
-    for seed in 0..6 {
+    for seed in 0..sample_or_full(2, 6) {
         let plan = generate(seed);
         let (silent, position_of) = (core_mode::run(&plan), core_mode::run_with_history(&plan));
         assert_eq!(silent.trace, position_of.trace, "seed {seed}");
@@ -119,7 +121,7 @@ fn state_letters_are_equal_exactly_when_the_nodes_have_converged() {
 
 #[test]
 fn the_timeline_contains_no_random_ids() {
-    for seed in 0..8 {
+    for seed in 0..sample_or_full(2, 8) {
         let history = core_mode::run_with_history(&generate(seed)).history.expect("the history was asked for");
         let text = timeline(&history, DetailLevel::All);
         let random =
@@ -169,7 +171,7 @@ fn causes_lead_back_to_the_steps_of_the_plan_and_no_further() {
 
 #[test]
 fn an_entry_has_few_causes_and_all_are_earlier() {
-    for seed in 0..8 {
+    for seed in 0..sample_or_full(2, 8) {
         let history = core_mode::run_with_history(&generate(seed)).history.expect("it was asked for");
         let tracer = Tracer::new(&history);
         let counts = (0..history.entries.len()).map(|index| {
@@ -294,7 +296,7 @@ fn a_superseded_cutoff_counts_as_received() {
 #[test]
 fn a_change_is_attributed_to_the_peer_whose_message_was_merged() {
     let mut attributed = 0;
-    for seed in 0..6 {
+    for seed in 0..sample_or_full(2, 6) {
         let history = core_mode::run_with_history(&generate(seed)).history.expect("the history was requested");
         for holding in history.items.iter().filter(|item| !item.is_record).flat_map(|item| &item.spread) {
             let Some(sender) = holding.message.map(|message| history.messages[message].from) else { continue };

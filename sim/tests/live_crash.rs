@@ -12,6 +12,7 @@ use symbolon_sim::modes::live::cluster::{PASSWORD, USER};
 use symbolon_sim::plan::action::Auth;
 
 use crate::common;
+use crate::common::sample::sample_or_full;
 
 const CRASHES: usize = 20;
 const WRITERS: usize = 4;
@@ -57,10 +58,10 @@ async fn crash(cluster: &Cluster, admins: &[Session], victim: usize, count: usiz
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn acknowledged_writes_survive_twenty_crashes() {
+async fn acknowledged_writes_survive_repeated_crashes() {
     let (cluster, admins) = common::cluster(3, false).await;
     let mut all = Vec::new();
-    for turn in 0..CRASHES {
+    for turn in 0..sample_or_full(6, CRASHES) {
         let victim = turn % 3;
         let acknowledged = crash(&cluster, &admins, victim, WRITERS + turn).await;
         cluster.restart(victim).await.unwrap();

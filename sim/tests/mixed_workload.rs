@@ -5,6 +5,8 @@ use symbolon_sim::modes::{core_mode, turmoil_mode};
 use symbolon_sim::plan::Plan;
 use symbolon_sim::report::CoverageReport;
 
+use crate::common::sample::sample_or_full;
+
 fn plan(steps: &str) -> Result<Plan, String> {
     let text = format!("story = 's'\nnodes = 2\nstart = 'acquainted'\nstep = [{steps}]");
     Plan::parse("plan.toml", &text).map_err(|error| error.to_string())
@@ -12,7 +14,7 @@ fn plan(steps: &str) -> Result<Plan, String> {
 
 #[test]
 fn a_generated_plan_has_the_same_trace_after_it_was_saved() {
-    for seed in 0..4 {
+    for seed in 0..sample_or_full(1, 4) {
         let plan = generate_mixed(seed, false);
         let saved = Plan::parse("saved.toml", &plan.to_toml()).unwrap();
         assert_eq!(core_mode::run(&saved).trace, core_mode::run(&plan).trace, "seed {seed}");

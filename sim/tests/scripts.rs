@@ -5,6 +5,8 @@ use symbolon_sim::modes::{core_mode, live, turmoil_mode};
 use symbolon_sim::plan::Plan;
 use symbolon_sim::scripts::{Task, check_route_table};
 
+use crate::common::sample::sample_or_full;
+
 fn plan(nodes: usize, steps: &str) -> Plan {
     Plan::parse("p.toml", &format!("story = \"s\"\nnodes = {nodes}\n{steps}")).expect("the text is a plan")
 }
@@ -15,7 +17,7 @@ fn name(task: Task) -> String {
 
 #[test]
 fn generated_plans_skip_no_script_and_round_trip() {
-    for seed in 0..4 {
+    for seed in 0..sample_or_full(1, 4) {
         let generated = Plan { forgiving: false, ..generate_scripted(seed) };
         let verdict = core_mode::run(&generated);
         assert_eq!((verdict.failure, verdict.acts.len()), (None, generated.acts.len()), "seed {seed}");

@@ -12,6 +12,8 @@ use symbolon_sim::modes::core_mode;
 use symbolon_sim::modes::turmoil_mode::{self, Outcome, run, run_in_mode, run_with_mutant};
 use symbolon_sim::plan::{LinkSetting, Plan, PlanItem, StepAction};
 
+use crate::common::sample::sample_or_full;
+
 /// A plan in which one side of a partition registers a client, and the other side revokes a token after the partition.
 const PARTITION_PLAN: &str = r#"
 story = "A client is registered during a split; after it all sides know it, its token, and its end."
@@ -123,13 +125,9 @@ fn the_same_seed_gives_the_same_trace() {
 /// Prints traces, for the test below.
 #[test]
 fn print_traces() {
-    let linked = run_with_link(4, LinkSetting::Required);
-    println!(
-        "traces {} {} {}",
-        trace_hex(&run_partition_plan(4)),
-        trace_hex(&linked),
-        trace_hex(&run(&generate_with_load(1)))
-    );
+    let mut outcomes = vec![run_partition_plan(4), run_with_link(4, LinkSetting::Required)];
+    outcomes.extend((1..sample_or_full(1, 2)).map(|seed| run(&generate_with_load(seed))));
+    println!("traces {}", outcomes.iter().map(trace_hex).collect::<Vec<_>>().join(" "));
 }
 
 #[test]
@@ -175,7 +173,7 @@ fn crashes_and_shutdowns_give_one_trace_whatever_ran_before() {
 
 #[test]
 fn generated_plans_pass() {
-    for seed in 0..3 {
+    for seed in 0..sample_or_full(1, 3) {
         let verdict = run(&generate_with_load(seed)).verdict;
         assert_eq!(verdict.failure, None, "symbolon-sim replay {seed} --world whole");
         assert!(verdict.converged_ms.is_some(), "seed {seed}");
@@ -193,6 +191,7 @@ fn reseeding_takes_effect_at_the_given_time() {
 }
 
 #[test]
+#[ignore = "slow; FULL=1 runs it"]
 fn generated_plans_have_client_load() {
     let answered: Vec<u64> = (1..3).map(|seed| run(&generate_with_load_for(seed, 3)).answered).collect();
     assert!(answered.iter().sum::<u64>() >= 2 * 200, "{answered:?}");

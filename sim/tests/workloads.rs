@@ -10,6 +10,8 @@ use symbolon_sim::plan::{Plan, StepAction};
 use symbolon_sim::runner::Verdict;
 use symbolon_sim::simulation::SimulationMode;
 
+use crate::common::sample::sample_or_full;
+
 fn parse(text: &str) -> Plan {
     Plan::parse("plan.toml", text).unwrap_or_else(|error| panic!("{error}"))
 }
@@ -21,6 +23,7 @@ fn percent_without_target(verdicts: impl Iterator<Item = Verdict>) -> u32 {
 }
 
 #[test]
+#[ignore = "slow; FULL=1 runs it"]
 fn at_most_15_percent_of_generated_steps_lack_a_target() {
     let core = percent_without_target((0..20).map(|seed| core_mode::run(&generate(seed))));
     let on_nodes = percent_without_target((0..2).map(|seed| turmoil_mode::run(&generate_with_load(seed)).verdict));
@@ -34,7 +37,10 @@ fn resolved_plan_has_no_patterns_and_the_same_trace() {
         (SimulationMode::Quick, 3),
         (SimulationMode::Quick, 8),
         (SimulationMode::Whole, 3),
-    ] {
+    ]
+    .into_iter()
+    .take(sample_or_full(2, 4))
+    {
         let simulation = world.with_mutant(None);
         let generated = simulation.draw(seed);
         let mut resolved = generated.clone();

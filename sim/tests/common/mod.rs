@@ -6,6 +6,9 @@
     reason = "helpers of tests: what fails here fails the test, and no test uses all"
 )]
 
+#[path = "../../../core/tests/common/sample.rs"]
+pub mod sample;
+
 use std::future::Future;
 use std::time::{Duration, Instant};
 

@@ -46,7 +46,7 @@ fn uphold(rule: &str, findings: &[Finding]) {
     }
     let list: Vec<String> = findings.iter().map(Finding::to_string).collect();
     panic!(
-        "{} broken in {} place(s):\n\n{}\n\nrerun: cargo test -p symbolon-sim --test house {rule}\n",
+        "{} broken in {} place(s):\n\n{}\n\nrerun: make test AREA=house ONLY={rule}\n",
         rule,
         findings.len(),
         list.join("\n")
