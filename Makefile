@@ -13,7 +13,7 @@ PYTHON_HOME := $(CURDIR)/target/python
 LINTERS_HOME := $(CURDIR)/target/linters
 export PATH := $(PYTHON_HOME)/bin:$(LINTERS_HOME)/bin:$(PATH)
 
-# The demo's switches: empty and 0 mean off.
+# Switches: empty and 0 mean off.
 on = $(filter-out 0,$(1))
 DEMO_FLAGS = $(if $(call on,$(INTERACTIVE)),--interactive,--ports auto) $(if $(call on,$(SHORT)),--short)
 
@@ -25,6 +25,8 @@ TARGET = $(or $(CARGO_TARGET_DIR),target)
 # is the snapshot test that the README runs.
 BINARIES = --workspace --bins --test scenarios
 BUILD = $(CARGO) build --locked --profile $(PROFILE) $(if $(filter dev,$(PROFILE)),$(BINARIES),--bins)
+# The test binaries of `make test`. AREA names one of them, or `unit` for the unit tests of all libraries.
+TESTS = $(if $(filter unit,$(AREA)),--lib,$(if $(AREA),--test $(AREA),--tests $(if $(call on,$(FULL)),--lib)))
 MUTANTS = --features mutants
 # The raft-rs example is a separate workspace.
 RAFT = --manifest-path sim/engine/examples/raft/Cargo.toml
@@ -47,8 +49,8 @@ deps: ## install the optional test dependencies: Debian packages such as slapd, 
 
 .PHONY: build
 build: PROFILE = release
-build: tools ## build `symbolon` and `symbolon-sim` in release mode; PROFILE=dev is the demo's build
-	$(BUILD)
+build: tools ## build `symbolon` and `symbolon-sim` in release mode; NODE_ONLY=1 skips the simulator, PROFILE=dev is the demo's build
+	$(if $(call on,$(NODE_ONLY)),$(CARGO) build --locked --profile $(PROFILE) --package symbolon-node,$(BUILD))
 
 .PHONY: demo
 demo: tools ## run three real nodes through a kill and a partition, then simulate both; SHORT=1 is quick, INTERACTIVE=1 leaves them up, PROFILE=release is optimized
@@ -63,13 +65,9 @@ ifeq ($(call on,$(INTERACTIVE)),)
 endif
 
 .PHONY: test
-test: tools ## run every test of the default features
-	@if $(CARGO) nextest --version >/dev/null 2>&1; then \
-	    set -x; $(CARGO) nextest run --locked --workspace; \
-	else \
-	    set -x; $(CARGO) test --locked --workspace --lib --bins --tests; \
-	fi
-	$(CARGO) test --locked --workspace --doc
+test: tools ## run the tests; AREA=core ONLY=oauth_token selects some, and FULL=1 adds the slow ones and runs every case
+	@if $(CARGO) nextest --version >/dev/null 2>&1; then run='nextest run'; else run=test; fi; \
+	set -x; $(if $(call on,$(FULL)),SYMBOLON_FULL_TESTS=1) $(CARGO) $$run --locked --workspace --no-fail-fast $(TESTS) -- $(ONLY) $(if $(call on,$(FULL)),--include-ignored)
 
 .PHONY: e2e
 e2e: tools ## run an end-to-end suite of node/e2e: make e2e SUITE=browser [ARGS='consent passkey']; without SUITE, list the suites
