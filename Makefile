@@ -80,8 +80,8 @@ check: lint features ## run `make lint` and `make features`
 
 .PHONY: features
 features: tools ## run the tests of the features `kerberos` and `mutants`
-	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --test mutants --test example
-	$(CARGO) test --locked --workspace $(MUTANTS) --test core mutant
+	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --no-fail-fast --test mutants --test example
+	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --no-fail-fast --test core --test sim mutant
 
 .PHONY: lint
 lint: tools ## check formatting, and lint Rust, scripts, workflows and dependencies; warnings are errors

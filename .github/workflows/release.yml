@@ -10,6 +10,8 @@ env:
 jobs:
   ci:
     uses: ./.github/workflows/ci.yml
+  full-tests:
+    uses: ./.github/workflows/full-tests.yml
   advisories:
     uses: ./.github/workflows/advisories.yml
   upgrade:
@@ -43,7 +45,7 @@ jobs:
           if-no-files-found: error
   # The only job with write access. It compiles nothing, so no dependency's build script sees the token.
   publish:
-    needs: [ci, advisories, upgrade, build]
+    needs: [ci, full-tests, advisories, upgrade, build]
     runs-on: ubuntu-latest
     timeout-minutes: 20
     permissions:

@@ -1,5 +1,4 @@
-# Every night fresh seeds run, and each new kind of failure opens an issue. The full test suite runs too.
-# See docs/internals/debugging.md.
+# Every night fresh seeds run, and each new kind of failure opens an issue. See docs/internals/debugging.md.
 name: seeds
 on:
   schedule:
@@ -19,29 +18,6 @@ jobs:
       - run: cargo build --release --locked --bin symbolon-sim
       - run: .ci/nightly --budget 30m -- target/release/symbolon-sim fuzz --world core
       - run: .ci/nightly --budget 30m -- target/release/symbolon-sim fuzz --world turmoil
-  full-tests:
-    strategy:
-      fail-fast: false
-      matrix:
-        target: ["test FULL=1", "features"]
-    runs-on: ubuntu-latest
-    timeout-minutes: 120
-    # `make deps` installs the LDAP and Kerberos servers only as root.
-    container:
-      image: rust:1-bookworm
-      options: --init
-    env:
-      INSTA_UPDATE: "no"
-      SYMBOLON_REQUIRE_KDC: "1"
-      SYMBOLON_REQUIRE_PYTHON: "1"
-      SYMBOLON_REQUIRE_SLAPD: "1"
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: rustup toolchain install
-      - run: make deps ${{ matrix.target }}
   extending:
     runs-on: ubuntu-latest
     timeout-minutes: 60

@@ -13,7 +13,7 @@ mod inspect;
 mod live_crash;
 mod live_push_lost;
 mod live_scenarios;
-mod liveness;
+mod liveness_mutants;
 mod mixed_workload;
 mod mutant_catalog;
 mod nightly;

@@ -1,0 +1,33 @@
+# Runs what `.ci/run` only samples or type-checks, every night and before a release. See docs/internals/testing.md.
+name: full-tests
+on:
+  schedule:
+    - cron: "47 1 * * *"
+  workflow_dispatch:
+  workflow_call:
+permissions:
+  contents: read
+jobs:
+  test:
+    strategy:
+      fail-fast: false
+      matrix:
+        target: ["test FULL=1", "features"]
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    # `make deps` installs the LDAP and Kerberos servers only as root.
+    container:
+      image: rust:1-bookworm
+      options: --init
+    env:
+      INSTA_UPDATE: "no"
+      SYMBOLON_REQUIRE_KDC: "1"
+      SYMBOLON_REQUIRE_PYTHON: "1"
+      SYMBOLON_REQUIRE_SLAPD: "1"
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: rustup toolchain install
+      - run: make deps ${{ matrix.target }}
