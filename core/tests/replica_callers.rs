@@ -114,6 +114,30 @@ fn reachable_concern_waits_for_a_peer_that_returned_before_a_lost_round_timed_ou
 }
 
 #[test]
+fn reachable_concern_skips_a_peer_behind_a_one_way_link_until_it_works_or_restarts() {
+    for (is_silent, restarts) in [(false, false), (false, true), (true, false)] {
+        let mut cluster = Cluster::with_nodes(2);
+        if is_silent { &mut cluster.silent } else { &mut cluster.cut }.insert((0, 1));
+        for second in 0..120 {
+            cluster.define_scope(second % 2, &format!("s{second}"));
+            cluster.run_ms(1_000);
+        }
+        // The peer sends at least one message during these writes.
+        for _ in 0..40 {
+            cluster.run_ms(1_000);
+            assert_reachable_write_reaches(&mut cluster, &[]);
+        }
+        cluster.silent.clear();
+        cluster.cut.clear();
+        if restarts {
+            cluster.reboot(1);
+        }
+        cluster.run_ms(if restarts { 1 } else { 60_000 });
+        assert_reachable_write_reaches(&mut cluster, &[1]);
+    }
+}
+
+#[test]
 fn acknowledgment_of_a_returning_peer_does_not_replace_that_of_a_reachable_one() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.kill(2);

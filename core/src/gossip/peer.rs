@@ -389,6 +389,7 @@ impl Peer {
     /// Discards everything known about the peer's former incarnation.
     pub(super) fn begin_incarnation(&mut self, incarnation: Incarnation) {
         self.incarnation = Some(incarnation);
+        self.reachability.failures_despite_contact = 0;
         // A restarted peer may have lost data, for example by restoring a backup, so its earlier acknowledgements no
         // longer count.
         perform!(FormerIncarnationAcknowledges, {

@@ -13,6 +13,9 @@ use crate::time::Tick;
 const INTRODUCTION_GRACE: Duration = Duration::from_secs(5);
 /// A peer is lost only after this many failed rounds, so that one lost frame does not count.
 const LOST_AFTER_FAILURES: u32 = 3;
+/// After this many failed rounds with a peer that keeps sending messages, the link is assumed to work in one direction
+/// only. An ordinary outage causes up to two: its first round, and one that is lost just before it ends.
+const ONE_WAY_AFTER_FAILURES: u32 = 3;
 
 /// A peer's signed reply that shows that its clock and ours differ too much.
 #[derive(Clone, Copy, Debug)]
@@ -31,6 +34,9 @@ pub(super) struct Reachability {
     first_seen: Tick,
     /// Rounds that failed since the last message from the peer.
     failures_since_contact: u32,
+    /// Rounds that failed although the peer had sent a message since the previous failure. A successful round or a
+    /// restart of the peer resets the count.
+    pub(super) failures_despite_contact: u32,
     /// The time of the peer's last message, set while the peer counts as lost.
     lost_since: Option<Tick>,
     /// True if the peer was able to answer the last round, even if the round failed.
@@ -58,6 +64,7 @@ impl Reachability {
         Reachability {
             first_seen,
             failures_since_contact: 0,
+            failures_despite_contact: 0,
             lost_since: None,
             did_respond: false,
             refused_since: None,
@@ -104,9 +111,12 @@ impl Peer {
     }
 
     /// Returns true unless a round has failed that began after the peer's last message. A peer that has just joined or
-    /// restarted serves requests before a round of this node succeeds, which [`Peer::is_reachable`] requires.
+    /// restarted serves requests before a round of this node succeeds, which [`Peer::is_reachable`] requires. A peer
+    /// behind a one-way link is excluded, because waiting for it would delay every write.
     pub(crate) fn may_be_serving(&self) -> bool {
-        self.reachability.failures_since_contact == 0 || self.reachability.had_contact_during_failure
+        let reach = &self.reachability;
+        (reach.failures_since_contact == 0 || reach.had_contact_during_failure)
+            && reach.failures_despite_contact < ONE_WAY_AFTER_FAILURES
     }
 
     /// Returns true if the peer is known to be unreachable, and asking it again would delay a caller. A host that
@@ -171,6 +181,9 @@ impl Peer {
         reach.has_link_secret_mismatch = reason == Some(Reject::LinkSecret);
         // Keep the time of the first refusal, from which `INTRODUCTION_GRACE` is measured.
         reach.refused_since = is_refusal.then(|| reach.refused_since.unwrap_or(now));
+        if reach.failures_since_contact == 0 {
+            reach.failures_despite_contact = reach.failures_despite_contact.saturating_add(1);
+        }
         reach.failures_since_contact = reach.failures_since_contact.saturating_add(1);
         let last_message = self.last_exchange.unwrap_or(reach.first_seen);
         let is_lost = reach.failures_since_contact >= LOST_AFTER_FAILURES && now.since(last_message) >= heartbeat;
@@ -191,6 +204,7 @@ impl Peer {
     pub fn record_success(&mut self, now: Tick) -> Option<Duration> {
         let reach = &mut self.reachability;
         (reach.did_respond, reach.refused_since, reach.has_link_secret_mismatch) = (true, None, false);
+        reach.failures_despite_contact = 0;
         reach.lost_since.take().map(|since| now.since(since))
     }
 

@@ -22,7 +22,7 @@ pub enum RequiredAcks {
     Majority,
     /// All peers.
     All,
-    /// All peers except those with which a round has failed since their last message.
+    /// All peers except those with which a round has failed since their last message, and those behind a one-way link.
     Reachable,
 }
 

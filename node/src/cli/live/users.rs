@@ -80,7 +80,7 @@ pub(in crate::cli) enum UserCommand {
         #[arg(long)]
         no_mail: bool,
     },
-    /// Create a link with which a user sets up the second factor that a policy requires.
+    /// Create a link with which a user sets up a required second factor.
     ///
     /// The user needs it after the grace period, and after their second factors were reset. They still sign in first.
     Link {
