@@ -191,7 +191,11 @@ impl ProcedureRunner<'_> {
             _ => {
                 let expected = parts.next_if(|(check, _)| *check == "fails").map(|(_, status)| status);
                 let (failure, text) = self.run_command(command, rest).await?;
-                verify(failure.is_some() || expected.is_none(), "an invalid request succeeds")?;
+                // Another operation may have ended the session. The redirect that follows is a refusal, not a success.
+                let next_url = self.page.as_ref().and_then(Page::next_url);
+                let is_signed_out = next_url.is_some_and(|url| url.contains("/ui/sign-in?"))
+                    && self.cookies.keys().any(|(browser, _)| *browser == self.browser);
+                verify(failure.is_some() || expected.is_none() || is_signed_out, "an invalid request succeeds")?;
                 refuse_unless(failure.as_deref() == expected, format!("status {}", failure.unwrap_or_default()))?;
                 parts.try_for_each(|(check, argument)| self.check_expectation(&text, check, argument))?;
             }
