@@ -1,6 +1,9 @@
 //! Encodes and authenticates queries, with which one member requests data that is not replicated from another.
 //! Requests and responses are frames: each is signed by its sender, encrypted to its receiver and accepted only once.
 //! This module performs no I/O and is independent of the kinds of queries.
+//!
+//! Queries bypass the replica, because they need files or the audit log. They use its frames and admission rules, with
+//! their own replay window.
 
 use std::time::Duration;
 

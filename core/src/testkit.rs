@@ -1,5 +1,8 @@
 //! Building blocks for in-process nodes in tests and simulations: a configuration, an in-memory disk, and stubs for
 //! slow work. This module schedules nothing, and production nodes do not use it.
+//!
+//! The core's tests and the simulator have separate schedulers. A test is a script that can stop between any two events
+//! and uses real cryptography, while the simulator derives every delay from its seed.
 
 pub mod kerberos;
 

@@ -1,6 +1,9 @@
 //! The replicated key-value store. Each write is identified by a dot (its author and sequence number), and concurrent
 //! writes to a key are kept as siblings in one cell. The store's indexes are used to compute deltas, garbage-collect
 //! removed cells and compare replicas. Conflict resolution and peers are handled elsewhere.
+//!
+//! Whether an op was seen is decided by the whole version vector, because its cell and context may have been dropped.
+//! If the vector covers a write that is not in the store, that write was deleted.
 
 use std::collections::BTreeSet;
 use std::fmt;

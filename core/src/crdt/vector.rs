@@ -3,6 +3,12 @@
 //!
 //! A node is a new author after each boot, so its authors would pile up. An entry of [`MAX_SEQ`] closes an incarnation and all earlier ones of its
 //! node: every op of them counts as seen, and they need no entries of their own.
+//!
+//! Closing needs no acknowledgment, because a node has its own writes. Data is lost only if the node loses its disk,
+//! and then writes in eight more incarnations before it syncs with a peer that has the lost data.
+//!
+//! A vector is an array rather than a persistent map, because it is compared in every round and grows slowly. Copying
+//! it on write costs 32 KB for a thousand authors.
 
 use std::cmp::Ordering;
 use std::sync::Arc;

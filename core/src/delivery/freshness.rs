@@ -1,4 +1,8 @@
 //! Decides how current a node's state is, before it grants access in another system.
+//!
+//! A stale node could reactivate a disabled user, so it first queries the reachable peers for their version vectors,
+//! and waits until gossip has brought those changes. A peer that is not ready to validate, or lacks the query, does not
+//! count. A change that only a minority has, or that is made after the query, is delivered when it arrives.
 
 use crate::crdt::{NodeId, VersionVector};
 use crate::state::View;

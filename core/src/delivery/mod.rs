@@ -1,5 +1,11 @@
 //! At-least-once delivery to other systems, for back-channel logout, SCIM and webhooks: which node sends, when it
-//! retries, and how progress is recorded. See `docs/internals/delivery.md`.
+//! retries, and how progress is recorded.
+//!
+//! There is no leader and no stored queue. Every node derives the pending work from replicated data: what a receiver
+//! should have, minus the recorded progress. A node that dies loses only the changes that it had not replicated.
+//!
+//! Logout shares only the schedule, because it keeps the timing and records that older members use. The rest applies to
+//! SCIM apps and webhooks, which are called destinations.
 
 mod freshness;
 mod outbound;

@@ -1,4 +1,7 @@
 //! Requests to other systems as plain data, and the classification of their results.
+//!
+//! No response, 3xx, 401, 403, 407, 408, 425, 429 and 5xx mean that other requests would probably fail too. Any other
+//! 4xx rejects only this request.
 
 use std::fmt;
 use std::time::Duration;

@@ -1,5 +1,17 @@
 //! Decides when a node attempts a delivery. Every node sees the same pending work, and waits for the nodes that rank
 //! before it. No node owns the work, so none has to be declared dead.
+//!
+//! | | Back-channel logout | SCIM | Webhooks |
+//! |---|---|---|---|
+//! | Unit of work | A session | An app | One node's audit entries |
+//! | First sender | The node that ended the session | The first reachable member | The author |
+//! | Wait per rank | 30 s | 10 s | 10 s |
+//! | Ranked members | All | Reachable ones with the feature | Reachable ones with the feature |
+//! | The wait restarts with | Nothing | A peer's activity record | A peer's progress record |
+//!
+//! The schedule makes duplicates rare, but is not a lock. Two nodes can send at once during a partition, when a
+//! receiver recovers, or when a response takes longer than the wait. Each node backs off separately, until the
+//! destination responds or its settings change.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,5 +1,8 @@
 //! Replicates the audit log: attaches this node's new entries to every gossip message until the peer has acknowledged
 //! them.
+//!
+//! The peer normally commits a change and its entry in one transaction. A write concern counts the peer only after it
+//! has acknowledged both, unless it lacks the capability or needs entries that are no longer in memory.
 
 use super::compose::LocalState;
 use super::peer::Peer;

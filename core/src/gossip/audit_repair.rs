@@ -1,5 +1,15 @@
 //! Anti-entropy for the audit log. Schedules comparisons of this node's stored entries with a peer's, to find those
 //! that the peer lacks, and determines when entries expire.
+//!
+//! Repair delivers what gossip did not: entries from before a restart, from a third node, or for a new or restored
+//! database. A node compares all entries after either node has started, and once a day. Once per heartbeat, it compares
+//! from the oldest entry that it has added since, so an idle cluster sends nothing. It compares digests of ranges,
+//! because version vectors could not describe the holes that a downgrade or a different retention leaves.
+//!
+//! Once an hour, a ready node deletes the entries that are more than a day past their retention by its *expiry clock*.
+//! That clock starts at the oldest entry, and follows the purge mark by at most four hours per hour of running time. A
+//! system clock that is years fast therefore cannot erase the log at once, but deletion is late on a new node or after
+//! a long shutdown.
 
 use std::time::Duration;
 

@@ -1,5 +1,8 @@
 //! Builds the next gossip message for a peer from a durable snapshot of the state. Only the per-peer gossip state is
 //! modified.
+//!
+//! A record is 1.5 KB, and a peer usually has it from its author already. Nodes therefore first exchange lists of
+//! record versions, which cost 26 bytes per node.
 
 use imbl::OrdMap;
 

@@ -1,6 +1,18 @@
 //! Transfers a delta (the replicated values that a peer lacks) over several gossip messages. The sender splits it
 //! into parts. The receiver buffers the parts until the last one arrives, so that the replica can apply the delta
 //! atomically.
+//!
+//! Applying parts as they arrive would let a context run ahead of the vector, or the vector claim missing data. Parts
+//! are staged in memory: the state itself is in memory, so a node that can store the state can stage a delta.
+//!
+//! A large delta is not transferred twice:
+//!
+//! * While the receiver's own rounds succeed, parts travel only in replies. Requests carry them again if the receiver
+//!   sets `resync`, or opens no round within the round timeout. A lost reply therefore delays cells, but not expiring
+//!   entries, by that timeout.
+//! * A node that is catching up continues the first delta that turned out to be large. While that transfer makes
+//!   progress, it asks the other peers to pause.
+//! * The sender builds a new delta if the receiver's vector shows that less than half of the remainder is still needed.
 
 use std::time::Duration;
 

@@ -5,6 +5,10 @@
 //! changes since the last one that the receiver acknowledged), its digests, and the data that the receiver seems to
 //! lack. The knowledge about a peer is a lower bound, so lost and repeated messages do no harm. The node that opened
 //! a round is the one that retries it.
+//!
+//! A reply is presumed delivered, or it would need a reply of its own. The initiator flags an abandoned round, so that
+//! the peer resends what only the lost reply contained. Otherwise a node could assume that a peer had stored its
+//! redemption of an authorization code, and a second redemption would go undetected.
 
 mod audit;
 pub mod audit_repair;

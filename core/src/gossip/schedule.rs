@@ -1,5 +1,9 @@
 //! The gossip schedule: intervals, heartbeats, pushes after a change, and backoff. It decides when to contact which
 //! peer and opens no rounds itself.
+//!
+//! With at most `PUSH_PEERS` peers, an author pushes to all of them, so relaying would only multiply frames. A node
+//! that the author cannot reach receives the change within one interval. In larger clusters, immediate relaying lets a
+//! hundred nodes that start together learn all records in half a minute.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,7 @@
 //! Adapts the size of messages to a peer's link, so that a large transfer makes progress within the round timeout.
+//!
+//! The size doubles when a full message arrives within a quarter of the round timeout, and halves when it takes more
+//! than half.
 
 use std::time::Duration;
 

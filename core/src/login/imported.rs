@@ -1,5 +1,9 @@
 //! Imports a user's subject identifiers, authenticator app and passkeys from another server. The caller writes the
 //! resulting changes together with the user, after [`check_cluster_support`].
+//!
+//! A `sub` that is a lowercase UUID becomes the user's own, and needs no capability. Any other value is stored
+//! separately, and the user's 16 bytes are derived from it. Without a `sub`, they are derived from the source's name,
+//! the username and the email address, so namesakes from two sources stay different users.
 
 use std::collections::{BTreeMap, BTreeSet};
 

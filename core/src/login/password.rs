@@ -1,5 +1,12 @@
 //! Password sign-in. Passwords stored in the cluster are verified locally, and all others by the directory, if one is
 //! configured.
+//!
+//! A sign-in never writes the credential, because that could override a newer password from another node. The hash of a
+//! password that was not normalized is therefore kept, and verifying it requires a second hash computation.
+//!
+//! The name alone decides where a password is checked, so it is never checked against both. A wrong password never
+//! waits for a quorum: a 503 would invite retries that count toward a lockout, and a 503 only for unknown names would
+//! reveal which users exist.
 
 use std::sync::Arc;
 

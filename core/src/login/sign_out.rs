@@ -1,4 +1,7 @@
 //! Records sign-outs. Each record is kept until every cookie of its session has expired.
+//!
+//! Signing in again keeps the session ID, possibly on a node that has not received the sign-out yet. The fixed limit
+//! `MAX_SESSION_AGE` lets the record outlive every such cookie, however long a partition lasts.
 
 use crate::config::{CUTOFF_TTL, MAX_SESSION_AGE};
 use crate::mutants::{Mutant, mutate, trigger};

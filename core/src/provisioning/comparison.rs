@@ -1,5 +1,12 @@
 //! Compares the ledger with what the app has. Differences are recorded in the ledger, and the planner then repairs
 //! them under its usual conditions.
+//!
+//! SCIM has no fencing tokens, so an app can apply a request that timed out after a later one. A comparison finds such
+//! differences, and changes that were made in the app. It runs hourly, on request (which the first approval includes),
+//! and twice after an unknown outcome, a restart or a change of the reachable members. Pending changes take priority.
+//!
+//! It requires a majority, because a stale node would deactivate the users whom the others have admitted. Its only
+//! write to the app deactivates a second account with a managed user's `externalId`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

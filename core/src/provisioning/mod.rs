@@ -2,7 +2,15 @@
 //!
 //! A [`Planner`] tracks the differences between the desired state and the replicated ledger. [`AccountSync`] and
 //! [`GroupSync`] turn one difference into requests, and a [`Comparison`] checks the ledger against the app. The node
-//! sends the requests and commits the records. `docs/internals/provisioning.md` explains the design.
+//! sends the requests and commits the records.
+//!
+//! Symbolon sends current state instead of events, so an outage builds no queue, and any node can continue another's
+//! work. In the ledger, an account or a membership is *absent*, *present*, *in doubt* or *lost*. It is pending while
+//! that differs from the desired state, so the last two are always pending.
+//!
+//! Before a batch, the sender puts everything in doubt that it may change. For activations and additions, a majority
+//! must store this intent, so a crash leaves no active account that the cluster does not know. A majority can still
+//! activate a user whom a partitioned member has disabled since; the account is deactivated when the partition heals.
 
 mod account;
 mod comparison;

@@ -1,4 +1,19 @@
 //! Tracks a target's pending differences as the state changes, and selects those to send next.
+//!
+//! It examines only the users whose cells changed, unless an input that affects all users has changed. Items wait in
+//! queues, called lanes, and the first lane that has due items is sent:
+//!
+//! | Lane | Requires |
+//! |---|---|
+//! | `Offboard` | Nothing |
+//! | `Disable`, `Unassign` | Approval, if there are unusually many removals |
+//! | `Update` | Nothing, because it never sets `active` |
+//! | `Groups`, `Add` | The changes of a majority |
+//! | `Restore` | The changes of all members |
+//!
+//! The sender confirms that it has those changes for each batch, and again every second. An approval waives that
+//! requirement for the node that received it, until those lanes are empty or an hour has passed. Accepting a database
+//! requests a comparison, and suspends `Add` and `Restore` until an approval follows it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,5 +1,9 @@
 //! Builds SCIM requests (RFC 7644) and reads their responses. It uses only what AWS Identity Center supports, and
 //! reads only the attributes that it needs, because apps deviate from the schemas in many ways.
+//!
+//! Accounts are searched by `externalId`, then by `userName`, before they are created, and all changes use PATCH. AWS
+//! supports only `eq` filters and one email address, and cannot replace all members of a group, so members are added
+//! per batch and removed one at a time. The tests use a mock with these limits; the real service was not run.
 
 use serde_json::{Value as Json, json};
 

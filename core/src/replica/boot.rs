@@ -1,5 +1,8 @@
 //! Starts a replica: loads its state from disk, chooses a new incarnation number, and prepares the first write. The
 //! incarnation number is part of every operation's ID, so a restored or copied disk never reuses an ID.
+//!
+//! Its high part is at least the wall clock in milliseconds, and exceeds both the stored number and the one in the
+//! node's own record. Its low 20 bits are random.
 
 use std::sync::Arc;
 

@@ -1,4 +1,7 @@
 //! Decides when a node that was offline has received enough of the changes that it missed to serve requests again.
+//!
+//! After an ordinary restart, syncing with a peer whose database is unconfirmed is not enough, unless the node has
+//! synced with every reachable peer. A peer that was in contact within two heartbeats counts as reachable.
 
 use std::time::Duration;
 

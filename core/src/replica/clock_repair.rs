@@ -1,5 +1,11 @@
 //! Recovers from a wrong system clock without a restart. Once the clock is corrected, this module repairs the
 //! timestamps, purged entries and revocation markers (cutoffs) that it affected.
+//!
+//! If most clocks are wrong in the same way, they confirm each other. Nodes with correct clocks accept their writes,
+//! but those writes lose every conflict until real time reaches their timestamps.
+//!
+//! A purge mark that is more than twice `max_clock_drift` ahead of a confirmed clock is reset. The node restores the
+//! entries of the last day from its own disk, and peers resend older ones.
 
 use std::time::Duration;
 

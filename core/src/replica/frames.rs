@@ -1,6 +1,9 @@
 //! Encrypts and decrypts the messages between nodes (frames) using the replica's state. It also rejects frames from a
 //! peer's earlier runs (incarnations), records peers' clock offsets, counts rejected frames, and signs the refusals
 //! on which a peer must act.
+//!
+//! Replies are not checked against the clock window: the request's nonce proves freshness, and a node with a wrong
+//! clock must be able to learn that it is wrong.
 
 use super::parts::{Freshness, OpenedFrame, OutboundMessage, RejectedFrame};
 use super::{CallId, Effect, Fact, Replica};

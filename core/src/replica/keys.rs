@@ -1,5 +1,14 @@
 //! Generates, publishes and retires this node's signing keys, and collects the verification keys from all nodes'
 //! records.
+//!
+//! A node's first key signs once the record that lists it is durable, and every responding peer has acknowledged it.
+//! The node also waits for a peer that it has not contacted yet, until one attempt fails. At least one pinned peer must
+//! acknowledge, or the key would be lost with this disk. A node without peers, or one that has reached none for two
+//! heartbeats, does not wait.
+//!
+//! A key loaded from disk may have been retired since, so it signs only after a peer agrees on all records, or after
+//! two heartbeats without contact. After a stop of at most `MAX_SHORT_STOP`, the node does not wait for unreachable
+//! peers.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,8 @@
 //! Verifies and merges data received from a peer: node records, expiring entries such as revocations, and deltas of
 //! replicated values. A record must be signed by its node, and each new version vector entry by its author.
+//!
+//! A delta with unknown authors is deferred instead of rejected, because its marks cannot be verified without their
+//! records, and one frame may not carry them all. The message's records are kept, so later rounds deliver the rest.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

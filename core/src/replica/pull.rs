@@ -1,5 +1,7 @@
 //! Fetches newer state from peers before rejecting a request whose data this node lacks, so that callers can read
 //! their own writes on any node.
+//!
+//! A peer whose last round timed out is skipped. One that refused the connection is tried again.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,7 @@
 //! The JSON line format of a recording, which is a node's log of replica events. This module performs no I/O and
 //! reads no clock.
+//!
+//! Recordings omit who changed what, so that they can be shared.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -3,6 +3,9 @@
 //!
 //! A code without PKCE must be redeemed at most once, so its encrypted content names exactly one arbiter: a quorum,
 //! or the issuing node alone. Only the replica knows which peers are reachable and which codes are unredeemed.
+//!
+//! If a redemption could fall back from one arbiter to the other, both could accept the same code. Codes that their
+//! issuing node arbitrates have their own encryption label, so an older build cannot redeem one through a quorum.
 
 use std::time::Duration;
 

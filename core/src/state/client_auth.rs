@@ -1,4 +1,13 @@
 //! Client authentication: the methods, and the hashes of client secrets.
+//!
+//! Secrets are hashed with plain SHA-256, because they have 256 random bits or at least 20 characters. A slow hash
+//! would make every token request as expensive as a sign-in.
+//!
+//! A supplied secret is trusted less than a generated one, because it is usually built into a desktop or mobile app. A
+//! generated one is not, so servers with a loopback redirect URI, such as Immich and Vault, need no repeated consent.
+//!
+//! A secret and its client share a random creation ID. If one client ID is registered on both sides of a partition, one
+//! registration's redirect URIs could otherwise be combined with the other's secret.
 
 use std::fmt;
 

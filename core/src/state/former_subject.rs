@@ -1,5 +1,13 @@
 //! Stores the `sub` values that imported users had at their previous server, and tracks which user owns or owned each
 //! value.
+//!
+//! A former subject is used only for output: no request looks a user up by it. It stays reserved after a deletion,
+//! without the user's name, because importing it for another user would hand over the accounts in apps. Users who were
+//! created here get a reservation only when they are deleted, unless an older build deletes them; until then an
+//! in-memory index finds them.
+//!
+//! If two sides of a partition import one `sub` for different users, both are disabled until one is deleted, because a
+//! timestamp cannot show which of them owns those accounts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};

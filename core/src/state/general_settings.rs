@@ -1,6 +1,9 @@
 //! Defines the cluster-wide settings for accounts, lifetimes, backups and the audit log. Each is an independent flag
 //! or number that no configuration file sets. One table gives each key its range, its default, and the rule for
 //! merging concurrent edits.
+//!
+//! They are sections instead of policies, because an older build drops unknown keys when it saves the policies, but
+//! never writes an unknown section.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;

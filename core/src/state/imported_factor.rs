@@ -1,6 +1,9 @@
 //! Stores additional data for imported authenticator apps and passkeys. Each record supplements the factor's ordinary
 //! cell, which determines whether the factor is valid. A build that ignores the additional data still requires the
 //! factor.
+//!
+//! An authenticator with other parameters stores a digest of its key as the ordinary secret, and a required passkey
+//! comes with an empty list of recovery codes. Resets and conflict rules therefore apply unchanged.
 
 use std::fmt;
 

@@ -1,4 +1,7 @@
 //! Finds the members of a group. Membership cells are sorted by user, so they alone can only list a user's groups.
+//!
+//! Every view has this index, at 16 bytes per membership, because the replica needs it to create and delete groups and
+//! to find administrators. Access checks read the cells instead.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

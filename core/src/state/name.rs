@@ -1,6 +1,9 @@
 //! Normalizes names that users type. Phones capitalize the first letter and append a space, some systems encode an
 //! accent as a separate character, and pasted text contains invisible characters. All these variants have the same
 //! normalized form. Passwords get a more conservative normalization.
+//!
+//! Only new names are stored in normalized form. Existing users keep their IDs, because apps, sessions and memberships
+//! refer to them. So do users from the users file, or deleted administrators would be imported again.
 
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::decompose_compatible;

@@ -1,5 +1,7 @@
 //! Retired signing keys. An app presents its ID token as a hint when the user signs out, which may be weeks after the
 //! key has left the JWK Set. So the public half is kept in an expiring entry, which verifies hints and nothing else.
+//!
+//! Node records cannot keep these keys: they have a size limit, and older builds would publish any key in them.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,9 @@
 //! Lists a user's sessions and connected apps. Each user has one replicated, expiring list, with a short binary
 //! record (a line) for each session or app. The list is for display only: losing a line neither ends a session nor
 //! grants access.
+//!
+//! One entry per user uses less memory than many small ones, and lets the merge enforce the limit on every node. It is
+//! written after the response, so a sign-in never waits for it.
 
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,6 +1,8 @@
 //! Replicated status flags that mark a client as deleted, a signing key as withdrawn or a user as disabled. Such a
 //! flag is called a *denial*. It wins over concurrent writes, so only a node that has received the denial can lift
 //! it.
+//!
+//! Denials are never dropped. That would be safe only after every present and future member has seen them.
 
 use super::{Collection, Value};
 

@@ -3,6 +3,9 @@
 //!
 //! Login names are looked up among the cells. This index holds the other names: e-mail addresses, verified or not, and the normalized forms of
 //! login names that are not normalized themselves.
+//!
+//! The index maps 16 bits of a hash to candidates, which are checked against the cells. It may therefore contain stale
+//! entries, and needs no deletions. It takes about 20 bytes per address, and is never stored.
 
 use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};

@@ -1,4 +1,11 @@
 //! The view: an immutable snapshot of the durable state, from which all reads are answered. Taking one is O(1).
+//!
+//! It includes clock readings, because the replica notices a clock jump only at its next event, and tokens are issued
+//! without the replica. A handler timestamps a token only if the wall and monotonic clocks have advanced together since
+//! the view was published.
+//!
+//! It also carries parsed keys and the settings, so that issuing and introspection are functions of the view alone.
+//! Nothing in `state` signs, encrypts or generates randomness.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,5 +1,7 @@
 //! Delays failed password checks while imported hashes are in use. Their costs differ, so the response time would
 //! otherwise reveal which users exist. The delay is a timer, and occupies no hashing thread.
+//!
+//! The relative speed of algorithms depends on the processor, so each node times the most expensive hash of each.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,8 @@
 //! Reads and writes a webhook's progress. Entries arrive late and out of order, so a position in time could skip some.
 //! Instead, each entry has its own bit, which its ID locates.
+//!
+//! For each webhook and block of 1,024 numbers, a replicated record has one bitmap of attempted entries and one of
+//! finished entries. Concurrent values merge to their union.
 
 use std::collections::BTreeMap;
 

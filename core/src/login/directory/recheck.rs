@@ -3,6 +3,9 @@
 //!
 //! A recheck has two phases. [`Recheck`] scans all directory users in batches, and writes nothing. Each user who
 //! seems to need a change is then looked up again, as at a sign-in, and [`RecheckUser`] acts on that second response.
+//!
+//! It writes a cutoff instead of a denial: every sign-in consults the directory anyway, so a restored account needs no
+//! administrator. A separate cell records the revocation until the next successful lookup, so that it is not repeated.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,8 @@
 //! Decides whether a request is routine traffic, such as a sign-in or a token request. The audit entries of routine
 //! requests stay on their node, and all others are replicated.
+//!
+//! A rate limit bounds the replicated entries for users' changes to their own accounts. Changes by administrators, and
+//! those that a sign-in copies from a directory or an upstream provider, have no limit.
 
 use crate::config::Registration;
 use crate::mutants::mutate;

@@ -1,6 +1,13 @@
 //! Tracks this node's wall, monotonic and hybrid logical clocks, and decides whether the wall clock can be trusted.
 //! After a jump or a disagreement with peers, the node waits until peers confirm the clock or it has been stable long
 //! enough. The caller supplies all readings.
+//!
+//! Only signed replies vote against a clock, and only clocks that agree with each other form a majority. A clock that
+//! has just booted or jumped stays unproven for as long as it is disputed, so that a tie's outcome does not change with
+//! time.
+//!
+//! A machine may boot with a wrong clock, so a node writes nothing until a peer has confirmed it. If no peer responds,
+//! the node trusts its own clock, and a peer that appears later cannot withdraw that permission.
 
 use std::time::Duration;
 

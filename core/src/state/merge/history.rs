@@ -1,5 +1,8 @@
 //! Tracks a stored value's edit history, so that concurrent edits can be merged: which write last changed each field
 //! or element, and which writes its author had seen.
+//!
+//! A side has changed a unit if the other side has not seen its entry. An entry that stands for evicted ones conflicts
+//! in every field with a side that has not seen it, so an addition can lose, but a removal cannot.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,7 +2,13 @@
 //!
 //! A *unit* is a field, an element of a list, or a bundle of fields that only make sense together. Each stored value has
 //! a [history](history) of the last write to each unit. A change that only one side made wins. If both sides changed a
-//! unit, its [rule](rules) selects the stricter value. `docs/internals/merging.md` explains the design.
+//! unit, its [rule](rules) selects the stricter value.
+//!
+//! `Editable::merge` also finds the units that a write changes, and decides what `apply` preserves. A merged value is
+//! cached in the view, and never written back automatically, because that could undo an older build's deletion. Access
+//! rules have no history, because older builds treat a rule with an unknown field as admitting no one.
+//!
+//! `docs/internals/data-formats.md` specifies the encoding of histories and deletion markers.
 
 mod apps;
 mod claim_mappings;

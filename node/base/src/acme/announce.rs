@@ -1,4 +1,7 @@
 //! Announces this node's challenges to all members, because the CA may connect to any node behind the name.
+//!
+//! With a shared account, every node could answer HTTP-01 without announcements, but so could an expelled one. A
+//! TLS-ALPN-01 handshake does not identify the order, so an announcement also locks the name.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,8 @@
 //! Authenticates Kubernetes pods that want to join. A new pod presents a token of its service account, and a member
 //! verifies it at the API server of Kubernetes.
+//!
+//! The pod must also prove the link secret. It cannot yet authenticate the member that it contacts, so it might send
+//! the token to an impostor, who cannot use it without the secret.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,5 +1,8 @@
 //! Sends email through the operator's mail server. Mails are queued in memory, and each is tried a few times. Other
 //! modules decide who gets a mail.
+//!
+//! The node that handles a request sends its mail. The queue is not replicated, because a user can request a lost mail
+//! again.
 
 mod direct;
 mod oauth;

@@ -1,5 +1,7 @@
 //! Lets clients of nodes name the CAs that they trust (RFC 8446, section 4.2.4). A node that also has an ACME
 //! certificate for the requested name then presents the certificate from `tls.cert`.
+//!
+//! A single node's address usually has the issuer's host, so SNI cannot distinguish a peer from a browser.
 
 use std::sync::Arc;
 

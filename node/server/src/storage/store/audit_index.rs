@@ -3,6 +3,9 @@
 //! Consecutive rows form a block, whose last row stores a header and a Bloom filter. New rows get IDs above that row's,
 //! and deleting it deletes the summary. A summary therefore never misses a row, whichever build writes to the table.
 //! Rows without a summary are searched one by one until [`maintain_index`] reaches them.
+//!
+//! Searches match substrings, which a B-tree cannot serve, and every sign-in would pay for a full-text index. This
+//! index needs no table or resident memory. It is slowest for two common terms that never occur in the same entry.
 
 use rusqlite::Connection;
 use symbolon_server_base::ports::{AuditEntryKind, AuditSearch, OriginFilter, SearchableEntry};

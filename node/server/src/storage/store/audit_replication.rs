@@ -1,4 +1,7 @@
 //! The queries with which replicated audit entries are compared, handed over and deleted.
+//!
+//! The table `audit_times` stores the expiry clock, and the time up to which entries were deleted. They need their own
+//! table, because an older build decodes or evicts every row of the others. Losing it only delays deletion.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,14 @@
 //! Runs deliveries to other systems. Every node has one task per SCIM app and webhook, so a dead receiver delays no
-//! other. The core's `delivery` module decides which node sends. See `docs/internals/delivery.md`.
+//! other. The core's `delivery` module decides which node sends.
+//!
+//! To add a kind of destination, add a row to `KINDS`. Its task repeats these steps with its `Delivery`:
+//!
+//! 1. Wait in `next_view`, and compute the pending work.
+//! 2. Call `is_turn` or `due` to learn whether this node should send.
+//! 3. Send a batch of a few seconds, and commit the progress to a collection registered with `progress_collection`.
+//! 4. Call `record_success` or `record_failure`.
+//!
+//! The simulator replaces the port `Connector::deliver`, and `node/tests/common/receiver.rs` has a mock receiver.
 
 mod cluster;
 mod health;

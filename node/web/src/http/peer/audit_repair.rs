@@ -1,5 +1,9 @@
 //! Maintains the replicated audit log: sends peers the entries that gossip did not deliver, transfers this node's log
-//! to a peer before it leaves the cluster, and deletes expired entries. See `docs/internals/audit-replication.md`.
+//! to a peer before it leaves the cluster, and deletes expired entries.
+//!
+//! A handover assigns IDs to the node's unreplicated entries, such as sign-ins, and repairs one reachable peer. If the
+//! node has evicted entries, it first records that gap in an `evict_audit_entries` entry, so that its peers keep
+//! reporting it. The last entry, `hand_over_audit_log`, shows that the handover was complete.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};

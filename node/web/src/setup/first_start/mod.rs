@@ -1,5 +1,8 @@
 //! The first start of a node. In an empty directory, the process serves a setup page whose form creates the node.
 //! Until then it has no identity and signs nothing, which also protects a node whose volume was lost.
+//!
+//! A new node in its place would be a second issuer behind the load balancer. The setup page shares its sockets with
+//! the node, so the port never closes and probes do not kill a waiting server.
 
 mod files;
 pub mod link;
