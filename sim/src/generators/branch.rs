@@ -3,6 +3,9 @@
 //!
 //! The invariants assume what the generators guarantee, so a branch adds only faults that any generated plan may have,
 //! and never moves or removes a change of membership, a clock fault or a backup.
+//!
+//! A branch of a scenario drops its expectations, which may no longer be met; runs that only change the seed keep
+//! them. A scenario with model-checked operations gets no added faults, only other variants of its operations.
 
 use symbolon_engine::search::Branch;
 

@@ -1,5 +1,15 @@
 //! Generates plans in which operations of all features overlap each other and every fault. Each seed concentrates on a
 //! random subset of the operations, users and apps, so that they collide.
+//!
+//! In an administrative race, administrators edit single fields and list elements, a pipeline applies unchanged
+//! files, and a provider's mapping promotes a user. Limited callers (the help desk, and tokens without the
+//! `administrators` grant) create links, choose passwords or the mail server, and apply files of their own. Probes
+//! then attempt an administrator's change with every credential that a limited caller has obtained, and with requests
+//! that were authenticated earlier.
+//!
+//! A procedure treats an unexpected refusal as a failure only before the first fault or concurrent operation, so each
+//! mixed plan in turmoil mode begins with one. The procedures of provisioning, SCIM sources and webhooks run only in
+//! the plans of [`generate_integrations`].
 
 use super::fault_schedule::{generate_faults, generate_partition};
 use super::generate::step;

@@ -1,6 +1,9 @@
 //! Mutants: deliberate bugs that test the checks. Each must make some check fail, either with a random seed or with a
 //! dedicated scenario. A check that no mutant triggers may be ineffective. This module only lists the mutants; the
 //! checks define correct behavior.
+//!
+//! A recorded seed caught its mutant when the entry was written. It is not necessarily the lowest that does, and it
+//! is not run if the mutant has a saved plan. A few mutants are not listed here; tests in `core/tests/` catch them.
 
 /// The plan in `scenarios/` with this name.
 macro_rules! plan {

@@ -1,4 +1,8 @@
 //! Sums up what runs exercise: routes, collections, credential kinds, coverage points, and operations under faults.
+//!
+//! A route counts when a response is neither an error nor a redirect to the sign-in page, a collection when a node
+//! writes a value to it, and a credential kind when the model checks such a credential. A pair of operation and fault
+//! counts when the operation begins while a fault with a duration is in force on any node.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,6 +1,9 @@
 //! Simulates an operator who runs recovery commands after all faults have ended. The operator acts only in the cases
 //! that `docs/concepts/guarantees.md` lists under "Faults that require an operator", and for the `outdated_node`
 //! alarm.
+//!
+//! If every remaining database is unconfirmed, the operator accepts one. The operator also accepts a node's clock if
+//! too few of its peers are running to confirm it.
 
 use super::nodes::Nodes;
 use super::{SimulatedCluster, conditions, phases, steps};

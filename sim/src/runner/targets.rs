@@ -1,6 +1,9 @@
 //! Resolves the name patterns of each step against the objects that exist when the step begins.
 //!
 //! What exists is derived from the responses that callers received, never from a node's state.
+//!
+//! A generated pattern usually selects an existing object, but one time in ten it selects a deleted one. Shrunk plans
+//! have concrete names.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -9,6 +9,22 @@
 //! Scripts import none of the product's limit constants, but they are not black-box tests. They read a node's
 //! published view to evaluate requests with the core, to look up IDs and capabilities, to check that a rejected
 //! request changed nothing, and in core mode to read what the admin API would list.
+//!
+//! The invariant `promises` requires that:
+//!
+//! * A valid credential is accepted and an invalidated one is rejected. This is checked after every later script, and
+//!   just before and after the credential expires.
+//! * A credential is rejected if it is altered, replayed, presented by another app, presented without its verifier or
+//!   key, or used beyond its scope.
+//! * Tokens and userinfo contain what the user granted, and `sub` always identifies the same user.
+//! * Of two conflicting changes, the safer one wins.
+//! * A partitioned node returns 503 instead of a false rejection.
+//! * An import restores nothing that was changed or deleted after an earlier one, grants no role without the
+//!   `administrators` option, and leaves closed what it cannot import. Upgrading an imported hash never revives a
+//!   password or a client secret.
+//!
+//! In core mode, scripts call the core directly. In turmoil mode, they use the console, the account page or the API,
+//! which must accept a request exactly when the core does. Cryptography, email and LDAP are simulated.
 
 mod access;
 mod account_conflicts;

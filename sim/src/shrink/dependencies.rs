@@ -1,5 +1,10 @@
 //! Finds the earlier steps on which a failed expectation or step depends, so that shrinking keeps them. For example,
 //! an expectation that a token is inactive also fails if the revocation is removed, but for a different reason.
+//!
+//! Shrinking keeps the steps that create or change the objects involved and the waits after them, and never keeps a
+//! fault while dropping its repair. It also runs three controls: the plan without faults, without faults and with the
+//! deadline extended by 10 seconds, and without the mutant. If the original passes in a control, the smaller plan
+//! must pass in it too. These runs count toward `--shrink-runs`.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,8 @@
 //! Models concurrent edits for the workload: computes the value that a field must have on a node, given the edits
 //! that the node has received.
+//!
+//! It allows only the exceptions that the manual states. If requests for one field overlap or get no response, it
+//! allows each possible order and outcome.
 
 use std::sync::Arc;
 
@@ -33,7 +36,7 @@ pub(super) struct Edit {
 
 impl Model {
     /// Whether the node must show the value of this edit. Each reason why it need not is in
-    /// `docs/concepts/guarantees.md` or `docs/admin/conflicts.md`.
+    /// `docs/concepts/guarantees.md` or `docs/concepts/consistency.md`.
     pub fn is_in_force(&self, Edit { event, field, value }: &Edit, at: &NodeKnowledge) -> bool {
         if self.events[*event].status != EventStatus::Applied
             || delivery_status(&at.received, *event) != DeliveryStatus::Yes

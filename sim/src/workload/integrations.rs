@@ -1,5 +1,19 @@
 //! The invariants of SCIM and webhooks. They compare what the simulated receivers have with the cluster's users, access
 //! rules and audit log, and never read the nodes' records of their own progress.
+//!
+//! The simulated app has the documented restrictions of AWS Identity Center, accounts of its own, and small pages
+//! with indexes or cursors. Both receivers refuse connections, return errors or `Retry-After`, respond slowly, and
+//! process requests without responding. The source sends some requests to two nodes at once.
+//!
+//! * `provisioning`: after the faults, the app's active accounts, their full names and their group match its access
+//!   rule, and its own accounts stay active. If a member never returns or runs an older release, or a database was
+//!   accepted, it checks only that no account has too much access. It does not apply if every node that recorded an
+//!   account may have lost its disk.
+//! * `activation`: a node that cannot reach a majority creates and activates no account, unless an administrator has
+//!   approved that.
+//! * `webhooks`: after the faults, the receiver has an event for each selected audit entry that the cluster still
+//!   has. Every request is signed, and requests with the same ID have the same body.
+//! * `identity`: a person whom the source creates on several nodes has one ID and one user.
 
 use std::collections::{BTreeMap, BTreeSet};
 

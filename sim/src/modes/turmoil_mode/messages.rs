@@ -3,6 +3,13 @@
 //! A request arrives when its receiver reads its last byte from the socket. A reply is sent when it is written to the
 //! socket, and arrives when the exchange returns it. Turmoil does not report dropped segments, so a message is marked as
 //! lost as soon as a cut or a crash affects it, and an arrival that is observed later replaces that mark.
+//!
+//! A request is sent when its exchange starts. Hosts run one after the other within a 4 ms step, so an arrival time
+//! that would precede the send time is raised to it. A message is rejected if its request got an error response, or
+//! if the receiver reported a rejection in the millisecond of its arrival.
+//!
+//! Frames that an attacker injects, replays or forges are not recorded as messages, but the receivers' rejections
+//! appear as events. As in core mode, error responses and replies to duplicates are not recorded as messages either.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

@@ -1,5 +1,7 @@
 //! Tests authorization by requesting every route in one role. The node must admit the role exactly where the
 //! [table](super::routes) allows it, and neither a rejected request nor a `GET` may change anything.
+//!
+//! A run repeats a role only after it has tried all roles.
 
 use symbolon_core::state::{TokenGrant, TokenRole};
 use symbolon_core::testkit::{PASSWORD, USER};

@@ -1,5 +1,8 @@
 //! Workload operations that test for lost updates: an administrator reads an object, and later sends all of it back
 //! with one field changed.
+//!
+//! In turmoil mode, the administrator submits a form that was opened earlier, or writes the object back with
+//! `If-Match`. A 409 requires a change to that field, and a 412 a change to the object.
 
 use hyper::Method;
 

@@ -1,5 +1,7 @@
 //! The check `readiness`: `/readyz` returns 503 while a fault requires it, and only for reasons that a fault explains.
 //! A node that is not ready issues no token, and `/livez` always returns 200.
+//!
+//! `/readyz` must list exactly the replica's reasons, and a failed write must be retried within 2 seconds.
 
 use anyhow::{Context, Result, bail, ensure};
 use hyper::StatusCode;

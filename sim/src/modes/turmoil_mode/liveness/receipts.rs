@@ -1,6 +1,8 @@
 //! Checks the invariant `receipts`: a change with a write concern gets an accurate replication receipt. Each peer in
 //! the receipt has the change on its disk, and the node waits until enough peers have it or the timeout expires, but
 //! no longer. A revocation without a write concern waits for a peer that has restarted.
+//!
+//! The change's audit entry must be on the same disks. The check cannot tell concurrent changes on one node apart.
 
 use std::collections::{BTreeMap, BTreeSet};
 
