@@ -1,4 +1,8 @@
 //! The cookies on a protected site: the one with the session, and one for each sign-in that is in progress.
+//!
+//! Each tab has its own sign-in cookie, which lasts an hour. A path and query of up to 2,400 bytes is restored; a
+//! longer one loses its query. Addresses of over 512 bytes share one cookie, as do further tabs once these cookies
+//! total 3,000 bytes; of those, only the last one returns to its page.
 
 use std::borrow::Cow;
 use std::fmt;

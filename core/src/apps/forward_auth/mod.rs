@@ -1,5 +1,18 @@
 //! Forward auth: a reverse proxy asks a node whether to admit each request. docs/reference/forward-auth.md specifies the
 //! exchange.
+//!
+//! A sign-in has three steps, and any node can serve each:
+//!
+//! 1. The check sets a cookie with a random secret and the requested path, and redirects to the issuer's `/authorize`
+//!    with the secret's hash.
+//! 2. The user signs in if necessary. The node applies the app's access rule, and redirects to the site's
+//!    `/.symbolon/callback` with an encrypted code.
+//! 3. The callback accepts the code for 50 seconds, on that site only, and only with the cookie from step 1. It deletes
+//!    that cookie and sets the site's cookie. Otherwise the issuer shows a page with a link to start again.
+//!
+//! A completed sign-in adds the app to the user's account page. A denial is audited when the issuer shows its page.
+//! The paths on the site respond with redirects, so that the site needs no assets from Symbolon. A sign-out waits up to
+//! 200 ms until the reachable nodes have it.
 
 mod check;
 mod cookie_cache;

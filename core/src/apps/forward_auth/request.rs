@@ -1,4 +1,14 @@
 //! Reads the path and the headers that a proxy sends, in one pass and without copying them.
+//!
+//! Besides the forwarded headers, a check reads `Cookie`, `Authorization`, `Accept`, `Origin`, `Referer`,
+//! `X-Requested-With`, `Upgrade-Insecure-Requests`, `Sec-Fetch-*` and `Sec-WebSocket-*`, and the names of all others.
+//! In `X-Forwarded-Proto`, `wss` and `ws` mean `https` and `http`. A service worker turns a navigation's
+//! `Sec-Fetch-Mode` into `same-origin`; such a request counts as a navigation if it accepts `text/html`, has no
+//! `X-Requested-With`, and has `Upgrade-Insecure-Requests`.
+//!
+//! Envoy appends the original path to the check's, so further segments are ignored, but a path with both `..` and
+//! `.symbolon` as segments gets 404. Envoy removes an app password because the response has
+//! `X-Envoy-Auth-Headers-To-Remove: authorization`.
 
 use std::borrow::Cow;
 use std::fmt;

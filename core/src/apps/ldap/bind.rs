@@ -1,5 +1,7 @@
 //! Simple binds (RFC 4513, section 5.1), and the identity that a connection has after one. A binding records what it
 //! depends on, and is checked again for every operation.
+//!
+//! A failed bind leaves the connection anonymous.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,4 +1,7 @@
 //! Builds LDAP entries and their attribute values for search results.
+//!
+//! Both `*` and `+` select `memberOf`. A user who has bound sees their groups without the description and the other
+//! members. After a bind, `namingContexts` in the root DSE contains the app's base DN.
 
 use std::borrow::Cow;
 use std::sync::Arc;

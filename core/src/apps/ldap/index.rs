@@ -2,6 +2,10 @@
 //! key that it returns is checked against the view.
 //!
 //! The index is not stored, and only a node that serves LDAP searches builds it.
+//!
+//! Equality uses it for `uid`, `cn`, `displayName`, `mail`, `entryUUID`, `uniqueIdentifier`, `entryDN`, `memberOf`,
+//! `member` and `uniqueMember`, also inside `&` and `|`. Prefixes use it for `uid`, `cn`, `displayName`, `givenName`,
+//! `sn` and `mail`.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Bound;

@@ -11,6 +11,9 @@
 //!
 //! Entries are not stored: each operation derives them from a snapshot of the node's state. The server crate decodes
 //! requests and streams the results.
+//!
+//! A node that does not validate credentials closes new LDAPS connections before the TLS handshake, and open ones after
+//! returning `unavailable`, so that apps try their next URL. It never returns a partial list as a success.
 
 mod bind;
 mod condition;

@@ -1,5 +1,9 @@
 //! Validates the profiles of Model Context Protocol (MCP) servers, which are registered as OAuth protected resources.
 //! The `oauth` module handles the requests of their clients.
+//!
+//! Errors of self-registered clients are shown to the user, and redirected only to `http` loopback addresses, to
+//! prevent open redirects. Turning `mcp_reuse_refresh_tokens` on or off affects existing grants, but never revives a
+//! spent token. A reusable token is replaced after half of its 15 days, and each token works until it expires.
 
 use crate::config::{MAX_MCP_CLIENT_ENTRIES, MAX_MCP_RESOURCE_BYTES, MAX_MCP_SCOPE_BYTES, MAX_MCP_SERVERS};
 use crate::oauth::is_reserved_scope;

@@ -1,4 +1,10 @@
 //! The content of an assertion: the user's `NameID`, the attributes and the authentication context.
+//!
+//! A request can select any context that applies to the session, or its equivalent: `multipleauthn` for two factors,
+//! `Password` for a password, and `urn:federation:authentication:windows` for Kerberos.
+//!
+//! In a person's name, characters that XML cannot represent become U+FFFD. `mod_auth_mellon` passes `&`, `<` and `>` in
+//! values to the application as XML entities.
 
 use std::collections::BTreeSet;
 

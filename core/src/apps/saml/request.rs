@@ -1,4 +1,8 @@
 //! Validates an `AuthnRequest` (SAML Core, section 3.4.1), and reduces it to the query that the browser carries.
+//!
+//! Without `saml_acs_indexes`, the ACS URLs are numbered from 0. `ProtocolBinding` may be HTTP-POST or HTTP-Redirect,
+//! but the response always uses HTTP-POST. `Subject`, `Conditions`, `Scoping`, signatures and the `Comparison` of
+//! `RequestedAuthnContext` are ignored.
 
 use super::metadata::{Endpoints, REDIRECT_BINDING};
 use super::profile::acs_url_at;

@@ -1,4 +1,7 @@
 //! Decides a SAML sign-in: whether the user signs in first, is denied, or returns to the app with a response.
+//!
+//! A passive request gets `NoPassive` or `RequestDenied` instead of a page, and a context that cannot be met gets
+//! `NoAuthnContext`. A user who cancels an IdP-initiated sign-in returns to My apps instead of the app.
 
 use zeroize::Zeroizing;
 
