@@ -1,5 +1,5 @@
 //! Every kind of credential, after every event, on a node in every condition. The expectations are those of the table
-//! in docs/concepts/revocation.md.
+//! in docs/concepts/consistency.md#what-each-event-revokes.
 
 use symbolon_core::request::Actor;
 use symbolon_core::state::{CredentialKind, EntryKind, View};

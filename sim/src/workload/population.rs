@@ -1,5 +1,5 @@
 //! Defines the users and apps that all workload operations share, their revocation scopes (see
-//! `docs/concepts/revocation.md`), and the conditions that suspend a credential.
+//! `docs/concepts/consistency.md#revocation`), and the conditions that suspend a credential.
 
 use super::credential::{Condition, Credential, RevocationScope, UNKNOWN};
 
