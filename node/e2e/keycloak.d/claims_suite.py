@@ -1,7 +1,44 @@
 """Gives the same realms to a real Keycloak and to Symbolon, and compares ID tokens, access tokens and userinfo.
 
-It fails if Symbolon adds a role, group or audience, or if the import's plan does not name another difference.
-docs/migrate/keycloak-comparison.md describes the method."""
+It fails if Symbolon adds a role, group or audience, or if the import's plan does not name another difference."""
+
+# docs/migrate/keycloak-comparison.md has the results for 27 public realm files. They include JHipster, Tractus-X and
+# OpenCloud. Some are handwritten, and the others were exported by Keycloak 3.3 to 26.3. Two more files were excluded,
+# because Keycloak rejects them.
+#
+# Usage (requires Python, a JDK and Maven; SYMBOLON names the binary):
+#
+#     node/e2e/keycloak-claims                              # eight generated realms
+#     node/e2e/keycloak-claims --seeds 20 21 --cache saved  # starts Keycloak only the first time
+#     node/e2e/keycloak-claims export                       # your own realm
+#
+# Generated realms have composite roles, nested groups, scope mappings and random mappers. Realm files are compared only
+# in a network namespace with no interface but loopback, so neither server can contact a host that they name. The plans
+# and both servers' claims are written to target/keycloak-claims/results. That directory and the cache contain the
+# realm's client secrets and user data: delete them afterwards.
+#
+# The node has no user `admin` or group `admins`, and imports with `--allow-weak short-secret,no-pkce`. It must accept
+# the unmodified file with `--plan`. Both servers then import a copy with these changes:
+#
+# * Up to three users with different roles or groups get a known password. An added user has the realm's roles, groups
+#   and mapped custom attributes.
+# * Users without an ID get one. Clients get another redirect URI, and a secret if theirs is missing or masked.
+# * Authentication flows, required actions, identity providers, user federation, keys and mail settings are removed.
+#   Keycloak's copy also omits authorization policies.
+#
+# Each of these users signs in to each enabled client, except the built-in ones, and each service account requests a
+# token. Every request is made without optional scopes, and with all of them except `offline_access` and `organization`.
+# A client has the same claims only if all of its responses match:
+#
+# * Times, `jti`, `sid`, `session_state`, `at_hash`, `acr`, `clientHost` and `clientAddress` depend on the request, and
+#   do not count. If one is missing, the plan must name it.
+# * Symbolon may add `sub`, `client_id`, `amr` and its internal claims. If Keycloak sends one, it must be equal, except
+#   for the `sub` of a service account that is not in the file.
+# * The paths of `iss` must be equal.
+# * All other values and their JSON types must be equal. Lists, `aud` and `scope` are compared as sets.
+#
+# Service accounts also request the scope `openid`, for which only Keycloak issues an ID token. The plan must name those
+# differences, but they do not count. Refreshed tokens and introspection are not compared.
 
 import argparse
 import hashlib
