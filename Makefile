@@ -84,9 +84,9 @@ features: tools ## run the tests of the features `kerberos` and `mutants`
 	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --no-fail-fast --test core --test sim mutant
 
 .PHONY: lint
-lint: tools ## check formatting, and lint Rust, scripts, workflows and dependencies; warnings are errors
+lint: tools ## check formatting, and lint Rust, scripts, workflows and dependencies; warnings are errors; FEATURES=mutants includes a feature
 	@$(CARGO) fmt --all --check || { echo 'the code is not formatted; run `make fmt`' >&2; exit 1; }
-	$(CARGO) clippy --locked --workspace --all-targets -- -D warnings
+	$(CARGO) clippy --locked --workspace --all-targets $(call flag,features,$(FEATURES)) -- -D warnings
 	@$(CARGO) fmt $(RAFT) --check || { echo 'the Raft example is not formatted; run `make fmt`' >&2; exit 1; }
 	$(CARGO) clippy --locked $(RAFT) --target-dir $(TARGET)/raft --config profile.dev.opt-level=0 --all-targets -- -D warnings
 	@.ci/lint

@@ -1,4 +1,4 @@
-# Runs what `.ci/run` only samples or type-checks, every night and before a release. See docs/internals/testing.md.
+# Runs what `.ci/run` only samples or lints, every night and before a release. See docs/internals/testing.md.
 name: full-tests
 on:
   schedule:
