@@ -1,5 +1,5 @@
 //! Tracks which data a peer already has, so that gossip sends only what is missing. Each item is a lower bound. All
-//! of it is discarded when the peer restarts, which begins a new incarnation.
+//! of it is discarded when the peer restarts, which begins a new incarnation, because its disk may have lost data.
 
 use std::collections::{BTreeSet, VecDeque};
 

@@ -1,4 +1,5 @@
 //! Reports what is pending or failing. It reads only the replicated state, so every node reports the same.
+//! A status examines every user, so it can take seconds with 100,000 users.
 
 use super::desired::{Account, AccountScan, Lane, PendingAction, TargetScope};
 use super::marks::can_approve_activations;

@@ -87,7 +87,7 @@ impl ExternalIdentity {
 
     /// Returns the local groups named after the user's directory groups. A name without an exact match resolves to
     /// its lowercase form if that group exists. A matching name must not grant the administrator or help desk role,
-    /// so a role group is included only if `is_kept`.
+    /// so a role group is included only if `is_kept`. FreeIPA, for example, has its own group called `admins`.
     pub(in crate::login) fn directory_groups(
         &self,
         state: &View,

@@ -26,7 +26,8 @@ pub const QUERY_PATH: &str = "/api/gossip/query";
 pub const NODE_ID_HEADER: &str = "x-symbolon-node-id";
 /// The header with the encrypted request for a wrapping key.
 pub const FRAME_HEADER: &str = "x-symbolon-frame";
-/// The header that proves the secret of the replica link, in requests and in answers.
+/// The header that proves the secret of the replica link, in requests and in answers. It needs no time or nonce,
+/// because the frame has both.
 pub const SECRET_HEADER: &str = "x-symbolon-secret";
 /// The longest body of an error reply that is read, in bytes.
 const MAX_REFUSAL_BYTES: usize = 1024;
