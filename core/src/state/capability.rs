@@ -23,7 +23,8 @@ impl Capability {
 
     /// The node merges concurrent edits by field, and respects deletion markers.
     pub const FIELD_MERGE: Capability = Capability(24);
-    /// The node enforces the policy `require_recent_sign_in`.
+    /// The node enforces the policy `require_recent_sign_in`. Other nodes reset it when they save the policies, as
+    /// nodes without [`Capability::APP_PASSWORD_SUSPENSION`] reset `suspend_app_passwords`.
     pub const RECENT_SIGN_IN: Capability = Capability(25);
 
     /// The node records the time of each user's last sign-in.
@@ -37,7 +38,8 @@ impl Capability {
     /// The node enforces the cluster's policies.
     pub const POLICIES: Capability = Capability(7);
 
-    /// The node accepts API tokens, and revokes them when a backup is accepted.
+    /// The node accepts API tokens, and revokes them when a backup is accepted. If a node without it accepts a backup
+    /// or revokes all sessions, tokens end permanently only if a current node receives that within 30 days.
     pub const API_TOKENS: Capability = Capability(8);
 
     /// The node reserves the new names of renamed users and groups.
@@ -52,7 +54,7 @@ impl Capability {
     /// The node carries out scheduled offboardings.
     pub const OFFBOARDING: Capability = Capability(29);
 
-    /// The node answers forward auth checks.
+    /// The node answers forward auth checks. Other nodes return 404, which nginx reports as 503.
     pub const FORWARD_AUTH: Capability = Capability(12);
 
     /// The node accepts app passwords, and revokes them when a backup is accepted.
@@ -86,13 +88,15 @@ impl Capability {
     /// The node announces its role groups, and applies the cluster's.
     pub const ROLE_GROUPS: Capability = Capability(26);
 
-    /// The node exchanges replicated audit entries.
+    /// The node exchanges replicated audit entries. A node that is downgraded to a build without it keeps only its
+    /// last 500,000 entries; its peers restore the rest after the next upgrade.
     pub const AUDIT_LOG: Capability = Capability(27);
 
     /// The node reads compressed delta parts and audit queries.
     pub const COMPRESSION: Capability = Capability(46);
 
-    /// The node provisions apps with SCIM, delivers webhooks and serves SCIM sources.
+    /// The node provisions apps with SCIM, delivers webhooks and serves SCIM sources. For outbound SCIM, a member
+    /// without it counts as unreachable.
     pub const PROVISIONING: Capability = Capability(50);
 
     /// All capabilities of this build.

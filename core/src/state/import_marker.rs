@@ -7,7 +7,8 @@ use super::text::check_name;
 use super::{CellId, Client, Collection, CollectionValue, Group, Sub, Value, View};
 use crate::fault::Invalid;
 
-/// Records that a user, group, app or scope of a source was imported.
+/// Records that a user, group, app or scope of a source was imported. A group or app that an older build deleted still
+/// belongs to its source if it is created again.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct ImportMarker {

@@ -30,7 +30,7 @@ pub(super) fn renewal_time(validity: &Range<Wall>, suggested: Option<&Range<Wall
     let usual = validity.end.before(lifetime / 3);
     let window = suggested.filter(|window| !window.is_empty()).cloned().unwrap_or(usual..usual.after(lifetime / 50));
     let chosen = window.start.after(window.end.distance(window.start) / 256 * u32::from(position));
-    // Leave time for retries, whatever the CA suggests.
+    // Leave a sixth of the lifetime for retries, whatever the CA suggests.
     chosen.min(validity.end.before(lifetime / 6))
 }
 

@@ -56,7 +56,7 @@ impl Client {
 
 impl Request<'_> {
     /// Declares a new account. If two nodes create it concurrently, only one of the accounts remains.
-    /// It is disabled if its predecessor was disabled and deleted concurrently, as `docs/concepts/limitations.md` states.
+    /// It is disabled if its predecessor was disabled and deleted concurrently; see `docs/concepts/consistency.md`.
     pub(super) fn creates_user(self, user: &str, groups: &[&str]) -> Self {
         self.may_revoke([identity(user), account(user)])
             .may_revoke(sign_out_scopes(user))
