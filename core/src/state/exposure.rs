@@ -4,6 +4,8 @@
 //!
 //! The record has its own cell, so that it survives when an older build rewrites a credential. It also survives the
 //! user's deletion, because a merge or an import can restore the user with their linked accounts.
+//!
+//! A reset link that an older build serves clears no exposure, and a membership that it ends keeps its acceptance.
 
 use std::collections::BTreeSet;
 

@@ -42,6 +42,8 @@ fn deletion_counter_id(collection: Collection, key: &str) -> String {
 
 impl View {
     /// How many groups or apps with this key were deleted since the cluster's first import, if any.
+    /// Older builds count no deletions, so an object that is created again after one of theirs still belongs to the
+    /// source.
     pub(crate) fn deletion_count(&self, collection: Collection, key: &str) -> Option<u32> {
         let versions = self.cell(ImportMarker::COLLECTION, &deletion_counter_id(collection, key))?.siblings();
         versions.filter_map(|version| version.value.read::<ImportMarker>()?.deletions).max()

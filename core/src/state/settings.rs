@@ -338,6 +338,7 @@ impl SiteLogo {
     /// The ID of the main logo's cell.
     pub const ID: &str = "pages";
     /// The ID of the cell with the logo for dark mode.
+    /// Older builds neither show nor remove it.
     pub const DARK_ID: &str = "pages.dark";
 }
 

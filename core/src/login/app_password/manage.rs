@@ -23,6 +23,7 @@ const MIN_LIFETIME: Duration = Duration::from_secs(60);
 const ID_CHARS: usize = 16;
 
 /// Creates an app password for the user of a session, who must have signed in recently with all their factors.
+/// A second factor that a policy required the user to set up during that sign-in counts.
 #[derive(Debug)]
 pub struct CreateAppPassword {
     /// The user's session.
@@ -162,6 +163,7 @@ impl Decision for CreateAppPassword {
         let id = format!("{:016x}", u64::from_be_bytes(*on.crypto.bytes()));
         let mut changes = vec![Change::put(AppPassword::cell_id(user, &id), &record)?];
         // This keeps the number of a user's records within the limit.
+        // An expired password is therefore listed until it is revoked or the user creates another.
         let invalid =
             state.stored_app_passwords(user).filter(|(_, one)| !state.is_app_password_valid(user, one, now));
         changes.extend(invalid.map(|(id, _)| removal_change(user, id)));

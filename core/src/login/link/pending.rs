@@ -1,4 +1,5 @@
 //! Tracks invitations, so that administrators can list them, and a repeated bulk invitation sends no second email.
+//! Older builds record no invitations, so theirs are not listed.
 
 use serde_json::json;
 

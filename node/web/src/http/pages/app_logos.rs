@@ -29,6 +29,7 @@ pub(in crate::http) fn recipe_logo_url(root: &str, name: &str) -> Option<String>
 }
 
 /// The URL of an app's logo: the uploaded one, or else `external`, or else that of its recipe.
+/// The console's administration pages pass no `external`, so they never load an app's `logo_uri`.
 pub(in crate::http) fn logo_url(view: &View, id: &str, external: Option<&str>) -> Option<String> {
     let root = path_prefix(&view.config.issuer);
     if let Some(logo) = view.app_logo(id) {
