@@ -120,6 +120,11 @@ impl OutgoingDelta {
         self.is_large
     }
 
+    /// Whether this is a full sync of which the peer has received some parts.
+    pub(super) fn is_full_sync_under_way(&self) -> bool {
+        self.cut.is_full() && self.acked_parts > 0
+    }
+
     /// Whether the parts travel only in replies. Both nodes open rounds, and each part would otherwise be sent in both.
     pub(super) fn is_pulled(&self, now: Tick) -> bool {
         self.pulled_until.is_some_and(|until| now < until)

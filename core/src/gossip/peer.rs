@@ -370,6 +370,11 @@ impl Peer {
         written.map(|(replica, seq)| seq.saturating_sub(known.get(replica))).sum()
     }
 
+    /// Returns true while the peer is receiving a full sync from this node.
+    pub(crate) fn is_receiving_full_sync(&self) -> bool {
+        self.known.outgoing.as_ref().is_some_and(|outgoing| outgoing.is_full_sync_under_way())
+    }
+
     /// Gives up deltas that make no progress or are no longer needed.
     pub fn abort_stuck_transfers(&mut self, held: &VersionVector, now: Tick) {
         if self.known.outgoing.as_ref().is_some_and(|outgoing| outgoing.is_stuck(now)) {

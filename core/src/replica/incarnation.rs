@@ -19,7 +19,7 @@ use crate::config::{Config, MAX_INCARNATIONS, MAX_LOCAL_SECTIONS, OPEN_INCARNATI
 use crate::crdt::{DottedStore, ExpiringMap, Hlc, Incarnation, NodeId, ReplicaId, VersionVector};
 use crate::crypto::{Crypto, JwsAlgorithm};
 use crate::envelope::Envelope;
-use crate::gossip::Gossip;
+use crate::gossip::{Gossip, Peer};
 use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::state::{
     Identity, NodeRecord, PinnedPeer, Readiness, RecoveryMark, SettingsIndex, UserNameIndex, View, WrappingKeys,
@@ -306,7 +306,12 @@ impl Replica {
         if !trigger(Mutant::TombstonesKept, has_empty) {
             return;
         }
-        let horizon = self.clock.wall().before(self.journal.head().config.gossip.remove_horizon);
+        // Dropping a tombstone that is newer than a full sync in progress would force the peer into another full sync,
+        // so a transfer that takes longer than the horizon could repeat indefinitely.
+        let horizon = match self.gossip.peers.values().any(Peer::is_receiving_full_sync) {
+            true => Wall(0),
+            false => self.clock.wall().before(self.journal.head().config.gossip.remove_horizon),
+        };
         let vector = self.stable_vector().filter(|vector| self.upkeep.try_start_tombstone_purge(vector));
         let cells = self.journal.drop_tombstones(Hlc::at(horizon), vector.as_ref(), TOMBSTONE_BATCH);
         if cells == TOMBSTONE_BATCH {
