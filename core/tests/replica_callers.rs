@@ -132,7 +132,12 @@ fn reachable_concern_skips_a_peer_behind_a_one_way_link_until_it_works_or_restar
         if restarts {
             cluster.reboot(1);
         }
-        cluster.run_ms(if restarts { 1 } else { 60_000 });
+        cluster.run_ms(1);
+        // The peer's writes keep both nodes synchronized, so no heartbeat is ever due.
+        for second in 0..if restarts { 0 } else { 60 } {
+            cluster.define_scope(1, &format!("t{second}"));
+            cluster.run_ms(1_000);
+        }
         assert_reachable_write_reaches(&mut cluster, &[1]);
     }
 }

@@ -115,8 +115,13 @@ impl Peer {
     /// behind a one-way link is excluded, because waiting for it would delay every write.
     pub(crate) fn may_be_serving(&self) -> bool {
         let reach = &self.reachability;
-        (reach.failures_since_contact == 0 || reach.had_contact_during_failure)
-            && reach.failures_despite_contact < ONE_WAY_AFTER_FAILURES
+        (reach.failures_since_contact == 0 || reach.had_contact_during_failure) && !self.is_behind_one_way_link()
+    }
+
+    /// Returns true if this node's rounds keep failing although the peer sends messages. Only a successful round can
+    /// show that the link works again.
+    pub(super) fn is_behind_one_way_link(&self) -> bool {
+        self.reachability.failures_despite_contact >= ONE_WAY_AFTER_FAILURES
     }
 
     /// Returns true if the peer is known to be unreachable, and asking it again would delay a caller. A host that

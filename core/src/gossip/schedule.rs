@@ -337,7 +337,12 @@ impl Gossip {
     fn can_skip_round(&mut self, node: NodeId, view: &View, record_digest: Digest, now: Tick) -> bool {
         let heartbeat = view.config.gossip.heartbeat;
         let quiet = |peer: &Peer| trigger(Mutant::HeartbeatNever, peer.is_quiet_for(heartbeat, now));
-        let needs_round = |peer: &Peer| quiet(peer) || peer.is_confirmation_due || !peer.has_contact_since_doubt();
+        let needs_round = |peer: &Peer| {
+            quiet(peer)
+                || peer.is_confirmation_due
+                || !peer.has_contact_since_doubt()
+                || peer.is_behind_one_way_link()
+        };
         let equal = |peer: &&mut Peer| peer.is_equal(view, record_digest) && !needs_round(peer);
         let Some(peer) = mutate!(NeverSkips, self.peers.get_mut(&node).filter(equal), { None }) else {
             return false;

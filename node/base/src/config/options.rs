@@ -511,8 +511,8 @@ const OPTIONS: &[ConfigOption] = &[
         key: "gossip.remove_horizon_s",
         kind: number("seconds", 60, 3650 * DAY_S),
         default: Some("2592000"),
-        meaning: "Time after which a tombstone is dropped even if some peers have not acknowledged it. This never \
-                  causes deleted entries to reappear.",
+        meaning: "Time after which a tombstone is dropped even if some peers have not acknowledged it, except \
+                  during a full sync. This never causes deleted entries to reappear.",
         set: |s, v| {
             s.gossip.remove_horizon = v.into_seconds();
             Ok(())
