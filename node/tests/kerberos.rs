@@ -375,6 +375,7 @@ fn verifying_process_accepts_a_browser_ticket_only_with_the_right_keytab() {
     let mut browser = ClientCtx::new(None, name, CtxFlags::GSS_C_MUTUAL_FLAG, Some(GSS_MECH_SPNEGO));
     let sent = browser.step(None, None).expect("the keytab gives a ticket").expect("a token");
     let token = NegotiateToken::parse(&sent).expect("a Kerberos token");
+    #[allow(clippy::disallowed_methods, reason = "the parent test passes the keytab in the environment")]
     let all = std::path::PathBuf::from(std::env::var("KRB5_KTNAME").expect("the parent test sets it"));
     let verify = |keytab: &str| -> Result<VerifiedTicket, String> {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
