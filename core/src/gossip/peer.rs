@@ -370,9 +370,11 @@ impl Peer {
         written.map(|(replica, seq)| seq.saturating_sub(known.get(replica))).sum()
     }
 
-    /// Returns true while the peer is receiving a full sync from this node.
+    /// Returns true while the peer is receiving a full sync from this node. A peer that has stopped responding is not,
+    /// although its transfer is kept for a while.
     pub(crate) fn is_receiving_full_sync(&self) -> bool {
-        self.known.outgoing.as_ref().is_some_and(|outgoing| outgoing.is_full_sync_under_way())
+        self.failures_since_contact() <= 1
+            && self.known.outgoing.as_ref().is_some_and(|outgoing| outgoing.is_full_sync_under_way())
     }
 
     /// Gives up deltas that make no progress or are no longer needed.
