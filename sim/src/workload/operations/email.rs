@@ -149,9 +149,9 @@ async fn simulate_mail_outage(cx: &Client) -> Outcome {
     cx.gateway().sleep(OUTAGE_MS).await;
     *server.mail_fault() = None;
     let attempts = |of: &_, all: &[_]| all.iter().filter(|it| Arc::ptr_eq(it, of)).count();
-    // Later attempts have longer pauses, and test messages are not queued.
-    let mut failed = server.mail_attempts().clone();
-    failed.retain(|message| attempts(message, &earlier) == 0 && message.text.contains("/ui/link/"));
+    // Later attempts have longer pauses. Test messages and bulk invitations, which go to other users, are not queued.
+    let (mut failed, to) = (server.mail_attempts().clone(), format!("{}@", cx.user));
+    failed.retain(|it| attempts(it, &earlier) == 0 && it.to.starts_with(&to) && it.text.contains("/ui/link/"));
     cx.gateway().sleep(RETRY_MS).await;
     let mut counts = failed.iter().map(|message| attempts(message, &server.mail_attempts()));
     match fault {
