@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::PeerStats;
 use super::compose::SentSummary;
-use super::delta::AbortedTransfer;
+use super::delta::{AbortedTransfer, OutgoingDelta};
 use super::knowledge::PeerKnowledge;
 use super::reachability::Reachability;
 use crate::config::{MAX_FRAMES_OF_PEER, MAX_PART_CELLS};
@@ -370,11 +370,13 @@ impl Peer {
         written.map(|(replica, seq)| seq.saturating_sub(known.get(replica))).sum()
     }
 
-    /// Returns true while the peer is receiving a full sync from this node. A peer that has stopped responding is not,
-    /// although its transfer is kept for a while.
-    pub(crate) fn is_receiving_full_sync(&self) -> bool {
+    /// Returns true while the peer is receiving a full sync from this node. A peer that has stopped responding, or has
+    /// obtained the data elsewhere, is not, although its transfer is kept for a while.
+    pub(crate) fn is_receiving_full_sync(&self, round_timeout: Duration, now: Tick) -> bool {
+        let is_needed = |outgoing: &&OutgoingDelta| !self.vector().is_some_and(|has| has.covers(outgoing.vector()));
+        let outgoing = self.known.outgoing.as_ref().filter(is_needed);
         self.failures_since_contact() <= 1
-            && self.known.outgoing.as_ref().is_some_and(|outgoing| outgoing.is_full_sync_under_way())
+            && outgoing.is_some_and(|outgoing| outgoing.is_full_sync_under_way(round_timeout * 2, now))
     }
 
     /// Gives up deltas that make no progress or are no longer needed.
