@@ -12,8 +12,8 @@ use crate::active_mutant::ActiveMutant;
 use crate::coverage::Situation;
 use crate::generators::{
     branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions, generate_integrations,
-    generate_mixed, generate_race, generate_recoveries, generate_scripted, generate_scripted_http,
-    generate_with_load,
+    generate_mixed, generate_race, generate_recoveries, generate_replacements, generate_scripted,
+    generate_scripted_http, generate_with_load,
 };
 use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
@@ -132,6 +132,7 @@ impl symbolon_engine::World for Simulation {
             SimulationMode::Quick if seed % 10 == 5 => generate_scripted(seed),
             _ if seed % 20 == 13 => generate_code_redemptions(seed),
             _ if seed % 100 == 48 => generate_recoveries(seed),
+            _ if matches!(seed % 100, 20 | 40 | 43 | 60 | 80) => generate_replacements(seed),
             SimulationMode::Quick => generate(seed),
             SimulationMode::Whole if seed % 10 == 5 => generate_scripted_http(seed),
             SimulationMode::Whole if seed % 10 == 8 => generate_integrations(seed),

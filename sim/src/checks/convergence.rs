@@ -17,7 +17,8 @@ impl Check for ConvergenceCheck {
         let first = end.nodes.first();
         for state in end.nodes {
             let name = end.name(state.node);
-            let reasons: Vec<_> = state.view.readiness.reasons.iter().map(|(name, _)| *name).collect();
+            let readiness = &state.view.readiness;
+            let reasons: Vec<_> = readiness.reasons.iter().chain(&readiness.apart).map(|(name, _)| *name).collect();
             if !reasons.is_empty() {
                 problems.push(format!("{name} is not ready ({})", reasons.join(", ").replace('_', " ")));
             }

@@ -224,8 +224,12 @@ fn member_snapshots(cluster: &dyn SimulatedCluster) -> Vec<NodeSnapshot> {
 pub fn has_converged(cluster: &dyn SimulatedCluster) -> bool {
     let nodes = member_snapshots(cluster);
     let in_doubt = &cluster.run().said.in_doubt;
+    // With a cluster key, members prove their membership to each other, so none may remain rejected.
+    let is_accepted = |view: &View| view.readiness.apart.is_none() || !cluster.plan().has_cluster_key();
     nodes.len() == converging_members(cluster).count()
-        && nodes.iter().all(|(node, view, _)| view.readiness.is_ready() && cluster.disk_is_idle(*node))
+        && nodes
+            .iter()
+            .all(|(node, view, _)| view.readiness.is_ready() && is_accepted(view) && cluster.disk_is_idle(*node))
         && nodes.windows(2).all(|pair| same_undisputed_state(&pair[0].1, &pair[1].1, in_doubt))
 }
 

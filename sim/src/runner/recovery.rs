@@ -3,7 +3,9 @@
 //! alarm.
 //!
 //! If every remaining database is unconfirmed, the operator accepts one. The operator also accepts a node's clock if
-//! too few of its peers are running to confirm it.
+//! too few of its peers are running to confirm it, and introduces surviving members of which neither knows the other.
+
+use symbolon_core::state::View;
 
 use super::nodes::Nodes;
 use super::{SimulatedCluster, conditions, phases, steps};
@@ -62,6 +64,14 @@ pub(super) fn run_needed_command(cluster: &mut dyn SimulatedCluster) {
             cluster.start(node);
         });
     }
+    // The heal has stopped every clone, so the member is the only copy left.
+    let isolated = phases::converging_members(cluster).find(|node| has_unready_reason(cluster, *node, "cloned"));
+    if let Some(node) = isolated {
+        return cluster.clear_clone(node);
+    }
+    if let Some((node, peer)) = find_unacquainted(cluster) {
+        cluster.introduce(node, peer);
+    }
     let needed = phases::converging_members(cluster).find_map(|node| Some((node, needed_command(cluster, node)?)));
     match needed {
         Some((node, verb @ StepAction::AcceptClock(_))) => {
@@ -78,6 +88,23 @@ pub(super) fn run_needed_command(cluster: &mut dyn SimulatedCluster) {
         Some((node, verb)) => steps::start_step(cluster, &[node], &verb),
         None => {}
     }
+}
+
+/// A ready member, and a member that no chain of known addresses connects with it. One direction is enough for a link.
+fn find_unacquainted(cluster: &dyn SimulatedCluster) -> Option<(usize, usize)> {
+    if cluster.plan().newcomers.is_empty() {
+        return None;
+    }
+    let members = phases::converging_members(cluster).map(|node| Some((node, cluster.view(node)?)));
+    let mut others: Vec<_> = members.collect::<Option<_>>()?;
+    let mut group = vec![others.remove(others.iter().position(|(_, view)| view.readiness.is_ready())?)];
+    let knows = |one: &View, other: &View| one.pinned.contains_key(&other.identity.node);
+    while let Some(index) =
+        others.iter().position(|(_, other)| group.iter().any(|(_, one)| knows(one, other) || knows(other, one)))
+    {
+        group.push(others.remove(index));
+    }
+    Some((group[0].0, others.first()?.0))
 }
 
 fn needed_command(cluster: &dyn SimulatedCluster, node: usize) -> Option<StepAction> {
