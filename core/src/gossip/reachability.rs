@@ -163,6 +163,12 @@ impl Peer {
         self.reachability.refused_since.is_some_and(|since| now.since(since) >= INTRODUCTION_GRACE)
     }
 
+    /// Records that the peer has verified this node's membership and is about to admit it, and retries at this time.
+    pub(crate) fn expect_admission(&mut self, retry_at: Tick) {
+        (self.reachability.refused_since, self.reachability.did_respond) = (None, false);
+        (self.urgent, self.not_before) = (true, self.not_before.min(retry_at));
+    }
+
     /// Returns true if the peer was able to answer the last round, even if the round failed.
     pub fn did_respond(&self) -> bool {
         self.reachability.did_respond

@@ -39,7 +39,14 @@ impl Replica {
             false => !peer.is_reachable() && !is_sending(peer),
         };
         let peers = || self.gossip.peers.values();
+        // The peers that did not know a presenter are as outdated as this node.
+        let is_pending =
+            |peer: &Peer| self.presentations.is_pinned_presenter(peer.node) && !agrees(peer) && !is_exhausted(peer);
+        if peers().any(is_pending) {
+            return;
+        }
         if peers().any(is_source) || (peers().all(is_exhausted) && !self.awaits_initial_sync()) {
+            self.presentations.record_caught_up();
             self.journal.mark_caught_up(self.clock.now());
             self.advance_recovery();
             self.update_readiness();

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::parts::SentRequest;
 use super::{CallId, Destination, Effect, Endpoint, Replica};
 use crate::config::MAX_ARRIVALS_PER_FRAME;
 use crate::crdt::NodeId;
@@ -14,7 +15,7 @@ use crate::state::{EntryKind, PinnedPeer, StatementKind};
 use crate::wire::message::{self, Message, Nonce, WireEntry};
 
 /// A node that was expelled, and is notified once the expulsion is durable here.
-pub(super) struct ExpelledPeer {
+pub struct ExpelledPeer {
     pub peer: Arc<PinnedPeer>,
     pub destination: Destination,
 }
@@ -32,6 +33,8 @@ impl Replica {
         let kem_key = record.map_or(&peer.kem_key, |record| &record.kem_key).clone();
         if let Some(frame) = self.expulsion_notice(to.node, &kem_key, Purpose::Sync, None) {
             let exchange = self.gossip.next_exchange_id();
+            let notice = SentRequest::ExpulsionNotice(ExpelledPeer { peer, destination: to.clone() });
+            self.presentations.record_sent(exchange, notice);
             self.out.push(Effect::Send { exchange, to, endpoint: Endpoint::Sync, frame });
         }
     }

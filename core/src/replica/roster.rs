@@ -257,6 +257,7 @@ impl Replica {
         if self.unpin_peer(node) {
             self.gossip.peers.remove(&node);
             self.gossip.stats.alarms.remove(&node);
+            self.presentations.stop_awaiting(node);
             self.questions.note_round_failed(node, false);
         }
         self.note(Fact::Parted { node });

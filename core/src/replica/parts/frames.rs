@@ -154,6 +154,15 @@ impl FrameCodec {
         Some((record, packet))
     }
 
+    /// Opens the frame of a presentation with the key in the presenter's verified record. The frame need not be fresh:
+    /// a replay changes nothing, and a node with a wrong clock can learn of its error only from a pinned peer.
+    pub fn open_from_presenter(&self, bytes: &[u8], record: &NodeRecord, now: Wall) -> Result<Packet, Reject> {
+        let key = self.verifier(record.node, &record.gossip_key).ok_or(Reject::BadSignature)?;
+        let packet = self.envelope.read(bytes)?.open(&*key, &self.crypto, self.keys.decapsulation_key())?;
+        packet.check(&self.expected_packet(record.node, &[Purpose::Sync]), now, Duration::MAX)?;
+        Ok(packet)
+    }
+
     fn expected_packet<'a>(&self, from: NodeId, purposes: &'a [Purpose]) -> ExpectedPacket<'a> {
         ExpectedPacket { cluster: self.cluster, sender: from.0, receiver: self.keys.node().0, purposes }
     }

@@ -1,0 +1,170 @@
+//! Lets two members synchronize although only one of them knows the other, because every node that knew both is gone.
+//! The member that is rejected as unknown presents its record and the statements that admit it.
+//!
+//! These statements prove admission, not continued membership: an expelled node would omit its expulsion. The receiver
+//! therefore first asks its known peers for their statements. Having missed a member, it has probably missed other
+//! changes too, so it stops validating until it has caught up with the presenter.
+
+use std::sync::Arc;
+
+use super::expulsion_notice::ExpelledPeer;
+use super::parts::{Presenter, RejectedFrame, SentRequest};
+use super::roster::statement_id_range;
+use super::{CallId, Destination, Effect, Endpoint, Replica};
+use crate::admission;
+use crate::config::{MAX_ARRIVALS_PER_FRAME, MAX_FRAME_BYTES};
+use crate::crdt::NodeId;
+use crate::crypto::KemPublicKey;
+use crate::envelope::Purpose;
+use crate::fault::Reject;
+use crate::mutants::mutate;
+use crate::state::{EntryId, EntryKind, Roster};
+use crate::wire::audit::AuditEntry;
+use crate::wire::message::{self, Body, Message, WireEntry};
+use crate::wire::presentation;
+
+impl Replica {
+    /// Presents this node to a peer that has rejected a round as coming from an unknown sender.
+    pub(super) fn present_to_peer(&mut self, node: NodeId) {
+        // Just after a join, a peer is about to learn of this node from the inviter.
+        let is_first_failure = self.gossip.peers.get(&node).is_some_and(|peer| peer.stats.failures <= 1);
+        if is_first_failure && self.gossip.peers.values().any(|peer| peer.is_reachable()) {
+            return;
+        }
+        let view = self.journal.durable();
+        let recorded = view.nodes.get(&node).map(|record| &record.kem_key);
+        let kem_key = recorded.or(view.pinned.get(&node).map(|pin| &pin.kem_key)).cloned();
+        if let Some((to, kem_key)) = self.destination(node).zip(kem_key) {
+            self.send_presentation(to, &kem_key);
+        }
+    }
+
+    /// Handles the refusal of a request that was not part of a round.
+    pub(super) fn on_request_refused(&mut self, request: SentRequest, reason: Option<Reject>) {
+        match (request, reason) {
+            (SentRequest::Presentation(node), Some(Reject::Busy)) => {
+                let now = self.clock.tick().after(self.journal.head().config.gossip.interval);
+                self.gossip.peers.entry(node).and_modify(|peer| peer.expect_admission(now));
+                self.update_readiness();
+            }
+            // The presentation contains the expulsion.
+            (SentRequest::ExpulsionNotice(ExpelledPeer { peer, destination }), Some(Reject::UnknownSender)) => {
+                self.send_presentation(destination, &peer.kem_key);
+            }
+            _ => {}
+        }
+    }
+
+    fn send_presentation(&mut self, to: Destination, kem_key: &KemPublicKey) {
+        mutate!(MemberNeverPresents, { return });
+        let (view, own) = (self.journal.durable(), self.keys.node());
+        let Some(record) = view.nodes.get(&own).filter(|_| view.roster.is_member(own)).cloned() else { return };
+        // Other statements follow as far as they fit: the receiver may know of a departure that breaks the shortest chain.
+        let chain = view.roster.admission_chains(|node| node == own);
+        let mut ids: Vec<[u8; 16]> = view.roster.cluster_key_statements().map(|(id, _)| id).collect();
+        ids.extend(chain.keys());
+        let required = ids.len();
+        for (id, _) in view.entries.range(statement_id_range()) {
+            if view.roster.has_statement(id.id) && !ids[..required].contains(&id.id) {
+                ids.push(id.id);
+            }
+        }
+        let arrivals = ids.into_iter().map(|id| EntryId::new(EntryKind::STATEMENT, id)).filter_map(|id| {
+            let (expiry, value) = (view.entries.expiry(&id)?, view.entries.get(&id)?.clone());
+            Some(WireEntry { kind: id.kind, id: id.id, expiry, value })
+        });
+        let arrivals = arrivals.take(MAX_ARRIVALS_PER_FRAME).collect();
+        let message = Message { base: u64::MAX, kinds: EntryKind::STATEMENT.bit(), arrivals, ..Message::default() };
+        let body = message::encode_message(&message);
+        let Some((frame, _)) = self.seal_frame_for_key(to.node, kem_key, Purpose::Sync, body) else { return };
+        let frame = presentation::encode(&record.raw, &record.signature, &frame);
+        let exchange = self.gossip.next_exchange_id();
+        self.presentations.record_sent(exchange, SentRequest::Presentation(to.node));
+        self.out.push(Effect::Send { exchange, to, endpoint: Endpoint::Sync, frame });
+    }
+
+    /// Handles a presentation. The reply to a valid one is [`Reject::Busy`]: the presenter should repeat its round soon.
+    pub(super) fn on_presentation(&mut self, call: CallId, bytes: &[u8]) {
+        let presenter = match self.open_presentation(bytes) {
+            Ok(presenter) => presenter,
+            Err(reason) => {
+                return self.refuse_frame(call, &RejectedFrame { from: None, reason, verified_nonce: None });
+            }
+        };
+        self.out.push(Effect::Reply { call, outcome: Err(Reject::Busy) });
+        if self.journal.head().pinned.contains_key(&presenter.record.node) {
+            return;
+        }
+        self.presentations.add_waiting(presenter, self.gossip.peers.keys().copied());
+        let (presentations, now) = (&self.presentations, self.clock.tick());
+        let awaited = self.gossip.peers.values_mut().filter(|peer| presentations.awaits(peer.node));
+        awaited.for_each(|peer| peer.schedule_urgent_round(false, now));
+    }
+
+    fn open_presentation(&mut self, bytes: &[u8]) -> Result<Presenter, Reject> {
+        if bytes.len() > MAX_FRAME_BYTES {
+            return Err(Reject::Oversized);
+        }
+        if self.journal.head().roster.key().is_none() {
+            return Err(Reject::UnknownSender);
+        }
+        if !self.presentations.try_begin(self.clock.tick()) {
+            return Err(Reject::Unavailable);
+        }
+        let (record, frame) = presentation::decode(bytes).ok_or(Reject::Malformed)?;
+        let record = self.verify_records(&[record])?.pop().ok_or(Reject::Malformed)?;
+        if record.node == self.keys.node() {
+            return Err(Reject::Mismatched);
+        }
+        let packet = self.frames.open_from_presenter(frame, &record, self.clock.wall())?;
+        let Body::Message(message) = message::decode(&packet.body)? else { return Err(Reject::Mismatched) };
+        let (mut statements, known) = (message.arrivals, &self.journal.head().entries);
+        statements.retain(|it| it.kind == EntryKind::STATEMENT && !known.contains(&EntryId::new(it.kind, it.id)));
+        self.presentations.charge_statements(statements.len());
+        let mut presenter = Presenter { record, statements };
+        let roster = self.verify_presenter(&presenter)?;
+        presenter.statements.retain(|statement| roster.has_statement(statement.id));
+        Ok(presenter)
+    }
+
+    /// Returns the roster that results from this node's statements and the presenter's, if it admits the presenter.
+    fn verify_presenter(&self, Presenter { record, statements }: &Presenter) -> Result<Roster, Reject> {
+        let view = self.journal.head();
+        if !admission::is_allowed(&view.config, record.node, &record.name, &record.address) {
+            return Err(Reject::NotAdmitted);
+        }
+        let ids: Vec<EntryId> = statements.iter().map(|it| EntryId::new(it.kind, it.id)).collect();
+        let presented = ids.iter().zip(statements.iter().map(|it| &it.value));
+        let stored = view.entries.range(statement_id_range()).filter_map(|(id, _)| Some((id, view.entries.get(id)?)));
+        let roster = view.roster.read(stored.chain(presented), &self.crypto);
+        if roster.is_member(record.node) { Ok(roster) } else { Err(Reject::NotAdmitted) }
+    }
+
+    /// Pins the presenters that are still members now that the known peers have been asked.
+    pub(super) fn admit_presenters(&mut self) {
+        while let Some(presenter) = self.presentations.take_due() {
+            let node = presenter.record.node;
+            let is_pinned = self.journal.head().pinned.contains_key(&node);
+            if is_pinned || !self.speaks() || self.verify_presenter(&presenter).is_err() {
+                continue;
+            }
+            self.merge_entries(node, presenter.statements);
+            self.refresh_roster();
+            self.merge_records(node, vec![Arc::clone(&presenter.record)]);
+            self.refresh_roster();
+            if !self.journal.head().pinned.contains_key(&node) {
+                continue;
+            }
+            let entry = AuditEntry {
+                actor: format!("node {}", presenter.record.name),
+                action: "present_membership".into(),
+                subject: node.to_string(),
+                ..AuditEntry::default()
+            };
+            self.journal.append_audit(&entry, self.clock.wall());
+            self.presentations.record_pinned(node);
+            self.journal.mark_behind(self.clock.now());
+            self.update_readiness();
+        }
+    }
+}
