@@ -37,6 +37,37 @@ fn environment_overrides_the_file() {
 }
 
 #[test]
+fn no_empty_variable_is_an_error() {
+    let file =
+        "[node]\nname = \"a\"\n[http]\nlisten = \"0.0.0.0:443\"\naddress = \"https://a.example\"\ndrain_s = 7\n";
+    let variable = |key: &str| format!("SYMBOLON_{}", key.replace('.', "__").to_uppercase());
+    let others = ["link.secret", "upstream.work.client_id", "upstream.work.client_secret"];
+    let variables: Vec<String> = options::all().map(|option| option.key).chain(others).map(variable).collect();
+    for name in &variables {
+        parse_config(file, &[(name, "")]).expect(name);
+    }
+    let several =
+        ["node.name", "http.listen", "http.address", "http.plain", "http.drain_s"].into_iter().chain(others);
+    let several: Vec<String> = several.map(variable).collect();
+    let settings = parse_config(file, &Vec::from_iter(several.iter().map(|name| (&**name, "")))).expect("all unset");
+    assert_eq!((&*settings.node_name, &*settings.address, settings.drain.as_secs()), ("a", "https://a.example", 7));
+    assert!(settings.upstreams.is_empty());
+}
+
+#[test]
+fn empty_variable_clears_an_option_that_can_be_empty() {
+    let file = "[http]\naddress = \"https://a.example\"\n[gossip]\nallowed_nodes = [\"a\"]\n";
+    let empty = ["SYMBOLON_HTTP__ADDRESS", "SYMBOLON_GOSSIP__ALLOWED_NODES", "SYMBOLON_HTTP__PLAIN"];
+    let settings = parse_config(file, &empty.map(|name| (name, ""))).expect("it is valid");
+    assert_eq!((&*settings.address, settings.allowed_nodes.len()), ("https://127.0.0.1:8080", 0));
+
+    // An empty variable does not hide a required option.
+    let wildcard = [("SYMBOLON_HTTP__LISTEN", "0.0.0.0:443"), ("SYMBOLON_HTTP__ADDRESS", "")];
+    let problems = parse_config("", &wildcard).expect_err("no address is set");
+    assert!(problems.len() == 1 && problems[0].contains("http.address"), "{problems:?}");
+}
+
+#[test]
 fn commands_read_the_variables_of_the_service_as_systemd_does() {
     let file = "# SYMBOLON_ISSUER=https://no.example\nSYMBOLON_HTTP__LISTEN=0.0.0.0:8443\n\n  SYMBOLON_NODE__NAME=\"n 1\" \nSYMBOLON_JOIN='a/b='\n\
                 PATH=/bin\nSYMBOLON_HTTP__LISTEN=0.0.0.0:443\n";

@@ -8,7 +8,8 @@ const INTRODUCTION: &str = "# Configuration
 `symbolon serve --config F` reads one TOML file. Relative paths are resolved from the file's directory.
 
 Environment variables override the file. The variable for `section.key` is `SYMBOLON_SECTION__KEY`, with two
-underscores. Write lists as in the file, or as comma-separated values.
+underscores. Write lists as in the file, or as comma-separated values. An empty variable clears an option that
+can be empty, and otherwise counts as unset.
 
 An unknown key is an error, reported with its file, its line and the closest valid key.
 `symbolon config check --config F` prints all problems at once and exits with status 2.

@@ -78,10 +78,36 @@ pub fn parse(
     parse_with(path, text, environment, |_| true)
 }
 
+/// Compose files pass optional settings as empty variables, so an empty variable counts as unset if it would cause an
+/// error. Otherwise it overrides the file, for example to clear a list.
 fn parse_with(
     path: &Path,
     text: &str,
     environment: impl IntoIterator<Item = (String, String)>,
+    exists: fn(&Path) -> bool,
+) -> Result<Settings, Vec<ConfigProblem>> {
+    let mut environment: Vec<(String, String)> = environment.into_iter().collect();
+    loop {
+        let problems = match parse_once(path, text, &environment, exists) {
+            Ok(settings) => return Ok(settings),
+            Err(problems) => problems,
+        };
+        // Conflicts between options do not always name the variable, so each one is tested by omitting it.
+        let causes_problem = |index: &usize| {
+            let others = [&environment[..*index], &environment[index + 1..]].concat();
+            let remaining = parse_once(path, text, &others, exists).err().unwrap_or_default();
+            problems.iter().any(|problem| !remaining.contains(problem))
+        };
+        let found = (0..environment.len()).filter(|index| environment[*index].1.is_empty()).find(causes_problem);
+        let Some(index) = found else { return Err(problems) };
+        environment.remove(index);
+    }
+}
+
+fn parse_once(
+    path: &Path,
+    text: &str,
+    environment: &[(String, String)],
     exists: fn(&Path) -> bool,
 ) -> Result<Settings, Vec<ConfigProblem>> {
     let (problems, given, upstreams, settings) = (Vec::new(), Vec::new(), Vec::new(), Settings::blank());
@@ -97,11 +123,10 @@ fn parse_with(
     };
     reader.apply_defaults();
     reader.read_file();
-    let environment: Vec<(String, String)> = environment.into_iter().collect();
     // Variables arrive in any order, so providers are declared before their fields are set.
     environment.iter().for_each(|(variable, _)| reader.declare_upstream(variable));
     for (variable, value) in environment {
-        reader.read_variable(variable, &value);
+        reader.read_variable(variable.clone(), value);
     }
     reader.finish()
 }

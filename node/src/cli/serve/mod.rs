@@ -123,7 +123,7 @@ fn load_settings(config: &Path) -> Result<Settings, Failure> {
 fn environment(dir: &Path, listen: Option<SocketAddr>) -> Result<Vec<(String, String)>, Failure> {
     let mut environment = super::environment()?;
     if let Some(listen) = listen.filter(|_| !dir.join(CONFIG_FILE).exists())
-        && environment.iter().all(|(name, _)| name != LISTEN_VARIABLE)
+        && environment.iter().all(|(name, value)| name != LISTEN_VARIABLE || value.is_empty())
     {
         environment.push((LISTEN_VARIABLE.to_owned(), listen.to_string()));
     }
@@ -210,7 +210,9 @@ impl Process {
         let is_invited_late = has_served && invitation.is_some_and(|invitation| !join::is_for_pods(invitation));
         let start = StartOptions { accept_clock, is_invited_late, listeners };
         let source = ConfigSource { config, log_level, manager };
-        runtime.block_on(serve(source, settings, start, signals)).map_err(|e| Failure::Failed(e.to_string()))
+        let outcome = runtime.block_on(serve(source, settings, start, signals));
+        runtime.shutdown_timeout(process::BLOCKING_JOBS_TIMEOUT);
+        outcome.map_err(|e| Failure::Failed(e.to_string()))
     }
 }
 
