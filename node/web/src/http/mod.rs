@@ -41,7 +41,7 @@ use symbolon_core::request::{self, Actor, AnyQuestion, AnyResponse, Question, Re
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 use symbolon_server_base::callers::TrustedProxies;
-use symbolon_server_base::certificate::CertificateFiles;
+use symbolon_server_base::certificate::{CaAlarms, CertificateFiles};
 use symbolon_server_base::cluster::link::Links;
 use symbolon_server_base::cluster::members::PeerQueryClient;
 use symbolon_server_base::config::IssuerLocation;
@@ -60,6 +60,7 @@ use self::admin::{audit_log, bearer, input, operator};
 use self::login::{forgot, guesses, link, second_factor, session, sign_in_pages, upstream};
 use self::middleware::request_log::{RequestLog, RequestSummary};
 use self::middleware::routing::Routes;
+use self::middleware::startup_hold::StartupHold;
 use self::middleware::{cors, error, limit, origin, well_known};
 use self::oauth::{device, keycloak, password_login, public, register, signing_queue};
 use self::ops::{ca_certificate, setup};
@@ -123,6 +124,7 @@ struct App {
     token_failures: limit::Limiter<IpAddr>,
     refusals: audit_log::RefusalLogLimits,
     request_log: RequestLog,
+    startup_hold: StartupHold,
     uploads: uploads::UploadTracker,
     signing_queue: signing_queue::SigningQueue,
     counts: ops::CountCache,
@@ -140,6 +142,7 @@ struct App {
     issuer_place: IssuerLocation,
     /// Signs certificates for other members, if the CA key is stored next to this node's certificate.
     ca_files: Option<CertificateFiles>,
+    ca_alarms: CaAlarms,
     /// Whether this node speaks TLS itself. Its cookies then have the prefix `__Host-`, which ties them to this host.
     over_tls: bool,
     /// The origin of the issuer, which is that of all our pages.
@@ -168,6 +171,8 @@ pub struct HttpOptions {
     pub tls: Option<Arc<ArcSwap<ServerTls>>>,
     /// The files of this node's certificate and of the cluster CA.
     pub office: Option<CertificateFiles>,
+    /// The alarms about the cluster CA, which certificate renewal updates.
+    pub ca_alarms: CaAlarms,
     /// Where its issuer is set.
     pub issuer_place: IssuerLocation,
     /// Turns true when the node stops. Event streams end then.
@@ -193,7 +198,8 @@ impl Responder {
         members: Arc<PeerQueryClient>,
         options: HttpOptions,
     ) -> Responder {
-        let HttpOptions { meters, branding, settings, callers, tls, office: ca_files, issuer_place, stop } = options;
+        let HttpOptions { meters, branding, settings, callers, tls, office: ca_files, issuer_place, stop, .. } =
+            options;
         let config = handle.view().config.clone();
         let key = limit::BucketHashKey(*ports.crypto.bytes());
         let app = Arc::new(App {
@@ -230,6 +236,7 @@ impl Responder {
             token_failures: limit::Limiter::new(bearer::FAILURE_BURST, key),
             refusals: audit_log::RefusalLogLimits::new(key),
             request_log: RequestLog::new(key),
+            startup_hold: StartupHold::starting_now(),
             uploads: uploads::UploadTracker::default(),
             signing_queue: signing_queue::SigningQueue::for_available_cores(),
             counts: ops::CountCache::default(),
@@ -240,6 +247,7 @@ impl Responder {
             members,
             issuer_place,
             ca_files,
+            ca_alarms: options.ca_alarms,
             over_tls: config.address.starts_with("https://"),
             origin: origin_of(&config.issuer),
             monitor: console::ClusterMonitor::new(stop),
@@ -283,6 +291,10 @@ impl server::Respond for Responder {
             let route = RouteGroup::from_path(request.uri().path());
             let is_open = is_open_realm || cors::allows_cross_origin(request.uri().path());
             let started = self.app.clock.micros();
+            if self.app.startup_hold.applies_to(route) {
+                // Boxing keeps the timer out of the future of every later request.
+                Box::pin(self.app.startup_hold.wait(&self.app.handle)).await;
+            }
             let is_check = self.serves_checks && apps::forward_auth::is_check_path(request.uri().path());
             let is_scim = request.uri().path().starts_with(scim::BASE_PATH);
             let page_context = (!is_check && error::accepts_html(request.headers()))

@@ -8,4 +8,5 @@ pub(super) mod read;
 pub(super) mod reply;
 pub(super) mod request_log;
 pub(super) mod routing;
+pub(super) mod startup_hold;
 pub(super) mod well_known;
