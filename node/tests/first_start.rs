@@ -14,9 +14,11 @@ use hyper::body::Bytes;
 use hyper::client::conn::http1;
 use hyper::header::{ACCEPT, CONTENT_TYPE, HOST};
 use hyper_util::rt::TokioIo;
+use rustix::thread::{CapabilitySet, CapabilitySets, capabilities, set_capabilities};
 use symbolon_core::time::Wall;
+use symbolon_server::crypto::provider as crypto;
 use symbolon_server::setup::deployment::SYSTEM_DIRS;
-use symbolon_server::setup::first_start::link::SetupLinkKey;
+use symbolon_server::setup::first_start::link::{SetupLinkKey, SetupLock};
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 
@@ -209,6 +211,33 @@ async fn setup_link_creates_a_node_on_the_same_port() {
     let left: Vec<_> =
         std::fs::read_dir(fixture.home()).expect("it is there").flatten().map(|one| one.file_name()).collect();
     assert!(!left.iter().any(|name| name.to_string_lossy().starts_with("setup")), "{left:?}");
+}
+
+#[test]
+fn unwritable_directory_is_reported_with_the_user_id_and_the_remedy() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let acquire = |dir: &Path| SetupLock::acquire(dir, String::new(), &crypto::production()).err();
+    std::fs::set_permissions(dir.path(), Permissions::from_mode(0o555)).expect("our directory");
+    // Root ignores permissions, unless this thread gives up its capabilities.
+    let own = capabilities(None).expect("this thread's capabilities");
+    set_capabilities(None, CapabilitySets { effective: CapabilitySet::empty(), ..own }).expect("they can be dropped");
+    let denied = acquire(dir.path());
+    set_capabilities(None, own).expect("they are still permitted");
+    let remedy = format!("chown -R {}:", rustix::process::geteuid().as_raw());
+    assert!(denied.as_ref().is_some_and(|message| message.contains(&remedy)), "{denied:?}");
+    assert!(acquire(&dir.path().join("missing")).is_some_and(|message| !message.contains("chown")));
+
+    std::fs::set_permissions(dir.path(), Permissions::from_mode(0o700)).expect("our directory");
+    assert_eq!(acquire(dir.path()), None);
+}
+
+#[test]
+fn container_health_check_fails_once_the_setup_page_is_gone() {
+    let mut fixture = SetupFixture::new(&[]);
+    fixture.serve();
+    assert_eq!(fixture.run(&["status", "--healthcheck"]).0, Some(0));
+    fixture.process = None;
+    assert_eq!(fixture.run(&["status", "--healthcheck"]).0, Some(1));
 }
 
 #[test]

@@ -57,6 +57,22 @@ pub fn restrict_permissions(path: &Path, excess: u32) -> io::Result<RestrictOutc
     Ok(RestrictOutcome::Tightened { from: mode & 0o777, to: mode & !excess & 0o777 })
 }
 
+/// Describes a failure to write `path`, which is the node's directory `dir` or a file in it. If permission was denied,
+/// the message names this process's user ID, which is not obvious in a container, and the remedy.
+pub fn describe_write_error(dir: &Path, path: &Path, problem: &io::Error) -> String {
+    let message = format!("{}: {problem}", path.display());
+    if problem.kind() != io::ErrorKind::PermissionDenied {
+        return message;
+    }
+    let (user, group) = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
+    format!(
+        "{message}: {} must be writable by user {user}, which runs this process. Create the directory if necessary, \
+         and run `chown -R {user}:{group}` on it (on the host, if it is a bind mount), or run the process as its \
+         owner, for example with `docker run --user`",
+        dir.display()
+    )
+}
+
 // Released names.
 #[doc(hidden)]
 pub use self::{

@@ -97,6 +97,20 @@ pub(super) fn find_config(config: Option<&Path>) -> Result<PathBuf, Failure> {
     }))
 }
 
+/// The directory of the local node, if that node is not set up yet.
+pub(super) fn dir_awaiting_setup(config: Option<&Path>) -> Option<PathBuf> {
+    let dir = match config {
+        Some(config) => config.parent()?.to_owned(),
+        None => search_directories().find(|dir| awaits_setup(dir) || dir.join(CONFIG_FILE).exists())?,
+    };
+    awaits_setup(&dir).then_some(dir)
+}
+
+/// The settings of the server that is waiting for setup in this directory.
+pub(super) fn settings_before_setup(dir: &Path) -> Result<Settings, Failure> {
+    first_start::read_settings(dir, environment(&dir.join(CONFIG_FILE))?).map_err(Failure::Usage)
+}
+
 /// The environment variables that set options of the node at `config`. Commands run as root also read the service's
 /// variables, so that they find the address on which the node listens.
 pub(super) fn environment(config: &Path) -> Result<Vec<(String, String)>, Failure> {

@@ -156,12 +156,16 @@ impl GlobalArgs {
     }
 
     /// The origin of the node's public readiness endpoint, and a client for it. Neither identity nor session is needed.
-    pub(super) fn health_target(&self) -> Result<(String, Client), Failure> {
+    /// `accepts_setup` also finds a server that is waiting for setup.
+    pub(super) fn health_target(&self, accepts_setup: bool) -> Result<(String, Client), Failure> {
         let client = Client::insecure().map_err(Failure::Usage)?;
         if let Some(origin) = self.url()? {
             return Ok((origin.to_owned(), client));
         }
-        let settings = load_settings(&self.config_path()?)?;
+        let settings = match locate::dir_awaiting_setup(self.config.as_deref()).filter(|_| accepts_setup) {
+            Some(dir) => locate::settings_before_setup(&dir)?,
+            None => load_settings(&self.config_path()?)?,
+        };
         if let Some(address) = settings.health_listen {
             return Ok((format!("http://{}", local_address(address)), client));
         }

@@ -6,6 +6,7 @@ mod app_passwords;
 mod apps;
 mod audit;
 mod bulk;
+mod ca_key;
 mod changed;
 mod check;
 mod clients;
@@ -233,7 +234,7 @@ pub(super) fn run(command: LiveCommand, globals: &GlobalArgs) -> Result<(), Fail
         return cluster_settings::print_presets(globals.json);
     }
     if let LiveCommand::Status(status) = &command
-        && status.check
+        && (status.check || status.healthcheck)
     {
         return in_runtime(status.check_readiness(globals));
     }
@@ -267,6 +268,9 @@ pub(super) fn run(command: LiveCommand, globals: &GlobalArgs) -> Result<(), Fail
 
 /// Runs a command about members.
 pub(super) fn run_members(command: members::NodeCommand, globals: &GlobalArgs) -> Result<(), Failure> {
+    if matches!(command, members::NodeCommand::MarkRolledBack) && recovery::mark_stopped_node(globals)? {
+        return Ok(());
+    }
     with_node(globals, async |node| command.run(node).await)
 }
 

@@ -12,7 +12,7 @@ use symbolon_api::health::{Health, Severity};
 use symbolon_api::names::NameConflict;
 use symbolon_api::readiness::{Condition, Readiness};
 use symbolon_api::statistics::Statistics;
-use symbolon_api::status::ClusterStatus;
+use symbolon_api::status::{ClusterStatus, NodeStatus};
 
 use super::connection::{GlobalArgs, RemoteNode};
 use super::issuer_warning::{self, IssuerWarning};
@@ -23,9 +23,12 @@ use symbolon_server::net::client::{Client, ServerTrust};
 
 /// The refresh interval of `--watch`, and the timeout for requests to other nodes.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
+const STATISTICS_PATH: &str = "/api/gossip/stats";
 /// What precedes the reasons and the alarms in a node's state.
 const NOT_READY_PREFIX: &str = "not ready: ";
 const ALARM_PREFIX: &str = ", ALARM: ";
+/// How many digits of a node's ID are shown beside an ambiguous name, as in the console.
+const ID_PREFIX_DIGITS: usize = 8;
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct StatusArgs {
@@ -37,6 +40,11 @@ pub(in crate::cli) struct StatusArgs {
     /// Intended for health checks. Requires neither a session nor the identity file.
     #[arg(long, conflicts_with = "watch")]
     pub(super) check: bool,
+    /// Like --check, but also exit with 0 while the node serves its setup page.
+    ///
+    /// Intended for container health checks, because some proxies route requests only to healthy containers.
+    #[arg(long, conflicts_with_all = ["watch", "check"])]
+    pub(super) healthcheck: bool,
 }
 
 /// The timeout of a health check.
@@ -45,7 +53,11 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 impl StatusArgs {
     /// Asks the node whether it is ready.
     pub(super) async fn check_readiness(&self, globals: &GlobalArgs) -> Result<(), Failure> {
-        let (origin, client) = globals.health_target()?;
+        let (origin, client) = match globals.health_target(self.healthcheck) {
+            // Docker reserves exit code 2.
+            Err(Failure::Usage(problem)) if self.healthcheck => return Err(Failure::Failed(problem)),
+            target => target?,
+        };
         let look = tokio::time::timeout(TIMEOUT, client.send(&origin, ("GET", "/readyz"), &[], None)).await;
         let answer = look.unwrap_or_else(|_| Err(format!("{origin}: no response within {TIMEOUT:?}")));
         let body = answer.map_err(Failure::Failed)?.body;
@@ -58,6 +70,9 @@ impl StatusArgs {
         })?;
         if readiness.ready {
             return if globals.json { Ok(()) } else { show::line("ready") };
+        }
+        if self.healthcheck && readiness.reasons.iter().any(|reason| reason.name == "not_set_up") {
+            return if globals.json { Ok(()) } else { show::line("waiting for setup") };
         }
         let reasons: Vec<String> =
             readiness.reasons.iter().map(|one| format!("{} ({})", one.name, one.detail)).collect();
@@ -75,10 +90,9 @@ impl StatusArgs {
                 true => show::json(&json!(rows))?,
                 false => {
                     print_table(&rows)?;
-                    for (name, why) in
-                        rows.iter().flat_map(|row| row.report.details.iter().map(|why| (&row.name, why)))
+                    for (row, why) in rows.iter().flat_map(|row| row.report.details.iter().map(move |why| (row, why)))
                     {
-                        show::line(&format!("{name}: {why}"))?;
+                        show::line(&format!("{}: {why}", unique_name(row, &rows)))?;
                     }
                 }
             }
@@ -114,7 +128,11 @@ const COLUMNS: [show::TableColumn; 7] = [
 #[derive(Serialize)]
 struct StatusRow {
     name: String,
+    node_id: String,
     address: String,
+    /// The ID of another node that answers at this node's address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    address_used_by: Option<String>,
     #[serde(flatten)]
     report: ReadinessSummary,
     lag: Option<String>,
@@ -164,6 +182,7 @@ fn print_table(rows: &[StatusRow]) -> Result<(), Failure> {
         stdout().is_terminal() && env_var("NO_COLOR").is_none() && env_var("TERM").as_deref() != Some("dumb");
     let cells = |row: &StatusRow| {
         let mut cells = json!(row);
+        cells["name"] = unique_name(row, rows).into();
         cells["status"] = status_text(&row.report).into();
         cells
     };
@@ -175,6 +194,14 @@ fn print_table(rows: &[StatusRow]) -> Result<(), Failure> {
         Severity::Inactive => Style::new().dimmed(),
     };
     show::styled_table(&COLUMNS, &rows.iter().map(cells).collect::<Vec<Value>>(), style)
+}
+
+/// A node's name, with the start of its ID if another row has the same name.
+fn unique_name(row: &StatusRow, rows: &[StatusRow]) -> String {
+    match rows.iter().filter(|other| other.name == row.name).count() {
+        1 => row.name.clone(),
+        _ => format!("{} ({:.ID_PREFIX_DIGITS$})", row.name, row.node_id),
+    }
 }
 
 /// The status as the console words it, followed by the node's problems.
@@ -198,32 +225,41 @@ async fn fetch_status(
     let status: ClusterStatus = node.get("/api/admin/status").await?;
     let warning = IssuerWarning::from_status(&status).filter(|warning| warning.has_peers);
     let mut rows = Vec::new();
-    for one in status.nodes {
+    for one in &status.nodes {
         let peer = one.peer.as_ref();
-        let mut lag = peer.map(|peer| peer.lag_ops).filter(|_| !one.is_self);
-        if lag.is_some_and(|lag| lag > 0) && has_same_digest(node, &one.address).await {
-            lag = Some(0); // The peer has caught up since its last message.
-        }
-        let is_behind = lag.is_some_and(|lag| lag > 0);
         let former = match one.standing.as_deref() {
             Some("put_out") => Some(ReadinessSummary::from_state("put out", Health::Expelled)),
             Some("left") => Some(ReadinessSummary::from_state("left", Health::Left)),
             _ => None,
         };
-        let report = match (&one.ready, former) {
-            (Some(ready), Some(former)) => {
+        // A former member is not asked, since another node may have its address by now.
+        let is_asked = !one.is_self && former.is_none();
+        let answer = if is_asked { fetch_statistics(&one.address).await } else { None };
+        let other = answer.as_ref().map(|answer| answer.node_id.clone()).filter(|id| *id != one.node_id);
+        let mut lag = peer.map(|peer| peer.lag_ops).filter(|_| !one.is_self);
+        if let Some(answer) = answer.as_ref().filter(|_| other.is_none() && lag.is_some_and(|lag| lag > 0))
+            && node.get::<Statistics>(STATISTICS_PATH).await.is_ok_and(|ours| ours.digest == answer.digest)
+        {
+            lag = Some(0); // The peer has caught up since its last message.
+        }
+        let is_behind = lag.is_some_and(|lag| lag > 0);
+        let report = match (&one.ready, former, &other) {
+            (Some(ready), Some(former), _) => {
                 ReadinessSummary { health: former.health, ..summarize_readiness(ready, false) }
             }
-            (Some(ready), None) => summarize_readiness(ready, is_behind),
-            // A former member is not asked, since another node may have its address by now.
-            (None, Some(former)) => former,
-            (None, None) => fetch_report(&one.address, is_behind).await,
+            (Some(ready), None, _) => summarize_readiness(ready, is_behind),
+            (None, Some(former), _) => former,
+            (None, None, Some(other)) => address_taken_report(one, other, &status.nodes),
+            (None, None, None) if answer.is_some() => fetch_report(&one.address, is_behind).await,
+            (None, None, None) => without_identity(fetch_report(&one.address, is_behind).await),
         };
         let age_s = peer.and_then(|peer| peer.last_exchange).map(|at| (status.now - at).max(0.0));
         let owns_issuer = warning.is_some() && one.owns_issuer == Some(true);
         rows.push(StatusRow {
-            name: one.name,
-            address: one.address,
+            name: one.name.clone(),
+            node_id: one.node_id.clone(),
+            address: one.address.clone(),
+            address_used_by: other,
             report,
             lag: lag.map(|lag| format!("{lag} change{}", if lag == 1 { "" } else { "s" })),
             clock: peer.and_then(|peer| peer.clock_offset_ms).map(|offset| format!("{offset} ms")),
@@ -240,17 +276,35 @@ async fn fetch_status(
     ))
 }
 
-/// Whether another node reports the same state digest as the queried node.
-async fn has_same_digest(node: &RemoteNode, address: &str) -> bool {
-    let path = "/api/gossip/stats";
-    let Ok(client) = Client::with_trust(ServerTrust::Anybody, None) else { return false };
-    let peer_response = tokio::time::timeout(REFRESH_INTERVAL, client.send(address, ("GET", path), &[], None)).await;
-    let ours = node.call(("GET", path), None).await;
-    let (Ok(Ok(peer_response)), Ok(ours)) = (peer_response, ours) else { return false };
-    let digest = |reply: Reply| reply.decode_or_warn().map(|statistics: Statistics| statistics.digest);
-    peer_response.status == 200
-        && digest(ours)
-            .is_some_and(|ours| digest(Reply::new(address, ("GET", path), peer_response.body)) == Some(ours))
+/// The public statistics of the node that answers at an address. They include its ID and its state digest.
+async fn fetch_statistics(address: &str) -> Option<Statistics> {
+    let client = Client::with_trust(ServerTrust::Anybody, None).ok()?;
+    let request = client.send(address, ("GET", STATISTICS_PATH), &[], None);
+    let response = tokio::time::timeout(REFRESH_INTERVAL, request).await.ok()?.ok()?;
+    let body = (response.status == 200).then_some(response.body)?;
+    Reply::new(address, ("GET", STATISTICS_PATH), body).decode_or_warn()
+}
+
+/// The report for a member at whose address the node with the ID `other` answers.
+fn address_taken_report(member: &NodeStatus, other: &str, nodes: &[NodeStatus]) -> ReadinessSummary {
+    let name = nodes.iter().find(|node| node.node_id == other).map_or("another node", |node| &node.name);
+    let detail = format!(
+        "{} now belongs to {name} ({other}). If this member is gone for good, run `symbolon node expel {}`",
+        member.address, member.node_id
+    );
+    ReadinessSummary {
+        problems: "another node has its address".into(),
+        details: BTreeSet::from([show::printable(&detail)]),
+        ..ReadinessSummary::from_state("no answer", Health::Unreachable)
+    }
+}
+
+/// Downgrades a good report from a server that did not identify itself.
+fn without_identity(report: ReadinessSummary) -> ReadinessSummary {
+    if !matches!(report.health, Health::Healthy | Health::Syncing) {
+        return report;
+    }
+    ReadinessSummary { health: Health::NeedsAttention, problems: "did not report its node ID".into(), ..report }
 }
 
 /// Fetches the status that another node reports about itself, if it answers.
@@ -281,8 +335,12 @@ const EXPLAINED_CONDITIONS: &[&str] = &[
     "no_trusted_certificate",
     "certificate_ca_expiring",
     "certificate_ca_expired",
+    "certificate_ca_key_missing",
+    "certificate_wrong_ca",
     "store",
     "unconfirmed",
+    "rolled_back",
+    "cloned",
     "long_absence",
     "clock_behind",
     "no_signing_key",

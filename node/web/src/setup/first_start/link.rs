@@ -9,6 +9,7 @@ use std::path::Path;
 use subtle::ConstantTimeEq;
 use symbolon_core::crypto::{Crypto, Secret32, hkdf32};
 use symbolon_core::time::Wall;
+use symbolon_server_base::permissions::describe_write_error;
 use zeroize::Zeroizing;
 
 /// The file with the secret and the origin of setup links. It exists as long as a directory waits for its first start.
@@ -40,7 +41,7 @@ impl SetupLock {
     /// A message: the file cannot be written, or another process has locked the directory.
     pub fn acquire(dir: &Path, origin: String, crypto: &Crypto) -> Result<SetupLock, String> {
         let path = dir.join(KEY_FILE);
-        let failed = |problem: io::Error| format!("{}: {problem}", path.display());
+        let failed = |problem: io::Error| describe_write_error(dir, &path, &problem);
         let key = SetupLinkKey { secret: crypto.bytes(), origin };
         // The file itself is locked, so it is written in place and not replaced.
         let options = OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(&path);

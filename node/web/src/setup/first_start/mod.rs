@@ -20,6 +20,7 @@ use symbolon_server_base::config::{self, ConfigProblem, Settings};
 use symbolon_server_base::crypto::provider as crypto;
 use symbolon_server_base::net::listeners::{Listeners, MAX_HEALTH_CONNECTIONS};
 use symbolon_server_base::net::server::{Respond, Server, clamp_to_file_limit};
+use symbolon_server_base::permissions::describe_write_error;
 use symbolon_server_base::pki::tls;
 use symbolon_server_base::ports::Clock as _;
 use symbolon_server_base::runtime::clock::SystemClock;
@@ -74,13 +75,8 @@ pub use PendingSetup as Vacant;
 /// The configuration is invalid, or the directory contains unexpected files.
 pub fn inspect_dir(dir: &Path, environment: Environment) -> Result<NodeDirectory, String> {
     files::install_staged_files(dir, &environment)?;
-    let path = dir.join(CONFIG_FILE);
-    let has_config = path.exists();
-    let settings = match has_config {
-        true => config::read(&path, environment.clone()),
-        false => config::parse(&path, &provisional_config(), environment.clone()),
-    };
-    let settings = settings.map_err(format_problems)?;
+    let has_config = dir.join(CONFIG_FILE).exists();
+    let settings = read_settings(dir, environment.clone())?;
     let traces = [
         settings.identity_file.clone(),
         settings.database_file(),
@@ -111,6 +107,19 @@ pub fn inspect_dir(dir: &Path, environment: Environment) -> Result<NodeDirectory
         settings.issuer = settings.address.clone();
     }
     Ok(NodeDirectory::Vacant(Box::new(PendingSetup { dir, environment, settings, has_config, crypto })))
+}
+
+/// Reads the settings of a directory, which are provisional if it has no configuration file yet. It writes nothing.
+///
+/// # Errors
+/// The configuration is invalid.
+pub fn read_settings(dir: &Path, environment: Environment) -> Result<Settings, String> {
+    let path = dir.join(CONFIG_FILE);
+    let settings = match path.exists() {
+        true => config::read(&path, environment),
+        false => config::parse(&path, &provisional_config(), environment),
+    };
+    settings.map_err(format_problems)
 }
 
 /// Formats the problems of a configuration, one per line.
@@ -194,7 +203,7 @@ impl PendingSetup {
             }
             Some(_) => {}
         }
-        std::fs::create_dir_all(&self.dir).map_err(|problem| format!("{}: {problem}", self.dir.display()))?;
+        std::fs::create_dir_all(&self.dir).map_err(|problem| describe_write_error(&self.dir, &self.dir, &problem))?;
         let listeners = Listeners::open(&self.settings).await.map_err(|e| e.to_string())?;
         let port = listeners.callers.local_addr().map_or(self.settings.listen.port(), |address| address.port());
         let lock = SetupLock::acquire(&self.dir, self.likely_origin(port), &self.crypto)?;
@@ -233,7 +242,7 @@ impl PendingSetup {
     /// # Errors
     /// Messages: the configuration does not fit, or the directory cannot be written.
     pub fn create_joining_node(&self, cluster: &str, issuer: &str, invitation: &str) -> Result<(), String> {
-        std::fs::create_dir_all(&self.dir).map_err(|problem| format!("{}: {problem}", self.dir.display()))?;
+        std::fs::create_dir_all(&self.dir).map_err(|problem| describe_write_error(&self.dir, &self.dir, &problem))?;
         // The lock keeps other processes from making a node in this directory meanwhile.
         let _lock = SetupLock::acquire(&self.dir, self.likely_origin(self.settings.listen.port()), &self.crypto)?;
         self.make_certificate()?;
