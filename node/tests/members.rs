@@ -176,7 +176,7 @@ fn nodes_join_by_invitation_and_leave_by_command() {
     let process = cluster.running.last_mut().expect("it was started");
     assert!(!process.0.wait().expect("it ends").success());
     let said = std::fs::read_to_string(cluster.log("n3")).expect("its log");
-    assert!(said.contains("another node has already used the invitation"), "{said}");
+    assert!(said.contains("already used the invitation") && said.contains("symbolon node invite"), "{said}");
 
     // Any member can invite, and all members learn of it.
     let invitation = cluster.invite("n2");
@@ -193,6 +193,14 @@ fn nodes_join_by_invitation_and_leave_by_command() {
     for name in ["n1", "n3"] {
         cluster.wait_until("n2 is gone", |cluster| cluster.members(name) == ["n1", "n3"]);
     }
+
+    // After a restart, the former member can neither catch up nor confirm its keys, but reports only the cause.
+    cluster.running.remove(1);
+    cluster.start("n2", None);
+    cluster.wait_until("n2 reports only not_a_member", |cluster| {
+        let readiness = cluster.run_json("n2", &["status", "--check"]);
+        readiness["reasons"].as_array().is_some_and(|all| all.len() == 1 && all[0]["name"] == "not_a_member")
+    });
 
     let again = symbolon(&["--config", &cluster.config("n2"), "cluster", "leave"]);
     assert!(String::from_utf8_lossy(&again.stderr).contains("already left"), "{again:?}");
@@ -215,6 +223,68 @@ fn nodes_join_by_invitation_and_leave_by_command() {
     let said = String::from_utf8_lossy(&expelled.stdout).into_owned();
     assert!(said.contains("administrator admin has the password "), "{said}");
     cluster.wait_until("n1 is out", |cluster| cluster.members("n3") == ["n3"]);
+}
+
+#[test]
+fn last_node_with_the_ca_key_is_warned_when_it_leaves() {
+    let mut cluster = Cluster::with_first_node();
+    cluster.init("n2", free_address());
+    let invitation = cluster.invite("n1");
+    cluster.serve("n2", Some(&invitation));
+    assert!(cluster.run_with_key("n1", &["node", "renew", "--keep-history"]).status.success());
+    let left = symbolon(&["--config", &cluster.config("n1"), "node", "leave"]);
+    assert!(left.status.success() && String::from_utf8_lossy(&left.stderr).contains("tls/ca.key"), "{left:?}");
+    assert!(!String::from_utf8_lossy(&left.stdout).contains("delete"), "{left:?}");
+    cluster.wait_until("n1 has left", |cluster| cluster.members("n2") == ["n2"]);
+
+    let has_keys_of_n1 =
+        |cluster: &Cluster| cluster.run_json("n2", &["key", "list"]).to_string().contains("retiring");
+    assert!(cluster.run_with_key("n2", &["node", "renew", "--keep-history"]).status.success());
+    assert!(has_keys_of_n1(&cluster));
+    assert!(cluster.run_with_key("n2", &["node", "renew"]).status.success());
+    assert!(!has_keys_of_n1(&cluster));
+}
+
+#[test]
+fn lost_member_is_not_mistaken_for_the_node_that_took_its_address() {
+    let (dir, address, reused) = (tempfile::tempdir().expect("a directory"), free_address(), free_address());
+    let mut cluster = Cluster { dir, running: Vec::new(), issuer: format!("https://{address}"), key: String::new() };
+    let said = cluster.init("n1", address);
+    cluster.key =
+        said.split("The cluster key is ").nth(1).and_then(|rest| rest.split(' ').next()).expect("a key").into();
+    let secret = [b'x'; 40];
+    cluster.enable_link("n1", &secret);
+    cluster.serve("n1", None);
+    let add_n2 = |cluster: &mut Cluster| {
+        cluster.init("n2", reused);
+        cluster.enable_link("n2", &secret);
+        let invitation = cluster.invite("n1");
+        cluster.serve("n2", Some(&invitation));
+        let members = cluster.run_json("n2", &["node", "list"]);
+        let own = members.as_array().into_iter().flatten().find(|member| member["self"] == true);
+        own.and_then(|own| own["node_id"].as_str()).expect("it lists itself").to_owned()
+    };
+    let lost = add_n2(&mut cluster);
+    drop(cluster.running.pop());
+    std::fs::remove_dir_all(cluster.dir.path().join("n2")).expect("our directory");
+    let replacement = add_n2(&mut cluster);
+
+    let status = cluster.run_json("n1", &["status"]);
+    let row = status.as_array().into_iter().flatten().find(|row| row["node_id"] == *lost).expect("it is listed");
+    assert_eq!((&row["health"], &row["address_used_by"]), (&json!("unreachable"), &json!(replacement)));
+    let text =
+        |output: std::process::Output| String::from_utf8([output.stdout, output.stderr].concat()).expect("text");
+    let table = text(symbolon(&["--config", &cluster.config("n1"), "status"]));
+    assert!([&lost, &replacement].iter().all(|id| table.contains(&format!("n2 ({})", &id[..8]))), "{table}");
+    let check = symbolon(&["--config", &cluster.config("n1"), "check", "sign-in"]);
+    assert!(!check.status.success() && text(check).contains(&format!("node expel {lost}")));
+
+    // A query for the lost member reaches its replacement.
+    cluster.run_json("n1", &["node", "copy-ca-key", &lost]);
+    let log = std::fs::read_to_string(cluster.log("n2")).expect("its log");
+    assert!(!log.contains("mac_mismatch") && !cluster.dir.path().join("n2/tls/ca.key").exists(), "{log}");
+    let advice = text(cluster.run_with_key("n1", &["node", "expel", &lost, "--keep", &replacement]));
+    assert!(advice.contains("keep it running") && !advice.contains("stop Symbolon"), "{advice}");
 }
 
 #[test]

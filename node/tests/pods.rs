@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use symbolon_server::cluster::join::join;
 use symbolon_server::cluster::kubernetes::KubernetesClient;
 use symbolon_server::net::client::Client;
-use symbolon_server::runtime::ports::{PodVerifier, Ports};
+use symbolon_server::runtime::ports::{PodTokenError, PodVerifier, Ports};
 use tempfile::TempDir;
 
 use crate::common::output::test_output;
@@ -116,6 +116,24 @@ async fn a_pod_joins_by_a_token_of_its_account() {
         audit_log.contains("pod symbolon-1") && audit_log.contains("is not the service account auth/symbolon"),
         "{audit_log}"
     );
+    member.stop().await;
+}
+
+#[tokio::test]
+async fn member_that_cannot_query_the_api_server_does_not_blame_the_token() {
+    let member = start_member(true).await;
+    let knows = [("SYMBOLON_LINK__SECRET", SECRET), ("SYMBOLON_LINK__MODE", "required")];
+    let (own_token, moved) = (member.dir.path().join("token"), member.dir.path().join("moved"));
+    std::fs::rename(&own_token, &moved).expect("our directory");
+    let problem = join_with_token(&member, "right", &knows).await.expect_err("the token cannot be verified");
+    assert!(problem.contains("Kubernetes API server") && problem.contains("status 503"), "{problem}");
+    std::fs::rename(&moved, &own_token).expect("our directory");
+    join_with_token(&member, "right", &knows).await.expect("it joins");
+
+    let unreachable = format!("http://{}", free_address());
+    let client = Arc::new(KubernetesClient { origin: unreachable, ..mock_api(&member.dir).await });
+    let outcome = client.verify_token("right".to_owned().into()).await;
+    assert!(matches!(outcome, Err(PodTokenError::Unverified(_))), "{outcome:?}");
     member.stop().await;
 }
 

@@ -276,7 +276,8 @@ impl Decision for Join {
             Some(invited_node) if invited_node == self.node.node => true,
             Some(_) => {
                 return refuse(
-                    "another node has already used the invitation: if you do not recognize that node, expel it",
+                    "another node has already used the invitation, which is valid only once: create a new one with \
+                     `symbolon node invite`. If that node has lost its data or is unknown to you, expel it",
                 );
             }
             None => false,

@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 use crate::crypto::secret_text;
 use crate::formats::urls;
 use crate::net::client::Client;
-use crate::ports::{BoxFuture, PodVerifier};
+use crate::ports::{BoxFuture, PodTokenError, PodVerifier};
 
 /// The audience that a token must have. A token for another audience, such as the API server, is refused.
 const AUDIENCE: &str = "symbolon";
@@ -52,7 +52,8 @@ impl KubernetesClient {
         })
     }
 
-    async fn review_token(&self, token: &str) -> Result<String, String> {
+    /// The status of the API server's review of a token.
+    async fn review_token(&self, token: &str) -> Result<Value, String> {
         let own_token = read_token(&self.files.join("token"))?;
         let client = Client::new(Some(&self.files.join("ca.crt")))?;
         let review = json!({
@@ -63,14 +64,22 @@ impl KubernetesClient {
         let bearer = Zeroizing::new(format!("Bearer {}", *own_token));
         let endpoint = ("POST", "/apis/authentication.k8s.io/v1/tokenreviews");
         let response = client.send(&self.origin, endpoint, &[("authorization", &bearer)], Some(&review)).await?;
-        authenticated_pod(&response.require_success(&self.origin)?.body["status"], &self.account)
+        Ok(response.require_success(&self.origin)?.body["status"].clone())
     }
 }
 
 impl PodVerifier for Arc<KubernetesClient> {
     fn whose(&self, token: Zeroizing<String>) -> BoxFuture<Result<String, String>> {
+        let outcome = self.verify_token(token);
+        Box::pin(async move { outcome.await.map_err(|error| error.to_string()) })
+    }
+
+    fn verify_token(&self, token: Zeroizing<String>) -> BoxFuture<Result<String, PodTokenError>> {
         let client = self.clone();
-        Box::pin(async move { client.review_token(&token).await })
+        Box::pin(async move {
+            let status = client.review_token(&token).await.map_err(PodTokenError::Unverified)?;
+            authenticated_pod(&status, &client.account).map_err(PodTokenError::Rejected)
+        })
     }
 }
 

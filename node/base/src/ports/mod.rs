@@ -10,6 +10,7 @@ mod directory_scan;
 mod probe;
 mod searchable_entry;
 mod store_error;
+mod workload;
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -28,7 +29,7 @@ use symbolon_core::replica::{Fact, RecoveredRows, Row, RowStream, StoreVerifier,
 use symbolon_core::request::{DirectoryQuery, DirectoryResponse, UpstreamRequest, Work, WorkResult};
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
-use tokio::sync::mpsc;
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use zeroize::Zeroizing;
 
 pub use self::acceptor::{AcceptError, Acceptor, VerifiedTicket};
@@ -40,6 +41,7 @@ pub use self::directory_scan::{DirectoryScan, PendingBatch};
 pub use self::probe::ProbeReport;
 pub use self::searchable_entry::{AuditEntryKind, SearchableEntry};
 pub use self::store_error::StoreError;
+pub use self::workload::Workload;
 use crate::formats::mail_message::Message;
 
 /// A boxed future, so that ports are trait objects.
@@ -306,18 +308,14 @@ pub trait BlockingPool: Send + Sync {
         Box::pin(std::future::ready(()))
     }
 
-    /// Starts a job that may block, such as a database query, without waiting for its end.
+    /// Waits until a job of this workload may start. The job keeps the permit; `None` if the pool has no limits.
+    fn reserve(&self, _workload: Workload) -> BoxFuture<Option<OwnedSemaphorePermit>> {
+        Box::pin(std::future::ready(None))
+    }
+
+    /// Starts a job at once, without waiting for its end. The caller must limit its jobs, as `compute_as` does.
     fn run(&self, job: Box<dyn FnOnce() + Send>) {
         tokio::task::spawn_blocking(job);
-    }
-}
-
-impl dyn BlockingPool {
-    /// Runs a job that may block, and returns its result; `None` if it panicked.
-    pub async fn compute<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> Option<T> {
-        let (sender, result) = tokio::sync::oneshot::channel();
-        self.run(Box::new(move || drop(sender.send(job()))));
-        result.await.ok()
     }
 }
 
@@ -400,6 +398,23 @@ pub trait Kerberos: Send + Sync {
 pub trait PodVerifier: Send + Sync {
     /// Returns the name of the pod that owns this token, if the pod may be a node. Otherwise returns an error message.
     fn whose(&self, token: Zeroizing<String>) -> BoxFuture<Result<String, String>>;
+
+    /// Like [`PodVerifier::whose`], but distinguishes a rejected token from one that could not be verified.
+    fn verify_token(&self, token: Zeroizing<String>) -> BoxFuture<Result<String, PodTokenError>> {
+        let outcome = self.whose(token);
+        Box::pin(async move { outcome.await.map_err(PodTokenError::Rejected) })
+    }
+}
+
+/// Why a pod's token was not accepted.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum PodTokenError {
+    /// The token is invalid, or belongs to another service account.
+    #[error("{0}")]
+    Rejected(String),
+    /// The Kubernetes API server was unreachable, or refused this node's request.
+    #[error("{0}")]
+    Unverified(String),
 }
 
 /// A Kerberos ticket for one node, bound to one message.

@@ -30,6 +30,11 @@ const MAX_NOTICES: usize = 16_384;
 /// How long a reader of the audit log waits for pending entries to be written.
 const AUDIT_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The readiness reasons that follow from `not_a_member`. They are not reported with it, because their remedies cannot
+/// help a former member.
+const IMPLIED_BY_REMOVAL: [&str; 6] =
+    ["no_signing_key", "no_wrapping_key", "catching_up", "not_admitted", "not_joined", "link_secret"];
+
 /// The replica's type-erased response to a request, and the peers that have stored its changes.
 pub type ReplicaResponse = (Result<AnyResponse, Unavailable>, Receipt);
 
@@ -205,6 +210,9 @@ impl Handle {
         mutate!(ReadyWhileRefused, {
             reasons.clone_from(&self.view().readiness.reasons);
         });
+        if reasons.iter().any(|(name, _)| *name == "not_a_member") {
+            reasons.retain(|(name, _)| !IMPLIED_BY_REMOVAL.contains(name));
+        }
         if self.is_down() {
             reasons
                 .push(("store_failed", "the store failed; the replica is restarting from the data on disk".into()));

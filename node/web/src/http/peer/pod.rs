@@ -9,8 +9,10 @@ use hyper::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use serde_json::json;
 use symbolon_core::admin::Invite;
+use symbolon_core::fault::Message;
 use symbolon_core::request::{Actor, Question};
 use symbolon_server_base::callers::client_network;
+use symbolon_server_base::ports::PodTokenError;
 use zeroize::Zeroizing;
 
 use super::join;
@@ -58,12 +60,35 @@ async fn invite_pod(
         let actor = Actor::Anonymous(peer.ip().to_string());
         app.audit_refusal(&actor, Invite::NAME, "a pod".to_owned(), problem);
     };
-    let pod = pods.whose(token).await.map_err(|problem| {
-        refuse(&problem);
-        ApiError::new(403, "not_admitted", "the pod's token was rejected: see this node's audit log for the reason")
+    let pod = pods.verify_token(token).await.map_err(|error| {
+        refuse(&error.to_string());
+        token_error(&error)
     })?;
     let actor = Actor::Anonymous(format!("{}, pod {pod}", peer.ip()));
     let invitation = app.execute(actor, Invite, None).await?.0.inspect_err(|refusal| refuse(&refusal.to_string()))?;
     Ok((StatusCode::CREATED, axum::Json(json!({ "invitation": join::encode_invitation(&app, &invitation) })))
         .into_response())
+}
+
+/// The response to a pod whose token was not accepted. A failure of the API server is this member's problem, so it is
+/// logged here. The pod has proved the link secret, and may see the cause too.
+fn token_error(error: &PodTokenError) -> ApiError {
+    let PodTokenError::Unverified(problem) = error else {
+        return ApiError::new(
+            403,
+            "not_admitted",
+            "the pod's token was rejected: see the contacted member's audit log for the reason",
+        );
+    };
+    tracing::warn!(
+        problem,
+        "cannot verify a joining pod's token: check that this pod can reach the Kubernetes API server, and that its \
+         service account has the role system:auth-delegator"
+    );
+    let message = Message::new(
+        "pod_token_unverified",
+        "the contacted member cannot verify the pod's token with the Kubernetes API server: {problem}",
+        &[problem],
+    );
+    ApiError::with_message(503, "unavailable", message).retryable()
 }

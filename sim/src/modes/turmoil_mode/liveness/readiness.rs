@@ -1,11 +1,11 @@
 //! The check `readiness`: `/readyz` returns 503 while a fault requires it, and only for reasons that a fault explains.
 //! A node that is not ready issues no token, and `/livez` always returns 200.
 //!
-//! `/readyz` must list exactly the replica's reasons, and a failed write must be retried within 2 seconds.
+//! `/readyz` must list exactly the replica's reasons, except those that follow from `not_a_member`. A failed write must
+//! be retried within 2 seconds.
 
 use anyhow::{Context, Result, bail, ensure};
 use hyper::StatusCode;
-use symbolon_server::runtime::node::NodeError;
 
 use super::super::event_loop::TurmoilWorld;
 use super::timeline::NodeTimeline;
@@ -19,6 +19,9 @@ use crate::runner::serving::DETECTION_DELAY_MS;
 const REBOOT_MS: u64 = 2_000;
 /// A node is polled this long after its expected readiness changed, so that short states cost no request each.
 const SETTLE_MS: u64 = 100;
+/// The reasons that `/readyz` omits when it lists `not_a_member`.
+const IMPLIED_BY_REMOVAL: [&str; 6] =
+    ["no_signing_key", "no_wrapping_key", "catching_up", "not_admitted", "not_joined", "link_secret"];
 
 /// Decides when one node is polled.
 #[derive(Default)]
@@ -94,11 +97,11 @@ pub(super) fn check_node(world: &TurmoilWorld, node: usize) -> Result<()> {
     }
     if timeline.disk_failed.maybe_active_since(world.at_ms) && timeline.failed_process == world.incarnation(node) {
         let incarnation = world.hosts[node].incarnation();
-        let has_exited = incarnation.exit_error.as_ref().is_some_and(|why| !matches!(why, NodeError::Superseded));
+        let has_exited = incarnation.exit_error.is_some();
         ensure!(!has_exited, "exited after a failed write instead of retrying it");
     }
     if let Some(since_ms) = timeline.awaits_reboot_since_ms {
-        let is_ending = timeline.down.is_active() || timeline.superseded.has_occurred();
+        let is_ending = timeline.down.is_active();
         ensure!(is_ending || world.at_ms <= since_ms + REBOOT_MS, "did not retry its disk within {REBOOT_MS} ms");
     }
     Ok(())
@@ -124,7 +127,8 @@ fn is_explained_by_fault(world: &TurmoilWorld, node: usize, reason: &str) -> Opt
         "unconfirmed" => timeline.data_loss.has_occurred() || faults.hostile || timeline.had_wrong_clock,
         "no_signing_key" => is_starting || faults.key_withdrawn || may_lose_keys,
         "no_wrapping_key" => is_starting || faults.wrapping_keys_replaced || may_lose_keys,
-        "store" => timeline.disk_failed.is_active() || timeline.superseded.has_occurred(),
+        "store" => timeline.disk_failed.is_active(),
+        "cloned" => timeline.superseded.has_occurred() && faults.hostile,
         "clock_jumped" => timeline.had_wrong_clock,
         "clock_outvoted" | "clock_behind" => is_misled,
         "long_absence" => world.run.serving.may_exceed_max_absence(node) || faults.hostile,
@@ -178,7 +182,8 @@ fn check_readyz(timeline: &NodeTimeline, asked_ms: u64, reply: &Reply) -> Result
         return Ok(());
     }
     for (reason, _) in timeline.unready_reasons().filter(|(_, period)| period.always_active_since(asked_ms)) {
-        ensure!(listed.contains(&reason), "{answer}, although it has logged the reason `{reason}`");
+        let is_implied = listed.contains(&"not_a_member") && IMPLIED_BY_REMOVAL.contains(&reason);
+        ensure!(listed.contains(&reason) || is_implied, "{answer}, although it has logged the reason `{reason}`");
     }
     for reason in listed {
         let was_logged = timeline
