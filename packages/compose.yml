@@ -23,16 +23,18 @@ services:
     environment:
       SYMBOLON_HTTP__LISTEN: 0.0.0.0:${SYMBOLON_PORT:-443}
       SYMBOLON_HTTP__ADDRESS: ${SYMBOLON_ADDRESS:-}
+      # Report "not ready" before stopping, so that proxies can drain the node.
+      SYMBOLON_HTTP__DRAIN_S: 5
       # Trusted reverse proxies, comma-separated. See docs/install/reverse-proxies.md.
       SYMBOLON_HTTP__PROXIES: ${SYMBOLON_PROXIES:-}
       SYMBOLON_JOIN: ${SYMBOLON_JOIN:-}
     volumes:
       - state:/var/lib/symbolon
     healthcheck:
-      test: [CMD, /usr/bin/symbolon, status, --check]
-      interval: 30s
+      test: [CMD, /usr/bin/symbolon, status, --healthcheck]
+      interval: 3s
       timeout: 5s
-      start_period: 10s
+      start_period: 90s
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
