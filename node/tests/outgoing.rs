@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
+use std::task::Poll;
 use std::time::Duration;
 
 use symbolon_core::request::UrlSource::{self, Administrator, SelfRegistered};
@@ -13,6 +14,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::common::TestNode;
+use crate::common::receiver::{MockReceiver, Received, Reply};
 
 /// The value of `Proxy-Authorization` for `user:p%40ss`.
 const CREDENTIALS: &str = "proxy-authorization: Basic dXNlcjpwQHNz";
@@ -241,5 +243,27 @@ async fn unreadable_bodies_matter_only_for_successful_documents() {
             let reported = fetcher.send("GET", &url, None).await.ok().map(|(status, _)| status.as_u16());
             assert_eq!(reported, (status != 200).then_some(status), "{status} {}", body.len());
         }
+    }
+}
+
+#[tokio::test]
+async fn hanging_server_has_limited_requests_and_does_not_delay_another() {
+    let hanging = MockReceiver::start(|_: &Received| Reply::status(200).after(Duration::from_secs(3600))).await;
+    let healthy = MockReceiver::start(|_: &Received| Reply::status(200)).await;
+    let fetcher = fetcher(None, false, &[]);
+    let mut pending = Vec::from_iter((0..256).map(|_| Box::pin(fetcher.download(&hanging.url, 1))));
+    for request in &mut pending {
+        // One poll queues the request. It is never polled again, so it keeps its place even after its timeout.
+        assert!(std::future::poll_fn(|context| Poll::Ready(request.as_mut().poll(context).is_pending())).await);
+        tokio::task::yield_now().await;
+    }
+    let problem = fetcher.download(&hanging.url, 1).await.expect_err("the queue is full");
+    assert!(problem.contains("256"), "{problem}");
+    fetcher.download(&healthy.url, 1).await.expect("another server has its own slots");
+
+    drop(pending);
+    tokio::select! {
+        result = fetcher.download(&hanging.url, 1) => panic!("the request was not sent: {result:?}"),
+        _ = hanging.wait_for(|_| true) => {}
     }
 }

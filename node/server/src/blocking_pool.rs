@@ -1,8 +1,9 @@
-//! A thread pool for blocking work, such as password hashing. A limited number of jobs run at once, a limited
-//! number wait, and all others are rejected as overloaded.
+//! Runs blocking work, with separate limits for password hashing and for each [`Workload`]. A limited number of hashes
+//! run at once, a limited number wait, and all others are rejected as overloaded.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use symbolon_core::crypto::{Crypto, JwsAlgorithm};
@@ -10,8 +11,8 @@ use symbolon_core::oauth::ProbeResponse;
 use symbolon_core::request::{DirectoryResponse, UpstreamRequest, Work, WorkResult};
 use symbolon_server_base::crypto::password;
 use symbolon_server_base::net::fetch::Fetcher;
-use symbolon_server_base::ports::{BlockingPool, BoxFuture, Directory};
-use tokio::sync::Semaphore;
+use symbolon_server_base::ports::{BlockingPool, BoxFuture, Directory, Workload};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The number of password checks that may wait for each one that can run. A check takes about 20 ms.
 const QUEUED_PER_SLOT: usize = 32;
@@ -25,6 +26,7 @@ pub struct WorkerPool {
     slots: Arc<Semaphore>,
     pending: Arc<AtomicUsize>,
     max_pending: usize,
+    workload_slots: Mutex<BTreeMap<Workload, Arc<Semaphore>>>,
     crypto: Crypto,
     fetcher: Arc<Fetcher>,
     directory: Option<Arc<dyn Directory>>,
@@ -43,6 +45,7 @@ impl WorkerPool {
             slots: Arc::new(Semaphore::new(slots)),
             pending: Arc::default(),
             max_pending: slots.saturating_mul(1 + QUEUED_PER_SLOT).max(slots.saturating_add(MIN_QUEUED)),
+            workload_slots: Mutex::default(),
             crypto,
             fetcher,
             directory,
@@ -60,6 +63,12 @@ impl Drop for JobGuard {
 }
 
 impl BlockingPool for WorkerPool {
+    fn reserve(&self, workload: Workload) -> BoxFuture<Option<OwnedSemaphorePermit>> {
+        let mut all = self.workload_slots.lock().unwrap_or_else(PoisonError::into_inner);
+        let slots = all.entry(workload).or_insert_with(|| Arc::new(Semaphore::new(workload.max_threads()))).clone();
+        Box::pin(async move { slots.acquire_owned().await.ok() })
+    }
+
     fn probe(&self, call: UpstreamRequest) -> BoxFuture<ProbeResponse> {
         let fetcher = self.fetcher.clone();
         Box::pin(async move { fetcher.probe_upstream(call).await })

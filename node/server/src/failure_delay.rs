@@ -13,9 +13,9 @@ use symbolon_core::request::{UpstreamRequest, Work, WorkResult};
 use symbolon_core::state::{CollectionValue, ImportedPassword};
 use symbolon_core::time::Tick;
 use symbolon_server_base::crypto::password;
-use symbolon_server_base::ports::{BlockingPool, BoxFuture, Clock, Ports};
+use symbolon_server_base::ports::{BlockingPool, BoxFuture, Clock, Ports, Workload};
 use symbolon_server_base::runtime::handle::Handle;
-use tokio::sync::{Mutex, Semaphore, oneshot};
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, oneshot};
 use zeroize::Zeroizing;
 
 /// How long the slowest hashes and their measurements are kept. After that, upgraded hashes no longer count.
@@ -84,6 +84,10 @@ impl BlockingPool for FailureDelay {
 
     fn probe(&self, call: UpstreamRequest) -> BoxFuture<ProbeResponse> {
         self.0.pool.probe(call)
+    }
+
+    fn reserve(&self, workload: Workload) -> BoxFuture<Option<OwnedSemaphorePermit>> {
+        self.0.pool.reserve(workload)
     }
 
     fn run(&self, job: Box<dyn FnOnce() + Send>) {

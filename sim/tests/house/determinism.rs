@@ -34,6 +34,7 @@ const FORBIDDEN: &[(&str, &str)] = &[
     ("RandomState", "a hash whose key comes from the node's entropy"),
     ("TcpStream::connect", "the `Dial` port in the node, and `Socket::connect` in the simulator"),
     ("tcp::connect", "the `Dial` port"),
+    ("tcp::resolve_and_connect", "the `Dial` port"),
 ];
 /// The files that may open connections.
 const FILES_THAT_MAY_CONNECT: &[&str] = &[
@@ -91,6 +92,10 @@ fn the_node_opens_tcp_connections_in_one_place() {
                 "one silent address blocks this connection",
                 "`tcp::connect`",
             ));
+        }
+        for line in source::lines_with_word(&file.code, "lookup_host") {
+            let wrong = "a DNS outage makes this lookup occupy shared threads without limit";
+            findings.push(Finding::new(&file.path, line, wrong, "`resolver::resolve`"));
         }
     }
     uphold("determinism::the_node_opens_tcp_connections_in_one_place", &findings);

@@ -20,6 +20,7 @@ use crate::config::Settings;
 use crate::formats::urls::without_brackets;
 use crate::net::client::{Client, ServerTrust};
 use crate::net::listeners::MAX_HEALTH_CONNECTIONS;
+use crate::net::resolver;
 use crate::net::server::{ListenError, Respond, Server, listen};
 use crate::ports::BoxFuture;
 use crate::runtime::task;
@@ -69,9 +70,9 @@ impl PodService {
     /// # Errors
     /// A message with the result for each address.
     pub async fn find_member(&self, attempt: usize) -> Result<MemberPod, String> {
-        let resolved = tokio::net::lookup_host((self.host.as_str(), self.port)).await;
+        let resolved = resolver::resolve(&self.host, self.port).await;
         let resolved: BTreeSet<SocketAddr> =
-            resolved.map_err(|problem| format!("{}: {problem}", self.host))?.collect();
+            resolved.map_err(|problem| format!("{}: {problem}", self.host))?.into_iter().collect();
         let mut addresses = Vec::from_iter(resolved);
         let start = attempt.checked_rem(addresses.len()).unwrap_or_default();
         addresses.rotate_left(start);

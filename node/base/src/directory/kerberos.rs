@@ -56,8 +56,13 @@ mod gss {
         ) -> BoxFuture<Result<T, String>> {
             let permits = self.0.clone();
             Box::pin(async move {
-                let _permit = permits.acquire_owned().await.expect("the semaphore is never closed");
-                tokio::task::spawn_blocking(work).await.map_err(|_| "the GSSAPI call failed".to_owned())?
+                let permit = permits.acquire_owned().await.expect("the semaphore is never closed");
+                let job = move || {
+                    // The call continues if the caller gives up, so the job itself must keep the permit.
+                    let _permit = permit;
+                    work()
+                };
+                tokio::task::spawn_blocking(job).await.map_err(|_| "the GSSAPI call failed".to_owned())?
             })
         }
     }

@@ -16,6 +16,7 @@ use zeroize::Zeroizing;
 use super::DirectoryError;
 use super::bind_result::{BindOutcome, PASSWORD_POLICY_OID, interpret_bind};
 use crate::config;
+use crate::formats::urls::without_brackets;
 use crate::net::tcp;
 use crate::pki::tls;
 use crate::runtime::task;
@@ -161,7 +162,7 @@ async fn dial(settings: LdapConnSettings, url: &str) -> Result<(LdapConnAsync, L
     let parsed = url::Url::parse(url)?;
     let host = parsed.host_str().ok_or(url::ParseError::EmptyHost)?;
     let port = parsed.port().unwrap_or(if parsed.scheme() == "ldaps" { 636 } else { 389 });
-    let stream = tcp::connect(format!("{host}:{port}")).await?.into_std()?;
+    let stream = tcp::resolve_and_connect(without_brackets(host), port).await?.into_std()?;
     LdapConnAsync::with_settings(settings.set_std_stream(StdStream::Tcp(stream)), url).await
 }
 

@@ -191,7 +191,7 @@ impl SmtpRelay {
             return Ok((stream, true));
         }
         let (host, port) = (self.server.host.as_str(), self.server.port);
-        let connecting = tokio::time::timeout(COMMAND_TIMEOUT, tcp::connect((host, port)));
+        let connecting = tokio::time::timeout(COMMAND_TIMEOUT, tcp::resolve_and_connect(host, port));
         let stream = connecting.await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         let stream = stream.map_err(|problem| self.transient_error(&format!("cannot be reached: {problem}")))?;
         let is_loopback = stream.peer_addr().is_ok_and(|peer| peer.ip().to_canonical().is_loopback());

@@ -39,7 +39,7 @@ pub struct TcpDial;
 impl Dial for TcpDial {
     fn dial(&self, host: String, port: u16) -> BoxFuture<io::Result<Box<dyn Stream>>> {
         Box::pin(async move {
-            let stream = tcp::connect((host.as_str(), port)).await?;
+            let stream = tcp::resolve_and_connect(&host, port).await?;
             Ok(Box::new(stream) as Box<dyn Stream>)
         })
     }

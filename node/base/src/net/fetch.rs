@@ -5,6 +5,7 @@ mod cache;
 mod delivery;
 mod guard;
 mod route;
+mod server_slots;
 mod service;
 
 use std::path::Path;
@@ -27,6 +28,7 @@ pub(crate) use self::delivery::parse_retry_after;
 use self::guard::SsrfGuard;
 pub use self::guard::is_link_local;
 use self::route::Connector;
+use self::server_slots::ServerSlots;
 pub(crate) use self::service::ServiceClient;
 use crate::config::ProxySettings;
 use crate::pki::tls::{self, TlsError};
@@ -39,8 +41,10 @@ const MAX_PROVIDER_BYTES: usize = 1 << 20;
 const ACCEPT_JSON_PREFERRED: &str = "application/json, */*;q=0.5";
 /// The total time for connecting, sending the request and reading the response.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The maximum number of documents that are fetched concurrently, for each [`UrlSource`].
-const MAX_CONCURRENT: usize = 16;
+/// The maximum number of concurrent requests to the URLs of administrators. One server can occupy a quarter of them.
+const MAX_CONFIGURED_REQUESTS: usize = 64;
+/// The maximum number of concurrent requests to the URLs of self-registered clients.
+const MAX_REGISTERED_REQUESTS: usize = 16;
 
 /// The HTTP client for requests to apps and upstream providers, with caches and SSRF protection.
 pub struct Fetcher {
@@ -48,6 +52,8 @@ pub struct Fetcher {
     /// Separate limits keep self-registered clients with slow URLs from delaying sign-ins at providers.
     configured_slots: Semaphore,
     registered_slots: Semaphore,
+    configured_servers: ServerSlots,
+    registered_servers: ServerSlots,
     /// With separate caches, self-registered clients neither read documents from private addresses nor evict them.
     configured_documents: DocumentCache,
     registered_documents: DocumentCache,
@@ -64,8 +70,10 @@ impl Fetcher {
         let trust = tls::outgoing_client_config(ca)?;
         Ok(Fetcher {
             connector: Connector::new(trust, SsrfGuard { allows_private }),
-            configured_slots: Semaphore::new(MAX_CONCURRENT),
-            registered_slots: Semaphore::new(MAX_CONCURRENT),
+            configured_slots: Semaphore::new(MAX_CONFIGURED_REQUESTS),
+            registered_slots: Semaphore::new(MAX_REGISTERED_REQUESTS),
+            configured_servers: ServerSlots::default(),
+            registered_servers: ServerSlots::default(),
             configured_documents: DocumentCache::default(),
             registered_documents: DocumentCache::default(),
             provider_documents: DocumentCache::default(),
@@ -228,12 +236,14 @@ impl Fetcher {
         }
         let request =
             request.body(Full::new(form.map(Bytes::from).unwrap_or_default())).map_err(|_| "invalid URL")?;
-        let slots = match source {
-            UrlSource::Administrator => &self.configured_slots,
-            UrlSource::SelfRegistered => &self.registered_slots,
+        let (slots, servers) = match source {
+            UrlSource::Administrator => (&self.configured_slots, &self.configured_servers),
+            UrlSource::SelfRegistered => (&self.registered_slots, &self.registered_servers),
         };
+        let server = servers.enqueue(request.uri().authority().map_or("", |authority| authority.as_str()))?;
         let exchange = async {
             // The wait for a slot counts toward the timeout, so that requests cannot queue indefinitely.
+            let _server_permit = server.acquire().await.map_err(|e| e.to_string())?;
             let _permit = slots.acquire().await.map_err(|e| e.to_string())?;
             read_response(self.connector.send(source, request).await?, max_bytes).await
         };

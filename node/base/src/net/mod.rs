@@ -5,6 +5,7 @@ pub(crate) mod connection_limits;
 pub mod dial;
 pub mod fetch;
 pub mod listeners;
+pub mod resolver;
 pub mod server;
 pub mod tcp;
 pub mod write_timeout;

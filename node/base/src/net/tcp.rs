@@ -11,12 +11,20 @@ use std::time::Duration;
 use symbolon_core::mutants::{Mutant, trigger};
 use tokio::net::{TcpStream, ToSocketAddrs, lookup_host};
 
+use super::resolver;
+
 /// How long an attempt runs before the next one starts (RFC 8305, section 5).
 const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 /// The maximum number of concurrent attempts for one connection. A further attempt replaces the oldest.
 pub const MAX_ATTEMPTS: usize = 8;
 
+/// Resolves a name, or an IP address without brackets, and calls [`connect`].
+pub(crate) async fn resolve_and_connect(host: &str, port: u16) -> io::Result<TcpStream> {
+    connect(resolver::resolve(host, port).await?.as_slice()).await
+}
+
 /// Connects to the first address of `host` that accepts, with `TCP_NODELAY`. The caller sets the overall timeout.
+/// A node passes only addresses, because a name would bypass the limits of the [`resolver`].
 ///
 /// # Errors
 /// The name cannot be resolved, or every attempt failed; the error is then that of the last one.

@@ -19,8 +19,8 @@ use symbolon_server::runtime::systemd::{self, ServiceManager};
 use symbolon_server::setup::first_start::{PendingSetup, SetupServer};
 use symbolon_server::telemetry::{self, LogLevel};
 
-/// Blocking threads beside those for password hashes, for the file system calls of the runtime.
-const SPARE_BLOCKING_THREADS: usize = 2;
+/// How long a stopped node waits for blocking jobs, such as a backup. One on a hung disk would never end.
+pub(super) const BLOCKING_JOBS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long an idle blocking thread lives before it exits and frees its allocator's memory.
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
 /// Stack of a worker, in bytes.
@@ -84,7 +84,7 @@ impl Process {
         let socket = activated_socket(settings).map_err(Failure::Usage)?;
         let manager = ServiceManager::from_address(env_var("NOTIFY_SOCKET").as_deref())
             .map_err(|problem| Failure::Usage(format!("NOTIFY_SOCKET: {problem}")))?;
-        Ok(Process { runtime: new_runtime(settings)?, log_level, signals: None, manager, socket })
+        Ok(Process { runtime: new_runtime()?, log_level, signals: None, manager, socket })
     }
 
     /// Serves the setup page of a new node; `None` if the process has to end. With a `service`, the page closes as soon
@@ -97,7 +97,6 @@ impl Process {
     ) -> Result<Option<SetupEnd>, Failure> {
         let mut signals = self.take_signals()?;
         vacant.settings.socket.clone_from(&self.socket);
-        let settings = vacant.settings.clone();
         let end = self.runtime.block_on(async {
             let open =
                 vacant.open(SetupResponder::new, SetupResponder::for_health_checks).await.map_err(Failure::Failed)?;
@@ -121,7 +120,7 @@ impl Process {
         if let Some(SetupEnd::MemberFound(_)) = end {
             // Dropping the runtime closes the page's sockets, waits for a form that is being processed, and unlocks the
             // directory.
-            let runtime = new_runtime(&settings)?;
+            let runtime = new_runtime()?;
             signals = Signals::install(&runtime)?;
             self.runtime = runtime;
         }
@@ -154,10 +153,11 @@ impl Process {
     }
 }
 
-fn new_runtime(settings: &Settings) -> Result<Runtime, Failure> {
+/// Each user of blocking threads limits its own jobs. The runtime's default limit far exceeds their sum, so a job never
+/// waits for one of another kind.
+fn new_runtime() -> Result<Runtime, Failure> {
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
-        .max_blocking_threads(settings.password_hashes + SPARE_BLOCKING_THREADS)
         .thread_keep_alive(KEEP_ALIVE)
         .thread_stack_size(STACK_BYTES)
         .build()

@@ -9,6 +9,7 @@ use symbolon_server_base::config::{DirectorySettings, MailSettings, Settings};
 use symbolon_server_base::directory::Ldap;
 use symbolon_server_base::mail::SmtpRelay;
 use symbolon_server_base::net::fetch::DeliveryClient;
+use symbolon_server_base::net::resolver;
 use symbolon_server_base::ports::{BoxFuture, Connector, Directory, Relay};
 
 /// Creates clients that use the real network.
@@ -41,8 +42,10 @@ impl Connector for NetworkConnector {
     }
 
     fn resolve(&self, host: &str) -> BoxFuture<Vec<IpAddr>> {
-        let lookup = tokio::net::lookup_host((host.to_owned(), 0));
-        Box::pin(async move { lookup.await.into_iter().flatten().map(|address| address.ip()).collect() })
+        let host = host.to_owned();
+        Box::pin(async move {
+            resolver::resolve(&host, 0).await.into_iter().flatten().map(|address| address.ip()).collect()
+        })
     }
 
     fn directory(&self, directory: &DirectorySettings) -> Result<Option<Arc<dyn Directory>>, String> {

@@ -10,8 +10,11 @@ use symbolon_core::request::{DirectoryResponse, UpstreamRequest, Work, WorkResul
 use symbolon_core::state::{MergedSection, SectionName, View};
 use symbolon_server_base::config::{Settings, sections};
 use symbolon_server_base::formats::mail_message::Message;
-use symbolon_server_base::ports::{BlockingPool, BoxFuture, Connector, DeliveryError, Directory, Mail, Ports, Relay};
+use symbolon_server_base::ports::{
+    BlockingPool, BoxFuture, Connector, DeliveryError, Directory, Mail, Ports, Relay, Workload,
+};
 use symbolon_server_base::runtime::handle::Handle;
+use tokio::sync::OwnedSemaphorePermit;
 use zeroize::Zeroizing;
 
 use super::SectionCandidate;
@@ -211,6 +214,10 @@ impl BlockingPool for OverridablePort<dyn BlockingPool> {
 
     fn probe(&self, call: UpstreamRequest) -> BoxFuture<ProbeResponse> {
         self.local.probe(call)
+    }
+
+    fn reserve(&self, workload: Workload) -> BoxFuture<Option<OwnedSemaphorePermit>> {
+        self.local.reserve(workload)
     }
 
     fn run(&self, job: Box<dyn FnOnce() + Send>) {

@@ -12,6 +12,7 @@ use tokio::net::TcpListener;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::tls::{self, Identity};
+use crate::formats::urls::without_brackets;
 use crate::net::dial::Stream;
 use crate::net::server::Listen;
 use crate::net::tcp;
@@ -74,7 +75,9 @@ impl Sessions for TlsSessions {
     fn call(&self, peer: Arc<PinnedPeer>, endpoint: Arc<str>) -> BoxFuture<io::Result<(Session, IpAddr)>> {
         let tls = TlsConnector::from(self.identity.client_config(peer.gossip_key));
         Box::pin(async move {
-            let stream = tcp::connect(&*endpoint).await?;
+            let parts = endpoint.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
+            let (host, port) = parts.ok_or_else(|| io::Error::other("the peer's link address has no valid port"))?;
+            let stream = tcp::resolve_and_connect(without_brackets(host), port).await?;
             let address = stream.peer_addr()?.ip();
             // The peer is identified by its key. Its name is neither sent nor compared.
             let placeholder = ServerName::IpAddress(TlsIpAddr::V4(Ipv4Addr::from([0; 4])));

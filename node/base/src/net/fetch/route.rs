@@ -19,7 +19,7 @@ use super::guard::SsrfGuard;
 use crate::config::ProxySettings;
 use crate::formats::urls;
 use crate::net::dial::{self, Dial, Dialler, Stream, Target, TcpDial};
-use crate::net::tcp;
+use crate::net::{resolver, tcp};
 use crate::pki::tls;
 use crate::runtime::task;
 
@@ -106,7 +106,7 @@ impl Connector {
 
     /// Connects to the very address that was checked, so DNS cannot substitute another one.
     async fn connect_directly(&self, source: UrlSource, target: &Target) -> Result<Box<dyn Stream>, String> {
-        let allowed = self.guard.allowed_addresses(source, &resolve_host(target).await?)?;
+        let allowed = self.guard.allowed_addresses(source, &resolve_host(source, target).await?)?;
         let addresses: Vec<_> = allowed.into_iter().map(|address| SocketAddr::new(address, target.port)).collect();
         let stream = tcp::connect(addresses.as_slice()).await;
         Ok(Box::new(stream.map_err(|error| format!("{}: {error}", target.authority))?))
@@ -115,9 +115,9 @@ impl Connector {
     /// The host and port to which the proxy is asked to connect.
     async fn proxy_destination(&self, source: UrlSource, target: &Target) -> Result<String, String> {
         let resolved = match source {
-            UrlSource::SelfRegistered => resolve_host(target).await?,
+            UrlSource::SelfRegistered => resolve_host(source, target).await?,
             UrlSource::Administrator => {
-                let lookup = tokio::time::timeout(OPTIONAL_LOOKUP_TIMEOUT, resolve_host(target)).await;
+                let lookup = tokio::time::timeout(OPTIONAL_LOOKUP_TIMEOUT, resolve_host(source, target)).await;
                 lookup.ok().and_then(Result::ok).unwrap_or_default()
             }
         };
@@ -148,9 +148,12 @@ fn parse_target(url: &Uri) -> Result<Target, String> {
     Target::parse(&format!("{scheme}://{authority}"))
 }
 
-async fn resolve_host(target: &Target) -> Result<Vec<IpAddr>, String> {
-    let found = tokio::net::lookup_host((target.host.as_str(), target.port)).await;
-    Ok(found.map_err(|e| format!("{}: {e}", target.authority))?.map(|address| address.ip()).collect())
+async fn resolve_host(source: UrlSource, target: &Target) -> Result<Vec<IpAddr>, String> {
+    let found = match source {
+        UrlSource::Administrator => resolver::resolve(&target.host, target.port).await,
+        UrlSource::SelfRegistered => resolver::resolve_self_registered(&target.host, target.port).await,
+    };
+    Ok(found.map_err(|e| format!("{}: {e}", target.authority))?.iter().map(SocketAddr::ip).collect())
 }
 
 /// Opens a tunnel through a proxy (RFC 9110, section 9.3.6).

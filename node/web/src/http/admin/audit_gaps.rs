@@ -9,7 +9,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::request::Actor;
 use symbolon_core::state::{StatementKind, View};
 use symbolon_core::wire::audit::AuditEntry;
-use symbolon_server_base::ports::{AuditSearch, Storage, StoreError};
+use symbolon_server_base::ports::{AuditSearch, Storage, StoreError, Workload};
 
 use super::audit_log::MAX_RESPONSE_ENTRIES;
 use super::node_name::name_or_id;
@@ -34,7 +34,11 @@ impl App {
         read: impl FnOnce(&dyn Storage) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, String> {
         let storage = self.storage.clone();
-        let read = self.blocking_pool.compute(move || read(&*storage)).await.ok_or_else(|| "panic".to_owned());
+        let read = self
+            .blocking_pool
+            .compute_as(Workload::AuditSearch, move || read(&*storage))
+            .await
+            .ok_or_else(|| "panic".to_owned());
         let read = read.and_then(|read| read.map_err(|problem| problem.to_string()));
         read.map_err(|problem| format!("cannot read the audit log: {problem}"))
     }

@@ -12,7 +12,7 @@ use symbolon_core::uri;
 use symbolon_server_base::config::{DirectorySettings, MailSettings};
 use symbolon_server_base::formats::urls;
 use symbolon_server_base::net::fetch;
-use symbolon_server_base::ports::ProbeReport;
+use symbolon_server_base::ports::{ProbeReport, Workload};
 use zeroize::{Zeroize, Zeroizing};
 
 use crate::http::delivery::{provisioning, webhooks};
@@ -51,7 +51,10 @@ pub(in crate::http) async fn run(app: &App, request: &ProbeRequest, to: Option<S
     let candidate = match (&overridden, &request.candidate) {
         (Some(name), _) if request.tests_current => {
             let (settings, name) = (app.settings.clone(), name.clone());
-            app.blocking_pool.compute(move || settings.local_candidate(&name)).await.unwrap_or(Ok(None))
+            app.blocking_pool
+                .compute_as(Workload::ConfiguredFiles, move || settings.local_candidate(&name))
+                .await
+                .unwrap_or(Ok(None))
         }
         (_, encoded) => encoded.as_ref().map(|encoded| SectionCandidate::from_bytes(encoded.as_bytes())).transpose(),
     };

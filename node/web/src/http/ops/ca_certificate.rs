@@ -6,6 +6,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
+use symbolon_server_base::ports::Workload;
 
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
@@ -21,7 +22,7 @@ pub(in crate::http) fn routes() -> Routes {
 async fn download_ca_certificate(State(app): State<Arc<App>>) -> Response {
     let ca_files = app.ca_files.clone();
     let read = move || read_private_ca(&ca_files?.ca_path()?);
-    match app.blocking_pool.compute(read).await.flatten() {
+    match app.blocking_pool.compute_as(Workload::ConfiguredFiles, read).await.flatten() {
         Some(certificate) => {
             let headers = [
                 (CONTENT_TYPE, "application/x-pem-file"),

@@ -5,7 +5,7 @@ use symbolon_core::gossip::audit_repair::{KeyRange, MAX_KEYS_PER_RANGE, MAX_RANG
 use symbolon_core::query::Query;
 use symbolon_core::wire::audit_copy::stored_form;
 use symbolon_core::wire::compression::decompress;
-use symbolon_server_base::ports::{AuditLog, StoreError};
+use symbolon_server_base::ports::{AuditLog, StoreError, Workload};
 
 use crate::http::App;
 
@@ -29,7 +29,11 @@ impl App {
     ) -> Result<T, String> {
         let storage = (!self.handle.is_down()).then(|| self.storage.clone()).ok_or(UNAVAILABLE)?;
         let run = move || storage.audit_log()?.map_or_else(|| Ok(T::default()), |log| job(&*log));
-        self.blocking_pool.compute(run).await.ok_or(UNAVAILABLE)?.map_err(|problem| problem.to_string())
+        self.blocking_pool
+            .compute_as(Workload::AuditUpkeep, run)
+            .await
+            .ok_or(UNAVAILABLE)?
+            .map_err(|problem| problem.to_string())
     }
 }
 
