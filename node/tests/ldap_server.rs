@@ -354,3 +354,28 @@ async fn open_connection_does_not_delay_shutdown() {
     tokio::time::timeout(Duration::from_secs(8), server.world.stop()).await.expect("before the drain timeout");
     assert!(ldap.search(BASE, Scope::Base, MATCH_ALL, ["1.1"]).await.is_err());
 }
+
+#[tokio::test]
+async fn single_node_with_a_failed_disk_answers_searches_and_one_with_a_peer_does_not() {
+    for has_peer in [false, true] {
+        let server = Server::start(&[]).await;
+        let (world, mut open) = (&server.world, server.bind_as_service().await);
+        if has_peer {
+            world.pin_peer(&TestNode::start_member().await).await;
+        }
+        world.gate.block_writes();
+        world.gate.report_disk_failure();
+        let failed = async {
+            while !world.node.handle.is_down() {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        tokio::time::timeout(TEST_TIMEOUT, failed).await.expect("the store is reported as failed");
+        let expected = if has_peer { (52, String::new()) } else { (0, "eva".to_owned()) };
+        assert_eq!(find(&mut open, PEOPLE, Scope::Subtree, "(uid=eva)").await, expected);
+        if !has_peer {
+            let mut new = server.bind_as_service().await;
+            assert_eq!(find(&mut new, PEOPLE, Scope::Subtree, "(uid=eva)").await, expected);
+        }
+    }
+}

@@ -244,7 +244,7 @@ impl Connection {
     }
 
     fn who_am_i(&self) -> Result<String, LdapResult> {
-        let (view, now) = (self.service.view()?, self.service.backend.clock.now());
+        let (view, now) = (self.service.view(), self.service.backend.clock.now());
         check_available(&view, now)?;
         let Some(binding) = &self.binding else { return Ok(String::new()) };
         binding.recheck(&view, now.wall).map(|_| format!("dn:{}", binding.dn()))

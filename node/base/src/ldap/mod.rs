@@ -22,7 +22,7 @@ use crate::config::{LdapSettings, Settings};
 use crate::net::connection_limits::ConnectionLimits;
 use crate::net::server::{ACCEPT_RETRY_DELAY, DRAIN_TIMEOUT, Listen, ListenError, listen};
 use crate::pki::tls::{self, ServerTls};
-use crate::ports::{BlockingPool, BoxFuture, Clock};
+use crate::ports::{BlockingPool, BoxFuture, Clock, Workload};
 use crate::runtime::handle::Handle;
 use crate::runtime::shutdown::{StopGuard, wait_for_stop};
 use crate::runtime::task;
@@ -136,32 +136,30 @@ struct LdapService {
 }
 
 impl LdapService {
-    /// The current view, unless the node's database has failed.
-    fn view(&self) -> Result<Arc<View>, LdapResult> {
-        let handle = &self.backend.handle;
-        if handle.is_down() { Err(LdapResult::UNAVAILABLE) } else { Ok(handle.view().clone()) }
+    fn view(&self) -> Arc<View> {
+        self.backend.handle.view().clone()
     }
 
     /// Checks that this node may answer now.
     fn check_available(&self) -> Result<(), LdapResult> {
-        check_available(&*self.view()?, self.backend.clock.now())
+        check_available(&self.view(), self.backend.clock.now())
     }
 
     /// The current view and its index. Anonymous connections read no users, so they never cause an update.
     async fn snapshot(&self, binding: Option<&Binding>) -> Result<(Arc<View>, Arc<LdapIndex>), LdapResult> {
-        let (view, index) = (self.view()?, self.index.load_full());
+        let (view, index) = (self.view(), self.index.load_full());
         if binding.is_none() || index.is_current(&view) {
             return Ok((view, index));
         }
         let _indexing = self.index_update_lock.lock().await;
         // The state may have changed while this task waited for the lock.
-        let (view, shared) = (self.view()?, self.index.clone());
+        let (view, shared) = (self.view(), self.index.clone());
         let update = move || {
             let index = Arc::new(shared.load().updated(&view));
             shared.store(index.clone());
             (view, index)
         };
-        self.backend.blocking_pool.compute(update).await.ok_or(LdapResult::UNAVAILABLE)
+        self.backend.blocking_pool.compute_as(Workload::LdapIndex, update).await.ok_or(LdapResult::UNAVAILABLE)
     }
 }
 

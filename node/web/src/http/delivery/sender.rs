@@ -97,7 +97,7 @@ impl Delivery {
 
     fn available_view(&self) -> Option<Arc<View>> {
         let view = self.app.members.view();
-        (view.may_deliver() && !self.app.handle.is_down()).then_some(view)
+        view.may_deliver().then_some(view)
     }
 
     /// Like [`Delivery::due`], for a destination that one node at a time should serve.

@@ -112,7 +112,7 @@ impl App {
     ) -> Option<RecheckResult> {
         let _running = self.rechecks.running.lock().await;
         let (section, directory) = (self.directory_section(), self.settings.directory()?);
-        if !self.handle.view().may(Activity::Issue(self.clock.now())) || self.handle.is_down() {
+        if !self.handle.view().may(Activity::Issue(self.clock.now())) {
             return None;
         }
         let (mut scan, mut recheck) = (directory.survey()?, Recheck::default());
