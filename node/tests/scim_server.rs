@@ -400,3 +400,19 @@ async fn alternative_spellings_are_accepted_and_member_lists_are_limited() {
     let group = json!({ "displayName": "Sales", "members": vec![eva; 50_001] });
     assert_error(source.send("POST", "Groups", group).await, 400, "invalidValue");
 }
+
+#[tokio::test]
+async fn body_with_too_many_values_is_refused_before_it_is_parsed() {
+    let source = Source::start().await;
+    // The list is not closed, so a body that reaches the parser is a syntax error.
+    let send = async |item: &str, count| {
+        source.send("POST", "Groups", format!(r#"{{"displayName":"g","members":[{}"#, item.repeat(count))).await
+    };
+    for (item, count) in [(r#"{"":0},"#, 70_000), ("[0],", 200_000), ("0,", 800_000)] {
+        assert_error(send(item, count).await, 413, "");
+    }
+    // The most members that a list may have, and brackets in strings.
+    for (item, count) in [(r#"{"value":"a","type":"User"},"#, 50_000), (r#""\"{{{{{{{{","#, 10_000)] {
+        assert_error(send(item, count).await, 400, "invalidSyntax");
+    }
+}

@@ -12,6 +12,7 @@ use hyper::header::CONTENT_TYPE;
 use hyper::http::request::Parts;
 use serde::de::{DeserializeOwned, Error as _, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
+use symbolon_core::fault::Message;
 use symbolon_core::mutants::mutate;
 use symbolon_core::request::{RequiredAcks, WriteConcern};
 use zeroize::Zeroizing;
@@ -22,6 +23,11 @@ use crate::http::ApiError;
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum size of a JSON body.
 pub(in crate::http) const MAX_JSON_BYTES: usize = 64 << 10;
+/// A parsed JSON body may need this many times the size limit of its route in memory. The largest valid SCIM group, with
+/// 50,000 members, needs about 19 times.
+const MAX_JSON_EXPANSION: usize = 24;
+/// Routes with a lower size limit still allow this much memory, so that a small body is never refused for its shape.
+const MIN_JSON_MEMORY_BYTES: usize = 48 << 20;
 /// The maximum size in bytes of a form from one of our pages.
 pub(in crate::http) const MAX_FORM_BYTES: usize = 64 << 10;
 /// The maximum size of a form with a file. It far exceeds any accepted file, so that a form with an oversized file can
@@ -249,7 +255,35 @@ async fn json_object(request: Request, limit: usize) -> Result<Bytes, ApiError> 
     if bytes.trim_ascii_start().first() != Some(&b'{') {
         return Err(ApiError::new(400, "invalid", "the request body must be a JSON object"));
     }
+    if estimated_tree_bytes(&bytes) > limit.saturating_mul(MAX_JSON_EXPANSION).max(MIN_JSON_MEMORY_BYTES) {
+        let message = Message::new(
+            "too_many_json_values",
+            "the request body has too many JSON values: split it into several requests",
+            &[],
+        );
+        return Err(ApiError::with_message(413, "too_large", message));
+    }
     Ok(bytes)
+}
+
+/// Estimates the memory for the structure of a parsed JSON text, without allocating. It can be a hundred times the size
+/// of the text, because each object becomes a B-tree node with room for eleven fields.
+fn estimated_tree_bytes(json: &[u8]) -> usize {
+    const VALUE_BYTES: usize = 64;
+    const ARRAY_BYTES: usize = 128;
+    const OBJECT_BYTES: usize = 640;
+    let (mut total, mut is_in_string, mut bytes) = (0_usize, false, json.iter());
+    while let Some(byte) = bytes.next() {
+        match (byte, is_in_string) {
+            (b'"', _) => is_in_string = !is_in_string,
+            (b'\\', true) => _ = bytes.next(),
+            (b'{', false) => total = total.saturating_add(OBJECT_BYTES + VALUE_BYTES),
+            (b'[', false) => total = total.saturating_add(ARRAY_BYTES + VALUE_BYTES),
+            (b',', false) => total = total.saturating_add(VALUE_BYTES),
+            _ => {}
+        }
+    }
+    total
 }
 
 /// Extracts one or more parameters from the path.
