@@ -261,3 +261,23 @@ tests:
       - alertname: SymbolonSignInsBusy
         eval_time: 15m
         exp_alerts: []
+
+  - name: an alarm without a rule of its own alerts until it clears
+    interval: 1m
+    input_series:
+      - series: 'symbolon_alarm{job="symbolon", instance="n1", alarm="backup_failed"}'
+        values: '1x10 stale'
+      - series: 'symbolon_alarm{job="symbolon", instance="n2", alarm="unconfirmed"}'
+        values: '1x10 stale'
+    alert_rule_test:
+      - alertname: SymbolonAlarm
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: symbolon, instance: n1, alarm: backup_failed, severity: warning}
+            exp_annotations:
+              summary: "n1 has raised the alarm backup_failed"
+              description: "The node's /readyz endpoint describes the alarm, and docs/reference/readiness.md lists its remedy."
+              runbook: docs/operate/alerts.md#other-alarms
+      - alertname: SymbolonAlarm
+        eval_time: 12m
+        exp_alerts: []

@@ -59,7 +59,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has a TLS certificate problem: {{ $labels.alarm }}"
-          description: "Clients reject the node's certificate, or soon will. Replace the certificate."
+          description: "The node's certificate is invalid, expires soon or cannot be renewed. Its /readyz endpoint describes the problem."
           runbook: docs/operate/alerts.md#certificate-problem
 
       - alert: SymbolonCertificateEnds
@@ -204,3 +204,15 @@ groups:
           summary: "users cannot sign in at {{ $labels.instance }} because the {{ $labels.way }} is unreachable"
           description: "Check the LDAP directory or upstream provider, and the network path to it. Existing sessions are unaffected."
           runbook: docs/operate/alerts.md#directory-or-provider-unreachable
+
+      - alert: SymbolonAlarm
+        # Selects every alarm that no rule above selects, including those of later releases.
+        expr: >-
+          symbolon_alarm{alarm!~"unconfirmed|certificate_.*|acme_failed|delivery_.*|invitation_used_twice|directory_users_missing|directory_memberships_missing"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has raised the alarm {{ $labels.alarm }}"
+          description: "The node's /readyz endpoint describes the alarm, and docs/reference/readiness.md lists its remedy."
+          runbook: docs/operate/alerts.md#other-alarms
