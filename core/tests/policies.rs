@@ -134,6 +134,7 @@ fn concurrent_policies_combine_to_the_stricter_result_until_the_next_change() {
         check_passwords: true,
         suspend_app_passwords: Some(true),
         require_recent_sign_in: Some(true),
+        protect_backups: Some(true),
         min_password_length: 20,
     };
     assert!(cluster.nodes.iter().all(|node| node.view.policies() == expected));

@@ -163,6 +163,35 @@ fn settings_grant_lengthens_the_retention_but_does_not_shorten_it() {
 }
 
 #[test]
+fn settings_grant_shortens_the_backup_history_only_without_the_policy() {
+    let cluster = &mut start();
+    let (name, grants, owner) = ("script".into(), [TokenGrant::Settings].into(), Some(USER.into()));
+    let token =
+        CreateApiToken { name, role: TokenRole::Admin, grants, lifetime: DAY, owner, creator: Actor::Operator };
+    let id = cluster.ask(0, token).unwrap().id;
+    let actor = Actor::ApiToken(cluster.nodes[0].view.token_access(&id).unwrap().into());
+    let refused = Err(Refusal::Forbidden(TokenDenial::Grant(TokenGrant::Administrators)));
+    for (hours, keep, expected) in [
+        (24, 7, Ok(())),
+        (720, 6, refused.clone()),
+        (1, 7, refused.clone()),
+        (0, 7, refused.clone()),
+        (12, 14, Ok(())),
+    ] {
+        let request = patch(cluster, 0, "backups", json!({ "interval_hours": hours, "keep": keep }));
+        assert_eq!(cluster.ask(0, OnBehalfOf(actor.clone(), request)), expected, "{hours} {keep}");
+    }
+    assert_eq!(cluster.ask(0, OnBehalfOf(actor.clone(), removal("backups"))), refused);
+    let policies = |values| SetPolicies { values, replaces: false, author: None };
+    let turn_off = || policies(json!({ "protect_backups": false }));
+    assert_eq!(cluster.ask(0, OnBehalfOf(actor.clone(), policies(json!({ "min_password_length": 14 })))), Ok(()));
+    assert_eq!(cluster.ask(0, OnBehalfOf(actor.clone(), turn_off())), refused);
+    cluster.ask(0, turn_off()).unwrap();
+    let request = patch(cluster, 0, "backups", json!({ "keep": 1 }));
+    assert_eq!(cluster.ask(0, OnBehalfOf(actor, request)), Ok(()));
+}
+
+#[test]
 fn effective_credential_changes_notify_the_former_address_once() {
     let cluster = &mut start();
     let edit =

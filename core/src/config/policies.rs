@@ -37,6 +37,11 @@ pub struct Policies {
     #[n(6)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub require_recent_sign_in: Option<bool>,
+    /// Whether an API token needs the `administrators` grant to keep fewer scheduled backups, or to keep them for a
+    /// shorter time. The default is true, unless the cluster was created by a version without this policy.
+    #[n(7)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub protect_backups: Option<bool>,
 }
 
 /// Who must use two-factor authentication. Later variants are stricter.
@@ -79,6 +84,7 @@ impl Policies {
         min_password_length: *Policies::PASSWORD_LENGTHS.start(),
         suspend_app_passwords: None,
         require_recent_sign_in: None,
+        protect_backups: None,
     };
 
     /// The stricter value of each key.
@@ -92,6 +98,7 @@ impl Policies {
             min_password_length: self.min_password_length.max(other.min_password_length),
             suspend_app_passwords: self.suspend_app_passwords.max(other.suspend_app_passwords),
             require_recent_sign_in: self.require_recent_sign_in.max(other.require_recent_sign_in),
+            protect_backups: self.protect_backups.max(other.protect_backups),
         }
     }
 

@@ -72,7 +72,7 @@ pub const COLLECTIONS: &[CollectionInfo] = &[
     typed_collection::<super::SubjectOwner>(CommitE7f74b7, Ordinary),
     typed_collection::<FactorResets>(CommitE7f74b7, Account),
     typed_collection::<Enrolments>(CommitE7f74b7, Account),
-    typed_collection::<ClusterPolicies>(CommitE7f74b7, Settings),
+    typed_collection::<ClusterPolicies>(CommitE7f74b7, By(guard::guard_policies)),
     typed_collection::<FilePolicyStart>(CommitE7f74b7, NoToken),
     typed_collection::<Membership>(Commit12eaf8d, By(guard::guard_membership)),
     typed_collection::<Group>(Commit12eaf8d, By(guard::guard_group)),
@@ -119,6 +119,7 @@ pub const COLLECTIONS: &[CollectionInfo] = &[
     typed_collection::<AppDenial>(Commit12eaf8d, Ordinary),
     typed_collection::<super::Exposure>(Release::Current, By(guard::guard_exposure)),
     typed_collection::<super::RoleGroups>(Release::Current, Administrators),
+    CollectionInfo { guard: NoToken, ..progress_collection::<super::PendingReview>() },
 ];
 
 /// A collection by its number on the wire and on disk. A number is never given to a second collection.

@@ -217,6 +217,20 @@ impl GeneralSettingKey {
     }
 }
 
+impl SectionSettings {
+    /// The schedule that these values of the section `backups` define; `None` if it is off.
+    pub fn backup_schedule(&self) -> Option<BackupSchedule> {
+        let interval = Duration::from_secs(BACKUP_INTERVAL.effective_value(Some(self)) * HOUR_S);
+        let keep = usize::try_from(BACKUPS_KEPT.effective_value(Some(self))).unwrap_or(usize::MAX);
+        (!interval.is_zero()).then_some(BackupSchedule { interval, keep })
+    }
+
+    /// The retention that these values of the section `audit` define.
+    pub fn audit_retention(&self) -> Duration {
+        Duration::from_secs(AUDIT_RETENTION.effective_value(Some(self)) * DAY_S)
+    }
+}
+
 impl BackupSchedule {
     /// Whether a backup is due, given the times of the existing ones. Those from a fast clock do not postpone it.
     pub fn is_backup_due(self, existing: &[Wall], now: Wall) -> bool {
@@ -292,9 +306,15 @@ impl View {
 
     /// The backup schedule; `None` if it is off.
     pub fn backup_schedule(&self) -> Option<BackupSchedule> {
-        let interval = Duration::from_secs(self.setting_value(&BACKUP_INTERVAL) * HOUR_S);
-        let keep = usize::try_from(self.setting_value(&BACKUPS_KEPT)).unwrap_or(usize::MAX);
-        (!interval.is_zero()).then_some(BackupSchedule { interval, keep })
+        self.general_settings(&BACKUP_INTERVAL)?.backup_schedule()
+    }
+
+    /// Whether these values of the section `backups` keep fewer backups than the current ones, or cover less time. A
+    /// shorter interval displaces old backups as surely as a lower `keep` does.
+    pub(super) fn shortens_backup_history(&self, settings: Option<&SectionSettings>) -> bool {
+        let [(old_keep, old_hours), (keep, hours)] = [self.general_settings(&BACKUPS_KEPT), settings]
+            .map(|values| (BACKUPS_KEPT.effective_value(values), BACKUP_INTERVAL.effective_value(values)));
+        keep < old_keep || keep * hours < old_keep * old_hours
     }
 
     /// How long replicated audit entries are kept.

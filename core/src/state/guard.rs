@@ -4,16 +4,16 @@
 use super::attributes::Attributes;
 use super::general_settings::AUDIT_RETENTION;
 use super::{
-    ApiToken, AppPassword, Client, CollectionValue, Exposure, Group, Membership, Namespace, ObjectKind,
-    OffboardingSchedule, Ownership, Passkey, Permission, Profile, StoredSection, TokenGrant, UpstreamIdentity, Value,
-    View, status,
+    ApiToken, AppPassword, Client, ClusterPolicies, CollectionValue, Exposure, GeneralSection, Group, Membership,
+    Namespace, ObjectKind, OffboardingSchedule, Ownership, Passkey, Permission, Profile, StoredSection, TokenGrant,
+    UpstreamIdentity, Value, View, status,
 };
 use crate::crdt::Cell;
 use crate::mutants::{Mutant, mutate, trigger};
 
 const NEEDS_CHANGE: &[Permission] = &[Permission::Change];
 const NEEDS_ADMIN_GRANT: &[Permission] = &[Permission::Granted(TokenGrant::Administrators)];
-/// Deleting audit entries can hide who became an administrator, so it requires the same grant.
+/// Deleting audit entries or backups can hide who became an administrator, so it requires the same grant.
 const NEEDS_SETTINGS_AND_ADMIN: &[Permission] =
     &[Permission::Granted(TokenGrant::Settings), Permission::Granted(TokenGrant::Administrators)];
 const DENIED_TO_API_TOKENS: &[Permission] = &[Permission::Never];
@@ -178,12 +178,27 @@ pub(super) fn guard_app_password_status(state: &View, id: &str, _: Option<&Value
 }
 
 pub(super) fn guard_section(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
-    let days = AUDIT_RETENTION.effective_value(value.and_then(Value::read::<StoredSection>).map(|it| &it.settings));
+    let settings = value.and_then(Value::read::<StoredSection>).map(|it| &it.settings);
+    let days = AUDIT_RETENTION.effective_value(settings);
     let is_shortened = id == AUDIT_RETENTION.section.name() && days < state.setting_value(&AUDIT_RETENTION);
-    if trigger(Mutant::RetentionUnguarded, is_shortened) {
+    let loses_backups = is_protected_backup_section(state, id) && state.shortens_backup_history(settings);
+    if trigger(Mutant::RetentionUnguarded, is_shortened) || loses_backups {
         NEEDS_SETTINGS_AND_ADMIN
     } else {
         state.section_permissions(id)
+    }
+}
+
+fn is_protected_backup_section(state: &View, section: &str) -> bool {
+    section == GeneralSection::Backups.name() && state.policies().protect_backups == Some(true)
+}
+
+/// A token that `protect_backups` restricts cannot turn that policy off.
+pub(super) fn guard_policies(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    let stored = value.and_then(Value::read::<ClusterPolicies>).map(|it| it.policies.clone());
+    match state.with_defaults(stored.unwrap_or_default()).protect_backups < state.cluster_policies().protect_backups {
+        true => NEEDS_SETTINGS_AND_ADMIN,
+        false => Guard::Settings.permissions(state, id, value),
     }
 }
 
@@ -197,7 +212,9 @@ pub(super) fn guard_ownership(state: &View, id: &str, value: Option<&Value>) -> 
         }
         Some((kind, ..)) if changes_recorded_identity(state, kind, id, value) => NEEDS_ADMIN_GRANT,
         Some((ObjectKind::Scope | ObjectKind::App, ..)) => NEEDS_CHANGE,
-        Some((ObjectKind::Settings, section, _)) if section == AUDIT_RETENTION.section.name() => {
+        Some((ObjectKind::Settings, section, _))
+            if section == AUDIT_RETENTION.section.name() || is_protected_backup_section(state, section) =>
+        {
             NEEDS_SETTINGS_AND_ADMIN
         }
         Some((ObjectKind::Settings, section, _)) => state.section_permissions(section),

@@ -18,9 +18,9 @@ use crate::mutants::{Mutant, mutate, trigger};
 use crate::time::Wall;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// The version of the default policies of a new cluster. Version 1 turns on `suspend_app_passwords`, and version 2
-/// `require_recent_sign_in`.
-const DEFAULTS_VERSION: u32 = 2;
+/// The version of the default policies of a new cluster. Version 1 turns on `suspend_app_passwords`, version 2
+/// `require_recent_sign_in`, and version 3 `protect_backups`.
+const DEFAULTS_VERSION: u32 = 3;
 const EVERYONE: &str = "everyone";
 const ADMINISTRATORS: &str = "administrators";
 const GROUP_PREFIX: &str = "group:";
@@ -34,6 +34,7 @@ static UNREADABLE_FALLBACK: LazyLock<ClusterPolicies> = LazyLock::new(|| {
         check_passwords: true,
         suspend_app_passwords: Some(true),
         require_recent_sign_in: Some(true),
+        protect_backups: Some(true),
         ..Policies::LEAST_STRICT
     };
     ClusterPolicies { policies, since: BTreeMap::new(), author: None }
@@ -188,6 +189,7 @@ impl View {
         let version = LazyCell::new(|| self.defaults_version());
         policies.suspend_app_passwords.get_or_insert_with(|| *version >= 1);
         policies.require_recent_sign_in.get_or_insert_with(|| *version >= 2);
+        policies.protect_backups.get_or_insert_with(|| *version >= 3);
         policies
     }
 

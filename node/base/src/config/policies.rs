@@ -89,6 +89,17 @@ pub(super) const OPTIONS: &[ConfigOption] = &[
             Ok(())
         },
     },
+    ConfigOption {
+        key: "policies.protect_backups",
+        kind: OptionKind::Flag,
+        default: Some("false"),
+        meaning: "Whether this node requires an API token's `administrators` grant to keep fewer backups, even if \
+                  the cluster's policy is off.",
+        set: |s, v| {
+            s.policies.protect_backups = v.into_bool().then_some(true);
+            Ok(())
+        },
+    },
 ];
 
 /// A number that the option's kind has already checked.

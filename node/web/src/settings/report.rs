@@ -94,6 +94,11 @@ pub(crate) fn cluster_warnings(view: &View) -> Vec<Condition> {
     let risk = "a script's session can add administrators and nodes until it expires. To limit this to 15 minutes";
     let is_on = |policies: Policies| policies.require_recent_sign_in == Some(true);
     all.extend(policy_warning(view, "require_recent_sign_in", is_on, Capability::RECENT_SIGN_IN, risk));
+    if view.backup_schedule().is_some() {
+        let risk = "an API token with only the `settings` grant can delete scheduled backups. To prevent this";
+        let is_on = |policies: Policies| policies.protect_backups == Some(true);
+        all.extend(policy_warning(view, "protect_backups", is_on, Capability::GENERAL_SETTINGS, risk));
+    }
     all
 }
 
