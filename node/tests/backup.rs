@@ -8,7 +8,7 @@ use std::process::{Command, Output, Stdio};
 
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 use symbolon_server::crypto::provider::production;
-use symbolon_server::storage::backup::{ArchiveWriter, BackupCipher, FORMAT, Manifest};
+use symbolon_server::storage::backup::{ArchiveWriter, Backup, BackupCipher, FORMAT, Manifest};
 use tempfile::TempDir;
 
 use crate::common::output::test_output;
@@ -17,6 +17,7 @@ use crate::common::{ChildGuard, free_address, path_in, symbolon};
 use crate::settings_general::first_backup;
 
 const PASSPHRASE: &str = "correct horse battery";
+const REBUILD_WARNING: &str = "`symbolon backup full.tar`";
 
 /// A node, and the backups of it.
 struct BackupFixture(TempDir);
@@ -48,6 +49,11 @@ impl BackupFixture {
         let process = ChildGuard(command.spawn().expect("the binary runs"));
         eventually("the node answers", || symbolon(&["--config", &config, "status"]).status.success());
         process
+    }
+
+    fn add_node_option(&self, line: &str) {
+        let config = fs::read_to_string(self.config()).expect("init wrote it");
+        fs::write(self.config(), config.replace("[node]", &format!("[node]\n{line}"))).expect("our file");
     }
 
     fn add_user(&self, user: &str) {
@@ -161,7 +167,7 @@ fn node_is_restored_from_a_single_file() {
     for (path, before) in contents(&home.0.path().join("n1")) {
         let file = path.strip_prefix(home.0.path().join("n1")).expect("it lies there");
         let restored = home.0.path().join("elsewhere").join(file);
-        if !file.starts_with("data") && !file.ends_with("identity.peers") {
+        if !file.starts_with("data") && !file.ends_with("identity.peers") && !file.ends_with("identity.position") {
             assert_eq!(fs::read(&restored).expect("it is back"), before, "{}", restored.display());
             let mode = |path| fs::metadata(path).expect("it is there").permissions().mode();
             assert_eq!(mode(&restored), mode(&path), "{}", restored.display());
@@ -194,6 +200,68 @@ fn scheduled_backups_restore_a_node_with_and_without_a_key() {
         let users = home.users(target);
         assert!(users.contains("monday") && !users.contains("tuesday"), "{users}");
     }
+}
+
+#[test]
+fn single_node_is_rebuilt_from_its_scheduled_backups_alone() {
+    let home = BackupFixture::new();
+    let (disk, key) = (home.0.path().join("disk"), home.path_of("n1/backup.key"));
+    let command = |arguments: &[&str]| run_ok(&[&["--config", &home.config()], arguments].concat());
+    home.add_node_option(&format!("backup_dir = {disk:?}"));
+    let running = home.serve("n1");
+    home.add_user("monday");
+    assert!(command(&["settings", "set", "backups", "interval_hours=24"]).contains(REBUILD_WARNING));
+    first_backup(&disk);
+    drop(running);
+
+    // The latest backup is not a day old, but omits the identity.
+    fs::copy(home.path_of("key"), &key).unwrap();
+    home.add_node_option("backup_key_file = \"backup.key\"");
+    let running = home.serve("n1");
+    assert!(!command(&["status"]).contains(REBUILD_WARNING));
+    let full_backups = || {
+        let files = fs::read_dir(&disk).unwrap().flatten().map(|entry| entry.path());
+        let is_full = |path: &PathBuf| Backup::read(path).is_ok_and(|backup| backup.manifest.sealed.is_some());
+        Vec::from_iter(files.filter(|path| path.extension().is_some_and(|it| it == "tar")).filter(is_full))
+    };
+    eventually("a full backup is written", || !full_backups().is_empty());
+    drop(running);
+
+    fs::remove_dir_all(home.path_of("n1")).unwrap();
+    let restored = run_ok(&["restore", full_backups()[0].to_str().unwrap(), "--key-file", &home.path_of("key")]);
+    assert!(restored.contains(&key), "{restored}");
+    fs::copy(home.path_of("key"), &key).unwrap();
+    let _running = home.serve("n1");
+    assert!(home.users("n1").contains("monday"));
+    command(&["settings", "test", "backups"]);
+}
+
+#[test]
+fn single_node_warns_until_a_full_backup_is_recorded() {
+    let home = BackupFixture::new();
+    let command = |arguments: &[&str]| run_ok(&[&["--config", &home.config()], arguments].concat());
+    let warnings =
+        || [&["status"][..], &["settings", "test", "backups"]].map(|it| command(it).contains(REBUILD_WARNING));
+    let _running = home.serve("n1");
+    assert_eq!(warnings(), [false, true]);
+    command(&["settings", "set", "backups", "interval_hours=24"]);
+    command(&["backup", &home.path_of("nightly.tar"), "--without-identity"]);
+    assert_eq!(warnings(), [true, true]);
+    command(&["backup", &home.path_of("whole.tar"), "--key-file", &home.path_of("key")]);
+    assert_eq!(warnings(), [false, false]);
+}
+
+#[test]
+fn restore_keeps_the_recording() {
+    let home = BackupFixture::new();
+    let config = fs::read_to_string(home.config()).unwrap();
+    fs::write(home.config(), config + "\n[record]\nfile = \"record\"\n").unwrap();
+    drop(home.serve("n1"));
+    fs::write(home.path_of("n1/record"), "before the backup").unwrap();
+    run_ok(&["--config", &home.config(), "backup", &home.path_of("whole.tar"), "--key-file", &home.path_of("key")]);
+    fs::write(home.path_of("n1/record"), "the incident").unwrap();
+    assert!(home.restore("whole.tar", "n1", &["--force"]).status.success());
+    assert_eq!(fs::read_to_string(home.path_of("n1/record")).unwrap(), "the incident");
 }
 
 #[test]
@@ -331,6 +399,7 @@ fn unsealed_archive_cannot_choose_the_identity_that_verifies_it() {
         node: keys.node().to_string(),
         name: "n1".into(),
         peers: 0,
+        position: None,
         configuration: home.config().into(),
         sealed: None,
     };

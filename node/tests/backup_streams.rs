@@ -84,7 +84,7 @@ fn a_node_is_backed_up_verified_and_restored_through_pipes() {
     let written = home.run_ok(&["--config", CONFIG, "--json", "backup", "-", "--key-file", "-"], PASSPHRASE);
     assert_eq!(json(&written.stderr)["bytes"], written.stdout.len(), "standard output has only the archive");
     assert_eq!(home.names("."), ["n1"]);
-    assert_eq!(home.names("n1/data"), ["last-backup", "symbolon.db", "symbolon.lock"]);
+    assert_eq!(home.names("n1/data"), ["last-backup", "last-full-backup", "symbolon.db", "symbolon.lock"]);
 
     let stream = [PASSPHRASE, &written.stdout].concat();
     let verified = home.run_ok(&["--json", "backup", "--verify", "-", "--key-file", "-"], &stream);

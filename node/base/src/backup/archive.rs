@@ -150,6 +150,15 @@ pub struct Backup {
     signature: Vec<u8>,
 }
 
+impl Manifest {
+    /// Reads the manifest at the start of a backup, without verifying the backup.
+    pub fn peek(path: &Path) -> Option<Manifest> {
+        let mut archive = tar::Archive::new(File::open(path).ok()?.take(MAX_TEXT_BYTES));
+        let first = archive.entries().ok()?.next()?.ok()?;
+        serde_json::from_reader(io::BufReader::new(first)).ok()
+    }
+}
+
 /// The fields that manifests have in every format.
 #[derive(Deserialize)]
 struct ManifestHeader {
@@ -281,6 +290,13 @@ impl Backup {
         let mut bytes = zeroize::Zeroizing::new(Vec::new());
         Ok(self.extract(name, cipher, &mut *bytes)?.then_some(bytes))
     }
+}
+
+/// Reads only the manifest of a backup, without verifying anything.
+pub(super) fn read_manifest(path: &Path) -> Option<Manifest> {
+    let mut archive = open(path, None).ok()?;
+    let mut first = archive.entries().ok()?.next()?.ok()?;
+    parse_manifest(path, &read_bounded(&mut first).ok()?).ok()
 }
 
 /// Opens an archive, after checking that it contains only regular files with short names. The `tar` crate reads an

@@ -3,7 +3,7 @@
 
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -12,6 +12,8 @@ use rustix::fs::Access;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::time::Wall;
 
+use super::archive::read_manifest;
+use super::marker::Marker;
 use crate::config::Settings;
 use crate::crypto::identity::ProtectionKey;
 use crate::crypto::{password, secret_text};
@@ -19,6 +21,8 @@ use crate::formats::date::{iso_date, time_of_day};
 
 /// An empty file in the data directory. Its modification time is readable even if another user made the backup.
 const LAST_BACKUP_FILE: &str = "last-backup";
+/// Likewise, for the latest full backup by a command. Scheduled ones do not count, because they expire.
+const LAST_FULL_BACKUP_FILE: &str = "last-full-backup";
 /// The required free space, in sizes of the database: for the snapshot, the archive, and the database's own growth.
 const FREE_SPACE_FACTOR: u64 = 3;
 
@@ -26,17 +30,38 @@ const FREE_SPACE_FACTOR: u64 = 3;
 pub struct Destination {
     pub directory: PathBuf,
     prefix: String,
+    /// `None` for the default directory, which is on the database's disk.
+    marker: Option<Marker>,
 }
 
 impl Destination {
-    /// Creates the directory if necessary, but not its parent, which may be a volume that is not mounted.
+    /// Creates the directory if necessary, but not its parent, which may be a volume that is not mounted. Refuses a
+    /// directory other than the one that was [marked](Self::mark) at this path.
     pub fn open(settings: &Settings, node: NodeId) -> Result<Destination, String> {
         let directory = settings.backup_dir.clone().unwrap_or_else(|| settings.data_dir.join("backups"));
-        let created = if directory.is_dir() { Ok(()) } else { DirBuilder::new().mode(0o700).create(&directory) };
-        match created.and_then(|()| rustix::fs::access(&directory, Access::WRITE_OK).map_err(io::Error::from)) {
-            Ok(()) => Ok(Destination { directory, prefix: format!("scheduled-{node}") }),
+        let marker_path = directory.join(format!("destination-{node}.txt"));
+        let marker = settings.backup_dir.is_some().then(|| Marker::new(&marker_path, &settings.data_dir));
+        let destination = Destination { directory, prefix: format!("scheduled-{node}"), marker };
+        if let Some(marker) = &destination.marker {
+            marker.check(|| destination.list().is_ok_and(|backups| !backups.is_empty()))?;
+        }
+        let directory = &destination.directory;
+        let created = if directory.is_dir() { Ok(()) } else { DirBuilder::new().mode(0o700).create(directory) };
+        match created.and_then(|()| rustix::fs::access(directory, Access::WRITE_OK).map_err(io::Error::from)) {
+            Ok(()) => Ok(destination),
             Err(problem) => Err(format!("node.backup_dir: {}: {problem}", directory.display())),
         }
+    }
+
+    /// Marks the directory as this node's destination, so that the node notices when its disk is not mounted.
+    pub fn mark(&self, now: Wall) -> Result<(), String> {
+        self.marker.as_ref().map_or(Ok(()), |marker| marker.establish(now))
+    }
+
+    /// Whether the directory is on the same file system as `other`.
+    pub fn shares_file_system(&self, other: &Path) -> bool {
+        let device = |path: &Path| fs::metadata(path).ok().map(|metadata| metadata.dev());
+        device(&self.directory) == device(other)
     }
 
     /// The base path for an unfinished backup. It is constant, so the next backup replaces a leftover file.
@@ -48,6 +73,11 @@ impl Destination {
     pub fn backup_path(&self, created: Wall) -> PathBuf {
         let time = format!("{}T{}Z", iso_date(created), time_of_day(created)).replace(['-', ':'], "");
         self.directory.join(format!("{}-{time}.tar", self.prefix))
+    }
+
+    /// Whether the backup from this time is known to omit the identity.
+    pub fn omits_identity(&self, created: Wall) -> bool {
+        read_manifest(&self.backup_path(created)).is_some_and(|manifest| manifest.sealed.is_none())
     }
 
     /// The times of the regular files that have exactly the names of this node's scheduled backups.
@@ -98,10 +128,24 @@ pub fn last_backup(data_dir: &Path) -> Option<Wall> {
     Some(Wall::from_seconds(modified.duration_since(UNIX_EPOCH).ok()?.as_secs()))
 }
 
-/// Records a backup. The marker is replaced instead of opened, because root may own it, or may be the caller.
+/// Records a backup.
 pub fn record_backup(data_dir: &Path, created: Wall) -> io::Result<()> {
-    let path = data_dir.join(LAST_BACKUP_FILE);
-    fs::remove_file(&path).unwrap_or_default();
-    let marker = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path)?;
+    record_time(&data_dir.join(LAST_BACKUP_FILE), created)
+}
+
+/// Records that the operator has a full backup, which no schedule deletes.
+pub fn record_full_backup(data_dir: &Path, created: Wall) -> io::Result<()> {
+    record_time(&data_dir.join(LAST_FULL_BACKUP_FILE), created)
+}
+
+/// Whether the node's identity is in its scheduled backups, or in a recorded full backup.
+pub fn is_identity_backed_up(settings: &Settings) -> bool {
+    settings.backup_key_file.is_some() || settings.data_dir.join(LAST_FULL_BACKUP_FILE).exists()
+}
+
+/// The file is replaced instead of opened, because root may own it, or may be the caller.
+fn record_time(path: &Path, created: Wall) -> io::Result<()> {
+    fs::remove_file(path).unwrap_or_default();
+    let marker = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
     marker.set_modified(UNIX_EPOCH + Duration::from_millis(created.0))
 }

@@ -24,14 +24,16 @@ const NON_SECRET_OPTIONS: [&str; 9] = [
     "pages.dark_logo",
 ];
 /// Options whose files are not backed up as such. The database and the identity are members of their own. The keys of the identity and of backups are kept
-/// apart on purpose, and each pod gets a new token.
-const EXCLUDED_OPTIONS: [&str; 6] = [
+/// apart on purpose, and each pod gets a new token. A restore must not replace the recording of the incident that led to it.
+const EXCLUDED_OPTIONS: [&str; 8] = [
+    "tls.ca_dir", // The node copies its files next to the certificate.
     "node.data_dir",
     "node.identity_file",
     "node.identity_key_file",
     "node.backup_dir",
     "node.backup_key_file",
     "kubernetes.token_file",
+    "record.file",
 ];
 
 /// One file of a node.

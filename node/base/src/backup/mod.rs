@@ -8,6 +8,7 @@ mod archive;
 pub(crate) mod cipher;
 pub mod destination;
 mod files;
+mod marker;
 mod owner;
 
 use std::io;
@@ -19,6 +20,7 @@ use symbolon_core::time::Wall;
 pub use archive::{ArchiveEntry, ArchiveWriter, Backup};
 pub use cipher::BackupCipher;
 pub use files::{CONFIGURATION, DATABASE, IDENTITY, NodeFile, node_files};
+pub use marker::destination_changed;
 pub use owner::FileOwner;
 
 /// The backup format version that this build writes, and the newest that it reads.
@@ -35,6 +37,9 @@ pub struct Manifest {
     pub node: String,
     pub name: String,
     pub peers: usize,
+    /// The position of the database's last write, which reveals a later rollback. Older builds store none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub position: Option<String>,
     /// The path of the node's configuration file at the time of the backup.
     pub configuration: PathBuf,
     /// The key derivation parameters as a PHC string, if the backup is encrypted. An unencrypted backup omits private

@@ -8,7 +8,7 @@ use symbolon_core::state::{Activity, BackupSchedule};
 use symbolon_core::time::Wall;
 use symbolon_server_base::backup::destination::{Destination, check_space, scheduled_key};
 use symbolon_server_base::config::Settings;
-use symbolon_server_base::ports::Ports;
+use symbolon_server_base::ports::{Ports, Workload};
 use symbolon_server_base::runtime::handle::Handle;
 use symbolon_server_base::runtime::shutdown::wait_for_stop;
 use symbolon_server_base::runtime::task;
@@ -56,12 +56,15 @@ impl BackupScheduler {
             };
             // Backups of stale data, or with a wrong time, must not displace good ones.
             let now = self.ports.clock.now();
-            let is_ready = handle.view().may(Activity::Issue(now)) && !handle.is_down();
+            let is_ready = handle.view().may(Activity::Issue(now));
             if !is_ready || next_check.is_some_and(|(checked, at)| checked == schedule && Instant::now() < at) {
                 continue;
             }
             let this = self.clone();
-            let job = self.ports.blocking_pool.compute(move || this.back_up_if_due(&settings, schedule, now.wall));
+            let job = self
+                .ports
+                .blocking_pool
+                .compute_as(Workload::Backup, move || this.back_up_if_due(&settings, schedule, now.wall));
             tokio::pin!(job);
             let outcome = loop {
                 match timeout(MAX_DURATION, &mut job).await {
@@ -85,7 +88,13 @@ impl BackupScheduler {
 
     fn back_up_if_due(&self, settings: &Settings, schedule: BackupSchedule, now: Wall) -> Result<(), String> {
         let destination = Destination::open(settings, self.keys.node())?;
-        if schedule.is_backup_due(&destination.list()?, now) {
+        destination.mark(now)?;
+        let existing = destination.list()?;
+        // A new key file takes effect at once, because until then no scheduled backup can rebuild the node.
+        let latest = existing.iter().copied().filter(|created| *created <= now).max();
+        let lacks_full =
+            settings.backup_key_file.is_some() && latest.is_some_and(|at| destination.omits_identity(at));
+        if lacks_full || schedule.is_backup_due(&existing, now) {
             check_space(settings)?;
             let (key, file) = (scheduled_key(settings)?, destination.backup_path(now));
             let job = BackupJob::begin(settings, &self.keys, &self.ports.crypto, &destination.staging_path())?;

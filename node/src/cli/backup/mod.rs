@@ -22,7 +22,7 @@ use symbolon_server::crypto::{identity, provider as crypto};
 use symbolon_server::date::date_time;
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock;
-use symbolon_server::storage::backup::{Manifest, NodeFile};
+use symbolon_server::storage::backup::{Manifest, NodeFile, destination};
 use symbolon_server::storage::backup_job::BackupJob;
 
 /// The name under which a backup for standard output is written and verified in the data directory.
@@ -92,7 +92,17 @@ pub(super) fn run(args: &BackupArgs, globals: &live::GlobalArgs) -> Result<(), F
     } else {
         job.finish(&snapshot, &target).map_err(backup_failure)?
     };
+    record_if_full(&settings.data_dir, &manifest);
     print_summary(args, &manifest, &omitted, length, globals.json())
+}
+
+/// Records a full backup, which ends the warning that the node's backups cannot rebuild it.
+pub(super) fn record_if_full(data_dir: &Path, manifest: &Manifest) {
+    if manifest.sealed.is_some()
+        && let Err(problem) = destination::record_full_backup(data_dir, manifest.created_at())
+    {
+        eprintln!("symbolon: warning: cannot record the full backup in {}: {problem}", data_dir.display());
+    }
 }
 
 /// Validates the target before the passphrase is requested.

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use symbolon_core::replica::{IdentityKeys, StoreVerifier};
 use zeroize::Zeroizing;
 
-use super::backup::{backup_failure, format_date, input};
+use super::backup::{backup_failure, format_date, input, record_if_full};
 use super::identity::parse_identity;
 use super::{Failure, confirm, live, parse_settings, print};
 use symbolon_server::config::{self, Settings};
@@ -90,6 +90,10 @@ pub(super) fn run(args: &RestoreArgs, globals: &live::GlobalArgs) -> Result<(), 
         .mark_members_unverified(&staged_path(&database), plan.settings.peers_file().exists())
         .map_err(backup_failure)?;
     let kept = plan.install_files(&stopped, &mut staged, &backup.manifest)?;
+    // With a key file, this may be a scheduled backup, which expires.
+    if plan.settings.backup_key_file.is_none() {
+        record_if_full(&plan.settings.data_dir, &backup.manifest);
+    }
     let has_peers = peers > 0 || store::has_peers(&plan.settings.peers_file());
     print_summary(&plan, &backup.manifest, &kept, &staged.unknown_owners, has_peers, verifies)
 }
@@ -376,6 +380,9 @@ fn print_summary(
     if plan.is_new && !has_peers {
         text += "If other nodes joined after this backup, do not start this node yet: it would serve stale data and \
                  reject those nodes. First restore a backup that was made after they joined.\n";
+    }
+    if let Some(path) = plan.settings.backup_key_file.as_ref().filter(|path| !path.exists()) {
+        text += &format!("Scheduled backups fail until you put their passphrase back in {}.\n", path.display());
     }
     if plan.is_new {
         text += "Two nodes must never run with the same identity. If the original node is still running, stop it \
