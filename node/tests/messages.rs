@@ -42,6 +42,7 @@ const PARTLY_TRANSLATED_SOURCES: &[&str] = &[
     "node/web/src/settings/",
     "node/server/src/node/backups.rs",
     "node/base/src/backup/destination.rs",
+    "node/base/src/backup/marker.rs",
 ];
 /// The source paths whose messages only programs read.
 const MACHINE_ONLY_SOURCES: &[&str] = &[
@@ -80,6 +81,7 @@ const IGNORED_CONTEXTS: &[&str] = &[
 /// Prefixes of literals that are not messages: headers, names within audit lines, and output of commands.
 const IGNORED_PREFIXES: &[&str] = &[
     "`symbolon apply`",
+    "`symbolon node accept-database`",
     " out of ",
     "$apr1$ ",
     "$gy$ ",

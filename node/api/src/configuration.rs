@@ -116,7 +116,8 @@ pub struct StepNote {
     /// An administrator's change: `disabled`, `deleted`, `membership_removed`, `membership_added`, `access_removed`,
     /// `field_changed`, `replacement_kept`, `second_factor_required`, `denied` or `secret_rotated`. Otherwise
     /// `stricter_kept`, `current_kept`, `role_withheld`, `suspended`, `not_deleted`, `has_members`,
-    /// `secret_generated`, `secrets_not_compared` or `overridden`.
+    /// `secret_generated`, `secrets_not_compared` or `overridden`. With `deletes_data`, the subject says how many
+    /// backups or audit entries the step deletes.
     pub code: String,
     /// The group, user or secret concerned, if any.
     pub subject: String,

@@ -10,6 +10,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::error::ErrorReason;
+
 /// All sections.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SettingsList {
@@ -89,6 +91,34 @@ pub struct SettingsTestResult {
     pub ok: bool,
     /// One result for each member of the cluster.
     pub nodes: Vec<NodeTestResult>,
+    /// Problems that do not fail the test, such as backups that cannot rebuild the node.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+    /// What saving the tested values would delete.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deletion: Option<PendingDeletion>,
+}
+
+/// The scheduled backups or audit entries that a change of the settings deletes permanently.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct PendingDeletion {
+    /// The number of backups on all nodes, or of replicated audit entries.
+    pub count: u64,
+    /// The names of the nodes whose backups could not be counted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub uncounted_nodes: Vec<String>,
+    /// A description for administrators.
+    pub message: String,
+    /// The ID and arguments of `message`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<ErrorReason>,
+}
+
+impl PendingDeletion {
+    /// Whether anything that exists now is deleted, or may be.
+    pub fn needs_confirmation(&self) -> bool {
+        self.count > 0 || !self.uncounted_nodes.is_empty()
+    }
 }
 
 /// The result of a test on one node.

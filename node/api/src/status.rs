@@ -22,7 +22,8 @@ pub struct ClusterStatus {
     pub nodes: Vec<NodeStatus>,
     /// Problems with the cluster-wide settings: `settings_differ`, `settings_conflict`, `settings_unsupported`,
     /// `mail_missing` or `policy_recommended`. Up to 20 objects with conflicting edits are listed as `edit_conflict`,
-    /// and groups whose names differ only in case as `similar_groups`.
+    /// and groups whose names differ only in case as `similar_groups`. `backup_incomplete` means that a single node's
+    /// scheduled backups cannot rebuild it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Condition>,
     /// The first 100 names that were given to two users or two groups concurrently.

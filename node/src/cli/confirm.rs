@@ -42,7 +42,8 @@ pub(super) fn add_yes_flags(group: Command) -> Command {
     let help = "Do not ask for confirmation. The command asks only if standard input is a terminal";
     let flag = Arg::new(YES_FLAG).long(YES_FLAG).short('y').action(ArgAction::SetTrue).help(help);
     group.mut_subcommands(|verb| {
-        if prompt_for_command(&noun, verb.get_name()).is_some() { verb.arg(flag.clone()) } else { verb }
+        let has_flag = verb.get_arguments().any(|argument| argument.get_id() == YES_FLAG);
+        if !has_flag && prompt_for_command(&noun, verb.get_name()).is_some() { verb.arg(flag.clone()) } else { verb }
     })
 }
 

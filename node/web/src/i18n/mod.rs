@@ -354,6 +354,11 @@ texts! {
         badge(name), title(name), edits(command), user_edits(command), group_edits(command), scope_edits(command),
         release
     }
+    restore_notice: RestoreNotice {
+        restored(day), rolled_back(day), lead, not_revoked(command), review, administrators, users, apps, providers, audit_log,
+        held, done
+    }
+    delivery_alarms: DeliveryAlarms { failing, paused }
     conflicts: Conflicts {
         title, lead, empty, notice, review, fields(object, fields), suspended, not_merged, version, result, merged,
         not_set, same, choose, keep, more(count), resolved(object), not_resolved(object)
@@ -423,7 +428,8 @@ texts! {
     nodes: Nodes {
         title, invite, traffic, refused, expel(node), explain, invitations, made_on, good_until, run_there(time), then,
         done, what_for, make, no_key(node), no_key_yet, no_key_help, back, expel_title(node), expel_silence, expel_people,
-        expel_lag(count), expel_key, expel_stolen, expel_after, explain_refused, by_package, by_compose, by_program,
+        expel_lag(count), expel_key, expel_stolen, expel_after, expel_after_replaced(node), address_taken(node),
+        explain_refused, by_package, by_compose, by_program,
         where_reached, key_is_kept, meaning, joined_despite_revocation(node)
     }
     advanced: Advanced {
@@ -488,7 +494,8 @@ texts! {
         allow_email_change, allow_email_change_help, notify_credential_changes, notify_credential_changes_help,
         session_minutes, session_minutes_help, stay_signed_in_days, stay_signed_in_days_help, access_token_minutes,
         access_token_minutes_help, offline_access_days, offline_access_days_help, interval_hours,
-        interval_hours_help, keep, keep_help, retention_days, retention_days_help
+        interval_hours_help, keep, keep_help, retention_days, retention_days_help, deletion_unconfirmed,
+        confirm_deletion
     }
     backup_status: BackupStatus {
         last(age, node), none, advice, schedule, edit
@@ -497,7 +504,7 @@ texts! {
         lead, two_factor, two_factor_help, off, administrators, everyone, two_factor_groups, two_factor_groups_help,
         two_factor_grace_days, two_factor_grace_days_help, check_passwords, check_passwords_help,
         suspend_app_passwords, suspend_app_passwords_help, require_recent_sign_in, require_recent_sign_in_help,
-        min_password_length, min_password_length_help
+        min_password_length, min_password_length_help, protect_backups, protect_backups_help
     }
     public_address: PublicAddress {
         title, lead, differ, needs, tokens, apps(count), passkeys(host), links, providers(names), places, place,
@@ -532,6 +539,7 @@ texts! {
         device_answered(app), apps_told, group_added(group), group_changed(group), group_deleted(group),
         scope_added(scope), scope_changed(scope), scope_deleted(scope), node_invited, node_joined(node),
         node_left(node), cluster_founded, roster_changed, backup_restored, database_accepted, node_resumed,
+        rollback_reported, clone_cleared, restore_reviewed,
         configuration_applied(name), configuration_released(name), key_replaced, key_withdrawn,
         session_key_added, administered(page), more_changes(count), more_refusals(count), saved(thing),
         removed(thing), person_added_to(person, groups), code_used(person)

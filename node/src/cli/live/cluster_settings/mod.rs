@@ -4,11 +4,15 @@ mod output;
 mod values;
 
 use std::collections::BTreeMap;
+use std::io::{IsTerminal, stdin};
 
 use clap::Subcommand;
 use serde_json::{Value, json};
 use symbolon_api::error::ErrorBody;
-use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsTestBody, SettingsTestResult};
+use symbolon_api::settings::{
+    AdoptBody, PendingDeletion, SettingsBody, SettingsList, SettingsTestBody, SettingsTestResult,
+};
+use symbolon_core::state::GeneralSettingKey;
 
 pub(super) use self::output::print_presets;
 pub(super) use self::values::SectionChanges;
@@ -16,7 +20,7 @@ use self::values::SectionKeys;
 use super::connection::{RemoteNode, path_segment};
 use super::edit::{self, ReadMode};
 use super::{UNCHANGED_MESSAGE, WaitArgs, apply_bodyless_change, show, submit_change};
-use crate::cli::Failure;
+use crate::cli::{Failure, confirm};
 
 const PATH: &str = "/api/admin/settings";
 const SECTION_HELP: &str = "The section: mail, directory, pages, policies, accounts, lifetimes, backups, audit, keycloak, \
@@ -40,6 +44,8 @@ pub(in crate::cli) enum SettingsCommand {
         changes: SectionChanges,
         #[command(flatten)]
         options: SaveArgs,
+        #[command(flatten)]
+        confirmation: ConfirmationArgs,
     },
     /// Restore the defaults of keys in a section.
     Unset {
@@ -50,6 +56,8 @@ pub(in crate::cli) enum SettingsCommand {
         keys: Vec<String>,
         #[command(flatten)]
         options: SaveArgs,
+        #[command(flatten)]
+        confirmation: ConfirmationArgs,
     },
     /// Remove a section. Removing a provider or the directory signs out its users.
     Remove {
@@ -57,6 +65,8 @@ pub(in crate::cli) enum SettingsCommand {
         section: String,
         #[command(flatten)]
         wait: WaitArgs,
+        #[command(flatten)]
+        confirmation: ConfirmationArgs,
     },
     /// Test a section on every node, with or without changes. Nothing is saved.
     ///
@@ -95,6 +105,34 @@ pub(in crate::cli) struct SaveArgs {
     wait: WaitArgs,
 }
 
+#[derive(clap::Args)]
+pub(in crate::cli) struct ConfirmationArgs {
+    /// Do not ask for confirmation. The command asks only if standard input is a terminal.
+    #[arg(long, short)]
+    yes: bool,
+}
+
+impl ConfirmationArgs {
+    /// Asks before values are saved that delete backups or audit entries.
+    async fn confirm_deletion(
+        &self,
+        node: &RemoteNode,
+        section: &str,
+        values: &BTreeMap<String, Value>,
+    ) -> Result<(), Failure> {
+        if self.yes || !stdin().is_terminal() || !["backups", "audit"].contains(&section) {
+            return Ok(());
+        }
+        let (path, body) = (format!("{}/test", section_path(section)), json!({ "values": values }));
+        let result: SettingsTestResult = node.call(("POST", &path), Some(&body)).await?.decode()?;
+        let Some(deletion) = result.deletion.filter(PendingDeletion::needs_confirmation) else { return Ok(()) };
+        match confirm::prompt_yes_no(&format!("Warning: {}. Continue?", show::printable(&deletion.message)))? {
+            true => Ok(()),
+            false => Err(Failure::Failed("canceled; nothing was changed".into())),
+        }
+    }
+}
+
 impl SettingsCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         match self {
@@ -102,7 +140,7 @@ impl SettingsCommand {
             SettingsCommand::Show { section } => {
                 output::print_section(node, &node.call(("GET", &section_path(&section)), None).await?).await
             }
-            SettingsCommand::Set { section, changes, options } => {
+            SettingsCommand::Set { section, changes, options, confirmation } => {
                 if changes.is_empty() {
                     return Err(Failure::Usage(
                         "nothing to set: give KEY=VALUE or --preset; --help lists the keys".into(),
@@ -113,14 +151,17 @@ impl SettingsCommand {
                     changes.check_not_suspended(stored)?;
                     changes.resolve_values(&section, &stored["values"], &mut inputs)
                 };
-                save(node, &section, changes.read_mode(), values, &options).await?;
+                save(node, &section, changes.read_mode(), values, &options, &confirmation).await?;
                 output::print_next_steps(node, &section, changes.find_preset()?).await
             }
-            SettingsCommand::Unset { section, keys, options } => {
+            SettingsCommand::Unset { section, keys, options, confirmation } => {
                 let values = SectionKeys::for_section(&section)?.default_values(&keys)?;
-                save(node, &section, ReadMode::Nothing, |_| Ok(values.clone()), &options).await
+                save(node, &section, ReadMode::Nothing, |_| Ok(values.clone()), &options, &confirmation).await
             }
-            SettingsCommand::Remove { section, wait } => {
+            SettingsCommand::Remove { section, wait, confirmation } => {
+                let keys = GeneralSettingKey::ALL.iter().filter(|key| key.section.name() == section);
+                let defaults = keys.map(|key| (key.name.to_owned(), Value::Null)).collect();
+                confirmation.confirm_deletion(node, &section, &defaults).await?;
                 let (mut done, unchanged) =
                     (format!("removed {section}"), format!("the cluster does not set {section}"));
                 if section.starts_with("provisioning.") {
@@ -165,9 +206,13 @@ async fn save(
     reads: ReadMode,
     mut values: impl FnMut(&Value) -> Result<BTreeMap<String, Value>, Failure>,
     options: &SaveArgs,
+    confirmation: &ConfirmationArgs,
 ) -> Result<(), Failure> {
-    let same_users = options.same_users;
-    let derive = async |stored: &Value| values(stored).map(|values| json!(SettingsBody { values, same_users }));
+    let derive = async |stored: &Value| {
+        let values = values(stored)?;
+        confirmation.confirm_deletion(node, section, &values).await?;
+        Ok(json!(SettingsBody { values, same_users: options.same_users }))
+    };
     let applied =
         edit::read_modify_write(node, ("PATCH", &section_path(section)), reads, &options.wait, derive).await;
     let reply =

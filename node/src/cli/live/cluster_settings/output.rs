@@ -87,7 +87,11 @@ pub(super) fn print_test_result(result: &SettingsTestResult) -> Result<(), Failu
         rows.push(json!({ "node": node.node, "status": node.status, "detail": lines.next() }));
         rows.extend(lines.map(|line| json!({ "node": "", "status": "", "detail": line })));
     }
-    show::table(&[field("node"), field("status"), field("detail")], &rows)
+    show::table(&[field("node"), field("status"), field("detail")], &rows)?;
+    for warning in result.warnings.iter().chain(result.deletion.as_ref().map(|deletion| &deletion.message)) {
+        eprintln!("symbolon: warning: {}", show::printable(warning));
+    }
+    Ok(())
 }
 
 /// Lists the presets. This needs no node.

@@ -14,7 +14,8 @@ use crate::cli::live::show::printable;
 /// The maximum number of characters shown of a logo, which is in base64.
 const MAX_LOGO_CHARS: usize = 40;
 /// The codes of the notes that are repeated as warnings.
-const WARNING_CODES: [&str; 5] = ["replacement_kept", "current_kept", "stricter_kept", "suspended", "role_withheld"];
+const WARNING_CODES: [&str; 6] =
+    ["replacement_kept", "current_kept", "stricter_kept", "suspended", "role_withheld", "deletes_data"];
 
 /// Whether the step changes its object, or who owns it.
 pub(super) fn is_change(step: &PlannedStep) -> bool {
@@ -108,6 +109,7 @@ fn format_note(StepNote { code, subject }: &StepNote) -> String {
         "secrets_not_compared" => {
             return "its secrets were not compared or updated, because the API token lacks a grant".to_owned();
         }
+        "deletes_data" => return subject.clone(),
         "overridden" => return "this node's configuration file overrides the section".to_owned(),
         _ => return format!("{code} {subject}"),
     };

@@ -22,7 +22,7 @@ use symbolon_server_base::crypto::password::{MAX_PASSWORD_BYTES, validate_hash};
 
 use super::groups::delete_group_in_batches;
 use super::routing::{Requirement, Routes, SETTINGS_REAUTH_MESSAGE};
-use super::{Admin, commit_change, require_current_view, with_receipt};
+use super::{Admin, commit_change, deletions, require_current_view, with_receipt};
 use crate::http::middleware::error::to_api_reason;
 use crate::http::middleware::read::{self, Params, WaitParams};
 use crate::http::middleware::reply::to_json;
@@ -110,9 +110,26 @@ async fn plan(State(app): State<Arc<App>>, admin: Admin, request: Request) -> Re
             return Err(Refusal::invalid("fields", "every object in a plan request must have this field"));
         }
         let on = Context { state: &view, known: &WorkResults::default(), now, crypto: &crypto };
-        Ok(to_json(render(apply::plan(&on, &run, &objects)?)).into_response())
+        Ok(render(apply::plan(&on, &run, &objects)?))
     };
-    Ok(app.blocking_pool.compute(compute).await.ok_or(Unavailable::Busy)??)
+    let mut plan = app.blocking_pool.compute(compute).await.ok_or(Unavailable::Busy)??;
+    for step in plan.steps.iter_mut().filter(|step| step.kind == ObjectKind::Settings.name()) {
+        note_deletion(&app, step).await?;
+    }
+    let response = app.blocking_pool.compute(move || to_json(plan).into_response()).await;
+    Ok(response.ok_or(Unavailable::Busy)?)
+}
+
+/// Adds a note to a step that deletes backups or audit entries.
+async fn note_deletion(app: &Arc<App>, step: &mut PlannedStep) -> Result<(), ApiError> {
+    let new_value = |(key, change): (&String, &Vec<Value>)| (key.clone(), change.last().cloned().unwrap_or_default());
+    let (values, mode) = match step.action.as_str() {
+        "delete" => (BTreeMap::new(), UpdateMode::Replace),
+        _ => (step.changes.iter().map(new_value).collect(), UpdateMode::Patch),
+    };
+    let deletion = deletions::preview(app, &step.name, &values, mode).await?;
+    step.notes.extend(deletion.map(|deletion| StepNote { code: "deletes_data".into(), subject: deletion.message }));
+    Ok(())
 }
 
 async fn apply_steps(

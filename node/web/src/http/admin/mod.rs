@@ -10,11 +10,13 @@ pub(super) mod audit_log;
 mod audit_users;
 pub(super) mod bearer;
 pub(super) mod bulk;
+mod ca_key;
 mod clients;
 pub(super) mod cluster_audit;
 pub(super) mod conditional;
 mod configuration;
 mod crud;
+pub(super) mod deletions;
 mod directory;
 pub(super) mod enrolment;
 mod filter_scan;
@@ -102,6 +104,7 @@ fn declared_routes() -> Routes {
         .merge(nodes::routes())
         .merge(recovery::routes())
         .merge(members::routes())
+        .merge(ca_key::routes())
         .merge(sessions::routes())
         .merge(settings::routes())
         .merge(settings_test::routes())

@@ -136,6 +136,10 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
             crate::settings::cluster_warnings(&view),
             ops::conflicts::conflict_warnings(&view),
             role_warnings(&view),
+            Vec::from_iter(
+                ops::backups::schedule_warning(&app)
+                    .map(|detail| Condition { name: "backup_incomplete".into(), detail }),
+            ),
             super::names::warnings(&view),
         ]
         .concat(),

@@ -99,7 +99,7 @@ pub(in crate::http) async fn preview_policies(
     // Each result reads all users.
     let nodes = app.blocking_pool.compute(move || Vec::from_iter(files.into_iter().map(result))).await;
     let nodes = nodes.ok_or(Unavailable::Busy)?;
-    Ok(SettingsTestResult { ok: nodes.iter().all(|node| node.status == "passed"), nodes })
+    Ok(SettingsTestResult { ok: nodes.iter().all(|node| node.status == "passed"), nodes, ..Default::default() })
 }
 
 /// Describes the effect of the policies on a node with this file section.

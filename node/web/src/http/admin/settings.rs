@@ -16,11 +16,11 @@ use symbolon_core::state::{GeneralSection, SectionName, View};
 
 use super::conditional::{atomically, with_etag};
 use super::routing::{Requirement, Routes};
-use super::{Admin, commit_change, not_found, policies, receipt_response, with_receipt};
+use super::{Admin, commit_change, deletions, not_found, policies, receipt_response, with_receipt, with_warning};
 use crate::http::middleware::read::{self, Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
 use crate::http::openapi::{DraftOperation, response};
-use crate::http::{ApiError, App};
+use crate::http::{ApiError, App, ops};
 use crate::settings::{SectionCandidate, UpdateMode};
 
 /// The path below which request bodies may have [`MAX_BODY_BYTES`].
@@ -115,7 +115,12 @@ pub(in crate::http) fn section_from_view(app: &App, view: &View, name: &str) -> 
     if name == policies::SECTION {
         return Ok(policies::section(view));
     }
-    app.settings.describe_section_in(view, &section_name(name)?).ok_or_else(|| not_found("section", name))
+    let section = app.settings.describe_section_in(view, &section_name(name)?);
+    let mut section = section.ok_or_else(|| not_found("section", name))?;
+    if name == GeneralSection::Backups.name() {
+        section.warnings.extend(ops::backups::schedule_warning(app));
+    }
+    Ok(section)
 }
 
 /// Validates submitted values in combination with the cluster's value of the section.
@@ -220,8 +225,9 @@ async fn write(
     LargeJson(body): LargeJson<SettingsBody>,
 ) -> Result<Response, ApiError> {
     let mode = if method == Method::PUT { UpdateMode::Replace } else { UpdateMode::Patch };
+    let deletion = deletions::preview(&app, &name, &body.values, mode).await?;
     let (section, receipt) = save(&app, admin, &name, &body, mode, &wait).await?;
-    Ok(with_receipt(section, &receipt))
+    Ok(with_warning(section, &receipt, deletion.map(|deletion| deletion.message)))
 }
 
 async fn delete(
@@ -230,8 +236,9 @@ async fn delete(
     PathParams(name): PathParams,
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
+    let deletion = deletions::preview(&app, &name, &BTreeMap::new(), UpdateMode::Replace).await?;
     let receipt = remove(&app, admin, &name, &wait).await?;
-    Ok(receipt_response(&receipt, &wait, None))
+    Ok(receipt_response(&receipt, &wait, deletion.map(|deletion| deletion.message)))
 }
 
 /// Copies sections of this node's configuration into the cluster.

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use symbolon_api::settings::{NodeTestResult, SettingsTestBody, SettingsTestResult};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::query::MAX_QUERY_BYTES;
-use symbolon_core::state::{Capability, SectionName};
+use symbolon_core::state::{Capability, GeneralSection, SectionName};
 use symbolon_server_base::cluster::members::PeerQueryError;
 use symbolon_server_base::formats::mail_message::is_email_address;
 use symbolon_server_base::ports::ProbeReport;
@@ -19,11 +19,11 @@ use super::node_name::name_or_id;
 use super::routing::{Requirement, Routes};
 use super::settings::{self, LargeJson};
 use super::settings_probe::{self, ProbeRequest};
-use super::{Admin, policies};
+use super::{Admin, deletions, policies};
 use crate::http::middleware::read::PathParams;
 use crate::http::middleware::reply::to_json;
 use crate::http::peer::query::settings_test::KIND;
-use crate::http::{ApiError, App};
+use crate::http::{ApiError, App, ops};
 use crate::settings::UpdateMode;
 
 /// The wait for a member. It is longer than the member's own limit, and shorter than the CLI's wait for this node.
@@ -89,11 +89,16 @@ pub(in crate::http) async fn test_section(
     for member in app.members.other_members() {
         tests.spawn(test_member(app.clone(), member, capability, query.clone()));
     }
-    let own = node_test_result(app, view.identity.node, Ok(settings_probe::run(app, &request, to).await));
+    // Both may wait for a hanging disk, so they run at the same time.
+    let deletion = deletions::preview(app, section, &body.values, UpdateMode::Patch);
+    let (own, deletion) = tokio::join!(settings_probe::run(app, &request, to), deletion);
+    let own = node_test_result(app, view.identity.node, Ok(own));
     let mut nodes = tests.join_all().await;
     nodes.sort_by(|one, other| one.node.cmp(&other.node));
     nodes.insert(0, own);
-    Ok(SettingsTestResult { ok: nodes.iter().all(|node| node.status == "passed"), nodes })
+    let warning = (section == GeneralSection::Backups.name()).then(|| ops::backups::rebuild_warning(app)).flatten();
+    let ok = nodes.iter().all(|node| node.status == "passed");
+    Ok(SettingsTestResult { ok, nodes, warnings: Vec::from_iter(warning), deletion: deletion? })
 }
 
 fn check_options(section: &str, to: Option<&str>, user: Option<&str>) -> Result<(), ApiError> {

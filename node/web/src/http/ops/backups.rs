@@ -1,11 +1,14 @@
 //! Reports on this node's backups. Alarms are public, so only the test for administrators names paths and causes.
 
+use symbolon_core::fault::Message;
 use symbolon_core::time::Wall;
 use symbolon_server_base::backup::destination::{self, Destination};
+use symbolon_server_base::backup::destination_changed;
 use symbolon_server_base::formats::date::{hour_and_minute, iso_date};
-use symbolon_server_base::ports::ProbeReport;
+use symbolon_server_base::ports::{ProbeReport, Workload};
 
 use crate::http::App;
+use crate::i18n::{SafeHtml, Texts};
 
 pub(super) fn backup_alarm(app: &App) -> Option<(&'static str, String)> {
     let detail = "the scheduled backup failed: `symbolon settings test backups` prints the cause";
@@ -17,19 +20,69 @@ pub(in crate::http) fn last_backup_time(app: &App) -> Option<Wall> {
     destination::last_backup(&app.settings.node_settings()?.data_dir).filter(|backup_time| *backup_time <= app.now())
 }
 
+fn cannot_rebuild() -> Message {
+    Message::new(
+        "backup_cannot_rebuild",
+        "this node cannot be rebuilt if its disk is lost, because no recorded backup has its private keys: run \
+         `symbolon backup full.tar` on its host and store that file elsewhere, or set `node.backup_key_file`",
+        &[],
+    )
+}
+
+fn same_disk() -> Message {
+    Message::new(
+        "backup_same_disk",
+        "this directory is on the database's disk: copy the backups to another machine, or set `node.backup_dir` to \
+         another disk",
+        &[],
+    )
+}
+
+/// Translates a warning or a line of a test. They travel as text, without the IDs of the messages about backups.
+pub(in crate::http) fn localize_line(text: &Texts, line: &str) -> SafeHtml<'static> {
+    match [cannot_rebuild(), same_disk(), destination_changed()].iter().find(|message| message.text == line) {
+        Some(message) => SafeHtml::with_code(&text.localize(message)),
+        None => SafeHtml::with_code(&text.localize_text(line)),
+    }
+}
+
+/// The warning for a single node whose backups omit its identity. A cluster replaces a lost member instead.
+pub(in crate::http) fn rebuild_warning(app: &App) -> Option<String> {
+    let settings = app.settings.node_settings().filter(|_| app.members.other_members().is_empty())?;
+    (!destination::is_identity_backed_up(&settings)).then(|| cannot_rebuild().text)
+}
+
+/// The [warning](rebuild_warning), if an administrator relies on scheduled backups.
+pub(in crate::http) fn schedule_warning(app: &App) -> Option<String> {
+    app.handle.view().backup_schedule().and_then(|_| rebuild_warning(app))
+}
+
+/// The times of this node's scheduled backups.
+pub(in crate::http) async fn list_scheduled(app: &App) -> Result<Vec<Wall>, String> {
+    let Some(settings) = app.settings.node_settings() else { return Ok(Vec::new()) };
+    let node = app.handle.view().identity.node;
+    let list = move || Destination::open(&settings, node)?.list();
+    app.blocking_pool.compute_as(Workload::Backup, list).await.unwrap_or_else(|| Err("unavailable".to_owned()))
+}
+
 /// Checks what a scheduled backup requires; `None` if the node has no files.
 pub(in crate::http) async fn test_backup_setup(app: &App) -> Option<ProbeReport> {
     let (settings, node) = (app.settings.node_settings()?, app.handle.view().identity.node);
-    let check = move || -> Result<String, String> {
-        let directory = Destination::open(&settings, node)?.directory;
-        let directory = std::path::absolute(&directory).unwrap_or(directory);
+    let check = move || -> Result<Vec<String>, String> {
+        let destination = Destination::open(&settings, node)?;
+        let directory = std::path::absolute(&destination.directory).unwrap_or_else(|_| destination.directory.clone());
         destination::check_space(&settings)?;
-        Ok(match destination::scheduled_key(&settings)? {
+        let kind = match destination::scheduled_key(&settings)? {
             Some(_) => format!("encrypted full backups are written to {}", directory.display()),
             None => format!("backups without private keys are written to {}", directory.display()),
-        })
+        };
+        let warning = destination.shares_file_system(&settings.data_dir).then(|| same_disk().text);
+        Ok([kind].into_iter().chain(warning).collect())
     };
-    let mut report = ProbeReport::from_iter([app.blocking_pool.compute(check).await?]);
+    let mut report = match app.blocking_pool.compute_as(Workload::Backup, check).await? {
+        Ok(lines) => ProbeReport { has_failed: false, lines },
+        Err(problem) => ProbeReport::from_iter([Err(problem)]),
+    };
     report.add(Ok(match last_backup_time(app) {
         Some(backup_time) => {
             format!("the last backup was made on {} at {} UTC", iso_date(backup_time), hour_and_minute(backup_time))

@@ -157,6 +157,7 @@ impl AuditFormatter<'_> {
             ("policies", "min_password_length") => policies.min_password_length(),
             ("policies", "suspend_app_passwords") => policies.suspend_app_passwords(),
             ("policies", "require_recent_sign_in") => policies.require_recent_sign_in(),
+            ("policies", "protect_backups") => policies.protect_backups(),
             ("settings", field) => {
                 labels::general_labels(self.text, field).map_or_else(|| SafeHtml::escape(field), |[label, _]| label)
             }

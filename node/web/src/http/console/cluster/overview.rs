@@ -11,6 +11,7 @@ use symbolon_core::crypto::JwsAlgorithm;
 use symbolon_core::state::{Client, CollectionValue, KeyStage, NodeRecord, Profile, PublishedKey, View};
 use symbolon_core::time::Wall;
 
+use super::restore_notice::RestoreNotice;
 use super::{RenderedSample, lock, probes, recent_changes, render};
 use crate::http::admin::issuer_url;
 use crate::http::admin::node_name::name_or_id;
@@ -42,9 +43,12 @@ struct OverviewPage<'a> {
     /// The only node to which the issuer URL leads.
     issuer_node: Option<Arc<str>>,
     has_conflicts: bool,
+    restore: Option<RestoreNotice>,
     /// The age and the node of the latest backup.
     last_backup: Option<SafeHtml<'a>>,
     has_backup_schedule: bool,
+    /// Why the backups cannot rebuild this node.
+    backup_warning: Option<SafeHtml<'a>>,
     coming: Vec<UpcomingExpiry<'a>>,
     /// The numbers of apps and people, up to the counting limit.
     apps: usize,
@@ -77,9 +81,11 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
         frame: console.frame(MenuItem::Overview, &query.unwrap_or_default()),
         drawn: &rendered,
         issuer_node: issuer_url::single_point_of_failure(&view),
+        restore: RestoreNotice::from_view(&view),
         has_conflicts: view.conflicts().next().is_some(),
         last_backup: last_backup(app, &view, &app.text),
         has_backup_schedule: view.backup_schedule().is_some(),
+        backup_warning: backup_warning(app, &view, &app.text),
         coming: upcoming_expiries(app, &view, &app.text),
         apps: count(Client::COLLECTION),
         people: count(Profile::COLLECTION),
@@ -91,6 +97,13 @@ fn last_backup<'a>(app: &App, view: &View, text: &'a Texts) -> Option<SafeHtml<'
     let own = ops::backups::last_backup_time(app).map(|created| (created, view.identity.node));
     let (created, node) = lock(&app.monitor.probes).backups().chain(own).max()?;
     Some(text.backup_status.last(render::time_ago(text, created, app.now()), name_or_id(view, node)))
+}
+
+/// A node without any backups gets the advice to schedule them instead.
+fn backup_warning(app: &App, view: &View, text: &Texts) -> Option<SafeHtml<'static>> {
+    let has_backups = view.backup_schedule().is_some() || ops::backups::last_backup_time(app).is_some();
+    let warning = ops::backups::rebuild_warning(app).filter(|_| has_backups)?;
+    Some(ops::backups::localize_line(text, &warning))
 }
 
 /// The keys and certificates that expire next, the earliest first.

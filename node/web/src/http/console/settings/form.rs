@@ -220,6 +220,7 @@ fn policy_fields() -> Vec<FieldSpec> {
         ("min_password_length", Control::Number),
         ("suspend_app_passwords", Control::Checkbox),
         ("require_recent_sign_in", Control::Checkbox),
+        ("protect_backups", Control::Checkbox),
     ];
     fields.map(|(key, control)| FieldSpec { key, control, default: defaults[key].clone(), is_advanced: false }).into()
 }

@@ -204,6 +204,7 @@ fn policy_labels<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
         "min_password_length" => [text.min_password_length(), text.min_password_length_help()],
         "suspend_app_passwords" => [text.suspend_app_passwords(), text.suspend_app_passwords_help()],
         "require_recent_sign_in" => [text.require_recent_sign_in(), text.require_recent_sign_in_help()],
+        "protect_backups" => [text.protect_backups(), text.protect_backups_help()],
         _ => return None,
     })
 }

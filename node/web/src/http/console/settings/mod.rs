@@ -180,6 +180,13 @@ async fn save(
         let unchanged = page::snapshot(&console.app.text, form, section).unchanged_fields(&edit.form);
         body.values.retain(|key, _| !unchanged.contains(&key.as_str()));
     }
+    // The confirmation applies only to the number that the form showed.
+    let deletion = admin::deletions::preview(&console.app, &form.section(), &body.values, UpdateMode::Patch).await?;
+    let confirmed_count = edit.form.get("confirm_deletion").and_then(|count| count.parse::<u64>().ok());
+    if let Some(deletion) = deletion.filter(|it| it.needs_confirmation() && confirmed_count < Some(it.count)) {
+        let page = page::render(console, form, section, draft, SubmitOutcome::Unconfirmed(deletion), "");
+        return Ok((StatusCode::CONFLICT, page).into_response());
+    }
     // A stored secret is never shown, so that of a new webhook is generated here.
     let needs_secret = form.is_new
         && form.area == SettingsArea::Integration(Integration::Webhook)

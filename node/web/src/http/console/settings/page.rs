@@ -3,7 +3,7 @@
 use askama::Template;
 use axum::response::Response;
 use serde_json::Value;
-use symbolon_api::settings::{NodeTestResult, SettingsSection, SettingsTestResult};
+use symbolon_api::settings::{NodeTestResult, PendingDeletion, SettingsSection, SettingsTestResult};
 
 use super::draft::{SettingsDraft, TEST_INPUT};
 use super::form::{Control, FieldSpec, SettingsArea, SettingsForm};
@@ -12,6 +12,7 @@ use super::{labels, providers};
 use crate::http::console::Console;
 use crate::http::console::frame::{Frame, MenuItem};
 use crate::http::edit_form::{FieldKind, Snapshot};
+use crate::http::ops::backups::localize_line;
 use crate::http::pages::response;
 use crate::i18n::{SafeHtml, Texts};
 
@@ -20,6 +21,8 @@ pub(super) enum SubmitOutcome {
     None,
     Refused,
     SignInAgain,
+    /// Saving would delete backups or audit entries.
+    Unconfirmed(PendingDeletion),
     Tested(SettingsTestResult),
 }
 
@@ -132,7 +135,7 @@ impl FormPage<'_> {
     }
 
     fn details(&self, node: &NodeTestResult) -> Vec<SafeHtml<'static>> {
-        node.detail.lines().map(|line| SafeHtml::with_code(&self.frame.text.localize_text(line))).collect()
+        node.detail.lines().map(|line| localize_line(&self.frame.text, line)).collect()
     }
 }
 
@@ -159,6 +162,18 @@ pub(super) fn snapshot(text: &Texts, form: &SettingsForm, section: &SettingsSect
         all.field(spec.key, kind, &display_value(section.values.get(spec.key).unwrap_or(&spec.default)))
             .with_label(label)
     })
+}
+
+/// The warnings about the stored section, and about the values that were just tested or submitted.
+fn warnings(text: &Texts, section: &SettingsSection, outcome: &SubmitOutcome) -> Vec<SafeHtml<'static>> {
+    let (tested, deletion) = match outcome {
+        SubmitOutcome::Tested(result) => (&result.warnings[..], result.deletion.as_ref()),
+        SubmitOutcome::Unconfirmed(deletion) => (&[][..], Some(deletion)),
+        _ => (&[][..], None),
+    };
+    let tested = tested.iter().filter(|warning| !section.warnings.contains(warning));
+    let deletion = deletion.map(|it| SafeHtml::with_code(&text.localize_reason(it.reason.as_ref(), &it.message)));
+    deletion.into_iter().chain(section.warnings.iter().chain(tested).map(|line| localize_line(text, line))).collect()
 }
 
 pub(super) fn render(
@@ -208,7 +223,7 @@ pub(super) fn render(
     response::render(&FormPage {
         presets: if is_preset_applied || !matches!(outcome, SubmitOutcome::None) { Vec::new() } else { presets },
         hints: hints.iter().map(|hint| SafeHtml::with_code(&text.localize_text(hint))).collect(),
-        warnings: section.warnings.iter().map(|warning| SafeHtml::with_code(&text.localize_text(warning))).collect(),
+        warnings: warnings(text, section, &outcome),
         is_read_only: section.source == "file",
         can_remove: section.source == "cluster"
             && matches!(

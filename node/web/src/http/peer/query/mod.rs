@@ -10,6 +10,7 @@
 mod acme;
 pub(super) mod audit;
 pub(in crate::http) mod audit_search;
+pub(in crate::http) mod backups;
 mod certificate;
 pub(in crate::http) mod issuer;
 pub(in crate::http) mod policies;
@@ -43,7 +44,10 @@ async fn dispatch(app: &Arc<App>, query: &Query) -> QueryOutcome {
         audit_search::KIND => Some(audit_search::handle_query(app, query).await),
         acme::KIND => Some(acme::handle_query(app, query)),
         audit::KIND | audit::COMPRESSED_KIND => Some(audit::handle_query(app, query).await),
+        backups::KIND => Some(backups::handle_query(app).await),
         certificate::KIND => Some(certificate::handle_query(app, query)),
+        certificate::CA_QUERY => Some(certificate::report_ca(app)),
+        certificate::CA_KEY_QUERY => Some(certificate::receive_ca_key(app, query)),
         issuer::KIND => Some(issuer::handle_query(app)),
         policies::KIND => Some(policies::handle_query(app)),
         readiness::KIND => Some(readiness::handle_query(app)),
