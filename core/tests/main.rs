@@ -67,6 +67,7 @@ mod login_upstream;
 mod members_bounds;
 mod members_cluster_key;
 mod members_joining;
+mod members_leaving;
 #[cfg(feature = "mutants")]
 mod members_mutants;
 mod members_queries;
@@ -126,9 +127,11 @@ mod replica_members;
 #[cfg(feature = "mutants")]
 mod replica_mutants;
 mod replica_older;
+mod replica_presentation;
 mod replica_reachability;
 mod replica_recovery;
 mod replica_restored;
+mod replica_rollback;
 mod replica_store_upgrade;
 mod replica_wire;
 mod revocation;

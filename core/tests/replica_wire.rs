@@ -98,6 +98,7 @@ fn signed_record() -> NodeRecord {
         role_groups: None,
         ldap_url: Default::default(),
         unconfirmed: None,
+        supersedes: None,
         signed: Wall(0),
         raw: [].into(),
         signature: [0; 64],
@@ -247,6 +248,8 @@ fn rows_match_golden_files() {
         deleted_until: Some(Wall(8)),
         is_clock_unverified: true,
         has_restored_members: true,
+        write_sequence: 9,
+        is_cloned: true,
         ..meta
     };
     assert_eq!(row::read_meta(&row::encode_meta(&meta)), Ok(meta));

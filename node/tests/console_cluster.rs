@@ -375,3 +375,26 @@ async fn saving_reports_replication_status() {
     let page = html(&alice.get(deleted.header("location")).await.expect(200));
     assert!(page.contains("id=\"unreplicated-revocation\""), "{page}");
 }
+
+#[tokio::test]
+async fn overview_shows_a_rollback_until_it_is_reviewed() {
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
+    let has_notice = |page: &str| page.contains("data-restore-notice");
+    assert!(!has_notice(&html(&alice.get("/ui/overview").await)));
+    let (operator, request) = (symbolon_core::request::Actor::Operator, symbolon_core::admin::MarkRolledBack);
+    world.node.handle.request(operator, request, None).await.expect("the node is up").0.expect("it is unmarked");
+    // Recent changes come from a sample that readers share, so they can lag.
+    let deadline = Instant::now() + TEST_TIMEOUT;
+    loop {
+        let page = html(&alice.get("/ui/overview").await);
+        assert!(has_notice(&page) && !page.contains('`') && Instant::now() < deadline, "{page}");
+        if page.contains("its database was rolled back") {
+            break;
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    assert_eq!(alice.post("/ui/overview/reviewed", &[]).await.status, 303);
+    assert!(!has_notice(&html(&alice.get("/ui/overview").await)));
+    assert!(world.node.handle.view().readiness.alarms.is_empty());
+}

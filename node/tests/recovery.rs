@@ -1,4 +1,4 @@
-//! Recovery on real nodes: the import record, the `unconfirmed` mark, `node accept-database` and `init --like`.
+//! Recovery on real nodes: the import record, the `unconfirmed` mark, rollbacks, `node accept-database` and `init --like`.
 
 use std::fs;
 use std::path::PathBuf;
@@ -75,6 +75,16 @@ impl Member {
         eventually("the node is ready", || self.request(("GET", "/readyz"), None, None).status == 200);
     }
 
+    /// Restarts the node after `change`, and returns true if it then reports a rollback.
+    fn is_rolled_back_after(&mut self, change: impl FnOnce(&Member)) -> bool {
+        self.process = None;
+        change(self);
+        self.serve();
+        self.wait_until_ready();
+        let ready = self.request(("GET", "/readyz"), None, None);
+        ready.body["alarms"].as_array().is_some_and(|alarms| alarms.iter().any(|it| it["name"] == "rolled_back"))
+    }
+
     #[track_caller]
     fn assert_unconfirmed(&self) {
         let ready = self.request(("GET", "/readyz"), None, None);
@@ -126,6 +136,38 @@ fn lone_node_with_lost_database_needs_acceptance_and_does_not_reimport() {
     fs::write(node.home.join("identity.imports"), "damaged").expect("our file");
     let refused = symbolon(&["serve", "--config", &path_in(&node.home, "symbolon.toml")]);
     assert!(String::from_utf8_lossy(&refused.stderr).contains("identity.imports"), "{refused:?}");
+}
+
+#[test]
+fn lone_node_detects_a_rollback_by_its_position_file_a_backup_or_a_command() {
+    let dir = init_node_dir();
+    let mut node = Member::first(&dir);
+    let (data, position) = (node.home.join("data"), node.home.join("identity.position"));
+    let files = ["symbolon.db", "symbolon.db-wal"].map(|name| data.join(name));
+    let accept = |node: &Member| node.run(&["node", "accept-database"]).expect("the database was rolled back");
+    assert!(!node.is_rolled_back_after(|_| ()));
+    node.process = None;
+    let copy = files.each_ref().map(|file| fs::read(file).expect("the node was killed"));
+    let copy_back = |_: &Member| {
+        fs::remove_file(data.join("symbolon.db-shm")).unwrap_or_default();
+        files.iter().zip(&copy).for_each(|(file, bytes)| fs::write(file, bytes).expect("our file"));
+    };
+    assert!(!node.is_rolled_back_after(|_| fs::write(&position, "x".repeat(300)).expect("our file")));
+    assert!(node.is_rolled_back_after(copy_back));
+    accept(&node);
+    node.run(&["node", "mark-rolled-back"]).expect("the node is running");
+    accept(&node);
+    assert!(node.is_rolled_back_after(|node| drop(node.run(&["node", "mark-rolled-back"]))));
+    accept(&node);
+
+    node.run(&["settings", "set", "backups", "interval_hours=24"]).expect("a valid schedule");
+    eventually("a scheduled backup exists", || data.join("last-backup").exists());
+    assert!(node.is_rolled_back_after(|node| {
+        copy_back(node);
+        fs::remove_file(&position).expect("the node has written it");
+    }));
+    accept(&node);
+    assert!(!node.is_rolled_back_after(|_| ()), "an acceptance overrides the backup");
 }
 
 #[test]

@@ -48,6 +48,7 @@ const COVERAGE_EXEMPTIONS: &[(&str, &str)] = &[
     ("route /api/admin/keys/cluster PUT", "an older name of /api/admin/keys/wrapping"),
     ("route /ui/advanced/keys/*", "not covered: replacing and withdrawing keys in the console"),
     ("route /ui/conflicts POST", "the gate's clusters are not partitioned"),
+    ("route /ui/overview/reviewed POST", "the gate's clusters are not restored"),
     ("route /ui/settings/policies POST", "policy changes use the API"),
     ("route /ui/sign-in/expired GET", "its status is always 400"),
     ("route /realms/{realm}/protocol/openid-connect/3p-cookies/*", "not covered: the frames of keycloak-js"),
@@ -60,6 +61,7 @@ const COVERAGE_EXEMPTIONS: &[(&str, &str)] = &[
     ("route /api/admin/role-groups PUT", "not covered: changing the role groups"),
     ("collection role_groups", "not covered: changing the role groups"),
     ("collection file_policy_starts", "simulated nodes have no policy in their own configuration"),
+    ("collection pending_reviews", "only an acceptance or the rollback of a single node writes it, which few seeds reach"),
 ];
 
 /// Seeds to run: few, but enough for the situations that random plans often reach.

@@ -168,7 +168,9 @@ pub(super) fn permissions_for(state: &View, changes: &[Change]) -> Vec<Permissio
         Change::Pin(_) | Change::Say(..) | Change::Tell(_) | Change::Invite(_) => {
             &[Permission::Granted(TokenGrant::Nodes)]
         }
-        Change::AcceptDatabase | Change::Resume(_) => &[Permission::Never],
+        Change::AcceptDatabase | Change::Resume(_) | Change::MarkRolledBack | Change::ClearClone => {
+            &[Permission::Never]
+        }
         Change::Audit => &[],
         Change::Void { .. }
         | Change::Enter { .. }

@@ -67,7 +67,10 @@ pub use nodes::{PeerInfo, PinPeer, SharedClusterSettings};
 pub use offboarding::{CancelOffboarding, MAX_OFFBOARDINGS, OffboardUser, ScheduleOffboarding};
 pub use policies::SetPolicies;
 pub use precondition::{Conditional, EditTarget, Precondition, PreconditionFailed};
-pub use recovery::{AcceptDatabase, DuringBootstrap, RecoveryReview, ResumeWithoutPeers, bootstrap_view};
+pub use recovery::{
+    AcceptDatabase, ClearClone, CompleteReview, DuringBootstrap, MarkRolledBack, RecoveryReview, ResumeWithoutPeers,
+    bootstrap_view,
+};
 pub use register::{ManageRegistration, REGISTRATION_SCOPE, Register, RegistrationAction};
 pub use rename::{RenameGroup, RenameUser};
 pub use roles::SetRoleGroups;

@@ -1,13 +1,13 @@
 //! Recovery requests for a node whose database was lost or restored, and that no peer has confirmed yet. An operator
-//! can accept the database, or end the wait for peers. This module also authenticates `cluster bootstrap` on a node
-//! that has not imported its users file yet.
+//! can accept the database, end the wait for peers, report a rollback, or clear a conflict with a clone. This module
+//! also authenticates `cluster bootstrap` on a node that has not imported its users file yet.
 
 use std::borrow::Cow;
 
 use super::import_users;
 use crate::crdt::{Hlc, NodeId, ReplicaId};
 use crate::request::{Change, Context, Decision, DecisionResult, Outcome, Question, Refusal};
-use crate::state::{RecoveryMark, View, WriteKind};
+use crate::state::{DataLoss, PendingReview, RecoveryMark, View, WriteKind};
 
 /// Accepts an unconfirmed database as the truth. Because revocations may be missing from it, everything that could
 /// have been revoked is ended: sessions, grants, consents, links, API tokens, node invitations, signing keys and
@@ -48,11 +48,74 @@ impl Decision for AcceptDatabase {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<RecoveryReview> {
-        if on.state.own_recovery_mark().is_none() {
+        if on.state.own_recovery_mark().is_none() && !on.state.is_rolled_back() {
             let problem = "this node's database is already confirmed, so there is nothing to accept";
             return Err(Refusal::invalid("database", problem).into());
         }
         Ok((RecoveryReview::from_view(on.state), vec![Change::AcceptDatabase]))
+    }
+}
+
+/// Reports a rollback that the node could not detect, such as the revert of its whole machine to a snapshot.
+#[derive(Debug)]
+pub struct MarkRolledBack;
+
+impl Decision for MarkRolledBack {
+    /// True if the node has no peers, and therefore keeps serving.
+    type Value = bool;
+    type Fault = Refusal;
+
+    const NAME: &'static str = "mark_rolled_back";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Recovery
+    }
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult<bool> {
+        if on.state.own_recovery_mark().is_some() {
+            return Err(Refusal::invalid("database", "this node's database is already marked as unconfirmed").into());
+        }
+        Ok((on.state.pinned.is_empty(), vec![Change::MarkRolledBack]))
+    }
+}
+
+/// Returns a node that found its clone to the cluster, once the operator has stopped the other copy.
+#[derive(Debug)]
+pub struct ClearClone;
+
+impl Decision for ClearClone {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "clear_clone";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Recovery
+    }
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+        if !on.state.is_cloned() {
+            return Err(
+                Refusal::invalid("node", "this node has not detected a clone, so there is nothing to clear").into()
+            );
+        }
+        Ok(((), vec![Change::ClearClone]))
+    }
+}
+
+/// Records that an administrator has reviewed what a restore or a rollback brought back.
+#[derive(Debug)]
+pub struct CompleteReview;
+
+impl Decision for CompleteReview {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "review_restore";
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+        let remove = |loss: DataLoss| Change::remove_if_present::<PendingReview>(on.state, loss.id());
+        Ok(((), DataLoss::ALL.into_iter().filter_map(remove).collect()))
     }
 }
 

@@ -6,7 +6,7 @@ use crate::crdt::NodeId;
 use crate::crypto::keys::node_id;
 use crate::crypto::{VerifyingKey, subject_key_id};
 use crate::fault::Reject;
-use crate::state::{NodeRecord, PinnedPeer, StatementKind, View};
+use crate::state::{KeyStage, NodeRecord, PinnedPeer, PublishedKey, StatementKind, View};
 use crate::time::Wall;
 use crate::wire::record;
 
@@ -88,9 +88,10 @@ pub fn outsider<'a>(view: &'a View, signer: &[u8; 20]) -> Option<&'a Arc<NodeRec
     (subject_key_id(&record.gossip_key) == *signer).then_some(record)
 }
 
-/// Returns true if this pinned peer was not expelled, and the allowlist admits it.
+/// Returns true if this pinned peer was not expelled, and the allowlist admits it. An isolated clone communicates with
+/// no peer.
 pub fn may_speak(view: &View, peer: &PinnedPeer) -> bool {
-    if view.roster.is_removed(peer.node) {
+    if view.roster.is_removed(peer.node) || view.is_cloned() {
         return false;
     }
     let name = view.nodes.get(&peer.node).map_or("", |record| &record.name);
@@ -123,6 +124,29 @@ pub fn may_sign_tokens(view: &View, record: &NodeRecord) -> bool {
         && is_allowed(&view.config, record.node, name, address)
         && !view.nodes.get(&record.node).is_some_and(|current| view.is_outdated(current));
     record.node == view.identity.node || belongs
+}
+
+/// The keys in a record of another node that left by itself: those that existed when it left, retiring no later than
+/// [`View::departed_tokens_expiry`]. Empty for every other node.
+pub(crate) fn departed_keys(view: &View, record: &NodeRecord) -> Vec<PublishedKey> {
+    let node = record.node;
+    let Some((left_at, expiry)) = view.roster.departure_time(node).zip(view.departed_tokens_expiry(node)) else {
+        return Vec::new();
+    };
+    let is_trusted = |current: &Arc<NodeRecord>| {
+        is_allowed(&view.config, node, &current.name, &current.address) && !view.is_outdated(current)
+    };
+    if node == view.identity.node || !view.nodes.get(&node).is_some_and(is_trusted) {
+        return Vec::new();
+    }
+    let retire = |key: &PublishedKey| {
+        let until = match key.stage {
+            KeyStage::Upcoming | KeyStage::Active => expiry,
+            KeyStage::Retiring(until) => until.min(expiry),
+        };
+        PublishedKey { stage: KeyStage::Retiring(until), ..key.clone() }
+    };
+    record.token_keys.iter().filter(|key| key.published <= left_at).map(retire).collect()
 }
 
 /// Checks that a record is authentic: its node id follows from its gossip key, and that key signed the record for

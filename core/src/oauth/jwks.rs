@@ -28,7 +28,8 @@ pub fn jwks_is_complete(view: &View) -> bool {
         |key: &TokenKey, algorithm| key.owner == view.identity.node && key.published.algorithm() == algorithm;
     let has_own = |algorithm| view.token_keys.values().any(|key| is_own(key, algorithm));
     let mut additional = JwsAlgorithm::OPTIONAL.into_iter().filter(|algorithm| view.config.waits_for_key(*algorithm));
-    !view.token_keys.is_empty() && !view.is_recovering() && (view.readiness.is_ready() || additional.all(has_own))
+    let is_current = !view.is_recovering() && !view.is_cloned();
+    !view.token_keys.is_empty() && is_current && (view.readiness.is_ready() || additional.all(has_own))
 }
 
 /// For how long a resource server may cache the JWK Set: a rotated key waits this long before it signs.

@@ -112,7 +112,7 @@ impl Replica {
     }
 
     /// Stops validating until this node has compared its data with a peer again.
-    fn require_resync(&mut self) {
+    pub(super) fn require_resync(&mut self) {
         if !self.gossip.peers.is_empty() {
             self.journal.mark_behind(self.clock.now());
             self.gossip.peers.values_mut().for_each(Peer::forget_agreement);

@@ -168,6 +168,11 @@ pub enum Fact {
         /// ended.
         is_alone: bool,
     },
+    /// The database was replaced by an older copy, according to evidence outside it or to the operator.
+    RolledBack {
+        /// True if the node has no peers, and therefore keeps serving.
+        is_alone: bool,
+    },
     /// The replica started with a database that is marked as unconfirmed.
     Unconfirmed {
         /// Why it is marked.
@@ -191,7 +196,7 @@ pub enum Fact {
     Superseded {
         /// The newer one.
         by: Incarnation,
-        /// True if this replica stops, because it has already changed its incarnation once.
+        /// True if it proves a running clone, so that this replica stops serving and gossip.
         stops: bool,
     },
     /// Readiness changed.

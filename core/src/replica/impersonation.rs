@@ -36,7 +36,7 @@ impl Replica {
             }
             // A mark that closes a later incarnation than the present one would make all that this node writes from now on look seen.
             if replica.incarnation >= self.journal.head().identity.incarnation {
-                self.on_superseded(replica.incarnation);
+                self.on_superseded(replica.incarnation, None);
             }
         }
     }

@@ -1,6 +1,6 @@
 //! The life cycle of a replica: construction, first write, reconfiguration and maintenance. Each run of a node has
 //! its own number, called its incarnation. If a newer incarnation of the same node appears, the replica switches to a
-//! greater number or stops.
+//! greater number. If it belongs to a clone that does the same, the replica isolates itself.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::config::{Config, MAX_INCARNATIONS, MAX_LOCAL_SECTIONS, OPEN_INCARNATI
 use crate::crdt::{DottedStore, ExpiringMap, Hlc, Incarnation, NodeId, ReplicaId, VersionVector};
 use crate::crypto::{Crypto, JwsAlgorithm};
 use crate::envelope::Envelope;
-use crate::gossip::{Gossip, Peer};
+use crate::gossip::Gossip;
 use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::state::{
     Identity, NodeRecord, PinnedPeer, Readiness, RecoveryMark, SettingsIndex, UserNameIndex, View, WrappingKeys,
@@ -85,9 +85,12 @@ impl Replica {
             statements,
             secrets,
             meta,
+            external_position,
             ..
         } = loaded;
         let known = records.get(&keys.node()).map_or(Incarnation(0), |own| own.incarnation);
+        // The first write overtakes all evidence of a rollback, even if the clock is behind or the file is read-only.
+        let known = external_position.map_or(known, |position| known.max(position.incarnation));
         let incarnation = fresh_incarnation(meta.incarnation.max(known), now.wall, &crypto);
         let gossip = initial_gossip(seed, &config, &pinned, &records, now);
         let identity = Identity { node: keys.node(), name: config.name.as_str().into(), incarnation };
@@ -116,6 +119,7 @@ impl Replica {
             upkeep: MaintenanceSchedule::new(now.tick),
             crypto,
             keys,
+            presentations: Default::default(),
             out: Vec::new(),
         };
         replica.init_roster();
@@ -155,6 +159,7 @@ impl Replica {
             version,
             name: identity.name.clone(),
             incarnation: identity.incarnation,
+            supersedes: self.members.superseded_by(),
             address: config.address.as_str().into(),
             link: config.link_address.as_str().into(),
             ldap_url: config.ldap_url.as_str().into(),
@@ -175,18 +180,42 @@ impl Replica {
         self.journal.put_own_record(record, is_urgent, self.clock.wall());
     }
 
-    /// Reacts to a newer incarnation of this node. The first time, the clock has probably gone back between two
-    /// boots, so the replica continues under a greater incarnation. The second time, another process must be running
-    /// with the same identity, so the replica stops.
-    pub(super) fn on_superseded(&mut self, by: Incarnation) {
-        let stops = trigger(Mutant::CloneGoesOn, self.members.mark_superseded());
-        self.note(Fact::Superseded { by, stops });
-        if stops {
-            self.on_write_failed("another process is running with this node's identity");
+    /// Reacts to a newer incarnation of this node, which itself was a reaction to `supersedes`. A lost disk and a
+    /// clock that went back can leave any number of those, so the replica continues under a greater incarnation. But
+    /// only a process that runs at the same time can react to an incarnation of this one.
+    pub(super) fn on_superseded(&mut self, by: Incarnation, supersedes: Option<Incarnation>) {
+        if self.recovery.is_cloned() {
             return;
         }
+        let is_concurrent = supersedes.is_some_and(|own| self.members.has_used_incarnation(own));
+        // Each copy switches once, so the one that started later keeps serving.
+        if trigger(Mutant::CloneGoesOn, is_concurrent && self.members.superseded_by().is_some()) {
+            return self.isolate_as_clone(by);
+        }
+        self.note(Fact::Superseded { by, stops: false });
+        self.members.set_superseded_by(Some(by));
         let known = by.max(self.journal.head().identity.incarnation);
         self.switch_incarnation(fresh_incarnation(known, self.clock.wall(), &self.crypto));
+    }
+
+    /// Stops serving and gossip. The conflict is stored, because a restart would otherwise displace the other copy.
+    fn isolate_as_clone(&mut self, by: Incarnation) {
+        self.recovery.set_cloned(true);
+        self.journal.mark_meta_dirty();
+        self.journal.defer(DeferredEffect::LogEvent(Fact::Superseded { by, stops: true }));
+        self.update_readiness();
+    }
+
+    /// Returns to the cluster after the operator has stopped the other copy. That copy may have acknowledged
+    /// revocations in this node's name, so a peer must confirm the database first.
+    pub(super) fn clear_clone_conflict(&mut self) {
+        self.recovery.set_cloned(false);
+        self.members.set_superseded_by(None);
+        let current = self.journal.head().identity.incarnation;
+        self.switch_incarnation(fresh_incarnation(current, self.clock.wall(), &self.crypto));
+        if !self.journal.head().pinned.is_empty() {
+            self.mark_as_unconfirmed();
+        }
     }
 
     /// Handles a peer's unproven claim that this node is superseded. The peer may know a lost incarnation only from a
@@ -237,7 +266,8 @@ impl Replica {
         self.upkeep.schedule(self.clock.tick().after(pause));
         self.update_readiness();
         // The tasks below write to disk and act on expiry times, so they need a working disk and a trusted clock.
-        if self.journal.has_failed() || self.clock.is_doubtful() {
+        // An isolated clone must not act in the name of the other copy.
+        if self.journal.has_failed() || self.clock.is_doubtful() || self.recovery.is_cloned() {
             return;
         }
         self.finish_verifying_members();
@@ -308,7 +338,8 @@ impl Replica {
         }
         // Dropping a tombstone that is newer than a full sync in progress would force the peer into another full sync,
         // so a transfer that takes longer than the horizon could repeat indefinitely.
-        let horizon = match self.gossip.peers.values().any(Peer::is_receiving_full_sync) {
+        let (timeout, now) = (self.journal.head().config.gossip.round_timeout, self.clock.tick());
+        let horizon = match self.gossip.peers.values().any(|peer| peer.is_receiving_full_sync(timeout, now)) {
             true => Wall(0),
             false => self.clock.wall().before(self.journal.head().config.gossip.remove_horizon),
         };

@@ -117,7 +117,7 @@ impl Replica {
         self.check_own_record(from, record);
         let incarnation = self.journal.head().identity.incarnation;
         if record.incarnation > incarnation {
-            return self.on_superseded(record.incarnation);
+            return self.on_superseded(record.incarnation, record.supersedes);
         }
         let version = self.journal.own_record().map_or(0, |own| own.version);
         // Peers keep the highest version, so this node's current record must be signed again with a higher one.

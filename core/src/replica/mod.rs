@@ -27,6 +27,7 @@ mod notices;
 mod offboarding;
 mod parts;
 mod policies;
+mod presentation;
 mod pull;
 mod reachability;
 mod readiness;
@@ -63,7 +64,7 @@ use crate::state::View;
 use crate::time::{Now, Tick};
 use parts::{
     Clock, Downtime, ForwardedClaims, FrameCodec, Journal, LocalMembership, MaintenanceSchedule, OpenCodes,
-    PendingRequests, RecoveryState, SigningState, WrappingState,
+    PendingRequests, Presentations, RecoveryState, SigningState, WrappingState,
 };
 
 /// The pure state machine. It consists of parts that own their fields: see `parts`.
@@ -87,6 +88,7 @@ pub struct Replica {
     /// The token requests that wait for the issuer of their code.
     forwarded_claims: ForwardedClaims,
     members: LocalMembership,
+    presentations: Presentations,
     /// The `unconfirmed` mark, and the import of the users file.
     recovery: RecoveryState,
     absence: Downtime,
@@ -159,6 +161,7 @@ impl Replica {
     fn settle(&mut self) -> Effects {
         self.retry_code_claims();
         self.expire_waiters();
+        self.admit_presenters();
         self.run_maintenance();
         self.submit_pending_write();
         self.signing.record_signers(self.journal.durable());
@@ -171,9 +174,10 @@ impl Replica {
         Effects(std::mem::take(&mut self.out))
     }
 
-    /// Returns true if this replica takes part in gossip: from its first durable write until a write fails.
+    /// Returns true if this replica takes part in gossip: from its first durable write until a write fails or it
+    /// finds a clone.
     fn speaks(&self) -> bool {
-        !self.journal.has_failed() && self.journal.view_number() > 0
+        !self.journal.has_failed() && self.journal.view_number() > 0 && !self.recovery.is_cloned()
     }
 
     fn note(&mut self, fact: Fact) {

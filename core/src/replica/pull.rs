@@ -33,7 +33,8 @@ impl Replica {
         if self.gossip.peers.is_empty() || (is_gossiped && self.questions.is_cached_miss(&wanted, now)) {
             return self.on_lookup_done(call, pending, wanted, PullResult::NotFound);
         }
-        if self.journal.has_failed() || !self.questions.may_query_peers(&pending.actor, is_gossiped, now) {
+        let is_offline = self.journal.has_failed() || self.recovery.is_cloned();
+        if is_offline || !self.questions.may_query_peers(&pending.actor, is_gossiped, now) {
             return self.on_lookup_done(call, pending, wanted, PullResult::Inconclusive);
         }
         let awaited = self.choose_lookup_peers(&wanted);

@@ -12,6 +12,12 @@ use crate::state::{Readiness, RoleGroupConflict};
 const UNCONFIRMED_MESSAGE: &str = "this node's database was lost, damaged or restored and may lack revocations: start a peer with an intact database, \
                            restore a backup with `symbolon restore`, or accept the current data with `symbolon node accept-database`";
 
+const CLONED_MESSAGE: &str = "another process uses this node's identity, so this one has stopped serving and \
+    replicating. It may be the original. Permanently stop one of the two and, if you keep this one, run `symbolon node \
+    clear-clone` on its host";
+const ROLLED_BACK_ALARM: &str = "the database was replaced with an older copy, so revoked sessions and tokens may work \
+    again, and provisioning activates no accounts: restore a newer backup, or revoke them with `symbolon node \
+    accept-database`";
 const LONG_ABSENCE_MESSAGE: &str = "this node was off for longer than gossip.max_absence_s and may lack revocations: start another \
                             member, or serve the current data with `symbolon node resume`";
 const CLOCK_FAR_BEHIND_MESSAGE: &str = "the system clock is more than a day behind this node's last write: correct the clock \
@@ -56,6 +62,8 @@ pub(super) struct HealthFlags {
     secret_mismatch: bool,
     never_synced: bool,
     impersonated: bool,
+    cloned: bool,
+    rolled_back: bool,
     invitation_reused: bool,
     role_groups: Option<RoleGroupConflict>,
     /// The names of the peers that lack a capability that is in use.
@@ -83,6 +91,7 @@ impl HealthFlags {
             || self.clock.deleted_early;
         let all = [
             (self.store_failed, "store", format!("the database no longer accepts writes: {failure}")),
+            (self.cloned, "cloned", CLONED_MESSAGE.into()),
             (self.starting, "starting", "this node is starting, and its first database write is in progress".into()),
             (self.unconfirmed, "unconfirmed", self.describe_unconfirmed()),
             (self.offline_too_long, "long_absence", LONG_ABSENCE_MESSAGE.into()),
@@ -110,7 +119,10 @@ impl HealthFlags {
                 "this node has left its cluster or was expelled: create a new node with `symbolon init`".into(),
             ),
         ];
-        all.into_iter().filter(|(applies, _, _)| *applies).map(|(_, name, text)| (name, text)).collect()
+        // An isolated clone cannot overcome any other obstacle, so their remedies would mislead.
+        let is_relevant = |name: &str| !self.cloned || ["store", "cloned"].contains(&name);
+        let reasons = all.into_iter().filter(|(applies, name, _)| *applies && is_relevant(name));
+        reasons.map(|(_, name, text)| (name, text)).collect()
     }
 
     fn describe_unconfirmed(&self) -> String {
@@ -147,7 +159,9 @@ impl HealthFlags {
         let without_offboarding =
             format!("these nodes run a version that ignores scheduled offboardings: {nodes}. Upgrade them");
         let all = [
+            (self.cloned, "cloned", CLONED_MESSAGE),
             (self.impersonated, "impersonated", copied),
+            (self.rolled_back, "rolled_back", ROLLED_BACK_ALARM),
             (self.invitation_reused, "invitation_used_twice", reused),
             (!self.outdated_peers.is_empty(), "outdated_node", outdated.as_str()),
             (!self.without_offboarding.is_empty(), "offboarding_unsupported", without_offboarding.as_str()),
@@ -224,6 +238,8 @@ impl Replica {
             never_synced: self.has_never_synced()
                 && !self.clock.is_doubtful()
                 && !self.recovery.is_verifying_members(),
+            cloned: self.recovery.is_cloned(),
+            rolled_back: view.is_rolled_back(),
             impersonated: self.gossip.stats.impersonations > 0,
             invitation_reused: self.journal.head().roster.duplicate_invitees().is_some(),
             role_groups: view.role_group_conflict(),

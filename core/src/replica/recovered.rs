@@ -18,6 +18,7 @@ use crate::state::{CellId, EntryId, EntryKind, EntryValue, NodeRecord, PinnedPee
 use crate::time::Wall;
 use crate::wire::imports::ImportRecord;
 use crate::wire::mark::Mark;
+use crate::wire::position::WritePosition;
 use crate::wire::row::{self, MetaRow};
 use crate::wire::{WireFault, upgrade};
 
@@ -39,6 +40,7 @@ pub struct RecoveredRows {
     meta: Option<MetaRow>,
     imports: Option<ImportRecord>,
     has_damaged_copy: bool,
+    external_position: Option<WritePosition>,
     /// Why the first bad row cannot be read.
     first_error: Option<BootError>,
 }
@@ -60,6 +62,8 @@ pub(super) struct LoadedState {
     pub is_new: bool,
     /// True if a damaged database of this node was moved aside at some time.
     pub has_damaged_copy: bool,
+    /// The latest write of this node that is recorded outside the database.
+    pub external_position: Option<WritePosition>,
 }
 
 /// A decoded row. Rows are decoded independently, so several threads can share the work.
@@ -217,6 +221,11 @@ impl RecoveredRows {
         self.has_damaged_copy = true;
     }
 
+    /// Notes a write that this node once made durable. A database that lacks it was rolled back.
+    pub fn record_external_position(&mut self, position: WritePosition) {
+        self.external_position = self.external_position.max(Some(position));
+    }
+
     /// Returns true if the database was restored from a backup, and no replica has written to it since.
     pub fn is_restored(&self) -> bool {
         self.meta.as_ref().is_some_and(|meta| meta.put_back.is_some())
@@ -262,6 +271,7 @@ impl RecoveredRows {
             secrets,
             imports,
             has_damaged_copy,
+            external_position,
             ..
         } = self;
         Ok(LoadedState {
@@ -278,6 +288,7 @@ impl RecoveredRows {
             imports,
             is_new,
             has_damaged_copy,
+            external_position,
         })
     }
 }

@@ -1,6 +1,6 @@
 //! Recovery from a lost, damaged or restored database. Such a database may lack revocations, so it is marked as
 //! unconfirmed. The node does not serve until a peer with an intact database has confirmed its state, or the operator
-//! has accepted it.
+//! has accepted it. A node without peers keeps serving after a rollback, and raises an alarm instead.
 
 use super::parts::{DeferredEffect, RestoredKeys};
 use super::{Fact, Replica};
@@ -8,7 +8,9 @@ use crate::gossip::Peer;
 use crate::mutants::{mutate, perform};
 use crate::provisioning::hold_activations;
 use crate::request::{Change, Revocation};
-use crate::state::{Capability, CellId, CutoffSubject, RecoveryMark, status};
+use crate::state::{
+    Capability, CellId, CollectionValue, CutoffSubject, DataLoss, PendingReview, RecoveryMark, status,
+};
 use crate::time::Wall;
 use crate::wire::audit::AuditEntry;
 
@@ -19,6 +21,9 @@ impl Replica {
         if let Some(backup_time) = restored {
             self.begin_from_backup(backup_time, is_alone);
         }
+        if self.recovery.was_rolled_back() {
+            self.handle_rollback();
+        }
         if let Some(cause) = self.recovery.recovery_mark() {
             // Only the first boot after the loss finds no record of this node.
             if cause == RecoveryMark::Lost && !self.journal.durable().nodes.contains_key(&self.keys.node()) {
@@ -26,6 +31,35 @@ impl Replica {
             }
             self.recovery.record_restored_keys(RestoredKeys::from_view(self.journal.head()));
             self.journal.defer(DeferredEffect::LogEvent(Fact::Unconfirmed { cause, is_alone }));
+        }
+    }
+
+    /// Treats the database as an older copy. A single node has no peer to wait for, and must not sign everyone out
+    /// without the operator's decision, so it only keeps the stale data from spreading to apps.
+    pub(super) fn handle_rollback(&mut self) {
+        let is_alone = self.journal.head().pinned.is_empty();
+        if is_alone {
+            self.hold_provisioning();
+            self.request_review(DataLoss::RolledBack);
+        } else {
+            self.mark_as_unconfirmed();
+        }
+        self.record_audit_gap("detect_rollback");
+        self.journal.mark_meta_dirty();
+        self.journal.defer(DeferredEffect::LogEvent(Fact::RolledBack { is_alone }));
+    }
+
+    /// Stops serving until a peer has confirmed the database.
+    pub(super) fn mark_as_unconfirmed(&mut self) {
+        self.recovery.mark_as_restored(self.clock.tick());
+        self.journal.rewrite_record(0);
+        self.require_resync();
+    }
+
+    fn request_review(&mut self, loss: DataLoss) {
+        let change = Change::put(loss.id(), &PendingReview { since: self.clock.wall() });
+        if let Some(change) = change.ok().filter(|_| self.journal.head().knows(PendingReview::COLLECTION)) {
+            self.apply_change(change, &mut Default::default());
         }
     }
 
@@ -103,6 +137,11 @@ impl Replica {
     /// Accepts the database as the truth, and revokes everything whose revocation it may lack. The cutoffs are kept for
     /// their full time after `now`.
     pub(super) fn accept_database(&mut self, now: Wall) {
+        // A joining node that starts a new cluster has lost nothing.
+        if self.recovery.recovery_mark() != Some(RecoveryMark::Joining) {
+            self.request_review(DataLoss::Restored);
+        }
+        self.remove(CellId::of::<PendingReview>(DataLoss::RolledBack.id()));
         self.absence.end(self.clock.now());
         self.recovery.clear_mark();
         self.recovery.stop_waiting();

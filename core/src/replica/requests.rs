@@ -73,8 +73,20 @@ impl Replica {
 
     /// Checks that this node may make these changes now.
     fn check_writable(&self, pending: &UndecidedRequest, changes: &[Change]) -> Result<(), Unavailable> {
+        // A change on an isolated clone would reach no peer.
+        if self.recovery.is_cloned() && !changes.iter().all(|change| matches!(change, Change::ClearClone)) {
+            return Err(self.unavailable_error());
+        }
         let has_timestamp = |change: &Change| {
-            !matches!(change, Change::Pin(_) | Change::Say(..) | Change::Tell(_) | Change::Resume(_) | Change::Audit)
+            !matches!(
+                change,
+                Change::Pin(_)
+                    | Change::Say(..)
+                    | Change::Tell(_)
+                    | Change::Resume(_)
+                    | Change::Audit
+                    | Change::ClearClone
+            )
         };
         let kind = match changes.iter().any(has_timestamp) {
             true => pending.question.write_kind().min(WriteKind::Restriction),
@@ -93,6 +105,7 @@ impl Replica {
     fn unavailable_error(&self) -> Unavailable {
         Unavailable::Down(match self.journal.failure() {
             Some(reason) => reason.clone(),
+            None if self.recovery.is_cloned() => "this node is not ready".into(),
             None if self.clock.is_doubtful() => {
                 "this node's clock may be wrong: check its time synchronization".into()
             }
@@ -326,6 +339,14 @@ impl Replica {
             }
             Change::Resume(peer) => {
                 self.stop_waiting_for_peers(peer);
+                basis.local = true;
+            }
+            Change::MarkRolledBack => {
+                self.handle_rollback();
+                basis.local = true;
+            }
+            Change::ClearClone => {
+                self.clear_clone_conflict();
                 basis.local = true;
             }
             Change::Audit => basis.local = true,

@@ -104,6 +104,7 @@ impl Replica {
             active_at: self.last_active_at(),
             is_clock_unverified: self.clock.is_unverified(&self.gossip),
             has_restored_members: self.recovery.is_verifying_members(),
+            is_cloned: self.recovery.is_cloned(),
             ..MetaRow::default()
         };
         let draft = match self.journal.finish_batch(local) {

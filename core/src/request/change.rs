@@ -55,6 +55,10 @@ pub enum Change {
     /// Stop waiting for unreachable peers. A node that was restored with its list of members still waits for the given
     /// peer.
     Resume(Option<NodeId>),
+    /// Treat this node's database as an older copy.
+    MarkRolledBack,
+    /// End the isolation of this node after a conflict with its clone.
+    ClearClone,
     /// Write an audit entry although no state changes, because the answer itself grants access.
     Audit,
     /// Pin this peer, and exchange frames with it from now on.
@@ -83,6 +87,8 @@ impl Change {
             | Change::ReplaceWrappingKeys
             | Change::AcceptDatabase
             | Change::Resume(_)
+            | Change::MarkRolledBack
+            | Change::ClearClone
             | Change::Audit
             | Change::Pin(_)
             | Change::Say(..)
@@ -203,6 +209,8 @@ impl std::fmt::Debug for Change {
             Change::ReplaceWrappingKeys => f.write_str("ReplaceWrappingKeys"),
             Change::AcceptDatabase => f.write_str("AcceptDatabase"),
             Change::Resume(peer) => write!(f, "Resume({peer:?})"),
+            Change::MarkRolledBack => f.write_str("MarkRolledBack"),
+            Change::ClearClone => f.write_str("ClearClone"),
             Change::Audit => f.write_str("Audit"),
             Change::Pin(peer) => write!(f, "Pin({})", peer.node),
             Change::Say(kind, node, _) => write!(f, "Say({kind:?}, {node})"),

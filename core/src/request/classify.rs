@@ -50,6 +50,8 @@ pub fn is_revocation(changes: &[Change], before: &View) -> bool {
         | Change::Audit
         | Change::Invite(_)
         | Change::Resume(_)
+        | Change::MarkRolledBack
+        | Change::ClearClone
         | Change::RotateSigningKey => false,
     })
 }

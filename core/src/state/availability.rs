@@ -63,7 +63,7 @@ impl View {
             "long_absence" => (false, Some(WriteKind::Restriction)),
             // Only peers can confirm a clock, so it must be possible to introduce them.
             "clock_jumped" | "clock_behind" => (true, Some(WriteKind::Recovery)),
-            "clock_outvoted" => (false, Some(WriteKind::Recovery)),
+            "clock_outvoted" | "cloned" => (false, Some(WriteKind::Recovery)),
             // A node without peers has no changes to miss.
             "store" => (self.pinned.is_empty(), None),
             // Fail closed: any reason that is not listed above permits nothing.

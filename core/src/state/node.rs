@@ -20,6 +20,8 @@ pub struct NodeRecord {
     pub name: Arc<str>,
     /// The incarnation under which the node writes now.
     pub incarnation: Incarnation,
+    /// The other incarnation of the node that made its process switch to this one, if any did.
+    pub supersedes: Option<Incarnation>,
     /// Where peers reach the node: an origin such as `https://10.0.0.1:8443`.
     pub address: Arc<str>,
     /// Where peers open the replica link: host and port; empty if the node has none.

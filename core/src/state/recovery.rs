@@ -1,10 +1,13 @@
 //! The `unconfirmed` mark of a node whose database may lack changes that the cluster has made. The mark is part of the
-//! node's signed record, which makes it durable and visible to peers.
+//! node's signed record, which makes it durable and visible to peers. If no peer can repair the
+//! database, a replicated cell asks administrators to review it.
 
+use minicbor::{Decode, Encode};
 use serde::{Deserialize, Serialize};
 
-use super::{CutoffSubject, View};
+use super::{Collection, CollectionValue, CutoffSubject, View};
 use crate::crdt::{Hlc, NodeId};
+use crate::fault::Invalid;
 use crate::time::Wall;
 
 /// Why a node's database is unconfirmed. A marked node never confirms another node's database.
@@ -27,7 +30,62 @@ impl RecoveryMark {
     }
 }
 
+/// How a cluster came to serve from data that may lack changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DataLoss {
+    /// A single node's database was replaced by an older copy, and nothing was revoked.
+    RolledBack,
+    /// A restored or otherwise incomplete database was accepted, which revoked all sessions and tokens.
+    Restored,
+}
+
+impl DataLoss {
+    /// All kinds, the most urgent first.
+    pub(crate) const ALL: [DataLoss; 2] = [DataLoss::RolledBack, DataLoss::Restored];
+
+    /// The ID of its [`PendingReview`].
+    pub(crate) fn id(self) -> &'static str {
+        match self {
+            DataLoss::RolledBack => "rolled_back",
+            DataLoss::Restored => "restored",
+        }
+    }
+}
+
+/// A [`DataLoss`] whose effects no administrator has reviewed yet.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct PendingReview {
+    /// When the database was accepted, or its rollback was detected.
+    #[n(0)]
+    pub(crate) since: Wall,
+}
+
+impl CollectionValue for PendingReview {
+    const COLLECTION: Collection = Collection(93);
+    const NAME: &'static str = "pending_reviews";
+
+    fn check(&self) -> Result<(), Invalid> {
+        Ok(())
+    }
+}
+
 impl View {
+    /// The most urgent loss of data that awaits a review, and since when.
+    pub fn pending_review(&self) -> Option<(DataLoss, Wall)> {
+        DataLoss::ALL.into_iter().find_map(|loss| Some((loss, self.get::<PendingReview>(loss.id())?.since)))
+    }
+
+    /// Whether the database of a single node was rolled back, and has been neither accepted nor reviewed.
+    pub(crate) fn is_rolled_back(&self) -> bool {
+        self.get::<PendingReview>(DataLoss::RolledBack.id()).is_some()
+    }
+
+    /// Whether this node is isolated because another process has its identity.
+    pub fn is_cloned(&self) -> bool {
+        self.readiness.reasons.iter().any(|(reason, _)| *reason == "cloned")
+    }
+
     /// The mark of this node's database, if it has one.
     pub fn own_recovery_mark(&self) -> Option<RecoveryMark> {
         self.recovery_mark_of(self.identity.node)

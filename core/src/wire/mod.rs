@@ -14,6 +14,8 @@ pub mod imports;
 pub mod mark;
 pub mod message;
 pub mod packet;
+pub mod position;
+pub(crate) mod presentation;
 pub mod query;
 pub mod record;
 pub mod row;

@@ -75,6 +75,7 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
         version,
         name,
         incarnation,
+        supersedes,
         address,
         link,
         ldap_url,
@@ -101,6 +102,7 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
         !obeys.is_empty(),
         !capabilities.is_empty(),
         unconfirmed.is_some(),
+        supersedes.is_some(),
         !local_sections.is_empty(),
         role_groups.is_some(),
         !ldap_url.is_empty(),
@@ -129,9 +131,8 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
     }
     write_numbers(e, 12, obeys.iter().map(|collection| collection.0))?;
     write_numbers(e, 13, capabilities.iter().map(|capability| capability.0))?;
-    if let Some(mark) = unconfirmed {
-        e.u8(14)?.u8(recovery_mark_code(*mark))?;
-    }
+    unconfirmed.iter().try_for_each(|mark| e.u8(14)?.u8(recovery_mark_code(*mark))?.ok())?;
+    supersedes.iter().try_for_each(|other| e.u8(15)?.u64(other.0)?.ok())?;
     write_local_sections(e, local_sections)?;
     if let Some(groups) = role_groups {
         write_role_groups(e, groups)?;
@@ -222,7 +223,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
     let [mut name, mut address, mut link, mut ldap_url] = [(); 4].map(|()| Arc::<str>::from(""));
     let (mut token_keys, mut other_keys, mut wrapping, mut signed) = (Vec::new(), Vec::new(), Vec::new(), Wall(0));
     let (mut obeys, mut capabilities, mut unconfirmed) = (Vec::new(), Vec::new(), None);
-    let (mut local_sections, mut role_groups) = (Vec::new(), None);
+    let (mut local_sections, mut role_groups, mut supersedes) = (Vec::new(), None, None);
     read_fields(d, |key, d| {
         match key {
             0 => node = Some(NodeId(read_byte_array(d)?)),
@@ -240,6 +241,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
             12 => obeys = read_list(d, MAX_RESTRICTIONS, |d| Ok(Collection(d.u8()?)))?,
             13 => capabilities = read_list(d, MAX_CAPABILITIES, |d| Ok(Capability(d.u8()?)))?,
             14 => unconfirmed = Some(read_recovery_mark(d)?),
+            15 => supersedes = Some(Incarnation(d.u64()?)),
             60 => local_sections = read_list(d, MAX_LOCAL_SECTIONS, read_local_section)?,
             73 => role_groups = Some(read_role_groups(d)?),
             78 => ldap_url = read_text(d, MAX_ID_BYTES)?.into(),
@@ -254,6 +256,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
         version: version.ok_or(missing)?,
         name,
         incarnation: incarnation.ok_or(missing)?,
+        supersedes,
         address,
         link,
         ldap_url,

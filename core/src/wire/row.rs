@@ -45,6 +45,10 @@ pub struct MetaRow {
     pub is_clock_unverified: bool,
     /// True if the pinned peers come from a backup, and may include nodes that were expelled since.
     pub has_restored_members: bool,
+    /// The sequence number of the last write in its process; 0 if an older build made it.
+    pub write_sequence: u64,
+    /// True from the detection of another process with this node's identity until the operator clears the conflict.
+    pub is_cloned: bool,
 }
 
 /// The key of the meta row.
@@ -239,10 +243,11 @@ pub fn encode_meta(meta: &MetaRow) -> Vec<u8> {
     let MetaRow { incarnation, clock, floor, digest, purge_mark, .. } = meta;
     let times = [(5, meta.put_back), (6, meta.active_at), (7, meta.deleted_until)];
     let times = || times.into_iter().filter_map(|(key, time)| Some((key, time?)));
-    let flags = [(8, meta.is_clock_unverified), (9, meta.has_restored_members)];
+    let flags = [(8, meta.is_clock_unverified), (9, meta.has_restored_members), (11, meta.is_cloned)];
     let flags = || flags.into_iter().filter(|(_, is_set)| *is_set);
+    let sequence = Some(meta.write_sequence).filter(|sequence| *sequence > 0);
     encode_with(|e| {
-        e.array(2)?.u32(VERSION)?.map(5 + (times().count() + flags().count()) as u64)?;
+        e.array(2)?.u32(VERSION)?.map(5 + (times().count() + sequence.iter().count() + flags().count()) as u64)?;
         e.u8(0)?.u64(incarnation.0)?;
         e.u8(1)?.u64(clock.0)?;
         e.u8(2)?.array(floor.len() as u64)?;
@@ -254,6 +259,7 @@ pub fn encode_meta(meta: &MetaRow) -> Vec<u8> {
         e.u8(3)?.bytes(&digest.0)?;
         e.u8(4)?.u64(purge_mark.0)?;
         times().try_for_each(|(key, time)| e.u8(key)?.u64(time.0)?.ok())?;
+        sequence.into_iter().try_for_each(|sequence| e.u8(10)?.u64(sequence)?.ok())?;
         flags().try_for_each(|(key, is_set)| e.u8(key)?.bool(is_set)?.ok())
     })
 }
@@ -277,6 +283,8 @@ pub fn read_meta(bytes: &[u8]) -> Result<MetaRow, WireFault> {
                 7 => meta.deleted_until = Some(Wall(d.u64()?)),
                 8 => meta.is_clock_unverified = d.bool()?,
                 9 => meta.has_restored_members = d.bool()?,
+                10 => meta.write_sequence = d.u64()?,
+                11 => meta.is_cloned = d.bool()?,
                 _ => return Ok(false),
             }
             Ok(true)

@@ -88,6 +88,8 @@ pub struct Node {
     pub crypto: Crypto,
     pub config: Arc<Config>,
     pub disk: Disk,
+    /// The position that is stored outside the database. Only tests set it.
+    pub position_file: Option<symbolon_core::wire::position::WritePosition>,
     /// The wall clock's error, in milliseconds.
     pub skew_ms: i64,
     /// The disk accepts writes but does not acknowledge them.
@@ -243,6 +245,7 @@ impl Cluster {
             crypto,
             config,
             disk: Disk::new(),
+            position_file: None,
             skew_ms: 0,
             disk_blocked: false,
             view,
@@ -270,7 +273,8 @@ impl Cluster {
         let node = &mut self.nodes[index];
         node.boots += 1;
         node.blocked_writes.clear();
-        let recovered = testkit::disk_rows(&node.disk).collect();
+        let mut recovered: RecoveredRows = testkit::disk_rows(&node.disk).collect();
+        node.position_file.into_iter().for_each(|position| recovered.record_external_position(position));
         let seed = [index as u8 ^ node.boots; 32];
         let (replica, effects) =
             Replica::boot(node.config.clone(), node.crypto.clone(), node.keys.clone(), recovered, seed, now)?;

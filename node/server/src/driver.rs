@@ -39,7 +39,7 @@ pub enum ExitReason {
     StoreFailed(String),
     /// The stored data does not match its digest, so the replica must reboot empty.
     Unsound,
-    /// A clone of this node is running, so this node must stop.
+    /// A clone of this node is running. The driver does not stop for this reason, because the replica isolates itself.
     Superseded,
 }
 
@@ -299,7 +299,6 @@ impl Driver {
         match fact {
             Fact::CredentialsChanged { notice } => self.shared.queue_notice(notice),
             Fact::Unsound => self.exit_reason = Some(ExitReason::Unsound),
-            Fact::Superseded { stops: true, .. } => self.exit_reason = Some(ExitReason::Superseded),
             _ => {}
         }
     }

@@ -39,9 +39,9 @@ impl Check for LogEventCheck {
         let is_expected = match fact {
             Fact::Unsound => false,
             Fact::Diverged { .. } => planned(|action| matches!(action, StepAction::Equivocate(_))),
-            Fact::StoreFailed { .. } => planned(|action| {
-                matches!(action, StepAction::FailDisk(_) | StepAction::FillDisk(_) | StepAction::Clone(_))
-            }),
+            Fact::StoreFailed { .. } => {
+                planned(|action| matches!(action, StepAction::FailDisk(_) | StepAction::FillDisk(_)))
+            }
             Fact::Superseded { stops, .. } => !stops || planned(|action| matches!(action, StepAction::Clone(_))),
             Fact::Restored { .. } => planned(|action| action.loses_data() || action.is_hostile()),
             Fact::Impersonated { .. } => planned(StepAction::is_hostile),
@@ -68,7 +68,7 @@ fn describe_defect(fact: &Fact) -> String {
         Fact::Unsound => "the disk does not contain what was written to it".into(),
         Fact::Diverged { with } => format!("the node has the same changes as {with}, but a different digest"),
         Fact::StoreFailed { reason } => format!("the disk failed without an injected fault: {reason}"),
-        Fact::Superseded { .. } => "the node stopped because a later incarnation of it exists".into(),
+        Fact::Superseded { .. } => "the node reports a clone, but its identity was never copied".into(),
         Fact::Restored { from, ops } => {
             format!(
                 "{from} has {ops} changes that this node wrote and then lost, although its disk was never replaced"

@@ -134,6 +134,8 @@ pub enum DiskContinuity {
 pub enum RecoveryStep {
     /// Replaces it with an older copy, in a way that the node cannot detect.
     Copied,
+    /// Replaces it with an older copy, and leaves a position file that is ahead of it.
+    RolledBack,
     /// Replaces it with `symbolon restore`.
     Restored,
     /// Starts `symbolon node accept-database`, which may still fail.

@@ -3,6 +3,7 @@
 //! * A node never imports a user of the users file that it has known before.
 //! * After such a loss, the node neither serves nor vouches for others until it has all the changes of a node that
 //!   lost nothing, unless the operator accepts its database.
+//! * The same applies after a rollback that the position file reveals. No other event is reported as a rollback.
 //! * A peer confirms a database only once that database has the peer's revocations.
 //! * Accepting a database revokes all keys that it contained.
 //!
@@ -11,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use symbolon_core::crdt::{Entry, NodeId, ReplicaId, VersionVector};
+use symbolon_core::crdt::{Entry, Incarnation, NodeId, ReplicaId, VersionVector};
 use symbolon_core::replica::Fact;
 use symbolon_core::state::{CellId, Credential, EntryKind, View};
 use symbolon_core::time::Wall;
@@ -40,8 +41,12 @@ struct NodeHistory {
     peers: BTreeMap<NodeId, Arc<View>>,
     /// The users of the users file that the node has ever had.
     known_users: BTreeSet<String>,
-    /// True if the latest replacement of the database was made by `symbolon restore`.
+    /// True if the latest replacement of the database was made by `symbolon restore`, or is a detectable rollback.
     is_restored: bool,
+    /// True from a replacement of the database until the node's next durable write.
+    is_replaced: bool,
+    /// The incarnation that made that write.
+    first_after_replacement: Option<Incarnation>,
     /// Set from the loss of the database until the node may serve again.
     loss: Option<DatabaseLoss>,
 }
@@ -68,6 +73,7 @@ impl RecoveryCheck {
         let sources = intact.filter_map(|(_, other)| other.published.as_ref().or(other.booted.as_ref()));
         let sources = sources.map(|view| view.cells.vector().clone()).collect();
         let node = self.nodes.entry(moment.node).or_default();
+        node.is_replaced |= disk == DiskContinuity::Broken;
         if disk == DiskContinuity::Broken && moment.plan.runs_current_build(moment.node) {
             let is_empty = view.nodes.is_empty();
             let is_detectable = if is_empty { node.published.is_some() } else { node.is_restored };
@@ -108,6 +114,9 @@ impl RecoveryCheck {
             return Ok(());
         };
         node.published = Some(after.clone());
+        if std::mem::take(&mut node.is_replaced) {
+            node.first_after_replacement = Some(record.incarnation);
+        }
         if moment.plan.runs_current_build(moment.node) {
             node.check_imports(moment.plan, before, after)?;
         }
@@ -200,7 +209,14 @@ impl Check for RecoveryCheck {
                 node.loss.iter_mut().for_each(|loss| loss.is_accepted = true)
             }
             Observation::Recovery(RecoveryStep::AcceptingClock) => {}
-            Observation::Recovery(step) => node.is_restored = *step == RecoveryStep::Restored,
+            Observation::Recovery(step) => node.is_restored = *step != RecoveryStep::Copied,
+            Observation::Noted(Fact::RolledBack { .. }) => {
+                let incarnation = node.published.as_ref().map(|view| view.identity.incarnation);
+                ensure!(
+                    incarnation == node.first_after_replacement,
+                    "the node reports a rollback, but its database was not replaced"
+                );
+            }
             Observation::Noted(Fact::Confirmed { by }) => node.check_revocations(*by, self.purged)?,
             Observation::Noted(
                 Fact::Changed { request: "accept_database", .. } | Fact::PutBack { is_alone: true, .. },

@@ -43,7 +43,7 @@ pub(crate) fn is_missing_changes(view: &View) -> bool {
     !view.is_caught_up
         || view.readiness.reasons.iter().any(|(reason, _)| match *reason {
             "store" => !view.pinned.is_empty(),
-            reason => ["unconfirmed", "long_absence", "clock_outvoted", "not_a_member"].contains(&reason),
+            reason => ["unconfirmed", "long_absence", "clock_outvoted", "not_a_member", "cloned"].contains(&reason),
         })
 }
 

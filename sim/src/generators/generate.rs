@@ -290,7 +290,7 @@ fn backup_and_restore(rng: KeyedRng, number: u64, at_ms: u64, on: u64) -> Vec<St
     let lasts = Some(Span::from_ms(rng.at(5).between(0, 2000)));
     vec![
         step(taken_ms, on, Backup { backup: backup.clone() }.into()),
-        step(at_ms, on, RestoreBackup { backup, lasts }.into()),
+        step(at_ms, on, RestoreBackup { backup, database_only: rng.at(7).permille(500), lasts }.into()),
     ]
 }
 

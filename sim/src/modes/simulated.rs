@@ -14,6 +14,7 @@ use symbolon_core::state::{
 };
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::time::{Now, Tick, Wall};
+use symbolon_core::wire::position::WritePosition;
 use symbolon_core::wire::row;
 use symbolon_engine::faults::{self, Backups};
 
@@ -192,16 +193,34 @@ impl DerefMut for Clock {
 pub struct DiskContents {
     pub rows: Disk,
     backups: Backups<Disk>,
+    /// The greatest position that was ever written to this disk.
+    latest_position: Option<WritePosition>,
+    /// The content of the position file. Only a rollback of the database sets it; later it is as stale as a file that
+    /// cannot be written.
+    pub position_file: Option<WritePosition>,
 }
 
 impl DiskContents {
     pub fn apply(&mut self, batch: Vec<Row>) {
         testkit::write(&mut self.rows, batch);
+        self.latest_position = self.latest_position.max(self.position());
+    }
+
+    fn position(&self) -> Option<WritePosition> {
+        WritePosition::from_meta_row(self.rows.get(&(Table::Meta, row::META_KEY.to_vec()))?)
+    }
+
+    /// Leaves the position of the latest write beside a database that was replaced. Returns true if it is ahead.
+    pub fn keep_write_position(&mut self) -> bool {
+        self.position_file = self.latest_position;
+        self.position_file > self.position()
     }
 
     /// The contents of the disk, as a node reads them when it starts.
     pub fn recovered_rows(&self) -> RecoveredRows {
-        testkit::disk_rows(&self.rows).collect()
+        let mut recovered: RecoveredRows = testkit::disk_rows(&self.rows).collect();
+        self.position_file.into_iter().for_each(|position| recovered.record_external_position(position));
+        recovered
     }
 
     pub fn back_up(&mut self, name: &str) {

@@ -118,6 +118,10 @@ pub trait SimulatedCluster: Nodes {
     fn upgrade(&mut self, _node: usize) {}
     /// Runs `symbolon node resume`, perhaps with the ID of a peer.
     fn resume_node(&mut self, _node: usize, _peer: Option<String>) {}
+    /// Runs `symbolon node clear-clone`.
+    fn clear_clone(&mut self, _node: usize) {}
+    /// An operator gives a node the address and keys of one peer, and does nothing on that peer.
+    fn introduce(&mut self, _node: usize, _peer: usize) {}
 
     /// A node with its secret keys, as an attacker who stole them sees it.
     fn member(&self, node: usize) -> MemberSecrets;

@@ -53,6 +53,10 @@ pub trait Nodes {
     /// Ends the process at once, and replaces its disk by this copy, or by an empty one. Returns false if there is no
     /// such copy.
     fn exchange_disk(&mut self, node: usize, copy: Option<&str>) -> bool;
+    /// Keeps the position file of a stopped node whose disk was replaced. Returns true if it is ahead of the database.
+    fn keep_write_position(&mut self, _node: usize) -> bool {
+        false
+    }
     /// Marks the database of a stopped node as restored from a backup.
     fn mark_restored(&mut self, _node: usize) {}
     /// The operator accepts the unconfirmed database of a running node.

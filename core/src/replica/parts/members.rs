@@ -17,8 +17,8 @@ pub struct LocalMembership {
     own_incarnations: BTreeSet<Incarnation>,
     /// The time in the latest record that another process signed with this node's key.
     latest_foreign_record_at: Wall,
-    /// The number of times that a newer incarnation of this node appeared.
-    superseded_count: u32,
+    /// The latest incarnation of another process that made this one switch to a greater number.
+    superseded_by: Option<Incarnation>,
     /// Former members, and when they were last notified of their expulsion.
     notified: BTreeMap<NodeId, Tick>,
 }
@@ -31,7 +31,7 @@ impl LocalMembership {
             admissions: BTreeSet::new(),
             own_incarnations: [first].into(),
             latest_foreign_record_at: Wall(0),
-            superseded_count: 0,
+            superseded_by: None,
             notified: BTreeMap::new(),
         }
     }
@@ -73,10 +73,14 @@ impl LocalMembership {
         self.latest_foreign_record_at = signed;
     }
 
-    /// Records that a newer incarnation of this node appeared. Returns true if this has happened before.
-    pub fn mark_superseded(&mut self) -> bool {
-        self.superseded_count += 1;
-        self.superseded_count > 1
+    /// The latest incarnation of another process that made this one switch to a greater number.
+    pub fn superseded_by(&self) -> Option<Incarnation> {
+        self.superseded_by
+    }
+
+    /// Sets [`Self::superseded_by`].
+    pub fn set_superseded_by(&mut self, by: Option<Incarnation>) {
+        self.superseded_by = by;
     }
 
     /// Forgets the nodes that were notified of their exclusion longer ago than `age`.

@@ -13,6 +13,7 @@ use crate::state::text::check_name;
 use crate::state::{Capability, CutoffSubject, KnownCutoffs, RecoveryMark, View, WrappingKeyId};
 use crate::time::Tick;
 use crate::wire::imports::ImportRecord;
+use crate::wire::position::WritePosition;
 
 /// The recovery state of one process.
 pub struct RecoveryState {
@@ -24,6 +25,9 @@ pub struct RecoveryState {
     awaited_since: Option<Tick>,
     restored_keys: Option<RestoredKeys>,
     member_check: Option<MemberCheck>,
+    /// True if the database was behind a position that is recorded outside it, and had no mark to explain that.
+    was_rolled_back: bool,
+    is_cloned: bool,
 }
 
 /// The progress of a node that verifies a list of members from a backup.
@@ -73,7 +77,14 @@ impl RecoveryState {
         // Without a cluster key, no node can have been expelled.
         let may_list_expelled = loaded.meta.has_restored_members && config.cluster_key.is_some() && mark.is_some();
         let member_check = trigger(Mutant::RestoredMembersTrusted, may_list_expelled).then(MemberCheck::default);
+        let is_behind = loaded.external_position > Some(WritePosition::of(&loaded.meta));
+        let is_restored = loaded.meta.put_back.is_some();
+        let has_never_joined = record.is_joining && loaded.pinned.is_empty();
+        let is_explained =
+            loaded.is_new || is_restored || has_never_joined || mark.is_some_and(RecoveryMark::blocks_serving);
         RecoveryState {
+            was_rolled_back: is_supported && is_behind && !is_explained,
+            is_cloned: loaded.meta.is_cloned && !is_restored,
             mark,
             import_record: record,
             is_record_dirty: stored.is_none(),
@@ -86,6 +97,26 @@ impl RecoveryState {
     /// Marks the database of a running node as incomplete.
     pub fn mark_as_lost(&mut self, now: Tick) {
         (self.mark, self.awaited_since) = (Some(RecoveryMark::Lost), Some(now));
+    }
+
+    /// Marks the database as an older copy.
+    pub fn mark_as_restored(&mut self, now: Tick) {
+        (self.mark, self.awaited_since) = (Some(RecoveryMark::Restored), Some(now));
+    }
+
+    /// Returns true if this process started with a database that was replaced by an older copy.
+    pub fn was_rolled_back(&self) -> bool {
+        self.was_rolled_back
+    }
+
+    /// Returns true while this node is isolated because another process has its identity.
+    pub fn is_cloned(&self) -> bool {
+        self.is_cloned
+    }
+
+    /// Sets [`Self::is_cloned`].
+    pub fn set_cloned(&mut self, is_cloned: bool) {
+        self.is_cloned = is_cloned;
     }
 
     /// Returns true while this node exchanges only membership statements.

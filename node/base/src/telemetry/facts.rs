@@ -130,6 +130,7 @@ impl EventLogger {
                 warn!(%from, ops, why, "{message}");
             }
             Fact::PutBack { made: backup_time, is_alone } => log_restore(*backup_time, *is_alone),
+            Fact::RolledBack { is_alone } => log_rollback(*is_alone),
             Fact::Unconfirmed { cause, is_alone } => log_unconfirmed_database(*cause, *is_alone),
             Fact::Confirmed { by } => info!(peer = %by, "a peer has confirmed this node's database"),
             Fact::Impersonated { from, what } => {
@@ -137,13 +138,7 @@ impl EventLogger {
                 let right = "expel this node: symbolon node expel NAME --compromised";
                 error!(%from, what, right, "this node's identity is compromised: a copy was used to sign data");
             }
-            Fact::Superseded { by, stops: false } => {
-                let why = "the clock was set back before the node started, or another process uses this identity";
-                warn!(by = by.0, why, "found a newer incarnation of this node; continuing with a new incarnation")
-            }
-            Fact::Superseded { by, .. } => {
-                error!(by = by.0, "another process is running with this node's identity; stopping");
-            }
+            Fact::Superseded { by, stops } => log_superseded(by.0, *stops),
             // Every retried boot reports the same reasons, which would flood the log.
             Fact::Readiness { .. } if self.outage.is_down() => {}
             Fact::Readiness { reasons } if reasons.is_empty() => info!("ready"),
@@ -167,6 +162,24 @@ fn log_restore(backup_time: Wall, is_alone: bool) {
              again"
         ),
         false => info!(since, "restored from a backup: waiting for a peer with an intact database"),
+    }
+}
+
+fn log_superseded(by: u64, is_clone: bool) {
+    if is_clone {
+        let remedy = "stop one of the two; if you keep this one, run `symbolon node clear-clone`";
+        error!(by, remedy, "another process has this node's identity; no longer serving or replicating");
+    } else {
+        let why = "the clock was set back before the node started, or another process uses this identity";
+        warn!(by, why, "found a newer incarnation of this node; continuing with a new incarnation");
+    }
+}
+
+fn log_rollback(is_alone: bool) {
+    let remedy = "restore a newer backup, or run `symbolon node accept-database`";
+    match is_alone {
+        true => error!(remedy, "the database was rolled back: revoked users, sessions and tokens may be valid again"),
+        false => warn!("the database was rolled back: waiting for a peer with an intact database"),
     }
 }
 

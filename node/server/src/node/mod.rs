@@ -16,7 +16,7 @@ use symbolon_core::admin::RecoveryReview;
 use symbolon_core::config::Config;
 use symbolon_core::replica::{BootError, ClusterKeyError, Effects, IdentityKeys, Replica};
 use symbolon_server_base::callers::TrustedProxies;
-use symbolon_server_base::certificate::CertificateFiles;
+use symbolon_server_base::certificate::{CaAlarms, CertificateFiles};
 use symbolon_server_base::cluster::kubernetes::KubernetesClient;
 use symbolon_server_base::cluster::link::{Identity, LinkEndpoint, Links, MAX_HANDSHAKES, TlsSessions};
 use symbolon_server_base::cluster::members::PeerQueryClient;
@@ -54,6 +54,7 @@ pub use self::reload::Reloader;
 use crate::blocking_pool::WorkerPool;
 use crate::driver::{Driver, ExitReason};
 use crate::failure_delay::FailureDelay;
+use crate::storage::backup_position::latest_backup_position;
 use crate::storage::recording::Recording;
 use crate::storage::store::SqliteStorage;
 
@@ -111,7 +112,7 @@ pub enum NodeError {
     /// Pods may join, but this node is not a pod itself, so it cannot verify their tokens at the API server.
     #[error("kubernetes.account: {0}")]
     NoPod(String),
-    /// Another process has this identity.
+    /// Another process has this identity. A node does not exit with this error; it reports `cloned` instead.
     #[error("another process is running with this node's identity: stop one of them and give it a new identity")]
     Superseded,
 }
@@ -138,6 +139,7 @@ pub struct Node {
     pub handle: Handle,
     tls: Option<Arc<ArcSwap<ServerTls>>>,
     mtls: Option<Arc<ArcSwap<ServerTls>>>,
+    ca_alarms: CaAlarms,
     net: Arc<dyn Net>,
     /// The client for queries to the other cluster members.
     pub members: Arc<PeerQueryClient>,
@@ -194,7 +196,10 @@ pub fn production_ports(settings: &Settings) -> Result<Ports, NodeError> {
     };
     Ok(Ports {
         net: Arc::new(HttpNet::new(Arc::new(TcpDial), trust)),
-        storage: Arc::new(SqliteStorage::new(settings.database_file(), settings.peers_file(), clock.clone())),
+        storage: Arc::new(
+            SqliteStorage::new(settings.database_file(), settings.peers_file(), clock.clone())
+                .with_backup_position(latest_backup_position(settings)),
+        ),
         clock,
         entropy: Arc::new(CryptoEntropy(crypto.clone())),
         blocking_pool: Arc::new(WorkerPool::new(
@@ -319,7 +324,7 @@ impl Node {
         let members = Arc::new(PeerQueryClient::new(handle.clone(), &ports, &identity));
         let links = link.as_ref().map(|port| port.links.clone());
         let (tls, net) = (tls.map(|tls| Arc::new(ArcSwap::new(tls))), ports.net.clone());
-        let stop = watch::Sender::new(false);
+        let (stop, ca_alarms) = (watch::Sender::new(false), CaAlarms::default());
         let http_options = HttpOptions {
             meters: metrics.clone(),
             branding,
@@ -327,6 +332,7 @@ impl Node {
             callers: callers.clone(),
             tls: tls.clone(),
             office,
+            ca_alarms: ca_alarms.clone(),
             issuer_place,
             stop: stop.subscribe(),
         };
@@ -359,7 +365,21 @@ impl Node {
         };
         let supervisor_task = supervisor.spawn(incarnation, inputs, services);
         let recording = None;
-        Ok(Node { address, handle, tls, mtls, net, members, mail, settings, links, stop, supervisor_task, recording })
+        Ok(Node {
+            address,
+            handle,
+            tls,
+            mtls,
+            ca_alarms,
+            net,
+            members,
+            mail,
+            settings,
+            links,
+            stop,
+            supervisor_task,
+            recording,
+        })
     }
 
     /// Asks the node to stop; [`Node::wait_until_stopped`] resolves once it has stopped.

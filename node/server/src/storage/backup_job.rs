@@ -117,6 +117,7 @@ impl<'a> BackupJob<'a> {
             node: self.keys.node().to_string(),
             name: self.settings.node_name.clone(),
             peers: snapshot.peers,
+            position: store::copy_position(&self.snapshot_path).map(|position| position.to_string()),
             configuration: std::path::absolute(&self.settings.file).unwrap_or_else(|_| self.settings.file.clone()),
             sealed,
         };

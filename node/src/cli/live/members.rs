@@ -23,7 +23,7 @@ use super::issuer_warning::IssuerWarning;
 use super::password::{self, MAX_REQUIRED_CHARS};
 use super::rejection::invalid_field;
 use super::show::{self, column, field};
-use super::{WaitArgs, apply_change, invitations};
+use super::{WaitArgs, apply_change, ca_key, invitations};
 use crate::cli::{Failure, prompt_for_password};
 use symbolon_server::cluster::cluster_file::ClusterFile;
 use symbolon_server::crypto::provider as crypto;
@@ -58,8 +58,17 @@ pub(in crate::cli) enum NodeCommand {
     List,
     /// Permanently remove this node from the cluster.
     ///
-    /// To rejoin, the node requires a new identity and an empty database.
+    /// Its tokens stay valid until they expire. If the node has the CA key, run `symbolon node copy-ca-key` first. To
+    /// rejoin, the node requires a new identity and an empty database.
     Leave,
+    /// Copy the cluster CA's key from this node to another member, which can then renew certificates too.
+    ///
+    /// Run it on the host of a node that has the key.
+    CopyCaKey {
+        /// The name or ID of the member.
+        #[arg(value_name = "NODE")]
+        to: String,
+    },
     /// Permanently expel nodes from the cluster. Requires the cluster key.
     ///
     /// Members reject all messages from an expelled node.
@@ -71,11 +80,27 @@ pub(in crate::cli) enum NodeCommand {
     /// Re-sign every membership with the cluster key.
     ///
     /// Afterwards no member depends on the node that invited it, so any node can leave.
-    Renew(WaitArgs),
+    Renew {
+        /// Keep the records of former members and open invitations. Otherwise, the unexpired tokens of nodes that
+        /// left become invalid.
+        #[arg(long)]
+        keep_history: bool,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
     /// Accept this node's lost or restored database as authoritative when no peer can confirm it.
     ///
     /// Signs out all users, and revokes all grants, links, invitations and keys in the whole cluster.
     AcceptDatabase(WaitArgs),
+    /// Report that this node's database is an older copy, such as after reverting its machine to a snapshot.
+    ///
+    /// A node with peers stops serving until one has confirmed its database. A single node holds activations in
+    /// provisioned apps, and raises an alarm. Run it on the node's host, if possible before you start the node.
+    MarkRolledBack,
+    /// Return this node to the cluster after it detected a clone of itself.
+    ///
+    /// First stop the other copy permanently. Run it on the host of the copy that you keep.
+    ClearClone,
     /// Stop waiting for unreachable peers after a long absence or a restore.
     ///
     /// Revokes nothing. Changes that only those peers have, including revocations, do not apply until they return.
@@ -155,25 +180,27 @@ impl NodeCommand {
             }
             NodeCommand::List => Membership::read(node).await?.show(),
             NodeCommand::Changed(since) => since.fetch_change_report(node, &[]).await?.print_entries(node),
+            NodeCommand::MarkRolledBack => super::recovery::mark_rolled_back(node).await,
+            NodeCommand::ClearClone => super::recovery::clear_clone(node).await,
             NodeCommand::Resume { from } => super::recovery::resume(node, from).await,
             NodeCommand::AcceptDatabase(wait) => super::recovery::accept_database(node, &wait).await,
             NodeCommand::Leave => leave_cluster(node).await,
+            NodeCommand::CopyCaKey { to } => ca_key::copy(node, Membership::read(node).await?.find(&to)?).await,
             NodeCommand::Expel(expulsion) => expel_nodes(node, expulsion).await,
-            NodeCommand::Renew(wait) => {
-                let known = Membership::read(node).await?;
-                let key = known.prompt_key()?;
-                // The `Reset` statement is signed first and sent last: until it arrives, older statements stay valid.
-                let reset = known.members.first().map(|member| sign_statement(&*key, StatementKind::Reset, member));
-                let all = known
-                    .members
-                    .iter()
-                    .map(|member| sign_statement(&*key, StatementKind::Admit, member))
-                    .collect::<Vec<_>>();
-                let signed = all.into_iter().chain(reset).collect::<Result<_, _>>()?;
-                send_statements(node, signed, &wait, "re-signed all memberships").await
-            }
+            NodeCommand::Renew { keep_history, wait } => renew_memberships(node, keep_history, &wait).await,
         }
     }
+}
+
+async fn renew_memberships(node: &RemoteNode, keep_history: bool, wait: &WaitArgs) -> Result<(), Failure> {
+    let known = Membership::read(node).await?;
+    let key = known.prompt_key()?;
+    // The `Reset` statement is signed first and sent last: until it arrives, older statements stay valid.
+    let reset = known.members.first().filter(|_| !keep_history);
+    let reset = reset.map(|member| sign_statement(&*key, StatementKind::Reset, member));
+    let all = known.members.iter().map(|member| sign_statement(&*key, StatementKind::Admit, member));
+    let signed = all.chain(reset).collect::<Result<_, _>>()?;
+    send_statements(node, signed, wait, "re-signed all memberships").await
 }
 
 /// Warns that the inviting node's database is unconfirmed. A failed request yields no warning.
@@ -234,6 +261,8 @@ async fn init_cluster_key(node: &RemoteNode) -> Result<Option<Zeroizing<String>>
 }
 
 async fn leave_cluster(node: &RemoteNode) -> Result<(), Failure> {
+    // Members answer no queries from a node that has left.
+    let holders = ca_key::holders(node).await;
     let started = tokio::time::Instant::now();
     loop {
         let response = node.call(("POST", "/api/admin/members/leave"), None).await?;
@@ -244,9 +273,11 @@ async fn leave_cluster(node: &RemoteNode) -> Result<(), Failure> {
                  the output of `symbolon audit --here --json --limit 500000`"
             );
         }
+        let has_only_ca_key = state == "left" && ca_key::report_after_leaving(holders.as_ref());
         let dependents = node.format_node_names(&resting_on_it.unwrap_or_default()).await;
         match state.as_str() {
             "left" if node.json => return show::json(&response.json),
+            "left" if has_only_ca_key => return show::line("left the cluster: stop this node, and save its CA key"),
             "left" => return show::line("left the cluster: stop this node, and delete its identity and data"),
             "waits" if audit_log.is_some() || started.elapsed() < LEAVE_TIMEOUT => {
                 tokio::time::sleep(POLL_INTERVAL).await
@@ -257,7 +288,7 @@ async fn leave_cluster(node: &RemoteNode) -> Result<(), Failure> {
                 return Err(Failure::Failed(format!("members{dependents} {problem}: try again later")));
             }
             _ => {
-                let remedy = "run `symbolon node renew` first, which requires the cluster key";
+                let remedy = "run `symbolon node renew --keep-history` first, which requires the cluster key";
                 return Err(Failure::Failed(format!(
                     "members{dependents} depend on this node for their membership: {remedy}"
                 )));
@@ -308,9 +339,11 @@ async fn expel_nodes(
     let out: Vec<String> = leaving.iter().map(|member| describe_member(member)).collect();
     let expelled = send_statements(node, signed, &wait, &format!("expelled {}", out.join(", "))).await;
     let ids: Vec<&str> = leaving.iter().map(|member| member.node_id.as_str()).collect();
+    let staying: Vec<&Member> = known.members.iter().filter(|member| !is_in(member, &leaving)).collect();
+    let advice = address_advice(&leaving, &staying);
     if !compromised {
         expelled?;
-        print_expel_advice(node, &leaving)?;
+        print_expel_advice(node, &advice)?;
         return if since.is_given() {
             since.fetch_change_report(node, &ids).await?.print_entries(node)
         } else {
@@ -323,7 +356,7 @@ async fn expel_nodes(
     }
     // The changed entries are read first, because the next steps change entries, too.
     let changed = since.fetch_change_report(node, &ids).await;
-    let mut steps = reset_after_compromise(node, &out).await;
+    let mut steps = reset_after_compromise(node, &out, &advice).await;
     steps.push(changed.and_then(|changed| changed.print_entries(node)));
     let problems: Vec<&str> = steps.iter().filter_map(|step| step.as_ref().err()).map(Failure::message).collect();
     if problems.is_empty() {
@@ -335,23 +368,34 @@ async fn expel_nodes(
     )))
 }
 
+/// What to do with the address of each expelled node. A replacement may have taken it over.
+fn address_advice(expelled: &[&Member], staying: &[&Member]) -> String {
+    let advise = |member: &&Member| {
+        let address = member.address.as_deref().unwrap_or("the node's address");
+        match staying.iter().find(|other| other.address.as_deref() == Some(address)) {
+            Some(other) => {
+                format!("{address} now belongs to the member {} ({}): keep it running.", other.name, other.node_id)
+            }
+            None => format!("Remove {address} from your load balancer, and stop Symbolon there."),
+        }
+    };
+    expelled.iter().map(advise).collect::<Vec<_>>().join(" ")
+}
+
 /// Prints the manual steps that remain after a node was expelled.
-fn print_expel_advice(node: &RemoteNode, out: &[&Member]) -> Result<(), Failure> {
+fn print_expel_advice(node: &RemoteNode, address_advice: &str) -> Result<(), Failure> {
     if node.json {
         return Ok(());
     }
-    let addresses: Vec<&str> = out.iter().filter_map(|member| member.address.as_deref()).collect();
-    let addresses = if addresses.is_empty() { "the node's address".to_owned() } else { addresses.join(", ") };
     show::line(&format!(
-        "Remove {addresses} from your load balancer, and stop Symbolon there. An expelled node issues no \
-         tokens, and its /readyz returns 503.\n\
+        "{address_advice} An expelled node issues no tokens, and its /readyz returns 503.\n\
          If the node may have been compromised, run this command again with --compromised."
     ))
 }
 
 /// Invalidates everything that an attacker with a stolen node may have read or made, as far as a command can.
 /// Every step can be repeated, and runs even if an unrelated one has failed. Returns the outcome of each.
-async fn reset_after_compromise(node: &RemoteNode, out: &[String]) -> Vec<Result<(), Failure>> {
+async fn reset_after_compromise(node: &RemoteNode, out: &[String], address_advice: &str) -> Vec<Result<(), Failure>> {
     let done = "revoked all sessions, and replaced the wrapping keys";
     let ended = apply_change(node, ("DELETE", "/api/admin/sessions"), None, &WaitArgs::default(), done).await;
     let mut steps = Vec::new();
@@ -366,7 +410,7 @@ async fn reset_after_compromise(node: &RemoteNode, out: &[String]) -> Vec<Result
     }
     steps.push(list_secrets(node).await);
     steps.push(super::saml::report_compromise(node).await);
-    steps.push(advise_after_compromise(node, out));
+    steps.push(advise_after_compromise(node, out, address_advice));
     steps
 }
 
@@ -392,7 +436,7 @@ async fn reset_administrator(node: &RemoteNode, name: &str) -> Result<(), Failur
     }
 }
 
-fn advise_after_compromise(node: &RemoteNode, out: &[String]) -> Result<(), Failure> {
+fn advise_after_compromise(node: &RemoteNode, out: &[String], address_advice: &str) -> Result<(), Failure> {
     if node.json {
         return Ok(());
     }
@@ -400,7 +444,7 @@ fn advise_after_compromise(node: &RemoteNode, out: &[String]) -> Result<(), Fail
         "If a policy requires two-factor authentication, each administrator also needs an enrollment link: run \
          `symbolon user link NAME`.\n\
          Also replace the secrets that an attacker could have read on {}: users' passwords and TOTP secrets, client \
-         secrets and the TLS key. Remove the node from your load balancer.\n\
+         secrets, the TLS key and any CA key. {address_advice}\n\
          Review the changes below, and use a backup to revert any that are not legitimate. Run `symbolon \
          node changed` on the other members too, because each lists only the changes that it received.",
         out.join(", ")

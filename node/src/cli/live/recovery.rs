@@ -1,12 +1,13 @@
-//! `symbolon node accept-database` and `symbolon node resume`: let a node serve requests again when the peers that it
-//! waits for will not return.
+//! The recovery commands of `symbolon node`: `accept-database`, `resume`, `mark-rolled-back` and `clear-clone`.
 
 use serde_json::json;
-use symbolon_api::recovery::{DatabaseReview, ResumeRequest};
+use symbolon_api::recovery::{DatabaseReview, ResumeRequest, RollbackResult};
+use symbolon_server::runtime::ports::StoreError;
+use symbolon_server::storage::store::{self, LockedDatabase};
 
-use super::connection::RemoteNode;
+use super::connection::{GlobalArgs, RemoteNode};
 use super::{WaitArgs, apply_change, show};
-use crate::cli::Failure;
+use crate::cli::{Failure, load_settings};
 
 /// Accepts the database, and prints what the operator must review.
 pub(super) async fn accept_database(node: &RemoteNode, wait: &WaitArgs) -> Result<(), Failure> {
@@ -40,6 +41,50 @@ pub(super) async fn resume(node: &RemoteNode, peer: Option<String>) -> Result<()
         None => show::line(
             "The node no longer waits for its peers. Users and credentials that were revoked while it was off remain \
              valid here until a peer returns.",
+        ),
+    }
+}
+
+/// Marks the database of a stopped node, so that it never serves unmarked. Returns false if the node is running.
+pub(super) fn mark_stopped_node(globals: &GlobalArgs) -> Result<bool, Failure> {
+    let settings = load_settings(&globals.config_path()?)?;
+    let (database, peers) = (settings.database_file(), settings.peers_file());
+    if !database.exists() {
+        return Err(Failure::Failed(format!("{} does not exist, so there is nothing to mark", database.display())));
+    }
+    match LockedDatabase::acquire(&database).and_then(|stopped| stopped.mark_rolled_back(&peers)) {
+        Ok(()) => report_rollback(!store::has_peers(&peers), globals.json()).map(|()| true),
+        Err(StoreError::Locked(_)) => Ok(false),
+        Err(problem) => Err(Failure::Failed(problem.to_string())),
+    }
+}
+
+/// Marks the database of a running node.
+pub(super) async fn mark_rolled_back(node: &RemoteNode) -> Result<(), Failure> {
+    let reply = node.call_optional_route(("POST", "/api/admin/database/mark-rolled-back"), None).await?;
+    report_rollback(reply.decode::<RollbackResult>()?.serving, node.json)
+}
+
+fn report_rollback(serving: bool, is_json: bool) -> Result<(), Failure> {
+    match serving {
+        _ if is_json => show::json(&json!(RollbackResult { serving })),
+        true => show::line(
+            "Marked the database as rolled back. Provisioning activates no accounts until you approve its plan. \
+             Sessions and tokens that were revoked may work again: revoke them all with `symbolon node \
+             accept-database`.",
+        ),
+        false => show::line("Marked the database as rolled back. The node serves once a peer has confirmed it."),
+    }
+}
+
+/// Ends the isolation of a node that detected its clone.
+pub(super) async fn clear_clone(node: &RemoteNode) -> Result<(), Failure> {
+    node.call_optional_route(("POST", "/api/admin/database/clear-clone"), None).await?;
+    match node.json {
+        true => show::json(&json!({ "cleared": true })),
+        false => show::line(
+            "Cleared the conflict. The node serves once a peer has confirmed its database. If the other copy is \
+             still running, one of the two will stop serving again.",
         ),
     }
 }

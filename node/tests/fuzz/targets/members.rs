@@ -85,6 +85,7 @@ pub const COLLECTION_CHECKS: &[fn(&[u8]) -> bool] = &[
     round_trips::<ProvisionedUser>,
     round_trips::<ProvisionedGroup>,
     round_trips::<ProvisioningMark>,
+    round_trips::<symbolon_core::state::PendingReview>,
 ];
 
 pub fn fuzz_stored_value(data: &[u8]) -> bool {
@@ -206,6 +207,7 @@ fn integration_seeds() -> Vec<Vec<u8>> {
         encode_value(&ProvisionedUser::default()),
         encode_value(&ProvisionedGroup::default()),
         encode_value(&ProvisioningMark::default()),
+        encode_value(&symbolon_core::state::PendingReview::default()),
     ]
 }
 

@@ -224,6 +224,7 @@ fn signed_record() -> NodeRecord {
         local_sections: Default::default(),
         role_groups: None,
         ldap_url: Default::default(),
+        supersedes: Some(Incarnation(3)),
         unconfirmed: Some(symbolon_core::state::RecoveryMark::Restored),
         signed: Wall(8),
         raw: [].into(),

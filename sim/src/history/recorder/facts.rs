@@ -57,6 +57,7 @@ impl Recorder {
                 plain(format!("learn from {from} that the local disk lost {changes} made by this node"))
             }
             Fact::PutBack { .. } => plain("start from a backup".into()),
+            Fact::RolledBack { .. } => plain("detect that the database was rolled back".into()),
             Fact::Unconfirmed { .. } => return, // The reasons for not being ready show it.
             Fact::Confirmed { by } => plain(format!("{} confirms this node's database", self.node_name(*by))),
             Fact::InvitedTwice { one, other } => alarm(format!(
@@ -69,7 +70,7 @@ impl Recorder {
                 self.node_name(*from)
             )),
             Fact::Superseded { stops, .. } if *stops => {
-                alarm("a later incarnation of this node exists; stopping".into())
+                alarm("another process has this identity; no longer serving".into())
             }
             Fact::Superseded { .. } => {
                 plain("a later incarnation of this node exists; starting a new incarnation".into())

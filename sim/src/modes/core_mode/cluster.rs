@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use symbolon_core::admin::{AcceptDatabase, ResumeWithoutPeers};
+use symbolon_core::admin::{AcceptDatabase, ClearClone, ResumeWithoutPeers};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::oauth::{SignatureCache, verify};
 use symbolon_core::replica::Event;
@@ -94,6 +94,10 @@ impl Nodes for CoreWorld<'_> {
         self.crash(node);
         self.replace_disk(node, rows);
         true
+    }
+
+    fn keep_write_position(&mut self, node: usize) -> bool {
+        self.nodes[node].disk.stored.keep_write_position()
     }
 
     fn mark_restored(&mut self, node: usize) {
@@ -287,6 +291,18 @@ impl SimulatedCluster for CoreWorld<'_> {
 
     fn upgrade(&mut self, node: usize) {
         Arc::make_mut(&mut self.nodes[node].config).without = Default::default();
+    }
+
+    fn introduce(&mut self, node: usize, peer: usize) {
+        self.pin_peer(node, peer);
+    }
+
+    fn clear_clone(&mut self, node: usize) {
+        let number = self.run.next_call_number();
+        scheduler::register_call(self, number);
+        let clear =
+            |client: ReplicaClient| async move { client.try_request(ClearClone).await.map(|_| CallResult::Done) };
+        self.start_call(node, number, Box::new(move |client| Box::pin(clear(client))));
     }
 
     fn resume_node(&mut self, node: usize, peer: Option<String>) {

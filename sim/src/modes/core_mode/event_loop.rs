@@ -41,7 +41,6 @@ pub(super) enum WorldEvent {
     LogoutScan(LogoutTask),
     // A fault of limited duration ends.
     EndFault(FaultEnd),
-    Exit { node: usize, incarnation: u64 },
 }
 
 /// The return address of a request: the node that sent it, and the exchange that awaits the reply.
@@ -142,10 +141,6 @@ impl CoreWorld<'_> {
             WorldEvent::Start { node } => conditions::with_fault_tracking(self, |cluster| cluster.start(node)),
             WorldEvent::LogoutScan(task) => self.scan_logouts(task),
             WorldEvent::EndFault(end) => conditions::with_fault_tracking(self, |cluster| end(cluster)),
-            WorldEvent::Exit { node, incarnation } => {
-                self.exit_process(node, incarnation);
-                conditions::update(self);
-            }
         }
     }
 
@@ -275,10 +270,6 @@ impl CoreWorld<'_> {
                 self.trace.record_fact(self.at_ms, node, &fact);
                 self.with_recorder(|recorder| recorder.record_log_event(node, &fact));
                 self.observe(node, &Observation::Noted(&fact));
-                if let Fact::Superseded { stops: true, .. } = fact {
-                    let incarnation = self.nodes[node].incarnation;
-                    self.schedule(self.at_ms + 1, WorldEvent::Exit { node, incarnation });
-                }
             }
         }
     }

@@ -89,13 +89,6 @@ impl CoreWorld<'_> {
         self.down.insert(node);
     }
 
-    /// Ends the process of a node that has decided to stop, unless that incarnation has ended already.
-    pub(super) fn exit_process(&mut self, node: usize, incarnation: u64) {
-        if self.nodes[node].incarnation == incarnation && self.nodes[node].replica.is_some() {
-            self.crash(node);
-        }
-    }
-
     /// Starts the process with what its disk holds.
     pub(super) fn start(&mut self, node: usize) {
         if self.nodes[node].replica.is_some() {
@@ -190,10 +183,14 @@ impl CoreWorld<'_> {
         let known = self.view(node).map(|view| view.pinned.clone()).unwrap_or_default();
         let is_new = |other: &usize| !known.contains_key(&self.nodes[*other].keys.node());
         for other in self.peers_to_pin(node).filter(is_new).collect::<Vec<_>>() {
-            let (number, question) = (self.run.next_call_number(), PinPeer(self.peer_info(other)));
-            scheduler::register_call(self, number);
-            self.spawn_request(node, number, Box::new(question));
+            self.pin_peer(node, other);
         }
+    }
+
+    pub(super) fn pin_peer(&mut self, node: usize, peer: usize) {
+        let (number, question) = (self.run.next_call_number(), PinPeer(self.peer_info(peer)));
+        scheduler::register_call(self, number);
+        self.spawn_request(node, number, Box::new(question));
     }
 
     fn peer_info(&self, node: usize) -> PeerInfo {

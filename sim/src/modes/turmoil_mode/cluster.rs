@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use symbolon_core::admin::{AcceptDatabase, ResumeWithoutPeers};
+use symbolon_core::admin::{AcceptDatabase, ClearClone, ResumeWithoutPeers};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::envelope::Cms;
 use symbolon_core::link::Secrets;
@@ -168,6 +168,10 @@ impl Nodes for TurmoilWorld {
         drop(disk);
         self.mark_disk_replaced(node);
         true
+    }
+
+    fn keep_write_position(&mut self, node: usize) -> bool {
+        self.hosts[node].disk().stored.keep_write_position()
     }
 
     fn mark_restored(&mut self, node: usize) {
@@ -407,6 +411,22 @@ impl SimulatedCluster for TurmoilWorld {
         let mut incarnation = self.hosts[node].incarnation();
         let config = incarnation.joined_config.get_or_insert_with(|| self.hosts[node].config.clone());
         Arc::make_mut(config).without = Default::default();
+    }
+
+    fn introduce(&mut self, node: usize, peer: usize) {
+        let (number, peer) = (self.run.next_call_number(), self.callers[peer].api.clone());
+        scheduler::register_call(self, number);
+        self.send(node, number, |caller| caller.pin_peers(vec![peer]));
+    }
+
+    fn clear_clone(&mut self, node: usize) {
+        let Some(handle) = self.hosts[node].incarnation().handle.clone() else { return };
+        let number = self.run.next_call_number();
+        scheduler::register_call(self, number);
+        self.send(node, number, |_| async move {
+            handle.request(Actor::Operator, ClearClone, None).await?.0?;
+            Ok(CallResult::Done)
+        });
     }
 
     fn resume_node(&mut self, node: usize, peer: Option<String>) {

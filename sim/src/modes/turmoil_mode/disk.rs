@@ -128,7 +128,13 @@ impl Storage for MemoryStorage {
         disk.writes.reopen();
         let recovered = match &mut disk.sqlite {
             Some(sqlite) => {
-                sqlite.open(&disk.stored.rows, &StoreVerifier::new(self.0.crypto.clone(), self.0.keys()))?
+                let mut recovered =
+                    sqlite.open(&disk.stored.rows, &StoreVerifier::new(self.0.crypto.clone(), self.0.keys()))?;
+                disk.stored
+                    .position_file
+                    .into_iter()
+                    .for_each(|position| recovered.record_external_position(position));
+                recovered
             }
             None => disk.stored.recovered_rows(),
         };

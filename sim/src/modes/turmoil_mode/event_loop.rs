@@ -10,7 +10,6 @@ use symbolon_core::envelope::Cms;
 use symbolon_core::testkit::{self, disk_with_pins};
 use symbolon_engine::faults::{LinkFaults, Pause};
 use symbolon_engine::{Failure, RunMode, panics};
-use symbolon_server::runtime::node::NodeError;
 use turmoil::Sim;
 
 use super::byzantine::ForgeryReplies as Said;
@@ -225,12 +224,11 @@ impl TurmoilWorld {
         self.has_begun
     }
 
-    /// Restarts processes that exited with an error, as a supervisor would. A node that stopped because it has a
-    /// clone stays down, since a supervisor cannot know which of the two should continue.
+    /// Restarts processes that exited with an error, as a supervisor would.
     fn respawn_failed_nodes(&mut self) {
         for node in 0..self.hosts.len() {
-            let why = self.hosts[node].incarnation().exit_error.take();
-            if why.is_some_and(|why| !matches!(why, NodeError::Superseded)) {
+            let has_failed = self.hosts[node].incarnation().exit_error.take().is_some();
+            if has_failed {
                 self.respawns.insert(node, (self.incarnation(node), self.at_ms + RESPAWN_MS));
             }
         }

@@ -29,6 +29,9 @@ pub struct Backup {
 pub struct RestoreBackup {
     #[serde(rename = "restore-backup")]
     pub backup: String,
+    /// Whether the position file keeps its later content, so that the node can detect the rollback.
+    #[serde(default, rename = "database-only", skip_serializing_if = "crate::plan::is_default")]
+    pub database_only: bool,
     #[serde(rename = "for")]
     pub lasts: Option<Span>,
 }

@@ -43,11 +43,14 @@ impl ActionDefinition for Backup {
 
 impl ActionDefinition for RestoreBackup {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("restore the disk from {}{}", self.backup, duration_suffix(self.lasts)))
+        let what = if self.database_only { "database" } else { "disk" };
+        Action::new(format!("restore the {what} from {}{}", self.backup, duration_suffix(self.lasts)))
             .needs_object("backup", &self.backup)
             .with_effect(move |nodes, node| match nodes.exchange_disk(node, Some(&self.backup)) {
                 true => {
-                    recovery::report_recovery_step(nodes, node, RecoveryStep::Copied);
+                    let is_detectable = self.database_only && nodes.keep_write_position(node);
+                    let step = if is_detectable { RecoveryStep::RolledBack } else { RecoveryStep::Copied };
+                    recovery::report_recovery_step(nodes, node, step);
                     nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
                 }
                 false => nodes.skip("no such backup"),

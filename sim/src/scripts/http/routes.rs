@@ -178,6 +178,7 @@ const ACCOUNT_ROUTES: &[RouteRow] = &[
 
 const CONSOLE_ROUTES: &[RouteRow] = &[
     ("GET", "/ui/overview", Admin, ""),
+    ("POST", "/ui/overview/reviewed", Admin, ""),
     ("GET", "/ui/conflicts", Admin, ""),
     ("POST", "/ui/conflicts", FreshAdmin, "version=merged"),
     ("GET", "/ui/events", Admin, ""),
@@ -403,6 +404,8 @@ const ADMIN_API: &[RouteRow] = &[
     ("POST", "/api/admin/nodes/seed", Granted, "{}"),
     ("POST", "/api/admin/database/accept", NoToken, ""),
     ("POST", "/api/admin/database/resume", NoToken, ""),
+    ("POST", "/api/admin/database/mark-rolled-back", Operator, ""),
+    ("POST", "/api/admin/database/clear-clone", Operator, ""),
     ("POST", "/api/admin/directory/recheck", FreshAdmin, "{}"),
     ("GET", "/api/admin/settings", Admin, ""),
     ("GET", "/api/admin/settings/{=mail}", Admin, ""),

@@ -322,6 +322,7 @@ impl Journal {
             digest: store_digest(self.head.cells.root(), self.head.cells.vector()),
             purge_mark: self.head.entries.purge_mark(),
             deleted_until: Some(self.purged.deleted_until),
+            write_sequence: self.writes.next_id().0,
             ..local
         };
         Row { table: Table::Meta, key: row::META_KEY.to_vec(), value: Some(row::encode_meta(&meta)) }

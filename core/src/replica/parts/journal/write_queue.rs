@@ -66,9 +66,14 @@ pub struct WriteQueue {
 }
 
 impl WriteQueue {
+    /// The ID that the next write gets.
+    pub fn next_id(&self) -> WriteId {
+        WriteId(self.last_id.0 + 1)
+    }
+
     /// Adds a write, with everything that waits for it.
     pub fn push(&mut self, view: Arc<View>, triggers: WriteTriggers, deferred: Vec<DeferredEffect>) -> WriteId {
-        self.last_id = WriteId(self.last_id.0 + 1);
+        self.last_id = self.next_id();
         self.deferred_count += deferred.len();
         self.in_flight.push_back(PendingWrite { id: self.last_id, view, triggers, deferred });
         self.last_id

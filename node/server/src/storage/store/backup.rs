@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io;
+use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 
 use rusqlite::{Connection, OpenFlags, OptionalExtension};
@@ -9,10 +10,12 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::{BootError, Row, StoreVerifier, Table};
 use symbolon_core::state::RecoveryMark;
 use symbolon_core::time::Wall;
+use symbolon_core::wire::position::WritePosition;
 use symbolon_core::wire::row;
 use symbolon_server_base::ports::StoreError;
 
 use super::migration::{link_with_suffix, needs_migration, remove_database_files, remove_wal};
+use super::position::PositionFile;
 use super::sqlite::{classify_error, connect, create_private_file, for_each_row, lock_database};
 use super::writer::upsert_sql;
 
@@ -80,6 +83,15 @@ pub fn is_unconfirmed(path: &Path, node: NodeId) -> Result<bool, StoreError> {
     Ok(is_restored || own.and_then(|record| record.unconfirmed).is_some_and(RecoveryMark::blocks_serving))
 }
 
+/// The position of the last write in a copy of a database; `None` if it has none, or cannot be read.
+pub(crate) fn copy_position(path: &Path) -> Option<WritePosition> {
+    read_position(&Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).ok()?)
+}
+
+fn read_position(connection: &Connection) -> Option<WritePosition> {
+    WritePosition::from_meta_row(table_values(connection, Table::Meta).ok()?.first()?)
+}
+
 fn table_values(connection: &Connection, table: Table) -> rusqlite::Result<Vec<Vec<u8>>> {
     let mut statement = connection.prepare(&format!("SELECT value FROM {}", table.name()))?;
     statement.query_map([], |row| row.get(0))?.collect()
@@ -111,6 +123,27 @@ impl LockedDatabase {
         let meta = row::read_meta(values(Table::Meta).ok()?.first()?).ok()?;
         let mut records = values(Table::Records).ok()?.into_iter().filter_map(|value| row::read_record(&value).ok());
         records.find(|record| record.incarnation == meta.incarnation).map(|record| record.node)
+    }
+
+    /// Makes the node with this peers file treat the database as rolled back when it starts.
+    ///
+    /// # Errors
+    /// No node has written to the database, or the position file cannot be written.
+    pub fn mark_rolled_back(&self, peers: &Path) -> Result<(), StoreError> {
+        let position = read_position(&connect(&self.path)?)
+            .ok_or_else(|| invalid_database(&self.path, "the database is empty or unreadable"))?;
+        let mut evidence = PositionFile::beside(peers);
+        let next = WritePosition { sequence: position.sequence.saturating_add(1), ..position };
+        let ahead = evidence.read().map_or(next, |stored| stored.max(next));
+        let written = evidence.write(ahead).and_then(|file| {
+            // The command may run as root, and the node must be able to read the file.
+            let owner = fs::metadata(&self.path)?.uid();
+            if file.metadata()?.uid() != owner {
+                fchown(file, Some(owner), None)?;
+            }
+            file.sync_all()
+        });
+        written.map_err(|source| StoreError::Io { path: evidence.path().to_owned(), source })
     }
 
     /// Makes the node verify its list of members after `copy` is restored, unless that list is current. A list from

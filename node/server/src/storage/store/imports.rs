@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::imports::{self, ImportRecord};
 use symbolon_server_base::config::IMPORTS_EXTENSION;
@@ -31,6 +32,11 @@ pub(super) fn read(path: &Path) -> Result<Option<Row>, StoreError> {
     let damaged = "the import record is damaged: restore it from a backup, or remove it if the database is intact";
     ImportRecord::from_bytes(&bytes).map_err(|_| failed(io::Error::new(io::ErrorKind::InvalidData, damaged)))?;
     Ok(Some(Row { table: Table::Imports, key: imports::KEY.to_vec(), value: Some(bytes) }))
+}
+
+/// The node that the record belongs to. Unlike the identity, it can be read without a passphrase.
+pub(crate) fn recorded_node(path: &Path) -> Option<NodeId> {
+    Some(ImportRecord::from_bytes(&read(path).ok()??.value?).ok()?.node)
 }
 
 /// Replaces the record atomically. A failure does not stop the node, whose identity may be on a read-only volume; the

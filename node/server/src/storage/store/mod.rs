@@ -11,10 +11,13 @@ mod checksum;
 mod imports;
 mod migration;
 mod pins;
+mod position;
 mod sqlite;
 mod writer;
 
+pub(crate) use backup::copy_position;
 pub use backup::{LockedDatabase, copy_database, is_unconfirmed, verify_copy};
+pub(crate) use imports::recorded_node;
 pub use migration::link_with_suffix;
 pub use pins::{has_peers, write as write_peers};
 pub use sqlite::SqliteStorage;

@@ -11,6 +11,7 @@ use std::thread;
 use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
 use symbolon_core::mutants::{Mutant, trigger};
 use symbolon_core::replica::{DecodedRow, RecoveredRows, Row, Table};
+use symbolon_core::wire::position::WritePosition;
 use symbolon_core::wire::row;
 use symbolon_server_base::permissions::OTHERS_BITS;
 use symbolon_server_base::ports::{
@@ -20,6 +21,7 @@ use tokio::sync::mpsc;
 
 use super::audit_replication::SqliteAuditLog;
 use super::checksum::Checksums;
+use super::position::PositionFile;
 use super::writer::{Database, StoreWriter};
 use super::{audit_search, audit_table, imports, migration, pins};
 
@@ -39,6 +41,7 @@ const DAMAGED_SUFFIX: &str = ".unsound-";
 pub struct SqliteStorage {
     path: PathBuf,
     peers_file: PathBuf,
+    backup_position: Option<WritePosition>,
     clock: Arc<dyn Clock>,
 }
 
@@ -46,7 +49,12 @@ impl SqliteStorage {
     /// A database at `path`, created when it is first opened. The file `peers` keeps a copy of the pinned peers, in
     /// case the database is lost. The import record is stored beside that file.
     pub fn new(path: PathBuf, peers: PathBuf, clock: Arc<dyn Clock>) -> SqliteStorage {
-        SqliteStorage { path, peers_file: peers, clock }
+        SqliteStorage { path, peers_file: peers, backup_position: None, clock }
+    }
+
+    /// Adds the position of the node's latest backup to the evidence of a rollback.
+    pub(crate) fn with_backup_position(self, backup_position: Option<WritePosition>) -> SqliteStorage {
+        SqliteStorage { backup_position, ..self }
     }
 
     /// Returns true if a damaged database was moved aside in this directory.
@@ -91,9 +99,13 @@ impl SqliteStorage {
         if self.has_damaged_copy() {
             recovered.record_damaged_copy();
         }
+        let position = PositionFile::beside(&self.peers_file);
+        if let Some(latest) = position.read().max(self.backup_position) {
+            recovered.record_external_position(latest);
+        }
         connection.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
         let (path, peers) = (self.path.clone(), self.peers_file.clone());
-        Ok((Database { connection, checksums, path, peers_path: peers, _lock: lock }, recovered))
+        Ok((Database { connection, checksums, path, peers_path: peers, position, _lock: lock }, recovered))
     }
 }
 

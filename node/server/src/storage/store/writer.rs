@@ -15,6 +15,7 @@ use symbolon_server_base::ports::{BoxFuture, Store, StoreError, StoreReport};
 use tokio::sync::{mpsc, oneshot};
 
 use super::checksum::Checksums;
+use super::position::PositionFile;
 use super::sqlite::{classify_error, connect, for_each_row};
 use super::{audit_index, audit_table, imports, pins};
 
@@ -185,6 +186,8 @@ fn run_write_loop(
                 // Only best-effort rows were lost, so the node keeps running.
                 (Err(problem), None) => tracing::warn!(%problem, "cannot write to the audit log; entries were lost"),
             }
+            // This follows the acknowledgment, so that no response waits for it.
+            database.position.flush();
         }
         for written in waiting {
             written.send(()).ok();
@@ -202,6 +205,7 @@ pub struct Database {
     pub(super) checksums: Checksums,
     pub(super) path: PathBuf,
     pub(super) peers_path: PathBuf,
+    pub(super) position: PositionFile,
     /// Declared last, so that it is released after the connection is closed.
     pub(super) _lock: File,
 }
@@ -236,11 +240,11 @@ impl Database {
     /// # Errors
     /// The transaction failed. Unless it had only audit entries, the database must be reopened before the next commit.
     pub fn commit<'a>(&mut self, rows: impl IntoIterator<Item = &'a Row>) -> rusqlite::Result<()> {
-        self.commit_rows(rows)
+        self.commit_rows(rows).map(|()| self.position.flush())
     }
 
     fn commit_rows(&mut self, rows: impl IntoIterator<Item = impl Borrow<Row>>) -> rusqlite::Result<()> {
-        let Database { connection, checksums, peers_path: peers, .. } = self;
+        let Database { connection, checksums, peers_path: peers, position, .. } = self;
         // A deferred transaction that reads first would fail instead of waiting for another program's write lock.
         let transaction = Transaction::new(connection, TransactionBehavior::Immediate)?;
         let (mut import_record, mut meta, mut changed, mut pinned) = (None, None, false, false);
@@ -265,6 +269,9 @@ impl Database {
             checksums.store(&transaction, meta.as_deref())?;
         }
         transaction.commit()?;
+        if let Some(meta) = meta {
+            position.record_commit(&meta);
+        }
         // The record follows the transaction: after a crash between the two, the next start derives it from the database.
         if let Some(record) = import_record {
             imports::write(&imports::path_for(peers), &record);

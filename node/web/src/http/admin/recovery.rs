@@ -1,5 +1,4 @@
-//! The routes that accept or resume an unconfirmed database, and the authentication of `cluster bootstrap` on a
-//! joining node.
+//! The routes that recover a node's database, and the authentication of `cluster bootstrap` on a joining node.
 
 use std::sync::Arc;
 
@@ -8,10 +7,12 @@ use axum::response::Response;
 use hyper::HeaderMap;
 use hyper::http::request::Parts;
 use serde_json::json;
-use symbolon_api::recovery::{DatabaseReview, ResumeRequest};
-use symbolon_core::admin::{AcceptDatabase, DuringBootstrap, RecoveryReview, ResumeWithoutPeers, bootstrap_view};
+use symbolon_api::recovery::{DatabaseReview, ResumeRequest, RollbackResult};
+use symbolon_core::admin::{
+    AcceptDatabase, ClearClone, DuringBootstrap, MarkRolledBack, RecoveryReview, ResumeWithoutPeers, bootstrap_view,
+};
 use symbolon_core::login::{OpenSession, Session};
-use symbolon_core::request::try_from_view;
+use symbolon_core::request::{Actor, try_from_view};
 use symbolon_core::state::RecoveryMark;
 
 use super::routing::{Requirement, Routes};
@@ -38,6 +39,34 @@ pub(super) fn routes() -> Routes {
                 .errors(&[404])
                 .responds_empty(&[204])
         })
+        .at("/api/admin/database/mark-rolled-back")
+        .post(mark_rolled_back, Requirement::NO_API_TOKEN, |op| {
+            op.summary("Marks this node's database as an older copy. Available only on the node's host.")
+                .returns::<RollbackResult>(200)
+        })
+        .at("/api/admin/database/clear-clone")
+        .post(clear_clone, Requirement::NO_API_TOKEN, |op| {
+            op.summary("Returns a node that detected its clone to the cluster. Available only on the node's host.")
+                .responds_empty(&[204])
+        })
+}
+
+fn require_operator(admin: &Admin) -> Result<(), ApiError> {
+    match admin.0 {
+        Actor::Operator => Ok(()),
+        _ => Err(ApiError::new(403, "not_the_operator", "this command works only on the node's host: run it there")),
+    }
+}
+
+async fn mark_rolled_back(State(app): State<Arc<App>>, admin: Admin) -> Result<Response, ApiError> {
+    require_operator(&admin)?;
+    let (serving, receipt) = commit_change(&app, admin, MarkRolledBack, &WaitParams::default()).await?;
+    Ok(with_receipt(RollbackResult { serving }, &receipt))
+}
+
+async fn clear_clone(State(app): State<Arc<App>>, admin: Admin) -> Result<Response, ApiError> {
+    require_operator(&admin)?;
+    apply_change(&app, admin, ClearClone, &WaitParams::default()).await
 }
 
 async fn resume(

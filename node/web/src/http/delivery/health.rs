@@ -26,16 +26,22 @@ impl DeliveryReports {
 }
 
 pub(in crate::http) fn alarms(app: &App, view: &View) -> Vec<(&'static str, String)> {
-    let destinations = all_destinations(view);
-    let is_failing =
-        destinations.keys().filter_map(|it| view.delivery_failure(it)).any(|it| it.is_persistent(app.now()));
-    let is_halted = app.deliveries.lock().values().any(|report| report.is_halted);
-    let raised = [("delivery_failing", is_failing), ("delivery_paused", is_halted)].into_iter().filter(|it| it.1);
-    raised.filter_map(|(name, _)| Some((name, alarm_message(name)?.text))).collect()
+    let mut raised = Vec::from_iter(alarm_causes(app, view).into_iter().map(|(name, _)| name));
+    raised.dedup();
+    raised.into_iter().filter_map(|name| Some((name, alarm_message(name)?.text))).collect()
+}
+
+/// The destinations that raise an alarm, each with that alarm's name, and ordered by it.
+pub(in crate::http) fn alarm_causes(app: &App, view: &View) -> Vec<(&'static str, Destination)> {
+    let is_failing = |it: &Destination| view.delivery_failure(it).is_some_and(|it| it.is_persistent(app.now()));
+    let failing = all_destinations(view).into_keys().filter(is_failing).map(|it| ("delivery_failing", it));
+    let reports = app.deliveries.lock();
+    let halted = reports.iter().filter(|(_, report)| report.is_halted).map(|(it, _)| ("delivery_paused", it.clone()));
+    failing.chain(halted).collect()
 }
 
 /// The description of an alarm, if it is about deliveries.
-pub(in crate::http) fn alarm_message(name: &str) -> Option<Message> {
+fn alarm_message(name: &str) -> Option<Message> {
     match name {
         "delivery_failing" => Some(Message::new(
             "delivery_failing",

@@ -27,7 +27,7 @@ use symbolon_core::state::{Destination, View};
 use symbolon_server_base::ports::BoxFuture;
 use tokio::task::{AbortHandle, JoinSet};
 
-pub(super) use self::health::{DeliveryReports, alarm_message, alarms, update_gauges};
+pub(super) use self::health::{DeliveryReports, alarm_causes, alarms, update_gauges};
 use self::sender::Delivery;
 use super::{App, Responder};
 

@@ -20,8 +20,8 @@ use crate::runner::SimulatedCluster;
 /// The error codes of a 503 in OAuth and in the node's own API.
 const ERROR_CODES: [&str; 2] = ["temporarily_unavailable", "unavailable"];
 /// The reasons for which a node does not know which tokens were revoked, and therefore introspects none.
-const STALE_DATA_REASONS: [&str; 6] =
-    ["starting", "catching_up", "unconfirmed", "long_absence", "clock_outvoted", "not_a_member"];
+const STALE_DATA_REASONS: [&str; 7] =
+    ["cloned", "starting", "catching_up", "unconfirmed", "long_absence", "clock_outvoted", "not_a_member"];
 /// A lookup at peers may take 400 ms, and several gossip rounds. It is certain to finish in that time only if a message
 /// and a commit together take at most this long.
 const MAX_FAST_LATENCY_MS: u64 = 10;

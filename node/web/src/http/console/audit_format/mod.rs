@@ -343,7 +343,9 @@ impl AuditFormatter<'_> {
             "revoke_invitation" | "revoke_node_invitation" => {
                 [done.invitation_revoked(object), refused.invitation_revoked(object)]
             }
-            "join_cluster" | "join_by_host" | "pin_peer" => [done.node_joined(node), refused.node_joined(node)],
+            "join_cluster" | "join_by_host" | "pin_peer" | "present_membership" => {
+                [done.node_joined(node), refused.node_joined(node)]
+            }
             "leave_cluster" => [done.node_left(event.place), refused.node_left(event.place)],
             "hand_over_audit_log" => [text.handed_over(event.place), refused.node_left(event.place)],
             "evict_audit_entries" => [text.evicted(event.place), refused.saved(object)],
@@ -354,6 +356,9 @@ impl AuditFormatter<'_> {
             "restore_backup" => [done.backup_restored(), refused.saved(object)],
             "lose_database" => [self.text.trail.database_lost(), refused.saved(object)],
             "detect_rollback" => [self.text.trail.database_rolled_back(), refused.saved(object)],
+            "mark_rolled_back" => [done.rollback_reported(), refused.saved(object)],
+            "clear_clone" => [done.clone_cleared(), refused.saved(object)],
+            "review_restore" => [done.restore_reviewed(), refused.saved(object)],
             "resume_node" => [done.node_resumed(), refused.saved(object)],
             "accept_database" => [done.database_accepted(), refused.saved(object)],
             "rotate_signing_key" => [done.key_replaced(), refused.key_replaced()],

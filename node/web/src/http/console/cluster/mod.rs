@@ -1,6 +1,7 @@
 //! The live view of the cluster for administrators. Sampling starts with the first console page and does not run while
 //! none is open. All readers share each sample.
 
+mod delivery_links;
 mod events;
 mod history;
 mod mesh;
@@ -10,6 +11,7 @@ mod probes;
 mod recent_changes;
 mod render;
 mod replication;
+mod restore_notice;
 mod status;
 
 use std::collections::BTreeMap;
@@ -21,6 +23,7 @@ use hyper::body::Bytes;
 use symbolon_core::time::Tick;
 use tokio::sync::watch;
 
+use self::delivery_links::DeliveryLink;
 use self::history::{ClusterHistory, ClusterSample};
 use self::probes::Probes;
 use self::recent_changes::RecentChanges;
@@ -48,6 +51,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_millis(300);
 pub(super) fn routes() -> Routes {
     Routes::new()
         .merge(overview::routes())
+        .merge(restore_notice::routes())
         .merge(nodes::routes())
         .merge(replication::routes())
         .merge(events::routes())
@@ -114,8 +118,15 @@ impl ClusterMonitor {
         let context = RenderContext { text: text.clone(), root: Site::new(app, text.clone()).root };
         let formatter = AuditFormatter { view: &view, text, root: &context.root };
         let changes = lock(&self.latest).lines.iter().map(|line| formatter.format(line)).collect();
-        let problems = current_problems(app);
-        Some(act(OverviewData { context: &context, history: &history, sample, changes, problems: &problems }))
+        let (problems, deliveries) = (current_problems(app), &DeliveryLink::for_alarms(app, &view));
+        Some(act(OverviewData {
+            context: &context,
+            history: &history,
+            sample,
+            changes,
+            problems: &problems,
+            deliveries,
+        }))
     }
 }
 
@@ -174,7 +185,7 @@ fn current_problems(app: &App) -> Vec<symbolon_api::readiness::Condition> {
 
 /// Whether the overview shows an alarm once for the whole cluster.
 fn has_own_notice(alarm: &symbolon_api::readiness::Condition) -> bool {
-    alarm.name == "edit_conflict"
+    matches!(&*alarm.name, "edit_conflict" | "rolled_back")
 }
 
 impl App {

@@ -26,6 +26,10 @@ const PAGE_TIMEOUT: Duration = Duration::from_millis(200);
 /// available, and many of those mean nothing to people.
 const SHOWN_COLLECTIONS: [&str; 5] = ["clients/", "users/", "groups/", "memberships/", "scopes/"];
 
+/// The actions that are shown although their entries name no changed object.
+const RECOVERY_ACTIONS: [&str; 5] =
+    ["restore_backup", "accept_database", "lose_database", "detect_rollback", "clear_clone"];
+
 /// The cached audit entries.
 #[derive(Default)]
 pub(super) struct RecentChanges {
@@ -84,5 +88,6 @@ fn is_change(line: &Value) -> bool {
     let mut entries = line["entries"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let is_receipt = matches!(line["action"].as_str(), Some("changed" | "removed"));
     let is_known = |entry: &str| SHOWN_COLLECTIONS.iter().any(|collection| entry.starts_with(collection));
-    line["refused"].is_null() && entries.any(|entry| !is_receipt || is_known(entry))
+    let is_recovery = line["action"].as_str().is_some_and(|action| RECOVERY_ACTIONS.contains(&action));
+    line["refused"].is_null() && (is_recovery || entries.any(|entry| !is_receipt || is_known(entry)))
 }

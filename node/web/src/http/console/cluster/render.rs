@@ -12,6 +12,7 @@ use symbolon_core::time::Wall;
 use symbolon_server_base::formats::date::time_of_day;
 
 use super::LIVE_REGION_ID;
+use super::delivery_links::DeliveryLink;
 use super::history::{ClusterHistory, ClusterSample, ClusterSummary, NodeSample, StatePeriod, WINDOW_MS};
 use super::mesh::{MAX_DIAGRAM_NODES, MeshDiagram};
 use super::status::StatusBadge;
@@ -125,14 +126,22 @@ struct AdviceFragment<'a> {
     flaws: &'a [Condition],
     /// The peers that report problems, by name.
     peers: Vec<(&'a str, Vec<&'a Condition>)>,
+    deliveries: &'a [(&'static str, DeliveryLink)],
 }
 
 impl AdviceFragment<'_> {
-    fn describe(&self, problem: &Condition) -> String {
-        match crate::http::delivery::alarm_message(&problem.name) {
-            Some(message) => self.around.text.localize(&message).into_owned(),
-            None => self.around.text.localize_text(&problem.detail).into_owned(),
+    fn describe(&self, problem: &Condition) -> SafeHtml<'_> {
+        let text = &self.around.text;
+        match &*problem.name {
+            "delivery_failing" => text.delivery_alarms.failing(),
+            "delivery_paused" => text.delivery_alarms.paused(),
+            _ => SafeHtml::with_code(&text.localize_text(&problem.detail)),
         }
+    }
+
+    /// The pages on which an administrator resolves the problem.
+    fn links(&self, problem: &Condition) -> Vec<&DeliveryLink> {
+        self.deliveries.iter().filter(|(alarm, _)| *alarm == problem.name).map(|(_, link)| link).collect()
     }
 }
 
@@ -150,6 +159,8 @@ pub(super) struct OverviewData<'a> {
     /// The audit entries of the latest changes.
     pub(super) changes: Vec<AuditRow>,
     pub(super) problems: &'a [Condition],
+    /// The destinations that raise delivery alarms, by the name of the alarm.
+    pub(super) deliveries: &'a [(&'static str, DeliveryLink)],
 }
 
 impl OverviewData<'_> {
@@ -240,10 +251,18 @@ impl OverviewData<'_> {
         };
         let split = help.map(|help| PartitionNotice { lead: text.split_lead(nodes), help });
         let peers = self.sample.nodes.iter().filter(|node| node.peer.is_some());
-        let is_listed = |problem: &&Condition| !super::has_own_notice(problem);
+        // Deliveries belong to the cluster, so this node's alarm covers those of its peers.
+        let is_shown = |problem: &Condition| self.deliveries.iter().any(|(alarm, _)| *alarm == problem.name);
+        let is_listed = |problem: &&Condition| !super::has_own_notice(problem) && !is_shown(problem);
         let peers = peers.map(|node| (&*node.name, Vec::from_iter(node.problems().into_iter().filter(is_listed))));
         let peers = peers.filter(|(_, problems)| !problems.is_empty());
-        AdviceFragment { around: self.context, split, flaws: self.problems, peers: peers.collect() }
+        AdviceFragment {
+            around: self.context,
+            split,
+            flaws: self.problems,
+            peers: peers.collect(),
+            deliveries: self.deliveries,
+        }
     }
 
     pub(super) fn node_row(&self, node: &NodeSample) -> NodeRow {
