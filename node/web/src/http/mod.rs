@@ -293,7 +293,7 @@ impl server::Respond for Responder {
             let started = self.app.clock.micros();
             if self.app.startup_hold.applies_to(route) {
                 // Boxing keeps the timer out of the future of every later request.
-                Box::pin(self.app.startup_hold.wait(&self.app.handle)).await;
+                Box::pin(self.app.startup_hold.wait(&self.app.handle, &*self.app.clock)).await;
             }
             let is_check = self.serves_checks && apps::forward_auth::is_check_path(request.uri().path());
             let is_scim = request.uri().path().starts_with(scim::BASE_PATH);

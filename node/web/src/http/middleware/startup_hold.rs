@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use symbolon_core::state::{Activity, View};
+use symbolon_server_base::ports::Clock;
 use symbolon_server_base::runtime::handle::Handle;
 use symbolon_server_base::telemetry::RouteGroup;
 use tokio::time::Instant;
@@ -34,8 +35,8 @@ impl StartupHold {
     }
 
     /// Waits until the node is ready or the period has ended.
-    pub(in crate::http) async fn wait(&self, handle: &Handle) {
-        let is_ready = |view: &View| view.readiness.is_ready() && view.may(Activity::Validate);
+    pub(in crate::http) async fn wait(&self, handle: &Handle, clock: &dyn Clock) {
+        let is_ready = |view: &View| view.may(Activity::Issue(clock.now()));
         if Instant::now() < self.deadline {
             tokio::time::timeout_at(self.deadline, handle.wait_for_view(is_ready)).await.ok();
         }
