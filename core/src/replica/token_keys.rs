@@ -25,7 +25,12 @@ pub(super) fn rebuild_token_keys(view: &View, crypto: &Crypto) -> Option<OrdMap<
     });
     let current = view.nodes.values().filter(may_sign);
     let current = current.flat_map(|record| record.token_keys.iter().map(|key| (record.node, Cow::Borrowed(key))));
-    for (owner, published) in former.chain(current).filter(|(_, key)| !view.key_is_withdrawn(&key.kid)) {
+    // So must those of a node that left by itself.
+    let departed = view.former.values().chain(view.nodes.values()).flat_map(|record| {
+        admission::departed_keys(view, record).into_iter().map(|key| (record.node, Cow::Owned(key)))
+    });
+    let candidates = departed.chain(former).chain(current);
+    for (owner, published) in candidates.filter(|(_, key)| !view.key_is_withdrawn(&key.kid)) {
         let known = view.token_keys.get(&published.kid);
         if let Some(same) = known.filter(|known| known.published == *published && known.owner == owner) {
             union.push(same.clone());

@@ -362,7 +362,7 @@ impl View {
         let obeys =
             |record: &NodeRecord| RESTRICTING_COLLECTIONS.iter().all(|collection| record.obeys.contains(collection));
         // Only nodes with a published signing key can grant access. A peer whose record is unknown has none.
-        let serving = self.token_keys.values().filter_map(|key| self.nodes.get(&key.owner));
+        let serving = self.issuing_nodes();
         serving.filter(|record| !obeys(record)).map(|record| &*record.name).collect_tree()
     }
 

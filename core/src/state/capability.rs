@@ -153,7 +153,7 @@ impl View {
     /// The names of the serving members whose records do not announce the capability. A peer whose record has not
     /// arrived yet is not listed, because none of its tokens is accepted.
     pub fn members_without(&self, capability: Capability) -> BTreeSet<&str> {
-        let serving = self.token_keys.values().filter_map(|key| self.nodes.get(&key.owner));
+        let serving = self.issuing_nodes();
         let serving = serving.map(|record| &**record).chain(self.outdated_peers());
         serving.filter(|record| !record.capabilities.contains(&capability)).map(|record| &*record.name).collect_tree()
     }

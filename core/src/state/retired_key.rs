@@ -9,9 +9,10 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 
 use super::entry::{EntryId, EntryKind, EntryValue};
-use super::{KeyStage, TokenKey, View};
+use super::{KeyStage, MAX_ACCESS_TTL_S, NodeRecord, TokenKey, View};
 use crate::codec;
 use crate::config::MAX_SESSION_AGE;
+use crate::crdt::NodeId;
 use crate::crypto::{JwsAlgorithm, JwsPublicKey};
 use crate::time::Wall;
 
@@ -52,13 +53,15 @@ impl View {
     /// is no longer trusted. The caller checks whether the key was withdrawn.
     pub fn retired_key(&self, kid: &str, now: Wall) -> Option<JwsPublicKey> {
         if let Some(key) = self.token_keys.get(kid) {
-            let is_over = self.has_expired(unpublished_at(key)?.after(MAX_SESSION_AGE), now);
+            let is_over = self.has_expired(unpublished_at(key)?.after(MAX_SESSION_AGE), now)
+                || self.has_departure_ended(key.owner, now);
             return (!is_over).then(|| key.published.public.clone());
         }
         let id = retired_key_entry_id(kid);
         let key = self.read_retired_key(&id)?;
         // A node without any accepted signing key is no longer trusted, and neither are its retired keys.
-        let is_trusted = self.token_keys.values().any(|current| current.owner.0 == key.owner);
+        let is_trusted = self.token_keys.values().any(|current| current.owner.0 == key.owner)
+            && !self.has_departure_ended(NodeId(key.owner), now);
         if !is_trusted || self.has_expired(self.entries.expiry(&id)?, now) {
             return None;
         }
@@ -88,7 +91,35 @@ impl View {
             };
             Some((expiry, id, EntryValue::new(&codec::to_cbor(&retired))))
         };
-        self.token_keys.values().filter_map(record).collect()
+        self.token_keys.values().filter(|key| !self.roster.is_removed(key.owner)).filter_map(record).collect()
+    }
+
+    /// When the last token of a node that left by itself has expired, by every clock within the allowed drift. `None`
+    /// for every other node, including one that was expelled after it left.
+    pub fn departed_tokens_expiry(&self, node: NodeId) -> Option<Wall> {
+        // That node's token lifetime is unknown here, so the longest possible one applies, as after a key rotation.
+        let left_at = self.roster.departure_time(node)?;
+        Some(
+            left_at
+                .after(Duration::from_secs(u64::from(MAX_ACCESS_TTL_S)))
+                .after(self.config.gossip.max_clock_drift * 2),
+        )
+    }
+
+    /// The signing keys that lists should name. The view also keeps the expired keys of nodes that left, so that its
+    /// key set does not depend on the clock.
+    pub fn listed_token_keys(&self, now: Wall) -> impl Iterator<Item = &Arc<TokenKey>> {
+        self.token_keys.values().filter(move |key| !self.has_departure_ended(key.owner, now))
+    }
+
+    /// The record of each node that may issue tokens, once for each of its keys.
+    pub(super) fn issuing_nodes(&self) -> impl Iterator<Item = &Arc<NodeRecord>> {
+        let is_issuing = move |node: &NodeId| *node == self.identity.node || !self.roster.is_removed(*node);
+        self.token_keys.values().map(|key| key.owner).filter(is_issuing).filter_map(|node| self.nodes.get(&node))
+    }
+
+    fn has_departure_ended(&self, node: NodeId, now: Wall) -> bool {
+        self.departed_tokens_expiry(node).is_some_and(|expiry| self.has_expired(expiry, now))
     }
 
     fn read_retired_key(&self, id: &EntryId) -> Option<RetiredKey> {

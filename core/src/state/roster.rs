@@ -99,6 +99,8 @@ pub struct Roster {
     admitted_by: AdmissionGraph,
     members: BTreeSet<NodeId>,
     removed: BTreeSet<NodeId>,
+    /// See [`Roster::departure_time`].
+    departures: BTreeMap<NodeId, Wall>,
     /// Two members that joined with the same invitation on different sides of a partition. One may be an intruder.
     duplicate_invitees: Option<[NodeId; 2]>,
     /// Entries without a valid statement or signature. They are kept, because all nodes must store the same entries,
@@ -309,6 +311,7 @@ impl Roster {
             members = &reachable_nodes(&admitted_by, |_| false) - &removed;
         });
         let duplicate_invitees = find_duplicate_invitees(&statements, &members);
+        let departures = find_departures(&key, &statements, &admitted_by, &members);
         Roster {
             key: Some(key),
             last_reset_at: since,
@@ -316,6 +319,7 @@ impl Roster {
             admitted_by,
             members,
             removed,
+            departures,
             duplicate_invitees,
             invalid_entries: BTreeSet::new(),
         }
@@ -402,6 +406,11 @@ impl Roster {
                 .any(|(_, statement)| statement.word == StatementKind::Remove && statement.subject() == node)
     }
 
+    /// When a member left by itself. `None` if it was expelled, or if its membership depended on an expelled node.
+    pub(crate) fn departure_time(&self, node: NodeId) -> Option<Wall> {
+        self.departures.get(&node).copied()
+    }
+
     /// All nodes that left by themselves and were not expelled.
     pub fn departed_nodes(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.removed.iter().copied().filter(|node| self.has_left(*node))
@@ -450,6 +459,37 @@ impl Roster {
         };
         requested.into_iter().take(MAX_LEAVING_MEMBERS).flat_map(of_leaver).collect_tree()
     }
+}
+
+/// The nodes that were members when they left, each with the time of its first `Remove` statement.
+fn find_departures(
+    key: &PublicPoint,
+    statements: &BTreeMap<[u8; 16], Arc<Statement>>,
+    admitted_by: &AdmissionGraph,
+    members: &BTreeSet<NodeId>,
+) -> BTreeMap<NodeId, Wall> {
+    let removals = || statements.values().filter(|statement| statement.word == StatementKind::Remove);
+    let mut left: BTreeMap<NodeId, Wall> = BTreeMap::new();
+    for statement in removals().filter(|statement| statement.author(key) == Some(statement.subject())) {
+        let at = left.entry(statement.subject()).or_insert(statement.made);
+        *at = statement.made.min(*at);
+    }
+    for expulsion in removals().filter(|statement| statement.author == *key) {
+        left.remove(&expulsion.subject());
+    }
+    let mut departures: BTreeMap<NodeId, Wall> = BTreeMap::new();
+    let mut authors: Vec<Option<NodeId>> = members.iter().copied().map(Some).chain([None]).collect();
+    while let Some(author) = authors.pop() {
+        // A node that left vouches only for those that left before it, so its key cannot extend anyone's time.
+        let latest = author.and_then(|author| departures.get(&author).copied());
+        for node in admitted_by.get(&author).into_iter().flatten() {
+            let Some(at) = left.get(node).filter(|at| latest.is_none_or(|latest| **at <= latest)) else { continue };
+            if departures.insert(*node, *at).is_none() {
+                authors.push(Some(*node));
+            }
+        }
+    }
+    departures
 }
 
 fn find_duplicate_invitees(

@@ -212,7 +212,8 @@ impl ClusterSample<'_> {
             (0..self.views.len()).filter(|node| !self.plan.runs_current_build(*node) && self.at_ms >= STARTUP_MS)
         {
             let has_key = |view: &Arc<View>| {
-                let mut owners = view.token_keys.values().filter_map(|key| view.nodes.get(&key.owner));
+                let owners = view.token_keys.values().filter_map(|key| view.nodes.get(&key.owner));
+                let mut owners = owners.filter(|record| symbolon_core::admission::may_sign_tokens(view, record));
                 owners.any(|record| *record.name == *self.plan.nodes[older])
             };
             serving.may_overlook_older |= !views().all(has_key);

@@ -63,7 +63,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin, mut page: Page) -> Response
     let (view, after) = (app.handle.view(), page.query.after.clone());
     // Callers that send no limit expect all keys.
     page.query.limit.get_or_insert(MAX_PAGE_SIZE);
-    let keys = view.token_keys.values().map(|key| render(&view, key));
+    let keys = view.listed_token_keys(app.now()).map(|key| render(&view, key));
     page.respond("keys", keys.filter(|key| key.kid > after))
 }
 

@@ -137,7 +137,7 @@ fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPag
     let (now, lifetime) = (console.app.now(), view.config.tokens.key_lifetime);
     let (from, to) = (now.before(lifetime / 3), now.after(lifetime + lifetime / 10));
     let mut keys: Vec<SigningKeyRow> =
-        view.token_keys.values().map(|key| render_key(view, key, from, now, to)).collect();
+        view.listed_token_keys(now).map(|key| render_key(view, key, from, now, to)).collect();
     keys.sort_by(|one, other| (&one.node, &one.until).cmp(&(&other.node, &other.until)));
     let frame = console.frame(MenuItem::Advanced, query);
     let issuer = &view.config.issuer;

@@ -1,0 +1,63 @@
+//! Tests which signing keys of a former member still verify tokens, and for how long.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use symbolon_core::keys::MAX_ACCESS_TTL;
+use symbolon_core::oauth::jwks;
+use symbolon_core::state::{Statement, StatementKind};
+
+use crate::members_common::{PublishStatements, World};
+
+fn signing_kid(world: &World, index: usize) -> Arc<str> {
+    world.cluster.nodes[index].view.signer.as_ref().expect("the node is ready").kid.clone()
+}
+
+/// Whether the JWK Set of node `index` has the key after `delay`. The list of keys must agree.
+fn is_published(world: &World, index: usize, kid: &str, delay: Duration) -> bool {
+    let (view, at) = (&world.cluster.nodes[index].view, world.cluster.now(index).wall.after(delay));
+    let is_published = jwks(view, at).to_string().contains(kid);
+    assert_eq!(view.listed_token_keys(at).any(|key| *key.published.kid == *kid), is_published);
+    assert_eq!(view.retired_key(kid, at).is_some(), is_published, "ID token hints follow the same rule");
+    is_published
+}
+
+#[test]
+fn keys_of_a_node_that_left_verify_for_one_token_lifetime() {
+    let mut world = World::of(3);
+    let kid = signing_kid(&world, 2);
+    assert!(world.leave(2));
+    world.cluster.reboot(1);
+    let later = world.add_member(0);
+    world.settle();
+    for index in [0, 1, later] {
+        assert!(is_published(&world, index, &kid, MAX_ACCESS_TTL - Duration::from_secs(600)), "on node {index}");
+        assert!(!is_published(&world, index, &kid, MAX_ACCESS_TTL + Duration::from_secs(3600)), "on node {index}");
+    }
+}
+
+#[test]
+fn expulsion_after_a_departure_invalidates_the_keys_of_the_node_and_of_its_invitee() {
+    let mut world = World::of(3);
+    let invitee = world.add_member(2);
+    world.settle();
+    let kids = [2, invitee].map(|index| signing_kid(&world, index));
+    assert!(world.leave(invitee) && world.leave(2));
+    assert!(kids.iter().all(|kid| is_published(&world, 1, kid, Duration::ZERO)));
+    world.expel(0, 2);
+    world.settle();
+    assert!(kids.iter().all(|kid| !world.cluster.nodes[1].view.token_keys.contains_key(kid)));
+}
+
+#[test]
+fn key_published_after_the_first_departure_statement_does_not_verify() {
+    let mut world = World::of(3);
+    let (kid, keys) = (signing_kid(&world, 2), world.cluster.nodes[2].keys.clone());
+    let published = world.cluster.nodes[0].view.token_keys[&kid].published.published;
+    let removal = (StatementKind::Remove, world.id(2));
+    let times = [published.before(Duration::from_secs(1)), published.after(MAX_ACCESS_TTL)];
+    let statements = times.map(|at| Statement::sign(keys.signer(), &world.key.public(), removal, None, at));
+    world.cluster.ask(0, PublishStatements(statements.to_vec()));
+    let view = &world.cluster.nodes[0].view;
+    assert!(view.roster.has_left(world.id(2)) && !view.token_keys.contains_key(&kid));
+}
