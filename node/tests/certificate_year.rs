@@ -13,6 +13,7 @@ use symbolon_core::time::{Now, Wall};
 use symbolon_server::cluster::join;
 use symbolon_server::cluster::members::PeerQueryError;
 use symbolon_server::net::client::{Client, ServerTrust};
+use symbolon_server::node::Reloader;
 use symbolon_server::pki::certificate::VALIDITY;
 use symbolon_server::pki::tls;
 use symbolon_server::pki::tls::{CertificateReport, ExpectedCertificate};
@@ -195,4 +196,80 @@ async fn node_without_a_reachable_ca_warns_before_expiry() {
     let expected = [(0, ""), (335, "certificate_ends_soon"), (365, "certificate_expired")];
     assert_eq!(told, expected.map(|(day, name)| (day, name.to_owned())));
     assert_eq!(served_chain(&world).await, first, "it is its operator's, and nobody touched it");
+}
+
+/// Runs the node's certificate checks until its alarms about certificates are `expected`.
+async fn wait_for_alarms(world: &TestNode, reloader: &mut Reloader, expected: &[&str]) {
+    let client = Client::with_trust(ServerTrust::Anybody, None).expect("no file is read");
+    let has_alarms = async || {
+        let ready = client.send_request(&world.settings.address, ("GET", "/readyz"), None, None).await;
+        let alarms = ready.expect("it answers").body["alarms"].clone();
+        let names = alarms.as_array().into_iter().flatten().filter_map(|alarm| alarm["name"].as_str());
+        names.filter(|name| name.starts_with("certificate_")).eq(expected.iter().copied())
+    };
+    let checks = async {
+        loop {
+            reloader.reload_on_renewal(POLL_INTERVAL).await.expect("the certificate is valid");
+        }
+    };
+    let poll = async {
+        while !has_alarms().await {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    tokio::select! {
+        () = checks => {}
+        done = tokio::time::timeout(TEST_TIMEOUT, poll) => done.unwrap_or_else(|_| panic!("not {expected:?}")),
+    }
+}
+
+#[tokio::test]
+async fn ca_key_is_copied_kept_missed_and_restored() {
+    let clock = Arc::new(OffsetClock::default());
+    let first = serve(init_node("n1", &[]).await, &clock).await;
+    first.wait_until_ready().await;
+    let second = serve(init_invited_node("n2", &first).await, &clock).await;
+    second.wait_until_ready().await;
+    let [first_key, second_key] = [&first, &second].map(|world| world.dir.path().join("node/tls/ca.key"));
+    let key = fs::read(&first_key).expect("init made it");
+
+    // A member accepts no other key than that of its own CA.
+    let unused = fs::read(second.dir.path().join("node/tls/unused-ca-1/ca.key")).expect("no key is deleted");
+    let answer = first.node.members.send_query(second.node.handle.view().identity.node, "ca_key", &unused).await;
+    assert!(matches!(answer, Err(PeerQueryError::Refused(_))) && !second_key.exists(), "{answer:?}");
+
+    // A member that has just joined keeps the copy.
+    command(&["--config", &config(first.dir.path()), "node", "copy-ca-key", "n2"]).await;
+    let mut reloader = second.node.reloader(second.settings.clone());
+    let checks = tokio::time::timeout(RENEWAL_WAIT, reloader.reload_on_renewal(POLL_INTERVAL));
+    checks.await.expect_err("no certificate is due");
+    assert_eq!(fs::read(&second_key).expect("the copy"), key);
+
+    [&first_key, &second_key].into_iter().try_for_each(fs::remove_file).expect("both have the key");
+    wait_for_alarms(&second, &mut reloader, &["certificate_ca_key_missing"]).await;
+
+    // A node that joins now keeps its own CA, until a member can sign again.
+    let third = serve(init_invited_node("n3", &second).await, &clock).await;
+    third.wait_until_ready().await;
+    let mut third_reloader = third.node.reloader(third.settings.clone());
+    wait_for_alarms(&third, &mut third_reloader, &["certificate_wrong_ca"]).await;
+    fs::write(&first_key, &key).expect("our directory");
+    wait_for_alarms(&second, &mut reloader, &[]).await;
+    wait_for_alarms(&third, &mut third_reloader, &[]).await;
+    assert_eq!(fs::read(third.ca_path()).expect("a CA"), fs::read(first.ca_path()).expect("a CA"));
+}
+
+#[tokio::test]
+async fn node_changes_to_the_ca_in_its_configured_directory() {
+    let dir = init_node("n1", &[]).await;
+    let (ca, own_key) = (path_in(dir.path(), "secret"), fs::read(dir.path().join("node/tls/ca.key")).expect("a key"));
+    command(&["certificate", "authority", &ca]).await;
+    let world = TestNode::start_in(dir, &[("SYMBOLON_TLS__CA_DIR", &ca)]).await;
+    let trusted = Path::new(&ca).join("ca.pem");
+    assert!(!is_trusted_by_ca(&trusted, &world).await);
+    let mut reloader = world.node.reloader(world.settings.clone());
+    let renewed = tokio::time::timeout(TEST_TIMEOUT, reloader.reload_on_renewal(POLL_INTERVAL)).await;
+    renewed.expect("the node signs").expect("the certificate is valid");
+    assert!(is_trusted_by_ca(&trusted, &world).await);
+    assert_eq!(fs::read(world.dir.path().join("node/tls/unused-ca-1/ca.key")).expect("no key is deleted"), own_key);
 }

@@ -116,3 +116,21 @@ pub struct LeaveResult {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub audit_log: Option<String>,
 }
+
+/// The nodes that have the key of the CA that signed the responding node's certificate.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CaKeyHolders {
+    /// The key's path on the responding node, or `null` if that node does not have it.
+    #[serde(deserialize_with = "Option::deserialize")]
+    pub path: Option<String>,
+    /// The names of the other members that have it and are reachable.
+    pub others: Vec<String>,
+}
+
+/// The request body that copies the CA key to another member.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CaKeyRecipient {
+    /// The member's node ID.
+    pub node_id: String,
+}

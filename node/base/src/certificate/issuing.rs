@@ -1,5 +1,5 @@
-//! Issues and installs TLS certificates within a cluster. The member with the CA key signs for the others, and the
-//! key never leaves that node. A certificate covers the member's address and the issuer's host.
+//! Issues and installs TLS certificates within a cluster. A member with the CA key signs for the others. A
+//! certificate covers the member's address and the issuer's host.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -65,8 +65,8 @@ pub struct CertificateOwner<'a> {
 /// A node's TLS certificate and key files, and the CA that may be stored beside them.
 #[derive(Clone, Debug)]
 pub struct CertificateFiles {
-    cert: PathBuf,
-    key: PathBuf,
+    pub(super) cert: PathBuf,
+    pub(super) key: PathBuf,
 }
 
 impl CertificateFiles {
@@ -82,20 +82,28 @@ impl CertificateFiles {
     }
 
     /// The directory with the CA files.
-    fn directory(&self) -> &Path {
+    pub(super) fn directory(&self) -> &Path {
         self.cert.parent().unwrap_or(Path::new("."))
     }
 
     /// The CA stored next to this node's certificate, if it signed that certificate. Clients that trust this node
     /// then also trust the nodes for which it signs.
-    fn load_ca(&self) -> Result<CertificateAuthority, String> {
+    pub(super) fn load_ca(&self) -> Result<CertificateAuthority, String> {
         let authority = CertificateAuthority::read(self.directory())?;
-        let (chain, _) = tls::load_chain(&self.cert, &self.key).map_err(|e| e.to_string())?;
-        let own = CertificateReport::from_chain(&chain, &ExpectedCertificate::default());
-        match own.is_some_and(|own| own.ca_key_id().is_some() && own.ca_key_id() == authority.key_id().as_deref()) {
+        match self.is_signed_by(&authority) {
             true => Ok(authority),
             false => Err(format!("the CA in {} did not sign this node's certificate", self.directory().display())),
         }
+    }
+
+    pub(super) fn is_signed_by(&self, authority: &CertificateAuthority) -> bool {
+        self.signing_ca_id().is_some_and(|id| Some(id) == authority.key_id())
+    }
+
+    /// The key identifier of the CA that signed this node's certificate, if Symbolon created that CA.
+    pub(super) fn signing_ca_id(&self) -> Option<Vec<u8>> {
+        let (chain, _) = tls::load_chain(&self.cert, &self.key).ok()?;
+        Some(CertificateReport::from_chain(&chain, &ExpectedCertificate::default())?.ca_key_id()?.to_vec())
     }
 
     /// The certificate request that this node sends when it joins. `None` unless the local CA signed its certificate,
@@ -127,6 +135,16 @@ impl CertificateFiles {
     ) -> Result<IssuedCertificate, String> {
         let authority =
             self.load_ca().map_err(|_| "this node does not have the key of the CA that signed its certificate")?;
+        CertificateFiles::issue_with(authority, request, owner, extra_hosts, now)
+    }
+
+    pub(super) fn issue_with(
+        authority: CertificateAuthority,
+        request: &CertificateRequest,
+        owner: &CertificateOwner<'_>,
+        extra_hosts: &[String],
+        now: Wall,
+    ) -> Result<IssuedCertificate, String> {
         let decoded = |text: &str| URL_SAFE_NO_PAD.decode(text).ok();
         let is_other = |id: &String| decoded(id) != authority.key_id();
         if request.authority.as_ref().is_some_and(is_other) {
@@ -173,20 +191,5 @@ impl CertificateFiles {
         }
         write_atomically(&self.cert, issued.certificate.as_bytes(), 0o644)
             .map_err(|e| format!("{}: {e}", self.cert.display()))
-    }
-
-    /// Replaces the CA that `init` created for this node with the cluster CA, and deletes the obsolete CA key.
-    ///
-    /// # Errors
-    /// A message that names the file.
-    pub fn adopt_ca(&self, authority: &str) -> Result<(), String> {
-        let (cert, key) =
-            (self.directory().join(authority::CA_CERT_FILE), self.directory().join(authority::CA_KEY_FILE));
-        // Remove the key first, so that it is never stored next to a certificate that it does not match.
-        match std::fs::remove_file(&key) {
-            Err(e) if e.kind() != std::io::ErrorKind::NotFound => return Err(format!("{}: {e}", key.display())),
-            _ => {}
-        }
-        write_atomically(&cert, authority.as_bytes(), 0o644).map_err(|e| format!("{}: {e}", cert.display()))
     }
 }

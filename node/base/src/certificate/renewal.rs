@@ -1,6 +1,7 @@
 //! Renews this node's certificate when a third of its lifetime is left, if the cluster CA signed it. The local CA key
 //! signs the new one, or else a member that has the key. A new member gets its first certificate in the same way if
-//! the inviting member could not sign. Operators renew all other certificates themselves.
+//! the inviting member could not sign. Operators renew all other certificates themselves. Each check also updates the
+//! alarms about the cluster CA.
 
 use std::time::Duration;
 
@@ -8,8 +9,10 @@ use symbolon_core::state::{StatementKind, View};
 use symbolon_core::time::Wall;
 
 use super::issuing::{CertificateFiles, CertificateOwner, IssuedCertificate};
+use super::survey::{CaAlarms, CaSurvey};
 use crate::cluster::members::PeerQueryClient;
 use crate::config::Settings;
+use crate::pki::authority::CertificateAuthority;
 use crate::pki::tls::{self, CertificateReport, ExpectedCertificate};
 
 /// The kind of the query by which a node asks a member to sign a certificate.
@@ -33,6 +36,10 @@ pub struct RenewalState {
     checks: u32,
     last_checked: Option<Wall>,
     last_logged: Option<Wall>,
+    /// The latest problem with `tls.ca_dir`, which is logged once.
+    import_problem: Option<String>,
+    survey: CaSurvey,
+    alarms: CaAlarms,
 }
 
 /// A certificate that is to be replaced.
@@ -41,9 +48,16 @@ struct DueRenewal {
     current: CertificateReport,
     /// The node has just joined, and its certificate is still signed by the CA that `init` created for it.
     is_first: bool,
+    /// The key identifier of the CA that must sign; `None` accepts any CA.
+    authority: Option<Vec<u8>>,
 }
 
 impl RenewalState {
+    /// The state of a node that has just started, and reports these alarms.
+    pub fn with_alarms(alarms: CaAlarms) -> RenewalState {
+        RenewalState { alarms, ..RenewalState::default() }
+    }
+
     /// The pause before the next check. It grows up to `every`.
     pub fn next_check_delay(&mut self, every: Duration) -> Duration {
         let checks = self.checks;
@@ -51,8 +65,20 @@ impl RenewalState {
         if checks < STARTUP_CHECKS { every.min(INITIAL_DELAY * 2_u32.pow(checks)) } else { every }
     }
 
-    /// Replaces the node's certificate with a new one if renewal is due.
+    /// Replaces the node's certificate with a new one if renewal is due, and updates the alarms.
     pub async fn renew_if_due(&mut self, settings: &Settings, members: &PeerQueryClient) {
+        let Some(files) = CertificateFiles::from_settings(settings) else { return };
+        let problem = use_configured_ca(&files, settings, members.now()).err();
+        if let Some(problem) = problem.as_ref().filter(|_| problem != self.import_problem) {
+            tracing::error!(problem, "cannot use the configured cluster CA; will retry");
+        }
+        self.import_problem = problem;
+        self.survey.refresh_if_due(&files, members).await;
+        self.renew(&files, settings, members).await;
+        self.alarms.set(self.survey.alarm(members.now()).filter(|_| !settings.tls_offline_ca));
+    }
+
+    async fn renew(&mut self, files: &CertificateFiles, settings: &Settings, members: &PeerQueryClient) {
         let (now, view) = (members.now(), members.view());
         let is_new = is_new_member(&view, now);
         let is_throttled = !is_new && self.checks >= STARTUP_CHECKS;
@@ -60,9 +86,13 @@ impl RenewalState {
             return;
         }
         self.last_checked = Some(now);
-        let Some(due) = DueRenewal::find_due(settings, is_new, now) else { return };
+        let may_change_ca = is_new && settings.tls_ca_dir.is_none();
+        let Some(due) = DueRenewal::find_due(settings, may_change_ca.then_some(&self.survey), now) else { return };
         match due.renew(settings, members).await {
-            Ok(by) => tracing::info!(by, "obtained a new TLS certificate"),
+            Ok(by) => {
+                tracing::info!(by, "obtained a new TLS certificate");
+                self.survey.set_own_report(files.ca_report(), now);
+            }
             // The other members may still be starting, so early failures are not logged.
             Err(_) if self.checks < STARTUP_CHECKS => {}
             Err(problem) if self.last_logged.is_none_or(|at| now.distance(at) >= LOG_INTERVAL) => {
@@ -83,6 +113,24 @@ impl RenewalState {
     }
 }
 
+/// Copies the CA in `tls.ca_dir` to this node, and replaces a certificate that another Symbolon CA signed.
+fn use_configured_ca(files: &CertificateFiles, settings: &Settings, now: Wall) -> Result<(), String> {
+    let Some(dir) = settings.tls_ca_dir.as_ref().filter(|_| files.signing_ca_id().is_some()) else { return Ok(()) };
+    let authority = CertificateAuthority::read_configured(dir)?;
+    files.import_ca(&authority)?;
+    if files.is_signed_by(&authority) {
+        return Ok(());
+    }
+    let request = files.renewal_request(None).ok_or("certificates can be issued only for P-256 keys")?;
+    let owner = CertificateOwner { name: &settings.node_name, address: &settings.address, issuer: &settings.issuer };
+    let current = CertificateReport::from_file(settings);
+    let hosts = current.as_ref().map_or(&[][..], CertificateReport::hosts);
+    let issued = CertificateFiles::issue_with(authority, &request, &owner, hosts, now)?;
+    files.install(&issued, &ExpectedCertificate::from_settings(settings), now)?;
+    tracing::info!("the CA in tls.ca_dir issued a new TLS certificate");
+    Ok(())
+}
+
 /// Whether this node joined within the last hour.
 fn is_new_member(view: &View, now: Wall) -> bool {
     let own = view.identity.node;
@@ -90,28 +138,32 @@ fn is_new_member(view: &View, now: Wall) -> bool {
         .roster
         .statements()
         .filter(|statement| statement.word == StatementKind::Admit && statement.subject() == own);
-    let joined = joined.filter(|statement| statement.invitation.is_some()).map(|statement| statement.made).max();
+    // When an inviter leaves, other members admit its invitees again, so only the first admission counts.
+    let joined = joined.filter(|statement| statement.invitation.is_some()).map(|statement| statement.made).min();
     joined.is_some_and(|at| now.distance(at) < NEW_MEMBER_PERIOD)
 }
 
 impl DueRenewal {
-    fn find_due(settings: &Settings, is_new: bool, now: Wall) -> Option<DueRenewal> {
+    /// With a `survey`, a node that has the key of its CA may change to the cluster CA.
+    fn find_due(settings: &Settings, survey: Option<&CaSurvey>, now: Wall) -> Option<DueRenewal> {
         let files = CertificateFiles::from_settings(settings)?;
         let (chain, _) = tls::load_chain(&settings.tls_cert, &settings.tls_key).ok()?;
         let current = CertificateReport::from_chain(&chain, &ExpectedCertificate::from_settings(settings))?;
         // Only certificates from a CA that Symbolon created are renewed.
-        current.ca_key_id()?;
-        let is_first = is_new && files.join_request().is_some();
-        (is_first || current.lacks_host() || current.needs_renewal(now)).then_some(DueRenewal {
-            files,
-            current,
-            is_first,
-        })
+        let own_ca = current.ca_key_id()?;
+        let survey = survey.filter(|survey| survey.other_cluster_ca().is_some() || survey.depends_on_older_members());
+        let survey = survey.filter(|_| files.join_request().is_some());
+        // A renewal must come from the CA that clients already trust. Only a new member's first certificate changes
+        // the CA.
+        let authority = survey.map_or(Some(own_ca), CaSurvey::other_cluster_ca).map(<[u8]>::to_vec);
+        let is_first = survey.is_some();
+        let is_due = is_first || current.lacks_host() || current.needs_renewal(now);
+        is_due.then_some(DueRenewal { files, current, is_first, authority })
     }
 
     /// Gets a new certificate signed, and returns who signed it.
     async fn renew(&self, settings: &Settings, members: &PeerQueryClient) -> Result<String, String> {
-        let DueRenewal { files, current, is_first } = self;
+        let DueRenewal { files, current, is_first, authority } = self;
         let mut expected = ExpectedCertificate::from_settings(settings);
         if !is_first {
             // The new certificate must also cover the names of the current one, which clients may still use.
@@ -119,9 +171,7 @@ impl DueRenewal {
                 .hosts
                 .extend(current.hosts().iter().map(|host| (host.clone(), "a name in the previous certificate")));
         }
-        // A renewal must come from the CA that clients already trust. Only a new member's first certificate changes
-        // the CA.
-        expected.authority = current.ca_key_id().filter(|_| !is_first);
+        expected.authority = authority.as_deref();
         let install = |issued: &IssuedCertificate| files.install(issued, &expected, members.now());
         let request =
             files.renewal_request(expected.authority).ok_or("members can issue certificates only for P-256 keys")?;

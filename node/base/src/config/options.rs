@@ -389,6 +389,28 @@ const OPTIONS: &[ConfigOption] = &[
         },
     },
     ConfigOption {
+        key: "tls.ca_dir",
+        kind: OptionKind::Path,
+        default: Some(""),
+        meaning: "Directory with the cluster CA's `ca.pem` and `ca.key`, such as a mounted Secret. The node copies \
+                  them next to `tls.cert`, and signs its own certificate with them.",
+        set: |s, v| {
+            s.tls_ca_dir = v.into_optional_path();
+            Ok(())
+        },
+    },
+    ConfigOption {
+        key: "tls.offline_ca",
+        kind: OptionKind::Flag,
+        default: Some("false"),
+        meaning: "Whether you issue this node's certificate yourself. Suppresses `certificate_ca_key_missing` and \
+                  `certificate_wrong_ca`.",
+        set: |s, v| {
+            s.tls_offline_ca = v.into_bool();
+            Ok(())
+        },
+    },
+    ConfigOption {
         key: "mtls.listen",
         kind: OptionKind::Text,
         default: Some(""),

@@ -106,7 +106,26 @@ impl CertificateAuthority {
     /// # Errors
     /// A message that names the file.
     pub fn read(directory: &Path) -> Result<CertificateAuthority, String> {
-        let pair = read_key(&directory.join(CA_KEY_FILE))?;
+        CertificateAuthority::with_key(directory, read_key(&directory.join(CA_KEY_FILE))?)
+    }
+
+    /// Reads the CA in `tls.ca_dir`.
+    ///
+    /// # Errors
+    /// A message that names the option and the file.
+    pub fn read_configured(directory: &Path) -> Result<CertificateAuthority, String> {
+        let ca = CertificateAuthority::read(directory).map_err(|problem| format!("tls.ca_dir: {problem}"))?;
+        match ca.expiry() {
+            Some(_) => Ok(ca),
+            None => Err(format!(
+                "tls.ca_dir: {} is not a Symbolon CA: create one with `symbolon certificate authority DIR`",
+                directory.join(CA_CERT_FILE).display()
+            )),
+        }
+    }
+
+    /// The CA whose certificate is in this directory, if the key matches it.
+    pub(crate) fn with_key(directory: &Path, pair: KeyPair) -> Result<CertificateAuthority, String> {
         let path = directory.join(CA_CERT_FILE);
         let certificate = fs::read_to_string(&path).map_err(|e| format!("{}: {e}", path.display()))?;
         let parsed = parse_first_certificate(&certificate);
@@ -153,7 +172,7 @@ impl CertificateAuthority {
 }
 
 /// When the CA with this key identifier expires, if `symbolon` created it and the file contains it.
-pub(super) fn ca_expiry_in_file(file: &Path, id: &[u8]) -> Option<Wall> {
+pub(crate) fn ca_expiry_in_file(file: &Path, id: &[u8]) -> Option<Wall> {
     let all = pem::read_certificates(file).ok()?.into_iter().filter_map(|der| Certificate::from_der(&der).ok());
     all.filter(|ca| key_id(ca).as_deref() == Some(id)).filter_map(|ca| ca_expiry(&ca)).max()
 }
@@ -238,6 +257,13 @@ fn with_loopback_hosts(named: impl Iterator<Item = String>) -> Vec<String> {
         }
     }
     hosts
+}
+
+/// Whether the first certificate in this PEM belongs to the key.
+pub(crate) fn is_certificate_of(certificate: &str, key: &KeyPair) -> bool {
+    parse_first_certificate(certificate).is_some_and(|parsed| {
+        parsed.tbs_certificate().subject_public_key_info().subject_public_key.as_bytes() == Some(key.public_key_raw())
+    })
 }
 
 /// The first certificate in this PEM.

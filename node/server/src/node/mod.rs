@@ -312,8 +312,7 @@ impl Node {
         let NodeSetup { address, keys, config, tls, for_clients, for_health_checks, link, max_connections, .. } =
             setup;
         let NodeSetup { callers, scrub_interval, branding, office, issuer_place, settings, ldap, .. } = setup;
-        let callers = Arc::new(callers);
-        let metrics = Arc::new(Metrics::default());
+        let (callers, metrics) = (Arc::new(callers), Arc::new(Metrics::default()));
         let signer = keys.shared_signer();
         let (identity, keys) = (keys.clone(), IdentityBytes(keys.to_bytes()));
         let incarnation = boot_replica(&ports, &config, &keys).await?;
@@ -363,8 +362,6 @@ impl Node {
             replica_links,
             responder,
         };
-        let supervisor_task = supervisor.spawn(incarnation, inputs, services);
-        let recording = None;
         Ok(Node {
             address,
             handle,
@@ -377,8 +374,8 @@ impl Node {
             settings,
             links,
             stop,
-            supervisor_task,
-            recording,
+            supervisor_task: supervisor.spawn(incarnation, inputs, services),
+            recording: None,
         })
     }
 

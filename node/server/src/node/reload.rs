@@ -64,7 +64,7 @@ impl Node {
             links: self.links.clone(),
             handle: self.handle.clone(),
             members: self.members.clone(),
-            renewal: RenewalState::default(),
+            renewal: RenewalState::with_alarms(self.ca_alarms.clone()),
         }
     }
 }

@@ -8,6 +8,7 @@ use symbolon_api::status::ClusterStatus;
 use super::{CheckRun, CheckedNode, fetch_readiness};
 use crate::cli::Failure;
 use crate::cli::live::connection;
+use symbolon_server::pki::certificate::{CA_KEY_MISSING_ALARM, WRONG_CA_ALARM};
 use symbolon_server::pki::tls::{
     CA_EXPIRING_ALARM, CertificateProblem, CertificateReport, EXPIRES_SOON_ALARM, ExpectedCertificate,
 };
@@ -28,15 +29,16 @@ pub(super) async fn check_all(check: &CheckRun) -> Result<(), Failure> {
     for node in &check.nodes {
         let seen = async {
             let mut seen = inspect_certificate(check, node, issuer.as_deref()).await?;
-            let expiring = [EXPIRES_SOON_ALARM, CA_EXPIRING_ALARM].map(|name| seen.problems.remove(name));
+            let warnings = [EXPIRES_SOON_ALARM, CA_EXPIRING_ALARM, CA_KEY_MISSING_ALARM, WRONG_CA_ALARM];
+            let warnings = warnings.map(|name| seen.problems.remove(name));
             match seen.problems.is_empty() {
-                true => Ok((seen.report, expiring)),
+                true => Ok((seen.report, warnings)),
                 false => Err(seen.problems.into_values().collect::<Vec<_>>().join("; ")),
             }
         };
         match check.report.run_step(node, "presents a valid certificate", seen).await {
-            Ok((report, expiring)) => {
-                notes.extend(expiring.iter().flatten().map(|detail| format!("{}: {detail}", node.name)));
+            Ok((report, warnings)) => {
+                notes.extend(warnings.iter().flatten().map(|detail| format!("{}: {detail}", node.name)));
                 let Some(report) = report else { continue };
                 let (name, known) = first.get_or_insert_with(|| (&node.name, report.clone()));
                 if !known.has_same_issuer(&report) {

@@ -61,6 +61,7 @@ pub(super) fn readiness(app: &App) -> Readiness {
     }
     let mut alarms: Vec<Condition> =
         view.readiness.alarms.iter().chain(&tls_alarms).chain(&app.rechecks.alarms()).map(to_condition).collect();
+    alarms.extend(app.ca_alarms.current().iter().map(to_condition));
     alarms.extend(backups::backup_alarm(app).iter().map(to_condition));
     let can_receive =
         |peer: &_| app.members.other_members().contains(peer) && audit_repair::replicates_audit_with(&view, *peer);

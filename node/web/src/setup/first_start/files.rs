@@ -54,7 +54,10 @@ impl PendingSetup {
             return Ok(are_default && tls.join(CA_KEY_FILE).exists());
         }
         let failed = |problem: rcgen::Error| format!("cannot create the certificate: {problem}");
-        let ca = CertificateAuthority::generate_at(SystemClock::default().now().wall).map_err(failed)?;
+        let ca = match &self.settings.tls_ca_dir {
+            Some(dir) => CertificateAuthority::read_configured(dir)?,
+            None => CertificateAuthority::generate_at(SystemClock::default().now().wall).map_err(failed)?,
+        };
         let pems = TlsFiles::generate(&ca, &self.settings.node_name, &self.settings).map_err(failed)?;
         let staging = self.dir.join("tls.new");
         recreate_dir(&staging).map_err(path_error(&staging))?;
