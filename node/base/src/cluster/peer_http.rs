@@ -24,6 +24,9 @@ pub const FRAME_CONTENT_TYPE: &str = "application/pkcs7-mime";
 pub const QUERY_PATH: &str = "/api/gossip/query";
 /// The header with the sender's node id. It only serves logs and limits, since the frame itself proves its sender.
 pub const NODE_ID_HEADER: &str = "x-symbolon-node-id";
+/// The header with the intended recipient's node ID. The proof of the link secret covers that ID, so without the
+/// header, a node that has taken over the recipient's address would report a different secret.
+pub const RECIPIENT_HEADER: &str = "x-symbolon-recipient";
 /// The header with the encrypted request for a wrapping key.
 pub const FRAME_HEADER: &str = "x-symbolon-frame";
 /// The header that proves the secret of the replica link, in requests and in answers. It needs no time or nonce,
@@ -143,6 +146,7 @@ fn build_request(request: &PeerRequest, target: &Target) -> Result<Request<Full<
         .header(NODE_ID_HEADER, &request.node);
     if let Some(proof) = &request.proof {
         builder = builder.header(SECRET_HEADER, URL_SAFE_NO_PAD.encode(proof.header()));
+        builder = builder.header(RECIPIENT_HEADER, request.peer.to_string());
     }
     match &request.payload {
         Payload::Body(frame) => builder

@@ -11,9 +11,12 @@ mod sign_in;
 mod statistics;
 mod test_objects;
 
+use std::time::Duration;
+
 use serde_json::Value;
 use symbolon_api::nodes::{KnownNode, NodeList};
 use symbolon_api::readiness::Readiness;
+use symbolon_api::statistics::Statistics;
 
 use self::report::CheckReport;
 use super::connection::{GlobalArgs, RemoteNode};
@@ -23,6 +26,8 @@ use crate::cli::Failure;
 use crate::cli::reply::Reply;
 use symbolon_server::net::dial::Target;
 
+/// How long a node may take to report its ID.
+const IDENTITY_TIMEOUT: Duration = Duration::from_secs(2);
 const EXIT_CODES: &str = "Exit codes: 0 passed, 1 failed, 2 usage or configuration error.";
 
 #[derive(clap::Subcommand)]
@@ -51,7 +56,7 @@ pub(in crate::cli) enum CheckCommand {
 /// Which nodes are checked: those that `--url` names, else all that the asked node knows.
 #[derive(clap::Args)]
 pub(in crate::cli) struct NodeSelection {
-    /// Skip the node with this name. Can be repeated.
+    /// Skip the node with this name or ID. Can be repeated.
     #[arg(long, value_name = "NODE")]
     skip: Vec<String>,
 }
@@ -86,6 +91,11 @@ impl CheckCommand {
         let warning = IssuerWarning::fetch(&check.node).await.filter(|warning| warning.has_peers);
         check.report.set_field("warnings", warning.iter().map(|_| issuer_warning::NAME).collect());
         warning.iter().for_each(IssuerWarning::print);
+        for node in &check.nodes {
+            if let Err(problem) = check_identity(&check, node).await {
+                return check.report.finish(Err(Failure::Failed(format!("{}: {problem}", node.name))));
+            }
+        }
         let outcome = match self {
             CheckCommand::Golden { args, .. } => args.run(&check).await,
             CheckCommand::Loop { args, .. } => args.run(&check).await,
@@ -99,7 +109,8 @@ impl NodeSelection {
         let node = globals.authenticated_node()?;
         let known = known_nodes(&node).await?;
         let named = |origin: &str| {
-            if let Some(known) = known.iter().find(|target| target.origin == origin) {
+            // If several members announce the address, it is unknown which of them answers there.
+            if let [known] = known.iter().filter(|target| target.origin == origin).collect::<Vec<_>>()[..] {
                 return Ok(known.clone());
             }
             Ok(CheckedNode { name: Target::parse(origin)?.authority, id: None, origin: origin.to_owned() })
@@ -118,14 +129,15 @@ impl NodeSelection {
     }
 
     fn without_skipped(&self, mut targets: Vec<CheckedNode>) -> Result<Vec<CheckedNode>, Failure> {
-        if let Some(unknown) = self.skip.iter().find(|name| targets.iter().all(|target| target.name != **name)) {
+        let is_named = |target: &CheckedNode, name: &String| target.name == *name || target.id.as_ref() == Some(name);
+        if let Some(unknown) = self.skip.iter().find(|name| !targets.iter().any(|target| is_named(target, name))) {
             let names: Vec<&str> = targets.iter().map(|target| target.name.as_str()).collect();
             return Err(Failure::Usage(format!(
                 "--skip {unknown}: no such node; the nodes are {}",
                 names.join(", ")
             )));
         }
-        targets.retain(|target| !self.skip.contains(&target.name));
+        targets.retain(|target| !self.skip.iter().any(|name| is_named(target, name)));
         if targets.is_empty() { Err(Failure::Usage("--skip excludes every node".into())) } else { Ok(targets) }
     }
 }
@@ -148,6 +160,25 @@ async fn fetch_readiness(check: &CheckRun, target: &CheckedNode) -> Result<Readi
     let endpoint = ("GET", "/readyz");
     let response = check.node.peer_client.send_request(&target.origin, endpoint, None, None).await?;
     Ok(Reply::new(&target.origin, endpoint, response.body).decode()?)
+}
+
+/// Fails if another node answers at a member's address, so that its results are not reported for that member.
+async fn check_identity(check: &CheckRun, target: &CheckedNode) -> Result<(), String> {
+    // The origin that `--url` names may be a load balancer.
+    let is_entry_point = check.node.has_cluster_credentials() && target.origin == check.node.origin;
+    let Some(id) = target.id.as_ref().filter(|_| !is_entry_point) else { return Ok(()) };
+    let endpoint = ("GET", "/api/gossip/stats");
+    let request = check.node.peer_client.send_request(&target.origin, endpoint, None, None);
+    let response = tokio::time::timeout(IDENTITY_TIMEOUT, request).await.ok().and_then(Result::ok);
+    // A node that does not answer fails the requests that follow.
+    match response.and_then(|response| serde_json::from_value::<Statistics>(response.body).ok()) {
+        Some(answer) if answer.node_id != *id => Err(format!(
+            "another node ({}) answers at {}: if this member is gone for good, run `symbolon node expel {id}`",
+            show::printable(&answer.node_id),
+            target.origin
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// The reason for a refusal, from an error body in either the node's own format or OAuth's.

@@ -26,3 +26,11 @@ pub(in crate::http) fn unique_node_name(view: &View, node: NodeId) -> Option<Arc
 pub(in crate::http) fn name_or_id(view: &View, node: NodeId) -> Arc<str> {
     unique_node_name(view, node).unwrap_or_else(|| node.to_string().into())
 }
+
+/// Another current member that announces this node's address. At most one of them can be reached there.
+pub(in crate::http) fn member_at_same_address(view: &View, node: NodeId) -> Option<NodeId> {
+    let address = &view.nodes.get(&node)?.address;
+    let is_current = |other: NodeId| other == view.identity.node || view.pinned.contains_key(&other);
+    let others = view.nodes.values().filter(|other| other.node != node && other.address == *address);
+    others.map(|other| other.node).find(|other| is_current(*other))
+}

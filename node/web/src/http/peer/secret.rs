@@ -16,7 +16,7 @@ use sha2::{Digest, Sha256};
 use symbolon_core::admin::fingerprint;
 use symbolon_core::fault::Reject;
 use symbolon_core::link::{RequestTarget, UNKNOWN_RECIPIENT, VerifiedRequest};
-use symbolon_server_base::cluster::peer_http::{FRAME_HEADER, SECRET_HEADER};
+use symbolon_server_base::cluster::peer_http::{FRAME_HEADER, RECIPIENT_HEADER, SECRET_HEADER};
 
 use crate::http::{ApiError, App};
 
@@ -38,6 +38,10 @@ pub(in crate::http) async fn require_link_secret(
     next: Next,
 ) -> Result<Response, ApiError> {
     let Some(links) = &app.links else { return Ok(next.run(request).await) };
+    let recipient = request.headers().get(RECIPIENT_HEADER);
+    if recipient.is_some_and(|recipient| *recipient != app.handle.view().identity.node.to_string()) {
+        return Err(Reject::NotForUs.into());
+    }
     let proof = decode_header(request.headers(), SECRET_HEADER);
     let path = request.uri().path();
     let target = RequestTarget { to: recipient_id(&app, path), path };

@@ -17,7 +17,7 @@ use super::render::NodeRow;
 use super::status::{self, StatusBadge};
 use super::{format_time, probes};
 use crate::http::admin::issuer_url;
-use crate::http::admin::node_name::name_or_id;
+use crate::http::admin::node_name::{member_at_same_address, name_or_id};
 use crate::http::console::apps::is_loopback;
 use crate::http::console::frame::{Frame, MenuItem};
 use crate::http::console::replication_status::{self, ReplicationStatus};
@@ -69,6 +69,8 @@ struct OpenInvitation {
 struct NodeCounters {
     id: String,
     address: Arc<str>,
+    /// The member that has taken over the address of this unreachable node.
+    replaced_by: Option<Arc<str>>,
     row: NodeRow,
     /// The traffic sent to the node and received from it.
     traffic: String,
@@ -122,17 +124,23 @@ struct ExpelPage {
     /// The command that expels the node: by name, or by id if another node has the same name.
     command: String,
     lag: usize,
+    /// Another member that has the node's address.
+    shares_address_with: Option<Arc<str>>,
 }
 
 async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     probes::refresh_and_wait(&console.app).await;
     let (app, view) = (&console.app, console.view());
     let caption = app.monitor.with_overview(app, &app.text, |overview| {
+        let is_reachable = |id| overview.sample.nodes.iter().any(|node| node.id == id && !node.is_unreachable);
         let counters = |node: &NodeSample| {
             let peer = node.peer.as_ref();
             NodeCounters {
                 id: node.id.to_string(),
                 address: node.address.clone(),
+                replaced_by: member_at_same_address(&view, node.id)
+                    .filter(|other| node.is_unreachable && is_reachable(*other))
+                    .map(|other| name_or_id(&view, other)),
                 row: overview.node_row(node),
                 traffic: peer
                     .map(|peer| {
@@ -278,5 +286,6 @@ async fn expel(console: Console, Path(id): Path<String>) -> Response {
         command: app.branding.home.command(&["node", "expel", node_arg]),
         name: name_or_id(&view, found.node),
         lag: lag.unwrap_or_default() as usize,
+        shares_address_with: member_at_same_address(&view, found.node).map(|other| name_or_id(&view, other)),
     })
 }
