@@ -37,6 +37,11 @@ service:
 # are loaded automatically.
 tls:
   secretName: ""
+  # A Secret with the cluster CA's `ca.pem` and `ca.key`, with which every pod signs its certificate. Otherwise only
+  # the first pod has the key, which is lost with its volume. To create the Secret:
+  #   symbolon certificate authority ca
+  #   kubectl create secret generic symbolon-cluster-ca --from-file=ca
+  caSecretName: ""
 
 # An existing Secret with the key `link.secret`. If empty, the chart generates one and keeps it across upgrades.
 # Required with Argo CD and other tools that run `helm template`, which would generate a new secret every time.

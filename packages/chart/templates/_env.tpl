@@ -27,6 +27,9 @@
 {{- $_ := set $defaults "SYMBOLON_TLS__CERT" "/var/run/secrets/symbolon-tls/tls.crt" }}
 {{- $_ := set $defaults "SYMBOLON_TLS__KEY" "/var/run/secrets/symbolon-tls/tls.key" }}
 {{- end }}
+{{- if .Values.tls.caSecretName }}
+{{- $_ := set $defaults "SYMBOLON_TLS__CA_DIR" "/var/run/secrets/symbolon-ca" }}
+{{- end }}
 {{- $overrides := .Values.env | default dict }}
 {{- range $key, $value := $overrides }}
 {{- if not (kindIs "invalid" $value) }}{{ $_ := unset $defaults $key }}{{ end }}

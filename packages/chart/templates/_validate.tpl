@@ -8,6 +8,10 @@
 {{- end }}
 {{- end }}
 
+{{- if and .Values.tls.secretName .Values.tls.caSecretName }}
+{{- fail "tls.caSecretName has no effect with tls.secretName, which contains the pods' certificate: set only one of them" }}
+{{- end }}
+
 {{- $env := .Values.env | default dict }}
 {{- if hasKey $env "POD_NAME" }}
 {{- fail "env.POD_NAME cannot be set: the chart sets it to the pod's name" }}

@@ -78,6 +78,11 @@ spec:
             - name: link
               mountPath: /var/run/secrets/symbolon-link
               readOnly: true
+            {{- if .Values.tls.caSecretName }}
+            - name: ca
+              mountPath: /var/run/secrets/symbolon-ca
+              readOnly: true
+            {{- end }}
             {{- if .Values.tls.secretName }}
             - name: tls
               mountPath: /var/run/secrets/symbolon-tls
@@ -95,6 +100,12 @@ spec:
           secret:
             secretName: {{ include "symbolon.link" . }}
             defaultMode: 0440
+        {{- if .Values.tls.caSecretName }}
+        - name: ca
+          secret:
+            secretName: {{ .Values.tls.caSecretName }}
+            defaultMode: 0440
+        {{- end }}
         {{- if .Values.tls.secretName }}
         - name: tls
           secret:
