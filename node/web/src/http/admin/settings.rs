@@ -13,6 +13,7 @@ use symbolon_core::admin::{EditTarget, RemoveSettings, SaveSettings, SectionUpda
 use symbolon_core::fault::Invalid;
 use symbolon_core::request::{Receipt, Refusal, Unavailable};
 use symbolon_core::state::{GeneralSection, SectionName, View};
+use symbolon_server_base::ports::Workload;
 
 use super::conditional::{atomically, with_etag};
 use super::routing::{Requirement, Routes};
@@ -281,5 +282,5 @@ async fn local_updates(app: &App, names: Vec<SectionName>) -> Result<Vec<Section
         }
         Ok::<_, Refusal>(updates)
     };
-    Ok(app.blocking_pool.compute(read).await.ok_or(Unavailable::Busy)??)
+    Ok(app.blocking_pool.compute_as(Workload::ConfiguredFiles, read).await.ok_or(Unavailable::Busy)??)
 }
