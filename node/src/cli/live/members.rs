@@ -343,7 +343,7 @@ async fn expel_nodes(
     let advice = address_advice(&leaving, &staying);
     if !compromised {
         expelled?;
-        print_expel_advice(node, &advice)?;
+        print_expel_advice(node, &advice.await)?;
         return if since.is_given() {
             since.fetch_change_report(node, &ids).await?.print_entries(node)
         } else {
@@ -356,7 +356,7 @@ async fn expel_nodes(
     }
     // The changed entries are read first, because the next steps change entries, too.
     let changed = since.fetch_change_report(node, &ids).await;
-    let mut steps = reset_after_compromise(node, &out, &advice).await;
+    let mut steps = reset_after_compromise(node, &out, advice).await;
     steps.push(changed.and_then(|changed| changed.print_entries(node)));
     let problems: Vec<&str> = steps.iter().filter_map(|step| step.as_ref().err()).map(Failure::message).collect();
     if problems.is_empty() {
@@ -369,17 +369,22 @@ async fn expel_nodes(
 }
 
 /// What to do with the address of each expelled node. A replacement may have taken it over.
-fn address_advice(expelled: &[&Member], staying: &[&Member]) -> String {
-    let advise = |member: &&Member| {
-        let address = member.address.as_deref().unwrap_or("the node's address");
-        match staying.iter().find(|other| other.address.as_deref() == Some(address)) {
-            Some(other) => {
-                format!("{address} now belongs to the member {} ({}): keep it running.", other.name, other.node_id)
-            }
+async fn address_advice(expelled: &[&Member], staying: &[&Member]) -> String {
+    let mut advice = Vec::new();
+    for member in expelled {
+        let Some(address) = member.address.as_deref() else {
+            advice.push("Remove the node from your load balancer, and stop it.".to_owned());
+            continue;
+        };
+        let announced = staying.iter().find(|other| other.address.as_deref() == Some(address));
+        let answering = super::status::fetch_statistics(address).await.map(|statistics| statistics.node_id);
+        let owner = answering.or_else(|| announced.map(|other| other.node_id.clone()));
+        advice.push(match owner.filter(|id| *id != member.node_id) {
+            Some(id) => format!("{address} now belongs to another node ({}): keep it running.", show::printable(&id)),
             None => format!("Remove {address} from your load balancer, and stop Symbolon there."),
-        }
-    };
-    expelled.iter().map(advise).collect::<Vec<_>>().join(" ")
+        });
+    }
+    advice.join(" ")
 }
 
 /// Prints the manual steps that remain after a node was expelled.
@@ -395,7 +400,11 @@ fn print_expel_advice(node: &RemoteNode, address_advice: &str) -> Result<(), Fai
 
 /// Invalidates everything that an attacker with a stolen node may have read or made, as far as a command can.
 /// Every step can be repeated, and runs even if an unrelated one has failed. Returns the outcome of each.
-async fn reset_after_compromise(node: &RemoteNode, out: &[String], address_advice: &str) -> Vec<Result<(), Failure>> {
+async fn reset_after_compromise(
+    node: &RemoteNode,
+    out: &[String],
+    address_advice: impl Future<Output = String>,
+) -> Vec<Result<(), Failure>> {
     let done = "revoked all sessions, and replaced the wrapping keys";
     let ended = apply_change(node, ("DELETE", "/api/admin/sessions"), None, &WaitArgs::default(), done).await;
     let mut steps = Vec::new();
@@ -410,7 +419,7 @@ async fn reset_after_compromise(node: &RemoteNode, out: &[String], address_advic
     }
     steps.push(list_secrets(node).await);
     steps.push(super::saml::report_compromise(node).await);
-    steps.push(advise_after_compromise(node, out, address_advice));
+    steps.push(advise_after_compromise(node, out, &address_advice.await));
     steps
 }
 

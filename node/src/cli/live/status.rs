@@ -277,7 +277,7 @@ async fn fetch_status(
 }
 
 /// The public statistics of the node that answers at an address. They include its ID and its state digest.
-async fn fetch_statistics(address: &str) -> Option<Statistics> {
+pub(super) async fn fetch_statistics(address: &str) -> Option<Statistics> {
     let client = Client::with_trust(ServerTrust::Anybody, None).ok()?;
     let request = client.send(address, ("GET", STATISTICS_PATH), &[], None);
     let response = tokio::time::timeout(REFRESH_INTERVAL, request).await.ok()?.ok()?;

@@ -124,7 +124,7 @@ struct ExpelPage {
     /// The command that expels the node: by name, or by id if another node has the same name.
     command: String,
     lag: usize,
-    /// Another member that has the node's address.
+    /// Another reachable member that has the node's address.
     shares_address_with: Option<Arc<str>>,
 }
 
@@ -280,12 +280,17 @@ async fn expel(console: Console, Path(id): Path<String>) -> Response {
         let node = overview.sample.nodes.iter().find(|node| node.id == found.node);
         node.and_then(|node| node.peer.as_ref()).map_or(0, |peer| peer.lag_ops)
     });
+    let is_unreachable = |id| {
+        let is_down = |node: &NodeSample| node.id == id && node.is_unreachable;
+        app.monitor.with_overview(app, &app.text, |overview| overview.sample.nodes.iter().any(is_down)) == Some(true)
+    };
+    let successor = member_at_same_address(&view, found.node).filter(|other| !is_unreachable(*other));
     let node_arg = if is_unique { &*found.name } else { &*id };
     render(&ExpelPage {
         frame: console.frame(MenuItem::Nodes, ""),
         command: app.branding.home.command(&["node", "expel", node_arg]),
         name: name_or_id(&view, found.node),
         lag: lag.unwrap_or_default() as usize,
-        shares_address_with: member_at_same_address(&view, found.node).map(|other| name_or_id(&view, other)),
+        shares_address_with: successor.map(|other| name_or_id(&view, other)),
     })
 }
