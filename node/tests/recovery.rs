@@ -138,33 +138,48 @@ fn lone_node_with_lost_database_needs_acceptance_and_does_not_reimport() {
     assert!(String::from_utf8_lossy(&refused.stderr).contains("identity.imports"), "{refused:?}");
 }
 
+/// Stops a node and copies its database. Returns the action that copies it back.
+fn copy_database(node: &mut Member) -> impl Fn(&Member) + use<> {
+    node.process = None;
+    let files = ["data/symbolon.db", "data/symbolon.db-wal"].map(|name| node.home.join(name));
+    let copy = files.each_ref().map(|file| fs::read(file).expect("the node was killed"));
+    move |node| {
+        fs::remove_file(node.home.join("data/symbolon.db-shm")).unwrap_or_default();
+        files.iter().zip(&copy).for_each(|(file, bytes)| fs::write(file, bytes).expect("our file"));
+    }
+}
+
 #[test]
-fn lone_node_detects_a_rollback_by_its_position_file_a_backup_or_a_command() {
+fn lone_node_detects_a_rollback_by_its_position_file() {
     let dir = init_node_dir();
     let mut node = Member::first(&dir);
-    let (data, position) = (node.home.join("data"), node.home.join("identity.position"));
-    let files = ["symbolon.db", "symbolon.db-wal"].map(|name| data.join(name));
+    assert!(!node.is_rolled_back_after(|_| ()));
+    let copy_back = copy_database(&mut node);
+    let damage = |node: &Member| fs::write(node.home.join("identity.position"), "x".repeat(300)).expect("our file");
+    assert!(!node.is_rolled_back_after(damage));
+    assert!(node.is_rolled_back_after(copy_back));
+    node.run(&["node", "accept-database"]).expect("the database was rolled back");
+    assert!(!node.is_rolled_back_after(|_| ()));
+}
+
+#[test]
+#[ignore = "slow; FULL=1 runs it"]
+fn lone_node_learns_of_a_rollback_from_a_command_or_a_backup() {
+    let dir = init_node_dir();
+    let mut node = Member::first(&dir);
     let accept = |node: &Member| node.run(&["node", "accept-database"]).expect("the database was rolled back");
     assert!(!node.is_rolled_back_after(|_| ()));
-    node.process = None;
-    let copy = files.each_ref().map(|file| fs::read(file).expect("the node was killed"));
-    let copy_back = |_: &Member| {
-        fs::remove_file(data.join("symbolon.db-shm")).unwrap_or_default();
-        files.iter().zip(&copy).for_each(|(file, bytes)| fs::write(file, bytes).expect("our file"));
-    };
-    assert!(!node.is_rolled_back_after(|_| fs::write(&position, "x".repeat(300)).expect("our file")));
-    assert!(node.is_rolled_back_after(copy_back));
+    let copy_back = copy_database(&mut node);
+    assert!(node.is_rolled_back_after(|node| drop(node.run(&["node", "mark-rolled-back"]))));
     accept(&node);
     node.run(&["node", "mark-rolled-back"]).expect("the node is running");
     accept(&node);
-    assert!(node.is_rolled_back_after(|node| drop(node.run(&["node", "mark-rolled-back"]))));
-    accept(&node);
 
     node.run(&["settings", "set", "backups", "interval_hours=24"]).expect("a valid schedule");
-    eventually("a scheduled backup exists", || data.join("last-backup").exists());
+    eventually("a scheduled backup exists", || node.home.join("data/last-backup").exists());
     assert!(node.is_rolled_back_after(|node| {
         copy_back(node);
-        fs::remove_file(&position).expect("the node has written it");
+        fs::remove_file(node.home.join("identity.position")).expect("the node has written it");
     }));
     accept(&node);
     assert!(!node.is_rolled_back_after(|_| ()), "an acceptance overrides the backup");

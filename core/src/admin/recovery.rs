@@ -6,6 +6,7 @@ use std::borrow::Cow;
 
 use super::import_users;
 use crate::crdt::{Hlc, NodeId, ReplicaId};
+use crate::fault::{Invalid, Message};
 use crate::request::{Change, Context, Decision, DecisionResult, Outcome, Question, Refusal};
 use crate::state::{DataLoss, PendingReview, RecoveryMark, View, WriteKind};
 
@@ -73,7 +74,12 @@ impl Decision for MarkRolledBack {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<bool> {
         if on.state.own_recovery_mark().is_some() {
-            return Err(Refusal::invalid("database", "this node's database is already marked as unconfirmed").into());
+            let message = Message::new(
+                "database_already_unconfirmed",
+                "this node's database is already marked as unconfirmed",
+                &[],
+            );
+            return Err(Refusal::Invalid(Invalid::with_message("database", message)).into());
         }
         Ok((on.state.pinned.is_empty(), vec![Change::MarkRolledBack]))
     }
@@ -95,9 +101,12 @@ impl Decision for ClearClone {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         if !on.state.is_cloned() {
-            return Err(
-                Refusal::invalid("node", "this node has not detected a clone, so there is nothing to clear").into()
+            let message = Message::new(
+                "no_clone_detected",
+                "this node has not detected a clone, so there is nothing to clear",
+                &[],
             );
+            return Err(Refusal::Invalid(Invalid::with_message("node", message)).into());
         }
         Ok(((), vec![Change::ClearClone]))
     }

@@ -55,6 +55,7 @@ pub use event::{CallId, Destination, Event, WriteId};
 pub use fact::Fact;
 pub use identity::{IDENTITY_BYTES, IdentityKeys};
 pub use parts::RowStream;
+pub use readiness::condition_message;
 pub use recovered::{DecodedRow, RecoveredRows, StoreCheck, StoreVerifier};
 pub use roster::{ClusterKeyError, resolve_cluster_key};
 

@@ -5,6 +5,7 @@ use super::parts::ClockDoubts;
 use super::{Fact, Replica};
 use crate::crdt::NodeId;
 use crate::crypto::JwsAlgorithm;
+use crate::fault::Message;
 use crate::mutants::{Mutant, trigger};
 use crate::state::{Readiness, RoleGroupConflict};
 
@@ -12,12 +13,6 @@ use crate::state::{Readiness, RoleGroupConflict};
 const UNCONFIRMED_MESSAGE: &str = "this node's database was lost, damaged or restored and may lack revocations: start a peer with an intact database, \
                            restore a backup with `symbolon restore`, or accept the current data with `symbolon node accept-database`";
 
-const CLONED_MESSAGE: &str = "another process uses this node's identity, so this one has stopped serving and \
-    replicating. It may be the original. Permanently stop one of the two and, if you keep this one, run `symbolon node \
-    clear-clone` on its host";
-const ROLLED_BACK_ALARM: &str = "the database was replaced with an older copy, so revoked sessions and tokens may work \
-    again, and provisioning activates no accounts: restore a newer backup, or revoke them with `symbolon node \
-    accept-database`";
 const LONG_ABSENCE_MESSAGE: &str = "this node was off for longer than gossip.max_absence_s and may lack revocations: start another \
                             member, or serve the current data with `symbolon node resume`";
 const CLOCK_FAR_BEHIND_MESSAGE: &str = "the system clock is more than a day behind this node's last write: correct the clock \
@@ -41,6 +36,35 @@ const DELETED_ROLE_GROUP_ALARM: &str = "the administrator group was deleted, so 
 const IGNORED_ROLE_OPTION_ALARM: &str = "this node's users.admin_group or users.helper_group differs from the cluster's \
     role groups and is ignored: remove the option, or change the groups with \
     `symbolon group roles`";
+
+/// The description of a reason or an alarm, if it has a catalog ID by which it can be translated.
+pub fn condition_message(name: &str) -> Option<Message> {
+    match name {
+        "cloned" => Some(cloned_message()),
+        "rolled_back" => Some(rolled_back_message()),
+        _ => None,
+    }
+}
+
+fn cloned_message() -> Message {
+    Message::new(
+        "readiness_cloned",
+        "another process uses this node's identity, so this one has stopped serving and replicating. It may be the \
+         original. Permanently stop one of the two and, if you keep this one, run `symbolon node clear-clone` on its \
+         host",
+        &[],
+    )
+}
+
+fn rolled_back_message() -> Message {
+    Message::new(
+        "alarm_rolled_back",
+        "the database was replaced with an older copy, so revoked sessions and tokens may work again, and \
+         provisioning activates no accounts: restore a newer backup, or revoke them with `symbolon node \
+         accept-database`",
+        &[],
+    )
+}
 
 /// All possible obstacles to serving. Each field is true if that obstacle exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,7 +115,7 @@ impl HealthFlags {
             || self.clock.deleted_early;
         let all = [
             (self.store_failed, "store", format!("the database no longer accepts writes: {failure}")),
-            (self.cloned, "cloned", CLONED_MESSAGE.into()),
+            (self.cloned, "cloned", cloned_message().text),
             (self.starting, "starting", "this node is starting, and its first database write is in progress".into()),
             (self.unconfirmed, "unconfirmed", self.describe_unconfirmed()),
             (self.offline_too_long, "long_absence", LONG_ABSENCE_MESSAGE.into()),
@@ -158,10 +182,11 @@ impl HealthFlags {
         let nodes = &self.without_offboarding;
         let without_offboarding =
             format!("these nodes run a version that ignores scheduled offboardings: {nodes}. Upgrade them");
+        let (cloned, rolled_back) = (cloned_message().text, rolled_back_message().text);
         let all = [
-            (self.cloned, "cloned", CLONED_MESSAGE),
+            (self.cloned, "cloned", cloned.as_str()),
             (self.impersonated, "impersonated", copied),
-            (self.rolled_back, "rolled_back", ROLLED_BACK_ALARM),
+            (self.rolled_back, "rolled_back", rolled_back.as_str()),
             (self.invitation_reused, "invitation_used_twice", reused),
             (!self.outdated_peers.is_empty(), "outdated_node", outdated.as_str()),
             (!self.without_offboarding.is_empty(), "offboarding_unsupported", without_offboarding.as_str()),

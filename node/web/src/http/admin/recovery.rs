@@ -11,6 +11,7 @@ use symbolon_api::recovery::{DatabaseReview, ResumeRequest, RollbackResult};
 use symbolon_core::admin::{
     AcceptDatabase, ClearClone, DuringBootstrap, MarkRolledBack, RecoveryReview, ResumeWithoutPeers, bootstrap_view,
 };
+use symbolon_core::fault::Message;
 use symbolon_core::login::{OpenSession, Session};
 use symbolon_core::request::{Actor, try_from_view};
 use symbolon_core::state::RecoveryMark;
@@ -52,10 +53,12 @@ pub(super) fn routes() -> Routes {
 }
 
 fn require_operator(admin: &Admin) -> Result<(), ApiError> {
-    match admin.0 {
-        Actor::Operator => Ok(()),
-        _ => Err(ApiError::new(403, "not_the_operator", "this command works only on the node's host: run it there")),
+    if admin.0 == Actor::Operator {
+        return Ok(());
     }
+    let message =
+        Message::new("command_requires_host", "this command works only on the node's host: run it there", &[]);
+    Err(ApiError::with_message(403, "not_the_operator", message))
 }
 
 async fn mark_rolled_back(State(app): State<Arc<App>>, admin: Admin) -> Result<Response, ApiError> {

@@ -8,6 +8,7 @@ use askama::Template;
 use symbolon_api::health::Health;
 use symbolon_api::readiness::Condition;
 use symbolon_core::crdt::Digest;
+use symbolon_core::replica::condition_message;
 use symbolon_core::time::Wall;
 use symbolon_server_base::formats::date::time_of_day;
 
@@ -135,7 +136,10 @@ impl AdviceFragment<'_> {
         match &*problem.name {
             "delivery_failing" => text.delivery_alarms.failing(),
             "delivery_paused" => text.delivery_alarms.paused(),
-            _ => SafeHtml::with_code(&text.localize_text(&problem.detail)),
+            name => match condition_message(name) {
+                Some(message) => SafeHtml::with_code(&text.localize(&message)),
+                None => SafeHtml::with_code(&text.localize_text(&problem.detail)),
+            },
         }
     }
 
