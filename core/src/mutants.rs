@@ -395,6 +395,7 @@ pub enum Mutant {
     StaleNodeMailsLinks,
     ExpiredCutoffReturns,
     EarlyCutoffMisses,
+    MemberNeverPresents,
 }
 
 /// The outcome of a check, which [`enforce`] can override.

@@ -60,6 +60,29 @@ fn returning_node_admits_a_newer_member_and_catches_up_before_it_validates() {
 }
 
 #[test]
+fn node_that_learns_of_the_presenter_from_a_peer_keeps_validating() {
+    let (mut world, newcomer) = join_during_absence(2);
+    world.cluster.set_partitioned(STALE, 0, true);
+    let disk = world.cluster.nodes[STALE].disk.clone();
+    world.cluster.boot(STALE).unwrap();
+    world.cluster.run_ms(RETRY_MS);
+    let presentation = last_presentation(&world);
+    world.cluster.kill(STALE);
+    world.cluster.nodes[STALE].disk = disk;
+    world.cluster.set_partitioned(STALE, newcomer, true);
+    world.cluster.boot(STALE).unwrap();
+    world.cluster.run_ms(10_000);
+
+    world.cluster.set_partitioned(STALE, 0, false);
+    assert_eq!(world.cluster.inject_frame(STALE, presentation), Err(Reject::Busy));
+    for _ in 0..100 {
+        assert!(world.cluster.nodes[STALE].view.may(Activity::Validate));
+        world.cluster.run_ms(50);
+    }
+    assert!(pins(&world, STALE, newcomer));
+}
+
+#[test]
 fn returning_node_follows_a_renewal_and_the_departure_of_its_only_peer() {
     let (mut world, newcomer) = join_during_absence(2);
     let mut renewal = vec![world.key_statement(StatementKind::Reset, world.id(0))];

@@ -11,6 +11,8 @@ use crate::time::Tick;
 
 /// Two nodes that have just been introduced may refuse each other for this long, until both know of the introduction.
 const INTRODUCTION_GRACE: Duration = Duration::from_secs(5);
+/// Just after a join or an introduction, a peer is about to learn of this node without a presentation.
+const PRESENTATION_DELAY: Duration = Duration::from_millis(1_500);
 /// A peer is lost only after this many failed rounds, so that one lost frame does not count.
 const LOST_AFTER_FAILURES: u32 = 3;
 /// After this many failed rounds with a peer that keeps sending messages, the link is assumed to work in one direction
@@ -161,6 +163,14 @@ impl Peer {
     /// learns of it.
     pub fn rejects_us(&self, now: Tick) -> bool {
         self.reachability.refused_since.is_some_and(|since| now.since(since) >= INTRODUCTION_GRACE)
+    }
+
+    /// Returns true if this node should prove its membership to the peer, which has just refused a round. There is no
+    /// delay for a peer that was unreachable before.
+    pub(crate) fn needs_presentation(&self, now: Tick) -> bool {
+        let is_due =
+            |since: Tick| (since == now && self.stats.failures > 1) || now.since(since) >= PRESENTATION_DELAY;
+        self.reachability.refused_since.is_some_and(is_due)
     }
 
     /// Records that the peer has verified this node's membership and is about to admit it, and retries at this time.

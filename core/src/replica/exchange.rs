@@ -13,6 +13,7 @@ use crate::mutants::{Mutant, enforce, trigger};
 use crate::state::{Capability, NodeRecord};
 use crate::time::{Tick, Wall};
 use crate::wire::message::{self, Body, FrameRefusal, Message, Nonce};
+use crate::wire::presentation;
 
 impl Replica {
     /// Handles a frame from a peer: a round, a request for wrapping keys, or the claim of a code.
@@ -27,11 +28,11 @@ impl Replica {
             return self
                 .refuse_frame(call, &RejectedFrame { from: None, reason: Reject::Busy, verified_nonce: None });
         }
-        let opened = match self.open_frame(
-            bytes,
-            &[Purpose::Sync, Purpose::WrappingKey, Purpose::Claim],
-            Freshness::Timestamp,
-        ) {
+        if presentation::is_presentation(bytes) {
+            return self.on_presentation(call, bytes);
+        }
+        let purposes = [Purpose::Sync, Purpose::WrappingKey, Purpose::Claim];
+        let opened = match self.open_frame(bytes, &purposes, Freshness::Timestamp) {
             Ok(opened) => opened,
             // An expelled node receives the signed proof of its expulsion, so that it stops serving.
             Err(rejected) if rejected.reason == Reject::UnknownSender && self.answer_former_member(call, bytes) => {
@@ -92,7 +93,7 @@ impl Replica {
         if self.wrapping.is_key_fetch(exchange) {
             return self.on_wrapping_key_reply(exchange, bytes);
         }
-        if self.end_claim_attempt(exchange, Some(bytes)) {
+        if self.presentations.take_sent(exchange).is_some() || self.end_claim_attempt(exchange, Some(bytes)) {
             return;
         }
         let Some((peer, nonce, sent)) = self.gossip.record_reply(exchange) else {
@@ -142,8 +143,14 @@ impl Replica {
             self.gossip.peers.entry(peer).and_modify(|peer| peer.vote_against_clock(false, now));
             return Err(proven(Reject::ClockDrift));
         }
-        if message.is_membership_only || self.recovery.is_verifying_members() {
+        let was_asked = self.presentations.is_asking(peer);
+        if message.is_membership_only || self.recovery.is_verifying_members() || was_asked {
             self.gossip.complete_round(peer, exchange, self.clock.tick());
+            if was_asked {
+                self.presentations.stop_awaiting(peer);
+                // This round took the place of an ordinary one.
+                self.gossip.peers.entry(peer).and_modify(|peer| peer.urgent = true);
+            }
             self.record_round_success(peer);
             self.merge_membership(peer, message);
             return Ok(());
@@ -167,7 +174,12 @@ impl Replica {
             self.abort_wrapping_fetch(exchange);
         } else if let Some(peer) = self.gossip.in_flight(exchange) {
             self.on_round_failed(peer, reason);
+            if reason == Some(Reject::UnknownSender) {
+                self.present_to_peer(peer);
+            }
             self.update_readiness();
+        } else if let Some(request) = self.presentations.take_sent(exchange) {
+            self.on_request_refused(request, reason);
         } else {
             self.end_claim_attempt(exchange, None);
         }
@@ -178,6 +190,7 @@ impl Replica {
         self.gossip.fail_round(peer, &config.gossip, self.clock.tick());
         self.note(Fact::RoundFailed { with: peer, reason });
         self.record_round_failure(peer, reason);
+        self.presentations.stop_awaiting(peer);
         self.questions.note_round_failed(peer, self.awaits_changes_of(peer));
     }
 
@@ -348,7 +361,7 @@ impl Replica {
         if !self.journal.durable().pinned.contains_key(&node) {
             return; // The peer's pin is not durable yet. No request is sent, so no round has failed.
         }
-        let half = match self.recovery.is_verifying_members() {
+        let half = match self.presentations.begin_asking(node) || self.recovery.is_verifying_members() {
             true => Some((self.membership_message(None), SentSummary::default())),
             false => self
                 .with_local_state(|replica, local| Some(replica.gossip.peers.get_mut(&node)?.compose_request(local))),

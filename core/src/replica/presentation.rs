@@ -26,9 +26,7 @@ use crate::wire::presentation;
 impl Replica {
     /// Presents this node to a peer that has rejected a round as coming from an unknown sender.
     pub(super) fn present_to_peer(&mut self, node: NodeId) {
-        // Just after a join, a peer is about to learn of this node from the inviter.
-        let is_first_failure = self.gossip.peers.get(&node).is_some_and(|peer| peer.stats.failures <= 1);
-        if is_first_failure && self.gossip.peers.values().any(|peer| peer.is_reachable()) {
+        if !self.gossip.peers.get(&node).is_some_and(|peer| peer.needs_presentation(self.clock.tick())) {
             return;
         }
         let view = self.journal.durable();
@@ -121,14 +119,15 @@ impl Replica {
         let (mut statements, known) = (message.arrivals, &self.journal.head().entries);
         statements.retain(|it| it.kind == EntryKind::STATEMENT && !known.contains(&EntryId::new(it.kind, it.id)));
         self.presentations.charge_statements(statements.len());
-        let mut presenter = Presenter { record, statements };
+        let was_member = self.journal.head().roster.is_member(record.node);
+        let mut presenter = Presenter { record, statements, was_member };
         let roster = self.verify_presenter(&presenter)?;
         presenter.statements.retain(|statement| roster.has_statement(statement.id));
         Ok(presenter)
     }
 
     /// Returns the roster that results from this node's statements and the presenter's, if it admits the presenter.
-    fn verify_presenter(&self, Presenter { record, statements }: &Presenter) -> Result<Roster, Reject> {
+    fn verify_presenter(&self, Presenter { record, statements, .. }: &Presenter) -> Result<Roster, Reject> {
         let view = self.journal.head();
         if !admission::is_allowed(&view.config, record.node, &record.name, &record.address) {
             return Err(Reject::NotAdmitted);
@@ -144,8 +143,10 @@ impl Replica {
     pub(super) fn admit_presenters(&mut self) {
         while let Some(presenter) = self.presentations.take_due() {
             let node = presenter.record.node;
-            let is_pinned = self.journal.head().pinned.contains_key(&node);
-            if is_pinned || !self.speaks() || self.verify_presenter(&presenter).is_err() {
+            // A peer that has just supplied the admission will supply the record too, without an interruption of service.
+            let view = self.journal.head();
+            let is_known = view.pinned.contains_key(&node) || (view.roster.is_member(node) && !presenter.was_member);
+            if is_known || !self.speaks() || self.verify_presenter(&presenter).is_err() {
                 continue;
             }
             self.merge_entries(node, presenter.statements);

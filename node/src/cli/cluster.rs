@@ -104,12 +104,12 @@ impl BootstrapArgs {
             let (own, endpoint) = (member.id.clone(), ("POST", "/api/admin/nodes/seed"));
             for (_, seed) in seeds.iter().filter(|(id, _)| *id != own) {
                 let mut response =
-                    client.send_request(&member.origin, endpoint, Some(&member.cookie), Some(seed)).await?;
+                    send_when_ready(client, &member.origin, endpoint, Some(&member.cookie), Some(seed)).await?;
                 // After its first pin, a new node receives the cluster's users and policies, which can end the session.
                 if response.status == 401 || response.status == 403 {
                     *member = self.connect(client, &member.origin, password, Some(&own)).await?;
                     response =
-                        client.send_request(&member.origin, endpoint, Some(&member.cookie), Some(seed)).await?;
+                        send_when_ready(client, &member.origin, endpoint, Some(&member.cookie), Some(seed)).await?;
                 }
                 response.require_success(&member.origin)?;
             }
@@ -184,7 +184,7 @@ impl BootstrapArgs {
         let info = Reply::new(
             &origin,
             endpoint,
-            send_when_ready(client, &origin, endpoint, None).await?.require_success(&origin)?.body,
+            send_when_ready(client, &origin, endpoint, None, None).await?.require_success(&origin)?.body,
         );
         // The seed includes the cluster name and issuer, so that other nodes can reject an incompatible peer.
         let (seed, NodeName { name }): (Peer, _) = (info.decode()?, info.decode()?);
@@ -195,11 +195,11 @@ impl BootstrapArgs {
         let mut credentials =
             Credentials { username: self.user.clone(), password: password.to_owned().into(), code: None };
         let endpoint = ("POST", "/api/auth/login");
-        let mut response = send_when_ready(client, &origin, endpoint, Some(&json!(credentials))).await?;
+        let mut response = send_when_ready(client, &origin, endpoint, None, Some(&json!(credentials))).await?;
         if response.body["error"] == "second_factor_required" {
             let code = prompt_for_password(&format!("Unused authenticator app code or recovery code for {origin}"));
             credentials.code = Some(code.map_err(|failure| failure.message().to_owned())?);
-            response = send_when_ready(client, &origin, endpoint, Some(&json!(credentials))).await?;
+            response = send_when_ready(client, &origin, endpoint, None, Some(&json!(credentials))).await?;
         }
         let session = response.require_success(&origin)?;
         let cookie =
@@ -249,16 +249,17 @@ impl BootstrapNode {
     }
 }
 
-/// Sends a request, and retries while the node is starting: it listens before its first write is on disk.
+/// Sends a request, and retries while the node is starting, or catching up with a member that it has just met.
 async fn send_when_ready(
     client: &Client,
     origin: &str,
     endpoint: (&str, &str),
+    cookie: Option<&str>,
     body: Option<&Value>,
 ) -> Result<NodeResponse, String> {
     let started = Instant::now();
     loop {
-        let response = client.send_request(origin, endpoint, None, body).await?;
+        let response = client.send_request(origin, endpoint, cookie, body).await?;
         let is_starting = response.status == 503 || response.body["registered"] == false;
         if !is_starting || started.elapsed() > STARTUP_TIMEOUT {
             return Ok(response);

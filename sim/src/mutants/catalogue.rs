@@ -492,6 +492,9 @@ const GENERAL_MUTANTS: &[CatalogueEntry] = &[
     mutant("out-stays-ready", Core(OutStaysReady), BySeeds(3))
         .effect("A node stays ready after it learns that it was expelled.")
         .violates("guarantee: an expelled node stops serving requests"),
+    mutant("member-never-presents", Core(MemberNeverPresents), BySeeds(20))
+        .effect("A member that is rejected as unknown does not prove its membership.")
+        .violates("guarantee: two members converge if one knows the other's address"),
     mutant("expelled-inviter-trusted", Core(ExpelledInviterTrusted), BySeeds(8))
         .effect("Nodes that an expelled node invited remain members.")
         .violates("guarantee: nodes invited by an expelled node lose their membership"),

@@ -23,6 +23,8 @@ const STATEMENT_COST: Duration = Duration::from_millis(5);
 pub struct Presenter {
     pub record: Arc<NodeRecord>,
     pub statements: Vec<WireEntry>,
+    /// True if this node knew of the admission, and lacked only the record.
+    pub was_member: bool,
 }
 
 /// A request outside a round, whose refusal this node acts on.
