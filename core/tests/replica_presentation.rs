@@ -111,8 +111,12 @@ fn presenter_is_refused_if_a_reachable_peer_knows_of_its_expulsion() {
     world.cluster.boot(STALE).unwrap();
     world.cluster.run_ms(2_000);
 
+    // The peer at first refuses the round because of its clock.
+    world.cluster.nodes[2].skew_ms = 60_000;
     world.cluster.set_partitioned(STALE, 2, false);
     assert_eq!(world.cluster.inject_frame(STALE, presentation.clone()), Err(Reject::Busy));
+    world.cluster.run_ms(1_000);
+    world.cluster.nodes[2].skew_ms = 0;
     for _ in 0..RETRY_MS / 50 {
         assert!(!pins(&world, STALE, newcomer));
         world.cluster.run_ms(50);

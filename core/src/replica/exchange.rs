@@ -190,7 +190,7 @@ impl Replica {
         self.gossip.fail_round(peer, &config.gossip, self.clock.tick());
         self.note(Fact::RoundFailed { with: peer, reason });
         self.record_round_failure(peer, reason);
-        self.presentations.stop_awaiting(peer);
+        self.presentations.record_failure(peer, reason);
         self.questions.note_round_failed(peer, self.awaits_changes_of(peer));
     }
 

@@ -5,6 +5,7 @@
 //! therefore first asks its known peers for their statements. Having missed a member, it has probably missed other
 //! changes too, so it stops validating until it has caught up with the presenter.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::expulsion_notice::ExpelledPeer;
@@ -18,8 +19,8 @@ use crate::crypto::KemPublicKey;
 use crate::envelope::Purpose;
 use crate::fault::Reject;
 use crate::mutants::mutate;
-use crate::state::{EntryId, EntryKind, Roster};
-use crate::wire::audit::AuditEntry;
+use crate::request::Change;
+use crate::state::{EntryId, EntryKind, Statement, StatementKind};
 use crate::wire::message::{self, Body, Message, WireEntry};
 use crate::wire::presentation;
 
@@ -116,27 +117,48 @@ impl Replica {
         }
         let packet = self.frames.open_from_presenter(frame, &record, self.clock.wall())?;
         let Body::Message(message) = message::decode(&packet.body)? else { return Err(Reject::Mismatched) };
-        let (mut statements, known) = (message.arrivals, &self.journal.head().entries);
-        statements.retain(|it| it.kind == EntryKind::STATEMENT && !known.contains(&EntryId::new(it.kind, it.id)));
-        self.presentations.charge_statements(statements.len());
+        let statements = self.verify_statements(message.arrivals)?;
         let was_member = self.journal.head().roster.is_member(record.node);
-        let mut presenter = Presenter { record, statements, was_member };
-        let roster = self.verify_presenter(&presenter)?;
-        presenter.statements.retain(|statement| roster.has_statement(statement.id));
-        Ok(presenter)
+        let presenter = Presenter { record, statements, was_member };
+        if self.admits(&presenter) { Ok(presenter) } else { Err(Reject::NotAdmitted) }
     }
 
-    /// Returns the roster that results from this node's statements and the presenter's, if it admits the presenter.
-    fn verify_presenter(&self, Presenter { record, statements, .. }: &Presenter) -> Result<Roster, Reject> {
-        let view = self.journal.head();
-        if !admission::is_allowed(&view.config, record.node, &record.name, &record.address) {
-            return Err(Reject::NotAdmitted);
+    /// Returns the new statements whose authors a chain connects with the cluster key. The first invalid signature ends
+    /// the work, so a sender can cause no more of it than the cluster has statements.
+    fn verify_statements(&mut self, entries: Vec<WireEntry>) -> Result<Vec<WireEntry>, Reject> {
+        let roster = self.journal.head().roster.clone();
+        let key = roster.key().ok_or(Reject::UnknownSender)?;
+        let mut by_author: BTreeMap<Option<NodeId>, BTreeMap<[u8; 16], (Statement, WireEntry)>> = BTreeMap::new();
+        for entry in entries.into_iter().filter(|it| it.kind == EntryKind::STATEMENT && !roster.has_statement(it.id))
+        {
+            let statement = Statement::from_entry(entry.id, &entry.value).ok_or(Reject::Malformed)?;
+            by_author.entry(statement.author(key)).or_default().insert(entry.id, (statement, entry));
         }
+        let admitted =
+            |statement: &Statement| (statement.word == StatementKind::Admit).then(|| Some(statement.subject()));
+        let mut authors: Vec<Option<NodeId>> = roster.statements().filter_map(admitted).chain([None]).collect();
+        let mut verified = Vec::new();
+        while let Some(author) = authors.pop() {
+            for (statement, entry) in by_author.remove(&author).unwrap_or_default().into_values() {
+                self.presentations.charge_statement();
+                if !statement.is_signed(&self.crypto, key) {
+                    return Err(Reject::Forged);
+                }
+                authors.extend(admitted(&statement));
+                verified.push(entry);
+            }
+        }
+        Ok(verified)
+    }
+
+    /// Returns true if the allowlist admits the presenter, and this node's statements and its own make it a member.
+    fn admits(&self, Presenter { record, statements, .. }: &Presenter) -> bool {
+        let view = self.journal.head();
         let ids: Vec<EntryId> = statements.iter().map(|it| EntryId::new(it.kind, it.id)).collect();
         let presented = ids.iter().zip(statements.iter().map(|it| &it.value));
         let stored = view.entries.range(statement_id_range()).filter_map(|(id, _)| Some((id, view.entries.get(id)?)));
-        let roster = view.roster.read(stored.chain(presented), &self.crypto);
-        if roster.is_member(record.node) { Ok(roster) } else { Err(Reject::NotAdmitted) }
+        admission::is_allowed(&view.config, record.node, &record.name, &record.address)
+            && view.roster.read(stored.chain(presented), &self.crypto).is_member(record.node)
     }
 
     /// Pins the presenters that are still members now that the known peers have been asked.
@@ -146,7 +168,7 @@ impl Replica {
             // A peer that has just supplied the admission will supply the record too, without an interruption of service.
             let view = self.journal.head();
             let is_known = view.pinned.contains_key(&node) || (view.roster.is_member(node) && !presenter.was_member);
-            if is_known || !self.speaks() || self.verify_presenter(&presenter).is_err() {
+            if is_known || !self.speaks() || !self.admits(&presenter) {
                 continue;
             }
             self.merge_entries(node, presenter.statements);
@@ -156,13 +178,9 @@ impl Replica {
             if !self.journal.head().pinned.contains_key(&node) {
                 continue;
             }
-            let entry = AuditEntry {
-                actor: format!("node {}", presenter.record.name),
-                action: "present_membership".into(),
-                subject: node.to_string(),
-                ..AuditEntry::default()
-            };
-            self.journal.append_audit(&entry, self.clock.wall());
+            let mut draft = self.draft_operator_audit("present_membership", &[Change::Audit]);
+            (draft.entry.actor, draft.entry.subject) = (format!("node {}", presenter.record.name), node.to_string());
+            self.commit_audit(draft, false);
             self.presentations.record_pinned(node);
             self.journal.mark_behind(self.clock.now());
             self.update_readiness();

@@ -15,7 +15,7 @@ pub mod mark;
 pub mod message;
 pub mod packet;
 pub mod position;
-pub(crate) mod presentation;
+pub mod presentation;
 pub mod query;
 pub mod record;
 pub mod row;

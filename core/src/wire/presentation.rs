@@ -14,7 +14,8 @@ pub(crate) fn encode(raw: &[u8], signature: &Signature, frame: &[u8]) -> Vec<u8>
     [PREFIX, signature, &(raw.len() as u32).to_be_bytes(), raw, frame].concat()
 }
 
-pub(crate) fn is_presentation(bytes: &[u8]) -> bool {
+/// Returns true if a request claims to be a presentation.
+pub fn is_presentation(bytes: &[u8]) -> bool {
     bytes.starts_with(PREFIX)
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::config::MAX_MEMBERS;
 use crate::crdt::NodeId;
+use crate::fault::Reject;
 use crate::gossip::ExchangeId;
 use crate::replica::expulsion_notice::ExpelledPeer;
 use crate::state::NodeRecord;
@@ -55,9 +56,9 @@ impl Presentations {
         is_allowed
     }
 
-    /// Charges for statements whose signatures may have to be verified.
-    pub fn charge_statements(&mut self, count: usize) {
-        self.paid_at = self.paid_at.after(STATEMENT_COST * count as u32);
+    /// Charges for the verification of one statement.
+    pub fn charge_statement(&mut self) {
+        self.paid_at = self.paid_at.after(STATEMENT_COST);
     }
 
     /// Lets a presenter wait until these peers have been asked. A repeated presentation does not prolong its wait.
@@ -78,6 +79,16 @@ impl Presentations {
 
     pub fn is_asking(&self, peer: NodeId) -> bool {
         self.awaited_peers.get(&peer) == Some(&true)
+    }
+
+    /// Handles a failed round. The peer is asked again if the round predates the wait, or if the peer is running and
+    /// could answer later.
+    pub fn record_failure(&mut self, peer: NodeId, reason: Option<Reject>) {
+        if matches!(reason, Some(Reject::Busy | Reject::Stale | Reject::ClockDrift | Reject::Replayed)) {
+            self.awaited_peers.entry(peer).and_modify(|is_asked| *is_asked = false);
+        } else if self.is_asking(peer) {
+            self.stop_awaiting(peer);
+        }
     }
 
     /// Ends the wait for a peer that has answered, cannot be reached, or was removed.

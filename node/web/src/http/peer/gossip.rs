@@ -18,6 +18,7 @@ use symbolon_core::fault::Reject;
 use symbolon_core::gossip::{PeerStats, Stats};
 use symbolon_core::request::Unavailable;
 use symbolon_core::state::{NodeRecord, View};
+use symbolon_core::wire::presentation::is_presentation;
 use symbolon_server_base::callers::client_network;
 use symbolon_server_base::cluster::peer_http::{FRAME_CONTENT_TYPE, FRAME_HEADER};
 use symbolon_server_base::runtime::handle::ReplyError;
@@ -56,6 +57,12 @@ async fn handle_sync(
         ));
     }
     let mut received = app.uploads.receive_frame(peer.ip(), request.into_body()).await?;
+    // The replica's limit on presentations is shared by all senders, so one address must not exhaust it.
+    if is_presentation(&received.frame)
+        && !app.kem_info.try_acquire(client_network(peer.ip()), KEM_INFO_REFILL_MS, app.clock.now().tick)
+    {
+        return Err(Reject::Unavailable.into());
+    }
     exchange_frame(&app, std::mem::take(&mut received.frame)).await
 }
 
@@ -134,7 +141,7 @@ async fn serve_statistics(
     let body = Statistics {
         node_id: view.identity.node.to_string(),
         crdt_generation: stats.generation,
-        counts: app.counts.get_or_count(&view, app.clock.now().tick),
+        counts: app.counts.get_or_count(&view, app.clock.now()),
         peers: PeerCounts { configured: view.pinned.len(), discovered: view.nodes.len().saturating_sub(1) },
         kem_enrolled: view.nodes.contains_key(&view.identity.node),
         gossip_signing_enrolled: view.nodes.contains_key(&view.identity.node),
