@@ -50,8 +50,25 @@ fn expulsion_after_a_departure_invalidates_the_keys_of_the_node_and_of_its_invit
 }
 
 #[test]
+fn expulsion_invalidates_the_keys_of_a_departed_node_that_other_members_vouched_for() {
+    let mut world = World::of(3);
+    let invented = world.add_member(2);
+    world.settle();
+    let (kid, thief) = (signing_kid(&world, invented), world.cluster.nodes[2].keys.clone());
+    let (request, now) = ((StatementKind::TakeOver, world.id(invented)), world.cluster.now(2).wall);
+    let request = Statement::sign(thief.signer(), &world.key.public(), request, None, now);
+    world.cluster.ask(2, PublishStatements(vec![request]));
+    world.cluster.run_ms(10_000);
+    assert!(world.cluster.nodes[0].view.roster.members_without(world.id(2)).contains(&world.id(invented)));
+    assert!(world.leave(invented) && is_published(&world, 0, &kid, Duration::ZERO));
+    world.expel(0, 2);
+    assert!(!world.cluster.nodes[0].view.token_keys.contains_key(&kid));
+}
+
+#[test]
 fn key_published_after_the_first_departure_statement_does_not_verify() {
     let mut world = World::of(3);
+    world.settle();
     let (kid, keys) = (signing_kid(&world, 2), world.cluster.nodes[2].keys.clone());
     let published = world.cluster.nodes[0].view.token_keys[&kid].published.published;
     let removal = (StatementKind::Remove, world.id(2));

@@ -51,6 +51,9 @@ impl Replica {
 
     /// Stops serving until a peer has confirmed the database.
     pub(super) fn mark_as_unconfirmed(&mut self) {
+        if self.recovery.recovery_mark().is_none() {
+            self.recovery.record_restored_keys(RestoredKeys::from_view(self.journal.head()));
+        }
         self.recovery.mark_as_restored(self.clock.tick());
         self.journal.rewrite_record(0);
         self.require_resync();

@@ -406,7 +406,7 @@ impl Roster {
                 .any(|(_, statement)| statement.word == StatementKind::Remove && statement.subject() == node)
     }
 
-    /// When a member left by itself. `None` if it was expelled, or if its membership depended on an expelled node.
+    /// When a member left by itself. `None` if it was expelled, or if an expelled node may have admitted it.
     pub(crate) fn departure_time(&self, node: NodeId) -> Option<Wall> {
         self.departures.get(&node).copied()
     }
@@ -476,6 +476,15 @@ fn find_departures(
     }
     for expulsion in removals().filter(|statement| statement.author == *key) {
         left.remove(&expulsion.subject());
+    }
+    // An expelled node may have invented a member, had others vouch for it, and made it leave. The operator reviews only
+    // current members, and the cluster key admits those that stay.
+    let last_expulsion = removals().filter(|statement| statement.author == *key).map(|it| it.made).max();
+    for admission in statements.values().filter(|statement| statement.word == StatementKind::Admit) {
+        let is_reviewed = admitted_by.get(&None).is_some_and(|by_key| by_key.contains(&admission.subject()));
+        if !is_reviewed && last_expulsion.is_some_and(|at| admission.made <= at) {
+            left.remove(&admission.subject());
+        }
     }
     let mut departures: BTreeMap<NodeId, Wall> = BTreeMap::new();
     let mut authors: Vec<Option<NodeId>> = members.iter().copied().map(Some).chain([None]).collect();

@@ -425,6 +425,8 @@ const ADMIN_API: &[RouteRow] = &[
     ("GET", "/api/admin/audit", Admin, ""),
     ("GET", "/api/admin/members", Admin, ""),
     ("POST", "/api/admin/members/found", Operator, r#"{"statement": ""}"#),
+    ("GET", "/api/admin/members/ca-key", Admin, ""),
+    ("POST", "/api/admin/members/ca-key", Operator, r#"{"node_id": ""}"#),
     ("POST", "/api/admin/members/invite", Granted, ""),
     ("GET", "/api/admin/members/invitations", Admin, ""),
     ("DELETE", "/api/admin/members/invitations/{unknown}", Granted, ""),
