@@ -226,6 +226,28 @@ fn nodes_join_by_invitation_and_leave_by_command() {
 }
 
 #[test]
+fn renewal_on_a_node_that_missed_an_expulsion_does_not_undo_it() {
+    let mut cluster = Cluster::with_first_node();
+    for name in ["n2", "n3"] {
+        cluster.init(name, free_address());
+        let invitation = cluster.invite("n1");
+        cluster.serve(name, Some(&invitation));
+    }
+    cluster.wait_until("n2 knows n3", |cluster| cluster.members("n2") == ["n1", "n2", "n3"]);
+    cluster.running.truncate(1);
+    assert!(cluster.run_with_key("n1", &["node", "expel", "n3", "--keep", "n2"]).status.success());
+    cluster.running.clear();
+
+    cluster.serve("n2", None);
+    let renewed = cluster.run_with_key("n2", &["node", "renew"]);
+    assert!(renewed.status.success() && String::from_utf8_lossy(&renewed.stderr).contains("are kept"), "{renewed:?}");
+    cluster.serve("n1", None);
+    for name in ["n2", "n1"] {
+        cluster.wait_until("n3 stays expelled", |cluster| cluster.members(name) == ["n1", "n2"]);
+    }
+}
+
+#[test]
 fn last_node_with_the_ca_key_is_warned_when_it_leaves() {
     let mut cluster = Cluster::with_first_node();
     cluster.init("n2", free_address());

@@ -23,7 +23,7 @@ use super::issuer_warning::IssuerWarning;
 use super::password::{self, MAX_REQUIRED_CHARS};
 use super::rejection::invalid_field;
 use super::show::{self, column, field};
-use super::{WaitArgs, apply_change, ca_key, invitations};
+use super::{WaitArgs, apply_change, ca_key, invitations, submit_change};
 use crate::cli::{Failure, prompt_for_password};
 use symbolon_server::cluster::cluster_file::ClusterFile;
 use symbolon_server::crypto::provider as crypto;
@@ -34,6 +34,7 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The maximum number of membership statements in one request.
 const BATCH_SIZE: usize = 16;
+const STATEMENTS_PATH: &str = "/api/admin/members/statements";
 /// The lengths at which a generated password is tried. Only the node knows the policy that it enforces.
 const PASSWORD_LENGTHS: [usize; 4] = [24, 32, 64, MAX_REQUIRED_CHARS];
 
@@ -82,7 +83,7 @@ pub(in crate::cli) enum NodeCommand {
     /// Afterwards no member depends on the node that invited it, so any node can leave.
     Renew {
         /// Keep the records of former members and open invitations. Otherwise, the unexpired tokens of nodes that
-        /// left become invalid.
+        /// left become invalid. The records are always kept if a member does not respond.
         #[arg(long)]
         keep_history: bool,
         #[command(flatten)]
@@ -193,10 +194,29 @@ impl NodeCommand {
 }
 
 async fn renew_memberships(node: &RemoteNode, keep_history: bool, wait: &WaitArgs) -> Result<(), Failure> {
-    let known = Membership::read(node).await?;
+    if node.get::<Statistics>("/api/gossip/stats").await?.unconfirmed == Some(true) {
+        let problem = "this node's database is unconfirmed, so its list of members may be outdated";
+        return Err(Failure::Failed(format!("{problem}: run the command on another member")));
+    }
+    let mut known = Membership::read(node).await?;
     let key = known.prompt_key()?;
+    // A reset would undo the joins and expulsions that this node has missed, so every member must respond first.
+    let mut may_reset = false;
+    if let Some(own) = known.members.iter().find(|member| member.is_self && !keep_history) {
+        let body = json!(Statements { statements: vec![sign_statement(&*key, StatementKind::Admit, own)?] });
+        let all = WaitArgs { wait: Some("all".into()), timeout: None };
+        let receipt = submit_change(node, ("POST", STATEMENTS_PATH), Some(&body), &all).await?.receipt;
+        known = Membership::read(node).await?;
+        may_reset = known.members.iter().all(|member| member.is_self || receipt.held_by.contains(&member.node_id));
+    }
+    if !may_reset && !keep_history {
+        eprintln!(
+            "symbolon: warning: not all members responded, so the records of former members are kept: to remove \
+             them, start or expel the other members, and run the command again"
+        );
+    }
     // The `Reset` statement is signed first and sent last: until it arrives, older statements stay valid.
-    let reset = known.members.first().filter(|_| !keep_history);
+    let reset = known.members.first().filter(|_| may_reset);
     let reset = reset.map(|member| sign_statement(&*key, StatementKind::Reset, member));
     let all = known.members.iter().map(|member| sign_statement(&*key, StatementKind::Admit, member));
     let signed = all.chain(reset).collect::<Result<_, _>>()?;
@@ -277,6 +297,12 @@ async fn leave_cluster(node: &RemoteNode) -> Result<(), Failure> {
         let dependents = node.format_node_names(&resting_on_it.unwrap_or_default()).await;
         match state.as_str() {
             "left" if node.json => return show::json(&response.json),
+            "left" if audit_log.as_deref() == Some("failed") => {
+                return show::line(
+                    "left the cluster, but other members may lack this node's latest changes: keep it running until \
+                     `symbolon node list` on another member shows that it has left",
+                );
+            }
             "left" if has_only_ca_key => return show::line("left the cluster: stop this node, and save its CA key"),
             "left" => return show::line("left the cluster: stop this node, and delete its identity and data"),
             "waits" if audit_log.is_some() || started.elapsed() < LEAVE_TIMEOUT => {
@@ -492,7 +518,7 @@ fn describe_member(member: &Member) -> String {
 /// Sends statements of the cluster key to a node, in several requests. Only the last one waits for other nodes, which receive the earlier
 /// statements before it.
 async fn send_statements(node: &RemoteNode, signed: Vec<String>, wait: &WaitArgs, done: &str) -> Result<(), Failure> {
-    let path = "/api/admin/members/statements";
+    let path = STATEMENTS_PATH;
     // The last request is full, so that an interruption does not separate the removals at the end.
     let (first, last) = signed.split_at(signed.len().saturating_sub(BATCH_SIZE));
     for batch in first.chunks(BATCH_SIZE) {
