@@ -18,7 +18,7 @@ use serde_json::json;
 use symbolon_api::readiness::{Condition, Readiness};
 use symbolon_core::gossip::audit_repair;
 use symbolon_core::state::{COLLECTIONS, View};
-use symbolon_core::time::Tick;
+use symbolon_core::time::{Now, Tick, Wall};
 use symbolon_server_base::pki::tls::{AcmeState, CertificateReport};
 use symbolon_server_base::telemetry::InfoGauges;
 
@@ -88,7 +88,7 @@ async fn serve_metrics(State(app): State<Arc<App>>) -> Response {
     // While the store is failing, the replica may not respond. The other metrics must still be served.
     let stats = tokio::time::timeout(REPORT_TIMEOUT, app.handle.gossip_stats()).await.ok().flatten();
     let (view, health) = (app.handle.view(), readiness(&app));
-    let counts = app.counts.get_or_count(&view, app.clock.now().tick);
+    let counts = app.counts.get_or_count(&view, app.clock.now());
     app.metrics.set_object_counts(
         ["users", "clients", "groups"].map(|name| counts.get(name).map_or(0, |count| *count as u64)),
     );
@@ -133,18 +133,18 @@ pub(super) struct CountCache {
 }
 
 impl CountCache {
-    pub(super) fn get_or_count(&self, view: &View, now: Tick) -> BTreeMap<String, usize> {
+    pub(super) fn get_or_count(&self, view: &View, now: Now) -> BTreeMap<String, usize> {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         match &*last {
-            Some((at, counts)) if now.0 < at.0 + COUNTS_TTL_MS => counts.clone(),
-            _ => last.insert((now, count_objects(view))).1.clone(),
+            Some((at, counts)) if now.tick.0 < at.0 + COUNTS_TTL_MS => counts.clone(),
+            _ => last.insert((now.tick, count_objects(view, now.wall))).1.clone(),
         }
     }
 }
 
-fn count_objects(view: &View) -> BTreeMap<String, usize> {
+fn count_objects(view: &View, now: Wall) -> BTreeMap<String, usize> {
     let totals = [
-        ("signing_keys", view.token_keys.len()),
+        ("signing_keys", view.listed_token_keys(now).count()),
         ("cluster_nodes", view.nodes.len()),
         ("revoked", view.entries.len()),
         ("cells", view.cells.len()),
