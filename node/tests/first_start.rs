@@ -343,7 +343,10 @@ async fn interrupted_setup_recovers_after_restart() {
     let home = fixture.home();
     let back = |done: &str, names: &[&str]| {
         std::fs::remove_dir_all(home.join("data")).ok();
-        std::fs::remove_file(home.join("identity.imports")).ok();
+        // Only a node that has opened its database writes these files.
+        for name in ["identity.imports", "identity.position"] {
+            std::fs::remove_file(home.join(name)).ok();
+        }
         std::fs::create_dir_all(home.join(done)).expect("our directory");
         for name in names {
             std::fs::rename(home.join(name), home.join(done).join(name)).expect("the node has it");

@@ -54,6 +54,7 @@ const MACHINE_ONLY_SOURCES: &[&str] = &[
     "node/web/src/http/peer/join.rs",
     "node/web/src/http/openapi/",
     "node/web/src/http/scim/",
+    "node/web/src/http/admin/ca_key.rs",
     "node/web/src/http/admin/operator.rs",
     "node/web/src/http/peer/query/",
     "node/web/src/http/peer/secret.rs",
