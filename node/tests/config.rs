@@ -55,6 +55,13 @@ fn no_empty_variable_is_an_error() {
 }
 
 #[test]
+fn empty_variables_for_the_tls_files_count_as_unset() {
+    let empty = [("SYMBOLON_TLS__CERT", ""), ("SYMBOLON_TLS__KEY", "")];
+    let settings = parse_config("[tls]\ncert = \"own.pem\"\n", &empty).expect("it is valid");
+    assert!(settings.tls_cert.ends_with("own.pem") && settings.tls_key.ends_with("tls/server.key"));
+}
+
+#[test]
 fn empty_variable_clears_an_option_that_can_be_empty() {
     let file = "[http]\naddress = \"https://a.example\"\n[gossip]\nallowed_nodes = [\"a\"]\n";
     let empty = ["SYMBOLON_HTTP__ADDRESS", "SYMBOLON_GOSSIP__ALLOWED_NODES", "SYMBOLON_HTTP__PLAIN"];

@@ -227,7 +227,8 @@ const OPTIONS: &[ConfigOption] = &[
         key: "node.data_dir",
         kind: OptionKind::Path,
         default: Some("data"),
-        meaning: "Directory for this node's database. Each node requires its own directory.",
+        meaning: "Directory for this node's database. Each node requires its own directory. If empty, the \
+                  database is in the configuration file's directory.",
         set: |s, v| {
             s.data_dir = v.into_path();
             Ok(())
@@ -403,8 +404,8 @@ const OPTIONS: &[ConfigOption] = &[
         key: "tls.offline_ca",
         kind: OptionKind::Flag,
         default: Some("false"),
-        meaning: "Whether you issue this node's certificate yourself. Suppresses `certificate_ca_key_missing` and \
-                  `certificate_wrong_ca`.",
+        meaning: "Whether you issue this node's certificate yourself. Suppresses `certificate_ca_key_missing`, \
+                  `certificate_renewal_failed` and `certificate_wrong_ca`.",
         set: |s, v| {
             s.tls_offline_ca = v.into_bool();
             Ok(())

@@ -87,6 +87,9 @@ fn parse_with(
     exists: fn(&Path) -> bool,
 ) -> Result<Settings, Vec<ConfigProblem>> {
     let mut environment: Vec<(String, String)> = environment.into_iter().collect();
+    // An empty path for these files would cause an error only when they are loaded.
+    environment
+        .retain(|(name, value)| !value.is_empty() || !["SYMBOLON_TLS__CERT", "SYMBOLON_TLS__KEY"].contains(&&**name));
     loop {
         let problems = match parse_once(path, text, &environment, exists) {
             Ok(settings) => return Ok(settings),
