@@ -167,7 +167,8 @@ async fn node_without_a_reachable_ca_warns_before_expiry() {
     let ca = path_in(dir.path(), "stick");
     command(&["certificate", "authority", &ca]).await;
     command(&["certificate", "issue", "--ca", &ca, "--config", &config(dir.path())]).await;
-    let world = serve(dir, &clock).await;
+    let offline = [("SYMBOLON_TLS__OFFLINE_CA", "true")];
+    let world = TestNode::spawn_with(dir, &offline, WriteGate::default(), |ports| ports.clock = clock.clone()).await;
     let client = Client::with_trust(ServerTrust::Anybody, None).expect("no file is read");
     let mut reloader = world.node.reloader(world.settings.clone());
     let (mut told, first) = (Vec::new(), served_chain(&world).await);
@@ -238,12 +239,17 @@ async fn ca_key_is_copied_kept_missed_and_restored() {
     let answer = first.node.members.send_query(second.node.handle.view().identity.node, "ca_key", &unused).await;
     assert!(matches!(answer, Err(PeerQueryError::Refused(_))) && !second_key.exists(), "{answer:?}");
 
-    // A member that has just joined keeps the copy.
+    // The copy replaces a damaged file, and a member that has just joined keeps it.
+    fs::write(&second_key, "damaged").expect("our directory");
     command(&["--config", &config(first.dir.path()), "node", "copy-ca-key", "n2"]).await;
     let mut reloader = second.node.reloader(second.settings.clone());
     let checks = tokio::time::timeout(RENEWAL_WAIT, reloader.reload_on_renewal(POLL_INTERVAL));
     checks.await.expect_err("no certificate is due");
     assert_eq!(fs::read(&second_key).expect("the copy"), key);
+    assert_eq!(fs::read(second_key.with_file_name("unused-ca-2/ca.key")).expect("no key is deleted"), b"damaged");
+    let log = command(&["--config", &config(first.dir.path()), "audit"]).await;
+    let recipient = format!("n2 ({})", second.node.handle.view().identity.node);
+    assert!(log.lines().any(|line| line.contains("copy_ca_key") && line.contains(&recipient)), "{log}");
 
     [&first_key, &second_key].into_iter().try_for_each(fs::remove_file).expect("both have the key");
     wait_for_alarms(&second, &mut reloader, &["certificate_ca_key_missing"]).await;
@@ -257,6 +263,24 @@ async fn ca_key_is_copied_kept_missed_and_restored() {
     wait_for_alarms(&second, &mut reloader, &[]).await;
     wait_for_alarms(&third, &mut third_reloader, &[]).await;
     assert_eq!(fs::read(third.ca_path()).expect("a CA"), fs::read(first.ca_path()).expect("a CA"));
+}
+
+#[tokio::test]
+async fn lost_ca_files_raise_an_alarm_when_renewal_is_due() {
+    let clock = Arc::new(OffsetClock::default());
+    let world = serve(init_node("n1", &[]).await, &clock).await;
+    let move_ca = |from: &str, to: &str| {
+        for name in ["ca.pem", "ca.key"] {
+            let [from, to] = [from, to].map(|dir| world.dir.path().join(dir).join(name));
+            fs::rename(from, to).expect("our directory");
+        }
+    };
+    move_ca("node/tls", "");
+    clock.advance(DAY * 300);
+    let mut reloader = world.node.reloader(world.settings.clone());
+    wait_for_alarms(&world, &mut reloader, &["certificate_ca_key_missing"]).await;
+    move_ca("", "node/tls");
+    wait_for_alarms(&world, &mut reloader, &[]).await;
 }
 
 #[tokio::test]

@@ -70,7 +70,8 @@ impl CertificateFiles {
         members.send_query(to, CA_KEY_QUERY, key.as_bytes()).await.map(drop).map_err(|error| error.to_string())
     }
 
-    /// Stores a key that a member sent, if it is the key of the CA that signed this node's certificate.
+    /// Stores a key that a member sent, if it is the key of the CA that signed this node's certificate. A
+    /// damaged key file moves to a subdirectory.
     ///
     /// # Errors
     /// The key belongs to another CA, or cannot be written.
@@ -82,7 +83,7 @@ impl CertificateFiles {
             "that node's certificate or ca.pem comes from another CA: if it has just joined, try again in a \
                  minute, or else see docs/operate/certificates.md",
         )?;
-        if self.load_ca().is_ok() { Ok(()) } else { self.write_ca_key(&authority) }
+        self.import_ca(&authority)
     }
 
     fn write_ca_key(&self, authority: &CertificateAuthority) -> Result<(), String> {

@@ -12,7 +12,7 @@ pub use issuing::{
     CertificateFiles, CertificateOwner, CertificateRequest, IssuedCertificate, SignedCertificateRequest, VALIDITY,
     request_signing_input,
 };
-pub use renewal::{QUERY_KIND, RenewalState};
+pub use renewal::{QUERY_KIND, RENEWAL_FAILED_ALARM, RenewalState};
 pub use survey::{CA_KEY_MISSING_ALARM, CA_QUERY, CaAlarms, CaReport, WRONG_CA_ALARM, ca_key_holders};
 pub use warnings::monitor_certificate;
 

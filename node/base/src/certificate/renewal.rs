@@ -13,10 +13,12 @@ use super::survey::{CaAlarms, CaSurvey};
 use crate::cluster::members::PeerQueryClient;
 use crate::config::Settings;
 use crate::pki::authority::CertificateAuthority;
-use crate::pki::tls::{self, CertificateReport, ExpectedCertificate};
+use crate::pki::tls::{self, CertificateProblem, CertificateReport, ExpectedCertificate};
 
 /// The kind of the query by which a node asks a member to sign a certificate.
 pub const QUERY_KIND: &str = "certificate";
+/// The alarm for a renewal that keeps failing although the CA key is not missing.
+pub const RENEWAL_FAILED_ALARM: &str = "certificate_renewal_failed";
 /// The interval between renewal attempts.
 const RETRY_INTERVAL: Duration = Duration::from_secs(3600);
 /// The pause between two log lines about failed renewals.
@@ -38,8 +40,26 @@ pub struct RenewalState {
     last_logged: Option<Wall>,
     /// The latest problem with `tls.ca_dir`, which is logged once.
     import_problem: Option<String>,
+    failure: Option<RenewalFailure>,
     survey: CaSurvey,
     alarms: CaAlarms,
+}
+
+/// Consecutive failed attempts in the certificate's renewal period.
+#[derive(Debug)]
+struct RenewalFailure {
+    first: Wall,
+    latest: Wall,
+    problem: String,
+}
+
+impl RenewalFailure {
+    /// A remote signer may only be restarting, so its failure raises the alarm after a retry.
+    fn alarm(&self, has_local_signer: bool) -> Option<CertificateProblem> {
+        let detail = format!("cannot renew the certificate; the node retries every hour: {}", self.problem);
+        let is_persistent = has_local_signer || self.latest.distance(self.first) >= RETRY_INTERVAL;
+        is_persistent.then_some((RENEWAL_FAILED_ALARM, detail))
+    }
 }
 
 /// A certificate that is to be replaced.
@@ -75,7 +95,12 @@ impl RenewalState {
         self.import_problem = problem;
         self.survey.refresh_if_due(&files, members).await;
         self.renew(&files, settings, members).await;
-        self.alarms.set(self.survey.alarm(members.now()).filter(|_| !settings.tls_offline_ca));
+        let now = members.now();
+        self.survey.is_renewal_due =
+            DueRenewal::find_due(settings, None, now).is_some_and(|due| due.current.is_in_renewal_period(now));
+        self.failure = self.failure.take().filter(|_| self.survey.is_renewal_due);
+        let failed = || self.failure.as_ref()?.alarm(self.survey.has_local_signer());
+        self.alarms.set(self.survey.alarm(now).or_else(failed).filter(|_| !settings.tls_offline_ca));
     }
 
     async fn renew(&mut self, files: &CertificateFiles, settings: &Settings, members: &PeerQueryClient) {
@@ -88,7 +113,12 @@ impl RenewalState {
         self.last_checked = Some(now);
         let may_change_ca = is_new && settings.tls_ca_dir.is_none();
         let Some(due) = DueRenewal::find_due(settings, may_change_ca.then_some(&self.survey), now) else { return };
-        match due.renew(settings, members).await {
+        let outcome = due.renew(settings, members).await;
+        // A failure for lack of a signer has its own alarm, and must not be reported once the key is back.
+        let problem = outcome.clone().err().filter(|_| self.survey.has_signer());
+        let first = self.failure.as_ref().map_or(now, |failure| failure.first);
+        self.failure = problem.map(|problem| RenewalFailure { first, latest: now, problem });
+        match outcome {
             Ok(by) => {
                 tracing::info!(by, "obtained a new TLS certificate");
                 self.survey.set_own_report(files.ca_report(), now);
@@ -198,5 +228,17 @@ impl DueRenewal {
             true => "the key of the issuing CA is not on this node, and the cluster has no other members".to_owned(),
             false => problems.join("; "),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failure_raises_the_alarm_at_once_only_with_a_local_signer() {
+        let failure = |latest| RenewalFailure { first: Wall(0), latest, problem: String::new() };
+        assert!(failure(Wall(1)).alarm(true).is_some() && failure(Wall(1)).alarm(false).is_none());
+        assert!(failure(Wall(0).after(RETRY_INTERVAL)).alarm(false).is_some());
     }
 }

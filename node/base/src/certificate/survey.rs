@@ -96,6 +96,8 @@ pub(super) struct CaSurvey {
     made: Option<(Wall, bool)>,
     /// Since when no reachable node has had the key.
     no_signer_since: Option<Wall>,
+    /// Whether a Symbolon CA signed this node's certificate, and it is in its renewal period.
+    pub(super) is_renewal_due: bool,
 }
 
 /// The other members that have the key of this node's CA, and are reachable now.
@@ -142,9 +144,19 @@ impl CaSurvey {
         self.no_signer_since = (!has_signer).then(|| self.no_signer_since.unwrap_or(now));
     }
 
+    /// Whether this node or a reachable member has the CA key.
+    pub(super) fn has_signer(&self) -> bool {
+        self.no_signer_since.is_none()
+    }
+
+    /// Whether this node can sign its own certificate.
+    pub(super) fn has_local_signer(&self) -> bool {
+        self.own.has_key
+    }
+
     fn is_settled(&self) -> bool {
         let is_known = |peer: &PeerCa| peer.is_older || peer.report.is_some();
-        self.own.expiry_ms.is_none()
+        self.own.expiry_ms.is_none() && !self.is_renewal_due
             || self.no_signer_since.is_none()
                 && self.other_cluster_ca().is_none()
                 && self.peers.values().all(is_known)
@@ -180,19 +192,25 @@ impl CaSurvey {
         self.peers.values().any(|peer| peer.is_older) && !self.peers.values().any(has_ca)
     }
 
-    /// The alarm that the survey calls for. A node has none unless the CA in its `ca.pem` signed its certificate.
+    /// The alarm that the survey calls for. If the CA in `ca.pem` did not sign the certificate, the operator may
+    /// have issued it offline, so a missing key is reported only when renewal is due.
     pub(super) fn alarm(&self, now: Wall) -> Option<CertificateProblem> {
-        self.own.expiry_ms?;
-        if self.other_cluster_ca().is_some() {
+        let has_ca_file = self.own.expiry_ms.is_some();
+        if has_ca_file && self.other_cluster_ca().is_some() {
             let detail = "this node's certificate does not come from the cluster CA, so apps that trust only that CA \
                           reject this node: see \"Recover the CA\" in docs/operate/certificates.md";
             return Some((WRONG_CA_ALARM, detail.to_owned()));
         }
-        let since = self.no_signer_since?;
+        let since = self.no_signer_since.filter(|_| has_ca_file || self.is_renewal_due)?;
         let may_have_key = |peer: &PeerCa| peer.report.as_ref().is_none_or(|report| self.has_own_ca_key(report));
         let is_waiting = self.peers.values().any(may_have_key) && now.distance(since) < SIGNER_GRACE_PERIOD;
-        let detail = "no reachable member has the cluster CA's key, so certificates cannot be renewed: start the \
-                      member that has tls/ca.key, or put a copy of that file next to ca.pem on any member";
+        let detail = if has_ca_file {
+            "no reachable member has the cluster CA's key, so certificates cannot be renewed: start the member that \
+             has tls/ca.key, or put a copy of that file next to ca.pem on any member"
+        } else {
+            "the certificate is due for renewal, but no reachable member has its CA: restore tls/ca.pem and \
+             tls/ca.key, or set `tls.offline_ca` if you issue certificates yourself"
+        };
         (!is_waiting).then(|| (CA_KEY_MISSING_ALARM, detail.to_owned()))
     }
 }

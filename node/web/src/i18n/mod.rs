@@ -539,7 +539,7 @@ texts! {
         device_answered(app), apps_told, group_added(group), group_changed(group), group_deleted(group),
         scope_added(scope), scope_changed(scope), scope_deleted(scope), node_invited, node_joined(node),
         node_left(node), cluster_founded, roster_changed, backup_restored, database_accepted, node_resumed,
-        rollback_reported, clone_cleared, restore_reviewed,
+        rollback_reported, clone_cleared, restore_reviewed, ca_key_copied(node),
         configuration_applied(name), configuration_released(name), key_replaced, key_withdrawn,
         session_key_added, administered(page), more_changes(count), more_refusals(count), saved(thing),
         removed(thing), person_added_to(person, groups), code_used(person)

@@ -169,7 +169,12 @@ impl CertificateReport {
     /// clients, or it was issued by a clock that was ahead.
     pub(crate) fn needs_renewal(&self, now: Wall) -> bool {
         let lifetime = self.not_after.distance(self.not_before);
-        now >= self.not_after.before(lifetime / 3) || lifetime > MAX_LIFETIME || now < self.not_before
+        self.is_in_renewal_period(now) || lifetime > MAX_LIFETIME || now < self.not_before
+    }
+
+    /// Whether at most a third of the lifetime is left.
+    pub(crate) fn is_in_renewal_period(&self, now: Wall) -> bool {
+        now >= self.not_after.before(self.not_after.distance(self.not_before) / 3)
     }
 
     /// The names and addresses in the certificate.

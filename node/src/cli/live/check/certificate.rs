@@ -8,7 +8,7 @@ use symbolon_api::status::ClusterStatus;
 use super::{CheckRun, CheckedNode, fetch_readiness};
 use crate::cli::Failure;
 use crate::cli::live::connection;
-use symbolon_server::pki::certificate::{CA_KEY_MISSING_ALARM, WRONG_CA_ALARM};
+use symbolon_server::pki::certificate::{CA_KEY_MISSING_ALARM, RENEWAL_FAILED_ALARM, WRONG_CA_ALARM};
 use symbolon_server::pki::tls::{
     CA_EXPIRING_ALARM, CertificateProblem, CertificateReport, EXPIRES_SOON_ALARM, ExpectedCertificate,
 };
@@ -29,7 +29,8 @@ pub(super) async fn check_all(check: &CheckRun) -> Result<(), Failure> {
     for node in &check.nodes {
         let seen = async {
             let mut seen = inspect_certificate(check, node, issuer.as_deref()).await?;
-            let warnings = [EXPIRES_SOON_ALARM, CA_EXPIRING_ALARM, CA_KEY_MISSING_ALARM, WRONG_CA_ALARM];
+            let warnings =
+                [EXPIRES_SOON_ALARM, CA_EXPIRING_ALARM, CA_KEY_MISSING_ALARM, WRONG_CA_ALARM, RENEWAL_FAILED_ALARM];
             let warnings = warnings.map(|name| seen.problems.remove(name));
             match seen.problems.is_empty() {
                 true => Ok((seen.report, warnings)),

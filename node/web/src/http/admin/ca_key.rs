@@ -59,10 +59,11 @@ async fn copy(
     let to = to.ok_or_else(|| ApiError::new(400, "invalid", "node_id: must be the ID of another member"))?;
     let files = app.ca_files.as_ref().filter(|files| files.ca_report().has_key);
     let files = files.ok_or_else(|| ApiError::new(409, "no_ca_key", "this node does not have the CA key"))?;
+    let name = name_or_id(&app.handle.view(), to).to_string();
     files.send_ca_key(&app.members, to).await.map_err(|problem| {
-        let name = name_or_id(&app.handle.view(), to);
         ApiError::new(502, "not_copied", format!("cannot copy the CA key to {name}: {problem}"))
     })?;
+    app.audit_event(&admin.0, "copy_ca_key", format!("{name} ({to})"));
     tracing::info!(node = %to, "copied the cluster CA's key to a member");
     Ok(StatusCode::NO_CONTENT.into_response())
 }

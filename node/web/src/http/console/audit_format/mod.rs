@@ -353,6 +353,7 @@ impl AuditFormatter<'_> {
             "import_users_file" => [text.users_file(), refused.saved(object)],
             "found_cluster" => [done.cluster_founded(), refused.cluster_founded()],
             "tell_roster" => [done.roster_changed(), refused.roster_changed()],
+            "copy_ca_key" => [done.ca_key_copied(object), refused.saved(object)],
             "restore_backup" => [done.backup_restored(), refused.saved(object)],
             "lose_database" => [self.text.trail.database_lost(), refused.saved(object)],
             "detect_rollback" => [self.text.trail.database_rolled_back(), refused.saved(object)],
