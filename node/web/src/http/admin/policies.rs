@@ -79,7 +79,7 @@ pub(in crate::http) async fn preview_policies(
     for node in app.members.other_members() {
         let app = app.clone();
         queries.spawn(async move {
-            let answer = app.members.send_query(node, query::policies::KIND, &[]).await;
+            let answer = app.members.send_query(node, query::policies::KIND, query::policies::QUERY).await;
             let invalid = |problem| PeerQueryError::Refused(format!("the node's response is invalid: {problem}"));
             (node, answer.and_then(|bytes| serde_json::from_slice(&bytes).map_err(invalid)))
         });

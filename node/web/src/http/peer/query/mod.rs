@@ -49,7 +49,7 @@ async fn dispatch(app: &Arc<App>, query: &Query) -> QueryOutcome {
         certificate::CA_QUERY => Some(certificate::report_ca(app)),
         certificate::CA_KEY_QUERY => Some(certificate::receive_ca_key(app, query)),
         issuer::KIND => Some(issuer::handle_query(app)),
-        policies::KIND => Some(policies::handle_query(app)),
+        policies::KIND => Some(policies::handle_query(app, &query.question)),
         readiness::KIND => Some(readiness::handle_query(app)),
         settings_test::KIND => Some(settings_test::handle_query(app, query).await),
         version_vector::KIND => Some(version_vector::handle_query(app)),
