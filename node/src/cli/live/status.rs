@@ -71,7 +71,7 @@ impl StatusArgs {
         if readiness.ready {
             return if globals.json { Ok(()) } else { show::line("ready") };
         }
-        if self.healthcheck && readiness.reasons.iter().any(|reason| reason.name == "not_set_up") {
+        if self.healthcheck && awaits_setup(&readiness) {
             return if globals.json { Ok(()) } else { show::line("waiting for setup") };
         }
         let reasons: Vec<String> =
@@ -315,13 +315,31 @@ async fn fetch_report(address: &str, is_behind: bool) -> ReadinessSummary {
     let look = client.send(address, ("GET", "/readyz"), &[], None);
     match tokio::time::timeout(REFRESH_INTERVAL, look).await {
         Ok(Ok(answer)) => match Reply::new(address, ("GET", "/readyz"), answer.body).decode_or_warn() {
-            Some(ready) => summarize_readiness(&ready, is_behind),
+            Some(ready) => summarize_peer(&ready, is_behind),
             None => ReadinessSummary {
                 problems: "invalid response".into(),
                 ..ReadinessSummary::from_state(&format!("{NOT_READY_PREFIX}invalid response"), Health::NotReady)
             },
         },
         Ok(Err(_)) | Err(_) => no_response(),
+    }
+}
+
+fn awaits_setup(ready: &Readiness) -> bool {
+    ready.reasons.iter().any(|reason| reason.name == "not_set_up")
+}
+
+/// Summarizes the response from a member's address. A member has been set up, so a setup page is another process.
+fn summarize_peer(ready: &Readiness, is_behind: bool) -> ReadinessSummary {
+    if !awaits_setup(ready) {
+        return summarize_readiness(ready, is_behind);
+    }
+    let detail = "a process that is not set up answers at this member's address. Restore the member's files, or run \
+                  `symbolon node expel` if it is gone for good";
+    ReadinessSummary {
+        problems: "another process has its address".into(),
+        details: BTreeSet::from([detail.to_owned()]),
+        ..ReadinessSummary::from_state("no answer", Health::Unreachable)
     }
 }
 
@@ -336,6 +354,7 @@ const EXPLAINED_CONDITIONS: &[&str] = &[
     "certificate_ca_expiring",
     "certificate_ca_expired",
     "certificate_ca_key_missing",
+    "certificate_renewal_failed",
     "certificate_wrong_ca",
     "store",
     "unconfirmed",
@@ -387,6 +406,14 @@ fn format_problems(ready: &Readiness) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn setup_page_at_a_members_address_is_another_process() {
+        let reasons = vec![Condition { name: "not_set_up".to_owned(), detail: String::new() }];
+        let readiness = Readiness { ready: false, reasons, alarms: Vec::new(), version: "1".into() };
+        let report = json!(summarize_peer(&readiness, false));
+        assert_eq!((&report["health"], &report["version"]), (&json!("unreachable"), &Value::Null));
+    }
 
     #[test]
     fn the_table_names_each_problem_once_and_json_keeps_the_released_state() {
