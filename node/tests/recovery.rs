@@ -12,6 +12,7 @@ use tempfile::TempDir;
 use crate::common::output::test_output;
 use crate::common::trio::{eventually, run_with_input};
 use crate::common::{ChildGuard, free_address, init_node_dir, path_in, symbolon};
+use crate::settings_general::first_backup;
 
 /// A node in a directory of its own, with the users `alice` and `bob` in its users file.
 struct Member {
@@ -183,6 +184,50 @@ fn lone_node_learns_of_a_rollback_from_a_command_or_a_backup() {
     }));
     accept(&node);
     assert!(!node.is_rolled_back_after(|_| ()), "an acceptance overrides the backup");
+}
+
+#[test]
+#[ignore = "slow; FULL=1 runs it"]
+fn late_backup_disk_reveals_a_rollback_and_keeps_the_newer_backup() {
+    let dir = init_node_dir();
+    let mut node = Member::first(&dir);
+    let (config, disk, unmounted) = (node.home.join("symbolon.toml"), node.home.join("disk"), node.home.join("away"));
+    let text = fs::read_to_string(&config).expect("init wrote it");
+    fs::write(&config, text.replace("[node]", "[node]\nbackup_dir = \"disk\"")).expect("our file");
+    let set = |node: &Member, value: &str| node.run(&["settings", "set", "backups", value]).expect("a valid value");
+    let has_alarm =
+        |node: &Member, name: &str| node.request(("GET", "/readyz"), None, None).body.to_string().contains(name);
+    assert!(!node.is_rolled_back_after(|_| ()));
+    set(&node, "keep=1");
+    set(&node, "interval_hours=24");
+    let first = first_backup(&disk);
+    let copy_back = copy_database(&mut node);
+    fs::remove_file(first).expect("our file");
+    node.serve();
+    let written = first_backup(&disk);
+    // An old name makes the next backup due, and this one the first to expire.
+    let newer = PathBuf::from(format!("{}-20200101T000000Z.tar", written.rsplit_once('-').expect("a time").0));
+    assert!(!node.is_rolled_back_after(|node| {
+        copy_back(node);
+        fs::remove_file(node.home.join("identity.position")).expect("the node has written it");
+        fs::rename(&written, &newer).and_then(|()| fs::rename(&disk, &unmounted)).expect("our files");
+    }));
+    eventually("the missing disk is reported", || has_alarm(&node, "backup_failed"));
+    fs::rename(&unmounted, &disk).expect("our directory");
+    eventually("backups are paused", || has_alarm(&node, "rolled_back") && !has_alarm(&node, "backup_failed"));
+    let count = || {
+        fs::read_dir(&disk)
+            .expect("our directory")
+            .flatten()
+            .filter(|it| it.path().extension() == newer.extension())
+            .count()
+    };
+    assert_eq!((newer.exists(), count(), node.run(&["settings", "test", "backups"])), (true, 1, None));
+
+    node.run(&["node", "accept-database"]).expect("the database was rolled back");
+    eventually("backups resume", || count() == 2);
+    assert!(node.run(&["settings", "test", "backups"]).is_some());
+    assert!(newer.exists() && !has_alarm(&node, "rolled_back"));
 }
 
 #[test]

@@ -6,8 +6,10 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+use crate::common::browser::{ISSUER, html};
 use crate::common::solo::SingleNode;
 use crate::common::trio::eventually;
+use crate::common::{TestNode, init_node_dir, path_in};
 
 fn files(directory: &Path) -> Vec<PathBuf> {
     fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
@@ -60,6 +62,61 @@ fn missing_key_raises_the_alarm_until_a_full_backup_succeeds() {
     eventually("the alarm ends", || !has_backup_alarm(&solo));
     let verified = solo.run_json(&["backup", "--verify", &backup, "--key-file", key.to_str().unwrap()], "");
     assert!(verified["backup"]["sealed"].is_string());
+}
+
+#[test]
+#[ignore = "slow; FULL=1 runs it"]
+fn unusable_backup_is_replaced_but_not_in_a_loop() {
+    let solo = SingleNode::start_with(|text, _| text.replace("[node]", "[node]\nbackup_key_file = \"backup.key\""));
+    let (directory, key) = (solo.dir.path().join("solo/data/backups"), solo.dir.path().join("solo/backup.key"));
+    fs::write(&key, "correct horse battery\n").unwrap();
+    fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
+    let backups =
+        || Vec::from_iter(files(&directory).into_iter().filter(|it| it.extension() == Some("tar".as_ref())));
+    let truncate_latest = || fs::write(backups().iter().max().unwrap(), "").unwrap();
+    // A changed schedule is checked at once.
+    let check = |hours: u32| solo.run_json(&["settings", "set", "backups", &format!("interval_hours={hours}")], "");
+    check(24);
+    first_backup(&directory);
+
+    truncate_latest();
+    solo.run_failing(&["settings", "test", "backups"]);
+    check(23);
+    eventually("the truncated backup is replaced", || backups().len() == 2);
+    truncate_latest();
+    let damaged = backups();
+    check(22);
+    eventually("the second failure raises the alarm", || has_backup_alarm(&solo));
+    assert_eq!(backups(), damaged);
+
+    for (count, passphrase) in [(3, "a second passphrase\n"), (4, "and a third passphrase\n")] {
+        fs::write(&key, passphrase).unwrap();
+        solo.run_failing(&["settings", "test", "backups"]);
+        check(count);
+        eventually("the new key is used", || backups().len() == count as usize && !has_backup_alarm(&solo));
+        solo.run_json(&["settings", "test", "backups"], "");
+    }
+}
+
+#[tokio::test]
+async fn overview_warns_of_full_backups_in_the_default_directory() {
+    let dir = init_node_dir();
+    let key = path_in(dir.path(), "backup.key");
+    fs::write(&key, "correct horse battery\n").unwrap();
+    fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
+    let options = [
+        ("SYMBOLON_HTTP__PLAIN", "true"),
+        ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
+        ("SYMBOLON_NODE__BACKUP_KEY_FILE", &key),
+    ];
+    let world = TestNode::start_in(dir, &options).await;
+    world.login("alice", "alice123").await.expect(200);
+    for hours in [24, 0] {
+        let body = json!({ "values": { "interval_hours": hours } });
+        world.json("PATCH", "/api/admin/settings/backups", Some(body)).await.expect(200);
+        let page = html(&world.json("GET", "/ui/overview", None).await.expect(200));
+        assert_eq!(page.contains("data-backup-warning"), hours > 0, "{page}");
+    }
 }
 
 #[test]

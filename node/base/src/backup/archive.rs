@@ -292,13 +292,6 @@ impl Backup {
     }
 }
 
-/// Reads only the manifest of a backup, without verifying anything.
-pub(super) fn read_manifest(path: &Path) -> Option<Manifest> {
-    let mut archive = open(path, None).ok()?;
-    let mut first = archive.entries().ok()?.next()?.ok()?;
-    parse_manifest(path, &read_bounded(&mut first).ok()?).ok()
-}
-
 /// Opens an archive, after checking that it contains only regular files with short names. The `tar` crate reads an
 /// extension header into memory whatever its size.
 fn open(path: &Path, spool: Option<&File>) -> Result<tar::Archive<File>, BackupError> {

@@ -12,11 +12,11 @@ use rustix::fs::Access;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::time::Wall;
 
-use super::archive::read_manifest;
 use super::marker::Marker;
+use super::{Backup, BackupCipher};
 use crate::config::Settings;
 use crate::crypto::identity::ProtectionKey;
-use crate::crypto::{password, secret_text};
+use crate::crypto::{password, provider, secret_text};
 use crate::formats::date::{iso_date, time_of_day};
 
 /// An empty file in the data directory. Its modification time is readable even if another user made the backup.
@@ -75,9 +75,23 @@ impl Destination {
         self.directory.join(format!("{}-{time}.tar", self.prefix))
     }
 
-    /// Whether the backup from this time is known to omit the identity.
-    pub fn omits_identity(&self, created: Wall) -> bool {
-        read_manifest(&self.backup_path(created)).is_some_and(|manifest| manifest.sealed.is_none())
+    /// The time of the latest backup that is not dated after `now`.
+    pub fn latest(&self, now: Wall) -> Result<Option<Wall>, String> {
+        Ok(self.list()?.into_iter().filter(|created| *created <= now).max())
+    }
+
+    /// Reads the whole backup from this time. Fails if it is damaged, or is not a full backup that `key` decrypts.
+    pub fn verify(&self, created: Wall, key: Option<&ProtectionKey>) -> Result<(), String> {
+        let path = self.backup_path(created);
+        let backup = Backup::read(&path).map_err(|problem| problem.to_string())?;
+        let Some(key) = key else { return Ok(()) };
+        let Some((derivation, member)) = backup.manifest.sealed.as_ref().zip(backup.members.first()) else {
+            return Err(format!("{} omits the node's private keys", path.display()));
+        };
+        let secret = key.derive_secret(derivation).map_err(|problem| format!("{}: {problem}", path.display()))?;
+        let cipher = BackupCipher::new(provider::production(), secret);
+        // The checksums cover all members, so decrypting one is enough to check the key.
+        backup.extract(&member.name, Some(&cipher), &mut io::sink()).map(drop).map_err(|problem| problem.to_string())
     }
 
     /// The times of the regular files that have exactly the names of this node's scheduled backups.

@@ -149,6 +149,12 @@ pub trait Storage: Send + Sync {
     fn room(&self) -> Option<DiskSpace> {
         None
     }
+
+    /// The position at which the database was first opened, if no backup was available to compare it with. A backup
+    /// from before this start with a greater position proves a rollback.
+    fn uncompared_position(&self) -> Option<symbolon_core::wire::position::WritePosition> {
+        None
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

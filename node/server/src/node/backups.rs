@@ -1,11 +1,16 @@
 //! Backs up this node on the cluster's schedule, and deletes its expired backups.
 
+use std::fs;
+use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
+use symbolon_core::admin::MarkRolledBack;
 use symbolon_core::replica::IdentityKeys;
-use symbolon_core::state::{Activity, BackupSchedule};
+use symbolon_core::request::Actor;
+use symbolon_core::state::{Activity, BackupSchedule, DataLoss};
 use symbolon_core::time::Wall;
+use symbolon_core::wire::position::WritePosition;
 use symbolon_server_base::backup::destination::{Destination, check_space, scheduled_key};
 use symbolon_server_base::config::Settings;
 use symbolon_server_base::ports::{Ports, Workload};
@@ -17,6 +22,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::Node;
 use crate::storage::backup_job::BackupJob;
+use crate::storage::{backup_position, store};
 
 /// How soon a new schedule takes effect.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -25,6 +31,55 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 const RETRY_INTERVAL: Duration = Duration::from_secs(600);
 /// A backup that takes longer raises the alarm, because a network file system can block forever.
 const MAX_DURATION: Duration = Duration::from_secs(3600);
+/// Unusable backups are replaced at most this often, so that a faulty disk does not cause all older ones to expire.
+const REPLACEMENT_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// The size and modification time of a file, if it exists.
+type FileStamp = Option<(u64, SystemTime)>;
+
+fn file_stamp(path: &Path) -> FileStamp {
+    let metadata = fs::metadata(path).ok()?;
+    Some((metadata.len(), metadata.modified().ok()?))
+}
+
+/// Decides whether the latest backup must be replaced before the next one is due.
+#[derive(Clone, Copy, Default)]
+struct Verifier {
+    /// The last backup that passed, with the stamps of its file and the key file. It is read again if either changes.
+    passed: Option<(Wall, FileStamp, FileStamp)>,
+    /// When a backup was last replaced, and the stamp of the key file at that time.
+    replaced: Option<(Wall, FileStamp)>,
+}
+
+impl Verifier {
+    fn needs_replacement(
+        &mut self,
+        settings: &Settings,
+        destination: &Destination,
+        now: Wall,
+    ) -> Result<bool, String> {
+        let Some(latest) = destination.latest(now)? else { return Ok(true) };
+        let key_stamp = settings.backup_key_file.as_deref().and_then(file_stamp);
+        let stamps = Some((latest, file_stamp(&destination.backup_path(latest)), key_stamp));
+        if self.passed == stamps {
+            return Ok(false);
+        }
+        let Err(problem) = destination.verify(latest, scheduled_key(settings)?.as_ref()) else {
+            self.passed = stamps;
+            return Ok(false);
+        };
+        // A backup is named after the second in which it was made.
+        let is_replacement = |at: Wall| at.seconds() == latest.seconds() && now < at.after(REPLACEMENT_INTERVAL);
+        if self.replaced.is_some_and(|(at, stamp)| stamp == key_stamp && is_replacement(at)) {
+            return Err(format!(
+                "the replacement of an unusable backup is unusable too, so check its disk: {problem}"
+            ));
+        }
+        tracing::warn!(problem, "replacing the latest scheduled backup");
+        self.replaced = Some((now, key_stamp));
+        Ok(true)
+    }
+}
 
 pub(super) struct BackupScheduler {
     pub ports: Ports,
@@ -47,9 +102,17 @@ impl BackupScheduler {
 
     async fn run(self: Arc<Self>, handle: Handle, live: Arc<LiveSettings>) {
         let mut next_check: Option<(BackupSchedule, Instant)> = None;
+        let (mut uncompared, mut verifier) = (self.ports.storage.uncompared_position(), Verifier::default());
         loop {
             sleep(POLL_INTERVAL).await;
-            let Some((schedule, settings)) = handle.view().backup_schedule().zip(live.node_settings()) else {
+            let review = handle.view().pending_review();
+            // The operator is advised to restore a newer backup, so the directory must stay as it is.
+            let is_rolled_back = matches!(review, Some((DataLoss::RolledBack, _)));
+            if is_rolled_back {
+                uncompared = None;
+            }
+            let schedule = handle.view().backup_schedule().filter(|_| !is_rolled_back);
+            let Some((schedule, settings)) = schedule.zip(live.node_settings()) else {
                 live.backup_failure.store(None);
                 next_check = None;
                 continue;
@@ -60,23 +123,32 @@ impl BackupScheduler {
             if !is_ready || next_check.is_some_and(|(checked, at)| checked == schedule && Instant::now() < at) {
                 continue;
             }
-            let this = self.clone();
-            let job = self
-                .ports
-                .blocking_pool
-                .compute_as(Workload::Backup, move || this.back_up_if_due(&settings, schedule, now.wall));
-            tokio::pin!(job);
-            let outcome = loop {
-                match timeout(MAX_DURATION, &mut job).await {
-                    Ok(outcome) => break outcome,
-                    // A blocking job cannot be canceled, so raise the alarm and keep waiting for it.
-                    Err(_) => report_failure(
-                        &live,
-                        "the backup has been running for more than an hour: check its disk".into(),
-                    ),
+            if let Some(opened) = uncompared {
+                // This is retried at every poll, because a restart would lose the position.
+                let (this, settings) = (self.clone(), settings.clone());
+                match self.run_job(&live, move || this.has_newer_backup(&settings, opened)).await.flatten() {
+                    Ok(false) => uncompared = None,
+                    Ok(true) => {
+                        if handle.request(Actor::Operator, MarkRolledBack, None).await.is_ok() {
+                            uncompared = None;
+                        }
+                        continue;
+                    }
+                    Err(problem) => {
+                        if live.backup_failure.load().as_deref() != Some(&problem) {
+                            report_failure(&live, problem);
+                        }
+                        continue;
+                    }
                 }
+            }
+            let (this, restored) = (self.clone(), review.map(|(_, since)| since));
+            let job = move || {
+                let outcome = this.back_up_if_due(&settings, schedule, now.wall, restored, &mut verifier);
+                (outcome, verifier)
             };
-            let outcome = outcome.unwrap_or_else(|| Err("internal error: see this node's log for details".into()));
+            let outcome;
+            (outcome, verifier) = self.run_job(&live, job).await.unwrap_or_else(|problem| (Err(problem), verifier));
             next_check =
                 Some((schedule, Instant::now() + if outcome.is_ok() { CHECK_INTERVAL } else { RETRY_INTERVAL }));
             match outcome {
@@ -86,15 +158,51 @@ impl BackupScheduler {
         }
     }
 
-    fn back_up_if_due(&self, settings: &Settings, schedule: BackupSchedule, now: Wall) -> Result<(), String> {
+    async fn run_job<T: Send + 'static>(
+        &self,
+        live: &LiveSettings,
+        job: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, String> {
+        let job = self.ports.blocking_pool.compute_as(Workload::Backup, job);
+        tokio::pin!(job);
+        loop {
+            match timeout(MAX_DURATION, &mut job).await {
+                Ok(outcome) => {
+                    return outcome.ok_or_else(|| "internal error: see this node's log for details".into());
+                }
+                // A blocking job cannot be canceled, so raise the alarm and keep waiting for it.
+                Err(_) => {
+                    report_failure(live, "the backup has been running for more than an hour: check its disk".into())
+                }
+            }
+        }
+    }
+
+    /// Whether a single node's backups contain writes that its database lacked when it was opened.
+    fn has_newer_backup(&self, settings: &Settings, opened: WritePosition) -> Result<bool, String> {
+        if store::has_peers(&settings.peers_file()) {
+            return Ok(false);
+        }
+        let destination = Destination::open(settings, self.keys.node())?;
+        // The scan does not distinguish an unreadable directory from an empty one.
+        destination.list()?;
+        Ok(backup_position::scan(&destination.directory, self.keys.node()) > Some(opened))
+    }
+
+    /// `restored` is the time of a restore that has not been reviewed.
+    fn back_up_if_due(
+        &self,
+        settings: &Settings,
+        schedule: BackupSchedule,
+        now: Wall,
+        restored: Option<Wall>,
+        verifier: &mut Verifier,
+    ) -> Result<(), String> {
         let destination = Destination::open(settings, self.keys.node())?;
         destination.mark(now)?;
-        let existing = destination.list()?;
-        // A new key file takes effect at once, because until then no scheduled backup can rebuild the node.
-        let latest = existing.iter().copied().filter(|created| *created <= now).max();
-        let lacks_full =
-            settings.backup_key_file.is_some() && latest.is_some_and(|at| destination.omits_identity(at));
-        if lacks_full || schedule.is_backup_due(&existing, now) {
+        if schedule.is_backup_due(&destination.list()?, now)
+            || verifier.needs_replacement(settings, &destination, now)?
+        {
             check_space(settings)?;
             let (key, file) = (scheduled_key(settings)?, destination.backup_path(now));
             let job = BackupJob::begin(settings, &self.keys, &self.ports.crypto, &destination.staging_path())?;
@@ -107,13 +215,14 @@ impl BackupScheduler {
             let bytes = job.finish(&snapshot, &file)?;
             tracing::info!(file = %file.display(), bytes, "scheduled backup written");
         }
+        let mut existing = destination.list()?;
+        // Backups from before a restore may be newer than the restored one, and the review may show that one is needed.
+        existing.retain(|created| restored.is_none_or(|since| *created > since));
         // A current backup exists. This runs at every check, so that the alarm lasts until a deletion succeeds.
-        for file in schedule
-            .expired_backups(&destination.list()?, now)
-            .into_iter()
-            .map(|created_at| destination.backup_path(created_at))
+        for file in
+            schedule.expired_backups(&existing, now).into_iter().map(|created| destination.backup_path(created))
         {
-            std::fs::remove_file(&file).map_err(|problem| format!("{}: {problem}", file.display()))?;
+            fs::remove_file(&file).map_err(|problem| format!("{}: {problem}", file.display()))?;
             tracing::info!(file = %file.display(), "expired backup deleted");
         }
         Ok(())

@@ -34,7 +34,8 @@ pub(crate) fn latest_backup_position(settings: &Settings) -> Option<WritePositio
     })
 }
 
-fn scan(directory: &Path, node: NodeId) -> Option<WritePosition> {
+/// The greatest position in the latest backups of `node`. This blocks if the directory hangs.
+pub(crate) fn scan(directory: &Path, node: NodeId) -> Option<WritePosition> {
     let prefix = format!("scheduled-{node}-");
     let names = fs::read_dir(directory).ok()?.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
     let mut names: Vec<String> = names.filter(|name| name.starts_with(&prefix) && name.ends_with(".tar")).collect();

@@ -88,7 +88,7 @@ pub(crate) fn copy_position(path: &Path) -> Option<WritePosition> {
     read_position(&Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).ok()?)
 }
 
-fn read_position(connection: &Connection) -> Option<WritePosition> {
+pub(super) fn read_position(connection: &Connection) -> Option<WritePosition> {
     WritePosition::from_meta_row(table_values(connection, Table::Meta).ok()?.first()?)
 }
 

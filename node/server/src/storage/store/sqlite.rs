@@ -5,7 +5,7 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::ErrorKind;
 use std::os::unix::fs::{FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread;
 
 use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
@@ -42,6 +42,7 @@ pub struct SqliteStorage {
     path: PathBuf,
     peers_file: PathBuf,
     backup_position: Option<WritePosition>,
+    uncompared_position: OnceLock<Option<WritePosition>>,
     clock: Arc<dyn Clock>,
 }
 
@@ -49,7 +50,7 @@ impl SqliteStorage {
     /// A database at `path`, created when it is first opened. The file `peers` keeps a copy of the pinned peers, in
     /// case the database is lost. The import record is stored beside that file.
     pub fn new(path: PathBuf, peers: PathBuf, clock: Arc<dyn Clock>) -> SqliteStorage {
-        SqliteStorage { path, peers_file: peers, backup_position: None, clock }
+        SqliteStorage { path, peers_file: peers, backup_position: None, uncompared_position: OnceLock::new(), clock }
     }
 
     /// Adds the position of the node's latest backup to the evidence of a rollback.
@@ -103,6 +104,12 @@ impl SqliteStorage {
         if let Some(latest) = position.read().max(self.backup_position) {
             recovered.record_external_position(latest);
         }
+        self.uncompared_position.get_or_init(|| {
+            // After a restore or a detected rollback, newer backups are expected.
+            let is_uncompared = self.backup_position.is_none() && !recovered.is_restored();
+            super::backup::read_position(&connection)
+                .filter(|opened| is_uncompared && position.read() <= Some(*opened))
+        });
         connection.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
         let (path, peers) = (self.path.clone(), self.peers_file.clone());
         Ok((Database { connection, checksums, path, peers_path: peers, position, _lock: lock }, recovered))
@@ -110,6 +117,10 @@ impl SqliteStorage {
 }
 
 impl Storage for SqliteStorage {
+    fn uncompared_position(&self) -> Option<WritePosition> {
+        *self.uncompared_position.get()?
+    }
+
     fn open(
         &self,
         reports: mpsc::UnboundedSender<StoreReport>,

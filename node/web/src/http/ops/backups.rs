@@ -1,6 +1,7 @@
 //! Reports on this node's backups. Alarms are public, so only the test for administrators names paths and causes.
 
 use symbolon_core::fault::Message;
+use symbolon_core::state::DataLoss;
 use symbolon_core::time::Wall;
 use symbolon_server_base::backup::destination::{self, Destination};
 use symbolon_server_base::backup::destination_changed;
@@ -38,9 +39,33 @@ fn same_disk() -> Message {
     )
 }
 
+fn default_directory() -> Message {
+    Message::new(
+        "backup_default_directory",
+        "scheduled backups are on the database's disk: copy them to another machine, or set `node.backup_dir` to \
+         another disk",
+        &[],
+    )
+}
+
+fn replacement_due() -> Message {
+    Message::new("backup_due_for_replacement", "the latest backup is due for replacement", &[])
+}
+
+fn paused() -> Message {
+    Message::new(
+        "backup_paused",
+        "scheduled backups are paused, because the database is an older copy: restore a newer backup, or run \
+         `symbolon node accept-database`",
+        &[],
+    )
+}
+
 /// Translates a warning or a line of a test. They travel as text, without the IDs of the messages about backups.
 pub(in crate::http) fn localize_line(text: &Texts, line: &str) -> SafeHtml<'static> {
-    match [cannot_rebuild(), same_disk(), destination_changed()].iter().find(|message| message.text == line) {
+    let messages =
+        [cannot_rebuild(), same_disk(), default_directory(), paused(), replacement_due(), destination_changed()];
+    match messages.iter().find(|message| message.text == line) {
         Some(message) => SafeHtml::with_code(&text.localize(message)),
         None => SafeHtml::with_code(&text.localize_text(line)),
     }
@@ -57,6 +82,13 @@ pub(in crate::http) fn schedule_warning(app: &App) -> Option<String> {
     app.handle.view().backup_schedule().and_then(|_| rebuild_warning(app))
 }
 
+/// The warning for a single node whose scheduled backups are in its data directory. A configured directory is not
+/// examined here, because it may hang.
+pub(in crate::http) fn directory_warning(app: &App) -> Option<String> {
+    let settings = app.settings.node_settings().filter(|_| app.members.other_members().is_empty())?;
+    (settings.backup_dir.is_none() && app.handle.view().backup_schedule().is_some()).then(|| default_directory().text)
+}
+
 /// The times of this node's scheduled backups.
 pub(in crate::http) async fn list_scheduled(app: &App) -> Result<Vec<Wall>, String> {
     let Some(settings) = app.settings.node_settings() else { return Ok(Vec::new()) };
@@ -68,19 +100,28 @@ pub(in crate::http) async fn list_scheduled(app: &App) -> Result<Vec<Wall>, Stri
 /// Checks what a scheduled backup requires; `None` if the node has no files.
 pub(in crate::http) async fn test_backup_setup(app: &App) -> Option<ProbeReport> {
     let (settings, node) = (app.settings.node_settings()?, app.handle.view().identity.node);
-    let check = move || -> Result<Vec<String>, String> {
+    let (now, is_scheduled) = (app.now(), app.handle.view().backup_schedule().is_some());
+    let check = move || -> Result<ProbeReport, String> {
         let destination = Destination::open(&settings, node)?;
         let directory = std::path::absolute(&destination.directory).unwrap_or_else(|_| destination.directory.clone());
         destination::check_space(&settings)?;
-        let kind = match destination::scheduled_key(&settings)? {
+        let key = destination::scheduled_key(&settings)?;
+        let kind = match &key {
             Some(_) => format!("encrypted full backups are written to {}", directory.display()),
             None => format!("backups without private keys are written to {}", directory.display()),
         };
         let warning = destination.shares_file_system(&settings.data_dir).then(|| same_disk().text);
-        Ok([kind].into_iter().chain(warning).collect())
+        let mut report = ProbeReport { has_failed: false, lines: [kind].into_iter().chain(warning).collect() };
+        if let Some(latest) = destination.latest(now)?.filter(|_| is_scheduled)
+            && let Err(problem) = destination.verify(latest, key.as_ref())
+        {
+            report.add(Err(replacement_due().text));
+            report.add(Err(problem));
+        }
+        Ok(report)
     };
     let mut report = match app.blocking_pool.compute_as(Workload::Backup, check).await? {
-        Ok(lines) => ProbeReport { has_failed: false, lines },
+        Ok(report) => report,
         Err(problem) => ProbeReport::from_iter([Err(problem)]),
     };
     report.add(Ok(match last_backup_time(app) {
@@ -89,6 +130,9 @@ pub(in crate::http) async fn test_backup_setup(app: &App) -> Option<ProbeReport>
         }
         None => "this node has no recorded backup".to_owned(),
     }));
+    if is_scheduled && matches!(app.handle.view().pending_review(), Some((DataLoss::RolledBack, _))) {
+        report.add(Err(paused().text));
+    }
     if let Some(problem) = app.settings.backup_failure.load_full() {
         report.add(Err(format!("the last attempt failed, and is repeated every 10 minutes: {problem}")));
     }

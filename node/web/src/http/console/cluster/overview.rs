@@ -102,7 +102,9 @@ fn last_backup<'a>(app: &App, view: &View, text: &'a Texts) -> Option<SafeHtml<'
 /// A node without any backups gets the advice to schedule them instead.
 fn backup_warning(app: &App, view: &View, text: &Texts) -> Option<SafeHtml<'static>> {
     let has_backups = view.backup_schedule().is_some() || ops::backups::last_backup_time(app).is_some();
-    let warning = ops::backups::rebuild_warning(app).filter(|_| has_backups)?;
+    let warning = ops::backups::rebuild_warning(app)
+        .filter(|_| has_backups)
+        .or_else(|| ops::backups::directory_warning(app))?;
     Some(ops::backups::localize_line(text, &warning))
 }
 
