@@ -26,29 +26,32 @@ impl Host {
         let dir = init_node_dir();
         let mut settings = settings(dir.path(), &[]);
         settings.backup_dir = Some(dir.path().join("mount/symbolon"));
-        fs::create_dir_all(&settings.data_dir).unwrap();
-        ["mount", "other"].into_iter().for_each(|name| fs::create_dir(dir.path().join(name)).unwrap());
+        fs::create_dir_all(&settings.data_dir).expect("the test owns the directory");
+        ["mount", "other"]
+            .into_iter()
+            .for_each(|name| fs::create_dir(dir.path().join(name)).expect("the test owns the directory"));
         Host { dir, settings }
     }
 
     /// Exchanges the directory at the mount point with the other one.
     fn toggle_mount(&self) {
         for (from, to) in [("mount", "moving"), ("other", "mount"), ("moving", "other")] {
-            fs::rename(self.dir.path().join(from), self.dir.path().join(to)).unwrap();
+            fs::rename(self.dir.path().join(from), self.dir.path().join(to)).expect("the test owns the directory");
         }
     }
 
     fn back_up(&self, second: u64) -> Result<PathBuf, String> {
         let (destination, now) = (Destination::open(&self.settings, NODE)?, Wall::from_seconds(second));
         destination.mark(now)?;
-        fs::write(destination.backup_path(now), "").unwrap();
+        fs::write(destination.backup_path(now), "").expect("the test owns the directory");
         Ok(destination.backup_path(now))
     }
 
     /// Writes a backup as a release without markers does.
     fn back_up_unmarked(&self) {
-        fs::create_dir(self.dir.path().join("mount/symbolon")).unwrap();
-        fs::write(self.dir.path().join(format!("mount/symbolon/scheduled-{NODE}-20200101T000000Z.tar")), "").unwrap();
+        fs::create_dir(self.dir.path().join("mount/symbolon")).expect("the test owns the directory");
+        fs::write(self.dir.path().join(format!("mount/symbolon/scheduled-{NODE}-20200101T000000Z.tar")), "")
+            .expect("the test owns the directory");
     }
 }
 

@@ -377,6 +377,7 @@ async fn saving_reports_replication_status() {
 }
 
 #[tokio::test]
+#[allow(clippy::disallowed_methods, reason = "the node runs in real time")]
 async fn overview_shows_a_rollback_until_it_is_reviewed() {
     let world = start_node().await;
     let mut alice = admin_browser(&world).await;

@@ -53,6 +53,7 @@ fn lowering_keep_counts_the_backups_of_all_nodes() {
 }
 
 #[tokio::test]
+#[allow(clippy::disallowed_methods, reason = "the entries are dated by the node's real clock")]
 async fn shortening_the_retention_counts_the_entries_and_the_console_asks() {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
     let world = TestNode::start_in(init_node_dir(), &options).await;

@@ -82,7 +82,7 @@ fn join_steps(rng: KeyedRng, &Arrival { node, inviter, at_ms }: &Arrival) -> Vec
     steps
 }
 
-/// The steps by which a node is lost for good, after the nodes that it invites have joined.
+/// The steps by which a node is permanently lost, after the nodes that it invites have joined.
 fn loss_steps(rng: KeyedRng, node: u64, arrivals: &[Arrival], survivors: &[u64]) -> Vec<Step> {
     let involved = arrivals.iter().filter(|arrival| arrival.node == node || arrival.inviter == node);
     let from_ms = involved.map(|arrival| arrival.at_ms + 300).max().unwrap_or(FIRST_JOIN_MS);

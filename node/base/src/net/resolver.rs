@@ -62,9 +62,11 @@ pub struct Resolver {
     shared: Arc<Shared>,
 }
 
+type LookupFunction = dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync;
+
 struct Shared {
     limits: ResolverLimits,
-    look_up: Box<dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync>,
+    look_up: Box<LookupFunction>,
     names: Mutex<Names>,
 }
 

@@ -289,7 +289,7 @@ pub(super) async fn fetch_statistics(address: &str) -> Option<Statistics> {
 fn address_taken_report(member: &NodeStatus, other: &str, nodes: &[NodeStatus]) -> ReadinessSummary {
     let name = nodes.iter().find(|node| node.node_id == other).map_or("another node", |node| &node.name);
     let detail = format!(
-        "{} now belongs to {name} ({other}). If this member is gone for good, run `symbolon node expel {}`",
+        "{} now belongs to {name} ({other}). If this member is permanently gone, run `symbolon node expel {}`",
         member.address, member.node_id
     );
     ReadinessSummary {
@@ -335,7 +335,7 @@ fn summarize_peer(ready: &Readiness, is_behind: bool) -> ReadinessSummary {
         return summarize_readiness(ready, is_behind);
     }
     let detail = "a process that is not set up answers at this member's address. Restore the member's files, or run \
-                  `symbolon node expel` if it is gone for good";
+                  `symbolon node expel` if it is permanently gone";
     ReadinessSummary {
         problems: "another process has its address".into(),
         details: BTreeSet::from([detail.to_owned()]),

@@ -173,7 +173,7 @@ async fn check_identity(check: &CheckRun, target: &CheckedNode) -> Result<(), St
     // A node that does not answer fails the requests that follow.
     match response.and_then(|response| serde_json::from_value::<Statistics>(response.body).ok()) {
         Some(answer) if answer.node_id != *id => Err(format!(
-            "another node ({}) answers at {}: if this member is gone for good, run `symbolon node expel {id}`",
+            "another node ({}) answers at {}: if this member is permanently gone, run `symbolon node expel {id}`",
             show::printable(&answer.node_id),
             target.origin
         )),
