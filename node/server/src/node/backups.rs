@@ -103,6 +103,8 @@ impl BackupScheduler {
     async fn run(self: Arc<Self>, handle: Handle, live: Arc<LiveSettings>) {
         let mut next_check: Option<(BackupSchedule, Instant)> = None;
         let (mut uncompared, mut verifier) = (self.ports.storage.uncompared_position(), Verifier::default());
+        // A restore may have been dated by a slow clock. Backups from before this time are older than the restore too.
+        let mut ready_at: Option<Wall> = None;
         loop {
             sleep(POLL_INTERVAL).await;
             let review = handle.view().pending_review();
@@ -142,7 +144,8 @@ impl BackupScheduler {
                     }
                 }
             }
-            let (this, restored) = (self.clone(), review.map(|(_, since)| since));
+            let ready_at = ready_at.get_or_insert(now.wall).before(Duration::from_secs(1));
+            let (this, restored) = (self.clone(), review.map(|(_, since)| since.max(ready_at)));
             let job = move || {
                 let outcome = this.back_up_if_due(&settings, schedule, now.wall, restored, &mut verifier);
                 (outcome, verifier)
@@ -214,6 +217,10 @@ impl BackupScheduler {
             job.write(&snapshot, key.as_ref())?;
             let bytes = job.finish(&snapshot, &file)?;
             tracing::info!(file = %file.display(), bytes, "scheduled backup written");
+            // An unusable backup must not displace an intact one. The next check replaces it.
+            if destination.verify(now, key.as_ref()).is_err() {
+                return Ok(());
+            }
         }
         let mut existing = destination.list()?;
         // Backups from before a restore may be newer than the restored one, and the review may show that one is needed.

@@ -211,8 +211,8 @@ async fn renew_memberships(node: &RemoteNode, keep_history: bool, wait: &WaitArg
     }
     if !may_reset && !keep_history {
         eprintln!(
-            "symbolon: warning: not all members responded, so the records of former members are kept: to remove \
-             them, start or expel the other members, and run the command again"
+            "symbolon: warning: not all members responded, so the records and tokens of former members, and open \
+             invitations, are kept: to remove them, start or expel the other members, and run the command again"
         );
     }
     // The `Reset` statement is signed first and sent last: until it arrives, older statements stay valid.
@@ -340,8 +340,7 @@ async fn expel_nodes(
     if let Some(both) = kept.iter().find(|member| is_in(member, &leaving)) {
         return Err(Failure::Usage(format!("--keep names {}, which is also among the nodes to expel", both.name)));
     }
-    // The command signs a membership statement for each member that stays. A member that the cluster key never signed
-    // for may have been invented by a compromised node.
+    // A member that the cluster key never admitted may have been invented by a compromised node.
     let unverified = known
         .members
         .iter()
@@ -356,11 +355,17 @@ async fn expel_nodes(
         )));
     }
     let key = known.prompt_key()?;
-    let staying = known.members.iter().filter(|member| !is_in(member, &leaving));
-    // Statements for the remaining members go first, or the queried node might be left alone in between.
-    let signed = staying.map(|member| sign_statement(&*key, StatementKind::Admit, member));
+    // Only the members that the operator named are admitted, because this node's list may be outdated. They go first,
+    // or the queried node might be left alone in between.
+    let signed = kept.iter().map(|member| sign_statement(&*key, StatementKind::Admit, member));
+    // A compromised node may have invented a member and made it leave, which keeps its signing keys valid.
+    let departed = known.departed.iter().filter(|member| compromised && !is_in(member, &leaving));
     let signed = signed
-        .chain(leaving.iter().map(|member| sign_statement(&*key, StatementKind::Remove, member)))
+        .chain(
+            departed
+                .chain(leaving.iter().copied())
+                .map(|member| sign_statement(&*key, StatementKind::Remove, member)),
+        )
         .collect::<Result<_, _>>()?;
     let out: Vec<String> = leaving.iter().map(|member| describe_member(member)).collect();
     let expelled = send_statements(node, signed, &wait, &format!("expelled {}", out.join(", "))).await;
