@@ -248,6 +248,22 @@ fn renewal_on_a_node_that_missed_an_expulsion_does_not_undo_it() {
 }
 
 #[test]
+fn compromise_response_also_expels_the_nodes_that_left() {
+    let mut cluster = Cluster::with_first_node();
+    for name in ["n2", "n3"] {
+        cluster.init(name, free_address());
+        let invitation = cluster.invite("n1");
+        cluster.serve(name, Some(&invitation));
+    }
+    assert_eq!(cluster.run_json("n2", &["node", "leave"])["state"], "left");
+    cluster.wait_until("n2 has left", |cluster| cluster.members("n1") == ["n1", "n3"]);
+    let expelled = cluster.run_with_key("n1", &["node", "expel", "n3", "--compromised"]);
+    assert!(expelled.status.success(), "{expelled:?}");
+    let again = symbolon(&["--config", &cluster.config("n1"), "node", "expel", "n2"]);
+    assert!(String::from_utf8_lossy(&again.stderr).contains("already been expelled"), "{again:?}");
+}
+
+#[test]
 fn last_node_with_the_ca_key_is_warned_when_it_leaves() {
     let mut cluster = Cluster::with_first_node();
     cluster.init("n2", free_address());

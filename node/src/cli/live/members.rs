@@ -360,13 +360,8 @@ async fn expel_nodes(
     let signed = kept.iter().map(|member| sign_statement(&*key, StatementKind::Admit, member));
     // A compromised node may have invented a member and made it leave, which keeps its signing keys valid.
     let departed = known.departed.iter().filter(|member| compromised && !is_in(member, &leaving));
-    let signed = signed
-        .chain(
-            departed
-                .chain(leaving.iter().copied())
-                .map(|member| sign_statement(&*key, StatementKind::Remove, member)),
-        )
-        .collect::<Result<_, _>>()?;
+    let removals = departed.chain(leaving.clone()).map(|it| sign_statement(&*key, StatementKind::Remove, it));
+    let signed = signed.chain(removals).collect::<Result<_, _>>()?;
     let out: Vec<String> = leaving.iter().map(|member| describe_member(member)).collect();
     let expelled = send_statements(node, signed, &wait, &format!("expelled {}", out.join(", "))).await;
     let ids: Vec<&str> = leaving.iter().map(|member| member.node_id.as_str()).collect();
