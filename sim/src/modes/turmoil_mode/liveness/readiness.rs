@@ -121,9 +121,11 @@ fn is_explained_by_fault(world: &TurmoilWorld, node: usize, reason: &str) -> Opt
     // Members refuse a node until they have pinned it, or have received the statement that admits it. A member
     // may lose both with its data.
     let may_be_unknown = plan.start != InitialMembership::Acquainted || plan.is_newcomer(node) || faults.data_loss;
+    // A node that a fault kept from learning of a member catches up when that member presents itself.
+    let may_have_missed_member = !plan.newcomers.is_empty() && is_recovering;
     Some(match reason {
         "starting" => timeline.unwritten.maybe_active_since(world.at_ms),
-        "catching_up" => is_starting || is_misled,
+        "catching_up" => is_starting || is_misled || may_have_missed_member,
         "unconfirmed" => timeline.data_loss.has_occurred() || faults.hostile || timeline.had_wrong_clock,
         "no_signing_key" => is_starting || faults.key_withdrawn || may_lose_keys,
         "no_wrapping_key" => is_starting || faults.wrapping_keys_replaced || may_lose_keys,
