@@ -164,7 +164,8 @@ fn damaged_presentations_are_refused_and_rate_limited() {
         altered[index] ^= 1;
         for damaged in [altered, valid[..index].to_vec()] {
             let outcome = world.cluster.inject_frame(STALE, damaged);
-            assert!(!matches!(outcome, Ok(_) | Err(Reject::Busy | Reject::Unavailable)), "{index}: {outcome:?}");
+            let is_wrong = matches!(outcome, Ok(_) | Err(Reject::Busy | Reject::Unavailable | Reject::Forged));
+            assert!(!is_wrong, "{index}: {outcome:?}");
         }
         world.cluster.run_ms(200);
     }

@@ -111,7 +111,8 @@ impl Replica {
             return Err(Reject::Unavailable);
         }
         let (record, frame) = presentation::decode(bytes).ok_or(Reject::Malformed)?;
-        let record = self.verify_records(&[record])?.pop().ok_or(Reject::Malformed)?;
+        // No signature covers the record's place in the request, so it may have been damaged on its way.
+        let record = self.verify_records(&[record]).ok().and_then(|mut all| all.pop()).ok_or(Reject::BadSignature)?;
         if record.node == self.keys.node() {
             return Err(Reject::Mismatched);
         }
