@@ -39,7 +39,13 @@ impl ExpelledNodeCheck {
     /// Notes which nodes know of each expulsion by now. Fails if an expelled node knows of its own expulsion, and is
     /// still ready to serve.
     fn track_expulsions(&mut self, moment: Moment<'_>) -> Result<()> {
-        let is_member = |index: &usize| moment.plan.is_in_healed_set(*index) && moment.plan.is_member(*index);
+        // A founder that is lost later can relay changes until then, unless it is expelled itself.
+        let is_expelled =
+            |index: usize| self.latest.get(&index).is_some_and(|it| self.expelled.contains_key(&it.identity.node));
+        let may_relay = |index: usize| !moment.plan.is_newcomer(index) && !is_expelled(index);
+        let is_member = |index: &usize| {
+            moment.plan.is_member(*index) && (moment.plan.is_in_healed_set(*index) || may_relay(*index))
+        };
         let members: Vec<usize> = (0..moment.plan.nodes.len()).filter(is_member).collect();
         for (node, expelled) in &mut self.expelled {
             let Some(statement) = expelled.statement else { continue };
