@@ -248,6 +248,41 @@ fn renewal_on_a_node_that_missed_an_expulsion_does_not_undo_it() {
 }
 
 #[test]
+#[ignore = "slow; FULL=1 runs it"]
+fn expulsion_on_a_rolled_back_node_does_not_readmit_an_expelled_node() {
+    let mut cluster = Cluster::with_first_node();
+    for name in ["n3", "n4", "n2"] {
+        cluster.init(name, free_address());
+        let invitation = cluster.invite("n1");
+        cluster.serve(name, Some(&invitation));
+    }
+    let run = |cluster: &Cluster, name: &str, command: &[&str]| {
+        let output = cluster.run_with_key(name, command);
+        assert!(output.status.success(), "{output:?}");
+    };
+    run(&cluster, "n1", &["node", "renew", "--keep-history", "--wait", "all"]);
+    cluster.running.truncate(1);
+    let (home, snapshot) = (cluster.dir.path().join("n2"), cluster.dir.path().join("snapshot"));
+    assert!(Command::new("cp").arg("-a").args([&home, &snapshot]).status().unwrap().success());
+    cluster.serve("n2", None);
+    cluster.serve("n4", None);
+    run(&cluster, "n1", &["node", "expel", "n3"]);
+    // The renewal erases the record of the expulsion, so a new admission of n3 would be valid.
+    run(&cluster, "n1", &["node", "renew", "--wait", "all"]);
+    cluster.running.clear();
+
+    std::fs::remove_dir_all(&home).unwrap();
+    std::fs::rename(&snapshot, &home).unwrap();
+    cluster.start("n2", None);
+    cluster.wait_until("n2 has its old list", |cluster| cluster.members("n2") == ["n1", "n2", "n3", "n4"]);
+    run(&cluster, "n2", &["node", "expel", "n4"]);
+    cluster.serve("n1", None);
+    for name in ["n1", "n2"] {
+        cluster.wait_until("both nodes are expelled", |cluster| cluster.members(name) == ["n1", "n2"]);
+    }
+}
+
+#[test]
 fn compromise_response_also_expels_the_nodes_that_left() {
     let mut cluster = Cluster::with_first_node();
     for name in ["n2", "n3"] {
