@@ -283,6 +283,56 @@ fn expulsion_on_a_rolled_back_node_does_not_readmit_an_expelled_node() {
 }
 
 #[test]
+fn expulsion_lasts_despite_statements_from_a_fast_clock() {
+    let mut cluster = Cluster::with_first_node();
+    cluster.init("n2", free_address());
+    let invitation = cluster.invite("n1");
+    cluster.serve("n2", Some(&invitation));
+    let secret: [u8; 32] = URL_SAFE_NO_PAD.decode(&cluster.key).unwrap().try_into().unwrap();
+    let key = crypto::production().ecdsa.signing_key(&secret).unwrap();
+    let list = cluster.run_json("n1", &["node", "list"]);
+    let ahead = |kind, name: &str, seconds| {
+        let member = list.as_array().unwrap().iter().find(|member| member["name"] == name).unwrap();
+        let node: NodeId = member["node_id"].as_str().unwrap().parse().unwrap();
+        Statement::sign(&*key, &key.public(), (kind, node), None, now().after(Duration::from_secs(seconds)))
+    };
+    let reset = ahead(StatementKind::Reset, "n1", 300);
+    let (first, second) = (ahead(StatementKind::Admit, "n1", 300), ahead(StatementKind::Admit, "n2", 600));
+    cluster.submit_statements("n1", &[first, second, reset]);
+    for command in [&["node", "expel", "n2"][..], &["node", "renew"]] {
+        let output = cluster.run_with_key("n1", command);
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(cluster.members("n1"), ["n1"], "{command:?}");
+    }
+}
+
+#[test]
+fn repeated_expulsion_keeps_a_member_that_the_first_one_missed() {
+    let mut cluster = Cluster::with_first_node();
+    cluster.init("n2", free_address());
+    let invitation = cluster.invite("n1");
+    cluster.serve("n2", Some(&invitation));
+    cluster.init("n3", free_address());
+    let invitation = cluster.invite("n2");
+    cluster.serve("n3", Some(&invitation));
+    cluster.wait_until("n1 knows n3", |cluster| cluster.members("n1") == ["n1", "n2", "n3"]);
+    let secret: [u8; 32] = URL_SAFE_NO_PAD.decode(&cluster.key).unwrap().try_into().unwrap();
+    let key = crypto::production().ecdsa.signing_key(&secret).unwrap();
+    let list = cluster.run_json("n1", &["node", "list"]);
+    let member = list.as_array().unwrap().iter().find(|member| member["name"] == "n2").unwrap();
+    let subject = (StatementKind::Remove, member["node_id"].as_str().unwrap().parse().unwrap());
+    cluster.submit_statements("n1", &[Statement::sign(&*key, &key.public(), subject, None, now())]);
+    let is_member = || {
+        let list = cluster.run_json("n1", &["node", "list"]);
+        list.as_array().unwrap().iter().any(|member| member["name"] == "n3" && member["member"] == true)
+    };
+    assert!(!is_member());
+    let repeated = cluster.run_with_key("n1", &["node", "expel", "n2", "--keep", "n3"]);
+    assert!(repeated.status.success(), "{repeated:?}");
+    assert!(is_member());
+}
+
+#[test]
 fn compromise_response_also_expels_the_nodes_that_left() {
     let mut cluster = Cluster::with_first_node();
     for name in ["n2", "n3"] {

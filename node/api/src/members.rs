@@ -21,6 +21,9 @@ pub struct MemberList {
     /// The former name of `expelled`.
     #[schemars(with = "Vec<Member>")]
     pub put_out: Option<Vec<Member>>,
+    /// The date for a new statement, in Unix milliseconds: the node's time, or the last renewal's if that is later.
+    #[schemars(with = "u64")]
+    pub statement_time_ms: Option<u64>,
 }
 
 /// A current or former member.
@@ -51,6 +54,8 @@ pub struct Member {
     pub brought_in_by: BTreeSet<String>,
     /// Whether its membership is signed with the cluster key.
     pub by_cluster_key: bool,
+    /// The date of its latest admission, in Unix milliseconds. An expulsion must not be dated earlier.
+    pub admitted_at_ms: Option<u64>,
 }
 
 /// The request body that sets the cluster key of a standalone node.

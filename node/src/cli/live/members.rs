@@ -15,6 +15,7 @@ use symbolon_api::users::UserBody;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::SigningKey;
 use symbolon_core::state::{Statement, StatementKind};
+use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
 use super::changed::SinceArgs;
@@ -139,6 +140,8 @@ struct Membership {
     /// Nodes that were expelled with the cluster key.
     expelled: Vec<Member>,
     cluster_key: Option<String>,
+    /// The date for new statements. Nodes ignore those from before the last reset, and this host's clock may be wrong.
+    time: Wall,
 }
 
 impl NodeCommand {
@@ -203,7 +206,8 @@ async fn renew_memberships(node: &RemoteNode, keep_history: bool, wait: &WaitArg
     // A reset would undo the joins and expulsions that this node has missed, so every member must respond first.
     let mut may_reset = false;
     if let Some(own) = known.members.iter().find(|member| member.is_self && !keep_history) {
-        let body = json!(Statements { statements: vec![sign_statement(&*key, StatementKind::Admit, own)?] });
+        let body =
+            json!(Statements { statements: vec![sign_statement(&*key, StatementKind::Admit, own, known.time)?] });
         let all = WaitArgs { wait: Some("all".into()), timeout: None };
         let receipt = submit_change(node, ("POST", STATEMENTS_PATH), Some(&body), &all).await?.receipt;
         known = Membership::read(node).await?;
@@ -215,17 +219,22 @@ async fn renew_memberships(node: &RemoteNode, keep_history: bool, wait: &WaitArg
              invitations, are kept: to remove them, start or expel the other members, and run the command again"
         );
     }
-    // The `Reset` statement is signed first and sent last: until it arrives, older statements stay valid.
+    // The `Reset` statement is sent last: until it arrives, older statements stay valid. It must follow the last one.
+    let time = Wall(known.time.0.saturating_add(u64::from(may_reset)));
     let reset = known.members.first().filter(|_| may_reset);
-    let reset = reset.map(|member| sign_statement(&*key, StatementKind::Reset, member));
-    let all = known.members.iter().map(|member| sign_statement(&*key, StatementKind::Admit, member));
+    let reset = reset.map(|member| sign_statement(&*key, StatementKind::Reset, member, time));
+    let all = known.members.iter().map(|member| sign_statement(&*key, StatementKind::Admit, member, time));
     let signed = all.chain(reset).collect::<Result<_, _>>()?;
     send_statements(node, signed, wait, "re-signed all memberships").await
 }
 
-/// Warns that the inviting node's database is unconfirmed. A failed request yields no warning.
+/// False if the request fails.
+async fn is_unconfirmed(node: &RemoteNode) -> bool {
+    node.get::<Statistics>("/api/gossip/stats").await.is_ok_and(|stats| stats.unconfirmed == Some(true))
+}
+
 async fn warn_if_unconfirmed(node: &RemoteNode) {
-    if node.get::<Statistics>("/api/gossip/stats").await.is_ok_and(|stats| stats.unconfirmed == Some(true)) {
+    if is_unconfirmed(node).await {
         eprintln!(
             "symbolon: warning: this node's database is unconfirmed, and a new node cannot confirm it.\n  Connect \
              this node to a peer with an intact database first. `symbolon node accept-database` is the alternative, \
@@ -333,37 +342,25 @@ async fn expel_nodes(
         return Err(Failure::Usage(message.into()));
     }
     let known = Membership::read(node).await?;
-    let leaving =
-        nodes.iter().map(|name| known.find_node_to_expel(name, compromised)).collect::<Result<Vec<_>, _>>()?;
     let kept = keep.iter().map(|name| known.find(name)).collect::<Result<Vec<_>, _>>()?;
-    let is_in = |member: &Member, of: &[&Member]| of.iter().any(|other| other.node_id == member.node_id);
-    if let Some(both) = kept.iter().find(|member| is_in(member, &leaving)) {
-        return Err(Failure::Usage(format!("--keep names {}, which is also among the nodes to expel", both.name)));
+    let may_repeat = compromised || kept.iter().any(|member| !member.by_cluster_key);
+    let leaving =
+        nodes.iter().map(|name| known.find_node_to_expel(name, may_repeat)).collect::<Result<Vec<_>, _>>()?;
+    check_choice(&known, &kept, &leaving)?;
+    if !kept.is_empty() && is_unconfirmed(node).await {
+        eprintln!(
+            "symbolon: warning: this node's database is unconfirmed, so --keep can readmit a node that was expelled \
+             since: if another member is running, use that one"
+        );
     }
-    // A member that the cluster key never admitted may have been invented by a compromised node.
-    let unverified = known
-        .members
-        .iter()
-        .filter(|member| !member.by_cluster_key && !is_in(member, &leaving) && !is_in(member, &kept));
-    let unverified: Vec<String> = unverified.map(describe_member).collect();
-    if !unverified.is_empty() {
-        return Err(Failure::Usage(format!(
-            "these members were admitted without the cluster key, so a compromised node could have added \
-             them:\n  {}\n\
-             For each one, either pass --keep NODE or add it to the nodes to expel",
-            unverified.join("\n  ")
-        )));
-    }
-    let key = known.prompt_key()?;
-    // Only the members that the operator named are admitted, because this node's list may be outdated. They go first,
-    // or the queried node might be left alone in between.
-    let signed = kept.iter().map(|member| sign_statement(&*key, StatementKind::Admit, member));
-    // A compromised node may have invented a member and made it leave, which keeps its signing keys valid.
-    let departed = known.departed.iter().filter(|member| compromised && !is_in(member, &leaving));
-    let removals = departed.chain(leaving.clone()).map(|it| sign_statement(&*key, StatementKind::Remove, it));
-    let signed = signed.chain(removals).collect::<Result<_, _>>()?;
+    let signed = known.sign_expulsion(&kept, &leaving, compromised)?;
     let out: Vec<String> = leaving.iter().map(|member| describe_member(member)).collect();
     let expelled = send_statements(node, signed, &wait, &format!("expelled {}", out.join(", "))).await;
+    // A slow peer must not delay the resets.
+    if !matches!(expelled, Ok(()) | Err(Failure::Unreplicated(_))) {
+        return expelled;
+    }
+    check_expelled(node, &leaving).await?;
     let ids: Vec<&str> = leaving.iter().map(|member| member.node_id.as_str()).collect();
     let staying: Vec<&Member> = known.members.iter().filter(|member| !is_in(member, &leaving)).collect();
     let advice = address_advice(&leaving, &staying);
@@ -376,10 +373,6 @@ async fn expel_nodes(
             Ok(())
         };
     }
-    // A slow peer must not delay the resets.
-    if !matches!(expelled, Ok(()) | Err(Failure::Unreplicated(_))) {
-        return expelled;
-    }
     // The changed entries are read first, because the next steps change entries, too.
     let changed = since.fetch_change_report(node, &ids).await;
     let mut steps = reset_after_compromise(node, &out, advice).await;
@@ -391,6 +384,43 @@ async fn expel_nodes(
     Err(Failure::Failed(format!(
         "the nodes were expelled, but these steps failed:\n  {}\nTo finish, run the same command again",
         problems.join("\n  ")
+    )))
+}
+
+fn is_in(member: &Member, list: &[&Member]) -> bool {
+    list.iter().any(|other| other.node_id == member.node_id)
+}
+
+/// Requires one decision about each member that the cluster key has not admitted.
+fn check_choice(known: &Membership, kept: &[&Member], leaving: &[&Member]) -> Result<(), Failure> {
+    if let Some(both) = kept.iter().find(|member| is_in(member, leaving)) {
+        return Err(Failure::Usage(format!("--keep names {}, which is also among the nodes to expel", both.name)));
+    }
+    // A member that the cluster key never admitted may have been invented by a compromised node.
+    let unverified = known
+        .members
+        .iter()
+        .filter(|member| !member.by_cluster_key && !is_in(member, leaving) && !is_in(member, kept));
+    let unverified: Vec<String> = unverified.map(describe_member).collect();
+    if !unverified.is_empty() {
+        return Err(Failure::Usage(format!(
+            "these members were admitted without the cluster key, so a compromised node could have added \
+             them:\n  {}\n\
+             For each one, either pass --keep NODE or add it to the nodes to expel",
+            unverified.join("\n  ")
+        )));
+    }
+    Ok(())
+}
+
+/// An older release gives no date for statements, and accepts but ignores one that precedes the last reset.
+async fn check_expelled(node: &RemoteNode, leaving: &[&Member]) -> Result<(), Failure> {
+    let members = Membership::read(node).await.map(|known| known.members).unwrap_or_default();
+    let Some(member) = members.iter().find(|member| member.member && is_in(member, leaving)) else { return Ok(()) };
+    Err(Failure::Failed(format!(
+        "{} is still a member, because this machine's clock is earlier than the last `symbolon node renew`: correct \
+         the clock or upgrade the node, and run the command again",
+        member.name
     )))
 }
 
@@ -481,7 +511,8 @@ fn advise_after_compromise(node: &RemoteNode, out: &[String], address_advice: &s
          Also replace the secrets that an attacker could have read on {}: users' passwords and TOTP secrets, client \
          secrets, the TLS key and any CA key. {address_advice}\n\
          Review the changes below, and use a backup to revert any that are not legitimate. Run `symbolon \
-         node changed` on the other members too, because each lists only the changes that it received.",
+         node changed` on the other members too, because each lists only the changes that it received. If a member is \
+         unreachable, run this command again when it is back, because it may know other administrators.",
         out.join(", ")
     ))
 }
@@ -531,8 +562,30 @@ async fn send_statements(node: &RemoteNode, signed: Vec<String>, wait: &WaitArgs
 
 impl Membership {
     async fn read(node: &RemoteNode) -> Result<Membership, Failure> {
-        let MemberList { members, left, put_out, cluster_key, .. } = node.get("/api/admin/members").await?;
-        Ok(Membership { members, departed: left, expelled: put_out.unwrap_or_default(), cluster_key })
+        let MemberList { members, left, put_out, cluster_key, statement_time_ms, .. } =
+            node.get("/api/admin/members").await?;
+        let time = statement_time_ms.map_or_else(now, Wall);
+        Ok(Membership { members, departed: left, expelled: put_out.unwrap_or_default(), cluster_key, time })
+    }
+
+    fn sign_expulsion(
+        &self,
+        kept: &[&Member],
+        leaving: &[&Member],
+        compromised: bool,
+    ) -> Result<Vec<String>, Failure> {
+        let key = self.prompt_key()?;
+        // Only the members that the operator named are admitted, because this node's list may be outdated. They go
+        // first, or the queried node might be left alone in between.
+        let admissions = kept.iter().map(|member| sign_statement(&*key, StatementKind::Admit, member, self.time));
+        // A compromised node may have invented a member and made it leave, which keeps its signing keys valid.
+        let departed = self.departed.iter().filter(|member| compromised && !is_in(member, leaving));
+        let removals = departed.chain(leaving.iter().copied()).map(|member| {
+            // Otherwise, a reset could erase the expulsion and keep the admission.
+            let time = self.time.max(Wall(member.admitted_at_ms.unwrap_or_default()));
+            sign_statement(&*key, StatementKind::Remove, member, time)
+        });
+        admissions.chain(removals).collect()
     }
 
     /// Prints the members, and the nodes that recently left or were expelled.
@@ -573,15 +626,15 @@ impl Membership {
         find_member(&self.members, name)
     }
 
-    /// The node to expel: a member, or a node that left by itself. A node that was expelled before can only be reported as compromised.
-    fn find_node_to_expel(&self, name: &str, compromised: bool) -> Result<&Member, Failure> {
+    /// The node to expel: a member, or a node that left by itself. With `may_repeat`, also an expelled one.
+    fn find_node_to_expel(&self, name: &str, may_repeat: bool) -> Result<&Member, Failure> {
         let is_match = |member: &Member| member.node_id == name || member.name == name;
         if self.members.iter().any(is_match) {
             return find_member(&self.members, name);
         }
         match self.expelled.iter().any(is_match) && !self.departed.iter().any(is_match) {
             false => find_member(&self.departed, name),
-            true if compromised => find_member(&self.expelled, name),
+            true if may_repeat => find_member(&self.expelled, name),
             true => {
                 let remedy = "if it was compromised, pass --compromised";
                 Err(Failure::Failed(format!("{name} has already been expelled: {remedy}")))
@@ -610,9 +663,9 @@ fn find_member<'a>(list: &'a [Member], name: &str) -> Result<&'a Member, Failure
 }
 
 /// Signs a membership statement about this member with the cluster key, and encodes it.
-fn sign_statement(key: &dyn SigningKey, kind: StatementKind, member: &Member) -> Result<String, Failure> {
+fn sign_statement(key: &dyn SigningKey, kind: StatementKind, member: &Member, time: Wall) -> Result<String, Failure> {
     let node: Option<NodeId> = member.node_id.parse().ok();
     let node = node.ok_or_else(|| Failure::Failed("the node returned a member without a valid ID".into()))?;
-    let signed = Statement::sign(key, &key.public(), (kind, node), None, now());
+    let signed = Statement::sign(key, &key.public(), (kind, node), None, time);
     Ok(URL_SAFE_NO_PAD.encode(signed.to_bytes()))
 }

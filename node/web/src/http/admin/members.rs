@@ -153,14 +153,15 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
     let roster = &view.roster;
     let name =
         |node: NodeId| view.nodes.get(&node).map_or_else(|| node.to_string(), |record| record.name.to_string());
+    let admissions = |node: NodeId| {
+        roster.statements().filter(move |signed| signed.word == StatementKind::Admit && signed.subject() == node)
+    };
     let inviters = |node: NodeId| {
-        let admissions =
-            roster.statements().filter(|signed| signed.word == StatementKind::Admit && signed.subject() == node);
         let author = |signed: &Statement| match roster.key().and_then(|key| signed.author(key)) {
             Some(author) => name(author),
             None => "cluster key".to_owned(),
         };
-        admissions.map(author).collect::<BTreeSet<_>>()
+        admissions(node).map(author).collect::<BTreeSet<_>>()
     };
     let own = view.identity.node;
     let member = |node: NodeId| Member {
@@ -174,6 +175,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
         listed: Some(admission::is_listed(&view, node, app.now())),
         brought_in_by: inviters(node),
         by_cluster_key: roster.is_admitted_by_cluster_key(node),
+        admitted_at_ms: admissions(node).map(|signed| signed.made.0).max(),
     };
     let expelled_ids =
         view.nodes.keys().copied().filter(|node| admission::standing(&view, *node) == Standing::PutOut);
@@ -185,6 +187,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
         expelled: Some(expelled.clone()),
         // `put_out` is the former name of `expelled`, which existing API clients may still read.
         put_out: Some(expelled),
+        statement_time_ms: Some(app.now().max(roster.last_reset()).0),
     })
 }
 
