@@ -299,7 +299,7 @@ fn expulsion_lasts_despite_statements_from_a_fast_clock() {
     let reset = ahead(StatementKind::Reset, "n1", 300);
     let (first, second) = (ahead(StatementKind::Admit, "n1", 300), ahead(StatementKind::Admit, "n2", 600));
     cluster.submit_statements("n1", &[first, second, reset]);
-    for command in [&["node", "expel", "n2"][..], &["node", "renew"]] {
+    for command in [&["node", "expel", "n2"][..], &["node", "renew"], &["node", "renew"]] {
         let output = cluster.run_with_key("n1", command);
         assert!(output.status.success(), "{output:?}");
         assert_eq!(cluster.members("n1"), ["n1"], "{command:?}");

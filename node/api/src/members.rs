@@ -54,7 +54,7 @@ pub struct Member {
     pub brought_in_by: BTreeSet<String>,
     /// Whether its membership is signed with the cluster key.
     pub by_cluster_key: bool,
-    /// The date of its latest admission, in Unix milliseconds. An expulsion must not be dated earlier.
+    /// The date of its latest admission, in Unix milliseconds. It outlasts any renewal with an earlier date.
     pub admitted_at_ms: Option<u64>,
 }
 

@@ -142,6 +142,7 @@ struct Membership {
     cluster_key: Option<String>,
     /// The date for new statements. Nodes ignore those from before the last reset, and this host's clock may be wrong.
     time: Wall,
+    has_dates: bool,
 }
 
 impl NodeCommand {
@@ -224,7 +225,11 @@ async fn renew_memberships(node: &RemoteNode, keep_history: bool, wait: &WaitArg
     let reset = known.members.first().filter(|_| may_reset);
     let reset = reset.map(|member| sign_statement(&*key, StatementKind::Reset, member, time));
     let all = known.members.iter().map(|member| sign_statement(&*key, StatementKind::Admit, member, time));
-    let signed = all.chain(reset).collect::<Result<_, _>>()?;
+    // A reset erases a removal, but not an admission that a fast clock has dated later. Older releases report no dates.
+    let outlasts_reset = |member: &&Member| member.admitted_at_ms.map_or(!known.has_dates, |at| Wall(at) >= time);
+    let former = known.departed.iter().chain(&known.expelled).filter(|member| may_reset && !known.is_listed(member));
+    let removals = former.filter(outlasts_reset).map(|it| sign_statement(&*key, StatementKind::Remove, it, time));
+    let signed = all.chain(removals).chain(reset).collect::<Result<_, _>>()?;
     send_statements(node, signed, wait, "re-signed all memberships").await
 }
 
@@ -415,10 +420,11 @@ fn check_choice(known: &Membership, kept: &[&Member], leaving: &[&Member]) -> Re
 
 /// An older release gives no date for statements, and accepts but ignores one that precedes the last reset.
 async fn check_expelled(node: &RemoteNode, leaving: &[&Member]) -> Result<(), Failure> {
-    let members = Membership::read(node).await.map(|known| known.members).unwrap_or_default();
-    let Some(member) = members.iter().find(|member| member.member && is_in(member, leaving)) else { return Ok(()) };
+    let Ok(known) = Membership::read(node).await else { return Ok(()) };
+    let mut remaining = known.members.iter().filter(|member| member.member).chain(&known.departed);
+    let Some(member) = remaining.find(|member| is_in(member, leaving)) else { return Ok(()) };
     Err(Failure::Failed(format!(
-        "{} is still a member, because this machine's clock is earlier than the last `symbolon node renew`: correct \
+        "{} was not expelled, because this machine's clock is earlier than the last `symbolon node renew`: correct \
          the clock or upgrade the node, and run the command again",
         member.name
     )))
@@ -564,8 +570,20 @@ impl Membership {
     async fn read(node: &RemoteNode) -> Result<Membership, Failure> {
         let MemberList { members, left, put_out, cluster_key, statement_time_ms, .. } =
             node.get("/api/admin/members").await?;
-        let time = statement_time_ms.map_or_else(now, Wall);
-        Ok(Membership { members, departed: left, expelled: put_out.unwrap_or_default(), cluster_key, time })
+        let (time, has_dates) = (statement_time_ms.map_or_else(now, Wall), statement_time_ms.is_some());
+        Ok(Membership {
+            members,
+            departed: left,
+            expelled: put_out.unwrap_or_default(),
+            cluster_key,
+            time,
+            has_dates,
+        })
+    }
+
+    /// Whether the node is a member, or would be one if its inviter had not been expelled.
+    fn is_listed(&self, node: &Member) -> bool {
+        self.members.iter().any(|member| member.node_id == node.node_id)
     }
 
     fn sign_expulsion(
@@ -580,12 +598,10 @@ impl Membership {
         let admissions = kept.iter().map(|member| sign_statement(&*key, StatementKind::Admit, member, self.time));
         // A compromised node may have invented a member and made it leave, which keeps its signing keys valid.
         let departed = self.departed.iter().filter(|member| compromised && !is_in(member, leaving));
-        let removals = departed.chain(leaving.iter().copied()).map(|member| {
-            // Otherwise, a reset could erase the expulsion and keep the admission.
-            let time = self.time.max(Wall(member.admitted_at_ms.unwrap_or_default()));
-            sign_statement(&*key, StatementKind::Remove, member, time)
-        });
-        admissions.chain(removals).collect()
+        let removals = departed.chain(leaving.iter().copied());
+        admissions
+            .chain(removals.map(|member| sign_statement(&*key, StatementKind::Remove, member, self.time)))
+            .collect()
     }
 
     /// Prints the members, and the nodes that recently left or were expelled.
