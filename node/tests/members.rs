@@ -326,7 +326,8 @@ fn repeated_expulsion_keeps_a_member_that_the_first_one_missed() {
         let list = cluster.run_json("n1", &["node", "list"]);
         list.as_array().unwrap().iter().any(|member| member["name"] == "n3" && member["member"] == true)
     };
-    assert!(!is_member());
+    assert!(cluster.run_with_key("n1", &["node", "renew", "--keep-history"]).status.success());
+    assert!(!is_member(), "only an explicit choice keeps it");
     let repeated = cluster.run_with_key("n1", &["node", "expel", "n2", "--keep", "n3"]);
     assert!(repeated.status.success(), "{repeated:?}");
     assert!(is_member());

@@ -202,8 +202,8 @@ async fn renew_memberships(node: &RemoteNode, keep_history: bool, wait: &WaitArg
         let problem = "this node's database is unconfirmed, so its list of members may be outdated";
         return Err(Failure::Failed(format!("{problem}: run the command on another member")));
     }
+    let key = Membership::read(node).await?.prompt_key()?;
     let mut known = Membership::read(node).await?;
-    let key = known.prompt_key()?;
     // A reset would undo the joins and expulsions that this node has missed, so every member must respond first.
     let mut may_reset = false;
     if let Some(own) = known.members.iter().find(|member| member.is_self && !keep_history) {
@@ -224,10 +224,17 @@ async fn renew_memberships(node: &RemoteNode, keep_history: bool, wait: &WaitArg
     let time = Wall(known.time.0.saturating_add(u64::from(may_reset)));
     let reset = known.members.first().filter(|_| may_reset);
     let reset = reset.map(|member| sign_statement(&*key, StatementKind::Reset, member, time));
-    let all = known.members.iter().map(|member| sign_statement(&*key, StatementKind::Admit, member, time));
+    let (members, orphans): (Vec<&Member>, Vec<&Member>) = known.members.iter().partition(|member| member.member);
+    for orphan in orphans.into_iter().map(describe_member) {
+        eprintln!(
+            "symbolon: warning: {orphan} lost its membership with its inviter, and is not renewed: expel it, or keep \
+             it with `symbolon node expel INVITER --keep NODE`"
+        );
+    }
+    let all = members.into_iter().map(|member| sign_statement(&*key, StatementKind::Admit, member, time));
     // A reset erases a removal, but not an admission that a fast clock has dated later. Older releases report no dates.
     let outlasts_reset = |member: &&Member| member.admitted_at_ms.map_or(!known.has_dates, |at| Wall(at) >= time);
-    let former = known.departed.iter().chain(&known.expelled).filter(|member| may_reset && !known.is_listed(member));
+    let former = known.departed.iter().chain(&known.expelled).filter(|_| may_reset);
     let removals = former.filter(outlasts_reset).map(|it| sign_statement(&*key, StatementKind::Remove, it, time));
     let signed = all.chain(removals).chain(reset).collect::<Result<_, _>>()?;
     send_statements(node, signed, wait, "re-signed all memberships").await
@@ -348,7 +355,7 @@ async fn expel_nodes(
     }
     let known = Membership::read(node).await?;
     let kept = keep.iter().map(|name| known.find(name)).collect::<Result<Vec<_>, _>>()?;
-    let may_repeat = compromised || kept.iter().any(|member| !member.by_cluster_key);
+    let may_repeat = compromised || known.members.iter().any(|member| !member.by_cluster_key);
     let leaving =
         nodes.iter().map(|name| known.find_node_to_expel(name, may_repeat)).collect::<Result<Vec<_>, _>>()?;
     check_choice(&known, &kept, &leaving)?;
@@ -358,7 +365,9 @@ async fn expel_nodes(
              since: if another member is running, use that one"
         );
     }
-    let signed = known.sign_expulsion(&kept, &leaving, compromised)?;
+    let key = known.prompt_key()?;
+    // Entering the key can take minutes, and the expulsion must also end the invitations from that time.
+    let signed = Membership::read(node).await?.sign_expulsion(&*key, &kept, &leaving, compromised)?;
     let out: Vec<String> = leaving.iter().map(|member| describe_member(member)).collect();
     let expelled = send_statements(node, signed, &wait, &format!("expelled {}", out.join(", "))).await;
     // A slow peer must not delay the resets.
@@ -581,26 +590,21 @@ impl Membership {
         })
     }
 
-    /// Whether the node is a member, or would be one if its inviter had not been expelled.
-    fn is_listed(&self, node: &Member) -> bool {
-        self.members.iter().any(|member| member.node_id == node.node_id)
-    }
-
     fn sign_expulsion(
         &self,
+        key: &dyn SigningKey,
         kept: &[&Member],
         leaving: &[&Member],
         compromised: bool,
     ) -> Result<Vec<String>, Failure> {
-        let key = self.prompt_key()?;
         // Only the members that the operator named are admitted, because this node's list may be outdated. They go
         // first, or the queried node might be left alone in between.
-        let admissions = kept.iter().map(|member| sign_statement(&*key, StatementKind::Admit, member, self.time));
+        let admissions = kept.iter().map(|member| sign_statement(key, StatementKind::Admit, member, self.time));
         // A compromised node may have invented a member and made it leave, which keeps its signing keys valid.
         let departed = self.departed.iter().filter(|member| compromised && !is_in(member, leaving));
         let removals = departed.chain(leaving.iter().copied());
         admissions
-            .chain(removals.map(|member| sign_statement(&*key, StatementKind::Remove, member, self.time)))
+            .chain(removals.map(|member| sign_statement(key, StatementKind::Remove, member, self.time)))
             .collect()
     }
 
