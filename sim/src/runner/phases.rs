@@ -112,6 +112,9 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
 /// to agree, if they did.
 fn run_after_heal(cluster: &mut dyn SimulatedCluster) -> Option<u64> {
     let converged_ms = await_convergence(cluster)?;
+    if converged_ms.is_none() && has_lost_all_data(cluster) {
+        return None;
+    }
     let (healed, stood_ms) = (member_snapshots(cluster), cluster.at_ms());
     cluster.run_mut().checks.mark_final_state();
     let quiet = measure_idle_traffic(cluster, &healed)?;
@@ -120,6 +123,16 @@ fn run_after_heal(cluster: &mut dyn SimulatedCluster) -> Option<u64> {
     super::accountability::await_audit_repair(cluster);
     super::deliveries::await_deliveries(cluster);
     converged_ms
+}
+
+/// Whether only newcomers survive, and none has received any data. They must not serve, so they cannot converge.
+fn has_lost_all_data(cluster: &dyn SimulatedCluster) -> bool {
+    let is_empty = |view: &View| view.cells.vector().iter().all(|(replica, _)| replica.node == view.identity.node);
+    converging_members(cluster).all(|node| {
+        cluster.plan().is_newcomer(node)
+            && cluster.view(node).is_some_and(|view| is_empty(&view))
+            && recovery::has_unready_reason(cluster, node, "catching_up")
+    }) && converging_members(cluster).next().is_some()
 }
 
 /// Lets time pass until the nodes agree, or the plan's time to settle is over. Returns `None` if a check failed
