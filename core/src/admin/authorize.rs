@@ -1,18 +1,23 @@
 //! Authorizes administrative requests. The check looks at a request's changes instead of its parameters, so it covers
-//! every route that makes them, and it runs on the state to which they are written.
+//! every route that makes them, and it runs on the state to which they are written. Memberships that follow through
+//! group mappings count as the request's own changes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::api_tokens::{ApiTokenFault, active_token_access};
 use super::node_invitations::record_inviter;
 use super::recovery::{bootstrap_view, refuse_stale_no_op};
+use crate::compact::CollectTree;
 use crate::login::exposure::CredentialChannel;
+use crate::login::provisioned::derive_mapped_changes;
 use crate::login::{RecheckOutcome, RecheckUser, Session};
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{Actor, AuditDetails, Change, Context, Outcome, Question, Refusal, UserDenial, Work};
+use crate::state::name::normalize_name;
 use crate::state::{
-    CellId, Client, CollectionInfo, CollectionValue, CredentialRejection, Guard, OffboardingSchedule, Permission,
-    StatementKind, TokenDenial, TokenGrant, TokenRole, View, WriteKind, status,
+    CellId, Client, CollectionInfo, CollectionValue, CredentialRejection, Guard, Membership, OffboardingSchedule,
+    Permission, Profile, StatementKind, TokenDenial, TokenGrant, TokenRole, View, WriteKind, status,
 };
 use crate::time::Wall;
 
@@ -107,26 +112,40 @@ fn is_privileged(needed: &[Permission]) -> bool {
     needed.iter().any(|it| matches!(it, Permission::Granted(_) | Permission::Never))
 }
 
-/// An app's forms are open to a stale browser session, because only the guard can tell which edits are privileged.
-fn check_recent_login_for_app_edit(
+/// The forms for apps and memberships are open to a stale browser session, because only their changes show which
+/// edits are privileged.
+fn check_recent_browser_sign_in(
     principal: &Principal,
     before: &Context<'_>,
     changes: &[Change],
 ) -> Result<(), Refusal> {
     let Principal::Session(session) = principal else { return Ok(()) };
-    let is_guarded = |change: &Change| {
-        matches!(change, Change::Put(cell, _) | Change::Remove(cell) if cell.collection == Client::COLLECTION)
-            && is_privileged(&permissions_for(before.state, std::slice::from_ref(change)))
-    };
-    let is_stale = session.in_browser && !session.may_grant_privileges(before.state, before.now.wall);
-    if is_stale && changes.iter().any(is_guarded) { Err(UserDenial::NotRecentForApp.into()) } else { Ok(()) }
+    if !session.in_browser || session.may_grant_privileges(before.state, before.now.wall) {
+        return Ok(());
+    }
+    for change in changes {
+        let Some(cell) = change.cell() else { continue };
+        let is_role = |(_, group)| before.state.leads_to_role(group);
+        match cell.collection {
+            Client::COLLECTION if is_privileged(&permissions_for(before.state, std::slice::from_ref(change))) => {
+                return Err(UserDenial::NotRecentForApp.into());
+            }
+            Membership::COLLECTION
+                if matches!(change, Change::Put(..)) && Membership::parse(&cell.id).is_some_and(is_role) =>
+            {
+                return Err(UserDenial::NotRecentForRole.into());
+            }
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 /// Checks that the caller may make these changes to the state of `before`. The caller's rights are determined again,
 /// because they may have ended while the request was in progress.
 ///
 /// # Errors
-/// As [`Principal::require`], or [`UserDenial::NotRecentForApp`].
+/// As [`Principal::require`], [`UserDenial::NotRecentForApp`] or [`UserDenial::NotRecentForRole`].
 pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]) -> Result<(), Refusal> {
     mutate!(SessionNotRechecked, {
         if matches!(principal.actor(), Actor::User(_)) {
@@ -139,13 +158,45 @@ pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]
         principal.require(before.state, before.now.wall, &[Permission::Provision])?;
         return super::scim::check_confined(before.state, source, changes).map_err(Refusal::Forbidden);
     }
-    let needed = permissions_for(before.state, changes);
+    // A source is exempt from what follows, because saving its mappings authorized their effects.
+    let derived = derive_mapped_changes(before.state, changes);
+    let needed = caller_permissions(before.state, changes, &derived);
     match changes.iter().all(|change| matches!(change, Change::Pin(_) | Change::Say(StatementKind::Admit, ..))) {
         // The administrators of a joining node's users file may introduce peers before that file is imported.
         true => principal.require(&bootstrap_view(before.state), before.now.wall, &needed)?,
         false => principal.require(before.state, before.now.wall, &needed)?,
     }
-    check_recent_login_for_app_edit(principal, before, changes)
+    [changes, &derived].into_iter().try_for_each(|changes| check_recent_browser_sign_in(principal, before, changes))
+}
+
+/// The permissions that a caller other than a SCIM source needs for these changes, and for those derived from them.
+pub(super) fn caller_permissions(state: &View, changes: &[Change], derived: &[Change]) -> Vec<Permission> {
+    let mut needed = permissions_for(state, changes);
+    needed.extend(permissions_for(state, derived));
+    if state.policies().protect_admin_addresses == Some(true) && copies_privileged_address(state, changes) {
+        needed.push(Permission::Granted(TokenGrant::Administrators));
+    }
+    needed
+}
+
+/// Whether a user receives, or has verified, the email address of a user with a role. Many apps identify users by their
+/// address, and some ignore `email_verified`.
+fn copies_privileged_address(state: &View, changes: &[Change]) -> bool {
+    let address = |profile: &Profile| profile.email.as_deref().map(normalize_name);
+    let new_address = |change: &Change| {
+        let Change::Put(CellId { collection: Profile::COLLECTION, id }, value) = change else { return None };
+        let new = value.read::<Profile>()?;
+        let is_known = state.user(id).map(|user| user.profile).is_some_and(|old| {
+            address(old) == address(new) && (old.verified_address().is_some() || new.verified_address().is_none())
+        });
+        address(new).filter(|_| !is_known)
+    };
+    let new: BTreeSet<_> = changes.iter().filter_map(new_address).collect_tree();
+    let mut holders =
+        [state.admin_group(), state.helper_group()].into_iter().flat_map(|it| state.members_after(it, ""));
+    !new.is_empty()
+        && holders
+            .any(|name| state.user(name).and_then(|user| address(user.profile)).is_some_and(|it| new.contains(&it)))
 }
 
 /// All permissions that these changes require.

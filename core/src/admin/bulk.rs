@@ -101,7 +101,7 @@ impl BulkEdit {
             let current: BTreeSet<String> = view.groups_of(name).map(str::to_owned).collect_tree();
             (edit.add_groups, edit.remove_groups) = (&wanted - &current, &current - &wanted);
             // Roles cannot be changed in bulk, so a row that omits a role group keeps the membership.
-            edit.remove_groups.retain(|group| !view.confers_role(group));
+            edit.remove_groups.retain(|group| !view.leads_to_role(group));
         }
         for group in edit.add_groups.iter().filter(|group| view.get::<Group>(group).is_none()) {
             view.claim_name(Namespace::Groups, group, NameClaimant::Administrator)?;
@@ -124,7 +124,7 @@ impl BulkEdit {
     fn check_user(&self, view: &View, name: &str, user: User<'_>) -> Result<(), Refusal> {
         let new = patch_profile(user.profile, &json!(self.profile))?;
         new.check()?;
-        if self.add_groups.union(&self.remove_groups).any(|group| view.confers_role(group)) {
+        if self.add_groups.union(&self.remove_groups).any(|group| view.leads_to_role(group)) {
             return Err(Refusal::invalid("user", "roles cannot be changed in bulk: change this user individually"));
         }
         // This protects the caller and the last administrator, also against a concurrent action on another node.

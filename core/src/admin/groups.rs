@@ -7,6 +7,7 @@ use serde_json::Value as Json;
 use super::apply_patch;
 use crate::compact::CollectTree;
 use crate::login::exposure;
+use crate::login::membership_origin::record_manual_change;
 use crate::mutants::mutate;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
 use crate::state::{CutoffSubject, Group, Membership, NameClaimant, Namespace, View, WriteKind};
@@ -244,6 +245,9 @@ impl Decision for SetMembership {
             }
             (true, false) => vec![Change::remove::<Membership>(&id)],
         };
+        if !changes.is_empty() {
+            changes.extend(record_manual_change(on.state, &self.user, user.sub, &self.group, self.belongs));
+        }
         if self.belongs && !changes.is_empty() {
             exposure::record_accepted_group(on.state, &self.user, &self.group, &mut changes);
         }

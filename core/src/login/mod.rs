@@ -15,6 +15,7 @@ pub mod hbac;
 pub mod imported;
 mod kerberos;
 mod link;
+pub(crate) mod membership_origin;
 mod notification;
 pub mod operator;
 mod own_profile;

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use super::membership_origin::{OriginMark, Origins, stored_mappings};
 use super::{ExternalIdentity, UpstreamFault};
 use crate::compact::CollectTree;
 use crate::config::Upstream;
@@ -48,29 +49,53 @@ impl<'a> ProvisionedAccount<'a> {
     }
 }
 
-/// Adds the changes that bring a provisioned user's mapped groups up to date. Only memberships that a mapping added
-/// are removed.
-pub(crate) fn sync_mapped_groups(state: &View, user: &str, changes: &mut Vec<Change>) {
-    let Some(record) = state.scim_record(Namespace::Users, user) else { return };
+/// The local groups to which the source's mappings assign a provisioned user.
+pub(super) fn mapped_source_groups(state: &View, user: &str, record: &ScimRecord) -> BTreeSet<String> {
     let mappings = state.scim_source(&record.source).map(|source| source.groups).unwrap_or_default();
     let granted = state.scim_marks(ScimFact::Granted, &record.source, &record.id);
-    let mark = |group: &str| ScimFact::Granted.id(&record.source, &record.id, group);
     // A mapped membership satisfies no other mapping, or two mappings could sustain each other.
     let direct = state.groups_of(user).filter(|group| !mappings.is_empty() && !granted.contains(group));
     let mut groups = Vec::from_iter(direct.filter_map(|group| state.scim_record(Namespace::Groups, group)));
     groups.retain(|group| group.source == record.source);
     let matching = mappings.iter().filter(|(theirs, _)| groups.iter().any(|group| group.matches_mapping(theirs)));
-    let wanted = matching.map(|(_, ours)| state.group_key(ours)).collect_tree::<BTreeSet<_>>();
+    matching.map(|(_, ours)| state.group_key(ours).to_owned()).collect_tree()
+}
+
+/// Adds the changes that bring a provisioned user's mapped groups up to date. Only memberships that a mapping added
+/// are removed, and those that an administrator removed are not restored.
+pub(crate) fn sync_mapped_groups(state: &View, user: &str, changes: &mut Vec<Change>) {
+    let Some(record) = state.scim_record(Namespace::Users, user) else { return };
+    let Some(origins) = Origins::of_user(state, user) else { return };
+    let granted = state.scim_marks(ScimFact::Granted, &record.source, &record.id);
+    let mark = |group: &str| ScimFact::Granted.id(&record.source, &record.id, group);
+    let wanted = mapped_source_groups(state, user, record);
     for &group in granted.iter().filter(|group| !wanted.contains(**group)) {
-        changes.push(Change::remove::<Membership>(&Membership::id(user, group)));
+        // If the user has left the source's group, a provider's grant may be outdated too, so it must be repeated.
+        let mut mappings = state.scim_source(&record.source).into_iter().flat_map(|source| source.groups);
+        if mappings.any(|(_, ours)| state.group_key(&ours) == group) || !origins.is_granted_upstream(group) {
+            changes.push(Change::remove::<Membership>(&Membership::id(user, group)));
+        }
         changes.push(Change::remove::<ScimMark>(&mark(group)));
     }
-    for group in wanted {
+    let grantor = SectionName::ScimSource(record.source.clone());
+    let removals = origins.marks_by(&grantor);
+    changes.extend(removals.iter().filter(|it| !wanted.contains(&it.group)).map(|it| origins.remove(it)));
+    for group in wanted.iter().map(String::as_str) {
         let id = Membership::id(user, group);
         if state.is_member(user, group) {
+            if !granted.contains(&group) {
+                // A membership that an administrator added stays unmarked, so it outlasts the mapping.
+                if !origins.is_granted_upstream(group) {
+                    continue;
+                }
+                changes.push(Change::scim_mark(mark(group)));
+            }
             // The provider may map the same group, and must not undo the source's mapping at each sign-in.
             let removal = Change::remove::<Membership>(&id);
-            changes.retain(|change| !granted.contains(&group) || change.cell() != removal.cell());
+            changes.retain(|change| !matches!(change, Change::Remove(_)) || change.cell() != removal.cell());
+            continue;
+        }
+        if removals.contains(&OriginMark::removal(&grantor, group)) {
             continue;
         }
         if state.get::<Group>(group).is_none() {
@@ -85,14 +110,17 @@ pub(crate) fn sync_mapped_groups(state: &View, user: &str, changes: &mut Vec<Cha
     }
 }
 
-/// Adds what follows from the sources' group mappings to the changes of any request. An administrator authorized
-/// these memberships by saving the mappings, so the request's caller needs no permission for them.
+/// Adds what follows from group mappings to the changes of any request.
 pub(crate) fn follow_group_mappings(before: &View, changes: &mut Vec<Change>) {
-    if changes.is_empty() || before.ids(ScimRecord::COLLECTION, "").next().is_none() {
-        return;
-    }
-    let (mut users, mut groups) = (BTreeSet::new(), Vec::new());
-    for cell in changes.iter().filter_map(Change::cell) {
+    let derived = derive_mapped_changes(before, changes);
+    changes.extend(derived);
+}
+
+/// The further changes that these ones cause through the group mappings of sources, providers and the directory.
+pub(crate) fn derive_mapped_changes(before: &View, changes: &[Change]) -> Vec<Change> {
+    let (mut users, mut groups, mut sections, mut derived) = (BTreeSet::new(), Vec::new(), Vec::new(), Vec::new());
+    for change in changes {
+        let Some(cell) = change.cell() else { continue };
         match cell.collection {
             Membership::COLLECTION => {
                 let is_provisioned = |it: &(&str, &str)| before.scim_record(Namespace::Groups, it.1).is_some();
@@ -102,38 +130,57 @@ pub(crate) fn follow_group_mappings(before: &View, changes: &mut Vec<Change>) {
                 users.extend(Namespace::Users.split_id(&cell.id).map(|(user, _)| user.to_owned()));
                 groups.extend(Namespace::Groups.split_id(&cell.id).map(|(group, _)| group));
             }
-            StoredSection::COLLECTION => {
-                if let Some(SectionName::ScimSource(name)) = SectionName::parse(&cell.id) {
+            StoredSection::COLLECTION => match SectionName::parse(&cell.id) {
+                Some(SectionName::ScimSource(name)) => {
                     users.extend(before.scim_entries(&name, Namespace::Users).into_iter().map(|it| it.1.to_owned()));
                 }
+                section => sections.extend(section.filter(|it| !stored_mappings(before, it).is_empty())),
+            },
+            Sub::COLLECTION if matches!(change, Change::Remove(_)) => {
+                derived.extend(Origins::of_user(before, &cell.id).iter().flat_map(Origins::remove_all));
             }
             _ => {}
         }
     }
-    if users.is_empty() && groups.is_empty() {
-        return;
+    if users.is_empty() && groups.is_empty() && sections.is_empty() {
+        return derived;
     }
     let mut after = before.clone();
-    changes.iter().for_each(|change| change.preview(&mut after));
+    changes.iter().chain(&derived).for_each(|change| change.preview(&mut after));
+    for section in &sections {
+        let removed =
+            stored_mappings(before, section).iter().filter(|it| !stored_mappings(&after, section).contains(it));
+        groups.extend(removed.map(|(_, group)| before.group_key(group)));
+    }
     users.extend(groups.into_iter().flat_map(|group| after.members_after(group, "")).map(str::to_owned));
     for user in users {
-        let mut own = Vec::new();
-        sync_mapped_groups(&after, &user, &mut own);
-        own.iter().for_each(|change| change.preview(&mut after));
-        changes.append(&mut own);
+        // In this order, a source's mapping can replace a provider's in one request.
+        for update in MAPPING_UPDATES {
+            let mut own = update(&after, &user);
+            own.iter().for_each(|change| change.preview(&mut after));
+            derived.append(&mut own);
+        }
     }
+    derived
 }
+
+/// The updates of a user's mapped groups that need no response from a provider or the directory.
+const MAPPING_UPDATES: [fn(&View, &str) -> Vec<Change>; 2] = [
+    |state, user| Origins::of_user(state, user).map(|it| it.withdraw_obsolete()).unwrap_or_default(),
+    |state, user| {
+        let mut changes = Vec::new();
+        sync_mapped_groups(state, user, &mut changes);
+        changes
+    },
+];
 
 /// Removes the roles that no mapping grants any longer, because one node granted them while another node removed the
 /// mapping or the membership.
 pub(crate) fn withdraw_unmapped_roles(state: &View) -> Vec<Change> {
-    let mut changes = Vec::new();
-    if state.ids(ScimRecord::COLLECTION, "").next().is_some() {
-        let roles = [state.admin_group(), state.helper_group()].into_iter();
-        for user in roles.flat_map(|group| state.members_after(group, "")) {
-            sync_mapped_groups(state, user, &mut changes);
-        }
+    if state.ids(ScimMark::COLLECTION, "").next().is_none() {
+        return Vec::new();
     }
-    changes.retain(|change| matches!(change, Change::Remove(_)));
-    changes
+    let holders = [state.admin_group(), state.helper_group()].into_iter().flat_map(|it| state.members_after(it, ""));
+    let changes = holders.flat_map(|user| MAPPING_UPDATES.into_iter().flat_map(move |update| update(state, user)));
+    changes.filter(|change| matches!(change, Change::Remove(_))).collect()
 }

@@ -178,6 +178,8 @@ pub enum UserDenial {
     RoleWithheld,
     /// A browser's sign-in is too old for a privileged change to an app.
     NotRecentForApp,
+    /// A browser's sign-in is too old to give a user a role.
+    NotRecentForRole,
 }
 
 impl UserDenial {
@@ -204,6 +206,11 @@ impl UserDenial {
                 "role_groups_denied_as_withheld",
                 "this user's role is withheld because the help desk or a restricted API token could have chosen \
                  their credentials: run `symbolon user reset` on a node's host, and use the link that it prints",
+                &[],
+            ),
+            UserDenial::NotRecentForRole => Message::new(
+                "role_requires_recent_sign_in",
+                "giving a user a role requires a recent sign-in: sign in again",
                 &[],
             ),
             UserDenial::NotRecentForApp => Message::new(

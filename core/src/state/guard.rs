@@ -70,6 +70,12 @@ impl View {
         let is_in_policy = || self.policies().two_factor_groups.iter().any(|listed| self.group_key(listed) == group);
         self.confers_role(group) || self.has_role(user) && is_in_policy()
     }
+
+    /// Whether a group confers a role, itself or through a source's mapping. The mapping also counts for a member whom
+    /// it does not affect yet, because the source may link that user later.
+    pub(crate) fn leads_to_role(&self, group: &str) -> bool {
+        self.confers_role(group) || self.is_mapped_to_role(group)
+    }
 }
 
 fn affects_role(state: &View, user: &str, group: &str) -> bool {
@@ -193,10 +199,14 @@ fn is_protected_backup_section(state: &View, section: &str) -> bool {
     section == GeneralSection::Backups.name() && state.policies().protect_backups == Some(true)
 }
 
-/// A token that `protect_backups` restricts cannot turn that policy off.
+/// A token cannot turn off a policy that restricts it until it has the `administrators` grant.
 pub(super) fn guard_policies(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
     let stored = value.and_then(Value::read::<ClusterPolicies>).map(|it| it.policies.clone());
-    match state.with_defaults(stored.unwrap_or_default()).protect_backups < state.cluster_policies().protect_backups {
+    let (new, old) = (state.with_defaults(stored.unwrap_or_default()), state.cluster_policies());
+    let is_relaxed = new.protect_backups < old.protect_backups
+        || new.protect_admin_addresses < old.protect_admin_addresses
+        || new.hide_webhook_urls < old.hide_webhook_urls;
+    match is_relaxed {
         true => NEEDS_SETTINGS_AND_ADMIN,
         false => Guard::Settings.permissions(state, id, value),
     }

@@ -117,7 +117,8 @@ pub struct StepNote {
     /// `field_changed`, `replacement_kept`, `second_factor_required`, `denied` or `secret_rotated`. Otherwise
     /// `stricter_kept`, `current_kept`, `role_withheld`, `suspended`, `not_deleted`, `has_members`,
     /// `secret_generated`, `secrets_not_compared` or `overridden`. With `deletes_data`, the subject says how many
-    /// backups or audit entries the step deletes.
+    /// backups or audit entries the step deletes. With `role_granted` and `role_withdrawn`, it is a user whose role
+    /// changes through a group mapping.
     pub code: String,
     /// The group, user or secret concerned, if any.
     pub subject: String,

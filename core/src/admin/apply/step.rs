@@ -10,11 +10,12 @@ use super::objects::{self, current_fields, object_identity};
 use super::{
     Action, ApplyRun, DENIED_APPS_FIELD, DesiredObject, FieldChange, Fields, PlanStep, apps, settings, users,
 };
-use crate::admin::authorize::permissions_for;
+use crate::admin::authorize::caller_permissions;
 use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, PutItem, RemoveItem};
 use crate::compact::CollectTree;
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
+use crate::login::provisioned::derive_mapped_changes;
 use crate::mutants::{Mutant, mutate, trigger};
 use crate::request::{Actor, Change, Context, Refusal};
 use crate::state::{
@@ -72,9 +73,10 @@ pub(super) fn compute_step(
     if kind == ObjectKind::User && (action == Action::Create || !changes.is_empty()) {
         changes.extend(users::write_app_denials_early(&mut draft)?);
     }
+    let role_changes = draft.follow_group_mappings()?;
     draft.check_lockout()?;
     draft.check_token_permissions(&draft.changes)?;
-    let digest = digest_step(kind, &key, identity.as_deref(), action, &changes);
+    let digest = digest_step(kind, &key, identity.as_deref(), action, &[&changes[..], &role_changes].concat());
     let step = PlanStep { kind, name: key.clone(), action, changes, notes: draft.notes, digest };
     Ok((step, draft.state, draft.changes))
 }
@@ -228,7 +230,9 @@ impl Draft<'_> {
         match kind {
             ObjectKind::Scope => self.decide(&RemoveItem { kind: scope_collection(), id: name })?,
             // The remaining memberships belong to administrators or to other configurations.
-            ObjectKind::Group if !self.should_overwrite() && has_member(&self.state, self.key, |_| true) => {
+            ObjectKind::Group
+                if !self.should_overwrite() && self.state.members_after(self.key, "").next().is_some() =>
+            {
                 self.add_note("has_members", "");
                 return Ok(NO_EFFECT);
             }
@@ -302,6 +306,25 @@ impl Draft<'_> {
         fields.into_iter().map(change).collect()
     }
 
+    /// Makes the changes that follow through group mappings, and notes those that affect a role. Returns them for the
+    /// digest, so that a step cannot change a role that its plan did not show.
+    fn follow_group_mappings(&mut self) -> DraftResult<Vec<FieldChange>> {
+        let mut roles = Vec::new();
+        for change in derive_mapped_changes(self.on.state, &self.changes) {
+            let cell = change.cell().filter(|cell| cell.collection == Membership::COLLECTION);
+            let joins = matches!(change, Change::Put(..));
+            if let Some((user, group)) = cell.and_then(|cell| Membership::parse(&cell.id))
+                && self.state.confers_role(group)
+                && self.state.is_member(user, group) != joins
+            {
+                self.add_note(if joins { "role_granted" } else { "role_withdrawn" }, user);
+                roles.push(FieldChange { field: Membership::id(user, group), from: json!(!joins), to: json!(joins) });
+            }
+            self.write(change)?;
+        }
+        Ok(roles)
+    }
+
     /// Refuses a step that removes the caller's own access, or the last administrator's.
     fn check_lockout(&self) -> Result<(), Invalid> {
         let administers =
@@ -316,12 +339,8 @@ impl Draft<'_> {
             return Err(Invalid::new("lockout", problem));
         }
         let group = self.state.admin_group();
-        let has_administrator = |state: &View| has_member(state, group, |name| administers(state, name));
-        let may_be_last = match self.object.kind {
-            ObjectKind::User => is_demoted(self.key),
-            kind => kind == ObjectKind::Group && self.key == group && has_administrator(self.on.state),
-        };
-        if may_be_last && !has_administrator(&self.state) {
+        let has_administrator = |state: &View| state.members_after(group, "").any(|name| administers(state, name));
+        if !has_administrator(&self.state) && has_administrator(self.on.state) {
             return Err(Invalid::new("lockout", "this change would leave no administrator: add another one first"));
         }
         Ok(())
@@ -334,7 +353,7 @@ impl Draft<'_> {
         if !self.run.can_write() {
             return Ok(());
         }
-        let needed = permissions_for(self.on.state, changes);
+        let needed = caller_permissions(self.on.state, changes, &[]);
         needed.into_iter().try_for_each(|permission| token.check(permission)).map_err(Refusal::Forbidden)
     }
 }
@@ -349,13 +368,6 @@ pub(super) fn ownership_id_by_listed_name(
     let record = state.get::<Ownership>(&Ownership::id(kind, key, configuration))?;
     let id = Ownership::id(kind, record.listed_as.as_deref()?, configuration);
     state.get::<Ownership>(&id).is_some_and(|it| it.identity == RENAMED_PLACEHOLDER_IDENTITY).then_some(id)
-}
-
-/// Whether a group has a member who satisfies the condition.
-fn has_member(state: &View, group: &str, condition: impl Fn(&str) -> bool) -> bool {
-    let groups = [group];
-    let mut all = state.memberships_in(&groups).filter_map(Membership::parse);
-    all.any(|(user, _)| state.is_member(user, group) && condition(user))
 }
 
 fn scope_collection() -> &'static CollectionInfo {

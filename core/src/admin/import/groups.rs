@@ -117,8 +117,9 @@ impl<'a> ImportPass<'a> {
     /// Only a mapping joins an existing group, and the names of roles are reserved even if their groups do not exist.
     fn check_group_name(&mut self, key: &str, is_mapped: bool) -> Result<(), RecordProblem> {
         let state = self.on.state;
-        let is_allowed_role = is_mapped && self.options.administrators && state.confers_role(key);
-        if (state.confers_role(key) || state.is_reserved_role_name(key, key)) && !is_allowed_role {
+        let gives_role = state.leads_to_role(key);
+        let is_allowed_role = is_mapped && self.options.administrators && gives_role;
+        if (gives_role || state.is_reserved_role_name(key, key)) && !is_allowed_role {
             return Err(RecordProblem(Message::new(
                 "import_role_name_reserved",
                 "the group name {name:?} is reserved for an administrative role: choose another name with \
@@ -167,7 +168,7 @@ impl<'a> ImportPass<'a> {
             Some(key) if state.get::<Group>(key).is_none() || is_replaced(key) => {
                 GroupTarget::Deleted(key.to_owned())
             }
-            Some(key) if state.confers_role(key) && !options.administrators => {
+            Some(key) if state.leads_to_role(key) && !options.administrators => {
                 GroupTarget::WithheldRole(key.to_owned())
             }
             Some(key) => GroupTarget::Group(key.to_owned()),

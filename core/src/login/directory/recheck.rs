@@ -316,7 +316,7 @@ impl<'a> StoredAccount<'a> {
     /// Whether the answer names no group, although the user has memberships that the directory controls.
     fn loses_all_groups(&self, identity: &ExternalIdentity) -> bool {
         let hbac = self.hbac_group().map(|group| CellId::of::<Membership>(Membership::id(&self.user.name, group)));
-        let is_removal = |change: &Change| matches!(change, Change::Remove(cell) if Some(cell) != hbac.as_ref());
+        let is_removal = |change: &Change| matches!(change, Change::Remove(cell) if cell.collection == Membership::COLLECTION && Some(cell) != hbac.as_ref());
         !self.has_groups(identity) && self.group_removal_changes().iter().any(is_removal)
     }
 
@@ -347,7 +347,10 @@ impl<'a> StoredAccount<'a> {
     fn needs_group_update(&self, identity: &ExternalIdentity) -> bool {
         let name = &*self.user.name;
         // This comes first, because `memberships` reads the memberships of all users if a group does not exist yet.
-        identity.initial_groups(self.state, self.directory).iter().any(|group| !self.state.is_member(name, group))
+        let joins = |group: &String| {
+            !self.state.is_member(name, group) && !self.state.overridden_mapped_groups(name).contains(group)
+        };
+        identity.initial_groups(self.state, self.directory).iter().any(joins)
             || !identity.membership_changes(self.state, self.directory, name, Some(self.sub)).is_empty()
     }
 

@@ -1,12 +1,13 @@
 //! Synchronizes a user's groups with their upstream account. For a group that the configuration maps, the provider
-//! alone decides the user's membership. A group named after a directory group may have other members too: the
-//! directory removes only those that it added.
+//! decides the user's membership, unless an administrator has removed it. A group named after a directory group may
+//! have other members too: the directory removes only those that it added.
 
 use std::collections::BTreeSet;
 
 use super::{ExternalIdentity, is_directory};
 use crate::compact::CollectTree;
 use crate::config::{Upstream, UpstreamProtocol};
+use crate::login::membership_origin::{OriginMark, Origins, grantor_of};
 use crate::mutants::{Mutant, enforce};
 use crate::request::Change;
 use crate::state::{Group, Membership, NameClaimant, Namespace, Sub, UpstreamIdentity, View};
@@ -33,7 +34,15 @@ impl ExternalIdentity {
         // A group that has become a role group keeps the members that the directory added before.
         let is_kept = |group: &str| granted.contains(group) && is_member(group) && !mapped.contains(group);
         let own = self.directory_groups(state, upstream, is_kept);
-        let wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(state, upstream)).collect_tree();
+        let mut wanted: BTreeSet<String> =
+            own.iter().cloned().chain(self.mapped_groups(state, upstream)).collect_tree();
+        let origins = sub.map(|sub| Origins::read(state, user, sub));
+        let marks = origins.as_ref().map(|it| it.marks_by(&grantor_of(state, upstream))).unwrap_or_default();
+        let mark_changes =
+            origins.map(|it| self.mark_changes(state, upstream, user, &it, &wanted)).unwrap_or_default();
+        for mark in marks.iter().filter(|mark| mark.is_removal() && !is_member(&mark.group)) {
+            wanted.remove(&mark.group);
+        }
 
         // A user who was in one of the directory's groups before the directory listed it for them stays a member when
         // the directory stops listing it.
@@ -45,8 +54,9 @@ impl ExternalIdentity {
         let mut changes = create_missing_groups(state, upstream, user, &wanted);
         let joins = wanted.iter().filter(|group| !is_member(group));
         changes.extend(joins.filter_map(|group| Change::put(Membership::id(user, group), &Membership { sub }).ok()));
-        let owned =
-            mapped.into_iter().chain(granted.iter().map(String::as_str)).collect_tree::<BTreeSet<_>>().into_iter();
+        let marked = marks.iter().filter(|mark| !mark.is_removal()).map(|mark| &mark.group);
+        let owned = mapped.into_iter().chain(granted.iter().chain(marked).map(String::as_str));
+        let owned = owned.collect_tree::<BTreeSet<_>>().into_iter();
         let leaves = owned.filter(|group| !wanted.contains(*group) && is_member(group));
         changes.extend(leaves.map(|group| Change::remove::<Membership>(&Membership::id(user, group))));
         if grants != granted {
@@ -56,7 +66,39 @@ impl ExternalIdentity {
             };
             changes.push(record);
         }
+        changes.extend(mark_changes);
         changes
+    }
+
+    /// The changes that record which mappings grant the `listed` groups, and that end an administrator's removal from
+    /// a group that the provider no longer lists.
+    fn mark_changes(
+        &self,
+        state: &View,
+        upstream: &Upstream,
+        user: &str,
+        origins: &Origins<'_>,
+        listed: &BTreeSet<String>,
+    ) -> Vec<Change> {
+        let (grantor, claimed) = (grantor_of(state, upstream), self.list_claim(&upstream.groups_claim));
+        let old = origins.marks_by(&grantor);
+        // A locked account has no claims, which does not show that it has left a group.
+        let lasts =
+            |mark: &&OriginMark| mark.is_removal() && (listed.contains(&mark.group) || self.claims.is_empty());
+        let mut new: BTreeSet<OriginMark> = old.iter().filter(lasts).cloned().collect_tree();
+        for (value, group) in upstream.groups.iter().filter(|(value, _)| contains_group(upstream, &claimed, value)) {
+            let group = state.group_key(group);
+            let joins = !state.is_member(user, group) && !old.contains(&OriginMark::removal(&grantor, group));
+            // A membership that an administrator added stays unmarked, so it outlasts the mapping.
+            let is_marked = old.iter().any(|mark| mark.group == group && !mark.is_removal())
+                || origins.is_granted_upstream(group)
+                || origins.is_granted_by_source(group);
+            if listed.contains(group) && (joins || is_marked) {
+                new.insert(OriginMark::grant(state, &grantor, value, group));
+            }
+        }
+        let removed = old.difference(&new).map(|mark| origins.remove(mark));
+        removed.chain(new.difference(&old).filter_map(|mark| origins.add(mark))).collect()
     }
 
     /// The groups that this user would receive at their first sign-in.

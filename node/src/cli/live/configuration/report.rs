@@ -14,8 +14,16 @@ use crate::cli::live::show::printable;
 /// The maximum number of characters shown of a logo, which is in base64.
 const MAX_LOGO_CHARS: usize = 40;
 /// The codes of the notes that are repeated as warnings.
-const WARNING_CODES: [&str; 6] =
-    ["replacement_kept", "current_kept", "stricter_kept", "suspended", "role_withheld", "deletes_data"];
+const WARNING_CODES: [&str; 8] = [
+    "replacement_kept",
+    "current_kept",
+    "stricter_kept",
+    "suspended",
+    "role_withheld",
+    "role_granted",
+    "role_withdrawn",
+    "deletes_data",
+];
 
 /// Whether the step changes its object, or who owns it.
 pub(super) fn is_change(step: &PlannedStep) -> bool {
@@ -96,6 +104,10 @@ fn format_note(StepNote { code, subject }: &StepNote) -> String {
                 "the role of {subject} is withheld, because a lesser role could have chosen the user's credentials; \
                  replace them, or accept them with `symbolon group add-member`"
             );
+        }
+        "role_granted" => return format!("gives {subject} a role through a group mapping"),
+        "role_withdrawn" => {
+            return format!("removes a role of {subject}, because no group mapping grants it any longer");
         }
         "suspended" => {
             return "is skipped, because conflicting edits have suspended it; choose a version in the console"

@@ -263,6 +263,9 @@ async fn edit_user(
             BulkResult::new("changed", "the user was already disabled on this node, and was disabled again")
         }
         true => BulkResult::new("skipped", "no change was needed"),
+        false if !app.handle.view().overridden_mapped_groups(name).is_disjoint(&edit.remove_groups) => {
+            BulkResult::new("changed", "a group mapping manages this membership: remove the user at its source too")
+        }
         false => BulkResult::new("changed", ""),
     };
     Ok((result, receipt))

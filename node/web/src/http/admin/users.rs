@@ -45,6 +45,7 @@ const READ_ONLY: ReadOnlyFields = ReadOnlyFields {
         "aliases",
         "current_groups",
         "role_withheld",
+        "exposed_credentials",
     ],
     copy_marker: Some("sub"),
 };
@@ -162,6 +163,7 @@ pub(super) fn render(view: &View, name: &str) -> Option<UserResponse> {
         current_groups: Some(current_groups).filter(|current| *current != groups),
         groups,
         role_withheld: view.has_withheld_role(name).then(|| UserDenial::RoleWithheld.to_string()),
+        exposed_credentials: view.exposure(name).is_some_and(|it| it.has_credential()).then_some(true),
         profile: to_fields(user.profile),
     })
 }
@@ -417,8 +419,8 @@ where
     Ok(receipt_response(&receipt, wait, warning))
 }
 
-/// Makes a change to a user. Returns its receipt, and a warning if the change removed the last administrator
-/// or gave a role to exposed credentials.
+/// Makes a change to a user. Returns its receipt, and a warning if the change removed the last administrator,
+/// gave a role to exposed credentials, or overrode a group mapping.
 async fn change_rights<Q>(
     app: &App,
     admin: Admin,
@@ -429,11 +431,11 @@ async fn change_rights<Q>(
 where
     Q: Question<Answer = Result<(), Refusal>>,
 {
-    let administers =
-        |view: &View, name: &str| view.is_admin(name) && view.user(name).is_some_and(|user| !user.is_disabled);
+    let administers = |view: &View, name: &str| view.is_admin(name) && view.is_active_user(name);
     let rank = |view: &View| (view.is_admin(user), view.is_helper(user));
     let former_rank = rank(&app.handle.view());
     let was_admin = administers(&app.handle.view(), user);
+    let overridden = app.handle.view().overridden_mapped_groups(user);
     let ((), receipt) = commit_change(app, admin, question, wait).await?;
     let view = app.handle.view();
     if rank(&view) > former_rank && view.exposure(user).is_some_and(|exposure| exposure.has_credential()) {
@@ -452,5 +454,12 @@ where
             view.admin_group()
         )
     });
-    Ok((receipt, warning))
+    let overridden = &view.overridden_mapped_groups(user) - &overridden;
+    let warning = warning.into_iter().chain(overridden.iter().map(|group| {
+        format!(
+            "a group mapping manages {group}. The removal lasts until the identity provider, directory or SCIM source \
+             adds {user} to its group again, so remove the user there too"
+        )
+    }));
+    Ok((receipt, warning.reduce(|first, second| format!("{first}. Also, {second}"))))
 }

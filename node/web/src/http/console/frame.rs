@@ -129,7 +129,7 @@ impl ManagedNotice<'_> {
 #[template(path = "console/settings/tabs.html")]
 struct SettingsTabs<'a> {
     frame: &'a Frame,
-    tabs: [Tab<'a>; 14],
+    tabs: [Tab<'a>; 15],
 }
 
 struct Tab<'a> {
@@ -215,6 +215,7 @@ impl Frame {
             ("/ui/settings/scim", text.scim_sources()),
             ("/ui/settings/provisioning", text.provisioning()),
             ("/ui/settings/webhooks", text.webhooks()),
+            ("/ui/settings/notifications", text.notifications()),
             ("/ui/settings/policies", text.policies()),
             ("/ui/settings/accounts", text.accounts()),
             ("/ui/settings/lifetimes", text.lifetimes()),
@@ -251,6 +252,7 @@ fn confirmation_text<'a>(texts: &'a Texts, action: &str) -> Option<SafeHtml<'a>>
         "key-withdrawn" => texts.advanced.key_withdrawn(),
         "allowed" => texts.app_trouble.allowed(),
         "saved" => text.saved(),
+        "mapping-overridden" => text.mapping_overridden(),
         "deleted" => text.deleted(),
         "token-revoked" => texts.api_tokens.revoked_now(),
         "invitation-revoked" => texts.invitations.was_revoked(),

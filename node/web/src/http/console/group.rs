@@ -224,13 +224,13 @@ async fn change_members(
     if let Some(question) = view.user(&user).and_then(|_| confirmation_url(&view, &user, &name, belongs)) {
         return Ok(see_other(&console.app.site().url_for(&question)));
     }
-    if belongs {
-        console.require_recent_sign_in_to_add_to(&name)?;
-    }
-    let question = SetMembership { user, group: name.clone(), belongs };
+    let question = SetMembership { user: user.clone(), group: name.clone(), belongs };
     match console.set_membership(&view, question).await {
-        Ok(((), receipt)) => Ok(console.redirect_with_notice(&group_path(&name), "saved", &receipt)),
+        Ok(((), receipt)) => {
+            Ok(console.redirect_with_notice(&group_path(&name), console.membership_notice(&user, &name), &receipt))
+        }
         Err(error) => {
+            console.sign_in_again_after(&error)?;
             let view = console.view();
             let page = build_page(&console, &view, &name, "")?;
             Ok(reject_form(&GroupPage { typed, problem: error.message, ..page }))

@@ -213,9 +213,14 @@ impl ConsoleUser {
 }
 
 impl Console {
-    /// Requires a fresh sign-in before a user is added to a group that grants a role.
-    fn require_recent_sign_in_to_add_to(&self, group: &str) -> Result<(), Response> {
-        if self.view().confers_role(group) { self.require_recent_sign_in() } else { Ok(()) }
+    /// Redirects to the sign-in if a change was refused because the session is too old.
+    fn sign_in_again_after(&self, error: &super::ApiError) -> Result<(), Response> {
+        if error.error == "sign_in_again" { self.require_recent_sign_in() } else { Ok(()) }
+    }
+
+    /// The confirmation of a change to a membership, which warns if it overrides a group mapping.
+    fn membership_notice(&self, user: &str, group: &str) -> &'static str {
+        if self.view().overridden_mapped_groups(user).contains(group) { "mapping-overridden" } else { "saved" }
     }
 
     /// Makes a change as the admin API does, and waits briefly for it to replicate to reachable peers. The error
@@ -266,8 +271,7 @@ impl Console {
         let change =
             |precondition| admin::commit_change(&self.app, admin.with_precondition(precondition), request, &wait);
         let saved = edit.commit(change).await;
-        if saved.as_ref().is_err_and(|error| error.error == "sign_in_again") && self.require_recent_sign_in().is_err()
-        {
+        if saved.as_ref().is_err_and(|error| self.sign_in_again_after(error).is_err()) {
             edit.after_sign_in.get_or_init(|| self.address.clone());
         }
         saved.map_err(|error| self.translate_error(error))

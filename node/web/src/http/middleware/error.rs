@@ -91,9 +91,12 @@ impl From<Refusal> for ApiError {
             Refusal::Denied(UserDenial::Role | UserDenial::RoleWithheld) => {
                 ApiError::with_message(403, "not_an_admin", message)
             }
-            Refusal::Denied(UserDenial::SessionEnded | UserDenial::NotRecent | UserDenial::NotRecentForApp) => {
-                ApiError::with_message(403, "sign_in_again", message)
-            }
+            Refusal::Denied(
+                UserDenial::SessionEnded
+                | UserDenial::NotRecent
+                | UserDenial::NotRecentForApp
+                | UserDenial::NotRecentForRole,
+            ) => ApiError::with_message(403, "sign_in_again", message),
             Refusal::Unavailable => ApiError::with_message(503, "unavailable", message).retryable(),
             Refusal::Invalid(_) => ApiError::with_message(400, "invalid", message),
         }

@@ -266,6 +266,10 @@ async fn save(
         Ok(((), receipt)) if action == UserAction::Delete => {
             console.redirect_with_notice("/ui/people", "deleted", &receipt)
         }
+        Ok(((), receipt)) if action == UserAction::Demote => {
+            let notice = console.membership_notice(name, edit.view.admin_group());
+            console.redirect_with_notice(&user_page_path(name), notice, &receipt)
+        }
         Ok(((), receipt)) => console.redirect_with_notice(&user_page_path(name), "saved", &receipt),
         Err(_) if edit.basis.has_conflicts() && action.grants_role_to_exposed_user(&edit.view, name) => reject_form(
             &confirmation_page(console, name, action, console.app.text.person.newly_exposed().to_plain_text())?,

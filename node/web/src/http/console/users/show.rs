@@ -191,13 +191,15 @@ pub(super) async fn change_groups(
     if let Some(question) = confirmation_url(&view, &name, group, belongs) {
         return Ok(see_other(&console.app.site().url_for(&question)));
     }
-    if belongs {
-        console.require_recent_sign_in_to_add_to(group)?;
-    }
     let question = SetMembership { user: name.clone(), group: group.to_owned(), belongs };
     match console.set_membership(&view, question).await {
-        Ok(((), receipt)) => Ok(console.redirect_with_notice(&user_page_path(&name), "saved", &receipt)),
+        Ok(((), receipt)) => Ok(console.redirect_with_notice(
+            &user_page_path(&name),
+            console.membership_notice(&name, group),
+            &receipt,
+        )),
         Err(error) => {
+            console.sign_in_again_after(&error)?;
             let view = console.view();
             let page = build_page(&console, &view, &name, "").await.ok_or_else(|| user_not_found(&name))?;
             Ok(reject_form(&UserPage { problem: error.message, ..page }))
