@@ -62,6 +62,8 @@ pub(crate) struct ReceiverState {
     pub apps: BTreeMap<String, ScimApp>,
     pub webhooks: BTreeMap<String, WebhookReceiver>,
     pub outages: Vec<Outage>,
+    /// The hosts that have received a delayed write, which may have reversed a later one.
+    pub hosts_with_late_writes: BTreeSet<String>,
     /// The activations that the invariants have not checked yet.
     pub activations: Vec<Activation>,
     /// The first request that is wrong in any state of the cluster, with its sender.
@@ -94,6 +96,9 @@ impl Receivers {
             _ => [LATENCY_MS; 2],
         };
         tokio::time::sleep(Duration::from_millis(delays_ms[0])).await;
+        if delays_ms[0] > LATENCY_MS && request.method != "GET" {
+            self.state().hosts_with_late_writes.insert(host.to_owned());
+        }
         let response = match fault {
             Some(ReceiverFault::Unreachable) => return Err("connection refused".into()),
             Some(ReceiverFault::Status(code)) => status(code),

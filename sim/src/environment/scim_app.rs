@@ -1,6 +1,6 @@
 //! A SCIM 2.0 server in memory, with the restrictions of AWS Identity Center: filters have only `eq` and `and`, a user
 //! has both name parts and at most one email address, groups are read without their members, and a request adds or
-//! removes at most 100 members and never replaces them.
+//! removes at most 100 members and never replaces them. Its dialect and its quirks imitate other real apps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,6 +23,31 @@ pub(crate) struct ScimApp {
     pub page_size: usize,
     /// Whether lists have cursors (RFC 9865), and ignore `startIndex`.
     pub has_cursors: bool,
+    /// Whether a group that is read by its ID includes its members.
+    pub shows_members: bool,
+    /// The status for a path such as `members[value eq "1"]`. The app supports such paths if it is `None`.
+    pub filtered_path_error: Option<u16>,
+    /// Whether a user's PATCH returns 204 instead of the account.
+    pub omits_patched_user: bool,
+    pub quirks: Vec<Quirk>,
+    /// The IDs of the accounts that a PATCH has changed or added to a group.
+    pub patched_users: BTreeSet<String>,
+}
+
+/// A defect or misconfiguration of an app, which lasts until an operator repairs it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Quirk {
+    /// The request succeeds, but the account stays active.
+    IgnoresDeactivation,
+    /// The request succeeds, but the member stays in the group.
+    IgnoresMemberRemoval,
+    RefusesWrites,
+    /// Resources can be listed, but not read by their ID.
+    RefusesReads,
+    /// A user's PATCH fails if it includes this attribute.
+    RejectsAttribute(&'static str),
+    /// A search lists all resources.
+    IgnoresFilters,
 }
 
 #[derive(Default)]
@@ -38,7 +63,18 @@ pub(crate) struct Resources {
 impl Default for ScimApp {
     fn default() -> ScimApp {
         let [users, groups] = ["userName", "displayName"].map(|name| Resources { name, ..Resources::default() });
-        ScimApp { users, groups, members: BTreeSet::new(), page_size: MAX_PAGE_SIZE, has_cursors: false }
+        ScimApp {
+            users,
+            groups,
+            members: BTreeSet::new(),
+            page_size: MAX_PAGE_SIZE,
+            has_cursors: false,
+            shows_members: false,
+            filtered_path_error: Some(400),
+            omits_patched_user: false,
+            quirks: Vec::new(),
+            patched_users: BTreeSet::new(),
+        }
     }
 }
 
@@ -89,6 +125,15 @@ impl Resources {
 }
 
 impl ScimApp {
+    pub fn has(&self, quirk: Quirk) -> bool {
+        self.quirks.contains(&quirk)
+    }
+
+    /// Whether a client may be unable to find out who is in a group.
+    pub fn conceals_members(&self) -> bool {
+        self.has(Quirk::RefusesReads) || !self.shows_members && self.has(Quirk::IgnoresFilters)
+    }
+
     /// Serves the endpoints below `/v2/`.
     pub fn respond(&mut self, request: &OutboundRequest) -> OutboundResponse {
         let (status, body) = self.route(request).unwrap_or_else(|(status, detail)| {
@@ -107,25 +152,39 @@ impl ScimApp {
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let (endpoint, id) = path.split_once('/').unwrap_or((path, ""));
         let body: Value = serde_json::from_slice(&request.body).unwrap_or_default();
-        let (resources, is_group) = match endpoint {
-            "Users" => (&mut self.users, false),
-            "Groups" => (&mut self.groups, true),
+        let is_group = match endpoint {
+            "Users" => false,
+            "Groups" => true,
             "ServiceProviderConfig" => return Ok((200, json!({ "patch": { "supported": true } }))),
             _ => return Err(NOT_FOUND),
         };
         match (request.method, id) {
             ("GET", "") => self.list(is_group, &serde_urlencoded::from_str(query).unwrap_or_default()),
-            ("POST", "") => resources.create(body),
-            ("GET", _) => Ok((200, resources.by_id.get(id).ok_or(NOT_FOUND)?.clone())),
+            ("GET", _) if self.has(Quirk::RefusesReads) => Err((405, "resources cannot be read")),
+            ("GET", _) => self.read(is_group, id),
+            _ if self.has(Quirk::RefusesWrites) => Err((403, "the token is read-only")),
+            ("POST", "") if is_group => self.groups.create(body),
+            ("POST", "") => self.users.create(body),
             ("PATCH", _) => self.patch(is_group, id, &body["Operations"]),
             _ => Err((400, "the method is not supported")),
         }
     }
 
+    fn read(&self, is_group: bool, id: &str) -> Reply {
+        let resources = if is_group { &self.groups } else { &self.users };
+        let mut resource = resources.by_id.get(id).ok_or(NOT_FOUND)?.clone();
+        if is_group && self.shows_members {
+            let members = self.members.iter().filter(|(group, _)| group == id);
+            resource["members"] = members.map(|(_, user)| json!({ "value": user })).collect();
+        }
+        Ok((200, resource))
+    }
+
     fn list(&self, is_group: bool, query: &BTreeMap<String, String>) -> Reply {
         let resources = if is_group { &self.groups } else { &self.users };
         let mut terms = Vec::new();
-        for term in query.get("filter").into_iter().flat_map(|filter| filter.split(" and ")) {
+        let filter = query.get("filter").filter(|_| !self.has(Quirk::IgnoresFilters));
+        for term in filter.into_iter().flat_map(|filter| filter.split(" and ")) {
             let (attribute, value) = term.split_once(" eq ").unwrap_or_default();
             terms.push((attribute, serde_json::from_str::<String>(value).or(Err((400, "the filter is invalid")))?));
         }
@@ -160,11 +219,17 @@ impl ScimApp {
         for operation in operations.as_array().ok_or((400, "the operations are missing"))? {
             let (op, path, value) = (text(&operation["op"]), text(&operation["path"]), &operation["value"]);
             require(["add", "remove", "replace"].contains(&op) && !path.is_empty(), "the operation is invalid")?;
-            require(!path.contains('['), "filtered paths are not supported")?;
-            if path == "members" {
+            let is_rejected = |quirk: &Quirk| matches!(quirk, Quirk::RejectsAttribute(name) if *name == path);
+            require(is_group || !self.quirks.iter().any(is_rejected), "the attribute is read-only")?;
+            if path.contains('[') {
+                let member = path.strip_prefix("members[value eq \"").and_then(|it| it.strip_suffix("\"]"));
+                let member = member.filter(|_| is_group && op == "remove" && self.filtered_path_error.is_none());
+                let error = (self.filtered_path_error.unwrap_or(400), "the filtered path is not supported");
+                members.push((member.ok_or(error)?, false));
+            } else if path == "members" {
                 require(is_group && op != "replace" && !value[0].is_null(), "members cannot be replaced")?;
                 members.extend(value.as_array().into_iter().flatten().map(|it| (text(&it["value"]), op == "add")));
-            } else {
+            } else if !(path == "active" && *value == false && self.has(Quirk::IgnoresDeactivation)) {
                 *path.split('.').fold(&mut resource, |it, key| &mut it[key]) = value.clone();
             }
         }
@@ -172,10 +237,13 @@ impl ScimApp {
         require(members.iter().all(|(user, _)| self.users.by_id.contains_key(*user)), "a member does not exist")?;
         let resources = if is_group { &mut self.groups } else { &mut self.users };
         resources.store(resource.clone())?;
+        members.retain(|(_, is_added)| *is_added || !self.has(Quirk::IgnoresMemberRemoval));
+        self.patched_users.extend((!is_group).then(|| id.to_owned()));
         for (user, is_added) in members {
+            self.patched_users.extend(is_added.then(|| user.to_owned()));
             let pair = (id.to_owned(), user.to_owned());
             _ = if is_added { self.members.insert(pair) } else { self.members.remove(&pair) };
         }
-        Ok((if is_group { 204 } else { 200 }, resource))
+        Ok((if is_group || self.omits_patched_user { 204 } else { 200 }, resource))
     }
 }

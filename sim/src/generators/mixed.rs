@@ -11,6 +11,7 @@
 //! mixed plan in turmoil mode begins with one. The procedures of provisioning, SCIM sources and webhooks run only in
 //! the plans of [`generate_integrations`].
 
+use super::deprovisioning::add_obstructions;
 use super::fault_schedule::{generate_faults, generate_partition};
 use super::generate::step;
 use super::scripted::pick;
@@ -246,6 +247,7 @@ pub fn generate_integrations(seed: u64) -> Plan {
             steps.push(step(at_ms, node, perform.into()));
         }
     }
+    add_obstructions(&plan, &windows, &mut steps);
     with_steps(plan, steps)
 }
 

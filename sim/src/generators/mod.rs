@@ -4,6 +4,7 @@ mod branch;
 mod candidates;
 mod client_load;
 mod codes;
+mod deprovisioning;
 mod fault_schedule;
 mod full_disk;
 mod generate;

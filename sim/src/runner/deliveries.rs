@@ -1,11 +1,11 @@
 //! After the faults, waits until the SCIM apps and the webhook receivers have everything that is due to them.
 
-use super::SimulatedCluster;
 use super::phases::converging_members;
+use super::{SimulatedCluster, deprovisioning};
 use crate::checks::Failure;
 
 /// Allows for a request that times out, a takeover and a comparison with the app.
-const BASE_TIMEOUT_MS: u64 = 75_000;
+pub(super) const BASE_TIMEOUT_MS: u64 = 75_000;
 const POLL_MS: u64 = 500;
 
 pub(super) fn await_deliveries(cluster: &mut dyn SimulatedCluster) {
@@ -15,6 +15,9 @@ pub(super) fn await_deliveries(cluster: &mut dyn SimulatedCluster) {
     let Some(view) = cluster.view(node).filter(|_| cluster.run().is_passing()) else { return };
     let workload = cluster.run().names.workload.clone();
     workload.receivers().state().outages.clear();
+    if !deprovisioning::await_alarms_and_repair(cluster, node) {
+        return;
+    }
     let since_ms = cluster.now(node).wall.0 as i64 - view.audit_retention().as_millis() as i64;
     let log = view.webhooks().next().and_then(|_| cluster.audit_keys(node, since_ms)).unwrap_or_default();
     // An exponential backoff is at most as long as the failures before it.
@@ -28,4 +31,5 @@ pub(super) fn await_deliveries(cluster: &mut dyn SimulatedCluster) {
             return;
         }
     }
+    deprovisioning::await_clear_reports(cluster, node, deadline_ms);
 }

@@ -7,6 +7,7 @@ pub mod byzantine;
 pub(crate) mod conditions;
 mod coverage;
 mod deliveries;
+mod deprovisioning;
 mod logouts;
 mod names;
 mod newcomers;

@@ -19,15 +19,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 use symbolon_core::replica::Table;
-use symbolon_core::state::{Profile, View};
+use symbolon_core::state::{Profile, ProvisioningTarget, View};
 use symbolon_core::time::Now;
 use symbolon_core::wire::audit::AuditEntry;
 use symbolon_core::wire::audit_copy::AuditKey;
 
 use super::Workload;
+use super::deprovisioning::NodeReport;
 use super::invariants::Violation;
 use super::model::Model;
-use super::population::{STAFF, is_approved};
+use super::population::{DIRECTORY_USER, STAFF, is_approved, is_locked};
 use crate::checks::{DiskContinuity, Observation, RecoveryStep};
 use crate::environment::receivers::{Activation, Receivers, host_of};
 use crate::environment::scim_app::{ScimApp, text};
@@ -45,6 +46,8 @@ pub(super) struct Integrations {
     pub receivers: Receivers,
     /// The apps for which an administrator may have approved sending without a majority.
     pub overridden_hosts: BTreeSet<String>,
+    /// What each ready node has returned to the latest `read-scim-status`.
+    pub reports: BTreeMap<usize, NodeReport>,
     pub source_token: String,
     /// The IDs that the source has received for each user or group, and the names that it has tried to delete.
     pub source_ids: BTreeMap<&'static str, Vec<String>>,
@@ -54,6 +57,22 @@ pub(super) struct Integrations {
     lost_disks: usize,
     /// Whether the operator may have accepted a database, after which activations require an approval.
     has_accepted_database: bool,
+}
+
+/// The users who should have an active account in an app.
+pub(super) struct ExpectedAccess {
+    /// Their login names, by `sub`.
+    admitted: BTreeMap<String, String>,
+    /// An admitted user whom the directory's recheck may have locked out.
+    uncertain: Option<&'static str>,
+}
+
+/// An account that has more access in an app than its user has in the cluster.
+pub(super) struct Leftover {
+    name: String,
+    pub sub: String,
+    /// Whether it should be deactivated. Otherwise only its membership should be removed.
+    pub is_active: bool,
 }
 
 impl Model {
@@ -108,22 +127,30 @@ impl Model {
         reachable.len() <= missed.count()
     }
 
+    /// Who should have an account in a target's app. `None` unless the cluster is certain to manage the app.
+    pub fn expected_access(&self, target: &ProvisioningTarget, node: usize, now: Now) -> Option<ExpectedAccess> {
+        let (view, at, host) = (self.view(node), self.knowledge_at(node, now), host_of(&target.url));
+        self.evaluate(&is_approved(host), &at).filter(|it| *it)?;
+        // An account is recorded on a majority before it is created. Without that record, it counts as the app's own.
+        let lost = self.integrations.lost_disks + self.nodes.iter().filter(|it| it.is_leaving).count();
+        let copies = if self.integrations.overridden_hosts.contains(host) { 1 } else { self.nodes.len() / 2 + 1 };
+        let (mut admitted, is_locked) =
+            (admitted_users(&view, &target.app), self.evaluate(&is_locked(DIRECTORY_USER), &at));
+        admitted.retain(|_, user| user != DIRECTORY_USER || is_locked != Some(true));
+        (lost < copies).then(|| ExpectedAccess { admitted, uncertain: is_locked.is_none().then_some(DIRECTORY_USER) })
+    }
+
     fn find_wrong_account(&self, plan: &Plan, node: usize, now: Now) -> Option<String> {
         let (view, receivers) = (self.view(node), self.integrations.receivers.state());
-        // An account is recorded on a majority before it is created. Without that record, it counts as the app's own.
-        let lost =
-            self.integrations.lost_disks + (0..plan.nodes.len()).filter(|it| !plan.is_in_healed_set(*it)).count();
         view.provisioning_targets().filter(|target| !target.is_paused).find_map(|target| {
             let host = host_of(&target.url);
-            self.evaluate(&is_approved(host), &self.knowledge_at(node, now)).filter(|it| *it)?;
-            let copies = if self.integrations.overridden_hosts.contains(host) { 1 } else { plan.nodes.len() / 2 + 1 };
-            let (app, admitted) = (receivers.apps.get(host)?, admitted_users(&view, &target.app));
-            let excess = find_excess_access(&view, app, &admitted).filter(|_| lost < copies);
+            let (app, access) = (receivers.apps.get(host)?, self.expected_access(&target, node, now)?);
+            let excess = access.leftovers(&view, app).first().map(Leftover::describe);
             // While a member is missing or runs an older release, granting access can require an approval.
             let is_complete =
                 plan.heals.is_empty() && !self.has_older_member() && !self.integrations.has_accepted_database;
-            let missing = find_missing_access(&view, app, &admitted).filter(|_| is_complete && lost < copies);
-            excess.or(missing).map(|problem| format!("at {host}, {problem}"))
+            let missing = find_missing_access(&view, app, &access).filter(|_| is_complete);
+            excess.or_else(|| find_harmed_account(app)).or(missing).map(|problem| format!("at {host}, {problem}"))
         })
     }
 
@@ -154,12 +181,14 @@ impl Model {
 }
 
 /// The enabled users whom an app's groups and denials admit, by `sub`.
-fn admitted_users<'a>(view: &'a View, app: &str) -> BTreeMap<String, &'a str> {
+fn admitted_users(view: &View, app: &str) -> BTreeMap<String, String> {
     let (rules, denied) = (view.app_rules(app), view.denied_users(app));
-    let admit = |name: &'a str| {
+    let admit = |name: &str| {
         let user = view.user(name).filter(|user| !user.is_disabled && !denied.contains(&name))?;
         let mut required = rules.iter().flatten().filter_map(|rule| rule.groups.as_ref());
-        required.all(|groups| groups.iter().any(|it| view.is_member(name, it))).then(|| (user.sub.to_string(), name))
+        required
+            .all(|groups| groups.iter().any(|it| view.is_member(name, it)))
+            .then(|| (user.sub.to_string(), name.to_owned()))
     };
     view.all::<Profile>("").filter_map(|(name, _)| admit(name)).collect()
 }
@@ -169,23 +198,42 @@ fn is_in_staff(app: &ScimApp, account: &Value) -> bool {
     app.groups.find("displayName", STAFF).into_iter().any(is_member)
 }
 
-fn find_excess_access(view: &View, app: &ScimApp, admitted: &BTreeMap<String, &str>) -> Option<String> {
-    app.users.by_id.values().find_map(|account| {
-        let (name, user) = (text(&account["userName"]), admitted.get(text(&account["externalId"])));
-        let problem = match (name.starts_with(UNMANAGED_PREFIX), account["active"] == true) {
-            (true, false) => "was deactivated, although it belongs to no user",
-            (false, true) if user.is_none() => "is active, although its user has no access",
-            _ if is_in_staff(app, account) && !user.is_some_and(|it| view.is_member(it, STAFF)) => {
-                "is still in staff"
-            }
-            _ => return None,
-        };
-        Some(format!("the account {name} {problem}"))
-    })
+impl ExpectedAccess {
+    pub fn leftovers(&self, view: &View, app: &ScimApp) -> Vec<Leftover> {
+        Vec::from_iter(app.users.by_id.iter().filter_map(|(id, account)| {
+            let name = text(&account["userName"]);
+            let user = match account["externalId"].as_str() {
+                Some(sub) => self.admitted.get(sub),
+                // The app may have rejected the external ID of an account that the cluster has adopted.
+                None if app.patched_users.contains(id) => self.admitted.values().find(|user| *user == name),
+                None => return None,
+            };
+            let is_active = account["active"] == true && user.is_none();
+            let is_member = is_in_staff(app, account) && !user.is_some_and(|it| view.is_member(it, STAFF));
+            (is_active || is_member).then(|| Leftover {
+                name: name.to_owned(),
+                sub: text(&account["externalId"]).to_owned(),
+                is_active,
+            })
+        }))
+    }
 }
 
-fn find_missing_access(view: &View, app: &ScimApp, admitted: &BTreeMap<String, &str>) -> Option<String> {
-    admitted.iter().find_map(|(sub, user)| {
+impl Leftover {
+    pub fn describe(&self) -> String {
+        let problem = if self.is_active { "is active, although its user has no access" } else { "is still in staff" };
+        format!("the account {} {problem}", self.name)
+    }
+}
+
+fn find_harmed_account(app: &ScimApp) -> Option<String> {
+    let mut own = app.users.by_id.values().filter(|it| text(&it["userName"]).starts_with(UNMANAGED_PREFIX));
+    let account = own.find(|it| it["active"] != true || is_in_staff(app, it))?;
+    Some(format!("the account {} was changed, although it belongs to no user", text(&account["userName"])))
+}
+
+fn find_missing_access(view: &View, app: &ScimApp, access: &ExpectedAccess) -> Option<String> {
+    access.admitted.iter().filter(|(_, user)| access.uncertain != Some(user.as_str())).find_map(|(sub, user)| {
         let is_taken = app.users.find("userName", user).iter().any(|it| it["externalId"] != *sub);
         let full_name = view.user(user)?.profile.name.as_deref();
         let problem = match app.users.find("externalId", sub)[..] {

@@ -5,10 +5,11 @@
 //! The model combines that with the changes that each node has received, and predicts that the node must accept a
 //! credential, must reject it, or may do either. The invariants compare the prediction with each response. Neither
 //! the model nor these invariants know any particular feature. What nodes send to other systems is checked in
-//! `integrations`.
+//! `integrations` and `deprovisioning`.
 
 mod client;
 mod credential;
+mod deprovisioning;
 mod factor_conflicts;
 mod fields;
 mod integrations;
@@ -26,6 +27,7 @@ use symbolon_core::config::Config;
 
 pub(crate) use self::client::Connection;
 use self::client::{Client, OperationError};
+pub(crate) use self::deprovisioning::RemovalProblem;
 pub(crate) use self::invariants::{ProbedNode, check};
 use self::model::Model;
 pub(crate) use self::operations::Operation;

@@ -81,7 +81,7 @@ pub(super) struct ModeledNode {
     pub probes: ProbeProgress,
     command: Option<usize>,
     is_older: bool,
-    is_leaving: bool,
+    pub is_leaving: bool,
 }
 
 /// A node's situation throughout a request.

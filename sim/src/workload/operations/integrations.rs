@@ -15,9 +15,11 @@ const SOURCE: &str = "hr";
 const SOURCE_GROUP: &str = "team";
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("connect-scim", 1, "CALLER provisions APP at a new URL", |cx| Box::pin(connect_app(cx)))
-        .for_apps(EDITED_APPS)
-        .over_http(),
+    operation("connect-scim", 1, "CALLER provisions APP at a new URL", |cx| {
+        Box::pin(connect_app(cx, ScimApp::default()))
+    })
+    .for_apps(EDITED_APPS)
+    .over_http(),
     operation("manage-scim", 1, "CALLER approves, pauses or synchronizes the provisioning of APP", |cx| {
         Box::pin(manage_app(cx))
     })
@@ -39,11 +41,11 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .over_http(),
 ];
 
-fn or_skip<T>(value: Option<T>, what: &str) -> Outcome<T> {
+pub(super) fn or_skip<T>(value: Option<T>, what: &str) -> Outcome<T> {
     value.ok_or_else(|| OperationError::Skipped(format!("no such {what}")))
 }
 
-async fn call(admin: &Admin<'_>, line: String, body: Value) -> Outcome<Value> {
+pub(super) async fn call(admin: &Admin<'_>, line: String, body: Value) -> Outcome<Value> {
     admin.request().send(admin.send_http(api_route(line, body))).await
 }
 
@@ -55,18 +57,21 @@ async fn pause_briefly(admin: &Admin<'_>, section: &str) -> Outcome {
     set(false).await.map(drop)
 }
 
-async fn connect_app(cx: &Client) -> Outcome {
+pub(super) async fn connect_app(cx: &Client, app: ScimApp) -> Outcome {
     let (admin, host) = (cx.admin().await?, format!("{}{}.scim.example", cx.app, cx.next_serial()));
-    let mut app = ScimApp { page_size: cx.choose(&[2, 3, 100]), has_cursors: cx.one_in(2), ..ScimApp::default() };
+    let mut app = ScimApp { page_size: cx.choose(&[2, 3, 100]), has_cursors: cx.one_in(2), ..app };
     for number in 0..3 {
-        let name = json!({ "givenName": "Local", "familyName": "Account" });
-        let account = json!({ "userName": format!("{UNMANAGED_PREFIX}{number}"), "name": name, "active": true });
-        app.users.create(account).expect("the account is valid");
+        add_local_account(&mut app, &format!("{UNMANAGED_PREFIX}{number}"));
     }
     cx.workload.receivers().state().apps.insert(host.clone(), app);
     let values = json!({ "url": format!("https://{host}/v2"), "token": SCIM_TOKEN, "groups": [STAFF] });
     call(&admin, format!("PUT settings/provisioning.{}", cx.app), json!({ "values": values })).await?;
     approve(&admin, &host).await
+}
+
+pub(super) fn add_local_account(app: &mut ScimApp, user_name: &str) {
+    let name = json!({ "givenName": "Local", "familyName": "Account" });
+    app.users.create(json!({ "userName": user_name, "name": name, "active": true })).expect("the account is valid");
 }
 
 async fn approve(admin: &Admin<'_>, host: &str) -> Outcome {

@@ -7,6 +7,7 @@ mod app_passwords;
 mod apps;
 mod cluster;
 mod console;
+mod deprovisioning;
 mod edits;
 mod email;
 mod escalation;
@@ -125,6 +126,7 @@ impl Operation {
         Operation::for_mixed_plans()
             .chain(administrative.into_iter().flatten())
             .chain(integrations::OPERATIONS)
+            .chain(deprovisioning::OPERATIONS)
             .chain(procedures::INTEGRATIONS)
     }
 

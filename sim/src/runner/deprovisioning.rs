@@ -1,0 +1,100 @@
+//! After the faults, polls every node until its status and alarms match the SCIM apps. A run waits only while they
+//! differ, so only runs with an unconfirmed removal spend minutes of simulated time.
+
+use super::deliveries::BASE_TIMEOUT_MS;
+use super::phases::converging_members;
+use super::{SimulatedCluster, steps};
+use crate::checks::Failure;
+use crate::plan::action::Perform;
+use crate::workload::RemovalProblem;
+
+/// The time within which the guarantee promises an alarm.
+const ALARM_TIMEOUT_MS: u64 = 300_000;
+const POLL_MS: u64 = 15_000;
+/// The share of runs that keep watching healthy apps for as long as a false alarm may take to appear.
+const WATCH_PERMILLE: u64 = 50;
+const WATCH_RNG_KEY: u64 = 510;
+
+/// Runs an operation on these nodes, and waits for its end. Returns false once the run has failed.
+fn perform(cluster: &mut dyn SimulatedCluster, nodes: &[usize], name: &str) -> bool {
+    let last_call = cluster.run().calls;
+    steps::start_step(cluster, nodes, &Perform { name: name.to_owned(), ..Perform::default() }.into());
+    while cluster.run().open.keys().any(|call| *call > last_call) {
+        if !cluster.pass_until(cluster.at_ms() + cluster.look_ms()) {
+            return false;
+        }
+    }
+    true
+}
+
+/// Reads the report of each ready member. Returns those members, or `None` once the run has failed.
+fn read_reports(cluster: &mut dyn SimulatedCluster) -> Option<Vec<usize>> {
+    let is_eligible = |node: &usize| {
+        let is_ready = cluster.view(*node).is_some_and(|view| view.readiness.is_ready());
+        is_ready && cluster.answers(*node) && cluster.plan().runs_current_build(*node)
+    };
+    let nodes = Vec::from_iter(converging_members(cluster).filter(is_eligible));
+    cluster.run().names.workload.forget_reports();
+    perform(cluster, &nodes, "read-scim-status").then_some(nodes)
+}
+
+fn fail(cluster: &mut dyn SimulatedCluster, node: usize, what: String) {
+    let failure = Failure { check: "deprovisioning", at_ms: cluster.at_ms(), node: Some(node), what };
+    cluster.run_mut().checks.record_failure(failure);
+}
+
+/// If a quirk or a pause obstructs an app, waits until each removal has taken effect or every node reports it. The
+/// operator then ends the obstruction. Returns false once the run has failed.
+pub(super) fn await_alarms_and_repair(cluster: &mut dyn SimulatedCluster, first: usize) -> bool {
+    let workload = cluster.run().names.workload.clone();
+    if !cluster.plan().has_workload() || !workload.has_obstructed_app(first) {
+        return true;
+    }
+    let (settled_ms, mut alarm_ms) = (2 * cluster.at_ms() + BASE_TIMEOUT_MS, cluster.at_ms() + ALARM_TIMEOUT_MS);
+    while let Some(nodes) = read_reports(cluster) {
+        let (at_ms, mut is_reported) = (cluster.at_ms(), true);
+        for node in nodes {
+            match workload.find_unreported_removal(node, cluster.now(node)) {
+                None if workload.has_report(node) => continue,
+                // A late request may have reversed a removal. Such drift counts from its detection.
+                Some(RemovalProblem::FalseSuccess(_)) if at_ms < settled_ms => {
+                    alarm_ms = at_ms + POLL_MS + ALARM_TIMEOUT_MS;
+                }
+                None | Some(RemovalProblem::NoAlarm(_)) if at_ms < alarm_ms => {}
+                None => fail(cluster, node, "the node is ready, but does not return its status".to_owned()),
+                Some(RemovalProblem::FalseSuccess(what) | RemovalProblem::NoAlarm(what)) => fail(cluster, node, what),
+            }
+            is_reported = false;
+        }
+        if is_reported {
+            return perform(cluster, &[first], "repair-scim");
+        }
+        if !cluster.run().is_passing() || !cluster.pass_until(alarm_ms.min(at_ms + POLL_MS)) {
+            break;
+        }
+    }
+    false
+}
+
+/// Once the apps are healthy and up to date, waits until no node reports a pending removal or the alarm.
+pub(super) fn await_clear_reports(cluster: &mut dyn SimulatedCluster, first: usize, deadline_ms: u64) {
+    let workload = cluster.run().names.workload.clone();
+    if !cluster.plan().has_workload() || !workload.has_provisioned_app(first) {
+        return;
+    }
+    let deadline_ms = deadline_ms.max(cluster.at_ms() + BASE_TIMEOUT_MS);
+    let mut watch_ms =
+        if cluster.run().chance.at(WATCH_RNG_KEY).permille(WATCH_PERMILLE) { ALARM_TIMEOUT_MS } else { 0 };
+    while let Some(nodes) = read_reports(cluster) {
+        let problem = nodes.into_iter().find_map(|it| Some((it, workload.find_false_alarm(it, cluster.now(it))?)));
+        let wait_ms = match problem {
+            Some((node, what)) if cluster.at_ms() >= deadline_ms => return fail(cluster, node, what),
+            Some(_) => POLL_MS,
+            None if watch_ms == 0 => return,
+            None => std::mem::take(&mut watch_ms),
+        };
+        if !cluster.pass_until(cluster.at_ms() + wait_ms) {
+            return;
+        }
+    }
+}

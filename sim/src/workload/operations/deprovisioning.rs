@@ -1,0 +1,88 @@
+//! Workload operations that keep removals from reaching a SCIM app, repair the app, and read what a node reports.
+
+use super::integrations::{add_local_account, call, connect_app, or_skip};
+use super::*;
+use crate::environment::receivers::host_of;
+use crate::environment::scim_app::{Quirk, ScimApp};
+use crate::workload::deprovisioning::NodeReport;
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("connect-existing-scim", 1, "CALLER provisions APP, which already has accounts", |cx| {
+        Box::pin(connect_existing_app(cx))
+    })
+    .for_apps(EDITED_APPS)
+    .over_http(),
+    operation("break-scim", 1, "APP begins to mishandle SCIM requests", |cx| Box::pin(async { add_quirk(cx) }))
+        .for_apps(EDITED_APPS)
+        .over_http(),
+    operation("pause-scim", 1, "CALLER pauses the provisioning of APP", |cx| Box::pin(set_paused(cx, cx.app, true)))
+        .for_apps(EDITED_APPS)
+        .over_http(),
+    operation("repair-scim", 1, "the operator repairs all SCIM apps and resumes their provisioning", |cx| {
+        Box::pin(repair_apps(cx))
+    })
+    .over_http(),
+    operation("read-scim-status", 1, "the operator reads the alarms and the provisioning status", |cx| {
+        Box::pin(read_status(cx))
+    })
+    .over_http(),
+];
+
+async fn connect_existing_app(cx: &Client) -> Outcome {
+    let mut app = ScimApp {
+        shows_members: cx.one_in(2),
+        filtered_path_error: cx.choose(&[None, None, Some(400), Some(501)]),
+        omits_patched_user: cx.one_in(2),
+        ..ScimApp::default()
+    };
+    for user in EDITED_USERS.iter().filter(|_| cx.one_in(2)) {
+        add_local_account(&mut app, user);
+    }
+    connect_app(cx, app).await
+}
+
+fn add_quirk(cx: &Client) -> Outcome {
+    use Quirk::*;
+    let target = or_skip(cx.snapshot().view.provisioning_target(cx.app), "provisioned app")?;
+    let attribute = RejectsAttribute(cx.choose(&["displayName", "emails", "externalId", "userName"]));
+    let (account, member) = (IgnoresDeactivation, IgnoresMemberRemoval);
+    let quirk =
+        cx.choose(&[account, account, member, member, RefusesWrites, RefusesReads, attribute, IgnoresFilters]);
+    cx.workload.receivers().state().apps.entry(host_of(&target.url).to_owned()).or_default().quirks.push(quirk);
+    Ok(())
+}
+
+async fn set_paused(cx: &Client, app: &str, paused: bool) -> Outcome {
+    let body = json!({ "values": { "paused": paused } });
+    call(&cx.admin().await?, format!("PATCH settings/provisioning.{app}"), body).await.map(drop)
+}
+
+async fn repair_apps(cx: &Client) -> Outcome {
+    for target in Vec::from_iter(cx.snapshot().view.provisioning_targets()) {
+        let was_concealed = cx.workload.receivers().state().apps.get_mut(host_of(&target.url)).is_some_and(|app| {
+            let was_concealed = app.conceals_members();
+            app.quirks.clear();
+            was_concealed
+        });
+        if target.is_paused {
+            set_paused(cx, &target.app, false).await?;
+        }
+        // Only a comparison finds an unverified removal that had no effect, and the next one may be an hour away.
+        if was_concealed {
+            call(&cx.admin().await?, format!("POST clients/{}/provisioning/sync", target.app), json!({})).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn read_status(cx: &Client) -> Outcome {
+    let (admin, readiness) = (cx.admin().await?, cx.send(get("/readyz")).await?.json()?);
+    let read = |path: &str| admin.send_http(api_route(format!("GET {path}"), Value::Null));
+    let mut report = NodeReport { readiness, provisioning: read("provisioning").await?, offboardings: Vec::new() };
+    let users = cx.workload.model().users_with_leftovers(cx.node, cx.now());
+    for (sub, name) in users {
+        report.offboardings.push((sub, read(&format!("users/{name}/offboarding")).await?));
+    }
+    cx.workload.model().integrations.reports.insert(cx.node, report);
+    Ok(())
+}
