@@ -127,6 +127,21 @@ tests:
               description: "The node keeps its current certificate and retries. Its log names the cause."
               runbook: docs/operate/alerts.md#acme-orders-failing
 
+  - name: an unconfirmed removal alerts at once
+    interval: 1m
+    input_series:
+      - series: 'symbolon_alarm{job="symbolon", instance="n1", alarm="removal_unconfirmed"}'
+        values: '1x10'
+    alert_rule_test:
+      - alertname: SymbolonRemovalUnconfirmed
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: symbolon, severity: critical}
+            exp_annotations:
+              summary: "a user who lost access may still be active in a provisioned app"
+              description: "Run `symbolon status` for the user, the app and the cause."
+              runbook: docs/operate/alerts.md#removal-unconfirmed
+
   - name: failing deliveries alert once for the whole cluster
     interval: 1m
     input_series:

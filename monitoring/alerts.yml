@@ -82,6 +82,16 @@ groups:
           description: "The node keeps its current certificate and retries. Its log names the cause."
           runbook: docs/operate/alerts.md#acme-orders-failing
 
+      - alert: SymbolonRemovalUnconfirmed
+        # Every node raises this alarm, and has already waited for four minutes.
+        expr: max by (job) (symbolon_alarm{alarm="removal_unconfirmed"}) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "a user who lost access may still be active in a provisioned app"
+          description: "Run `symbolon status` for the user, the app and the cause."
+          runbook: docs/operate/alerts.md#removal-unconfirmed
+
       - alert: SymbolonDelivery
         # Every node raises these alarms.
         expr: max by (job, alarm) (symbolon_alarm{alarm=~"delivery_.*"}) == 1
@@ -208,7 +218,7 @@ groups:
       - alert: SymbolonAlarm
         # Selects every alarm that no rule above selects, including those of later releases.
         expr: >-
-          symbolon_alarm{alarm!~"unconfirmed|certificate_.*|acme_failed|delivery_.*|invitation_used_twice|directory_users_missing|directory_memberships_missing"} == 1
+          symbolon_alarm{alarm!~"unconfirmed|certificate_.*|acme_failed|removal_unconfirmed|delivery_.*|invitation_used_twice|directory_users_missing|directory_memberships_missing"} == 1
         for: 5m
         labels:
           severity: warning

@@ -6,7 +6,7 @@
 //! | Lane | Requires |
 //! |---|---|
 //! | `Offboard` | Nothing |
-//! | `Disable`, `Unassign` | Approval, if there are unusually many removals |
+//! | `Disable`, `Unassign` | Approval, if the removal guard holds them |
 //! | `Update` | Nothing, because it never sets `active` |
 //! | `Groups`, `Add` | The changes of a majority |
 //! | `Restore` | The changes of all members |
@@ -21,26 +21,21 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use super::desired::{AccountScan, Lane, SCAN_STEP, TargetScope, record_ids};
+use super::desired::{Account, AccountScan, Lane, SCAN_STEP, TargetScope, record_ids};
+use super::guard::{GUARDED_LANES, MIN_REMOVAL_LIMIT, RemovalGuard};
 use super::{TargetMark, digest, scim};
 use crate::crdt::{Cell, VersionVector};
 use crate::delivery::{Backoff, Freshness};
 use crate::request::Change;
-use crate::state::provisioning::{Presence, ledger_id};
+use crate::state::provisioning::ledger_id;
 use crate::state::{
-    Alias, AppDenial, CellId, CollectionValue, FormerSubjects, Membership, OffboardingRecord, Profile,
-    ProvisionedUser, ProvisioningTarget, Sub, SubjectOwner, View, status,
+    Alias, AppDenial, CellId, CollectionValue, Credential, FormerSubjects, Membership, Namespace, OffboardingRecord,
+    Profile, ProvisionedUser, ProvisioningTarget, Sub, SubjectOwner, UpstreamIdentity, View, status,
 };
 use crate::time::{Now, Tick, Wall};
 
 /// The maximum number of items in a batch. It also limits the members that one request adds, as AWS requires.
 const MAX_BATCH_ITEMS: usize = 100;
-/// More pending removals than this share of the accounts need approval, within the two bounds below.
-const REMOVAL_LIMIT_PERCENT: usize = 20;
-const MIN_REMOVAL_LIMIT: usize = 10;
-const MAX_REMOVAL_LIMIT: usize = 500;
-/// The lanes to which that limit applies, each separately, so that a wrong rule does not delay a disabled user.
-const GUARDED_LANES: [Lane; 2] = [Lane::Disable, Lane::Unassign];
 /// Items that are queued less than this apart form a burst. It exceeds the delay of batched replication.
 const BURST_GAP: Duration = Duration::from_secs(3);
 /// Limits how long continuous changes can delay a removal without an alarm.
@@ -72,9 +67,9 @@ struct QueueEntry {
 }
 
 #[derive(Debug, Default)]
-struct Queue {
+pub(super) struct Queue {
     entries: BTreeMap<Arc<str>, QueueEntry>,
-    by_time: BTreeSet<(Tick, Arc<str>)>,
+    pub by_time: BTreeSet<(Tick, Arc<str>)>,
     burst: Burst,
 }
 
@@ -108,7 +103,11 @@ impl Queue {
         }
     }
 
-    fn set_goal(&mut self, id: &Arc<str>, goal: Option<u64>, now: Tick) {
+    pub fn ids(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.entries.keys()
+    }
+
+    pub fn set_goal(&mut self, id: &Arc<str>, goal: Option<u64>, now: Tick) {
         if goal.is_some() && !self.entries.contains_key(id) {
             self.burst.note_item(now);
         }
@@ -126,12 +125,15 @@ pub struct Planner {
     version: VersionVector,
     scan: Option<AccountScan>,
     changed_cells: Vec<CellId>,
-    dirty: BTreeSet<Arc<str>>,
+    pub(super) dirty: BTreeSet<Arc<str>>,
     /// The users whose address becomes usable when another user changes.
     sharing_email: BTreeSet<Arc<str>>,
     queues: [Queue; Lane::ALL.len()],
-    /// The ledger IDs of the accounts that may be active.
-    accounts: BTreeSet<Arc<str>>,
+    /// The users whom a denial or the directory excludes. A removed record of either kind does not name its user.
+    excluded: BTreeSet<Arc<str>>,
+    pub(super) guard: RemovalGuard,
+    /// Whether this planner only serves a status, so that it needs no `owners` and has no backoffs.
+    is_observer: bool,
     /// Ledger IDs by the hash of their remote ID and external ID. Entries can be outdated.
     owners: BTreeMap<u64, Arc<str>>,
     /// The result of the last confirmation that fell short, and when to try again.
@@ -149,10 +151,16 @@ impl Planner {
             dirty: BTreeSet::new(),
             sharing_email: BTreeSet::new(),
             queues: Default::default(),
-            accounts: BTreeSet::new(),
+            excluded: BTreeSet::new(),
+            guard: RemovalGuard::default(),
+            is_observer: false,
             owners: BTreeMap::new(),
             shortfall: None,
         }
+    }
+
+    pub(super) fn observer(view: &View, target: ProvisioningTarget) -> Planner {
+        Planner { is_observer: true, ..Planner::new(view, target) }
     }
 
     /// The target as of the last update.
@@ -162,16 +170,25 @@ impl Planner {
 
     /// Starts an update to a newer view, which [`Planner::advance`] completes.
     pub fn begin_update(&mut self, view: &View, target: ProvisioningTarget, now: Tick) {
-        if target != self.scope.target {
+        let has_other_settings =
+            ProvisioningTarget { groups: target.groups.clone(), ..self.scope.target.clone() } != target;
+        if has_other_settings && !self.is_observer {
             // A new token may fix what the app has rejected.
             *self = Planner::new(view, target.clone());
         }
         let (scope, vector) = (TargetScope::read(view, target), view.cells.vector());
         // The list of changed cells lacks removals whose tombstones were already dropped.
-        if scope != self.scope || !vector.covers(&self.version) || !self.version.covers(view.cells.floor()) {
-            self.rescan();
-        } else if *vector != self.version {
-            self.changed_cells.extend(view.cells.uncovered_keys(&self.version));
+        let has_all_changes = vector.covers(&self.version) && self.version.covers(view.cells.floor());
+        match changed_groups(&self.scope, &scope).filter(|_| has_all_changes) {
+            Some(groups) => {
+                if *vector != self.version {
+                    self.changed_cells.extend(view.cells.uncovered_keys(&self.version));
+                }
+                if !groups.is_empty() {
+                    self.changed_cells.extend(view.memberships_in(&groups).map(CellId::of::<Membership>));
+                }
+            }
+            None => self.rescan(),
         }
         for key in self.scope.groups.keys().chain(scope.groups.keys()) {
             let pending = scope.groups.get(key).filter(|group| group.pending_action().is_some());
@@ -183,19 +200,30 @@ impl Planner {
 
     /// Examines all users during the next update.
     pub fn rescan(&mut self) {
-        if self.scan.replace(AccountScan::default()).is_none() {
-            // The scan does not find users who were deleted before they had a record.
-            self.dirty.extend(self.queues[Lane::Add as usize].entries.keys().cloned());
-        }
+        self.scan = Some(AccountScan::default());
+        // The scan does not find users who were deleted before they had a record.
+        self.dirty.extend(self.queues[Lane::Add as usize].ids().cloned());
     }
 
     /// Performs a bounded part of the update. Returns false once it is complete.
     pub fn advance(&mut self, view: &View, now: Tick) -> bool {
+        self.advance_with(view, now, &mut |_, _, _| {})
+    }
+
+    /// Like [`Planner::advance`], and passes each examined account to `observe`.
+    pub(super) fn advance_with(
+        &mut self,
+        view: &View,
+        now: Tick,
+        observe: &mut impl FnMut(&TargetScope, &Arc<str>, &Account),
+    ) -> bool {
         for _ in 0..SCAN_STEP {
             if let Some(cell) = self.changed_cells.pop() {
                 self.note_change(view, &cell);
             } else if let Some(id) = self.dirty.pop_first() {
-                self.examine(view, &id, now);
+                let account = self.scope.account(view, &id);
+                self.examine(view, &id, &account, now);
+                observe(&self.scope, &id, &account);
             } else {
                 let generation = self.scope.target.generation;
                 match self.scan.as_mut().and_then(|scan| scan.next_ids(view, generation)) {
@@ -218,6 +246,7 @@ impl Planner {
                 self.note_user(view, id);
                 view.users_with_address_of(id).into_iter().for_each(|other| self.note_user(view, other));
             }
+            Credential::COLLECTION => self.note_user(view, id),
             Sub::COLLECTION | status::USERS | FormerSubjects::COLLECTION | OffboardingRecord::COLLECTION => {
                 self.note_user(view, id);
             }
@@ -230,9 +259,24 @@ impl Planner {
                 let owners = siblings.filter_map(|sibling| sibling.value.read::<SubjectOwner>()?.user.as_deref());
                 owners.for_each(|user| self.note_user(view, user));
             }
-            // A removed denial does not name its user, and an alias can conflict with that of another user.
-            AppDenial::COLLECTION if id.ends_with(&self.scope.target.app) => self.rescan(),
-            Alias::COLLECTION if self.scope.has_current_names => self.rescan(),
+            AppDenial::COLLECTION if id.ends_with(&self.scope.target.app) => match view.get::<AppDenial>(id) {
+                Some(denial) => self.note_user(view, &denial.user),
+                // A denial applies even if this build cannot decode it.
+                None if view.cells.get(cell).is_some_and(Cell::is_live) => self.rescan(),
+                None => self.dirty.append(&mut self.excluded),
+            },
+            UpstreamIdentity::COLLECTION if id.starts_with(&UpstreamIdentity::revocation_cell_id("")) => {
+                self.dirty.append(&mut self.excluded);
+                view.get::<UpstreamIdentity>(id).into_iter().for_each(|record| self.note_user(view, &record.user));
+            }
+            Alias::COLLECTION => {
+                let Some((user, name)) = Namespace::Users.split_id(id) else { return };
+                self.note_user(view, user);
+                // An alias can conflict with that of another user.
+                for (other, _) in view.alias_owners(Namespace::Users, name) {
+                    self.note_user(view, other);
+                }
+            }
             _ => {}
         }
     }
@@ -250,8 +294,7 @@ impl Planner {
         }
     }
 
-    fn examine(&mut self, view: &View, id: &Arc<str>, now: Tick) {
-        let account = self.scope.account(view, id);
+    fn examine(&mut self, view: &View, id: &Arc<str>, account: &Account, now: Tick) {
         let (differences, record) = (account.differences(), &account.record);
         let goal = account.desired.as_ref().filter(|_| !differences.is_empty()).map_or(0, |desired| {
             desired.digest() ^ digest(&Vec::from_iter(desired.groups.iter().map(String::as_str)))
@@ -260,15 +303,18 @@ impl Planner {
             let is_pending = differences.iter().any(|difference| difference.lane == lane);
             self.queues[lane as usize].set_goal(id, is_pending.then_some(goal), now);
         }
-        match record.active {
-            Presence::Absent => self.accounts.remove(id),
-            _ => self.accounts.insert(id.clone()),
-        };
-        if let Some(remote_id) = &record.remote_id {
+        self.guard.note(view, id, record, account.desired.is_none() && differences.is_empty());
+        if let Some((user, sub)) = ProvisionedUser::parse_id(id).filter(|_| account.desired.is_none()) {
+            let denial = CellId::of::<AppDenial>(AppDenial::id(sub, &self.scope.target.app));
+            if view.cells.get(&denial).is_some_and(Cell::is_live) || view.is_inactive_in_directory(user) {
+                self.excluded.insert(id.clone());
+            }
+        }
+        if let Some(remote_id) = record.remote_id.as_ref().filter(|_| !self.is_observer) {
             self.owners.insert(digest(&["id", remote_id]), id.clone());
             self.owners.insert(digest(&["externalId", &record.external_id]), id.clone());
         }
-        if account.desired.is_some_and(|desired| desired.shares_email) {
+        if account.desired.as_ref().is_some_and(|desired| desired.shares_email) {
             self.sharing_email.insert(id.clone());
         }
     }
@@ -286,7 +332,7 @@ impl Planner {
         record.is_some_and(|it| scim::is_account_of(user, &it) && it.remote_id.is_some_and(|own| own != remote_id))
     }
 
-    fn lane_sizes(&self) -> LaneSizes {
+    pub(super) fn lane_sizes(&self) -> LaneSizes {
         self.queues.each_ref().map(|queue| queue.entries.len())
     }
 
@@ -295,10 +341,15 @@ impl Planner {
         self.lane_sizes().iter().sum()
     }
 
+    /// The lanes that the removal guard holds.
+    pub(super) fn held_removal_lanes(&self, view: &View) -> Vec<Lane> {
+        self.guard.held_lanes(view, self.target(), &self.lane_sizes())
+    }
+
     /// The lanes whose items need approval.
     pub fn held_lanes(&self, view: &View) -> Vec<Lane> {
         let sizes = self.lane_sizes();
-        let mut held = held_lanes(view, self.target(), &sizes, self.accounts.len());
+        let mut held = self.held_removal_lanes(view);
         if TargetMark::ActivationsHeld.get(view, self.target()).is_some() {
             held.extend([Lane::Add, Lane::Restore].into_iter().filter(|lane| sizes[*lane as usize] > 0));
         }
@@ -336,16 +387,18 @@ impl Planner {
         mark.set(view, self.target(), now.wall, 0).filter(|_| is_new)
     }
 
-    /// Removes the approvals whose work is done, so that they do not apply to later changes.
+    /// Removes the approvals whose work is done, so that they do not apply to later changes, and records whether a
+    /// series of removals is held.
     pub fn finished_marks(&self, view: &View) -> Vec<Change> {
         let (sizes, mut marks) = (self.lane_sizes(), Vec::new());
-        if large_lanes(&sizes, self.accounts.len()).is_empty() {
+        if !GUARDED_LANES.into_iter().any(|lane| self.guard.is_large(&sizes, lane)) {
             marks.push(TargetMark::RemovalsApproved);
         }
         if !needs_more_than(&sizes, Freshness::Alone) {
             marks.extend([TargetMark::WaitingForPeers, TargetMark::PeersWaived]);
         }
-        marks.into_iter().filter_map(|mark| mark.clear(view, self.target())).collect()
+        let series = self.guard.series_mark(view, self.target(), &sizes);
+        marks.into_iter().filter_map(|mark| mark.clear(view, self.target())).chain(series).collect()
     }
 
     /// The lanes that have items and are not held, each with the time at which it can be sent.
@@ -400,14 +453,26 @@ pub(super) fn needs_more_than(sizes: &LaneSizes, reached: Freshness) -> bool {
     Lane::ALL.into_iter().any(|lane| sizes[lane as usize] > 0 && lane.required_freshness() > reached)
 }
 
-fn large_lanes(sizes: &LaneSizes, accounts: usize) -> Vec<Lane> {
-    let limit = (accounts * REMOVAL_LIMIT_PERCENT / 100).clamp(MIN_REMOVAL_LIMIT, MAX_REMOVAL_LIMIT);
-    GUARDED_LANES.into_iter().filter(|lane| sizes[*lane as usize] > limit).collect()
-}
-
-/// The removal guard: the lanes with unusually many removals, unless an approval covers them all.
-pub(super) fn held_lanes(view: &View, target: &ProvisioningTarget, sizes: &LaneSizes, accounts: usize) -> Vec<Lane> {
-    let large = large_lanes(sizes, accounts);
-    let approved = TargetMark::RemovalsApproved.get(view, target).map_or(0, |mark| mark.removals);
-    if large.iter().map(|lane| sizes[*lane as usize]).sum::<usize>() > approved { large } else { Vec::new() }
+/// The groups whose members a change of the scope affects. `None` if it can affect other users too.
+fn changed_groups<'a>(old: &'a TargetScope, new: &'a TargetScope) -> Option<Vec<&'a str>> {
+    if old == new {
+        return Some(Vec::new());
+    }
+    let mut rest = new.clone();
+    rest.target.groups = old.target.groups.clone();
+    (rest.groups, rest.rules) = (old.groups.clone(), old.rules.clone());
+    rest.admitted_groups.clone_from(&old.admitted_groups);
+    if rest != *old || old.rules.len() != new.rules.len() {
+        return None;
+    }
+    let mut changed: BTreeSet<&String> = BTreeSet::new();
+    for (one, other) in old.rules.iter().zip(&new.rules).filter(|(one, other)| one != other) {
+        changed.extend(one.as_ref()?.groups.as_ref()?.symmetric_difference(other.as_ref()?.groups.as_ref()?));
+    }
+    let remote_id = |scope: &'a TargetScope, key: &str| scope.groups.get(key).map(|group| &group.record.remote_id);
+    for (one, other) in [(old, new), (new, old)] {
+        changed.extend(one.admitted_groups.iter().filter(|key| !other.admitted_groups.contains(key)));
+        changed.extend(one.groups.keys().filter(|key| remote_id(one, key) != remote_id(other, key)));
+    }
+    Some(changed.into_iter().map(String::as_str).collect())
 }

@@ -1,14 +1,13 @@
 //! Reports what is pending or failing. It reads only the replicated state, so every node reports the same.
-//! A status examines every user, so it can take seconds with 100,000 users.
 
-use super::desired::{Account, AccountScan, Lane, PendingAction, TargetScope};
+use super::desired::{Account, PendingAction, TargetScope};
 use super::marks::can_approve_activations;
-use super::planner::{LaneSizes, held_lanes, needs_more_than};
-use super::{TargetMark, destination};
+use super::planner::needs_more_than;
+use super::{Planner, StatusTracker, TargetMark, destination};
 use crate::delivery::Freshness;
 use crate::state::provisioning::Presence;
-use crate::state::{Group, ProvisionedGroups, ProvisionedUser, ProvisioningTarget, Sub, UserNameSource, View};
-use crate::time::Wall;
+use crate::state::{Group, ProvisionedGroups, ProvisionedUser, ProvisioningTarget, Sub, View};
+use crate::time::{Tick, Wall};
 
 /// The maximum number of items that a status lists.
 pub const MAX_STATUS_ITEMS: usize = 100;
@@ -67,8 +66,8 @@ pub struct PlanCounts {
 }
 
 impl PlanCounts {
-    fn count(&mut self, action: PendingAction) {
-        let count = match action {
+    pub(super) fn counter(&mut self, action: PendingAction) -> &mut usize {
+        match action {
             PendingAction::Deactivate => &mut self.deactivate,
             PendingAction::RemoveMember => &mut self.remove_members,
             PendingAction::CreateGroup => &mut self.create_groups,
@@ -77,8 +76,7 @@ impl PlanCounts {
             PendingAction::Activate => &mut self.activate,
             PendingAction::Create => &mut self.create,
             PendingAction::AddMember => &mut self.add_members,
-        };
-        *count += 1;
+        }
     }
 }
 
@@ -110,6 +108,10 @@ pub struct ProvisioningStatus {
     pub failing: usize,
     /// The number of users whose removal needs approval.
     pub held_removals: usize,
+    /// The number of users whose removal the app accepted, but does not allow to be read back.
+    pub unverified_removals: usize,
+    /// The number of users who need approval to adopt an existing account.
+    pub waiting_adoptions: usize,
     /// The number of users whose email address is not sent, because it is unverified or shared.
     pub withheld_emails: usize,
     /// The number of renamed users and groups that are sent under their original names.
@@ -137,85 +139,33 @@ impl ProvisioningStatus {
         self.items.insert(position, PendingItem { name: name.to_owned(), action, error });
         self.items.truncate(MAX_STATUS_ITEMS);
     }
-}
 
-/// Computes a [`ProvisioningStatus`] in bounded steps.
-#[derive(Debug)]
-pub struct StatusScan<'a> {
-    view: &'a View,
-    scope: TargetScope,
-    scan: AccountScan,
-    lane_sizes: LaneSizes,
-    accounts: usize,
-    status: ProvisioningStatus,
-}
-
-impl<'a> StatusScan<'a> {
-    /// Starts the scan.
-    pub fn new(view: &'a View, target: ProvisioningTarget) -> StatusScan<'a> {
-        let (scope, mut status) = (TargetScope::read(view, target), ProvisioningStatus::default());
-        if let ProvisionedGroups::Listed(names) = &scope.target.groups {
+    /// Adds the groups and the state to the numbers of the users.
+    pub(super) fn complete(self, planner: &Planner, view: &View) -> ProvisioningStatus {
+        let (target, sizes, mut status) = (planner.target(), planner.lane_sizes(), self);
+        if let ProvisionedGroups::Listed(names) = &target.groups {
             status
                 .unknown_groups
                 .extend(names.iter().filter(|name| view.get::<Group>(view.group_key(name)).is_none()).cloned());
         }
-        for (key, group) in &scope.groups {
+        for (key, group) in &planner.scope.groups {
             status.withheld_renames += usize::from(group.name != view.group_name(key));
             status.groups += usize::from(group.record.remote_id.is_some());
             if let Some(action) = group.pending_action() {
-                status.plan.count(action);
+                *status.plan.counter(action) += 1;
                 status.add_item(view.group_name(key), action, group.record.problem.clone());
             }
         }
-        let mut lane_sizes = LaneSizes::default();
-        lane_sizes[Lane::Groups as usize] = status.pending;
-        StatusScan { view, scope, scan: AccountScan::default(), lane_sizes, accounts: 0, status }
-    }
-
-    /// Examines the next users. Returns false once all were examined.
-    pub fn advance(&mut self) -> bool {
-        let (view, status) = (self.view, &mut self.status);
-        let Some(ids) = self.scan.next_ids(view, self.scope.target.generation) else { return false };
-        for id in ids {
-            let account = self.scope.account(view, &id);
-            self.accounts += usize::from(account.record.active != Presence::Absent);
-            status.active_accounts += usize::from(account.record.active == Presence::Present);
-            status.plan.add_members += account.desired.as_ref().map_or(0, |desired| desired.uncreated_groups);
-            if let Some((desired, (user, _))) = account.desired.as_ref().zip(ProvisionedUser::parse_id(&id)) {
-                let has_email = view.peek_enabled_user(user).is_some_and(|(_, profile)| profile.email.is_some());
-                status.withheld_emails += usize::from(has_email && desired.email.is_none());
-                if self.scope.target.user_name == UserNameSource::Username {
-                    status.withheld_renames +=
-                        usize::from(desired.user_name.as_deref() != Some(view.user_name(user)));
-                }
-            }
-            let differences = account.differences();
-            let Some((first, (user, sub))) = differences.first().zip(ProvisionedUser::parse_id(&id)) else {
-                continue;
-            };
-            differences.iter().for_each(|difference| status.plan.count(difference.action));
-            for lane in Lane::ALL {
-                self.lane_sizes[lane as usize] += usize::from(differences.iter().any(|it| it.lane == lane));
-            }
-            let name = if view.get::<Sub>(user) == Some(&sub) { view.user_name(user) } else { user };
-            status.add_item(name, first.action, account_problem(&account));
-        }
-        true
-    }
-
-    /// The result, after the last step.
-    pub fn finish(self) -> ProvisioningStatus {
-        let (view, target, mut status) = (self.view, &self.scope.target, self.status);
         let has = |mark: TargetMark| mark.get(view, target).is_some();
-        let held = held_lanes(view, target, &self.lane_sizes, self.accounts);
-        status.held_removals = held.into_iter().map(|lane| self.lane_sizes[lane as usize]).sum();
+        let held = planner.held_removal_lanes(view);
+        status.held_removals = held.into_iter().map(|lane| sizes[lane as usize]).sum();
         status.compared_at = TargetMark::Compared.get(view, target).map(|mark| mark.at);
         status.is_sync_requested = has(TargetMark::SyncRequested);
         if let Some(failure) = view.delivery_failure(&destination(target)) {
             status.error = Some(failure.problem.clone());
             status.retry_at = Some(Wall(failure.not_before_ms)).filter(|at| *at > view.read.wall);
         }
-        let is_waiting = has(TargetMark::WaitingForPeers) && needs_more_than(&self.lane_sizes, Freshness::Alone);
+        let is_waiting = has(TargetMark::WaitingForPeers) && needs_more_than(&sizes, Freshness::Alone);
         let states = [
             (target.is_paused, ProvisioningState::Paused),
             (!has(TargetMark::Started), ProvisioningState::NeedsApproval),
@@ -230,8 +180,50 @@ impl<'a> StatusScan<'a> {
     }
 }
 
-fn account_problem(account: &Account) -> Option<String> {
-    if account.lacks_name() { Some(NO_EMAIL.to_owned()) } else { account.record.problem.clone() }
+/// Computes a [`ProvisioningStatus`] once, in bounded steps. It examines every user, unlike a [`StatusTracker`] that
+/// is kept.
+#[derive(Debug)]
+pub struct StatusScan<'a> {
+    view: &'a View,
+    tracker: StatusTracker,
+}
+
+impl<'a> StatusScan<'a> {
+    /// Starts the scan.
+    pub fn new(view: &'a View, target: ProvisioningTarget) -> StatusScan<'a> {
+        let mut tracker = StatusTracker::new(view, target.clone());
+        tracker.begin_update(view, target, Tick::default());
+        StatusScan { view, tracker }
+    }
+
+    /// Examines the next users. Returns false once all were examined.
+    pub fn advance(&mut self) -> bool {
+        self.tracker.advance(self.view, Tick::default())
+    }
+
+    /// The result, after the last step.
+    pub fn finish(self) -> ProvisioningStatus {
+        self.tracker.status(self.view)
+    }
+}
+
+/// The current name of a ledger ID's user, or the login name of a deleted one.
+pub(super) fn shown_name<'a>(view: &'a View, id: &'a str) -> &'a str {
+    match ProvisionedUser::parse_id(id) {
+        Some((user, sub)) if view.get::<Sub>(user) == Some(&sub) => view.user_name(user),
+        Some((user, _)) => user,
+        None => id,
+    }
+}
+
+/// Why the account's pending changes fail.
+pub(super) fn account_problem(account: &Account) -> Option<String> {
+    if account.lacks_name() {
+        return Some(NO_EMAIL.to_owned());
+    }
+    // An attempt to deactivate puts the account in doubt. Until then, the problem is that of an earlier change.
+    let is_outdated = account.desired.is_none() && account.record.active == Presence::Present;
+    account.record.problem.clone().filter(|_| !is_outdated)
 }
 
 /// Whether an app has confirmed the status that a user's account should have.

@@ -109,6 +109,11 @@ impl View {
             .all(|dot| self.pinned.contains_key(&dot.replica.node))
     }
 
+    /// Whether only these nodes recorded a destination's failure.
+    pub fn is_failure_of(&self, destination: &Destination, nodes: &[NodeId]) -> bool {
+        self.live_writes(DeliveryRecord::COLLECTION, &destination.id()).all(|dot| nodes.contains(&dot.replica.node))
+    }
+
     /// The remainder of the longest `Retry-After` that any node has received from a destination.
     pub fn delivery_wait(&self, destination: &Destination, now: Wall) -> Option<Duration> {
         let records = self.cell(DeliveryRecord::COLLECTION, &destination.id())?.siblings();

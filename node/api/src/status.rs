@@ -26,6 +26,9 @@ pub struct ClusterStatus {
     /// scheduled backups cannot rebuild it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Condition>,
+    /// The users, apps and sources behind the responding node's alarms. Each entry has the name of its alarm.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub alarm_details: Vec<Condition>,
     /// The first 100 names that were given to two users or two groups concurrently.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub name_conflicts: Vec<NameConflict>,

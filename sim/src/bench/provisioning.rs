@@ -29,10 +29,16 @@ use crate::report::print_note;
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 /// The node has finished once it has sent nothing for this long.
 const QUIET_PERIOD: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The number of users who are disabled, one at a time, in each measurement. More would trigger the removal guard.
 const CHANGES: u64 = 8;
 /// How much more a user may cost than in the next smaller run.
 const TOLERANCE: f64 = 1.5;
+/// How much more a status, a denial or a new group may cost with ten times as many users.
+const SCALING_TOLERANCE: f64 = 2.0;
+/// How often each of those is repeated, so that the sum exceeds the resolution of the CPU time.
+const STATUS_REQUESTS: u64 = 500;
+const SCALING_CHANGES: u64 = 20;
 
 #[derive(Clone, Default)]
 struct Receiver(Arc<Mutex<ReceiverState>>);
@@ -54,10 +60,16 @@ struct SteadyState {
 pub(super) async fn measure(config: &BenchConfig, users: Option<u64>) -> Result<Vec<Figure>> {
     let users = users.map(|users| users.max(20 * CHANGES));
     let sizes = users.map_or_else(|| config.provisioned_users.to_vec(), |users| vec![users / 10, users]);
-    let (mut all, mut previous_us) = (Vec::new(), None);
+    let (mut all, mut previous_us, mut previous_costs) = (Vec::new(), None, Vec::new());
     for users in &sizes {
         print_note(&format!("provisioning {users} users …"));
-        let (time, mut figures) = measure_node(config, *users).await?;
+        let (time, mut figures, costs) = measure_node(config, *users).await?;
+        let mut baselines =
+            std::mem::replace(&mut previous_costs, costs.iter().map(|it| it.value).collect()).into_iter();
+        figures.extend(costs.into_iter().map(|cost| match baselines.next() {
+            Some(previous) => cost.with_baseline("fewer_users", previous).with_goal(Goal::AtMost(SCALING_TOLERANCE)),
+            None => cost,
+        }));
         let per_user = Figure::new("time_per_user", time.as_micros() as f64 / *users as f64, "µs");
         figures.push(match previous_us.replace(per_user.value) {
             Some(previous) => per_user.with_baseline("fewer_users", previous).with_goal(Goal::AtMost(TOLERANCE)),
@@ -68,8 +80,8 @@ pub(super) async fn measure(config: &BenchConfig, users: Option<u64>) -> Result<
     Ok(all)
 }
 
-/// Returns the duration of the first synchronization, and all figures.
-async fn measure_node(config: &BenchConfig, users: u64) -> Result<(Duration, Vec<Figure>)> {
+/// Returns the duration of the first synchronization, the figures, and the costs that must not grow with the users.
+async fn measure_node(config: &BenchConfig, users: u64) -> Result<(Duration, Vec<Figure>, Vec<Figure>)> {
     let mut cluster = Cluster::create_files(&ClusterLayout { tls: false, ..ClusterLayout::with_nodes(1) }).await?;
     cluster.start().await?;
     population::add_users(&cluster, users).await?;
@@ -86,7 +98,7 @@ async fn measure_node(config: &BenchConfig, users: u64) -> Result<(Duration, Vec
     };
     let (resident, cpu_before, started) = (mib(proc::resident_bytes(pid))?, cpu()?, Instant::now());
 
-    add_target(&node.api, "healthy", &listener).await?;
+    let app = add_target(&node.api, "healthy", &listener).await?;
     let router = Router::new().fallback(respond).with_state(receiver.clone());
     let server = tokio::spawn(axum::serve(listener.tap_io(|it| drop(it.set_nodelay(true))), router).into_future());
     receiver.wait_until(|app| app.members.len() as u64 == users).await?;
@@ -99,6 +111,7 @@ async fn measure_node(config: &BenchConfig, users: u64) -> Result<(Duration, Vec
     ];
 
     let alone = measure_steady_state(config, &node.api, &receiver, &tokens, 0).await?;
+    let costs = measure_costs(&node.api, &receiver, &app, &cpu).await?;
     let dead = TcpListener::bind("127.0.0.1:0").await?;
     add_target(&node.api, "dead", &dead).await?;
     let _unanswered = tokio::time::timeout(STALL_TIMEOUT, dead.accept()).await??;
@@ -115,18 +128,73 @@ async fn measure_node(config: &BenchConfig, users: u64) -> Result<(Duration, Vec
     ]);
     cluster.stop_all().await?;
     server.abort();
-    Ok((time, figures))
+    Ok((time, figures, costs))
 }
 
-/// Adds an app that receives all users and one group, and approves its first run.
-async fn add_target(api: &Api, name: &str, listener: &TcpListener) -> Result<()> {
+/// Adds an app that receives all users and one group, approves its first run, and returns its client ID.
+async fn add_target(api: &Api, name: &str, listener: &TcpListener) -> Result<String> {
     let admin = api.login(USER, PASSWORD).await?;
     let id = api.create_client(&admin, name, Auth::ClientSecretBasic, "openid").await?.id;
     let url = format!("http://{}/v2", listener.local_addr()?);
     let body = json!({ "values": { "url": url, "token": SCIM_TOKEN, "groups": [ALL_USERS_GROUP] } });
     api.put(&admin, "settings", &format!("provisioning.{id}"), &body).await?;
     let path = format!("/api/admin/clients/{id}/provisioning/approve");
-    api.send_json(&admin, Method::POST, &path, Value::Null).await.map(drop)
+    api.send_json(&admin, Method::POST, &path, Value::Null).await?;
+    Ok(id)
+}
+
+/// The node's CPU time for one status, one denial and one new group, including the work that each causes later.
+async fn measure_costs(
+    api: &Api,
+    receiver: &Receiver,
+    app: &str,
+    cpu: &impl Fn() -> Result<Duration>,
+) -> Result<Vec<Figure>> {
+    let admin = api.login(USER, PASSWORD).await?;
+    let (path, user) = (format!("/api/admin/clients/{app}/provisioning"), login_name(CHANGES));
+    let wait_until_in_sync = async || -> Result<()> {
+        let started = Instant::now();
+        while api.send_json(&admin, Method::GET, &path, Value::Null).await?["state"] != "in_sync" {
+            ensure!(started.elapsed() < STALL_TIMEOUT, "provisioning did not reach the state in_sync");
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    };
+    // The removal guard must not count the users of the previous measurement in the next.
+    for name in (0..CHANGES).map(login_name) {
+        api.set_disabled(&admin, &name, false).await?;
+    }
+    wait_until_in_sync().await?;
+    let mut times = vec![cpu()?];
+    for _ in 0..STATUS_REQUESTS {
+        api.send_json(&admin, Method::GET, &path, Value::Null).await?;
+    }
+    times.push(cpu()?);
+    for round in 0..SCALING_CHANGES {
+        let is_denied = round.is_multiple_of(2);
+        api.set_denial(&admin, app, &user, is_denied).await?;
+        receiver.wait_until(|it| it.users.find("userName", &user).iter().any(|it| it["active"] != is_denied)).await?;
+    }
+    wait_until_in_sync().await?;
+    times.push(cpu()?);
+    let mut groups = vec![ALL_USERS_GROUP.to_owned()];
+    for round in 0..SCALING_CHANGES {
+        let group = format!("new{round}");
+        api.put(&admin, "groups", &group, &json!({})).await?;
+        api.send_json(&admin, Method::PUT, &format!("/api/admin/users/{user}/groups/{group}"), Value::Null).await?;
+        groups.push(group);
+        let (section, members) =
+            (format!("/api/admin/settings/provisioning.{app}"), receiver.lock().app.members.len());
+        api.send_json(&admin, Method::PATCH, &section, json!({ "values": { "groups": groups } })).await?;
+        receiver.wait_until(|it| it.members.len() > members).await?;
+    }
+    wait_until_in_sync().await?;
+    times.push(cpu()?);
+    let kinds =
+        [("status.cpu", STATUS_REQUESTS), ("denial.cpu", SCALING_CHANGES), ("new_group.cpu", SCALING_CHANGES)];
+    Ok(Vec::from_iter(kinds.into_iter().zip(times.windows(2)).map(|((name, count), pair)| {
+        Figure::new(name, pair[1].saturating_sub(pair[0]).as_secs_f64() * 1000.0 / count as f64, "ms")
+    })))
 }
 
 async fn measure_steady_state(
@@ -187,6 +255,7 @@ async fn respond(State(receiver): State<Receiver>, method: Method, uri: Uri, bod
         method: ["GET", "POST", "PATCH"].into_iter().find(|name| *name == method.as_str()).unwrap_or_default(),
         url: uri.to_string(),
         headers: vec![("authorization", format!("Bearer {SCIM_TOKEN}"))],
+        custom_headers: Vec::new(),
         body: body.into(),
         ca: String::new(),
         reads_body: true,

@@ -243,7 +243,7 @@ async fn fetch_status(
             lag = Some(0); // The peer has caught up since its last message.
         }
         let is_behind = lag.is_some_and(|lag| lag > 0);
-        let report = match (&one.ready, former, &other) {
+        let mut report = match (&one.ready, former, &other) {
             (Some(ready), Some(former), _) => {
                 ReadinessSummary { health: former.health, ..summarize_readiness(ready, false) }
             }
@@ -253,6 +253,9 @@ async fn fetch_status(
             (None, None, None) if answer.is_some() => fetch_report(&one.address, is_behind).await,
             (None, None, None) => without_identity(fetch_report(&one.address, is_behind).await),
         };
+        if one.is_self {
+            report.details.extend(status.alarm_details.iter().map(|it| show::printable(&it.detail)));
+        }
         let age_s = peer.and_then(|peer| peer.last_exchange).map(|at| (status.now - at).max(0.0));
         let owns_issuer = warning.is_some() && one.owns_issuer == Some(true);
         rows.push(StatusRow {
@@ -349,6 +352,7 @@ const EXPLAINED_CONDITIONS: &[&str] = &[
     "backup_failed",
     "delivery_failing",
     "delivery_paused",
+    "removal_unconfirmed",
     "acme_failed",
     "no_trusted_certificate",
     "certificate_ca_expiring",
@@ -367,6 +371,7 @@ const EXPLAINED_CONDITIONS: &[&str] = &[
     "changes_missing",
     "offboarding_unsupported",
     "role_groups",
+    "no_administrator",
 ];
 
 /// Summarizes a node's readiness response.

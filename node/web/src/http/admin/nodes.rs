@@ -132,6 +132,10 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
         issuer,
         last_backup: ops::backups::last_backup_time(&app).map(|created| created.seconds()),
         nodes,
+        alarm_details: ops::alarm_details(&app, &view)
+            .into_iter()
+            .map(|(name, message)| Condition { name: name.to_owned(), detail: message.text })
+            .collect(),
         warnings: [
             crate::settings::cluster_warnings(&view),
             ops::conflicts::conflict_warnings(&view),

@@ -9,8 +9,8 @@ use symbolon_core::delivery::{Failure, Freshness};
 pub(super) use symbolon_core::provisioning::obsolete_records;
 use symbolon_core::provisioning::{
     AccountSync, Batch, Comparison, ComparisonSchedule, ComparisonStep, GroupSync, Lane, MemberAdditions, Planner,
-    ProvisioningStatus, RecordUpdate, ScimError, ScimRequest, ScimResult, StatusScan, TargetMark, check_connection,
-    destination, may_concern_one_item, parse_response,
+    ProvisioningStatus, RecordUpdate, ScimError, ScimRequest, ScimResult, StatusTracker, TargetMark,
+    check_connection, destination, may_concern_one_item, parse_response,
 };
 use symbolon_core::request::RequiredAcks;
 use symbolon_core::state::{Destination, ProvisioningMark, ProvisioningTarget, SectionName, View};
@@ -28,6 +28,8 @@ const CONFIRMATION_LIFETIME: Duration = Duration::from_secs(1);
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 /// The pause after a batch was interrupted, for example because its intents could not be stored.
 const INTERRUPTION_DELAY: Duration = Duration::from_millis(500);
+/// Changes within this time are applied to the status and the alarm in one pass.
+const TRACKING_DELAY: Duration = Duration::from_millis(250);
 /// A comparison commits its findings once it has this many, so that no write occupies the driver for long.
 const MAX_FINDINGS_PER_WRITE: usize = 1000;
 
@@ -35,13 +37,45 @@ pub(super) fn destinations(view: &View) -> Vec<Destination> {
     view.provisioning_targets().map(|target| destination(&target)).collect()
 }
 
-/// Examines all users, and lets other tasks run meanwhile. `None` if the app is not provisioned.
-pub(in crate::http) async fn provisioning_status(view: &View, app: &str) -> Option<ProvisioningStatus> {
-    let mut scan = StatusScan::new(view, view.provisioning_target(app)?);
-    while scan.advance() {
+/// The status as of the newest view. `None` if the app is not provisioned.
+pub(in crate::http) async fn provisioning_status(app: &App, id: &str) -> Option<ProvisioningStatus> {
+    with_current_tracker(app, id, StatusTracker::status).await
+}
+
+/// Updates an app's tracker to the newest view, lets other tasks run meanwhile, and then calls `read`.
+async fn with_current_tracker<T>(app: &App, id: &str, read: impl FnOnce(&StatusTracker, &View) -> T) -> Option<T> {
+    let shared = app.deliveries.tracker(&app.handle.view(), id)?;
+    let mut tracker = shared.lock().await;
+    let (view, now) = (app.handle.view(), app.clock.now().tick);
+    tracker.begin_update(&view, view.provisioning_target(id)?, now);
+    while tracker.advance(&view, now) {
         yield_now().await;
     }
-    Some(scan.finish())
+    Some(read(&tracker, &view))
+}
+
+/// Keeps an app's unconfirmed removals current on every node, whether or not anything can be sent.
+async fn track_removals(app: Arc<App>, section: SectionName) {
+    let SectionName::Provisioning(id) = section else { return };
+    let mut was_overdue = false;
+    loop {
+        let vector = app.handle.view().cells.vector().clone();
+        let read = |it: &StatusTracker, view: &View| (it.unconfirmed_removals(view), it.progress(view, app.now()));
+        if let Some((removals, progress)) = with_current_tracker(&app, &id, read).await {
+            let overdue = removals.iter().find(|removal| removal.is_overdue(app.clock.now().tick));
+            if let Some(removal) = overdue.filter(|_| !was_overdue) {
+                tracing::warn!(problem = removal.message.text, "a removal is unconfirmed");
+            }
+            was_overdue = overdue.is_some();
+            app.deliveries.report_removals(&id, removals);
+            if app.handle.view().may_deliver() {
+                app.commit_progress(Vec::from_iter(progress), None).await;
+            }
+        }
+        tokio::time::sleep(TRACKING_DELAY).await;
+        let changed = app.handle.wait_for_view(|view| *view.cells.vector() != vector);
+        tokio::time::timeout(IDLE_INTERVAL, changed).await.unwrap_or_default();
+    }
 }
 
 /// Checks a target's URL and token, without changing anything in the app.
@@ -57,7 +91,12 @@ fn running_target(view: &View, wanted: &Destination) -> Option<ProvisioningTarge
     (!target.is_paused && TargetMark::Started.get(view, &target).is_some()).then_some(target)
 }
 
-pub(super) async fn run(mut cx: Delivery) {
+pub(super) async fn run(cx: Delivery) {
+    let tracking = track_removals(cx.app.clone(), cx.destination.section.clone());
+    tokio::join!(tracking, provision(cx));
+}
+
+async fn provision(mut cx: Delivery) {
     let mut schedule = ComparisonSchedule::default();
     let planner = loop {
         let view = cx.next_view().await;
@@ -192,7 +231,8 @@ impl Provisioner {
         let target = self.planner.target();
         let result = self.cx.send(request.for_target(target)).await;
         let (now, status) = (self.cx.app.clock.now(), result.as_ref().map_or(0, |response| response.status));
-        if request.is_write() && matches!(status, 0 | 408 | 500..) {
+        // 501 and 505 are definite rejections. After the other errors, the app may have applied the request.
+        if request.is_write() && matches!(status, 0 | 408 | 500 | 502..=504 | 506..) {
             self.schedule.note_doubt(now.tick);
         }
         let mut parsed = parse_response(target, &result, now.wall);

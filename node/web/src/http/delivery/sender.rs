@@ -104,8 +104,12 @@ impl Delivery {
     pub(super) async fn is_turn(&mut self, has_work: bool) -> bool {
         let view = self.app.members.view();
         self.next_activity = (!view.pinned.is_empty()).then_some(self.next_activity.unwrap_or_default());
-        // No request will end the failure of work that was withdrawn. A peer may have work that this node cannot see.
-        if !has_work && self.retry.not_before <= self.app.clock.now().tick && !view.is_peer_failure(&self.destination)
+        // No request will end the failure of work that was withdrawn.
+        // A reachable peer may have work that this node cannot see, but a dead one never clears its failure.
+        if !has_work
+            && self.retry.not_before <= self.app.clock.now().tick
+            && view.delivery_failure(&self.destination).is_some()
+            && !view.is_failure_of(&self.destination, &self.app.reachable_peers().await)
         {
             self.record_success().await;
         }
@@ -192,6 +196,7 @@ impl Delivery {
 impl Drop for Delivery {
     fn drop(&mut self) {
         self.app.deliveries.lock().remove(&self.destination);
+        self.app.deliveries.drop_unused_trackers(&self.app.handle.view());
     }
 }
 

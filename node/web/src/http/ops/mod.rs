@@ -16,6 +16,7 @@ use hyper::StatusCode;
 use hyper::header::CONTENT_TYPE;
 use serde_json::json;
 use symbolon_api::readiness::{Condition, Readiness};
+use symbolon_core::fault::Message;
 use symbolon_core::gossip::audit_repair;
 use symbolon_core::state::{COLLECTIONS, View};
 use symbolon_core::time::{Now, Tick, Wall};
@@ -69,9 +70,16 @@ pub(super) fn readiness(app: &App) -> Readiness {
     alarms.extend(conflicts::conflict_alarm(&view).iter().map(to_condition));
     alarms.extend(app.name_alarms.current_alarms(&view).iter().map(to_condition));
     alarms.extend(super::delivery::alarms(app, &view).iter().map(to_condition));
+    alarms.extend(super::scim::alarms(app, &view).iter().map(to_condition));
     alarms.extend(app.negotiator.alarm(&view).iter().map(to_condition));
     alarms.extend(super::apps::saml::alarms(&view, app.now()).iter().map(to_condition));
     Readiness { ready: reasons.is_empty(), reasons, alarms, version: env!("CARGO_PKG_VERSION").to_owned() }
+}
+
+/// Sentences that name the users, apps and sources behind this node's alarms, each with the name of its alarm. Unlike
+/// the alarms themselves, they are only for administrators.
+pub(in crate::http) fn alarm_details(app: &App, view: &View) -> Vec<(&'static str, Message)> {
+    [app.removal_alarm_details(view), super::scim::alarm_details(app, view)].concat()
 }
 
 /// The TLS certificate that this node serves, if it could be checked.

@@ -242,7 +242,7 @@ async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): Raw
     let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
     console.app.uses.wait_for_build(&console.app).await;
     let provisioning =
-        provisioning_status(&view, &id).await.map(|status| StateSummary::new(&console.app.text, &status));
+        provisioning_status(&console.app, &id).await.map(|status| StateSummary::new(&console.app.text, &status));
     render(&AppPage {
         provisioning,
         ..build_page(&console, &view, (&id, client), &path_segment(&id), &query.unwrap_or_default())

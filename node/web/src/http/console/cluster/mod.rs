@@ -126,6 +126,7 @@ impl ClusterMonitor {
             changes,
             problems: &problems,
             deliveries,
+            details: &ops::alarm_details(app, &view),
         }))
     }
 }

@@ -8,6 +8,7 @@ use askama::Template;
 use symbolon_api::health::Health;
 use symbolon_api::readiness::Condition;
 use symbolon_core::crdt::Digest;
+use symbolon_core::fault::Message;
 use symbolon_core::replica::condition_message;
 use symbolon_core::time::Wall;
 use symbolon_server_base::formats::date::time_of_day;
@@ -128,6 +129,7 @@ struct AdviceFragment<'a> {
     /// The peers that report problems, by name.
     peers: Vec<(&'a str, Vec<&'a Condition>)>,
     deliveries: &'a [(&'static str, DeliveryLink)],
+    details: &'a [(&'static str, Message)],
 }
 
 impl AdviceFragment<'_> {
@@ -141,6 +143,12 @@ impl AdviceFragment<'_> {
                 None => SafeHtml::with_code(&text.localize_text(&problem.detail)),
             },
         }
+    }
+
+    /// The details contain names and other systems' errors, so they are plain text.
+    fn details_of(&self, problem: &Condition) -> Vec<String> {
+        let own = self.details.iter().filter(|(alarm, _)| *alarm == problem.name);
+        own.map(|(_, message)| self.around.text.localize(message).into_owned()).collect()
     }
 
     /// The pages on which an administrator resolves the problem.
@@ -165,6 +173,8 @@ pub(super) struct OverviewData<'a> {
     pub(super) problems: &'a [Condition],
     /// The destinations that raise delivery alarms, by the name of the alarm.
     pub(super) deliveries: &'a [(&'static str, DeliveryLink)],
+    /// The sentences that name the objects behind this node's alarms, by the name of the alarm.
+    pub(super) details: &'a [(&'static str, Message)],
 }
 
 impl OverviewData<'_> {
@@ -266,6 +276,7 @@ impl OverviewData<'_> {
             flaws: self.problems,
             peers: peers.collect(),
             deliveries: self.deliveries,
+            details: self.details,
         }
     }
 
