@@ -104,6 +104,11 @@ impl Fixture {
         self.ask(OnBehalfOf(self.token.clone(), deletion)).expect("it exists");
     }
 
+    fn approve(&mut self, user_name: &str, user: Option<&str>) {
+        let (source, user_name) = (SOURCE.into(), user_name.into());
+        self.ask(ApproveScimLink { source, user_name, user: user.map(str::to_owned) }).expect("valid");
+    }
+
     fn sign_in(&mut self, subject: &str, oid: &str) -> Result<String, UpstreamFault> {
         let claims = json!({ "oid": oid, "preferred_username": "eva" }).as_object().expect("an object").clone();
         let who = ExternalIdentity { upstream: "work".into(), subject: subject.into(), claims, authenticated: None };
@@ -157,9 +162,8 @@ fn user_is_created_renamed_deactivated_and_deleted() {
 fn refused_request_changes_nothing() {
     let mut f = Fixture::new(1);
     let user = f.hire();
-    for taken in
-        [json!({ "userName": USER }), json!({ "userName": "EVA" }), json!({ "userName": "x", "externalId": "e1" })]
-    {
+    assert!(matches!(f.create(Users, json!({ "userName": USER })), Err(Refusal::Collision(_))));
+    for taken in [json!({ "userName": "EVA" }), json!({ "userName": "x", "externalId": "e1" })] {
         assert!(matches!(f.create(Users, taken), Err(Refusal::Exists { .. })));
     }
     for invalid in
@@ -365,4 +369,84 @@ fn role_granted_concurrently_with_the_mappings_removal_is_withdrawn() {
     };
     f.concurrently([&|f| f.save_source(&[]), &promote]);
     assert!(!f.view().is_admin("eva"));
+}
+
+#[test]
+fn existing_user_is_linked_only_by_an_approval_that_still_names_them() {
+    let mut f = Fixture::new(1);
+    let add = |f: &mut Fixture| {
+        f.ask(AddUser { name: "tom".into(), profile: json!({}), groups: [].into(), password: None }).unwrap()
+    };
+    let create = |f: &mut Fixture| f.create(Users, json!({ "userName": "Tom", "externalId": "t1" }));
+    add(&mut f);
+    f.approve("tom", Some("tom"));
+    f.ask(DeleteUser { name: "tom".into() }).unwrap();
+    let sub = add(&mut f);
+    assert!(matches!(create(&mut f), Err(Refusal::Collision(_))), "the approval was for the former user");
+    f.approve("tom", Some("tom"));
+    f.approve("tom", None);
+    assert!(matches!(create(&mut f), Err(Refusal::Exists { .. })), "the approval was withdrawn");
+    f.approve("tom", Some("tom"));
+    let id = create(&mut f).unwrap().id;
+    f.set_active(&id, false).unwrap();
+    assert!(f.view().user("tom").is_some_and(|user| user.sub == sub && user.is_disabled));
+}
+
+#[test]
+fn similar_user_whose_id_is_unknown_waits_for_a_sign_in_or_a_decision() {
+    for signs_in_again in [true, false] {
+        let mut f = Fixture::new(1);
+        f.ask(RemoveSettings { section: SectionName::ScimSource(SOURCE.into()) }).unwrap();
+        f.sign_in("s1", "e1").unwrap();
+        f.save_source(&[]);
+        f.token = Actor::Operator;
+        let create = |f: &mut Fixture| f.create(Users, json!({ "userName": "eva@work.example", "externalId": "e1" }));
+        assert!(matches!(create(&mut f), Err(Refusal::Collision(_))));
+        if signs_in_again {
+            f.sign_in("s1", "e1").unwrap();
+        } else {
+            f.approve("eva@work.example", None);
+        }
+        assert_eq!(create(&mut f).unwrap().key, if signs_in_again { "eva" } else { "eva@work.example" });
+    }
+}
+
+#[test]
+fn long_names_former_names_and_subgroups_are_stored_or_skipped() {
+    let mut f = Fixture::new(1);
+    let long = "営".repeat(256);
+    for (index, renamed) in ["gone", long.as_str()].into_iter().enumerate() {
+        let name = format!("kim{index}@work.example");
+        let old = f.create(Users, json!({ "userName": name, "displayName": long })).unwrap();
+        let left = f.patch(Users, &old.id, json!({ "userName": renamed, "active": false })).unwrap();
+        assert!(!left.active && left.attributes["userName"] == renamed);
+        let new = f.create(Users, json!({ "userName": name })).unwrap();
+        assert!(new.active && new.attributes["userName"] == name);
+        assert_eq!(new.key, format!("{name}-{:.8}", new.id));
+    }
+    let (user, child) = (f.hire().id, f.create(Groups, json!({ "displayName": long })).unwrap().id);
+    f.create(Groups, json!({ "displayName": "Sales", "members": [user, child] })).unwrap();
+    assert_eq!(f.view().scim_members(SOURCE, "Sales"), [(user, "Eva".to_owned())]);
+}
+
+#[test]
+fn recreating_a_user_does_not_escape_a_scheduled_offboarding() {
+    let mut f = Fixture::new(1);
+    let user = f.hire();
+    let at = user.created.after(Duration::from_secs(3_600));
+    f.ask(ScheduleOffboarding { name: "eva".into(), at, by: Actor::Operator }).unwrap();
+    f.delete(Users, &user.id);
+    assert!(!f.hire().active);
+}
+
+#[test]
+fn mappable_attributes_follow_the_source() {
+    let mut f = Fixture::new(1);
+    let id = f.hire().id;
+    let enterprise = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User";
+    for (sent, stored) in [(json!({ "department": "Sales" }), Some(vec!["Sales".to_owned()])), (json!({}), None)] {
+        f.patch(Users, &id, json!({ enterprise: sent })).unwrap();
+        let attributes = f.view().user("eva").unwrap().profile.attributes.clone().unwrap_or_default();
+        assert_eq!(attributes.get("scim_department"), stored.as_ref());
+    }
 }

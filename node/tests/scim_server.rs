@@ -70,6 +70,12 @@ impl Source {
         self.get(&format!("{endpoint}?excludedAttributes=members&filter={filter}")).await["totalResults"].take()
     }
 
+    async fn alarms(&self) -> Vec<String> {
+        let readiness = self.nodes[0].json("GET", "/readyz", None).await.json();
+        let names = readiness["alarms"].as_array().into_iter().flatten().filter_map(|alarm| alarm["name"].as_str());
+        names.filter(|name| name.starts_with("scim_")).map(str::to_owned).collect()
+    }
+
     async fn members(&self, group: &str) -> Value {
         self.get(group).await["members"].as_array().expect("members").iter().map(|one| one["value"].clone()).collect()
     }
@@ -274,7 +280,7 @@ async fn patch_keeps_one_primary_value_and_never_enables_by_removal() {
 }
 
 #[tokio::test]
-async fn failed_patch_changes_nothing() {
+async fn failed_patch_without_a_restriction_changes_nothing() {
     let source = Source::start().await;
     let (eva, user) = source.create("Users", employee("Eva")).await;
     let (_, group) = source.create("Groups", json!({ "displayName": "Sales", "members": [{ "value": eva }] })).await;
@@ -287,7 +293,7 @@ async fn failed_patch_changes_nothing() {
         (&user, op("replace", "id", "x"), 400, "mutability"),
         (&user, remove("userName"), 400, "mutability"),
         (&user, op("replace", "userName", "alice"), 409, "uniqueness"),
-        (&group, op("replace", "members", json!([{ "value": "absent" }])), 400, "invalidValue"),
+        (&group, op("add", "members", json!([{ "value": "absent" }])), 400, "invalidValue"),
         (&group, op("remove", "members", json!([{ "display": "Eva" }])), 400, "invalidValue"),
         (&group, json!({ "op": "remove", "path": "members", "values": [] }), 400, "invalidValue"),
         (&group, remove(r#"members[value ne "x"]"#), 400, "invalidFilter"),
@@ -303,16 +309,32 @@ async fn failed_patch_changes_nothing() {
 }
 
 #[tokio::test]
-async fn source_needs_a_token_while_the_owner_is_not_an_administrator() {
-    let node = TestNode::start_member().await;
-    let membership = "/api/admin/users/bob/groups/admins";
-    node.json("PUT", membership, None).await.expect(204);
-    node.json("PUT", "/api/admin/settings/scim.hr", Some(json!({ "values": {} }))).await.expect(200);
-    node.json("POST", "/api/admin/scim-sources/hr/tokens", Some(json!({ "owner": "bob" }))).await.expect(201);
-    for (method, needs_token) in [("DELETE", true), ("PUT", false)] {
-        node.json(method, membership, None).await.expect(204);
-        let list = node.json("GET", "/api/admin/scim-sources", None).await.json();
-        assert_eq!(list["sources"][0]["needs_token"], needs_token);
+async fn token_outlives_its_owner_and_alarms_ask_for_a_new_one() {
+    let mut source = Source::start().await;
+    let (node, path) = (&source.nodes[0], "/api/admin/scim-sources/other/tokens");
+    node.json("PUT", "/api/admin/users/bob/groups/admins", None).await.expect(204);
+    node.json("PUT", "/api/admin/settings/scim.other", Some(json!({ "values": {} }))).await.expect(200);
+    let created = node.json("POST", path, Some(json!({ "owner": "bob" }))).await.expect(201).json();
+    source.token = created["token"].as_str().unwrap().to_owned();
+    assert!(source.alarms().await.is_empty());
+    for leaving in ["/api/admin/users/bob/groups/admins", "/api/admin/users/bob"] {
+        node.json("DELETE", leaving, None).await.expect(204);
+        source.get("Users").await;
+        assert_eq!(source.alarms().await, ["scim_token_rotation_due"]);
+    }
+    node.json("DELETE", &format!("/api/admin/tokens/{}", created["id"].as_str().unwrap()), None).await.expect(204);
+    let revoked = source.token.clone();
+    source.token = format!("{}{}", &revoked[..revoked.len() - 43], "A".repeat(43));
+    source.send("GET", "Users", "").await.expect(401);
+    assert_eq!(source.alarms().await, ["scim_token_expiring"], "a wrong secret raises nothing");
+    source.token = revoked;
+    source.send("GET", "Users", "").await.expect(401);
+    assert_eq!(source.alarms().await, ["scim_requests_refused", "scim_token_expiring"]);
+    for (days, alarms) in [(29, vec!["scim_token_expiring"]), (31, vec![])] {
+        let created = node.json("POST", path, Some(json!({ "expires_in": days * 86_400 }))).await.expect(201).json();
+        source.token = created["token"].as_str().unwrap().to_owned();
+        source.get("Users").await;
+        assert_eq!(source.alarms().await, alarms);
     }
 }
 
@@ -327,19 +349,56 @@ async fn collections_accept_a_trailing_slash() {
 }
 
 #[tokio::test]
-async fn refused_put_and_delete_still_deactivate_but_patch_is_atomic() {
+async fn refused_request_applies_only_its_net_deactivation_and_raises_an_alarm() {
     let source = Source::start().await;
     let (_, user) = source.create("Users", json!({ "userName": "eva" })).await;
-    for (attribute, status) in [("shoeSize", 400), ("userName", 409)] {
-        source.patch(&user, &[op("replace", "active", false), op("add", attribute, "alice")]).await.expect(status);
-        assert_eq!(source.get(&user).await["active"], true);
-    }
-    source.send("PUT", &user, json!({ "userName": "alice", "active": false })).await.expect(409);
-    assert_eq!(source.get(&user).await["active"], false);
-    source.patch(&user, &[op("replace", "active", true)]).await.expect(200);
     source.nodes[0].json("PATCH", "/api/admin/users/eva", Some(json!({ "protected": true }))).await.expect(204);
-    source.send("DELETE", &user, "").await.expect(403);
-    assert_eq!(source.get(&user).await["active"], false);
+    let (active, unknown) = (|value: bool| op("replace", "active", value), op("add", "shoeSize", "9"));
+    let patch = |operations: &[&Value]| json!({ "Operations": operations });
+    for (method, body, status, before, after) in [
+        ("PATCH", patch(&[&unknown, &active(false)]), 400, true, false),
+        ("PATCH", patch(&[&json!({ "op": "replace", "value": { "active": "False", "x": 1 } })]), 400, true, false),
+        ("PATCH", patch(&[&active(false), &op("add", "userName", "alice")]), 409, true, false),
+        ("PATCH", patch(&[&active(false), &active(true), &unknown]), 400, true, true),
+        ("PATCH", patch(&[&active(true), &unknown]), 400, false, false),
+        ("PUT", json!({ "userName": "alice", "active": false }), 409, true, false),
+        ("PUT", json!({ "userName": "eva", "shoeSize": "9", "Active": "False" }), 400, true, false),
+        ("DELETE", Value::Null, 403, true, false),
+    ] {
+        source.patch(&user, &[active(before)]).await.expect(200);
+        assert!(source.alarms().await.is_empty());
+        source.send(method, &user, &body).await.expect(status);
+        let read = source.get(&user).await;
+        assert_eq!((&read["active"], &read["userName"]), (&json!(after), &json!("eva")), "{body}");
+        assert_eq!(source.alarms().await, ["scim_requests_refused"]);
+    }
+}
+
+#[tokio::test]
+async fn refused_request_removes_members_but_adds_none() {
+    let source = Source::start().await;
+    let mut ids = Vec::new();
+    for name in ["stays", "leaves", "joins"] {
+        ids.push(source.create("Users", json!({ "userName": name })).await.0);
+    }
+    let (stays, leaves, joins) = (&*ids[0], &*ids[1], &*ids[2]);
+    let (_, group) = source.create("Groups", json!({ "displayName": "Sales" })).await;
+    source.nodes[0].json("PATCH", "/api/admin/groups/Sales", Some(json!({ "protected": true }))).await;
+    let patch = |operations: &[Value]| json!({ "Operations": operations });
+    let unreadable = op("add", "members", json!([{ "display": "stays" }]));
+    for (method, body, remaining) in [
+        ("PATCH", patch(&[op("add", "members", vec![joins, "absent"]), op("remove", "members", vec![leaves])]), 1),
+        ("PATCH", patch(&[op("replace", "members", vec![stays, joins]), op("add", "color", "red")]), 1),
+        ("PATCH", patch(&[remove("members"), unreadable]), 2),
+        ("PUT", json!({ "displayName": "Sales", "color": "red", "members": [stays, joins] }), 1),
+        ("PUT", json!({ "displayName": "Sales", "member": [stays] }), 2),
+        ("DELETE", Value::Null, 0),
+    ] {
+        source.patch(&group, &[op("replace", "members", vec![stays, leaves])]).await.expect(204);
+        source.send(method, &group, &body).await.expect(if method == "DELETE" { 403 } else { 400 });
+        let expected = [json!([]), json!([stays]), json!([leaves, stays])];
+        assert_eq!(source.members(&group).await, expected[remaining], "{body}");
+    }
 }
 
 #[tokio::test]

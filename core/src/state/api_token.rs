@@ -69,6 +69,10 @@ pub struct ApiToken {
     /// The name and the generation of the source, for the role [`TokenRole::Scim`].
     #[n(87)]
     pub source: Option<(String, u64)>,
+    /// Whether the token is independent of the status and role of its owners and creator. A source's token must keep
+    /// deactivating users after the administrator who connected it has left. Older builds ignore this field.
+    #[n(88)]
+    pub outlives_owner: Option<bool>,
 }
 
 /// A user on whom a token depends.
@@ -169,7 +173,17 @@ impl ApiToken {
 
     /// Whether disabling or deleting this user revokes the token.
     pub(crate) fn is_revoked_with(&self, user: &str) -> bool {
-        self.owner.user == user || self.creator.as_ref().is_some_and(|creator| creator.user == user)
+        self.depends_on_owner() && self.holders().any(|holder| holder.user == user)
+    }
+
+    /// Whether the token's validity and rights follow those of its owners.
+    pub(crate) fn depends_on_owner(&self) -> bool {
+        self.outlives_owner != Some(true) || self.role != TokenRole::Scim
+    }
+
+    /// The current owner and the creator.
+    fn holders(&self) -> impl Iterator<Item = &TokenOwner> {
+        [&self.owner].into_iter().chain(&self.creator)
     }
 
     /// The name of the SCIM source to which the token is confined.
@@ -216,7 +230,7 @@ impl Revocable for StoredToken<'_> {
         require.unchanged_mark(RevocationMark::Cluster, &self.latest.resets)?;
         require.no_new_cutoffs_from_text(&[CutoffSubject::Everybody], &self.latest.cutoffs)?;
         // Concurrent transfers leave several versions, and disabling an owner of any of them must revoke the token.
-        for token in &self.versions {
+        for token in self.versions.iter().filter(|token| token.depends_on_owner()) {
             token.owners().chain(&token.creator).try_for_each(|owner| require.owner_never_disabled(owner))?;
         }
         if let Some((name, generation)) = &self.latest.source {
@@ -258,6 +272,16 @@ impl View {
     pub fn tokens_of<'a>(&'a self, user: &'a str, now: Wall) -> impl Iterator<Item = (&'a str, &'a ApiToken)> {
         self.active_tokens(now)
             .filter(move |(id, _)| self.token_versions(id).any(|token| token.is_revoked_with(user)))
+    }
+
+    /// The owner or creator who may know a token that outlives them, and is no longer an active administrator.
+    pub fn departed_token_holder(&self, id: &str) -> Option<&str> {
+        let is_present = |holder: &TokenOwner| {
+            self.peek_enabled_user(&holder.user).is_some_and(|(sub, _)| sub == holder.sub)
+                && self.is_admin(&holder.user)
+        };
+        let independent = self.token_versions(id).filter(|token| !token.depends_on_owner());
+        independent.flat_map(ApiToken::holders).find(|holder| !is_present(holder)).map(|holder| &*holder.user)
     }
 
     /// The concurrent values of a token. There are several after concurrent transfers, and all of them apply.

@@ -68,7 +68,7 @@ pub enum NameClaimError {
     Collision(NameCollision),
 }
 
-/// Why a name that no user or group has is unavailable.
+/// Why a name could be mistaken for that of an existing user or group.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", self.message().text)]
 pub enum NameCollision {
@@ -76,6 +76,8 @@ pub enum NameCollision {
     Address(String),
     /// The group with this key has the same normalized name.
     Group(String),
+    /// A SCIM source's new user may be the existing user with this name, but no ID links them.
+    UnlinkedUser(String),
 }
 
 impl NameCollision {
@@ -91,6 +93,11 @@ impl NameCollision {
                 "group_name_similar",
                 "the name differs from that of group {name:?} only in case or spacing: use that group, or choose \
                  a different name",
+                &[name],
+            ),
+            NameCollision::UnlinkedUser(name) => Message::new(
+                "scim_user_unlinked",
+                "this may be the existing user {name:?}: an administrator can decide with `symbolon scim link`",
                 &[name],
             ),
         }

@@ -83,12 +83,16 @@ pub(crate) enum ScimFact {
     Retired,
     /// The user with this `externalId` was deleted, so a sign-in must not create them again.
     Deleted,
-    /// The source deleted the user with this [identity](ScimRecord::identity), whom an administrator had disabled.
+    /// The source deleted the user with this [identity](ScimRecord::identity), whom an administrator had disabled or
+    /// scheduled for offboarding.
     Blocked,
     /// A mapping added the user with this `id` to the group with the mark's key.
     Granted,
     /// The upstream account with the mark's key has signed in with this value of the link claim.
     Account,
+    /// An administrator decided who the user with this normalized `userName` is. The mark's key is the subject and the
+    /// key of an existing user, or empty for a new one.
+    Approved,
 }
 
 impl CollectionValue for ScimRecord {
@@ -132,6 +136,7 @@ impl ScimFact {
             ScimFact::Blocked => ("", "blocked"),
             ScimFact::Granted => ("", "granted"),
             ScimFact::Account => ("", "account"),
+            ScimFact::Approved => ("", "approved"),
         };
         format!("{source}/{kind}{tag}/")
     }
@@ -141,7 +146,9 @@ impl ScimFact {
         let hash = |value: &str| Sub::derive_uuid("symbolon 2026 SCIM index", &[value]).to_string();
         let value = match self {
             ScimFact::Attribute(_, ScimLookup::Id) if value.len() == UUID_CHARS => value.to_owned(),
-            ScimFact::Attribute(_, ScimLookup::Name | ScimLookup::Email) => hash(&normalize_name(value)),
+            ScimFact::Attribute(_, ScimLookup::Name | ScimLookup::Email) | ScimFact::Approved => {
+                hash(&normalize_name(value))
+            }
             _ => hash(value),
         };
         format!("{}{value}{key}", self.prefix(source))
@@ -386,15 +393,23 @@ impl View {
         mappings.any(|(theirs, ours)| self.confers_role(self.group_key(&ours)) && record.matches_mapping(&theirs))
     }
 
-    /// The account at the source's provider whose first sign-in created this user, unless a source manages the user.
-    pub(crate) fn unprovisioned_account(&self, source: &ScimSource, user: &str) -> Option<String> {
-        let (account, identity) = self.creating_account(user)?;
-        let is_free = self.scim_source_of(Namespace::Users, user).is_none();
-        (is_free && self.scim_provider(source)?.account_issuer() == identity.issuer).then_some(account)
+    /// The accounts at the source's provider that are linked to a user, unless a source manages the user.
+    pub(crate) fn unprovisioned_accounts(&self, source: &ScimSource, user: &str) -> Vec<String> {
+        let provider = self.scim_provider(source).filter(|_| self.scim_source_of(Namespace::Users, user).is_none());
+        let is_at_provider = |issuer: &str| provider.is_some_and(|provider| provider.account_issuer() == issuer);
+        self.upstream_identities(user).into_iter().filter(|it| is_at_provider(&it.1.issuer)).map(|it| it.0).collect()
     }
 
-    /// The user whom this record's person created by signing in at the source's provider before being provisioned.
-    pub(crate) fn unprovisioned_user(&self, source: &ScimSource, record: &ScimRecord) -> Option<&str> {
+    /// Whether an account's ID is enough for a source to take over this user. A local user with a role needs an
+    /// approval, because that account may be the one that recovers from a compromised source.
+    pub(crate) fn is_adoptable_by_id(&self, source: &ScimSource, user: &str) -> bool {
+        let accounts = self.unprovisioned_accounts(source, user);
+        let was_created_there = || self.creating_account(user).is_some_and(|it| accounts.contains(&it.0));
+        !accounts.is_empty() && (!self.has_role(user) || was_created_there())
+    }
+
+    /// The unprovisioned user whose account at the source's provider has this record's `externalId`.
+    pub(crate) fn linked_user(&self, source: &ScimSource, record: &ScimRecord) -> Option<&str> {
         let external_id = record.external_id()?;
         let by_subject = UpstreamIdentity::id(self.scim_provider(source)?.account_issuer(), &external_id);
         let accounts = match source.link_claim.as_str() {
@@ -403,7 +418,19 @@ impl View {
         };
         accounts.into_iter().find_map(|account| {
             let user = self.upstream_identity(account)?.user.as_str();
-            (self.unprovisioned_account(source, user)? == account).then_some(user)
+            self.unprovisioned_accounts(source, user).iter().any(|own| own == account).then_some(user)
         })
+    }
+
+    /// The [linked user](View::linked_user), if the source may take them over without an approval.
+    pub(crate) fn unprovisioned_user(&self, source: &ScimSource, record: &ScimRecord) -> Option<&str> {
+        self.linked_user(source, record).filter(|user| self.is_adoptable_by_id(source, user))
+    }
+
+    /// Whether the source can compare an `externalId` with this account.
+    pub(crate) fn knows_link_claim(&self, source: &ScimSource, account: &str) -> bool {
+        let prefix = ScimFact::Account.prefix(&source.name);
+        let mut marks = self.ids(ScimMark::COLLECTION, &prefix).take_while(|id| id.starts_with(&prefix));
+        source.link_claim == "sub" || marks.any(|id| id.ends_with(account))
     }
 }

@@ -98,6 +98,10 @@ pub enum TokenDenial {
     DisabledByAdministrator,
     /// A SCIM source tried to change what identifies a user with a role.
     PrivilegedUser,
+    /// A SCIM source tried to add a member to one of its groups that is a role group.
+    RoleGroup,
+    /// A SCIM source tried to change an attribute by which an app identifies users.
+    IdentityAttribute,
 }
 
 impl TokenDenial {
@@ -130,6 +134,17 @@ impl TokenDenial {
             TokenDenial::PrivilegedUser => Message::new(
                 "scim_user_privileged",
                 "this user has a role: set change_privileged_email to let the source change their email or externalId",
+                &[],
+            ),
+            TokenDenial::RoleGroup => Message::new(
+                "scim_role_group",
+                "a source cannot add members to a role group: choose a local role group, and map this group to it",
+                &[],
+            ),
+            TokenDenial::IdentityAttribute => Message::new(
+                "scim_identity_attribute",
+                "an app identifies users by one of these attributes, so a source cannot change it: map another \
+                 attribute in that app",
                 &[],
             ),
             TokenDenial::Never => Message::new(
@@ -233,8 +248,9 @@ impl View {
     pub fn token_access(&self, id: &str) -> Option<TokenAccess> {
         let token = self.get::<ApiToken>(id)?;
         // Concurrent transfers can leave several owners. The token gets only a role that all of them have.
-        let all_owners =
-            |test: fn(&View, &str) -> bool| self.token_versions(id).all(|one| test(self, &one.owner.user));
+        let all_owners = |test: fn(&View, &str) -> bool| {
+            self.token_versions(id).all(|one| !one.depends_on_owner() || test(self, &one.owner.user))
+        };
         let owner_role = match all_owners(View::is_admin) {
             true => Some(TokenRole::Admin),
             false => all_owners(View::has_effective_role).then_some(TokenRole::HelpDesk),

@@ -22,7 +22,7 @@ pub struct ScimSourceInfo {
     pub groups: usize,
     /// The number of its active tokens.
     pub tokens: usize,
-    /// Whether it has no active token that is valid for another 30 days and owned by an administrator.
+    /// Whether it has no token that works for another 30 days.
     pub needs_token: bool,
 }
 
@@ -45,4 +45,15 @@ pub struct NewScimToken {
     /// The username of the administrator who owns the token. Defaults to the signed-in user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<String>,
+}
+
+/// The request body that decides who a source's new user is.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ScimLink {
+    /// The `userName` that the source sends.
+    pub user_name: String,
+    /// The username of the existing user whom the source takes over. Without it, the source creates a separate user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
 }

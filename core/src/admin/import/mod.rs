@@ -210,6 +210,7 @@ impl From<NameClaimError> for RecordProblem {
                  --map-user OLD=NEW, or leave it out with --skip-user",
                 &[&name],
             )),
+            NameClaimError::Collision(other @ NameCollision::UnlinkedUser(_)) => RecordProblem(other.message()),
             NameClaimError::Invalid(invalid) => invalid.into(),
         }
     }

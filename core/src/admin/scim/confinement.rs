@@ -1,5 +1,6 @@
 //! The part of `authorize` that confines a source's token to the source's own users and groups.
 
+use super::links::approved_user;
 use crate::admin::authorize::permissions_for;
 use crate::request::{Change, is_revocation};
 use crate::state::{
@@ -48,7 +49,11 @@ impl Confinement<'_> {
         state.scim_record(kind, key).is_some_and(|record| record.source == self.source.name)
             || match kind {
                 Namespace::Users if state.user(key).is_none() => is_new(),
-                Namespace::Users => state.unprovisioned_account(self.source, key).is_some(),
+                Namespace::Users => {
+                    let mut written = self.records.iter().filter_map(|(_, record)| *record);
+                    state.is_adoptable_by_id(self.source, key)
+                        || written.any(|record| approved_user(state, self.source, record) == Some(key))
+                }
                 Namespace::Groups => state.get::<Group>(key).is_none() && is_new(),
             }
     }
@@ -83,6 +88,9 @@ impl Confinement<'_> {
                 true
             }
             Group::COLLECTION => self.manages(Namespace::Groups, id) && !needs_grant(),
+            Membership::COLLECTION if !is_removal && self.is_own_role_group(id) => {
+                return Err(TokenDenial::RoleGroup);
+            }
             Membership::COLLECTION => Membership::parse(id).is_some_and(|(user, group)| {
                 let (own_user, own_group) =
                     (self.manages(Namespace::Users, user), self.manages(Namespace::Groups, group));
@@ -104,6 +112,11 @@ impl Confinement<'_> {
             _ => false,
         };
         is_allowed.then_some(true).ok_or(TokenDenial::Role)
+    }
+
+    fn is_own_role_group(&self, membership: &str) -> bool {
+        Membership::parse(membership)
+            .is_some_and(|(_, group)| self.state.confers_role(group) && self.manages(Namespace::Groups, group))
     }
 
     fn may_write_record(&self, id: &str, new: Option<&ScimRecord>) -> Result<bool, TokenDenial> {

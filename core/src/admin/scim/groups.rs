@@ -4,16 +4,13 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 
-use super::{MemberEdit, StepResult, Transaction, ask_peers};
+use super::{MemberEdit, StepResult, Transaction, ask_peers, name_stem};
 use crate::admin::{EditGroup, RenameGroup, SetMembership};
 use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::request::Refusal;
 use crate::state::name::display_form;
 use crate::state::{NameClaimant, Namespace, ScimFact, ScimLookup, ScimRecord};
-
-/// The most bytes of a group's name that leave room for a suffix.
-const MAX_STEM_BYTES: usize = 80;
 
 impl Transaction<'_> {
     /// Creates the local group, and returns its key.
@@ -28,13 +25,13 @@ impl Transaction<'_> {
             return Ok(());
         }
         let name = self.choose_group_name(new, NameClaimant::Rename(key))?;
-        self.run(&RenameGroup { group: key.to_owned(), name })
+        self.try_rename(&RenameGroup { group: key.to_owned(), name })
     }
 
-    /// The group's own name, or that name with a suffix if it would gain what was meant for another group.
+    /// The group's own name, or that name with a suffix if it is too long or would gain what was meant for another group.
     fn choose_group_name(&self, record: &ScimRecord, by: NameClaimant<'_>) -> Result<String, Refusal> {
         let (state, name) = (&self.state, display_form(&record.name(self.kind)));
-        let stem = &name[..name.floor_char_boundary(MAX_STEM_BYTES)];
+        let stem = name_stem(&name);
         let key = if let NameClaimant::Rename(key) = by { key } else { "" };
         let is_free = |name: &String| {
             !state.is_reserved_role_name(name, "")
@@ -52,8 +49,12 @@ impl Transaction<'_> {
         let mut joining = BTreeSet::new();
         for id in &edit.add {
             let users = find(id);
-            // The source still lists a user whom an administrator deleted, which must not block its removals.
-            if users.is_empty() && !state.has_scim_mark(&ScimFact::Retired.id(&self.source.name, id, "")) {
+            // The source still lists a user whom an administrator deleted, and Entra ID lists subgroups.
+            let is_skipped = || {
+                state.has_scim_mark(&ScimFact::Retired.id(&self.source.name, id, ""))
+                    || !state.scim_matches(&self.source.name, Namespace::Groups, ScimLookup::Id, id).is_empty()
+            };
+            if users.is_empty() && !is_skipped() {
                 let unknown = Invalid::with_message("members", Refusal::not_found("user", id.as_str()).message());
                 return Err(ask_peers(&state, id, unknown.into()));
             }

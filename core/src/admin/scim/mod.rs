@@ -4,6 +4,7 @@
 mod confinement;
 mod copies;
 mod groups;
+mod links;
 mod users;
 
 use std::collections::BTreeSet;
@@ -12,13 +13,17 @@ use serde_json::json;
 
 pub(super) use self::confinement::check_confined;
 pub(crate) use self::copies::merge_next_copies;
+pub use self::links::ApproveScimLink;
 use super::{DeleteGroup, DeleteUser};
 use crate::compact::CollectTree;
 use crate::mutants::mutate;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
-use crate::state::text::check_name;
+use crate::state::text::{check_name, check_text};
 use crate::state::{DataKey, Namespace, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, View, status};
 pub use crate::state::{ScimAttributes, ScimLookup, ScimResource};
+
+/// The maximum length of a `userName`, or of a group's `displayName`. Entra ID allows 256 characters.
+const MAX_SOURCE_NAME_BYTES: usize = 1024;
 
 /// The state that a request gives a resource.
 #[derive(Clone, Debug, Default)]
@@ -65,6 +70,24 @@ pub struct UpdateScimResource {
     pub id: String,
     /// The edit.
     pub edit: ScimEdit,
+}
+
+impl UpdateScimResource {
+    /// The part of a refused request that only ends access: it deactivates a user, or removes the members that
+    /// `members` would have removed from a group.
+    pub fn restriction(source: String, kind: Namespace, id: String, members: MemberEdit) -> UpdateScimResource {
+        let name = source.clone();
+        let edit: ScimEdit = Box::new(move |state, current| {
+            let mut remove = members.remove.clone();
+            if members.replace {
+                let present = state.scim_members(&name, &current.key).into_iter().map(|(id, _)| id);
+                remove.extend(present.filter(|id| !members.add.contains(id)));
+            }
+            let members = MemberEdit { remove, ..MemberEdit::default() };
+            Ok(ScimInput { attributes: current.attributes.clone(), active: Some(false), members })
+        });
+        UpdateScimResource { source, kind, id, edit }
+    }
 }
 
 /// Deletes a resource with its local user or group.
@@ -124,6 +147,16 @@ impl<'a> Transaction<'a> {
         Ok(())
     }
 
+    /// Renames a user or a group if the local rules allow it. The record has the source's name in either case.
+    fn try_rename(&mut self, rename: &impl Decision<Fault = Refusal>) -> StepResult {
+        match rename.judge(&Context { state: &self.state, ..*self.on }) {
+            Ok((_, changes)) => self.write(changes),
+            Err(EarlyExit::Refused(Refusal::Invalid(_))) => {}
+            Err(exit) => return Err(exit),
+        }
+        Ok(())
+    }
+
     fn owns(&self, kind: Namespace, key: &str) -> bool {
         self.state.scim_record(kind, key).is_some_and(|record| record.source == self.source.name)
     }
@@ -138,7 +171,9 @@ impl<'a> Transaction<'a> {
     /// Refuses a new name or `externalId` that another resource of the source has.
     fn check_unique(&self, old: &ScimRecord, new: &ScimRecord) -> Result<(), Refusal> {
         let name = new.name(self.kind);
-        check_name(ScimRecord::name_attribute(self.kind), name.trim())?;
+        let (attribute, trimmed) = (ScimRecord::name_attribute(self.kind), name.trim());
+        check_text(attribute, trimmed, MAX_SOURCE_NAME_BYTES)?;
+        check_name(attribute, name_stem(trimmed))?;
         let values = [
             (ScimLookup::Name, Some(old.name(self.kind)), Some(name)),
             (ScimLookup::ExternalId, old.external_id(), new.external_id()),
@@ -189,6 +224,12 @@ impl<'a> Transaction<'a> {
         }
         Ok((read(&self.state, &new.source, self.kind, &new.id)?, self.changes))
     }
+}
+
+/// The start of a name, short enough to leave room for a suffix.
+fn name_stem(name: &str) -> &str {
+    const MAX_STEM_BYTES: usize = 80;
+    name[..name.floor_char_boundary(MAX_STEM_BYTES)].trim_end()
 }
 
 /// Refuses a request unless the resource arrives with the changes that the reachable peers have.
@@ -321,9 +362,10 @@ impl Decision for DeleteScimResource {
         let (key, record) = transaction.open(&self.id)?;
         transaction.write(transaction.deletion(key)?);
         if self.kind == Namespace::Users {
-            // Deleting a user and creating them again must not undo an administrator's disabling.
+            // Deleting a user and creating them again must not undo an administrator's disabling or offboarding.
             let blocked = ScimFact::Blocked.id(&self.source, &record.identity(self.kind), "");
-            let blocked = on.state.is_disabled_locally(key).then(|| Change::scim_mark(blocked));
+            let is_restricted = on.state.is_disabled_locally(key) || on.state.offboarding_schedule(key).is_some();
+            let blocked = is_restricted.then(|| Change::scim_mark(blocked));
             transaction.write(deletion_mark(record).into_iter().chain(blocked).collect());
             transaction.set_unprovisioned_active(record, false)?;
         }

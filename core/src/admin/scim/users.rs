@@ -2,23 +2,36 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::{StepResult, Transaction, forget_resource};
+use super::{StepResult, Transaction, forget_resource, name_stem};
 use crate::admin::users::{new_user_changes, patch_profile};
 use crate::admin::{EditUser, RenameUser, SetDisabled};
 use crate::compact::CollectTree;
 use crate::request::{Change, Refusal};
-use crate::state::name::is_same_name;
-use crate::state::{NameClaimant, Namespace, ObjectKind, Profile, ScimFact, ScimMark, ScimRecord, Sub, View, status};
+use crate::state::name::{is_same_name, normalize_name};
+use crate::state::text::{MAX_NAME_BYTES, MAX_URI_BYTES};
+use crate::state::{
+    NameClaimant, Namespace, ObjectKind, Profile, ScimFact, ScimLookup, ScimMark, ScimRecord, Sub, TokenDenial, View,
+    status,
+};
+
+const ENTERPRISE_SCHEMA: &str = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User";
+/// The most bytes of a standard claim in a profile.
+const MAX_CLAIM_BYTES: usize = 256;
 
 impl Transaction<'_> {
-    /// Creates the local user, or takes over the one whom the same person's sign-in created. Returns the user's key.
+    /// Creates the local user, or takes over the same person's existing one. Returns the user's key.
     pub(super) fn create_user(&mut self, record: &mut ScimRecord, id: Sub) -> StepResult<String> {
         let before = self.on.state;
-        let key = match before.unprovisioned_user(&self.source, record) {
+        let key = match self.link_existing_user(record)? {
             Some(key) => key.to_owned(),
             None => {
-                let key = claim_username(before, &record.name(self.kind), NameClaimant::Automation)?;
-                let profile = patch_profile(&Profile::default(), &self.profile_patch(&key, None, record))?;
+                let mut name = record.name(self.kind);
+                if self.needs_other_name(&name, "") {
+                    // Every node derives the same ID, and so the same name.
+                    name = format!("{}-{:.8}", name_stem(&normalize_name(&name)), record.id);
+                }
+                let key = claim_username(before, &name, NameClaimant::Automation)?;
+                let profile = patch_profile(&Profile::default(), &self.profile_patch(&key, None, record)?)?;
                 self.write(new_user_changes(&key, profile, id, None, self.on.now.wall)?);
                 key
             }
@@ -39,20 +52,37 @@ impl Transaction<'_> {
 
     pub(super) fn update_user(&mut self, key: &str, old: &ScimRecord, new: &ScimRecord) -> StepResult {
         let name = new.name(self.kind);
-        if !is_same_name(&old.name(self.kind), &name) {
+        if !is_same_name(&old.name(self.kind), &name) && !self.needs_other_name(&name, key) {
             claim_username(&self.state, &name, NameClaimant::Rename(key))?;
-            self.run(&RenameUser { user: key.to_owned(), name })?;
+            self.try_rename(&RenameUser { user: key.to_owned(), name })?;
         }
-        self.edit_profile(key, Some(old), new)
+        if old == new { Ok(()) } else { self.edit_profile(key, Some(old), new) }
+    }
+
+    /// Whether a `userName` that is unique at the source cannot be the username of the user `key`, for a reason that
+    /// the source can neither see nor change.
+    fn needs_other_name(&self, name: &str, key: &str) -> bool {
+        let (state, source) = (&self.state, &self.source.name);
+        let mut with_address = state.scim_matches(source, self.kind, ScimLookup::Email, name).into_iter();
+        normalize_name(name).len() > MAX_NAME_BYTES
+            || state.find_by_username(name).is_some_and(|user| *user != *key && self.is_former_name_of(&user, name))
+            || state.is_other_users_email(name, key) && with_address.any(|(user, _)| user != key)
+    }
+
+    /// Whether a user who has reserved this name now has another one, locally or at this source.
+    pub(super) fn is_former_name_of(&self, user: &str, name: &str) -> bool {
+        self.owns(Namespace::Users, user) || !is_same_name(self.state.user_name(user), name)
     }
 
     fn edit_profile(&mut self, key: &str, old: Option<&ScimRecord>, new: &ScimRecord) -> StepResult {
-        self.run(&EditUser { name: key.to_owned(), profile: self.profile_patch(key, old, new), password: None })
+        self.run(&EditUser { name: key.to_owned(), profile: self.profile_patch(key, old, new)?, password: None })
     }
 
     /// The claims that the source changes. An administrator's edits of the others stay.
-    fn profile_patch(&self, key: &str, old: Option<&ScimRecord>, new: &ScimRecord) -> Json {
-        let previous = standard_claims(old.unwrap_or(&ScimRecord::default()));
+    fn profile_patch(&self, key: &str, old: Option<&ScimRecord>, new: &ScimRecord) -> Result<Json, Refusal> {
+        let absent = ScimRecord::default();
+        let old = old.unwrap_or(&absent);
+        let previous = standard_claims(old);
         let changed = standard_claims(new).into_iter().zip(previous).filter(|(new, old)| new != old);
         let mut patch =
             changed.map(|((claim, value), _)| (claim.to_owned(), json!(value))).collect_tree::<Map<_, _>>();
@@ -60,13 +90,36 @@ impl Transaction<'_> {
             let current = self.state.user(key).and_then(|user| user.profile.email.as_deref());
             if current.is_some_and(|current| is_same_name(current, email)) {
                 patch.remove("email");
-            } else {
+            } else if self.state.is_other_users_email(email, key) {
+                patch.insert("email_verified".to_owned(), false.into());
+            } else if !self.source.provider.is_empty() {
+                // Without a provider, the flag stays unset, so that the address can receive the user's invitation.
                 let is_trusted = self.state.scim_provider(&self.source).is_some_and(|it| it.trusts_email);
-                let is_verified = is_trusted && !self.state.is_other_users_email(email, key);
-                patch.insert("email_verified".to_owned(), is_verified.into());
+                patch.insert("email_verified".to_owned(), is_trusted.into());
             }
         }
-        patch.into()
+        let attributes = self.attribute_patch(key, old, new)?;
+        patch.extend((!attributes.is_empty()).then(|| ("attributes".to_owned(), attributes.into())));
+        Ok(patch.into())
+    }
+
+    /// The mappable attributes that the source changes, and those that the profile still lacks.
+    fn attribute_patch(&self, key: &str, old: &ScimRecord, new: &ScimRecord) -> Result<Map<String, Json>, Refusal> {
+        let stored = self.state.user(key).and_then(|user| user.profile.attributes.as_ref());
+        let mut patch = Map::new();
+        for ((name, value), (_, previous)) in mappable_attributes(new).into_iter().zip(mappable_attributes(old)) {
+            let current = stored.and_then(|all| all.get(name)).map_or(&[][..], Vec::as_slice);
+            let is_changed = value != previous;
+            if current == value.as_slice() || !is_changed && !current.is_empty() {
+                continue;
+            }
+            if !self.state.is_identity_attribute(name) {
+                patch.insert(name.to_owned(), json!(value.map(|value| [value])));
+            } else if is_changed {
+                return Err(Refusal::Forbidden(TokenDenial::IdentityAttribute));
+            }
+        }
+        Ok(patch)
     }
 
     pub(super) fn set_active(&mut self, key: &str, record: &ScimRecord, active: bool) -> StepResult {
@@ -108,27 +161,53 @@ fn claim_username(state: &View, typed: &str, by: NameClaimant<'_>) -> Result<Str
     if is_free { Ok(name) } else { Err(Refusal::Exists { what: "user", name }) }
 }
 
+/// A text as one line of at most `max_bytes`. The record keeps the original.
+fn fitted_text(value: &Json, max_bytes: usize) -> Option<String> {
+    let line = value.as_str()?.trim().replace(char::is_control, " ");
+    Some(line[..line.floor_char_boundary(max_bytes)].trim().to_owned()).filter(|line| !line.is_empty())
+}
+
+/// The attributes that an app's claim mappings can read. The prefix keeps them apart from an administrator's own.
+fn mappable_attributes(user: &ScimRecord) -> [(&'static str, Option<String>); 8] {
+    let enterprise = user.attribute(ENTERPRISE_SCHEMA);
+    [
+        ("scim_title", &user.attribute("title")),
+        ("scim_user_type", &user.attribute("userType")),
+        ("scim_employee_number", &enterprise["employeeNumber"]),
+        ("scim_cost_center", &enterprise["costCenter"]),
+        ("scim_organization", &enterprise["organization"]),
+        ("scim_division", &enterprise["division"]),
+        ("scim_department", &enterprise["department"]),
+        ("scim_manager", &enterprise["manager"]["value"]),
+    ]
+    .map(|(name, value)| (name, fitted_text(value, MAX_URI_BYTES)))
+}
+
 /// The OpenID Connect claims that correspond to a user's attributes (RFC 7643, section 4.1).
 fn standard_claims(user: &ScimRecord) -> [(&'static str, Option<String>); 9] {
-    let text = |value: &Json| value.as_str().map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
+    let text = |value: &Json| fitted_text(value, MAX_CLAIM_BYTES);
     let single = |attribute| text(&user.attribute(attribute));
     let preferred = |attribute| {
         let values = user.attribute(attribute);
         let rank = |value: &&Json| (value["primary"].as_bool() != Some(true), value["type"] != "work");
-        text(&values.as_array()?.iter().filter(|value| text(&value["value"]).is_some()).min_by_key(rank)?["value"])
+        Some(
+            values.as_array()?.iter().filter(|value| text(&value["value"]).is_some()).min_by_key(rank)?["value"]
+                .clone(),
+        )
     };
     let name = user.attribute("name");
     let (given, family) = (text(&name["givenName"]), text(&name["familyName"]));
     let full = [given.clone(), family.clone()].into_iter().flatten().reduce(|first, last| format!("{first} {last}"));
     [
-        ("name", single("displayName").or_else(|| text(&name["formatted"])).or(full)),
+        ("name", single("displayName").or_else(|| text(&name["formatted"])).or_else(|| text(&json!(full)))),
         ("given_name", given),
         ("family_name", family),
         ("middle_name", text(&name["middleName"])),
         ("nickname", single("nickName")),
         ("locale", single("locale").or_else(|| single("preferredLanguage"))),
         ("zoneinfo", single("timezone")),
-        ("email", preferred("emails")),
-        ("phone_number", preferred("phoneNumbers")),
+        // A shortened address could be another person's.
+        ("email", preferred("emails").and_then(|address| fitted_text(&address, usize::MAX))),
+        ("phone_number", preferred("phoneNumbers").and_then(|number| text(&number))),
     ]
 }

@@ -1,14 +1,14 @@
-//! The commands that list SCIM sources and create their tokens.
+//! The commands that list SCIM sources, create their tokens and link their users.
 
 use std::time::Duration;
 
 use clap::Subcommand;
 use serde_json::json;
-use symbolon_api::scim::{NewScimToken, ScimSourceInfo};
+use symbolon_api::scim::{NewScimToken, ScimLink, ScimSourceInfo};
 
 use super::connection::{RemoteNode, path_segment};
 use super::show::{self, field};
-use super::{WaitArgs, api_tokens, fetch_all_at, time_args};
+use super::{WaitArgs, api_tokens, apply_change, fetch_all_at, time_args};
 use crate::cli::Failure;
 
 const PATH: &str = "/api/admin/scim-sources";
@@ -33,6 +33,21 @@ pub(in crate::cli) enum ScimCommand {
         #[command(flatten)]
         wait: WaitArgs,
     },
+    /// Let a source take over an existing user. This applies when the source next tries to create that user.
+    Link {
+        /// The source's name.
+        source: String,
+        /// The userName that the source sends.
+        user_name: String,
+        /// The existing user, whom the source can then rename, disable and delete.
+        #[arg(required_unless_present = "separate")]
+        user: Option<String>,
+        /// Let the source create a separate user instead.
+        #[arg(long, conflicts_with = "user")]
+        separate: bool,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
 }
 
 impl ScimCommand {
@@ -52,6 +67,12 @@ impl ScimCommand {
             ScimCommand::Token { source, name, expires_in, owner, wait } => {
                 let body = json!(NewScimToken { name, expires_in: expires_in.map(|it| it.as_secs()), owner });
                 api_tokens::create(node, &format!("{PATH}/{}/tokens", path_segment(&source)), &body, &wait).await
+            }
+            ScimCommand::Link { source, user_name, user, wait, .. } => {
+                let (path, body) =
+                    (format!("{PATH}/{}/links", path_segment(&source)), json!(ScimLink { user_name, user }));
+                let done = "recorded the decision, which applies when the source repeats its request";
+                apply_change(node, ("POST", &path), Some(&body), &wait, done).await.map(drop)
             }
         }
     }

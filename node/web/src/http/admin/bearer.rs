@@ -50,7 +50,7 @@ pub(in crate::http) async fn authenticate_request(app: &App, parts: &Parts) -> R
     authenticate(app, token, address).await.map(Some)
 }
 
-fn extract_api_token(headers: &HeaderMap) -> Option<Zeroizing<String>> {
+pub(in crate::http) fn extract_api_token(headers: &HeaderMap) -> Option<Zeroizing<String>> {
     let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     let is_api_token = scheme.eq_ignore_ascii_case("bearer") && token.trim().starts_with(API_TOKEN_PREFIX);
     is_api_token.then(|| token.trim().to_owned().into())

@@ -1,4 +1,4 @@
-//! The routes that list SCIM sources and create their tokens.
+//! The routes that list SCIM sources, create their tokens and link their users.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +7,8 @@ use axum::extract::State;
 use axum::response::Response;
 use serde_json::json;
 use symbolon_api::api_tokens::CreatedApiToken;
-use symbolon_api::scim::{NewScimToken, ScimSourceInfo};
+use symbolon_api::scim::{NewScimToken, ScimLink, ScimSourceInfo};
+use symbolon_core::admin::scim::ApproveScimLink;
 use symbolon_core::admin::{CreateApiToken, CreateScimToken};
 use symbolon_core::request::Actor;
 use symbolon_core::state::{Namespace, Permission, ScimSource, TokenRole, View};
@@ -17,7 +18,7 @@ use super::api_tokens::created_response;
 use super::page::Page;
 use super::routing::{Requirement, Routes};
 use super::users::resolve_user;
-use super::{Admin, commit_change};
+use super::{Admin, apply_change, commit_change};
 use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
 use crate::http::openapi::response;
 use crate::http::{ApiError, App};
@@ -39,6 +40,13 @@ pub(super) fn routes() -> Routes {
                 .body::<NewScimToken>(json!({ "expires_in": 86_400 }))
                 .errors(&[404, 409])
                 .with_receipt(201, response::<CreatedApiToken>())
+        })
+        .at("/api/admin/scim-sources/{name}/links")
+        .post(approve_link, Requirement::ALL_SECTIONS, |op| {
+            op.summary("Decides whether a user whom the source has yet to create is an existing user.")
+                .body::<ScimLink>(json!({ "user_name": "ada@example.org", "user": "ada" }))
+                .errors(&[404])
+                .empty_or_receipt()
         })
 }
 
@@ -102,4 +110,15 @@ async fn create_token(
     let question = token_request(&app, source, body, admin.0.clone());
     let (created, receipt) = commit_change(&app, admin, question, &wait.or_brief_wait()).await?;
     created_response(&app, created, &receipt)
+}
+
+async fn approve_link(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    PathParams(source): PathParams,
+    Params(wait): Params<WaitParams>,
+    Json(ScimLink { user_name, user }): Json<ScimLink>,
+) -> Result<Response, ApiError> {
+    let question = ApproveScimLink { source, user_name, user: user.map(|typed| resolve_user(&app, typed)) };
+    apply_change(&app, admin, question, &wait.or_brief_wait()).await
 }

@@ -4,6 +4,7 @@ use axum::response::Response;
 use scim_v2::schema_urns;
 use serde_json::{Value, json};
 
+use super::edit::MAX_OPERATIONS;
 use super::query::{MAX_PAGE_SIZE, list_response};
 use super::schema::{Attribute, DataType, ENTERPRISE, GROUPS, ResourceType, USERS};
 use super::{ScimCall, respond, url_of};
@@ -14,7 +15,8 @@ pub(super) async fn show_configuration(_: ScimCall) -> Response {
         "schemas": [schema_urns::SERVICE_PROVIDER_CONFIG],
         "patch": { "supported": true },
         "filter": { "supported": true, "maxResults": MAX_PAGE_SIZE },
-        "bulk": { "supported": false, "maxOperations": 0, "maxPayloadSize": 0 },
+        // authentik splits a PATCH by this number.
+        "bulk": { "supported": false, "maxOperations": MAX_OPERATIONS, "maxPayloadSize": 0 },
         "changePassword": { "supported": false },
         "sort": { "supported": false },
         "etag": { "supported": false },

@@ -1,5 +1,6 @@
 //! Turns the bodies of POST, PUT and PATCH requests into input for the core (RFC 7644, sections 3.3 and 3.5). A PATCH
-//! is parsed beforehand, and applied to a copy of the resource at commit, so a failure changes nothing.
+//! is parsed beforehand, and applied to a copy of the resource at commit, so a failure changes nothing. The
+//! restrictions in a refused request are read separately.
 
 use scim_v2::filter::{CompareOp, PatchPath};
 use serde_json::{Map, Value, json};
@@ -11,7 +12,7 @@ use super::schema::{Attribute, AttributePath, GROUPS, ResourceType, field, prune
 use crate::http::ApiError;
 
 /// The maximum number of operations in a PATCH. Entra ID may send one for each member.
-const MAX_OPERATIONS: usize = 1000;
+pub(super) const MAX_OPERATIONS: usize = 1000;
 /// How many of them may change attributes other than `members`. The replica waits while they are applied.
 const MAX_ATTRIBUTE_OPERATIONS: usize = 100;
 /// The maximum size of a resource between two operations. The core has a lower limit for the result.
@@ -102,37 +103,69 @@ impl Patch {
 /// The action, path and value of each operation. One without a path counts as one for each key of its value, because
 /// Entra ID uses paths as keys.
 fn split_operations<'a>(id: &str, body: &'a Value) -> Result<Vec<(Action, &'a str, &'a Value)>, ApiError> {
-    let malformed = |detail: &str| bad_request(INVALID_SYNTAX, detail);
     let listed = field(body, "Operations").as_array().filter(|all| !all.is_empty());
-    let mut operations = Vec::new();
-    for operation in listed.ok_or_else(|| malformed("Operations must list at least one operation"))? {
-        let action = match field(operation, "op").as_str().map(str::to_ascii_lowercase).as_deref() {
-            Some("add") => Action::Add,
-            Some("replace") => Action::Replace,
-            Some("remove") => Action::Remove,
-            _ => return Err(malformed("op must be add, replace or remove")),
-        };
-        // A misspelled or missing `value` would otherwise remove every value.
-        let keys =
-            Vec::from_iter(operation.as_object().into_iter().flat_map(Map::keys).map(|key| key.to_lowercase()));
-        let has_other_keys = keys.iter().any(|key| key != "op" && key != "path");
-        if !keys.iter().any(|key| key == "value") && (action != Action::Remove || has_other_keys) {
-            return Err(bad_request(INVALID_VALUE, "the operation has no value"));
-        }
-        match (field(operation, "path"), field(operation, "value")) {
-            (Value::String(path), value) => operations.push((action, path.as_str(), value)),
-            (Value::Null, _) if action == Action::Remove => {
-                return Err(bad_request(NO_TARGET, "remove requires a path"));
-            }
-            (Value::Null, Value::Object(fields)) => {
-                // Okta repeats the ID when it renames a group.
-                let changes = fields.iter().filter(|&(key, value)| key != "schemas" && (key != "id" || value != id));
-                operations.extend(changes.map(|(key, value)| (action, key.as_str(), value)));
-            }
-            _ => return Err(malformed("an operation requires a path, or an object as its value")),
-        }
+    let listed = listed.ok_or_else(|| bad_request(INVALID_SYNTAX, "Operations must list at least one operation"))?;
+    Ok(listed.iter().map(|operation| split_operation(id, operation)).collect::<Result<Vec<_>, _>>()?.concat())
+}
+
+fn split_operation<'a>(id: &str, operation: &'a Value) -> Result<Vec<(Action, &'a str, &'a Value)>, ApiError> {
+    let malformed = |detail: &str| bad_request(INVALID_SYNTAX, detail);
+    let action = match field(operation, "op").as_str().map(str::to_ascii_lowercase).as_deref() {
+        Some("add") => Action::Add,
+        Some("replace") => Action::Replace,
+        Some("remove") => Action::Remove,
+        _ => return Err(malformed("op must be add, replace or remove")),
+    };
+    // A misspelled or missing `value` would otherwise remove every value.
+    let keys = Vec::from_iter(operation.as_object().into_iter().flat_map(Map::keys).map(|key| key.to_lowercase()));
+    let has_other_keys = keys.iter().any(|key| key != "op" && key != "path");
+    if !keys.iter().any(|key| key == "value") && (action != Action::Remove || has_other_keys) {
+        return Err(bad_request(INVALID_VALUE, "the operation has no value"));
     }
-    Ok(operations)
+    match (field(operation, "path"), field(operation, "value")) {
+        (Value::String(path), value) => Ok(vec![(action, path.as_str(), value)]),
+        (Value::Null, _) if action == Action::Remove => Err(bad_request(NO_TARGET, "remove requires a path")),
+        (Value::Null, Value::Object(fields)) => {
+            // Okta repeats the ID when it renames a group.
+            let changes = fields.iter().filter(|&(key, value)| key != "schemas" && (key != "id" || value != id));
+            Ok(changes.map(|(key, value)| (action, key.as_str(), value)).collect())
+        }
+        _ => Err(malformed("an operation requires a path, or an object as its value")),
+    }
+}
+
+/// The net restriction in a PUT, even an invalid one: an empty edit if it deactivates a user, or a group's members.
+pub(super) fn restriction_in_put(resource_type: &ResourceType, body: &Value) -> Option<MemberEdit> {
+    let name = if resource_type.kind == GROUPS.kind { GROUPS.relation } else { "active" };
+    // Omitting `members` removes all of them, but in an invalid body the name may only be misspelled.
+    let input = parse_resource(resource_type, body).ok().or_else(|| {
+        let value = Some(field(body, name)).filter(|value| !value.is_null())?;
+        parse_resource(resource_type, &json!({ name: value })).ok()
+    })?;
+    (input.members.replace || input.active == Some(false)).then_some(input.members)
+}
+
+/// Like [`restriction_in_put`], for the valid operations of a PATCH.
+pub(super) async fn restriction_in_patch(resource_type: &ResourceType, id: &str, body: &Value) -> Option<MemberEdit> {
+    let (mut members, mut deactivates) = (MemberEdit::default(), false);
+    let valid =
+        values_of(field(body, "Operations")).iter().filter_map(|operation| split_operation(id, operation).ok());
+    for (action, path, value) in Vec::from_iter(valid.flatten()) {
+        let applied = Operation::parse(resource_type, action, path, value).and_then(|operation| {
+            match operation.path[0].name {
+                "active" => deactivates = operation.value.as_bool().map_or(deactivates, |active| !active),
+                name if name == GROUPS.relation => operation.edit_members(&mut members)?,
+                _ => {}
+            }
+            Ok(())
+        });
+        // An unreadable addition may name members who were meant to stay.
+        if applied.is_err() && action != Action::Remove && path.to_ascii_lowercase().contains(GROUPS.relation) {
+            members.replace = false;
+        }
+        tokio::task::yield_now().await;
+    }
+    (deactivates || members.replace || !members.remove.is_empty()).then_some(members)
 }
 
 fn parse_path(schema: &Attribute, text: &str) -> Result<(AttributePath, Option<Condition>), ApiError> {

@@ -5,6 +5,7 @@ mod discovery;
 mod edit;
 mod error;
 mod filter;
+mod health;
 mod query;
 mod schema;
 
@@ -17,15 +18,18 @@ use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue, IF_MATCH, LOCATION
 use hyper::http::request::Parts;
 use serde_json::Value;
 use symbolon_core::admin::scim::{
-    CreateScimResource, DeleteScimResource, ReadScimResource, ScimEdit, ScimInput, ScimResource, UpdateScimResource,
+    CreateScimResource, DeleteScimResource, MemberEdit, ReadScimResource, ScimEdit, ScimResource, UpdateScimResource,
 };
+use symbolon_core::admin::{ApiTokenFault, AuthenticateApiToken, api_token_id};
 use symbolon_core::delivery::Freshness;
-use symbolon_core::request::{Actor, Question, Refusal};
-use symbolon_core::state::View;
+use symbolon_core::request::{Actor, Question, Refusal, try_from_view};
+use symbolon_core::state::{ApiToken, View};
 
 pub(super) use self::error::render_error;
+pub(super) use self::health::{RefusedRequests, alarm_details, alarms};
 
-use self::edit::{Patch, parse_resource};
+use self::edit::{Patch, parse_resource, restriction_in_patch, restriction_in_put};
+use self::health::Target;
 use self::query::{Query, Resources};
 use self::schema::{GROUPS, ResourceType, USERS};
 use super::admin::{Admin, bearer, commit_change};
@@ -35,6 +39,8 @@ use super::{ApiError, App};
 
 pub(super) const BASE_PATH: &str = "/scim/v2";
 pub(super) const MEDIA_TYPE: &str = "application/scim+json";
+/// Bounds the name that is kept for a refused creation. No valid name is longer.
+const MAX_NAME_CHARS: usize = 1024;
 
 pub(super) fn routes() -> Routes {
     let one_resource = || get(show).put(replace).patch(modify).delete(delete);
@@ -70,22 +76,41 @@ impl FromRequestParts<Arc<App>> for ScimCall {
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<ScimCall, ApiError> {
         let remedy = "send a bearer token that `symbolon scim token` has created";
-        let access = bearer::authenticate_request(app, parts).await?;
+        let access =
+            bearer::authenticate_request(app, parts).await.inspect_err(|_| record_ended_token(app, parts))?;
         let access = access.ok_or_else(|| ApiError::new(401, "invalid_token", remedy))?;
         let source = access.source.clone().ok_or_else(|| ApiError::new(403, "insufficient_permission", remedy))?;
         let actor = Actor::ApiToken(Arc::new(access));
-        let admin = Admin::for_provisioning(app, actor.clone(), parts.uri.path())?;
-        if app.handle.view().scim_source(&source).is_none_or(|source| source.is_paused) {
-            let message = format!("the SCIM source {source} is paused: an administrator can resume it");
-            return Err(ApiError::new(503, "unavailable", message).retryable());
-        }
-        if parts.headers.get(IF_MATCH).is_some_and(|tag| tag != "*") {
-            return Err(ApiError::new(412, "precondition_failed", "resources have no ETag: omit If-Match"));
-        }
+        let admin = Admin::for_provisioning(app, actor.clone(), parts.uri.path()).and_then(|admin| {
+            if app.handle.view().scim_source(&source).is_none_or(|source| source.is_paused) {
+                let message = format!("the SCIM source {source} is paused: an administrator can resume it");
+                return Err(ApiError::new(503, "unavailable", message).retryable());
+            }
+            Ok(admin)
+        });
+        app.scim_refusals.record(&source, Target::Access, admin.as_ref().err(), app.now());
+        let admin = admin?;
         let PathParams(mut ids) = PathParams::<Vec<String>>::from_request_parts(parts, app).await?;
         let resource_type = if parts.uri.path().starts_with("/scim/v2/Groups") { GROUPS } else { USERS };
         let (id, query) = (ids.pop().unwrap_or_default(), Query::from_uri(&parts.uri)?);
+        if parts.headers.get(IF_MATCH).is_some_and(|tag| tag != "*") {
+            let error = ApiError::new(412, "precondition_failed", "resources have no ETag: omit If-Match");
+            app.scim_refusals.record(&source, Target::Existing(resource_type.kind, id), Some(&error), app.now());
+            return Err(error);
+        }
         Ok(ScimCall { app: app.clone(), actor, admin, source, resource_type, id, query })
+    }
+}
+
+/// Records a request with a source's expired or revoked token. Without the secret, no caller can raise the alarm.
+fn record_ended_token(app: &App, parts: &Parts) {
+    let (Some(token), view) = (bearer::extract_api_token(&parts.headers), Arc::clone(&app.handle.view())) else {
+        return;
+    };
+    let source = api_token_id(&token).and_then(|id| view.get::<ApiToken>(id)?.source_name());
+    let result = try_from_view(&AuthenticateApiToken { token }, &view, app.clock.now(), &app.crypto);
+    if let (Some(source), Some(Err(fault @ (ApiTokenFault::Expired | ApiTokenFault::Revoked)))) = (source, result) {
+        app.scim_refusals.record(source, Target::Access, Some(&fault.into()), app.now());
     }
 }
 
@@ -99,6 +124,11 @@ impl ScimCall {
             400 => error::bad_request(error::INVALID_SYNTAX, problem.message),
             _ => problem,
         })
+    }
+
+    async fn read_update(&self, request: Request) -> Result<Value, ApiError> {
+        let target = Target::Existing(self.resource_type.kind, self.id.clone());
+        self.read_body(request).await.or_else(|error| self.record(target, Err(error)))
     }
 
     /// Waits briefly for reachable peers, because a load balancer may send the source's next request to any of them.
@@ -118,17 +148,40 @@ impl ScimCall {
         self.commit(UpdateScimResource { source, kind, id, edit }).await
     }
 
-    /// Ends a user's access if a local protection or name conflict blocks the valid request that would have ended it.
-    /// The source would repeat that request forever. A `PATCH` is excluded: it is atomic (RFC 7644, section 3.5.2).
-    async fn deactivate_despite(&self, mut refusal: ApiError) -> ApiError {
-        let edit: ScimEdit = Box::new(|_, current| {
-            Ok(ScimInput { attributes: current.attributes.clone(), active: Some(false), ..ScimInput::default() })
-        });
-        let request = UpdateScimResource { source: self.source.clone(), kind: USERS.kind, id: self.id.clone(), edit };
-        if matches!(refusal.status, 403 | 409) && self.commit(request).await.is_ok() {
-            refusal.message.push_str("; the user was only deactivated");
+    /// Completes a write to an existing resource. If it was refused, its restriction is applied all the same, because
+    /// the source would repeat the request forever. This departs from RFC 7644, section 3.5.2.
+    async fn conclude<T>(
+        &self,
+        result: Result<T, ApiError>,
+        restriction: impl Future<Output = Option<MemberEdit>>,
+    ) -> Result<T, ApiError> {
+        let (kind, mut result) = (self.resource_type.kind, result);
+        if let Err(refusal) = &mut result
+            && is_refusal(refusal)
+            && let Some(members) = restriction.await
+        {
+            self.app.confirm_current(Freshness::All).await;
+            match self
+                .commit(UpdateScimResource::restriction(self.source.clone(), kind, self.id.clone(), members))
+                .await
+            {
+                Ok(_) if kind == USERS.kind => refusal.message.push_str("; the user was only deactivated"),
+                Ok(_) => refusal.message.push_str("; only removals of members were applied"),
+                // The source must repeat the request.
+                Err(error) if error.status == 503 => return Err(error),
+                Err(_) => {}
+            }
         }
-        refusal
+        self.record(Target::Existing(kind, self.id.clone()), result)
+    }
+
+    /// Raises or clears the alarm for a write.
+    fn record<T>(&self, target: Target, result: Result<T, ApiError>) -> Result<T, ApiError> {
+        let error = result.as_ref().err();
+        if error.is_none_or(is_refusal) {
+            self.app.scim_refusals.record(&self.source, target, error, self.app.now());
+        }
+        result
     }
 
     fn resources(&self, resource_type: &'static ResourceType) -> Resources<'_> {
@@ -138,6 +191,11 @@ impl ScimCall {
     fn respond_with(&self, resource: &ScimResource) -> Response {
         respond(self.resources(self.resource_type).render(resource, &self.query).to_string())
     }
+}
+
+/// Whether repeating the request would fail again, although its resource exists or should.
+fn is_refusal(error: &ApiError) -> bool {
+    (400..500).contains(&error.status) && error.status != 404
 }
 
 fn respond(body: String) -> Response {
@@ -170,34 +228,46 @@ async fn show(call: ScimCall) -> Result<Response, ApiError> {
 }
 
 async fn create(call: ScimCall, request: Request) -> Result<Response, ApiError> {
-    let input = parse_resource(call.resource_type, &call.read_body(request).await?)?;
-    let request = CreateScimResource { source: call.source.clone(), kind: call.resource_type.kind, input };
-    let resource = call.commit(request).await?;
-    let location = url_of(&call.app.handle.view(), call.resource_type.name, &resource.id);
+    let (body, resource_type) = (call.read_body(request).await, call.resource_type);
+    let name = body.as_ref().ok().and_then(|body| schema::field(body, resource_type.name_attribute).as_str());
+    let target = Target::New(resource_type.kind, name.unwrap_or_default().chars().take(MAX_NAME_CHARS).collect());
+    let result = match body.and_then(|body| parse_resource(resource_type, &body)) {
+        Ok(input) => {
+            call.commit(CreateScimResource { source: call.source.clone(), kind: resource_type.kind, input }).await
+        }
+        Err(error) => Err(error),
+    };
+    let resource = call.record(target, result)?;
+    let location = url_of(&call.app.handle.view(), resource_type.name, &resource.id);
     Ok((StatusCode::CREATED, [(LOCATION, location)], call.respond_with(&resource)).into_response())
 }
 
 async fn replace(call: ScimCall, request: Request) -> Result<Response, ApiError> {
-    let input = parse_resource(call.resource_type, &call.read_body(request).await?)?;
-    let deactivates = call.resource_type.kind == USERS.kind && input.active == Some(false);
-    let edit: ScimEdit = Box::new(move |_, current| {
-        let mut input = input.clone();
-        // Okta may omit `externalId` from an update, which must not unlink the user from the provider.
-        if let Some(external_id) = current.attributes.get("externalId") {
-            input.attributes.entry("externalId").or_insert_with(|| external_id.clone());
-        }
-        Ok(input)
-    });
-    match call.update(edit).await {
-        Err(refusal) if deactivates => Err(call.deactivate_despite(refusal).await),
-        result => Ok(call.respond_with(&result?)),
-    }
+    let body = call.read_update(request).await?;
+    let update = async {
+        let input = parse_resource(call.resource_type, &body)?;
+        let edit: ScimEdit = Box::new(move |_, current| {
+            let mut input = input.clone();
+            // Okta may omit `externalId` from an update, which must not unlink the user from the provider.
+            if let Some(external_id) = current.attributes.get("externalId") {
+                input.attributes.entry("externalId").or_insert_with(|| external_id.clone());
+            }
+            Ok(input)
+        });
+        call.update(edit).await
+    };
+    let resource = call.conclude(update.await, async { restriction_in_put(call.resource_type, &body) }).await?;
+    Ok(call.respond_with(&resource))
 }
 
 async fn modify(call: ScimCall, request: Request) -> Result<Response, ApiError> {
-    let patch = Patch::parse(call.resource_type, &call.id, &call.read_body(request).await?).await?;
-    let edit: ScimEdit = Box::new(move |_, current| patch.apply(current).map_err(error::to_refusal));
-    let resource = call.update(edit).await?;
+    let body = call.read_update(request).await?;
+    let update = async {
+        let patch = Patch::parse(call.resource_type, &call.id, &body).await?;
+        let edit: ScimEdit = Box::new(move |_, current| patch.apply(current).map_err(error::to_refusal));
+        call.update(edit).await
+    };
+    let resource = call.conclude(update.await, restriction_in_patch(call.resource_type, &call.id, &body)).await?;
     // Listing the members after each addition would make filling a group quadratic.
     if call.resource_type.kind == GROUPS.kind && !call.query.selects_attributes() {
         return Ok(StatusCode::NO_CONTENT.into_response());
@@ -206,10 +276,8 @@ async fn modify(call: ScimCall, request: Request) -> Result<Response, ApiError> 
 }
 
 async fn delete(call: ScimCall) -> Result<StatusCode, ApiError> {
-    let request =
-        DeleteScimResource { source: call.source.clone(), kind: call.resource_type.kind, id: call.id.clone() };
-    match call.commit(request).await {
-        Err(refusal) if call.resource_type.kind == USERS.kind => Err(call.deactivate_despite(refusal).await),
-        result => result.map(|()| StatusCode::NO_CONTENT),
-    }
+    let kind = call.resource_type.kind;
+    let result = call.commit(DeleteScimResource { source: call.source.clone(), kind, id: call.id.clone() }).await;
+    let members = MemberEdit { replace: kind == GROUPS.kind, ..MemberEdit::default() };
+    call.conclude(result, async { Some(members) }).await.map(|()| StatusCode::NO_CONTENT)
 }

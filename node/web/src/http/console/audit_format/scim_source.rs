@@ -11,6 +11,8 @@ impl AuditFormatter<'_> {
             "scim_create" => text.created(name),
             "scim_update" => text.updated(name),
             "scim_delete" => text.deleted(name),
+            "scim_link" if event.subject.is_empty() => text.separated(name),
+            "scim_link" => text.linked(name, event.subject),
             "scim_merge" => text.merged(),
             "scim_withdraw" => text.withdrawn(),
             _ => return None,
