@@ -210,7 +210,9 @@ fn accepted_database_holds_activations_until_an_approval_follows_the_comparison(
     let app = cluster.create_client(0);
     save_section(cluster, 0, &format!("provisioning.{app}"), serde_json::json!({ "url": "https://a.example" }));
     let approve = |cluster: &mut Cluster| {
-        cluster.ask(0, ApproveProvisioning { app: app.clone(), removals: 0 }).expect("it is provisioned");
+        cluster
+            .ask(0, ApproveProvisioning { app: app.clone(), removals: 0, adoptions: Vec::new() })
+            .expect("it is provisioned");
         let view = &cluster.nodes[0].view;
         let mut planner = Planner::new(view, view.provisioning_target(&app).expect("a target"));
         while planner.advance(view, cluster.now(0).tick) {}

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::common::TestNode;
+use crate::common::browser::{Browser, ISSUER};
 use crate::common::receiver::{MockReceiver, Received, Reply};
 
 const STATUS: &str = "clients/crm/provisioning";
@@ -22,7 +23,11 @@ struct MockApp {
     created: usize,
     /// Runs after a request was applied, and can replace the response.
     fault: Option<fn(&Received) -> Option<Reply>>,
+    quirk: Option<Quirk>,
 }
+
+/// Can respond instead of the app.
+type Quirk = fn(&mut MockApp, &Received) -> Option<Reply>;
 
 impl MockApp {
     fn create(&mut self, endpoint: &str, mut resource: Value) -> Reply {
@@ -102,7 +107,8 @@ impl Fixture {
         let shared = app.clone();
         let server = MockReceiver::start(move |request: &Received| {
             let mut app = shared.lock().expect("no panic");
-            let reply = app.respond(request);
+            let quirk = app.quirk;
+            let reply = quirk.and_then(|quirk| quirk(&mut app, request)).unwrap_or_else(|| app.respond(request));
             app.fault.and_then(|fault| fault(request)).unwrap_or(reply)
         });
         let it = Fixture { server: server.await, node: TestNode::start().await, app };
@@ -169,7 +175,11 @@ async fn account_follows_its_user_and_never_passes_to_a_namesake() {
     it.api("PATCH", "users/eva", json!({ "name": "Eva Example" })).await;
     it.synchronized_accounts().await;
     let sent = it.server.requests().split_off(before);
-    assert!(sent.len() == 1 && !sent[0].body.contains("active"), "{sent:?}");
+    let writes = Vec::from_iter(sent.iter().filter(|request| request.method != "GET"));
+    assert!(
+        writes.len() == 1 && ["active", "userName"].iter().all(|name| !writes[0].body.contains(name)),
+        "{sent:?}"
+    );
     assert_eq!(it.app().user("eva")["name"], json!({ "givenName": "Eva", "familyName": "Example" }));
 
     it.api("DELETE", "users/eva/groups/sales", Value::Null).await;
@@ -407,4 +417,154 @@ async fn group_is_created_in_an_app_that_rejects_excluded_attributes() {
     it.app().fault = Some(|request| request.target.contains("excludedAttributes").then(|| Reply::status(400)));
     it.request("approve").await;
     assert_eq!(it.synchronized_accounts().await, ["eva+"]);
+}
+
+/// Serves the group with its members, as most apps do.
+fn show_members(app: &MockApp, request: &Received) -> Option<Reply> {
+    let members = Vec::from_iter(app.members.iter().map(|(_, id)| json!({ "value": id })));
+    (request.method == "GET" && request.target.starts_with("/Groups/"))
+        .then(|| Reply::json(200, &json!({ "id": "1", "members": members })))
+}
+
+#[tokio::test]
+async fn removal_stays_pending_until_the_app_shows_it() {
+    let ignoring: [(&str, Quirk); 3] = [
+        ("deactivate", |_, request| request.body.contains("active").then(|| Reply::status(204))),
+        ("remove_member", |_, request| request.body.contains("remove").then(|| Reply::status(204))),
+        ("remove_member", |app, request| {
+            request.body.contains("remove").then(|| Reply::status(204)).or_else(|| show_members(app, request))
+        }),
+    ];
+    let it = Fixture::start(&["u0", "u1", "u2", "u3", "u4", "u5"]).await;
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    for (number, (action, quirk)) in ignoring.into_iter().enumerate() {
+        it.app().quirk = Some(quirk);
+        it.api("DELETE", &format!("users/u{number}"), Value::Null).await;
+        assert_eq!(it.wait_for(|status| status["failing"] == 1).await["items"][0]["action"], action);
+        it.app().quirk = None;
+        it.request("sync").await;
+        assert_eq!((it.synchronized_accounts().await.len(), it.app().members.len()), (5 - number, 5 - number));
+    }
+
+    // This app has no filtered paths, and empties the group when it receives a list.
+    it.app().quirk = Some(|app, request| {
+        if request.body.contains("members[") {
+            return Some(Reply::status(501));
+        }
+        app.members.retain(|_| !request.body.contains("remove"));
+        show_members(app, request)
+    });
+    it.api("DELETE", "users/u3", Value::Null).await;
+    assert_eq!(it.synchronized_accounts().await, ["u4+", "u5+"]);
+    assert_eq!(it.api("GET", STATUS, Value::Null).await["unverified_removals"], 0);
+
+    it.app().quirk = Some(|_, request| {
+        (request.method == "GET" && request.target.starts_with("/Users/")).then(|| Reply::status(405))
+    });
+    it.api("DELETE", "users/u4", Value::Null).await;
+    it.wait_for(|status| status["state"] == "in_sync" && status["unverified_removals"] == 1).await;
+}
+
+#[tokio::test]
+async fn account_that_caused_a_conflict_is_deactivated_or_reported() {
+    let it = Fixture::start(&["eva"]).await;
+    it.api("PATCH", "users/eva", json!({ "email": "eva@example.org", "email_verified": true })).await;
+    for name in ["a", "b", "c"] {
+        let emails = json!([{ "value": if name == "c" { "eva@example.org" } else { "other@example.org" } }]);
+        it.app().create("/Users", json!({ "userName": name, "emails": emails, "active": true }));
+    }
+    it.app().quirk = Some(|_, request| (request.target == "/Users").then(|| Reply::status(409)));
+    it.request("approve").await;
+    it.wait_for(|status| status["failing"] == 1).await;
+    it.api("DELETE", "users/eva", Value::Null).await;
+    // The app lists only two accounts.
+    it.wait_for(|status| status["failing"] == 1 && status["items"][0]["error"].to_string().contains("lists")).await;
+    it.app().resources.remove("/Users/1");
+    it.request("sync").await;
+    assert_eq!(it.synchronized_accounts().await, ["b"]);
+}
+
+#[tokio::test]
+async fn placeholder_is_no_drift_and_a_rejected_attribute_blocks_no_other() {
+    let it = Fixture::start(&["eva"]).await;
+    it.api("PATCH", "users/eva", json!({ "email": "eva@example.org", "email_verified": true })).await;
+    it.app().quirk = Some(|app, request| {
+        if request.target == "/Users" {
+            let mut user = request.json();
+            (user["userName"], user["name"]["givenName"]) = (json!("eva@example.org"), json!("N/A"));
+            return Some(app.create("/Users", user));
+        }
+        request.body.contains("name.").then(|| Reply::json(400, &json!({ "scimType": "invalidPath" })))
+    });
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    assert!(
+        !it.server.requests().iter().any(|request| request.method == "PATCH" && request.target.contains("Users"))
+    );
+    it.api("PATCH", "users/eva", json!({ "name": "Eva Holm" })).await;
+    assert_eq!(it.synchronized_accounts().await, ["eva@example.org+"]);
+    assert_eq!(it.app().user("eva@example.org")["displayName"], "Eva Holm");
+
+    it.app().quirk = Some(|_, request| (request.method == "PATCH").then(|| Reply::status(204)));
+    it.api("PATCH", "users/eva", json!({ "name": "Eva Lind" })).await;
+    it.wait_for(|status| status["failing"] == 1).await;
+    it.api("PATCH", "settings/provisioning.crm", json!({ "values": { "preset": "django-scim2" } })).await;
+    it.synchronized_accounts().await;
+}
+
+#[tokio::test]
+async fn app_that_reveals_no_members_loses_none() {
+    let it = Fixture::start(&["eva"]).await;
+    it.app().quirk = Some(|_, request| {
+        request.target.contains("members.value").then(|| Reply::json(200, &json!({ "totalResults": 0 })))
+    });
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    it.request("sync").await;
+    it.synchronized_accounts().await;
+    assert_eq!(it.server.requests().iter().filter(|request| request.body.contains(r#""add""#)).count(), 1);
+    it.api("DELETE", "users/eva", Value::Null).await;
+    it.wait_for(|status| status["state"] == "in_sync" && status["unverified_removals"] == 1).await;
+    assert!(it.app().members.is_empty());
+}
+
+#[tokio::test]
+async fn group_is_found_beyond_the_first_page_if_the_filter_is_ignored() {
+    let it = Fixture::start(&["eva"]).await;
+    for name in ["other", "sales"] {
+        it.app().create("/Groups", json!({ "displayName": name }));
+    }
+    it.app().quirk = Some(|app, request| {
+        let group =
+            app.resources.get(if request.target.contains("startIndex=2") { "/Groups/2" } else { "/Groups/1" });
+        let page = json!({ "totalResults": 2, "Resources": [group] });
+        request.target.contains("displayName").then(|| Reply::json(200, &page))
+    });
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    assert!(it.app().members.iter().map(|(group, _)| group).eq(["/Groups/2"]));
+}
+
+#[tokio::test]
+async fn chosen_name_adopts_an_account_only_after_an_approval() {
+    let it = Fixture::start(&[]).await;
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    for name in ["boss", "eva"] {
+        it.app().create("/Users", json!({ "userName": name, "active": true }));
+        let invitation = it.api("POST", "invitations", json!({ "groups": ["sales"] })).await;
+        let link = invitation["link"].as_str().unwrap().replace(ISSUER, "");
+        Browser::new(&it.node).post(&link, &[("username", name), ("password", "quiet maple harbor lantern")]).await;
+    }
+    let both = it.wait_for(|status| status["adoptions"] == json!(["boss", "eva"])).await;
+    it.api("DELETE", "users/boss", Value::Null).await;
+    let one = it.wait_for(|status| status["pending"] == 1).await;
+    assert_eq!(it.app().active(), ["boss", "eva"]);
+
+    let approve = format!("/api/admin/{STATUS}/approve");
+    it.node.json("POST", &approve, Some(json!({ "plan_id": both["plan_id"] }))).await.expect(409);
+    it.node.json("POST", &approve, Some(json!({ "plan_id": one["plan_id"] }))).await.expect(204);
+    assert_eq!(it.synchronized_accounts().await, ["boss", "eva+"]);
+    assert!(it.api("GET", "audit", Value::Null).await.to_string().contains(r#""adoptions":["eva"]"#));
 }

@@ -102,6 +102,7 @@ impl AddUser {
         let display = name::display_form(&self.name);
         profile.name = profile.name.or_else(|| Some(display).filter(|display| *display != login_name));
         profile.chosen_name = profile.name.clone().filter(|_| claimant == NameClaimant::Visitor);
+        profile.has_chosen_username = (claimant == NameClaimant::Visitor).then_some(true);
         let sub =
             mutate!(SubFromName, Sub::random(*on.crypto.bytes::<16>()), { Sub::for_file_user("", &login_name) });
         let mut changes = new_user_changes(&login_name, profile, sub, hash, on.now.wall)?;
@@ -351,6 +352,7 @@ pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a Sta
 pub(super) fn patch_profile(previous: &Profile, fields: &Json) -> Result<Profile, Invalid> {
     let mut profile = Profile { sub: previous.sub, ..apply_patch("user", previous, fields)? };
     profile.chosen_name = previous.chosen_name.clone().filter(|_| profile.name == previous.name);
+    profile.has_chosen_username = previous.has_chosen_username;
     if profile.email != previous.email {
         profile.email = profile.email.as_deref().map(name::email_address).transpose()?;
     }

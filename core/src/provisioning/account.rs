@@ -4,9 +4,12 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
-use super::Planner;
-use super::desired::{Account, DesiredAccount, Difference, Lane, PendingAction};
-use super::scim::{self, GROUPS, ScimError, ScimRequest, ScimResult, USERS};
+use super::adoption::{AccountSearch, CONFLICT, Found, Obstacle, has_unreviewed_name};
+use super::attributes::{self, AttributeSync};
+use super::desired::{Account, Difference, Lane, PendingAction};
+use super::membership::{MemberRemoval, Removed};
+use super::scim::{self, ScimError, ScimRequest, ScimResult, USERS};
+use super::{Planner, Preset};
 use crate::crdt::{Cell, Dot};
 use crate::request::Change;
 use crate::state::provisioning::Presence;
@@ -53,31 +56,57 @@ fn record_writes(view: &View, id: &Arc<str>) -> Vec<Dot> {
     cell.into_iter().flat_map(Cell::siblings).map(|sibling| sibling.dot).collect()
 }
 
+/// A part of an attempt that succeeds or fails as a whole.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Step {
-    FindByExternalId,
-    FindByName,
-    Create,
+enum Task {
+    FindOrCreate,
     Update,
     SetActive(bool),
     RemoveMember(String),
-    /// Reads the group after a rejected removal, because some apps reject the removal of a non-member.
-    CheckMember(String, ScimError),
-    /// The form of removal that AWS documents. A standard app would empty the group, so it is sent only to an app
-    /// that hides the members or has rejected the standard path itself.
-    RemoveListedMember(String),
 }
+
+/// The progress of a task.
+#[derive(Debug)]
+enum Step {
+    Search(AccountSearch),
+    Create,
+    Update(AttributeSync),
+    SetActive {
+        is_active: bool,
+        has_path: bool,
+    },
+    /// Reads the account, because the response did not show whether it now has this status.
+    ReadActive(bool),
+    RemoveMember(MemberRemoval),
+}
+
+impl Step {
+    fn task(&self) -> Task {
+        match self {
+            Step::Search(_) | Step::Create => Task::FindOrCreate,
+            Step::Update(_) => Task::Update,
+            Step::SetActive { is_active, .. } | Step::ReadActive(is_active) => Task::SetActive(*is_active),
+            Step::RemoveMember(removal) => Task::RemoveMember(removal.group().to_owned()),
+        }
+    }
+}
+
+/// The step that follows a response. `None` ends the attempt.
+type NextStep = Result<Option<Step>, ScimError>;
 
 /// One attempt to send a user's differences. [`MemberAdditions`](super::MemberAdditions) sends new memberships.
 #[derive(Debug)]
 pub struct AccountSync {
     id: Arc<str>,
-    lane: Lane,
+    pub(super) lane: Lane,
     base: Vec<Dot>,
     pub(super) account: Account,
     step: Option<Step>,
-    /// The steps that were rejected. They do not prevent other removals.
-    rejected: Vec<Step>,
+    preset: &'static Preset,
+    /// The tasks that have failed. They do not prevent other removals.
+    rejected: Vec<Task>,
+    /// Whether adopting an account under the user's name requires an approval.
+    has_chosen_name: bool,
     /// The app's response to a creation, while the search is repeated.
     conflict: Option<ScimError>,
     pub(super) problem: Option<String>,
@@ -96,12 +125,19 @@ impl AccountSync {
             base: record_writes(view, id),
             account: planner.scope.account(view, id),
             step: None,
+            preset: Preset::of(planner.target()),
             rejected: Vec::new(),
+            has_chosen_name: false,
             conflict: None,
             problem: None,
             has_intent: false,
             has_sent: false,
         };
+        let Account { record, desired, .. } = &sync.account;
+        // A verified address identifies its user, even if they chose it.
+        sync.has_chosen_name = record.remote_id.is_none()
+            && desired.as_ref().is_some_and(|desired| desired.user_name != desired.email)
+            && has_unreviewed_name(view, planner.target(), id);
         sync.has_intent = sync.intent().is_none();
         sync.step = sync.next_step();
         sync
@@ -124,12 +160,19 @@ impl AccountSync {
                 PendingAction::AddMember | PendingAction::RemoveMember => {
                     record.set_membership(&group, record.membership(&group).doubted());
                 }
+                // The problem of an earlier change must not be reported as that of the deactivation.
+                PendingAction::Deactivate if record.active == Presence::Present => {
+                    (record.active, record.problem) = (Presence::InDoubt, None);
+                }
                 _ => record.active = record.active.doubted(),
             }
             if let (PendingAction::Create | PendingAction::Update, Some(desired)) = (action, &self.account.desired) {
                 record.external_id.clone_from(&desired.external_id);
-                record.user_name = desired.user_name.clone().unwrap_or(record.user_name);
                 record.has_email |= desired.email.is_some();
+                if action == PendingAction::Create {
+                    record.user_name = desired.user_name.clone().unwrap_or(record.user_name);
+                    record.has_chosen_name = self.has_chosen_name.then_some(true);
+                }
             }
         }
         (record != self.account.record).then(|| self.update(record, false))
@@ -156,185 +199,165 @@ impl AccountSync {
     }
 
     fn next_step(&self) -> Option<Step> {
-        let mut steps = self.differences().into_iter().filter_map(|difference| match difference.action {
-            _ if self.account.record.remote_id.is_none() => Some(Step::FindByExternalId),
-            PendingAction::Deactivate => Some(Step::SetActive(false)),
-            PendingAction::RemoveMember => Some(Step::RemoveMember(difference.group)),
-            PendingAction::Update => Some(Step::Update),
-            PendingAction::Activate => Some(Step::SetActive(true)),
-            _ => None,
-        });
-        steps.find(|step| !self.rejected.contains(step))
+        let remote_id = self.account.record.remote_id.as_deref();
+        let mut steps =
+            self.differences().into_iter().filter_map(|difference| match (difference.action, remote_id) {
+                (_, None) => Some(Step::Search(AccountSearch::default())),
+                (PendingAction::Deactivate, _) => Some(Step::SetActive { is_active: false, has_path: true }),
+                (PendingAction::RemoveMember, Some(id)) => {
+                    Some(Step::RemoveMember(MemberRemoval::new(self.preset, &difference.group, id)))
+                }
+                (PendingAction::Update, _) => Some(Step::Update(AttributeSync::new(self.preset))),
+                (PendingAction::Activate, _) => Some(Step::SetActive { is_active: true, has_path: true }),
+                _ => None,
+            });
+        steps.find(|step| !self.rejected.contains(&step.task()))
     }
 
     /// The next request, given the newest view. `None` if the attempt is finished or outdated.
     pub fn request(&mut self, planner: &Planner, view: &View) -> Option<ScimRequest> {
-        let (record, desired) = (&self.account.record, self.account.desired.as_ref());
-        let id = record.remote_id.as_deref();
         let step = self.step.as_ref().filter(|_| self.is_current(planner, view))?;
+        let Account { record, desired, .. } = &mut self.account;
+        let (id, desired) = (record.remote_id.as_deref(), desired.as_ref());
         self.has_sent = true;
         Some(match step {
-            Step::FindByExternalId => ScimRequest::search(USERS, "externalId", &record.external_id),
-            Step::FindByName => ScimRequest::search(USERS, "userName", &record.user_name),
-            Step::Create => ScimRequest::create_user(desired?),
-            Step::Update => ScimRequest::update_user(id?, desired?, record.has_email),
-            Step::SetActive(is_active) => ScimRequest::set_active(id?, *is_active),
-            Step::RemoveMember(group) => ScimRequest::remove_member(group, id?),
-            Step::CheckMember(group, _) => ScimRequest::read(GROUPS, group),
-            Step::RemoveListedMember(group) => ScimRequest::change_members(group, "remove", &[id?]),
+            Step::Search(search) => search.request(record),
+            Step::Create => {
+                record.creation_status.get_or_insert(0);
+                ScimRequest::create_user(desired?, self.preset)
+            }
+            Step::Update(update) => update.request(id?, desired?),
+            Step::SetActive { is_active, has_path: true } => ScimRequest::set_active(id?, *is_active),
+            Step::SetActive { is_active, .. } => ScimRequest::set_active_without_path(id?, *is_active),
+            Step::ReadActive(_) => ScimRequest::read(USERS, id?),
+            Step::RemoveMember(removal) => removal.request(),
         })
     }
 
     /// Processes the response to the last request.
     pub fn receive(&mut self, planner: &Planner, view: &View, result: ScimResult, now: Wall) {
         let Some(step) = self.step.take() else { return };
-        let next = match result {
-            Ok(body) => self.after_success(planner, view, &step, &body, now),
-            Err(error) => self.after_error(&step, error),
-        };
-        self.step = next.unwrap_or_else(|error| {
+        let task = step.task();
+        self.step = self.advance(planner, view, step, result, now).unwrap_or_else(|error| {
             self.problem.get_or_insert(error.problem);
-            self.rejected.push(match step {
-                Step::FindByName | Step::Create => Step::FindByExternalId,
-                Step::CheckMember(group, _) | Step::RemoveListedMember(group) => Step::RemoveMember(group),
-                other => other,
-            });
+            self.rejected.push(task);
             self.next_step()
         });
     }
 
-    fn after_success(
-        &mut self,
-        planner: &Planner,
-        view: &View,
-        step: &Step,
-        body: &Json,
-        now: Wall,
-    ) -> Result<Option<Step>, ScimError> {
+    fn advance(&mut self, planner: &Planner, view: &View, step: Step, result: ScimResult, now: Wall) -> NextStep {
         let Account { record, desired, .. } = &mut self.account;
         match step {
-            Step::FindByExternalId => match scim::find(body, "externalId", &record.external_id)? {
-                Some(found) => return self.adopt(planner, view, Some(found), now),
-                None => return Ok(Some(Step::FindByName)),
+            Step::Search(mut search) => match search.receive(record, self.lane < Lane::Add, result)? {
+                Some(found) => self.adopt(planner, view, found, now),
+                None => Ok(Some(Step::Search(search))),
             },
-            Step::FindByName => {
-                let found = scim::find(body, "userName", &record.user_name)?;
-                return self.adopt(planner, view, found, now);
-            }
-            Step::Create | Step::Update => {
-                if *step == Step::Create {
-                    record.remote_id = Some(scim::remote_id(body, "id")?);
-                    // An account that the app has created as inactive stays in doubt, so its activation follows.
-                    if scim::is_active(body) != Some(false) {
-                        (record.active, record.confirmed_at) = (Presence::Present, Some(now));
-                    }
+            Step::Create => self.after_creation(result, now),
+            Step::Update(mut update) => match desired.as_ref().map(|it| update.receive(record, it, result)) {
+                Some(Ok(false)) => Ok(Some(Step::Update(update))),
+                Some(Ok(true)) => Ok(self.next_step()),
+                Some(Err(error)) => self.after_rejection(error),
+                None => Ok(None),
+            },
+            Step::SetActive { is_active, has_path } => match result {
+                Ok(user) if scim::is_active(&user).is_none() => Ok(Some(Step::ReadActive(is_active))),
+                Ok(user) => self.confirm_status(is_active, &user, now),
+                Err(error) if has_path && error.suggests_alternative() => {
+                    Ok(Some(Step::SetActive { is_active, has_path: false }))
                 }
-                record.digest = desired.as_ref().map(DesiredAccount::digest);
-                record.has_email = desired.as_ref().is_some_and(|desired| desired.email.is_some());
-            }
-            Step::SetActive(wanted) if scim::is_active(body) == Some(!wanted) => {
-                return Err(ScimError::new("the app accepted the request, but did not change the account's status"));
-            }
-            Step::SetActive(true) => (record.active, record.confirmed_at) = (Presence::Present, Some(now)),
-            Step::SetActive(false) => (record.active, record.confirmed_at) = (Presence::Absent, Some(now)),
-            Step::CheckMember(group, error)
-                if record.remote_id.as_deref().is_some_and(|id| scim::may_contain(body, id)) =>
-            {
-                if !error.is_invalid_path && !scim::items(body, "members").is_empty() {
-                    return Err(error.clone());
+                Err(error) => self.after_rejection(error),
+            },
+            Step::ReadActive(is_active) => match result {
+                Ok(user) => self.confirm_status(is_active, &user, now),
+                Err(error) if error.is_refusal() => self.confirm_status(is_active, &Json::Null, now),
+                // Some apps delete an account when it is deactivated.
+                Err(error) if error.status == 404 && !is_active => {
+                    record.forget_account();
+                    record.confirm(Presence::Absent, now);
+                    Ok(None)
                 }
-                return Ok(Some(Step::RemoveListedMember(group.clone())));
-            }
-            Step::RemoveMember(group) | Step::CheckMember(group, _) | Step::RemoveListedMember(group) => {
-                record.set_membership(group, Presence::Absent)
+                Err(error) => self.after_rejection(error),
+            },
+            Step::RemoveMember(mut removal) => {
+                let Some(removed) = removal.receive(planner, view, result)? else {
+                    return Ok(Some(Step::RemoveMember(removal)));
+                };
+                record.set_membership(removal.group(), Presence::Absent);
+                record.unverified = record.unverified.or((removed == Removed::Unverified).then_some(true));
+                Ok(self.next_step())
             }
         }
+    }
+
+    /// If the account is gone, the next attempt records a new intent, and searches again.
+    fn after_rejection(&mut self, error: ScimError) -> NextStep {
+        if error.status != 404 {
+            return Err(error);
+        }
+        self.account.record.forget_account();
+        Ok(None)
+    }
+
+    fn confirm_status(&mut self, is_active: bool, user: &Json, now: Wall) -> NextStep {
+        let (record, found) = (&mut self.account.record, scim::is_active(user));
+        if found == Some(!is_active) {
+            return Err(ScimError::new("the app accepted the request, but did not change the account's status"));
+        }
+        record.confirm(if is_active { Presence::Present } else { Presence::Absent }, now);
+        record.unverified = (found.is_none() && !is_active).then_some(true);
         Ok(self.next_step())
     }
 
-    fn after_error(&mut self, step: &Step, error: ScimError) -> Result<Option<Step>, ScimError> {
-        let record = &mut self.account.record;
-        match (step, error.status) {
-            // Not every app can filter by external ID.
-            (Step::FindByExternalId, 400..) => Ok(Some(Step::FindByName)),
-            (Step::Create, 409) => {
+    fn after_creation(&mut self, result: ScimResult, now: Wall) -> NextStep {
+        let Account { record, desired: Some(desired), .. } = &mut self.account else { return Ok(None) };
+        let user = match result {
+            Err(error) if error.status == CONFLICT => {
+                (record.creation_status, record.conflict_email) = (Some(CONFLICT), desired.email.clone());
                 self.conflict = Some(error);
-                Ok(Some(Step::FindByExternalId))
+                return Ok(Some(Step::Search(AccountSearch::default())));
             }
-            // The next attempt records a new intent, and searches again.
-            (Step::Update | Step::SetActive(_), 404) => {
-                record.forget_account();
-                Ok(None)
-            }
-            (Step::Update, _) if error.is_no_target && record.has_email => {
-                record.has_email = false;
-                Ok(Some(Step::Update))
-            }
-            (Step::RemoveMember(group) | Step::CheckMember(group, _) | Step::RemoveListedMember(group), status)
-                if status == 404 || error.is_no_target =>
-            {
-                record.set_membership(group, Presence::Absent);
-                Ok(self.next_step())
-            }
-            (Step::RemoveMember(group), 400) => Ok(Some(Step::CheckMember(group.clone(), error))),
-            _ => Err(error),
+            other => other?,
+        };
+        record.remote_id = Some(scim::remote_id(&user, "id")?);
+        record.end_search();
+        // An account that the app has created as inactive stays in doubt, so its activation follows.
+        if scim::is_active(&user) != Some(false) {
+            record.confirm(Presence::Present, now);
         }
+        attributes::record_result(self.preset, record, desired, &user, &[]);
+        Ok(self.next_step())
     }
 
-    /// Continues with the result of the searches.
-    fn adopt(
-        &mut self,
-        planner: &Planner,
-        view: &View,
-        found: Option<&Json>,
-        now: Wall,
-    ) -> Result<Option<Step>, ScimError> {
-        let is_adding = self.lane >= Lane::Add;
-        let obstacle = found.and_then(|found| self.adoption_obstacle(planner, view, found));
-        let record = &mut self.account.record;
+    /// Continues with the result of the search.
+    fn adopt(&mut self, planner: &Planner, view: &View, found: Found, now: Wall) -> NextStep {
+        let (is_adding, record) = (self.lane >= Lane::Add, &mut self.account.record);
+        let obstacle = Obstacle::find(planner, view, &self.id, record, &found);
+        // Unless a creation was sent, an account that only has the chosen name is not the user's to deactivate.
+        let is_waiting = obstacle == Some(Obstacle::ChosenName) && (is_adding || record.creation_status.is_some());
+        record.awaits_adoption = is_waiting.then_some(true);
         match (found, obstacle) {
-            (Some(found), None) => {
-                (record.remote_id, record.digest) = (Some(scim::remote_id(found, "id")?), None);
-                match scim::is_active(found).filter(|_| is_adding) {
-                    Some(true) => (record.active, record.confirmed_at) = (Presence::Present, Some(now)),
+            (Found::Linked(user) | Found::Account(user), None) => {
+                (record.remote_id, record.digest) = (Some(scim::remote_id(&user, "id")?), None);
+                record.end_search();
+                match scim::is_active(&user).filter(|_| is_adding) {
+                    Some(true) => record.confirm(Presence::Present, now),
                     // Accounts are created active, so another member may have deactivated this one.
                     Some(false) => record.active = Presence::Lost,
                     None => {}
                 }
                 // The update sets the external ID, before another user of this batch can find the account.
-                Ok(if is_adding { Some(Step::Update) } else { self.next_step() })
+                Ok(if is_adding { Some(Step::Update(AttributeSync::new(self.preset))) } else { self.next_step() })
             }
-            (_, Some(obstacle)) if is_adding => Err(ScimError::new(obstacle)),
+            (_, Some(obstacle)) if is_adding || is_waiting => Err(obstacle.error()),
             _ if is_adding => self.conflict.take().map_or(Ok(Some(Step::Create)), Err),
             _ => {
                 record.groups.clear();
                 if self.account.desired.is_none() {
-                    (record.active, record.confirmed_at) = (Presence::Absent, Some(now));
+                    record.end_search();
+                    record.confirm(Presence::Absent, now);
                 }
                 Ok(None)
             }
         }
-    }
-
-    /// Why an existing account must not become this user's, who would gain its data and permissions.
-    fn adoption_obstacle(&self, planner: &Planner, view: &View, found: &Json) -> Option<&'static str> {
-        let external_id = scim::text(found, "externalId");
-        let is_own = external_id == Some(self.account.record.external_id.as_str());
-        if is_own && !scim::is_account_of(found, &self.account.record) {
-            return Some(
-                "an account with another name has this user's external ID; in the app, rename it if it is this \
-                 user's, or else change its external ID",
-            );
-        }
-        let owner = scim::remote_id(found, "id").ok().and_then(|id| planner.owner(view, &id));
-        if owner.is_some_and(|owner| *owner != self.id)
-            || !is_own && external_id.is_some_and(|subject| view.subject_ownership(subject).is_some())
-        {
-            return Some(
-                "the account with this name belongs to another or a deleted user; rename or delete it in the app",
-            );
-        }
-        (!is_own && scim::is_active(found) == Some(false))
-            .then_some("a deactivated account already has this name; activate, rename or delete it in the app")
     }
 }

@@ -14,9 +14,12 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
+use super::attributes::has_drifted;
 use super::desired::{SCAN_STEP, record_ids};
-use super::scim::{self, GROUPS, ScimError, ScimRequest, ScimResult, USERS};
-use super::{Planner, RecordUpdate, TargetMark, digest};
+use super::listing::{Pager, Paging};
+use super::membership::shows_members;
+use super::scim::{self, GROUPS, NO_SUCH_ID, ScimError, ScimRequest, ScimResult, USERS};
+use super::{Planner, Preset, RecordUpdate, TargetMark, digest};
 use crate::apps::subject_for_app;
 use crate::compact::{CollectTree, CompactSort};
 use crate::crdt::VersionVector;
@@ -28,19 +31,16 @@ use crate::state::{
     SubjectOwner, SubjectOwnership, View,
 };
 use crate::time::{Now, Tick, Wall};
-use crate::uri;
 
 const INTERVAL: Duration = Duration::from_secs(3600);
 /// An app can apply a request after its sender has given up. The second comparison finds very late ones.
 const FOLLOW_UP_DELAYS: [Duration; 2] = [Duration::from_secs(30), Duration::from_secs(150)];
-const PAGE_SIZE: usize = 100;
-/// Accounts beyond this many pages are read one at a time.
-const MAX_PAGES: usize = 10_000;
+/// How many accounts are searched for their groups in an app that has never revealed a member.
+const MAX_BLIND_SEARCHES: usize = 20;
 /// The number of attempts at a request that fails although the app is up.
 const MAX_ATTEMPTS: u32 = 3;
 /// How long a record without an account is kept, in case its creation is still under way.
 const EMPTY_RECORD_LIFETIME: Duration = Duration::from_secs(24 * 3600);
-const NO_SUCH_MEMBER: &str = "00000000-0000-4000-8000-000000000000";
 
 /// Decides when a node wants a comparison.
 #[derive(Debug, Default)]
@@ -96,10 +96,12 @@ enum Query {
     Group(Arc<str>, String),
     /// A search for the groups of a nonexistent user, which detects an app that ignores the filter.
     FilterTest,
-    /// A page of users, by its paging parameter.
-    Page(String),
-    /// The deactivation of a second account that a late request has created.
-    Duplicate(String),
+    /// The next page of users.
+    Page,
+    /// The deactivation of a second account that a late request has created, by its remote ID and external ID.
+    Duplicate(String, String),
+    /// Reads that account, unless the response has shown its deactivation.
+    DuplicateStatus(String, String),
     /// The account of the record under review, by its remote ID.
     Account(String),
     /// The same, by its external ID.
@@ -139,9 +141,12 @@ pub struct Comparison {
     queries_memberships: bool,
     /// The managed accounts in the pages, by the hash of their remote ID.
     listed: BTreeMap<u64, Observation>,
-    /// The hash of the first ID of each page.
-    pages: BTreeSet<u64>,
-    listed_count: usize,
+    pager: Pager,
+    /// Whether the app has never revealed a member, so that a missing one is not lost.
+    hides_members: bool,
+    blind_searches: usize,
+    /// The remote IDs of the second accounts that stayed active, by external ID.
+    active_duplicates: BTreeMap<String, String>,
     /// The ledger IDs of the orphaned accounts in the pages.
     orphans: BTreeSet<Arc<str>>,
     last_record: Arc<str>,
@@ -169,8 +174,9 @@ impl Comparison {
             version: view.cells.vector().clone(),
             request: TargetMark::SyncRequested.get(view, target).cloned(),
             is_hourly: comparison_age(view, target, now) >= INTERVAL,
-            queries: [Query::Page(String::new()), Query::FilterTest].into_iter().chain(groups).collect(),
+            queries: [Query::Page, Query::FilterTest].into_iter().chain(groups).collect(),
             queries_memberships: true,
+            hides_members: shows_members(view, target) == Some(false),
             ..Comparison::default()
         }
     }
@@ -187,10 +193,10 @@ impl Comparison {
             if let Some(query) = self.queries.last() {
                 return ComparisonStep::Send(match query {
                     Query::Group(_, id) => ScimRequest::read(GROUPS, id),
-                    Query::FilterTest => ScimRequest::search(GROUPS, "members.value", NO_SUCH_MEMBER),
-                    Query::Page(position) => ScimRequest::list(USERS, &format!("count={PAGE_SIZE}{position}")),
-                    Query::Duplicate(id) => ScimRequest::set_active(id, false),
-                    Query::Account(id) => ScimRequest::read(USERS, id),
+                    Query::FilterTest => ScimRequest::search(GROUPS, "members.value", NO_SUCH_ID),
+                    Query::Page => self.pager.request(ScimRequest::list_users()),
+                    Query::Duplicate(id, _) => ScimRequest::set_active(id, false),
+                    Query::Account(id) | Query::DuplicateStatus(id, _) => ScimRequest::read(USERS, id),
                     Query::UnconfirmedAccount(id) => ScimRequest::search(USERS, "externalId", id),
                     Query::GroupsOf(id) => ScimRequest::search(GROUPS, "members.value", id),
                 });
@@ -211,12 +217,20 @@ impl Comparison {
     fn begin_review(&mut self, view: &View, id: &Arc<str>) {
         let Some(stored) = view.provisioned_user(id) else { return };
         let mut record = stored.clone();
-        if let Some(remote_id) = &stored.remote_id {
+        let has_left = stored.active == Presence::Absent && stored.groups.is_empty();
+        if let Some(duplicate) = self.active_duplicates.remove(&stored.external_id).filter(|_| has_left) {
+            // The record now tracks the account that is still active, so that its deactivation is pending.
+            record.forget_account();
+            (record.remote_id, record.active) = (Some(duplicate), Presence::InDoubt);
+        } else if let Some(remote_id) = &stored.remote_id {
             let (hash, is_old) =
                 (digest(&[remote_id]), self.predates_start(view, &CellId::of::<ProvisionedUser>(id.clone())));
             if self.queries_memberships {
-                self.queries.push(Query::GroupsOf(remote_id.clone()));
-            } else {
+                self.blind_searches += 1;
+                if !self.hides_members || self.blind_searches <= MAX_BLIND_SEARCHES {
+                    self.queries.push(Query::GroupsOf(remote_id.clone()));
+                }
+            } else if !self.hides_members {
                 for (group, members) in &self.members {
                     correct_membership(&mut record, group, members.contains(&hash));
                 }
@@ -224,7 +238,7 @@ impl Comparison {
                     (record, self.needs_repeat) = (stored.clone(), true);
                 }
             }
-            // Pages can skip accounts, and AWS has only one, so only a direct read shows that an account is gone.
+            // Pages can skip accounts, so only a direct read shows that an account is gone.
             match self.listed.remove(&hash).filter(|_| is_old) {
                 Some(observation) => correct_account(&mut record, observation),
                 None => self.queries.push(Query::Account(remote_id.clone())),
@@ -257,7 +271,15 @@ impl Comparison {
         match (query, result) {
             (Query::Group(id, remote_id), result) => self.receive_group(planner, view, &id, remote_id, result),
             (Query::FilterTest, Ok(list)) => self.queries_memberships = scim::items(&list, "Resources").is_empty(),
-            (Query::Page(_), Ok(page)) => self.receive_page(planner, view, &page),
+            (Query::Page, Ok(page)) => self.receive_page(planner, view, &page),
+            (Query::Duplicate(id, external_id), result) => {
+                if !result.is_ok_and(|user| scim::is_active(&user) == Some(false)) {
+                    self.queries.push(Query::DuplicateStatus(id, external_id));
+                }
+            }
+            (Query::DuplicateStatus(id, external_id), Ok(user)) if scim::is_active(&user) == Some(true) => {
+                self.active_duplicates.insert(external_id, id);
+            }
             (query, result) => self.receive_for_review(planner, view, &query, result),
         }
     }
@@ -273,6 +295,9 @@ impl Comparison {
                 }
                 let members = scim::items(&group, "members");
                 self.queries_memberships &= members.is_empty();
+                if !members.is_empty() && std::mem::take(&mut self.hides_members) {
+                    self.changes.extend(TargetMark::MembersShown.note(planner.target()));
+                }
                 let ids = members.iter().filter_map(|member| scim::remote_id(member, "value").ok());
                 let managed = ids.filter(|id| planner.owner(view, id).is_some());
                 self.members.insert(remote_id, managed.map(|id| digest(&[&id])).collect_tree());
@@ -285,24 +310,16 @@ impl Comparison {
     }
 
     fn receive_page(&mut self, planner: &Planner, view: &View, page: &Json) {
-        let users = scim::items(page, "Resources");
-        let Some(first) = users.first().and_then(|user| scim::remote_id(user, "id").ok()) else { return };
-        // An app that ignores `startIndex` returns the same page again.
-        if !self.pages.insert(digest(&[&first])) || self.pages.len() > MAX_PAGES {
-            return;
+        if self.pager.advance(page) == Paging::More {
+            self.queries.push(Query::Page);
         }
-        self.listed_count += users.len();
-        if let Some(cursor) = scim::text(page, "nextCursor") {
-            self.queries.push(Query::Page(format!("&cursor={}", uri::encode(cursor))));
-        } else if scim::total_results(page).is_none_or(|total| self.listed_count < total) {
-            self.queries.push(Query::Page(format!("&startIndex={}", self.listed_count + 1)));
-        }
-        for user in users {
+        for user in scim::items(page, "Resources") {
             let Ok(remote_id) = scim::remote_id(user, "id") else { continue };
             if let Some(id) = planner.owner(view, &remote_id) {
                 self.listed.insert(digest(&[&remote_id]), observe(planner, view, id, user));
             } else if scim::is_active(user) == Some(true) && planner.is_duplicate(view, &remote_id, user) {
-                self.queries.push(Query::Duplicate(remote_id));
+                let external_id = scim::text(user, "externalId").unwrap_or_default();
+                self.queries.push(Query::Duplicate(remote_id, external_id.to_owned()));
             } else if let Some((id, record)) = orphan_record(planner, view, user, remote_id)
                 && self.orphans.insert(id.clone())
             {
@@ -333,7 +350,11 @@ impl Comparison {
             (Query::GroupsOf(_), Ok(list)) => {
                 let Ok(groups) = scim::resources(&list) else { return };
                 let ids = Vec::from_iter(groups.iter().filter_map(|group| scim::remote_id(group, "id").ok()));
-                let is_complete = scim::total_results(&list).is_none_or(|total| total <= ids.len())
+                if !ids.is_empty() && std::mem::take(&mut self.hides_members) {
+                    self.changes.extend(TargetMark::MembersShown.note(planner.target()));
+                }
+                let is_complete = !self.hides_members
+                    && scim::total_results(&list).is_none_or(|total| total <= ids.len())
                     && scim::text(&list, "nextCursor").is_none();
                 for group in self.members.keys().filter(|group| is_complete || ids.contains(group)) {
                     correct_membership(record, group, ids.contains(group));
@@ -342,7 +363,9 @@ impl Comparison {
             // Without this filter, the groups count as empty. Adding a member again is harmless.
             (Query::GroupsOf(_), Err(ScimError { status: 400 | 501, .. })) => {
                 self.queries_memberships = false;
-                self.members.keys().for_each(|group| correct_membership(record, group, false));
+                for group in self.members.keys().filter(|_| !self.hides_members) {
+                    correct_membership(record, group, false);
+                }
             }
             _ => {}
         }
@@ -402,15 +425,10 @@ fn orphan_record(
     Some((id.into(), record))
 }
 
-/// Attributes that the app does not return are not compared, because it may not store them.
 fn observe(planner: &Planner, view: &View, id: &str, user: &Json) -> Observation {
-    let has_other_attributes = planner.scope.desired(view, id).is_some_and(|desired| {
-        let differs = |found: Option<&str>, sent: &str| found.is_some_and(|found| !scim::is_same_name(found, sent));
-        let emails = scim::items(user, "emails");
-        let lacks = |sent: &str| !emails.is_empty() && emails.iter().all(|it| differs(scim::text(it, "value"), sent));
-        desired.attributes().any(|(path, sent)| differs(scim::text(user, path), sent))
-            || desired.email.as_deref().is_some_and(lacks)
-    });
+    let known = view.provisioned_user(id).zip(planner.scope.desired(view, id));
+    let has_other_attributes =
+        known.is_some_and(|(record, desired)| has_drifted(Preset::of(planner.target()), &record, &desired, user));
     Observation { is_active: scim::is_active(user), has_other_attributes }
 }
 

@@ -108,9 +108,9 @@ pub(super) struct TargetScope {
     /// The groups to send, by key.
     pub groups: BTreeMap<String, SentGroup>,
     pub has_current_names: bool,
-    rules: Vec<Option<AppRule>>,
+    pub rules: Vec<Option<AppRule>>,
     /// The groups of the rules that exist.
-    admitted_groups: Vec<String>,
+    pub admitted_groups: Vec<String>,
     /// The remote IDs of groups that were deleted in the app. Their members must not count as a large removal.
     lost_groups: BTreeSet<String>,
 }

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::desired::{PendingAction, SentGroup};
+use super::desired::{Lane, PendingAction, SentGroup};
+use super::listing::{Pager, Paging};
+use super::membership::{Evidence, MembershipCheck, shows_members};
 use super::scim::{self, GROUPS, ScimError, ScimRequest, ScimResult};
-use super::{AccountSync, Planner, digest};
+use super::{AccountSync, Planner, TargetMark};
 use crate::request::Change;
 use crate::state::provisioning::{Presence, ledger_id};
 use crate::state::{ProvisionedGroup, View};
@@ -14,6 +16,7 @@ use crate::state::{ProvisionedGroup, View};
 pub struct GroupSync {
     id: String,
     group: SentGroup,
+    pager: Pager,
     has_searched: bool,
     /// Whether the app has rejected `excludedAttributes`, which AWS does not document.
     needs_plain_search: bool,
@@ -27,7 +30,14 @@ impl GroupSync {
         // A rename without a response leaves the name in doubt.
         group.record.name = None;
         let id = ledger_id(planner.target().generation, key);
-        Some(GroupSync { id, group, has_searched: false, needs_plain_search: false, is_finished: false })
+        Some(GroupSync {
+            id,
+            group,
+            pager: Pager::default(),
+            has_searched: false,
+            needs_plain_search: false,
+            is_finished: false,
+        })
     }
 
     /// The next request. `None` if the attempt is finished.
@@ -35,9 +45,9 @@ impl GroupSync {
         let SentGroup { name, record } = &self.group;
         (!self.is_finished).then(|| match &record.remote_id {
             Some(id) => ScimRequest::rename_group(id, name),
-            None if self.has_searched => ScimRequest::create_group(name, digest(&[self.id.as_str(), &name[..]])),
-            None if self.needs_plain_search => ScimRequest::search(GROUPS, "displayName", name),
-            None => ScimRequest::find_group(name),
+            None if self.has_searched => ScimRequest::create_group(name, &self.id),
+            None if self.needs_plain_search => self.pager.request(ScimRequest::search(GROUPS, "displayName", name)),
+            None => self.pager.request(ScimRequest::find_group(name)),
         })
     }
 
@@ -71,10 +81,20 @@ impl GroupSync {
             return Ok(None);
         }
         let body = result?;
-        if std::mem::replace(&mut self.has_searched, true) {
+        if self.has_searched {
             return scim::remote_id(&body, "id").map(Some);
         }
         let id = scim::find(&body, "displayName", name)?.map(|found| scim::remote_id(found, "id")).transpose()?;
+        match if id.is_some() { Paging::Complete } else { self.pager.advance(&body) } {
+            Paging::More => return Ok(None),
+            Paging::Complete => self.has_searched = true,
+            Paging::Incomplete => {
+                return Err(ScimError::new(
+                    "the app neither searches nor lists all its groups, so a new one could be a duplicate; set \
+                     send_groups=false",
+                ));
+            }
+        }
         if id.is_some() && planner.scope.groups.values().any(|other| other.record.remote_id == id) {
             return Err(ScimError::new(
                 "the app's group with this name belongs to another group; rename one of them",
@@ -97,7 +117,11 @@ pub struct MemberAdditions {
     requests: Vec<(String, Vec<usize>)>,
     /// The rejection of the top request, while its group is read to check that it still exists.
     rejection: Option<ScimError>,
-    /// The changes that cause deleted groups to be created again.
+    /// Reads one of the members that the last request has added, whose positions follow.
+    check: Option<(MembershipCheck, Vec<usize>)>,
+    /// Whether the app reveals the members of its groups, if that is known.
+    shows_members: Option<bool>,
+    /// The changes that cause deleted groups to be created again, and that record whether the app reveals members.
     pub lost_groups: Vec<Change>,
 }
 
@@ -112,11 +136,21 @@ impl MemberAdditions {
                 }
             }
         }
-        MemberAdditions { requests: by_group.into_iter().collect(), rejection: None, lost_groups: Vec::new() }
+        MemberAdditions {
+            requests: by_group.into_iter().collect(),
+            rejection: None,
+            check: None,
+            shows_members: None,
+            lost_groups: Vec::new(),
+        }
     }
 
     /// The next request, without the users who have changed in the newest view.
     pub fn request(&mut self, planner: &Planner, view: &View, accounts: &mut [AccountSync]) -> Option<ScimRequest> {
+        self.shows_members = shows_members(view, planner.target());
+        if let Some((check, _)) = &self.check {
+            return Some(check.request());
+        }
         loop {
             let (group, members) = self.requests.last_mut()?;
             if self.rejection.is_some() {
@@ -135,10 +169,23 @@ impl MemberAdditions {
 
     /// Processes the response to the last request.
     pub fn receive(&mut self, planner: &Planner, accounts: &mut [AccountSync], result: ScimResult) {
+        if let Some((mut check, members)) = self.check.take() {
+            match check.receive(result) {
+                Ok(None) => self.check = Some((check, members)),
+                Ok(Some(evidence)) => self.conclude(planner, accounts, &check.group, &members, evidence),
+                Err(_) => {}
+            }
+            return;
+        }
         let Some((group, mut members)) = self.requests.pop() else { return };
         match (self.rejection.take(), result) {
             (None, Ok(_)) => {
                 members.iter().for_each(|at| accounts[*at].account.record.set_membership(&group, Presence::Present));
+                // Reading a new member shows whether the app reveals members, and whether a repair has converged.
+                let first = members.first().map(|at| &accounts[*at]);
+                let checked = first.filter(|sync| self.shows_members != Some(true) || sync.lane == Lane::Restore);
+                let id = checked.and_then(|sync| sync.account.record.remote_id.as_deref());
+                self.check = id.map(|id| (MembershipCheck::new(&group, id), members));
             }
             // This status can refer to the group or to a member.
             (None, Err(error)) if error.status == 404 => {
@@ -165,6 +212,29 @@ impl MemberAdditions {
                     sync.problem = Some(error.problem.clone());
                 }
             }
+        }
+    }
+
+    fn conclude(
+        &mut self,
+        planner: &Planner,
+        accounts: &mut [AccountSync],
+        group: &str,
+        members: &[usize],
+        evidence: Evidence,
+    ) {
+        match (evidence, self.shows_members) {
+            (Evidence::Member, _) => self.lost_groups.extend(TargetMark::MembersShown.note(planner.target())),
+            (Evidence::NotMember, _) | (Evidence::NotFound | Evidence::NotShown, Some(true)) => {
+                for at in members {
+                    let sync = &mut accounts[*at];
+                    let presence = if sync.lane == Lane::Restore { Presence::Lost } else { Presence::InDoubt };
+                    sync.account.record.set_membership(group, presence);
+                    sync.problem =
+                        Some("the app accepted the addition to a group, but did not add the member".into());
+                }
+            }
+            _ => self.lost_groups.extend(TargetMark::MembersHidden.note(planner.target())),
         }
     }
 }

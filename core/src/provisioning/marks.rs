@@ -2,6 +2,8 @@
 
 use serde_json::json;
 
+use super::PendingAdoption;
+use super::adoption::approval_id;
 use crate::compact::CollectTree;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::provisioning::ledger_id;
@@ -27,6 +29,16 @@ pub enum TargetMark {
     WaitingForPeers,
     /// The start of the last complete comparison.
     Compared,
+    /// The app has revealed a member of a group, so a group in which it reveals none is empty.
+    MembersShown,
+    /// The app did not reveal a member that it had just accepted. [`TargetMark::MembersShown`] overrides this.
+    MembersHidden,
+    /// The latest approval of removals, which the removal guard subtracts from a series.
+    SeriesApproved,
+    /// Since when the removal guard holds a series.
+    SeriesHeld,
+    /// A user lost access before the first comparison, and may have an account that the ledger lacks.
+    RemovalUnchecked,
 }
 
 impl TargetMark {
@@ -39,6 +51,11 @@ impl TargetMark {
             TargetMark::SyncRequested => "sync",
             TargetMark::WaitingForPeers => "waiting",
             TargetMark::Compared => "compared",
+            TargetMark::MembersShown => "members-shown",
+            TargetMark::MembersHidden => "members-hidden",
+            TargetMark::SeriesApproved => "series",
+            TargetMark::SeriesHeld => "series-held",
+            TargetMark::RemovalUnchecked => "unchecked",
         }
     }
 
@@ -53,6 +70,11 @@ impl TargetMark {
 
     pub(super) fn set(self, view: &View, target: &ProvisioningTarget, at: Wall, removals: usize) -> Option<Change> {
         Change::put(self.id(target), &ProvisioningMark { at, node: view.identity.node.to_string(), removals }).ok()
+    }
+
+    /// Sets a mark whose time and author do not matter, so that all nodes write the same value.
+    pub(super) fn note(self, target: &ProvisioningTarget) -> Option<Change> {
+        Change::put(self.id(target), &ProvisioningMark::default()).ok()
     }
 
     pub(super) fn clear(self, view: &View, target: &ProvisioningTarget) -> Option<Change> {
@@ -78,14 +100,16 @@ pub(super) fn can_approve_activations(view: &View, target: &ProvisioningTarget) 
     TargetMark::ActivationsHeld.get(view, target).is_some() && TargetMark::SyncRequested.get(view, target).is_none()
 }
 
-/// Approves what a target is waiting for: its first run, a large removal, activations after a restore, or sending
-/// without enough members.
+/// Approves what a target is waiting for: its first run, a large removal, activations after a restore, sending
+/// without enough members, or the adoption of existing accounts.
 #[derive(Clone, Debug)]
 pub struct ApproveProvisioning {
     /// The client ID.
     pub app: String,
     /// The number of held removals that the administrator saw. A larger number stays held.
     pub removals: usize,
+    /// The adoptions that the administrator saw. If there are any, nothing else is approved.
+    pub adoptions: Vec<PendingAdoption>,
 }
 
 /// Requests a comparison with the app, and an immediate retry of everything that failed.
@@ -110,7 +134,12 @@ impl Decision for ApproveProvisioning {
     }
 
     fn details(&self, _: &View) -> AuditDetails {
-        [("removals".to_owned(), json!(self.removals))].collect_tree()
+        let mut details: AuditDetails = [("removals".to_owned(), json!(self.removals))].collect_tree();
+        if !self.adoptions.is_empty() {
+            let names = Vec::from_iter(self.adoptions.iter().map(|adoption| &adoption.name));
+            details.insert("adoptions".to_owned(), json!(names));
+        }
+        details
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
@@ -119,8 +148,17 @@ impl Decision for ApproveProvisioning {
             // The comparison finds the accounts that an earlier target left active.
             let marks = [TargetMark::Started, TargetMark::SyncRequested];
             return Ok(((), marks.into_iter().filter_map(|mark| mark.set(view, &target, on.now.wall, 0)).collect()));
+        } else if !self.adoptions.is_empty() {
+            let approval = ProvisioningMark { at: on.now.wall, node: view.identity.node.to_string(), removals: 0 };
+            // The request for a comparison ends the backoff of the waiting users.
+            let mut changes = Vec::from_iter(TargetMark::SyncRequested.set(view, &target, on.now.wall, 0));
+            for adoption in &self.adoptions {
+                changes.push(Change::put(approval_id(&target, &adoption.id, &adoption.name), &approval)?);
+            }
+            return Ok(((), changes));
         } else if self.removals > 0 {
-            TargetMark::RemovalsApproved
+            let marks = [TargetMark::RemovalsApproved, TargetMark::SeriesApproved].into_iter();
+            return Ok(((), marks.filter_map(|mark| mark.set(view, &target, on.now.wall, self.removals)).collect()));
         } else if can_approve_activations(view, &target) {
             return Ok(((), Vec::from_iter(TargetMark::ActivationsHeld.clear(view, &target))));
         } else if TargetMark::WaitingForPeers.get(view, &target).is_some() {

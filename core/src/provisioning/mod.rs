@@ -8,31 +8,46 @@
 //! work. In the ledger, an account or a membership is *absent*, *present*, *in doubt* or *lost*. It is pending while
 //! that differs from the desired state, so the last two are always pending.
 //!
+//! A removal is recorded only if the response or a later read shows it. If the app refuses those reads, an accepted
+//! removal is recorded as *unverified*.
+//!
 //! Before a batch, the sender puts everything in doubt that it may change. For activations and additions, a majority
 //! must store this intent, so a crash leaves no active account that the cluster does not know. A majority can still
 //! activate a user whom a partitioned member has disabled since; the account is deactivated when the partition heals.
 
 mod account;
+mod adoption;
+mod attributes;
 mod comparison;
 mod desired;
 mod group;
+mod guard;
+mod listing;
 mod marks;
+mod membership;
 mod planner;
+mod preset;
+mod removals;
 mod scim;
 mod status;
+mod tracker;
 
 pub use account::{AccountSync, RecordUpdate};
+pub use adoption::PendingAdoption;
 pub use comparison::{Comparison, ComparisonSchedule, ComparisonStep};
 pub use desired::{Lane, PendingAction};
 pub use group::{GroupSync, MemberAdditions};
 pub(crate) use marks::hold_activations;
 pub use marks::{ApproveProvisioning, SyncProvisioning, TargetMark, obsolete_records};
 pub use planner::{Batch, Planner};
+pub use preset::{Preset, warns_of_name_id};
+pub use removals::UnconfirmedRemoval;
 pub use scim::{ScimError, ScimRequest, ScimResult, check_connection, may_concern_one_item, parse_response};
 pub use status::{
     AccountState, AccountStatus, MAX_STATUS_ITEMS, PendingItem, PlanCounts, ProvisioningState, ProvisioningStatus,
     StatusScan, user_accounts,
 };
+pub use tracker::StatusTracker;
 
 use crate::state::{Destination, ProvisioningTarget, SectionName};
 

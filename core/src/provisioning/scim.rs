@@ -8,6 +8,8 @@
 use serde_json::{Value as Json, json};
 
 use super::desired::DesiredAccount;
+use super::listing::PAGE_SIZE;
+use super::preset::Preset;
 use crate::delivery::{Failure, OutboundRequest, SendResult, Verdict};
 use crate::state::provisioning::check_remote_id;
 use crate::state::{ProvisionedUser, ProvisioningTarget, Sub};
@@ -16,6 +18,8 @@ use crate::uri;
 
 pub(super) const USERS: &str = "Users";
 pub(super) const GROUPS: &str = "Groups";
+/// An ID that no resource has. A search that returns a result for it ignores its filter.
+pub(super) const NO_SUCH_ID: &str = "00000000-0000-4000-8000-000000000000";
 const MEDIA_TYPE: &str = "application/scim+json";
 
 /// A request to an app, without its address and token.
@@ -35,6 +39,8 @@ pub struct ScimError {
     pub is_no_target: bool,
     /// Whether the `scimType` is `invalidPath` or `invalidFilter`.
     pub is_invalid_path: bool,
+    /// Whether the `scimType` is `mutability`.
+    pub is_immutable: bool,
     /// A description for administrators.
     pub problem: String,
 }
@@ -45,6 +51,21 @@ pub type ScimResult = Result<Json, ScimError>;
 impl ScimError {
     pub(super) fn new(problem: &str) -> ScimError {
         ScimError { problem: Failure::new(problem).problem, ..ScimError::default() }
+    }
+
+    /// Whether the app may accept the same change in another form.
+    pub(super) fn suggests_alternative(&self) -> bool {
+        matches!(self.status, 400 | 405 | 501)
+    }
+
+    /// Whether the app refuses this kind of read, so that a retry cannot succeed.
+    pub(super) fn is_refusal(&self) -> bool {
+        self.suggests_alternative() || self.status == 403
+    }
+
+    /// Whether the app cannot change the attribute, whatever its value.
+    pub(super) fn is_unsupported(&self) -> bool {
+        self.is_invalid_path || self.is_immutable || matches!(self.status, 405 | 501)
     }
 }
 
@@ -71,12 +92,23 @@ impl ScimRequest {
             url: format!("{}/{}", target.url, self.path),
             headers,
             body: self.body.as_ref().map(|body| body.to_string().into_bytes()).unwrap_or_default(),
+            custom_headers: Vec::new(),
             ca: target.ca.clone().unwrap_or_default(),
             reads_body: true,
         }
     }
 
-    pub(super) fn list(endpoint: &str, query: &str) -> ScimRequest {
+    /// Appends parameters, each of which starts with `&`, to a search or a listing.
+    pub(super) fn with_query(mut self, parameters: &str) -> ScimRequest {
+        self.path.push_str(parameters);
+        self
+    }
+
+    pub(super) fn list_users() -> ScimRequest {
+        ScimRequest::list(USERS, &format!("count={PAGE_SIZE}"))
+    }
+
+    fn list(endpoint: &str, query: &str) -> ScimRequest {
         ScimRequest { method: "GET", path: format!("{endpoint}?{query}"), body: None }
     }
 
@@ -87,24 +119,25 @@ impl ScimRequest {
 
     /// Omits the members, which could exceed the size limit of a response.
     pub(super) fn find_group(name: &str) -> ScimRequest {
-        let mut request = ScimRequest::search(GROUPS, "displayName", name);
-        request.path.push_str("&excludedAttributes=members");
-        request
+        ScimRequest::search(GROUPS, "displayName", name).with_query("&excludedAttributes=members")
     }
 
     pub(super) fn read(endpoint: &str, id: &str) -> ScimRequest {
         ScimRequest { method: "GET", path: format!("{endpoint}/{}", uri::encode(id)), body: None }
     }
 
-    fn patch(endpoint: &str, id: &str, operations: &[Json]) -> ScimRequest {
+    pub(super) fn patch(endpoint: &str, id: &str, operations: &[Json]) -> ScimRequest {
         let body = json!({ "schemas": ["urn:ietf:params:scim:api:messages:2.0:PatchOp"], "Operations": operations });
         ScimRequest { method: "PATCH", body: Some(body), ..ScimRequest::read(endpoint, id) }
     }
 
-    pub(super) fn create_user(account: &DesiredAccount) -> ScimRequest {
+    pub(super) fn create_user(account: &DesiredAccount, preset: &Preset) -> ScimRequest {
         let mut body = json!({ "schemas": ["urn:ietf:params:scim:schemas:core:2.0:User"], "active": true });
         for (path, value) in account.attributes() {
             *path.split('.').fold(&mut body, |parent, name| &mut parent[name]) = json!(value);
+        }
+        if preset.uses_formatted_name {
+            body["name"]["formatted"] = json!(account.display_name);
         }
         if let Some(address) = &account.email {
             body["emails"] = email_list(address);
@@ -112,27 +145,23 @@ impl ScimRequest {
         ScimRequest { method: "POST", path: USERS.to_owned(), body: Some(body) }
     }
 
-    /// Never sets `active`, so that a stale node can send it.
-    pub(super) fn update_user(id: &str, account: &DesiredAccount, had_email: bool) -> ScimRequest {
-        let mut operations = Vec::from_iter(account.attributes().map(|(path, value)| replace(path, &json!(value))));
-        match &account.email {
-            Some(address) => operations.push(replace("emails", &email_list(address))),
-            None if had_email => operations.push(json!({ "op": "remove", "path": "emails" })),
-            None => {}
-        }
-        ScimRequest::patch(USERS, id, &operations)
-    }
-
     pub(super) fn set_active(id: &str, is_active: bool) -> ScimRequest {
         ScimRequest::patch(USERS, id, &[replace("active", &json!(is_active))])
     }
 
-    /// GitHub requires an external ID, although Symbolon finds groups by name.
-    pub(super) fn create_group(name: &str, external_id: u64) -> ScimRequest {
+    /// The form that Okta sends, which is the only one that some apps implement.
+    pub(super) fn set_active_without_path(id: &str, is_active: bool) -> ScimRequest {
+        ScimRequest::patch(USERS, id, &[json!({ "op": "replace", "value": { "active": is_active } })])
+    }
+
+    /// Symbolon finds groups by name, but GitHub requires an external ID, and GitLab requires it to be a UUID.
+    pub(super) fn create_group(name: &str, ledger_id: &str) -> ScimRequest {
+        let hash = blake3::hash(format!("{ledger_id}\n{name}").as_bytes());
+        let external_id = Sub::random(std::array::from_fn(|index| hash.as_bytes()[index]));
         let body = json!({
             "schemas": ["urn:ietf:params:scim:schemas:core:2.0:Group"],
             "displayName": name,
-            "externalId": format!("{external_id:016x}"),
+            "externalId": external_id.to_string(),
         });
         ScimRequest { method: "POST", path: GROUPS.to_owned(), body: Some(body) }
     }
@@ -153,11 +182,11 @@ impl ScimRequest {
     }
 }
 
-fn replace(path: &str, value: &Json) -> Json {
+pub(super) fn replace(path: &str, value: &Json) -> Json {
     json!({ "op": "replace", "path": path, "value": value })
 }
 
-fn email_list(address: &str) -> Json {
+pub(super) fn email_list(address: &str) -> Json {
     json!([{ "value": address, "type": "work", "primary": true }])
 }
 
@@ -187,7 +216,8 @@ pub fn parse_response(target: &ProvisioningTarget, result: &SendResult, now: Wal
         Verdict::Rejected(failure) => {
             let is_no_target = text(&body, "scimType") == Some("noTarget");
             let is_invalid_path = matches!(text(&body, "scimType"), Some("invalidPath" | "invalidFilter"));
-            Ok(Err(ScimError { status, is_no_target, is_invalid_path, problem: explain(&failure) }))
+            let is_immutable = text(&body, "scimType") == Some("mutability");
+            Ok(Err(ScimError { status, is_no_target, is_invalid_path, is_immutable, problem: explain(&failure) }))
         }
     }
 }
@@ -239,10 +269,8 @@ pub(super) fn remote_id(resource: &Json, path: &str) -> Result<String, ScimError
     }
 }
 
-/// Whether an account may be in a group. An empty list proves nothing, because AWS never returns members.
-pub(super) fn may_contain(group: &Json, account: &str) -> bool {
-    let members = items(group, "members");
-    members.is_empty() || members.iter().any(|member| remote_id(member, "value").ok().is_none_or(|id| id == account))
+pub(super) fn addresses(user: &Json) -> impl Iterator<Item = &str> {
+    items(user, "emails").iter().filter_map(|email| text(email, "value"))
 }
 
 /// Whether an account has a record's external ID. One that is not a UUID could equal an ID from another identity

@@ -40,6 +40,8 @@ pub struct ProvisioningTarget {
     pub ca: Option<String>,
     /// What is sent as `userName`.
     pub user_name: UserNameSource,
+    /// The name of the preset for the app's deviations from SCIM. Empty for none.
+    pub preset: String,
     /// Which groups are sent.
     pub groups: ProvisionedGroups,
     /// Whether an administrator has stopped all requests.
@@ -85,6 +87,8 @@ pub struct Webhook {
     pub secret: Zeroizing<String>,
     /// The secret before the latest rotation.
     pub previous_secret: Option<PreviousSigningSecret>,
+    /// What it receives, in which format, and with which headers.
+    pub options: super::WebhookOptions,
 }
 
 /// A webhook's secret before its latest rotation.
@@ -140,6 +144,7 @@ impl ProvisioningTarget {
             } else {
                 UserNameSource::Username
             },
+            preset: settings.text("preset").to_owned(),
             groups: match (settings.flag("send_groups"), settings.list("groups")) {
                 (Some(false), _) => ProvisionedGroups::Listed(Vec::new()),
                 (_, []) => ProvisionedGroups::AccessRule,
@@ -166,6 +171,7 @@ impl Webhook {
             is_paused: settings.flag("paused") == Some(true),
             secret: settings.secret(Webhook::SECRET_KEY),
             previous_secret: None,
+            options: super::WebhookOptions::from_settings(settings),
         }
     }
 

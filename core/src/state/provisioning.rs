@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use minicbor::{Decode, Encode};
 
 use super::text::check_text;
-use super::{Collection, CollectionValue, Sub, SubjectOwnership, View};
+use super::{Collection, CollectionValue, ProfileSource, Sub, SubjectOwnership, View};
 use crate::codec;
 use crate::compact::CollectTree;
 use crate::crdt::Cell;
@@ -61,6 +61,24 @@ pub struct ProvisionedUser {
     /// Why the last attempt failed.
     #[n(8)]
     pub(crate) problem: Option<String>,
+    /// Set if the app has accepted a removal, but refuses the reads that would confirm it.
+    #[n(9)]
+    pub(crate) unverified: Option<bool>,
+    /// Set while an existing account with the user's name waits for an approval.
+    #[n(10)]
+    pub(crate) awaits_adoption: Option<bool>,
+    /// Set if the user chose `user_name`. It is stored, because the search can follow the user's deletion.
+    #[n(11)]
+    pub(crate) has_chosen_name: Option<bool>,
+    /// Set once a creation was sent, until the account is known: 409 after a conflict, and otherwise 0.
+    #[n(12)]
+    pub(crate) creation_status: Option<u16>,
+    /// The verified address in a creation that caused a conflict. It may identify the existing account.
+    #[n(13)]
+    pub(crate) conflict_email: Option<String>,
+    /// The fingerprints of the attributes that the app does not return as they were sent.
+    #[n(14)]
+    pub(crate) tolerated: Option<Vec<u64>>,
 }
 
 /// A group in one app.
@@ -141,9 +159,19 @@ impl ProvisionedUser {
         };
     }
 
+    /// Records the status that the app has shown for the account.
+    pub(crate) fn confirm(&mut self, active: Presence, now: Wall) {
+        (self.active, self.confirmed_at, self.unverified) = (active, Some(now), None);
+    }
+
+    /// Removes what was stored to find the account.
+    pub(crate) fn end_search(&mut self) {
+        (self.awaits_adoption, self.creation_status, self.conflict_email) = (None, None, None);
+    }
+
     /// Records that the app no longer has the account.
     pub(crate) fn forget_account(&mut self) {
-        (self.remote_id, self.digest) = (None, None);
+        (self.remote_id, self.digest, self.tolerated) = (None, None, None);
         self.groups.clear();
         if self.active == Presence::Present {
             self.active = Presence::Lost;
@@ -154,12 +182,19 @@ impl ProvisionedUser {
     /// everything on which they disagree is in doubt.
     pub(crate) fn merge(self, other: ProvisionedUser) -> ProvisionedUser {
         let is_same = self.remote_id == other.remote_id;
+        let is_unknown = is_same && self.remote_id.is_none();
         let merge = |one: Presence, other| if is_same { one.merge(other) } else { one.merge(other).doubted() };
         let groups = self.groups.keys().chain(other.groups.keys());
         ProvisionedUser {
             groups: groups.map(|id| (id.clone(), merge(self.membership(id), other.membership(id)))).collect_tree(),
             active: merge(self.active, other.active),
             digest: self.digest.filter(|_| is_same && self.digest == other.digest),
+            unverified: self.unverified.max(other.unverified),
+            awaits_adoption: self.awaits_adoption.max(other.awaits_adoption).filter(|_| is_unknown),
+            has_chosen_name: self.has_chosen_name.max(other.has_chosen_name),
+            creation_status: self.creation_status.max(other.creation_status).filter(|_| is_unknown),
+            conflict_email: self.conflict_email.max(other.conflict_email).filter(|_| is_unknown),
+            tolerated: self.tolerated.max(other.tolerated),
             has_email: self.has_email || other.has_email,
             confirmed_at: self.confirmed_at.max(other.confirmed_at),
             remote_id: self.remote_id.max(other.remote_id),
@@ -211,6 +246,13 @@ impl CollectionValue for ProvisioningMark {
 }
 
 impl View {
+    /// Whether a user chose their username: with an invitation, or at the provider whose sign-in created them.
+    pub(crate) fn has_chosen_username(&self, name: &str) -> bool {
+        self.user(name).is_some_and(|user| user.profile.has_chosen_username == Some(true))
+            || self.creating_account(name).is_some()
+                && !matches!(self.profile_source(name), Some(ProfileSource::Directory))
+    }
+
     /// The merged record with this ID. It is decoded on every call, so that scans keep nothing in memory.
     pub(crate) fn provisioned_user(&self, id: &str) -> Option<ProvisionedUser> {
         let siblings = self.cell(ProvisionedUser::COLLECTION, id)?.siblings();

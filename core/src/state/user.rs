@@ -99,6 +99,10 @@ pub struct Profile {
     #[n(69)]
     #[serde(skip)]
     pub chosen_name: Option<String>,
+    /// Set if the user chose their username when they accepted an invitation.
+    #[n(70)]
+    #[serde(skip)]
+    pub has_chosen_username: Option<bool>,
 }
 
 /// A postal address (OpenID Connect Core, section 5.1.1).

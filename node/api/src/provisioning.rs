@@ -35,6 +35,19 @@ pub struct AppProvisioning {
     pub failing: usize,
     /// The number of users whose removal requires approval.
     pub held_removals: usize,
+    /// The number of users whose removal the app accepted, but does not allow to be read back.
+    #[serde(default)]
+    pub unverified_removals: usize,
+    /// The number of users who need approval to adopt an existing account.
+    #[serde(default)]
+    pub waiting_adoptions: usize,
+    /// The names of up to 100 existing accounts that approving `plan_id` gives to the users who chose these names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub adoptions: Vec<String>,
+    /// Whether the app's SAML `NameID` is not the `userName`. Reported until the first approval, and always with the
+    /// preset `github`.
+    #[serde(default)]
+    pub name_id_differs: bool,
     /// The number of users whose email address is not sent, because it is unverified or shared.
     pub withheld_emails: usize,
     /// The number of renamed users and groups that are sent under their original names.

@@ -95,7 +95,7 @@ impl Editable for Profile {
             merge_address: email + email_verified, phone_number + phone_number_verified;
             merge_claims: claims + claim_types;
             merge_attributes: attributes;
-            true_wins: protected;
+            true_wins: protected, has_chosen_username;
             later_wins: name + chosen_name, given_name, family_name, middle_name, nickname, profile, picture, website,
                 gender, birthdate, zoneinfo, locale, address;
             => except sub

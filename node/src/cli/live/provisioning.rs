@@ -23,7 +23,7 @@ pub(in crate::cli) enum ProvisioningCommand {
         /// The app's client ID or name.
         app: String,
     },
-    /// Approve the first run, a large removal, or changes that are waiting for other nodes.
+    /// Approve the first run, a large removal, adoptions, or changes that are waiting for other nodes.
     Approve {
         /// The app's client ID or name.
         app: String,
@@ -150,6 +150,8 @@ fn print_status(status: &AppProvisioning) -> Result<(), Failure> {
         ("Groups to create or adopt", plan.create_groups),
         ("Groups to rename", plan.rename_groups),
         ("Memberships to add", plan.add_members),
+        ("Adoptions that need approval", status.waiting_adoptions),
+        ("Removals that the app accepted, but that cannot be verified", status.unverified_removals),
     ];
     lines.extend(counts.iter().filter(|(_, count)| *count > 0).map(|(label, count)| format!("  {label}: {count}")));
     let withheld = [
@@ -158,6 +160,16 @@ fn print_status(status: &AppProvisioning) -> Result<(), Failure> {
     ];
     for (what, count, setting) in withheld.into_iter().filter(|(_, count, _)| *count > 0) {
         lines.push(format!("{what} that are not sent: {count}. Sending them requires {setting}."));
+    }
+    if status.name_id_differs {
+        lines.push(
+            "The app's SAML NameID differs from the SCIM userName. If the app links accounts by it, as GitHub does, \
+            a deactivation removes no access. Set the app's saml_name_id to the value of user_name."
+                .to_owned(),
+        );
+    }
+    for name in &status.adoptions {
+        lines.push(format!("An approval gives the app's existing account {name:?} to the user who chose that name."));
     }
     for name in &status.unknown_groups {
         lines.push(format!("The group {name:?} does not exist. Create it, or correct the groups setting."));

@@ -10,7 +10,9 @@ use symbolon_api::provisioning::{
     AppProvisioning, ProvisioningApproval, ProvisioningItem, ProvisioningList, ProvisioningPlan,
 };
 use symbolon_core::fault::Message;
-use symbolon_core::provisioning::{ApproveProvisioning, ProvisioningState, ProvisioningStatus, SyncProvisioning};
+use symbolon_core::provisioning::{
+    ApproveProvisioning, PendingAdoption, ProvisioningState, ProvisioningStatus, SyncProvisioning, warns_of_name_id,
+};
 use symbolon_core::state::{Client, View};
 use symbolon_core::time::Wall;
 
@@ -35,10 +37,12 @@ pub(super) fn routes() -> Routes {
         })
         .at("/api/admin/clients/{id}/provisioning/approve")
         .post(approve, Requirement::PROVISIONING, |op| {
-            op.summary("Approves the first run, a large removal, or changes that are waiting for other nodes.")
-                .body::<ProvisioningApproval>(json!({}))
-                .errors(&[404, 409])
-                .empty_or_receipt()
+            op.summary(
+                "Approves the first run, a large removal, adoptions, or changes that are waiting for other nodes.",
+            )
+            .body::<ProvisioningApproval>(json!({}))
+            .errors(&[404, 409])
+            .empty_or_receipt()
         })
         .at("/api/admin/clients/{id}/provisioning/sync")
         .post(
@@ -54,11 +58,14 @@ pub(in crate::http) struct ProvisioningReport {
     pub(in crate::http) status: ProvisioningStatus,
     /// Identifies what an approval would allow, if anything is waiting for one.
     pub(in crate::http) plan_id: Option<String>,
+    /// The adoptions that an approval would allow. Other approvals come first.
+    pub(in crate::http) adoptions: Vec<PendingAdoption>,
+    pub(in crate::http) name_id_differs: bool,
 }
 
 impl ProvisioningReport {
     pub(in crate::http) async fn for_app(app: &App, view: &View, id: &str) -> Result<ProvisioningReport, ApiError> {
-        let found = provisioning_status(view, id).await.zip(view.provisioning_target(id));
+        let found = provisioning_status(app, id).await.zip(view.provisioning_target(id));
         let Some((mut status, target)) = found else {
             return Err(match view.get::<Client>(id) {
                 Some(_) => ApiError::with_message(
@@ -77,8 +84,15 @@ impl ProvisioningReport {
             ProvisioningState::RemovalsHeld => Some(status.held_removals),
             _ => None,
         };
-        let plan_id = size.map(|size| format!("{:x}-{}-{size}", target.generation, status.state.name()));
-        Ok(ProvisioningReport { url: target.url, status, plan_id })
+        let mut plan_id = size.map(|size| format!("{:x}-{}-{size}", target.generation, status.state.name()));
+        let mut adoptions = Vec::new();
+        if plan_id.is_none() && status.waiting_adoptions > 0 && !target.is_paused {
+            adoptions = PendingAdoption::list(view, &target);
+            plan_id =
+                (!adoptions.is_empty()).then(|| format!("adoptions-{:x}", PendingAdoption::fingerprint(&adoptions)));
+        }
+        let name_id_differs = warns_of_name_id(view, &target);
+        Ok(ProvisioningReport { url: target.url, status, plan_id, adoptions, name_id_differs })
     }
 
     /// The request that approves this plan. An outdated page must not approve something else, such as a later removal.
@@ -110,11 +124,15 @@ impl ProvisioningReport {
                 ),
             ));
         }
-        Ok(ApproveProvisioning { app: id.to_owned(), removals: self.status.held_removals })
+        Ok(ApproveProvisioning {
+            app: id.to_owned(),
+            removals: self.status.held_removals,
+            adoptions: self.adoptions.clone(),
+        })
     }
 
     fn into_body(self, client_id: String) -> AppProvisioning {
-        let ProvisioningReport { url, status, plan_id } = self;
+        let ProvisioningReport { url, status, plan_id, adoptions, name_id_differs } = self;
         let items = status.items.into_iter().map(|item| ProvisioningItem {
             kind: if item.action.is_for_group() { "group" } else { "user" }.to_owned(),
             name: item.name,
@@ -141,6 +159,10 @@ impl ProvisioningReport {
             pending: status.pending,
             failing: status.failing,
             held_removals: status.held_removals,
+            unverified_removals: status.unverified_removals,
+            waiting_adoptions: status.waiting_adoptions,
+            adoptions: adoptions.into_iter().map(|adoption| adoption.name).collect(),
+            name_id_differs,
             withheld_emails: status.withheld_emails,
             withheld_renames: status.withheld_renames,
             unknown_groups: status.unknown_groups,

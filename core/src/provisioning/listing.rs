@@ -1,0 +1,111 @@
+//! Pages through a list response. Only a complete listing proves that a resource is absent, because an app that
+//! ignores a filter returns the first page of all its resources.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value as Json;
+
+use super::digest;
+use super::scim::{self, ScimRequest};
+use crate::uri;
+
+pub(super) const PAGE_SIZE: usize = 100;
+/// A longer listing counts as incomplete.
+const MAX_PAGES: usize = 10_000;
+
+/// What follows a page.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Paging {
+    More,
+    Complete,
+    /// The app has more resources, but does not return them.
+    Incomplete,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Method {
+    #[default]
+    Index,
+    /// AWS returns cursors only if the first request has an empty one (RFC 9865, section 2).
+    EmptyCursor,
+    Cursor,
+}
+
+/// A position in a listing.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Pager {
+    method: Method,
+    /// The paging parameter of the next request.
+    position: String,
+    /// The hash of the first ID of each page. An app that ignores the parameter returns the same page again.
+    pages: BTreeSet<u64>,
+    count: usize,
+}
+
+impl Pager {
+    /// The request for the next page, given that for the first.
+    pub fn request(&self, first: ScimRequest) -> ScimRequest {
+        first.with_query(&self.position)
+    }
+
+    pub fn advance(&mut self, page: &Json) -> Paging {
+        let resources = scim::items(page, "Resources");
+        let first = resources.first().and_then(|resource| scim::remote_id(resource, "id").ok());
+        let is_new = first.is_some_and(|id| self.pages.insert(digest(&[&id]))) && self.pages.len() <= MAX_PAGES;
+        self.count += if is_new { resources.len() } else { 0 };
+        let is_complete = match scim::total_results(page) {
+            // Some apps count all resources, although they apply the filter.
+            Some(total) => self.count >= total || self.count == 0 && resources.is_empty(),
+            None => resources.is_empty(),
+        };
+        let may_be_truncated = !is_complete || self.count == PAGE_SIZE && self.pages.len() == 1;
+        match (scim::text(page, "nextCursor"), self.method) {
+            (Some(cursor), _) if is_new => {
+                (self.method, self.position) = (Method::Cursor, format!("&cursor={}", uri::encode(cursor)));
+            }
+            (Some(_), _) => return Paging::Incomplete,
+            (None, Method::Index) if is_new && !is_complete => {
+                self.position = format!("&startIndex={}", self.count + 1);
+            }
+            (None, Method::Index) if may_be_truncated => {
+                *self = Pager { method: Method::EmptyCursor, position: "&cursor=".to_owned(), ..Pager::default() };
+            }
+            (None, method) if is_complete || method == Method::Cursor && is_new => return Paging::Complete,
+            (None, _) => return Paging::Incomplete,
+        }
+        Paging::More
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn page(ids: std::ops::Range<usize>, total: usize, cursor: &str) -> Json {
+        let resources = Vec::from_iter(ids.map(|id| json!({ "id": id })));
+        json!({ "Resources": resources, "totalResults": total, "nextCursor": cursor })
+    }
+
+    #[test]
+    fn listing_is_complete_only_after_all_resources() {
+        let cases = [
+            (vec![page(0..0, 0, "")], "", Paging::Complete),
+            (vec![page(0..2, 3, ""), page(2..3, 3, "")], "&startIndex=3", Paging::Complete),
+            (vec![page(0..2, 3, ""); 3], "&cursor=", Paging::Incomplete),
+            (
+                vec![page(0..100, 100, ""), page(0..100, 100, "a"), page(100..101, 1, "")],
+                "&cursor=a",
+                Paging::Complete,
+            ),
+            (vec![page(0..2, 2, "a"); 2], "&cursor=a", Paging::Incomplete),
+        ];
+        for (pages, position, end) in cases {
+            let mut pager = Pager::default();
+            let mut results = Vec::from_iter(pages.iter().map(|page| pager.advance(page)));
+            assert_eq!((results.pop(), pager.position.as_str()), (Some(end), position));
+            assert!(results.iter().all(|result| *result == Paging::More));
+        }
+    }
+}
