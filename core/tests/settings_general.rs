@@ -183,10 +183,12 @@ fn settings_grant_shortens_the_backup_history_only_without_the_policy() {
     }
     assert_eq!(cluster.ask(0, OnBehalfOf(actor.clone(), removal("backups"))), refused);
     let policies = |values| SetPolicies { values, replaces: false, author: None };
-    let turn_off = || policies(json!({ "protect_backups": false }));
+    let turn_off = |key: &str| policies(json!({ key: false }));
     assert_eq!(cluster.ask(0, OnBehalfOf(actor.clone(), policies(json!({ "min_password_length": 14 })))), Ok(()));
-    assert_eq!(cluster.ask(0, OnBehalfOf(actor.clone(), turn_off())), refused);
-    cluster.ask(0, turn_off()).unwrap();
+    for key in ["protect_backups", "protect_admin_addresses", "hide_webhook_urls"] {
+        assert_eq!(cluster.ask(0, OnBehalfOf(actor.clone(), turn_off(key))), refused, "{key}");
+        cluster.ask(0, turn_off(key)).unwrap();
+    }
     let request = patch(cluster, 0, "backups", json!({ "keep": 1 }));
     assert_eq!(cluster.ask(0, OnBehalfOf(actor, request)), Ok(()));
 }

@@ -42,6 +42,21 @@ pub struct Policies {
     #[n(7)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protect_backups: Option<bool>,
+    /// Whether an API token needs the `administrators` grant to give a user the verified email address of an
+    /// administrator. The default is true, unless the cluster was created by a version without this policy.
+    #[n(8)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub protect_admin_addresses: Option<bool>,
+    /// Whether an app's limit on unapproved removals also counts recent removals, and not only pending ones. The
+    /// default is true, unless the cluster was created by a version without this policy.
+    #[n(9)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub guard_removal_series: Option<bool>,
+    /// Whether webhook URLs, which may contain secrets, are hidden from API tokens that cannot change them. The default
+    /// is true, unless the cluster was created by a version without this policy.
+    #[n(10)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hide_webhook_urls: Option<bool>,
 }
 
 /// Who must use two-factor authentication. Later variants are stricter.
@@ -85,6 +100,9 @@ impl Policies {
         suspend_app_passwords: None,
         require_recent_sign_in: None,
         protect_backups: None,
+        protect_admin_addresses: None,
+        guard_removal_series: None,
+        hide_webhook_urls: None,
     };
 
     /// The stricter value of each key.
@@ -99,6 +117,9 @@ impl Policies {
             suspend_app_passwords: self.suspend_app_passwords.max(other.suspend_app_passwords),
             require_recent_sign_in: self.require_recent_sign_in.max(other.require_recent_sign_in),
             protect_backups: self.protect_backups.max(other.protect_backups),
+            protect_admin_addresses: self.protect_admin_addresses.max(other.protect_admin_addresses),
+            guard_removal_series: self.guard_removal_series.max(other.guard_removal_series),
+            hide_webhook_urls: self.hide_webhook_urls.max(other.hide_webhook_urls),
         }
     }
 

@@ -18,9 +18,8 @@ use crate::mutants::{Mutant, mutate, trigger};
 use crate::time::Wall;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// The version of the default policies of a new cluster. Version 1 turns on `suspend_app_passwords`, version 2
-/// `require_recent_sign_in`, and version 3 `protect_backups`.
-const DEFAULTS_VERSION: u32 = 3;
+/// The version of the default policies of a new cluster. [`Policies::versioned_flags`] lists what each one turns on.
+const DEFAULTS_VERSION: u32 = 4;
 const EVERYONE: &str = "everyone";
 const ADMINISTRATORS: &str = "administrators";
 const GROUP_PREFIX: &str = "group:";
@@ -28,15 +27,11 @@ const GROUP_PREFIX: &str = "group:";
 /// Stands for a value that this build cannot read. An operator can replace it.
 static UNREADABLE_FALLBACK: LazyLock<ClusterPolicies> = LazyLock::new(|| {
     let two_factor = TwoFactorScope::Everyone;
-    let policies = Policies {
-        two_factor,
-        two_factor_grace_days: 0,
-        check_passwords: true,
-        suspend_app_passwords: Some(true),
-        require_recent_sign_in: Some(true),
-        protect_backups: Some(true),
-        ..Policies::LEAST_STRICT
-    };
+    let mut policies =
+        Policies { two_factor, two_factor_grace_days: 0, check_passwords: true, ..Policies::LEAST_STRICT };
+    for (_, flag) in policies.versioned_flags() {
+        *flag = Some(true);
+    }
     ClusterPolicies { policies, since: BTreeMap::new(), author: None }
 });
 
@@ -104,6 +99,27 @@ impl ClusterPolicies {
 }
 
 impl Policies {
+    /// The policies that are on only in new clusters, each with the first version of the defaults that turns it on.
+    fn versioned_flags(&mut self) -> [(u32, &mut Option<bool>); 6] {
+        [
+            (1, &mut self.suspend_app_passwords),
+            (2, &mut self.require_recent_sign_in),
+            (3, &mut self.protect_backups),
+            (4, &mut self.protect_admin_addresses),
+            (4, &mut self.guard_removal_series),
+            (4, &mut self.hide_webhook_urls),
+        ]
+    }
+
+    /// These policies without the keys that were added after a version of the defaults.
+    #[must_use]
+    pub fn known_in_version(mut self, version: u32) -> Policies {
+        for (_, flag) in self.versioned_flags().into_iter().filter(|(since, _)| *since > version) {
+            *flag = None;
+        }
+        self
+    }
+
     /// Checks the bounds of all keys.
     ///
     /// # Errors
@@ -187,9 +203,9 @@ impl View {
     /// Fills in the keys whose default depends on the cluster.
     pub(crate) fn with_defaults(&self, mut policies: Policies) -> Policies {
         let version = LazyCell::new(|| self.defaults_version());
-        policies.suspend_app_passwords.get_or_insert_with(|| *version >= 1);
-        policies.require_recent_sign_in.get_or_insert_with(|| *version >= 2);
-        policies.protect_backups.get_or_insert_with(|| *version >= 3);
+        for (since, flag) in policies.versioned_flags() {
+            flag.get_or_insert_with(|| *version >= since);
+        }
         policies
     }
 

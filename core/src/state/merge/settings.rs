@@ -169,7 +169,7 @@ impl Editable for ClusterPolicies {
         let ClusterPolicies { policies, since, author } = self;
         merge_fields! { Policies, policies, theirs.policies, merger;
             greater_wins: two_factor, check_passwords, min_password_length, suspend_app_passwords, require_recent_sign_in,
-                protect_backups;
+                protect_backups, protect_admin_addresses, guard_removal_series, hide_webhook_urls;
             lesser_wins: two_factor_grace_days;
             merge_restrictions: two_factor_groups;
         }

@@ -100,6 +100,39 @@ pub(super) const OPTIONS: &[ConfigOption] = &[
             Ok(())
         },
     },
+    ConfigOption {
+        key: "policies.protect_admin_addresses",
+        kind: OptionKind::Flag,
+        default: Some("false"),
+        meaning: "Whether this node requires an API token's `administrators` grant to give a user the verified \
+                  email address of an administrator, even if the cluster's policy is off.",
+        set: |s, v| {
+            s.policies.protect_admin_addresses = v.into_bool().then_some(true);
+            Ok(())
+        },
+    },
+    ConfigOption {
+        key: "policies.guard_removal_series",
+        kind: OptionKind::Flag,
+        default: Some("false"),
+        meaning: "Whether this node counts recent removals toward an app's limit on unapproved removals, even if the \
+                  cluster's policy is off.",
+        set: |s, v| {
+            s.policies.guard_removal_series = v.into_bool().then_some(true);
+            Ok(())
+        },
+    },
+    ConfigOption {
+        key: "policies.hide_webhook_urls",
+        kind: OptionKind::Flag,
+        default: Some("false"),
+        meaning: "Whether this node hides webhook URLs from API tokens that cannot change them, even if the \
+                  cluster's policy is off.",
+        set: |s, v| {
+            s.policies.hide_webhook_urls = v.into_bool().then_some(true);
+            Ok(())
+        },
+    },
 ];
 
 /// A number that the option's kind has already checked.

@@ -8,7 +8,7 @@ use serde_json::Value;
 use symbolon_api::readiness::Condition;
 use symbolon_api::settings::SettingsSection;
 use symbolon_core::config::Policies;
-use symbolon_core::state::{Capability, SectionName, SectionSettings, View};
+use symbolon_core::state::{ApiToken, Capability, SectionName, SectionSettings, View, WebhookOptions};
 use symbolon_server_base::config::fields::{fields, to_json};
 
 use super::LiveSettings;
@@ -85,31 +85,73 @@ pub(crate) fn cluster_warnings(view: &View) -> Vec<Condition> {
         let named = |warning: Condition| Condition { detail: format!("{name}: {}", warning.detail), ..warning };
         all.extend(section_warnings(view, &name).into_iter().map(named));
     }
-    if view.upstreams().next().is_some() {
-        let risk =
-            "app passwords keep working after a provider closes their user's account. To limit this to 30 days";
-        let is_on = |policies: Policies| policies.suspend_app_passwords == Some(true);
-        all.extend(policy_warning(view, "suspend_app_passwords", is_on, Capability::APP_PASSWORD_SUSPENSION, risk));
-    }
-    let risk = "a script's session can add administrators and nodes until it expires. To limit this to 15 minutes";
-    let is_on = |policies: Policies| policies.require_recent_sign_in == Some(true);
-    all.extend(policy_warning(view, "require_recent_sign_in", is_on, Capability::RECENT_SIGN_IN, risk));
-    if view.backup_schedule().is_some() {
-        let risk = "an API token with only the `settings` grant can delete scheduled backups. To prevent this";
-        let is_on = |policies: Policies| policies.protect_backups == Some(true);
-        all.extend(policy_warning(view, "protect_backups", is_on, Capability::GENERAL_SETTINGS, risk));
-    }
+    let used = RECOMMENDED_POLICIES.iter().filter(|policy| (policy.is_relevant)(view));
+    all.extend(used.filter_map(|policy| policy_warning(view, policy)));
     all
 }
 
-/// The warning about a policy that is on by default only in new clusters.
-fn policy_warning(
-    view: &View,
-    key: &str,
-    is_on: fn(Policies) -> bool,
+/// A policy that is on by default only in new clusters.
+struct RecommendedPolicy {
+    key: &'static str,
+    value: fn(Policies) -> Option<bool>,
     capability: Capability,
-    risk: &str,
-) -> Option<Condition> {
+    /// Whether the cluster uses the feature that the policy protects.
+    is_relevant: fn(&View) -> bool,
+    risk: &'static str,
+}
+
+const RECOMMENDED_POLICIES: &[RecommendedPolicy] = &[
+    RecommendedPolicy {
+        key: "suspend_app_passwords",
+        value: |policies| policies.suspend_app_passwords,
+        capability: Capability::APP_PASSWORD_SUSPENSION,
+        is_relevant: |view| view.upstreams().next().is_some(),
+        risk: "app passwords keep working after a provider closes their user's account. To limit this to 30 days",
+    },
+    RecommendedPolicy {
+        key: "require_recent_sign_in",
+        value: |policies| policies.require_recent_sign_in,
+        capability: Capability::RECENT_SIGN_IN,
+        is_relevant: |_| true,
+        risk: "a script's session can add administrators and nodes until it expires. To limit this to 15 minutes",
+    },
+    RecommendedPolicy {
+        key: "protect_backups",
+        value: |policies| policies.protect_backups,
+        capability: Capability::SAFEGUARD_POLICIES,
+        is_relevant: |view| view.backup_schedule().is_some(),
+        risk: "an API token with only the `settings` grant can delete scheduled backups. To prevent this",
+    },
+    RecommendedPolicy {
+        key: "protect_admin_addresses",
+        value: |policies| policies.protect_admin_addresses,
+        capability: Capability::SAFEGUARD_POLICIES,
+        is_relevant: has_api_tokens,
+        risk: "an API token without grants can give a user an administrator's verified address. To prevent this",
+    },
+    RecommendedPolicy {
+        key: "guard_removal_series",
+        value: |policies| policies.guard_removal_series,
+        capability: Capability::SAFEGUARD_POLICIES,
+        is_relevant: |view| view.provisioning_targets().next().is_some(),
+        risk: "a series of removals can deactivate most of an app's accounts without approval. To prevent this",
+    },
+    RecommendedPolicy {
+        key: "hide_webhook_urls",
+        value: |policies| policies.hide_webhook_urls,
+        capability: Capability::SAFEGUARD_POLICIES,
+        is_relevant: |view| view.webhooks().next().is_some() && has_api_tokens(view),
+        risk: "read-only API tokens can read webhook URLs, which may contain secrets. To prevent this",
+    },
+];
+
+fn has_api_tokens(view: &View) -> bool {
+    view.all::<ApiToken>("").next().is_some()
+}
+
+fn policy_warning(view: &View, policy: &RecommendedPolicy) -> Option<Condition> {
+    let RecommendedPolicy { key, value, capability, risk, .. } = *policy;
+    let is_on = |policies| value(policies) == Some(true);
     let older = Vec::from_iter(view.members_without(capability)).join(", ");
     let (name, detail) = match (is_on(view.policies()), older.is_empty()) {
         (true, false) => {
@@ -149,10 +191,12 @@ fn section_warnings(view: &View, name: &SectionName) -> Vec<Condition> {
         warn("settings_conflict", detail.to_owned());
     }
     let has_mail = view.section(&SectionName::Mail).is_some() || view.is_overridden(&SectionName::Mail);
-    if stored.settings.flag("notify_credential_changes") == Some(true) && !has_mail {
+    let sends_alarms = !stored.settings.list("emails").is_empty();
+    if (sends_alarms || stored.settings.flag("notify_credential_changes") == Some(true)) && !has_mail {
         warn("mail_missing", "no notifications are sent until you configure a mail server".to_owned());
     }
-    let older = view.members_without(name.capability());
+    let uses_options = WebhookOptions::are_used(name, &stored.settings);
+    let older = view.members_without(if uses_options { Capability::NOTIFICATIONS } else { name.capability() });
     if !older.is_empty() {
         let detail = format!("these nodes ignore this section until they are upgraded: {}", joined(&older));
         warn("settings_unsupported", detail);

@@ -158,6 +158,9 @@ impl AuditFormatter<'_> {
             ("policies", "suspend_app_passwords") => policies.suspend_app_passwords(),
             ("policies", "require_recent_sign_in") => policies.require_recent_sign_in(),
             ("policies", "protect_backups") => policies.protect_backups(),
+            ("policies", "protect_admin_addresses") => policies.protect_admin_addresses(),
+            ("policies", "guard_removal_series") => policies.guard_removal_series(),
+            ("policies", "hide_webhook_urls") => policies.hide_webhook_urls(),
             ("settings", field) => {
                 labels::general_labels(self.text, field).map_or_else(|| SafeHtml::escape(field), |[label, _]| label)
             }

@@ -18,6 +18,7 @@ pub(super) enum SettingsArea {
     Directory,
     Policies,
     Keycloak,
+    Notifications,
     General(GeneralSection),
     Integration(Integration),
 }
@@ -72,6 +73,7 @@ impl SettingsArea {
             SettingsArea::Provider => "/ui/settings/providers",
             SettingsArea::Directory => "/ui/settings/directory",
             SettingsArea::Policies => "/ui/settings/policies",
+            SettingsArea::Notifications => "/ui/settings/notifications",
             SettingsArea::Keycloak => "/ui/settings/keycloak",
             SettingsArea::General(GeneralSection::Accounts) => "/ui/settings/accounts",
             SettingsArea::General(GeneralSection::Lifetimes) => "/ui/settings/lifetimes",
@@ -113,6 +115,7 @@ impl SettingsForm {
             SettingsArea::Mail => Some(SectionName::Mail),
             SettingsArea::Provider => Some(SectionName::Upstream(self.name.clone())),
             SettingsArea::Directory => Some(SectionName::Directory),
+            SettingsArea::Notifications => Some(SectionName::Notifications),
             SettingsArea::Keycloak => Some(SectionName::Keycloak),
             SettingsArea::General(section) => Some(SectionName::General(section)),
             SettingsArea::Integration(Integration::Provisioning) => {
@@ -150,6 +153,7 @@ impl SettingsForm {
     fn common_keys(&self) -> Vec<&'static str> {
         let endpoints: &[&str] = match (self.area, self.protocol.as_str()) {
             (SettingsArea::Site, _) => return vec!["name", "logo", "dark_logo", "accent", "help"],
+            (SettingsArea::Notifications, _) => return vec!["emails"],
             (SettingsArea::Keycloak, _) => return vec!["realms", "base_url"],
             (SettingsArea::Mail, _) => return vec!["server", "from", "user", "password"],
             (SettingsArea::General(section), _) => return section.keys().map(|key| key.name).collect(),
@@ -160,8 +164,11 @@ impl SettingsForm {
                 return vec![
                     "url",
                     "token",
+                    "preset",
                     "user_name",
                     "send_groups",
+                    "format",
+                    "send",
                     "events",
                     "provider",
                     "link_claim",
@@ -221,6 +228,9 @@ fn policy_fields() -> Vec<FieldSpec> {
         ("suspend_app_passwords", Control::Checkbox),
         ("require_recent_sign_in", Control::Checkbox),
         ("protect_backups", Control::Checkbox),
+        ("protect_admin_addresses", Control::Checkbox),
+        ("guard_removal_series", Control::Checkbox),
+        ("hide_webhook_urls", Control::Checkbox),
     ];
     fields.map(|(key, control)| FieldSpec { key, control, default: defaults[key].clone(), is_advanced: false }).into()
 }

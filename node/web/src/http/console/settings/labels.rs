@@ -15,6 +15,7 @@ pub(super) fn heading<'a>(text: &'a Texts, form: &SettingsForm) -> [SafeHtml<'a>
         SettingsArea::Provider => [provider.edit(&form.name), provider.form_lead()],
         SettingsArea::Directory => [tabs.directory(), text.settings_directory.lead()],
         SettingsArea::Policies => [tabs.policies(), text.settings_policies.lead()],
+        SettingsArea::Notifications => [tabs.notifications(), text.settings_notifications.lead()],
         SettingsArea::Keycloak => [tabs.keycloak(), text.settings_keycloak.lead()],
         SettingsArea::General(GeneralSection::Accounts) => [tabs.accounts(), text.settings_general.accounts_lead()],
         SettingsArea::General(GeneralSection::Lifetimes) => {
@@ -57,9 +58,12 @@ pub(super) fn field_texts<'a>(text: &'a Texts, area: SettingsArea, key: &str) ->
         SettingsArea::Provider => provider_labels(text, key),
         SettingsArea::Directory => directory_labels(text, key),
         SettingsArea::Policies => policy_labels(text, key),
+        SettingsArea::Notifications => notification_labels(text, key),
         SettingsArea::Keycloak => keycloak_labels(text, key),
         SettingsArea::General(_) => general_labels(text, key),
-        SettingsArea::Integration(kind) => integration_labels(text, kind, key),
+        SettingsArea::Integration(kind) => {
+            integration_labels(text, kind, key).or_else(|| notification_labels(text, key))
+        }
     };
     labels.unwrap_or_else(|| [SafeHtml::escape(key), SafeHtml::escape("")])
 }
@@ -72,6 +76,13 @@ pub(super) fn option_label<'a>(text: &'a Texts, value: &str) -> SafeHtml<'a> {
         "everyone" => text.settings_policies.everyone(),
         "username" => text.settings_integration.username(),
         "email" => text.settings_integration.email(),
+        "events" => text.settings_notifications.send_events(),
+        "alarms" => text.settings_notifications.send_alarms(),
+        "both" => text.settings_notifications.send_both(),
+        "standard" => SafeHtml::escape("Standard Webhooks (JSON)"),
+        "slack" => SafeHtml::escape("Slack"),
+        "discord" => SafeHtml::escape("Discord"),
+        "teams" => SafeHtml::escape("Microsoft Teams"),
         other => SafeHtml::escape(other),
     }
 }
@@ -93,6 +104,18 @@ fn keycloak_labels<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> 
     Some(match key {
         "realms" => [text.realms(), text.realms_help()],
         "base_url" => [text.base_url(), text.base_url_help()],
+        _ => return None,
+    })
+}
+
+fn notification_labels<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
+    let text = &text.settings_notifications;
+    Some(match key {
+        "emails" => [text.emails(), text.emails_help()],
+        "delay_seconds" => [text.delay(), text.delay_help()],
+        "send" => [text.send(), text.send_help()],
+        "format" => [text.format(), text.format_help()],
+        "headers" => [text.headers(), text.headers_help()],
         _ => return None,
     })
 }
@@ -181,6 +204,7 @@ fn integration_labels<'a>(text: &'a Texts, kind: Integration, key: &str) -> Opti
         (_, "plain") => [mail.plain(), text.plain_help()],
         (_, "url") => [text.url(), text.url_help()],
         (_, "token") => [text.token(), text.token_help()],
+        (_, "preset") => [text.preset(), text.preset_help()],
         (_, "user_name") => [text.user_name(), text.user_name_help()],
         (_, "send_groups") => [text.send_groups(), text.send_groups_help()],
         (_, "groups") => [text.groups(), text.groups_help()],
@@ -205,6 +229,9 @@ fn policy_labels<'a>(text: &'a Texts, key: &str) -> Option<[SafeHtml<'a>; 2]> {
         "suspend_app_passwords" => [text.suspend_app_passwords(), text.suspend_app_passwords_help()],
         "require_recent_sign_in" => [text.require_recent_sign_in(), text.require_recent_sign_in_help()],
         "protect_backups" => [text.protect_backups(), text.protect_backups_help()],
+        "protect_admin_addresses" => [text.protect_admin_addresses(), text.protect_admin_addresses_help()],
+        "guard_removal_series" => [text.guard_removal_series(), text.guard_removal_series_help()],
+        "hide_webhook_urls" => [text.hide_webhook_urls(), text.hide_webhook_urls_help()],
         _ => return None,
     })
 }
