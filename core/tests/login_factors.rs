@@ -343,12 +343,39 @@ fn a_passkey_signs_its_owner_in() {
         &options,
         "not registered",
     );
+    refused(&mut cluster, 0, "a browser", &broken(|key| key.flags = BACKED_UP), &options, "malformed");
     let mut forged = SoftwareKey::new(8, SITE);
     forged.credential = key.credential.clone();
     refused(&mut cluster, 0, "a browser", &forged, &options, "signature is invalid");
     refused(&mut cluster, 0, "a browser", &SoftwareKey::new(9, SITE), &options, "not registered");
     cluster.run_ms(5 * 60_000);
     refused(&mut cluster, 0, "a browser", &key, &options, "challenge has expired");
+}
+
+const BACKUP_ELIGIBLE: u8 = 0x08;
+const BACKED_UP: u8 = 0x10;
+
+#[test]
+fn registration_checks_backup_flags_and_stores_valid_transports() {
+    let mut cluster = two_nodes();
+    let session = sign_in(&mut cluster, 0, "eva");
+    let mut register = |fill, flags, transports: &[&str]| {
+        let begin = || BeginPasskeyRegistration { session: session.clone() };
+        let mut key = SoftwareKey::new(fill, SITE);
+        key.flags = flags;
+        let mut answer = key.create(&cluster.ask(0, begin()).expect("a fresh session"));
+        answer.response.transports = Some(transports.iter().map(|&name| name.to_owned()).collect());
+        let id = key.get_json(&Value::Null)["id"].take();
+        cluster.ask(0, AddPasskey { session: session.clone(), name: String::new(), answer }).ok()?;
+        let options = cluster.ask(0, begin()).expect("a fresh session");
+        Some(options["excludeCredentials"].as_array()?.iter().find(|it| it["id"] == id)?.get("transports").cloned())
+    };
+    assert_eq!(register(1, BACKED_UP, &[]), None);
+    let names = ["hybrid", "future"];
+    assert_eq!(register(2, BACKUP_ELIGIBLE | BACKED_UP, &names), Some(Some(names.as_slice().into())));
+    assert_eq!(register(3, BACKUP_ELIGIBLE, &[]), Some(None));
+    assert_eq!(register(4, 0, &["usb"; 9]), Some(None));
+    assert_eq!(register(5, 0, &["usb", &"x".repeat(33)]), Some(None));
 }
 
 /// Two nodes that support other algorithms beside ES256.
@@ -444,6 +471,7 @@ fn a_passkey_can_be_the_second_factor() {
     let ticket = pending_ticket(&mut cluster, 0, "eva");
     let options = begin_passkey_login(&mut cluster, 1, &ticket);
     assert_eq!(options["allowCredentials"].as_array().map(Vec::len), Some(1));
+    assert_eq!(options["allowCredentials"][0]["transports"][0], "internal");
     let opened = passkey_login(&mut cluster, 0, &ticket, &key).expect("her passkey");
     assert_eq!(opened.session.amr, ["pwd", "hwk", "mfa"]);
 

@@ -538,6 +538,9 @@ pub(super) fn verify_passkey(
         return Err(LoginFault::Passkey("its public key is invalid").into());
     }
     let name = if name.trim().is_empty() { "Passkey" } else { name.trim() };
+    // Transports are only hints. Part of a list could hide the one that works, so an invalid list is dropped whole.
+    let transports = answer.response.transports.clone();
+    let transports = transports.filter(|list| !list.is_empty() && Passkey::check_transports(list).is_ok());
     let passkey = Passkey {
         owner: user.to_owned(),
         sub,
@@ -548,6 +551,7 @@ pub(super) fn verify_passkey(
         is_synced: registration.is_synced,
         resets: on.state.known_resets(user, sub),
         rp_id: Some(party.id),
+        transports,
     };
     Ok((registration, passkey, consumed))
 }

@@ -259,6 +259,7 @@ fn add_passkey(
         is_synced: source.is_synced,
         resets: on.state.known_resets(user, sub),
         rp_id,
+        transports: None,
     };
     // The changes are collected separately, so that a passkey that fails below leaves nothing in the result.
     let mut changes = Vec::new();

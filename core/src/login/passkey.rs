@@ -129,7 +129,13 @@ pub(super) fn base64url(bytes: &[u8]) -> String {
 
 /// Credentials, as browsers expect them in options.
 pub(super) fn credential_descriptors(passkeys: &[&Passkey]) -> Vec<Value> {
-    let describe = |key: &&Passkey| json!({ "type": "public-key", "id": base64url(&key.credential) });
+    let describe = |key: &&Passkey| {
+        let mut descriptor = json!({ "type": "public-key", "id": base64url(&key.credential) });
+        if let Some(transports) = &key.transports {
+            descriptor["transports"] = json!(transports);
+        }
+        descriptor
+    };
     passkeys.iter().map(describe).collect()
 }
 

@@ -50,6 +50,8 @@ pub struct AuthenticatorResponse {
     /// The subject identifier of the owner, if the authenticator keeps it.
     #[serde(default, deserialize_with = "bytes")]
     pub user_handle: Vec<u8>,
+    /// How the browser can reach the authenticator, such as `usb`. Only a registration response has them.
+    pub transports: Option<Vec<String>>,
 }
 
 /// The client data collected by the browser (section 5.8.1).
@@ -84,6 +86,7 @@ pub(super) type WebAuthnError = &'static str;
 const USER_PRESENT: u8 = 0x01;
 const USER_VERIFIED: u8 = 0x04;
 const BACKUP_ELIGIBLE: u8 = 0x08;
+const BACKED_UP: u8 = 0x10;
 const ATTESTED_DATA: u8 = 0x40;
 
 /// The supported COSE algorithm identifiers (RFC 9053, section 2; RFC 8812, section 2), in order of preference.
@@ -176,9 +179,14 @@ impl RelyingParty {
     }
 
     fn verified_flags(&self, data: &[u8]) -> Result<u8, WebAuthnError> {
-        let head = data.get(..AUTH_DATA_HEADER_BYTES).ok_or("the authenticator data is truncated")?;
+        let malformed = "the authenticator data is malformed";
+        let head = data.get(..AUTH_DATA_HEADER_BYTES).ok_or(malformed)?;
         if !bool::from(head[..32].ct_eq(&Sha256::digest(&self.id)[..])) {
             return Err("it is registered for a different site (relying party ID)");
+        }
+        // A credential that cannot be backed up must not claim to be (sections 7.1 and 7.2).
+        if head[32] & (BACKUP_ELIGIBLE | BACKED_UP) == BACKED_UP {
+            return Err(malformed);
         }
         if head[32] & USER_PRESENT != 0 {
             Ok(head[32])

@@ -23,6 +23,8 @@ use crate::time::Wall;
 pub const AUTHENTICATOR_SECRET_BYTES: usize = 20;
 /// The maximum number of passkeys per user.
 pub const MAX_PASSKEYS: usize = 20;
+const MAX_TRANSPORTS: usize = 8;
+const MAX_TRANSPORT_BYTES: usize = 32;
 /// The maximum number of recovery codes per user.
 pub const MAX_RECOVERY_CODES: usize = 16;
 /// The maximum length of a credential ID (Web Authentication, section 4).
@@ -85,6 +87,9 @@ pub struct Passkey {
     /// The relying party ID, which is the issuer's host name at the time of registration. Older builds omit it.
     #[n(8)]
     pub rp_id: Option<String>,
+    /// How a browser can reach the authenticator, as reported at registration. Without them, it tries every way.
+    #[n(9)]
+    pub transports: Option<Vec<String>>,
 }
 
 /// A user's unused recovery codes, stored under the login name. While the cell exists, a password alone is not enough
@@ -138,6 +143,14 @@ impl Passkey {
         format!("{SEPARATOR}{}", URL_SAFE_NO_PAD.encode(&Sha256::digest(credential)[..16]))
     }
 
+    /// Checks the bounds of a list of transports. Unknown names are valid (Web Authentication, section 5.2.1).
+    pub(crate) fn check_transports(transports: &[String]) -> Result<(), Invalid> {
+        if transports.len() > MAX_TRANSPORTS {
+            return Err(Invalid::new("transports", format!("must contain at most {MAX_TRANSPORTS} entries")));
+        }
+        transports.iter().try_for_each(|name| check_text("transports", name, MAX_TRANSPORT_BYTES))
+    }
+
     /// The cells of this passkey.
     pub fn cells(&self) -> [CellId; 2] {
         [Passkey::id(&self.owner, &self.credential), Passkey::lookup_id(&self.credential)].map(CellId::of::<Passkey>)
@@ -170,6 +183,7 @@ impl CollectionValue for Passkey {
     fn check(&self) -> Result<(), Invalid> {
         check_text("name", &self.name, 64)?;
         check_text("rp_id", self.rp_id.as_deref().unwrap_or_default(), 256)?;
+        Passkey::check_transports(self.transports.as_deref().unwrap_or_default())?;
         match (1..=MAX_CREDENTIAL_ID_BYTES).contains(&self.credential.len()) {
             true => Ok(()),
             false => Err(Invalid::new("credential", format!("must be 1 to {MAX_CREDENTIAL_ID_BYTES} bytes long"))),

@@ -27,6 +27,8 @@ pub struct SoftwareKey {
     pub verifies: bool,
     /// The user handle that the authenticator stores.
     pub handle: Option<String>,
+    /// Further flags of the authenticator data.
+    pub flags: u8,
 }
 
 enum Key {
@@ -48,6 +50,7 @@ impl SoftwareKey {
             site: site.to_owned(),
             verifies: true,
             handle: None,
+            flags: 0,
         }
     }
 
@@ -85,7 +88,7 @@ impl SoftwareKey {
 
     fn authenticator_data(&self, flags: u8) -> Vec<u8> {
         let verified = if self.verifies { VERIFIED } else { 0 };
-        [&Sha256::digest(&self.site)[..], &[PRESENT | verified | flags], &[0; 4]].concat()
+        [&Sha256::digest(&self.site)[..], &[PRESENT | verified | flags | self.flags], &[0; 4]].concat()
     }
 
     /// The browser's response when it creates a passkey.

@@ -62,6 +62,7 @@ impl Ceremony {
             // The signature is encoded in DER. In core mode, both of its integers are always 32 bytes long.
             signature: [&[0x30, 68, 2, 32], &signature[..32], &[2, 32], &signature[32..]].concat(),
             user_handle: Vec::new(),
+            transports: None,
         };
         PublicKeyCredential { id: self.credential.clone(), response }
     }

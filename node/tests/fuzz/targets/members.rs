@@ -117,6 +117,7 @@ fn passkey(sub: Sub, created: Wall) -> Passkey {
         is_synced: true,
         resets: None,
         rp_id: Some("id.example".into()),
+        transports: Some(vec!["usb".into()]),
     }
 }
 
@@ -347,6 +348,7 @@ fn api_token(sub: Sub) -> ApiToken {
         former_owners: vec![owner.clone()],
         creator: Some(owner.clone()),
         source: None,
+        outlives_owner: None,
         owner,
         resets: KnownWrites::default(),
         cutoffs: String::new(),

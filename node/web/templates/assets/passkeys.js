@@ -26,7 +26,7 @@
   };
   // Section 5.1: what the server reads of it.
   const write = credential => {
-    const response = {};
+    const response = { transports: credential.response.getTransports?.() };
     for (const part of ['clientDataJSON', 'attestationObject', 'authenticatorData', 'signature', 'userHandle']) {
       const value = credential.response[part];
       if (value) response[part] = toText(value);
