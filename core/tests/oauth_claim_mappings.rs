@@ -329,3 +329,21 @@ fn older_member_prevents_mappings_and_is_outdated_while_they_exist() {
     cluster.ask(0, DeleteClient { id: first }).expect("the app exists");
     assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 0);
 }
+
+#[test]
+fn unintended_mappings_get_a_warning_until_they_are_explicit() {
+    let cases = [
+        (json!({ "claim": "https://shop.example/teams" }), Some("mapping_splits_url")),
+        (json!({ "claim": r"https://id\.shop.example/teams" }), Some("mapping_splits_url")),
+        (json!({ "claim": r"https://shop\.example/teams" }), None),
+        (json!({ "claim": "shop.teams" }), None),
+        (json!({ "claim": "teams", "aggregate": true }), Some("mapping_sends_one_value")),
+        (json!({ "claim": "teams", "aggregate": true, "multivalued": true }), None),
+        (json!({ "claim": "teams", "aggregate": true, "multivalued": false }), None),
+    ];
+    for (mut mapping, expected) in cases {
+        (mapping["source"], mapping["from"]) = (json!("attribute"), json!("team"));
+        let app = Client { claim_mappings: parse(json!({ "teams": mapping })), ..Client::default() };
+        assert_eq!(app.mapping_warnings().first().and_then(|warning| warning.id), expected, "{mapping}");
+    }
+}

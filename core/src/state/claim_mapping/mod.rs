@@ -14,7 +14,7 @@ pub(crate) use self::escalation::IDENTITY_CLAIMS;
 use super::attributes::{self, CLIENT_ROLES, REALM_ROLES};
 use super::text::{MAX_URI_BYTES, check_scope_token, check_text};
 use super::{AppProtocol, Capability, Client, FormerSubjects, TOKEN_CLAIMS, View};
-use crate::fault::Invalid;
+use crate::fault::{Invalid, Message};
 
 /// The most mappings of one app.
 pub const MAX_CLAIM_MAPPINGS: usize = 128;
@@ -313,6 +313,24 @@ impl ClaimMapping {
         self.check_identity_source()
     }
 
+    /// Warnings about settings that are valid, but almost certainly unintended.
+    fn warnings(&self, name: &str) -> impl Iterator<Item = Message> + use<> {
+        let path = self.claim_path();
+        let splits_url = path.split_last().is_some_and(|(_, outer)| outer.iter().any(|it| it.contains("://")));
+        let nested = splits_url.then(|| {
+            let escaped = path.join(".").replace('.', "\\.");
+            let english =
+                "Mapping {name} nests its claim at each dot of the URL. To send one claim, name it `{claim}`.";
+            Message::new("mapping_splits_url", english, &[&name, &escaped])
+        });
+        let single = (self.aggregate == Some(true) && self.multivalued.is_none()).then(|| {
+            let english =
+                "Mapping {name} combines values, but sends only the first. To send all, set multivalued=true.";
+            Message::new("mapping_sends_one_value", english, &[&name])
+        });
+        nested.into_iter().chain(single)
+    }
+
     fn check_fields(&self) -> Result<(), Invalid> {
         let texts = [
             ("claim", &self.claim),
@@ -368,6 +386,11 @@ impl Client {
             || self.keycloak_scope_roles.is_some()
             || !self.keycloak_unlisted_scopes.is_empty()
             || self.service_subject.is_some()
+    }
+
+    /// Warnings about claim mappings that are valid, but almost certainly unintended.
+    pub fn mapping_warnings(&self) -> Vec<Message> {
+        self.claim_mappings.iter().flat_map(|(name, mapping)| mapping.warnings(name)).collect()
     }
 
     /// Whether mappings replace or remove the default value of a top-level claim in this target.

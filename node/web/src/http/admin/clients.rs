@@ -155,8 +155,9 @@ async fn create(
         commit_change(&app, admin, CreateClientWithOptions(client.clone(), given), &wait).await?;
     // The core normalizes some fields. The app is missing only if another request has just deleted it.
     let (view, sent) = (app.handle.view(), Client { created: app.now(), ..client });
-    let body = CreatedClient { client: render(&view, &id, view.get(&id).unwrap_or(&sent)), client_secret: secret };
-    let warning = view.get(&id).and_then(super::saml::attribute_warning);
+    let client = render_one(&view, &id).unwrap_or_else(|| render(&view, &id, &sent));
+    let body = CreatedClient { client, client_secret: secret };
+    let warning = view.get(&id).and_then(settings_warning);
     let mut response = (StatusCode::CREATED, with_warning(body, &receipt, warning)).into_response();
     // An id that the caller chose may have characters with a special meaning in a path. Then there is no `Location`.
     let is_plain = id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte));
@@ -179,8 +180,14 @@ async fn edit(
     let warning = strip_read_only_fields(&app.handle.view(), &id, &mut profile)?;
     let question = EditClient { id: id.clone(), profile: profile.into() };
     let (client, receipt) = commit_change(&app, admin, question, &wait).await?;
-    let warning = warning.or_else(|| super::saml::attribute_warning(&client));
+    let warning = warning.or_else(|| settings_warning(&client));
     Ok(with_warning(render(&app.handle.view(), &id, &client), &receipt, warning))
+}
+
+/// The warnings about an app's SAML attributes and claim mappings, as one text.
+fn settings_warning(client: &Client) -> Option<String> {
+    let mappings = client.mapping_warnings().into_iter().map(|warning| warning.text);
+    super::saml::attribute_warning(client).into_iter().chain(mappings).reduce(|all, next| format!("{all} {next}"))
 }
 
 /// Removes the fields from an update that it may only repeat. Returns the warning of [`ReadOnlyFields::strip_from`].
