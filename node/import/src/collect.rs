@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 use symbolon_api::import::{ImportedGroup, ImportedUser, Note};
+use symbolon_core::state::name::normalize_name;
 
 use crate::{InputFile, MAX_BYTES, MAX_ERRORS, MAX_USERS, ParseResult, ParsedExport, note_at, sniff};
 
@@ -13,7 +14,7 @@ pub(crate) struct ImportCollector {
     pub(crate) source: ParsedExport,
     errors: Vec<Note>,
     group_names: BTreeSet<String>,
-    /// The first spelling of each group name, by its lowercase form.
+    /// The first spelling of each group name, by its normalized form.
     group_spellings: BTreeMap<String, String>,
     has_exceeded_limit: bool,
 }
@@ -80,7 +81,7 @@ impl ImportCollector {
             return self.stop_with_error(note_at(location, message));
         }
         self.group_names.insert(name.to_owned());
-        let first = self.group_spellings.entry(name.to_lowercase()).or_insert_with(|| name.to_owned());
+        let first = self.group_spellings.entry(normalize_name(name)).or_insert_with(|| name.to_owned());
         if first != name {
             let message =
                 format!("\"{first}\" and \"{name}\" become separate groups: spell them alike to merge them");

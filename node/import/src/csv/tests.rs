@@ -254,3 +254,13 @@ fn only_addresses_without_a_status_are_trusted_or_warned_about() {
         );
     }
 }
+
+#[test]
+fn groups_that_look_alike_get_a_warning() {
+    for (other, is_noted) in
+        [("e\u{301}quipe", true), ("\u{c9}quipe", true), ("\u{e9}quipe", false), ("equipe", false)]
+    {
+        let notes = parse(format!("username,groups\nada,\u{e9}quipe\nzoe,{other}\n")).unwrap().notes;
+        assert_eq!(notes.iter().any(|note| note.message.contains("separate groups")), is_noted, "{other}");
+    }
+}
