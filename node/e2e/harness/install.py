@@ -6,10 +6,15 @@ import re
 import shutil
 import subprocess
 import sys
+from collections.abc import Callable
 from importlib.metadata import Distribution
 from pathlib import Path
 
 from .processes import run
+
+
+def package_name(requirement: str) -> str:
+    return re.split(r"[^\w.-]", requirement)[0]
 
 
 class Home:
@@ -38,13 +43,17 @@ class Home:
 
     def pip_without(self, package: str, *omitted: str) -> None:
         """A package of PyPI with its direct dependencies, except the omitted ones."""
+        self.pip_selecting(package, lambda name: name not in omitted)
+
+    def pip_selecting(self, requirement: str, is_wanted: Callable[[str], bool], *indirect: str) -> None:
+        """A package of PyPI with some of its direct dependencies, selected by name, and the indirect ones that those lack."""
         if not (self.bin / "pip").exists():
             run("python3", "-m", "venv", self.folder)
         install: list[str | Path] = [self.bin / "pip", "install", "-q", "--disable-pip-version-check", "--no-compile"]
-        self.once("pip-alone", (package,), [*install, "--no-deps", package])
-        installed = next(iter(Distribution.discover(name=package, path=[str(self.site_packages())])))
+        self.once("pip-alone", (requirement,), [*install, "--no-deps", requirement])
+        installed = next(iter(Distribution.discover(name=package_name(requirement), path=[str(self.site_packages())])))
         required = [line for line in installed.requires or [] if "extra ==" not in line]
-        wanted = tuple(line for line in required if re.split(r"[^\w.-]", line)[0] not in omitted)
+        wanted = tuple(line for line in required if is_wanted(package_name(line))) + indirect
         self.once("pip", wanted, [*install, *wanted])
 
     def site_packages(self) -> Path:
