@@ -7,7 +7,7 @@ use symbolon_core::admin::{AddUser, DeleteUser, RemoveSettings, RenameUser, Save
 use symbolon_core::delivery::webhook::*;
 use symbolon_core::delivery::{CommitProgress, OutboundResponse};
 use symbolon_core::replica::Table;
-use symbolon_core::state::{SectionName, SectionSettings, SettingValue, View, Webhook, WebhookLog};
+use symbolon_core::state::{Capability, SectionName, SectionSettings, SettingValue, View, Webhook, WebhookLog};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit_copy::AuditKey;
 
@@ -46,6 +46,7 @@ fn every_node_derives_the_same_messages() {
     let eva =
         AddUser { name: "eva".into(), profile: json!({ "name": "Eva" }), groups: BTreeSet::new(), password: None };
     cluster.ask(0, eva).unwrap();
+    let sub = cluster.nodes[0].view.user("eva").unwrap().sub.to_string();
     cluster.ask(0, RenameUser { user: "eva".into(), name: "berg".into() }).unwrap();
     cluster.ask(0, DeleteUser { name: "eva".into() }).unwrap();
     cluster.run_ms(5000);
@@ -58,7 +59,7 @@ fn every_node_derives_the_same_messages() {
     assert_eq!(own, copies);
     let events = own.iter().map(|body| serde_json::from_str::<Json>(body).unwrap()["data"]["events"].take());
     let expected = ["user.created", "user.renamed", "user.deleted"];
-    assert_eq!(Vec::from_iter(events), expected.map(|kind| json!([{ "type": kind, "subject": "eva" }])));
+    assert_eq!(Vec::from_iter(events), expected.map(|kind| json!([{ "type": kind, "subject": "eva", "sub": sub }])));
 }
 
 #[test]
@@ -76,6 +77,28 @@ fn change_after_a_clock_correction_is_queued() {
     cluster.define_scope(0, "later");
     cluster.reboot(0);
     assert_eq!(cluster.nodes[0].view.failing_webhook_messages(&webhook), 1);
+}
+
+#[test]
+fn entries_whose_progress_has_expired_are_never_sent_again() {
+    let (mut cluster, webhook) = cluster_with_webhook(1);
+    let at = Wall(webhook.created.0 + 1000);
+    commit(&mut cluster, 0, &webhook, WebhookBatch(vec![(AuditKey::numbered(at.0 as i64, 7, 1), None)]));
+    assert_eq!(first_deliverable(&cluster.nodes[0].view, &webhook), webhook.created);
+    let expiry = Wall(at.0 + 1000);
+    assert!(cluster.ask(0, CommitProgress(Box::new(move |view: &View| obsolete_records(view, expiry, 9)))));
+    assert_eq!(first_deliverable(&cluster.nodes[0].view, &webhook), Wall(at.0 + 1));
+    assert!(obsolete_records(&cluster.nodes[0].view, expiry, 9).is_empty());
+}
+
+#[test]
+fn options_are_refused_while_a_member_would_ignore_them() {
+    let (mut cluster, _) = cluster_with_webhook(2);
+    crate::settings_general::restart_without(&mut cluster, &[Capability::NOTIFICATIONS]);
+    let mut settings = cluster.nodes[0].view.section(&section()).unwrap().settings.clone();
+    settings.values.insert("send".into(), SettingValue::Text("alarms".into()));
+    let save = SaveSettings::section(&cluster.nodes[0].view, section(), settings);
+    assert_eq!(cluster.ask(0, save).unwrap_err().message().id, Some("webhook_options_unsupported"));
 }
 
 #[test]

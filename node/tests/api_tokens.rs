@@ -17,14 +17,14 @@ async fn start_node() -> TestNode {
     world
 }
 
-async fn create(world: &TestNode, body: Value) -> String {
+pub(crate) async fn create(world: &TestNode, body: Value) -> String {
     let created = world.json("POST", "/api/admin/tokens", Some(body)).await.expect(201);
     assert_eq!(created.header("cache-control"), "no-store");
     created.json()["token"].as_str().expect("a token").to_owned()
 }
 
 /// Sends a request with a token, and without a cookie.
-async fn call(world: &TestNode, token: &str, method: &str, path: &str, body: &Value) -> TestResponse {
+pub(crate) async fn call(world: &TestNode, token: &str, method: &str, path: &str, body: &Value) -> TestResponse {
     let request = Request::builder().method(method).uri(path).header("authorization", format!("Bearer {token}"));
     let body = if body.is_null() { Full::default() } else { Full::from(body.to_string()) };
     world.send(request.header("content-type", "application/json").body(body).expect("a request")).await

@@ -24,7 +24,15 @@ fn client(proxy: Option<&MockReceiver>) -> DeliveryClient {
 }
 
 fn get(url: String) -> OutboundRequest {
-    OutboundRequest { method: "GET", url, headers: Vec::new(), body: Vec::new(), ca: String::new(), reads_body: true }
+    OutboundRequest {
+        method: "GET",
+        url,
+        headers: Vec::new(),
+        custom_headers: Vec::new(),
+        body: Vec::new(),
+        ca: String::new(),
+        reads_body: true,
+    }
 }
 
 fn view(node: &TestNode) -> Arc<View> {

@@ -8,6 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
+use crate::api_tokens::{call, create};
 use crate::common::TestNode;
 use crate::common::browser::{Browser, html};
 use crate::common::receiver::{MockReceiver, Received, Reply};
@@ -22,8 +23,10 @@ fn is_signed_with(request: &Received, secret: &Value) -> bool {
 }
 
 async fn wait_for_event(receiver: &MockReceiver, kind: &str, subject: &str) -> Received {
-    let event = json!({ "type": kind, "subject": subject });
-    receiver.wait_for(|it: &Received| it.json()["data"]["events"].as_array().expect("events").contains(&event)).await
+    let is_match = |event: &Value| event["type"] == kind && event["subject"] == subject;
+    receiver
+        .wait_for(|it: &Received| it.json()["data"]["events"].as_array().expect("events").iter().any(is_match))
+        .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -121,6 +124,44 @@ async fn revoking_app_access_is_a_session_event() {
     run("user add eva --no-password");
     run("client add Wiki client_id=wiki");
     run("session end wiki --app-of eva");
-    wait_for_event(&receiver, "session.revoked", "eva").await;
+    let message = wait_for_event(&receiver, "session.revoked", "eva").await.json();
+    assert_eq!(message["data"]["events"][0]["sub"], run("user show eva")["sub"]);
     assert_eq!(receiver.requests().len(), 1);
+}
+
+#[tokio::test]
+async fn chat_webhook_sends_secret_headers_and_hides_its_url_from_read_only_tokens() {
+    let receiver = MockReceiver::start(|_: &Received| Reply::status(204)).await;
+    let world = TestNode::start().await;
+    world.login("alice", "alice123").await.expect(200);
+    let save = async |section: &str, values: Value| {
+        world.json("PATCH", &format!("/api/admin/settings/{section}"), Some(json!({ "values": values }))).await
+    };
+    let url = format!("{}/private-path", receiver.url);
+    for headers in ["X-Key", "Host: other", "Webhook-ID: 1", "X-Key: a\rb"] {
+        save("webhook.chat", json!({ "url": url, "headers": headers })).await.expect(400);
+    }
+    let values = json!({ "url": url, "send": "alarms", "format": "slack", "headers": "X-Key: a:b\nX-Other: c" });
+    save("webhook.chat", values).await.expect(200);
+    save("webhook.chat", json!({ "url": receiver.url })).await.expect(400);
+    save("notifications", json!({ "emails": ["ops"] })).await.expect(400);
+    let tested = world.json("POST", "/api/admin/settings/notifications/test", Some(json!({}))).await.expect(200);
+    assert_eq!(tested.json()["ok"], true);
+    let request = receiver.requests().remove(0);
+    assert!(
+        request.json()["text"].is_string() && [request.header("x-key"), request.header("x-other")] == ["a:b", "c"]
+    );
+
+    let reader = create(&world, json!({ "name": "reader", "role": "read-only" })).await;
+    let object = json!({ "kind": "settings", "name": "webhook.chat", "fields": { "url": "https://other.example" }, "secrets": { "headers": null } });
+    let plan = json!({ "name": "main", "options": { "adopt": true }, "objects": [object] });
+    for is_hidden in [true, false] {
+        save("policies", json!({ "hide_webhook_urls": is_hidden })).await.expect(200);
+        for path in ["webhooks", "settings", "settings/webhook.chat", "configuration", "configuration/plan"] {
+            let (method, body) = if path.ends_with("plan") { ("POST", &plan) } else { ("GET", &Value::Null) };
+            let response =
+                call(&world, &reader, method, &format!("/api/admin/{path}"), body).await.expect(200).json();
+            assert_eq!(response.to_string().contains("private-path"), !is_hidden, "{path}: {response}");
+        }
+    }
 }

@@ -12,7 +12,7 @@ use crate::mutants::{Mutant, trigger};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
 use crate::state::{
     Capability, Client, CollectionValue, MAX_INTEGRATIONS, MAX_PROVIDERS, PreviousSigningSecret, SectionName,
-    SectionSettings, SiteLogo, StoredSection, View, Webhook,
+    SectionSettings, SiteLogo, StoredSection, View, Webhook, WebhookOptions,
 };
 
 /// Saves sections, either all of them or none.
@@ -137,6 +137,7 @@ impl SectionUpdate {
             return Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem));
         }
         self.check_integration(state)?;
+        self.check_webhook_options(state)?;
         self.check_kerberos(state)?;
         self.check_restrictions(state)?;
         if self.section == SectionName::Keycloak && !self.settings.list("realms").is_empty() {
@@ -218,6 +219,21 @@ impl SectionUpdate {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Refuses to start using a webhook's options while a member would send it audit entries without them.
+    fn check_webhook_options(&self, state: &View) -> Result<(), Refusal> {
+        let uses = |settings: &SectionSettings| WebhookOptions::are_used(&self.section, settings);
+        let outdated_nodes = Vec::from_iter(state.members_without(Capability::NOTIFICATIONS)).join(", ");
+        if !uses(&self.settings) || self.based_on.as_ref().is_some_and(uses) || outdated_nodes.is_empty() {
+            return Ok(());
+        }
+        let problem = Message::new(
+            "webhook_options_unsupported",
+            "these nodes run a version without alarms, formats and headers for webhooks: {nodes}. Upgrade them first",
+            &[&outdated_nodes],
+        );
+        Err(Invalid::with_message(SaveSettings::UNSUPPORTED, problem).into())
     }
 
     /// Refuses a new lifetime or profile restriction while a member would ignore it. Removing one always works.
@@ -345,6 +361,7 @@ impl Decision for RemoveSettings {
                 | SectionName::Directory
                 | SectionName::Pages
                 | SectionName::Keycloak
+                | SectionName::Notifications
                 | SectionName::General(_) => Ok(((), Vec::new())),
             };
         };

@@ -7,12 +7,14 @@
 //! Logout shares only the schedule, because it keeps the timing and records that older members use. The rest applies to
 //! SCIM apps and webhooks, which are called destinations.
 
+mod alarms;
 mod freshness;
 mod outbound;
 mod progress;
 mod schedule;
 pub mod webhook;
 
+pub use alarms::{AlarmMonitor, AlarmNotice, AlarmRecipient, NotificationSettings, PeerObservation};
 pub use freshness::Freshness;
 pub use outbound::{Failure, MAX_RESPONSE_BYTES, OutboundRequest, OutboundResponse, RetryAfter, SendResult, Verdict};
 pub use progress::{CommitProgress, clear_failure, obsolete_records, record_activity, record_failure};

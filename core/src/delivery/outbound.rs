@@ -21,6 +21,8 @@ pub struct OutboundRequest {
     pub url: String,
     /// The headers, with lowercase names. They can contain credentials.
     pub headers: Vec<(&'static str, String)>,
+    /// Further headers, whose names an administrator chose. They can contain credentials.
+    pub custom_headers: Vec<(String, String)>,
     /// The body, which can be empty.
     pub body: Vec<u8>,
     /// The trusted CA certificates as PEM. If it is empty, the node's trust store applies.

@@ -9,7 +9,7 @@ use std::fmt;
 use minicbor::{Decode, Encode};
 
 use super::text::check_scope_token;
-use super::{Capability, Collection, CollectionValue, GeneralSection, PreviousSigningSecret};
+use super::{Capability, Collection, CollectionValue, GeneralSection, PreviousSigningSecret, WebhookOptions};
 use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::mutants::mutate;
@@ -47,6 +47,8 @@ pub enum SectionName {
     Webhook(String),
     /// `scim.NAME`: one identity provider that manages users with SCIM.
     ScimSource(String),
+    /// `notifications`: the addresses that receive alarms.
+    Notifications,
 }
 
 /// The value of one key.
@@ -127,6 +129,7 @@ impl SectionName {
             "mail" => Some(SectionName::Mail),
             "directory" => Some(SectionName::Directory),
             "pages" => Some(SectionName::Pages),
+            "notifications" => Some(SectionName::Notifications),
             "keycloak" => Some(SectionName::Keycloak),
             _ => match name.split_once('.')? {
                 ("upstream", own) if is_valid(own) => Some(SectionName::Upstream(own.to_owned())),
@@ -156,6 +159,7 @@ impl SectionName {
             SectionName::Mail
             | SectionName::Pages
             | SectionName::Keycloak
+            | SectionName::Notifications
             | SectionName::General(_)
             | SectionName::Provisioning(_)
             | SectionName::Webhook(_) => &[],
@@ -173,10 +177,12 @@ impl SectionName {
             (SectionName::Directory, _) => &["urls", "plain", "ca", "bind_dn"],
             (SectionName::Upstream(_), _) => &["type", "issuer", "base_url", "token_endpoint", "client_id"],
             (SectionName::Provisioning(_), _) => &["url", "ca"],
+            (SectionName::Webhook(_), WebhookOptions::HEADERS_KEY) => &["url", "ca"],
             // A webhook's secret only signs, and is never sent.
             (
                 SectionName::Pages
                 | SectionName::Keycloak
+                | SectionName::Notifications
                 | SectionName::General(_)
                 | SectionName::Webhook(_)
                 | SectionName::ScimSource(_),
@@ -189,6 +195,7 @@ impl SectionName {
     pub fn capability(&self) -> Capability {
         match self {
             SectionName::General(_) => Capability::GENERAL_SETTINGS,
+            SectionName::Notifications => Capability::NOTIFICATIONS,
             _ if self.is_integration() => Capability::PROVISIONING,
             _ => Capability::SETTINGS,
         }
@@ -206,6 +213,7 @@ impl fmt::Display for SectionName {
             SectionName::Mail => f.write_str("mail"),
             SectionName::Directory => f.write_str("directory"),
             SectionName::Pages => f.write_str("pages"),
+            SectionName::Notifications => f.write_str("notifications"),
             SectionName::Keycloak => f.write_str("keycloak"),
             SectionName::General(section) => f.write_str(section.name()),
             SectionName::Upstream(name) => write!(f, "upstream.{name}"),
@@ -282,7 +290,11 @@ impl SectionSettings {
                 (SectionName::Directory, _) => has("bind_dn"),
                 (SectionName::Upstream(_) | SectionName::Provisioning(_) | SectionName::Webhook(_), _) => true,
                 (
-                    SectionName::Pages | SectionName::Keycloak | SectionName::General(_) | SectionName::ScimSource(_),
+                    SectionName::Pages
+                    | SectionName::Keycloak
+                    | SectionName::Notifications
+                    | SectionName::General(_)
+                    | SectionName::ScimSource(_),
                     _,
                 ) => false,
             };

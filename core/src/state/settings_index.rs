@@ -114,6 +114,7 @@ impl View {
             SectionName::Mail => is_local("mail"),
             SectionName::Pages => is_local("pages"),
             SectionName::Keycloak
+            | SectionName::Notifications
             | SectionName::General(_)
             | SectionName::Provisioning(_)
             | SectionName::Webhook(_)

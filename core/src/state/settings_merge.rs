@@ -26,7 +26,7 @@ pub(super) const TRUST_FLAGS: [(&str, bool, bool); 7] = [
 pub(super) const KEYS_REQUIRING_AGREEMENT: [(&str, &[&str]); 2] =
     [("kerberos_realm", &["kerberos_realm", "kerberos_attribute"]), ("hbac_group", &["hbac_group"])];
 /// The name and the issuer of the directory.
-const DIRECTORY_SOURCE_NAME: &str = "directory";
+pub(super) const DIRECTORY_SOURCE_NAME: &str = "directory";
 const GITHUB_URL: &str = "https://github.com";
 
 /// A section that is in force.
@@ -166,6 +166,7 @@ impl SectionSettings {
             SectionName::Mail
             | SectionName::Pages
             | SectionName::Keycloak
+            | SectionName::Notifications
             | SectionName::General(_)
             | SectionName::Provisioning(_)
             | SectionName::Webhook(_)

@@ -1,4 +1,4 @@
-//! The replicated progress and delivery log of webhooks, and the names of their events.
+//! The replicated progress and delivery log of webhooks, their options, and the names of their events.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use minicbor::{Decode, Encode};
 
-use super::{Collection, CollectionValue, SectionName, StoredSection, View, Webhook};
+use super::{Collection, CollectionValue, SectionName, SectionSettings, StoredSection, View, Webhook};
 use crate::compact::CompactSort;
 use crate::crdt::Cell;
 use crate::fault::{Invalid, Message};
@@ -50,6 +50,73 @@ pub fn check_event_pattern(pattern: &str) -> Result<(), Invalid> {
         &[&pattern, &WEBHOOK_EVENTS.join(", ")],
     );
     Err(Invalid::with_message("events", problem))
+}
+
+/// The form of a webhook's request bodies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WebhookFormat {
+    Standard,
+    Slack,
+    Discord,
+    Teams,
+    Ntfy,
+}
+
+/// The keys of a webhook that require [`Capability::NOTIFICATIONS`](super::Capability::NOTIFICATIONS).
+#[derive(Clone, PartialEq, Eq)]
+pub struct WebhookOptions {
+    pub(crate) format: WebhookFormat,
+    pub(crate) sends_events: bool,
+    /// Whether the webhook receives alarms.
+    pub sends_alarms: bool,
+    pub(crate) headers: Vec<(String, String)>,
+}
+
+impl WebhookOptions {
+    /// The key of the secret headers in the section.
+    pub const HEADERS_KEY: &str = "headers";
+    const MAX_HEADERS: usize = 8;
+    /// The prefixes of the headers that the node sets itself, or that control the connection.
+    const RESERVED_HEADERS: &[&str] =
+        &["connection", "content-", "expect", "host", "proxy-", "transfer-encoding", "upgrade", "webhook-"];
+
+    pub(crate) fn from_settings(settings: &SectionSettings) -> WebhookOptions {
+        let headers = settings.secrets.get(Self::HEADERS_KEY).and_then(|text| Self::parse_headers(text));
+        WebhookOptions {
+            format: match settings.text("format") {
+                "slack" => WebhookFormat::Slack,
+                "discord" => WebhookFormat::Discord,
+                "teams" => WebhookFormat::Teams,
+                "ntfy" => WebhookFormat::Ntfy,
+                _ => WebhookFormat::Standard,
+            },
+            sends_events: matches!(settings.text("send"), "" | "both"),
+            sends_alarms: matches!(settings.text("send"), "alarms" | "both"),
+            headers: headers.unwrap_or_default(),
+        }
+    }
+
+    /// Whether a section sets one of these keys.
+    pub fn are_used(section: &SectionName, settings: &SectionSettings) -> bool {
+        matches!(section, SectionName::Webhook(_))
+            && (settings.secrets.contains_key(Self::HEADERS_KEY)
+                || ["format", "send"].iter().any(|key| settings.values.contains_key(*key)))
+    }
+
+    /// Parses `Name: value; Name: value`. `None` if a header is malformed or reserved, or there are too many.
+    pub fn parse_headers(text: &str) -> Option<Vec<(String, String)>> {
+        let parse = |header: &str| {
+            let (name, value) = header.split_once(':')?;
+            let (name, value) = (name.trim().to_ascii_lowercase(), value.trim());
+            let is_valid = (1..=64).contains(&name.len())
+                && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+                && !Self::RESERVED_HEADERS.iter().any(|prefix| name.starts_with(prefix))
+                && !value.is_empty()
+                && value.bytes().all(|byte| byte.is_ascii_graphic() || byte == b' ');
+            is_valid.then(|| (name, value.to_owned()))
+        };
+        text.split(';').map(parse).collect::<Option<Vec<_>>>().filter(|headers| headers.len() <= Self::MAX_HEADERS)
+    }
 }
 
 /// A webhook's progress through a block of consecutive audit entries of one author, with one bit per entry. Bits are
@@ -129,6 +196,9 @@ pub struct WebhookAttempt {
 pub struct WebhookLog {
     #[n(0)]
     attempts: Vec<WebhookAttempt>,
+    /// Only in a separate record without attempts: the progress of earlier entries has been removed.
+    #[n(1)]
+    pub(crate) expired_before: Option<Wall>,
 }
 
 impl WebhookLog {
@@ -139,7 +209,11 @@ impl WebhookLog {
         let mut seen = BTreeSet::new();
         attempts.compact_sort_by_key(|attempt| Reverse((attempt.number, attempt.at)));
         attempts.retain(|attempt| seen.len() < Self::MAX_MESSAGES && seen.insert(attempt.id.clone()));
-        WebhookLog { attempts }
+        WebhookLog { attempts, expired_before: None }
+    }
+
+    pub(crate) fn expiry(before: Wall) -> WebhookLog {
+        WebhookLog { attempts: Vec::new(), expired_before: Some(before) }
     }
 }
 
@@ -161,7 +235,7 @@ impl Webhook {
 }
 
 impl View {
-    fn webhook_records<T: CollectionValue>(&self, id: &str) -> impl Iterator<Item = &T> + use<'_, T> {
+    pub(crate) fn webhook_records<T: CollectionValue>(&self, id: &str) -> impl Iterator<Item = &T> + use<'_, T> {
         self.cell(T::COLLECTION, id).into_iter().flat_map(Cell::siblings).filter_map(|sibling| sibling.value.read())
     }
 

@@ -2,6 +2,7 @@
 //! tools can read them, and contain no secrets.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -68,6 +69,9 @@ pub struct AuditEntry {
     /// The original and current names of those users.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub users: Vec<String>,
+    /// In a replicated entry: the `sub` that apps receive for each of those users, by original name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub public_subs: BTreeMap<String, String>,
     /// The old and new values of the fields that changed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<FieldChange>,

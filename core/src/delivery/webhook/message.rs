@@ -1,6 +1,7 @@
 //! Derives events from an audit entry, and signs them as the Standard Webhooks specification requires.
 
 use std::collections::BTreeSet;
+use std::mem::take;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -8,9 +9,10 @@ use hmac::{Hmac, KeyInit, Mac};
 use serde_json::{Value as Json, json};
 use sha2::Sha256;
 
+use super::TextMessage;
 use crate::compact::{CollectTree, CompactSort};
-use crate::delivery::{OutboundRequest, SendResult, Verdict};
-use crate::state::{View, WEBHOOK_EVENTS, Webhook, WebhookAttempt};
+use crate::delivery::{AlarmNotice, OutboundRequest, SendResult, Verdict};
+use crate::state::{Identity, View, WEBHOOK_EVENTS, Webhook, WebhookAttempt};
 use crate::time::Wall;
 use crate::wire::audit::{AuditEntry, FieldChange};
 
@@ -20,7 +22,9 @@ pub struct WebhookMessage {
     id: String,
     /// The types of its events. There is at least one.
     types: Vec<&'static str>,
+    /// The body in the standard format.
     body: String,
+    text: TextMessage,
 }
 
 impl WebhookMessage {
@@ -28,41 +32,73 @@ impl WebhookMessage {
     pub fn from_entry(encoded: &[u8], timestamp: &str) -> Option<WebhookMessage> {
         // Only a peer's copy has `node` and `written_ms`, and `entries` names internal records.
         let entry: AuditEntry = serde_json::from_slice(encoded).ok()?;
-        let entry = AuditEntry { node: None, written_ms: None, entries: Vec::new(), new: false, ..entry };
-        Some(WebhookMessage::new(entry.entry_id.clone()?, &events(&entry), timestamp, json!(entry)))
+        let mut entry = AuditEntry { node: None, written_ms: None, entries: Vec::new(), new: false, ..entry };
+        let (subs, events) = (take(&mut entry.public_subs), events(&entry));
+        let describe = |(kind, subject): &(&str, &str)| {
+            let mut event = json!({ "type": kind, "subject": subject });
+            // A group or an app can have the name of a user.
+            if let Some(sub) = subs.get(*subject).filter(|_| kind.starts_with("user.") || *kind == "session.revoked")
+            {
+                event["sub"] = json!(sub);
+            }
+            event
+        };
+        let lines = events.iter().map(|(kind, subject)| format!("{kind}: {subject}"));
+        let text = TextMessage::new(&format!("{} by {}", entry.action, entry.actor), lines);
+        let mut data = json!(entry);
+        data["events"] = events.iter().map(describe).collect();
+        let types = events.iter().map(|(kind, _)| *kind).collect();
+        Some(WebhookMessage::new(entry.entry_id.clone()?, types, timestamp, data, text))
     }
 
     /// The message of the Test button.
     pub fn test(webhook: &Webhook, id: u128, timestamp: &str) -> WebhookMessage {
-        WebhookMessage::new(format!("{id:032x}"), &[("webhook.test", &webhook.name)], timestamp, json!({}))
+        let data = json!({ "events": [{ "type": "webhook.test", "subject": webhook.name }] });
+        WebhookMessage::new(format!("{id:032x}"), vec!["webhook.test"], timestamp, data, TextMessage::test())
     }
 
-    fn new(id: String, events: &[(&'static str, &str)], timestamp: &str, mut data: Json) -> WebhookMessage {
-        data["events"] = events.iter().map(|(kind, subject)| json!({ "type": kind, "subject": subject })).collect();
-        let types = Vec::from_iter(events.iter().map(|(kind, _)| *kind));
-        let body = json!({ "type": types[0], "timestamp": timestamp, "data": data }).to_string();
-        WebhookMessage { id, types, body }
+    /// The message in which a node reports at least one notice. A retry of the same notices has the same ID.
+    pub fn for_alarms(
+        node: &Identity,
+        notices: &[AlarmNotice],
+        text: TextMessage,
+        timestamp: &str,
+    ) -> WebhookMessage {
+        let kind = |notice: &AlarmNotice| if notice.is_cleared { "alarm.cleared" } else { "alarm.raised" };
+        let event = |it: &AlarmNotice| json!({ "type": kind(it), "subject": it.name, "details": it.details });
+        let data = json!({ "node": &*node.name, "events": Vec::from_iter(notices.iter().map(event)) });
+        let content = notices.iter().map(|it| format!(" {} {} {}", kind(it), it.name, it.raised_at.0));
+        let hash = blake3::hash((node.node.to_string() + &String::from_iter(content)).as_bytes());
+        WebhookMessage::new(hash.to_hex()[..32].to_owned(), notices.iter().map(kind).collect(), timestamp, data, text)
+    }
+
+    fn new(id: String, types: Vec<&'static str>, timestamp: &str, data: Json, text: TextMessage) -> WebhookMessage {
+        let body = json!({ "type": types.first(), "timestamp": timestamp, "data": data }).to_string();
+        WebhookMessage { id, types, body, text }
     }
 
     /// Whether the webhook's filter selects any of the message's events.
     pub fn is_for(&self, webhook: &Webhook) -> bool {
-        self.types.iter().any(|kind| webhook.selects(kind))
+        webhook.options.sends_events && self.types.iter().any(|kind| webhook.selects(kind))
     }
 
     /// The request for an attempt at `now`. It has two signatures during a rotation.
     pub fn to_request(&self, webhook: &Webhook, now: Wall) -> OutboundRequest {
-        let content = format!("{}.{}.{}", self.id, now.seconds(), self.body);
+        let chat_body = self.text.to_chat_body(webhook.options.format);
+        let (media_type, body) = chat_body.unwrap_or_else(|| ("application/json", self.body.clone()));
+        let content = format!("{}.{}.{body}", self.id, now.seconds());
         let signatures = Vec::from_iter(webhook.signing_keys(now).iter().map(|key| sign(key, &content)));
         OutboundRequest {
             method: "POST",
             url: webhook.url.clone(),
             headers: vec![
-                ("content-type", "application/json".to_owned()),
+                ("content-type", media_type.to_owned()),
                 ("webhook-id", self.id.clone()),
                 ("webhook-timestamp", now.seconds().to_string()),
                 ("webhook-signature", signatures.join(" ")),
             ],
-            body: self.body.clone().into_bytes(),
+            custom_headers: webhook.options.headers.clone(),
+            body: body.into_bytes(),
             ca: webhook.ca.clone().unwrap_or_default(),
             reads_body: false,
         }
@@ -97,7 +133,7 @@ fn events(entry: &AuditEntry) -> Vec<(&'static str, &str)> {
     let all = entry.changes.iter().filter_map(field_event).collect_tree::<BTreeSet<_>>();
     // The fields of a new or deleted object are not updates.
     let is_implied = |kind: &str, subject: &str| {
-        let category = kind.strip_suffix("updated").or(kind.strip_suffix("credentials_changed"));
+        let category = ["updated", "credentials_changed", "enabled"].iter().find_map(|it| kind.strip_suffix(it));
         let starts_or_ends =
             |other: &str| matches!(category.and_then(|it| other.strip_prefix(it)), Some("created" | "deleted"));
         all.iter().any(|(other, of)| *of == subject && starts_or_ends(other))
@@ -121,8 +157,10 @@ fn field_event(change: &FieldChange) -> Option<(&'static str, &str)> {
     let kind = match (collection, change.field.as_str(), &change.old, &change.new) {
         ("users", "sub", _, Json::Null) => "user.deleted",
         ("users", "sub", ..) => "user.created",
-        ("users", "disabled", _, Json::Bool(true)) => "user.disabled",
-        ("users", "disabled", Json::Bool(true), Json::Bool(false)) => "user.enabled",
+        ("users", "disabled" | "inactive_in_directory", _, Json::Bool(true)) => "user.disabled",
+        ("users", "disabled", Json::Bool(true), Json::Bool(false)) | ("users", "inactive_in_directory", ..) => {
+            "user.enabled"
+        }
         ("users", "username", Json::String(_), Json::String(_)) => "user.renamed",
         ("users", "group", ..) => "user.groups_changed",
         (

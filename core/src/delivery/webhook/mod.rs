@@ -4,8 +4,10 @@
 mod message;
 mod progress;
 mod queue;
+mod text;
 
 pub use message::WebhookMessage;
 pub(crate) use progress::queue_early_entry;
-pub use progress::{WebhookBatch, is_unsent, obsolete_records, search_range};
+pub use progress::{WebhookBatch, first_deliverable, is_unsent, obsolete_records, search_range};
 pub use queue::{AttemptOutcome, Backlog, WebhookQueue};
+pub use text::TextMessage;

@@ -46,8 +46,21 @@ pub fn is_unsent(view: &View, webhook: &Webhook, key: AuditKey) -> bool {
     entry_state(view, webhook, key) == EntryState::Unsent
 }
 
+/// The ID of the record that says up to when a webhook's progress was removed. It is apart from the log, which older
+/// builds rewrite.
+fn expiry_id(webhook: &Webhook) -> String {
+    format!("{}expired", webhook.record_prefix())
+}
+
+/// The time of the earliest entry that can be unsent. An entry can outlive its progress, and becomes current again if
+/// the retention is raised.
+pub fn first_deliverable(view: &View, webhook: &Webhook) -> Wall {
+    let records = view.webhook_records::<WebhookLog>(&expiry_id(webhook));
+    records.filter_map(|record| record.expired_before).fold(webhook.created, Wall::max)
+}
+
 /// Queues this node's new entry for the webhooks that it precedes only by the clock. The search for unsent entries
-/// starts at a webhook's creation time, so the entry is recorded as a retry.
+/// starts at [`first_deliverable`], so the entry is recorded as a retry.
 pub(crate) fn queue_early_entry(view: &View, key: AuditKey) -> Vec<Change> {
     let (word, mask) = bit(key);
     let queue = |webhook: Webhook| {
@@ -57,7 +70,7 @@ pub(crate) fn queue_early_entry(view: &View, key: AuditKey) -> Vec<Change> {
         let block = view.webhook_progress(&id).into_iter().fold(added, WebhookProgress::unite);
         Change::put(id, &block).ok()
     };
-    view.webhooks().filter(|webhook| key.0 < webhook.created.0 as i64).filter_map(queue).collect()
+    view.webhooks().filter(|webhook| key.0 < first_deliverable(view, webhook).0 as i64).filter_map(queue).collect()
 }
 
 /// The keys between which the entry with this ID lies, if the webhook has processed it.
@@ -105,5 +118,12 @@ pub fn obsolete_records(view: &View, expired_before: Wall, limit: usize) -> Vec<
     let logs = view.ids(WebhookLog::COLLECTION, "").filter(|id| is_orphan(id));
     let blocks = view.ids(WebhookProgress::COLLECTION, "").filter(|id| is_orphan(id) || is_expired(id));
     let blocks = blocks.map(|id| Change::remove::<WebhookProgress>(id));
-    logs.map(|id| Change::remove::<WebhookLog>(id)).chain(blocks).take(limit).collect()
+    let record_expiry = |webhook: Webhook| {
+        let ends = view.webhook_blocks(&webhook).map(|block| block.span_ms.1);
+        let end = Wall(ends.filter(|end_ms| *end_ms < expired_before.0 as i64).max()?.max(0) as u64 + 1);
+        let change = Change::put(expiry_id(&webhook), &WebhookLog::expiry(end)).ok();
+        change.filter(|_| end > first_deliverable(view, &webhook))
+    };
+    let removals = logs.map(|id| Change::remove::<WebhookLog>(id)).chain(blocks).take(limit);
+    view.webhooks().filter_map(record_expiry).chain(removals).collect()
 }

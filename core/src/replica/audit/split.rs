@@ -5,7 +5,7 @@ use std::mem::{replace, take};
 use serde_json::{Value as Json, json};
 
 use super::values::{json_bytes, truncate_value};
-use crate::state::View;
+use crate::state::{Sub, View};
 use crate::wire::audit::{AuditEntry, FieldChange, MAX_ENTRY_BYTES, truncate_text};
 
 /// Room for the names of the lists, the entry's ID and position, and the fields that peers add to their copies.
@@ -36,6 +36,9 @@ impl<'a> EntrySplitter<'a> {
     pub(super) fn new(mut header: AuditEntry, views: [&'a View; 2]) -> EntrySplitter<'a> {
         let (entries, details, new) = (take(&mut header.entries), take(&mut header.details), take(&mut header.new));
         header.subject = truncate_text(header.subject);
+        for user in &header.users {
+            header.public_subs.extend(public_sub(views, user));
+        }
         let (current, bytes) = (AuditEntry { new, ..header.clone() }, json_bytes(&header));
         let (full, users, pending, listed) = Default::default();
         let mut splitter = EntrySplitter {
@@ -85,8 +88,9 @@ impl<'a> EntrySplitter<'a> {
         for view in self.views {
             self.users.iter().for_each(|user| named.add_user(view, user));
         }
+        named.public_subs.extend(self.users.iter().filter_map(|user| public_sub(self.views, user)));
         // The names can also be in the details.
-        let names_bytes = json_bytes(&(&named.subs, &named.users, &named.users));
+        let names_bytes = json_bytes(&(&named.subs, &named.users, &named.users, &named.public_subs));
         let groups = match json_bytes(&changes) <= MAX_ENTRY_BYTES / 2 {
             true => vec![changes],
             false => changes.into_iter().map(|change| vec![change]).collect(),
@@ -94,6 +98,7 @@ impl<'a> EntrySplitter<'a> {
         for group in groups {
             let entry = self.entry_with_capacity(names_bytes + json_bytes(&group));
             entry.changes.extend(group);
+            entry.public_subs.extend(named.public_subs.clone());
             for (list, mut items) in [(&mut entry.subs, named.subs.clone()), (&mut entry.users, named.users.clone())]
             {
                 items.retain(|item| !list.contains(item));
@@ -133,6 +138,11 @@ impl<'a> EntrySplitter<'a> {
         }
         parts
     }
+}
+
+/// A user's original name, with the `sub` that apps know. A deleted user has one only in the earlier state.
+fn public_sub(views: [&View; 2], user: &str) -> Option<(String, String)> {
+    views.iter().rev().find_map(|view| Some((user.to_owned(), view.public_subject(user, *view.get::<Sub>(user)?))))
 }
 
 fn append_detail(entry: &mut AuditEntry, key: &str, item: Json) {

@@ -6,7 +6,7 @@ use symbolon_core::state::{GeneralSettingKey, SectionName, SettingValue};
 
 use super::options::{self, OptionKind, OptionValue};
 use super::sections::table_name;
-use super::{integrations, upstreams};
+use super::{integrations, notifications, upstreams};
 
 /// The write-only keys, each with a description that mentions no file.
 const SECRET_FIELDS: [(&str, &str); 5] = [
@@ -85,6 +85,9 @@ pub enum UploadKind {
 pub fn fields(section: &SectionName) -> Vec<SectionField> {
     if let Some(fields) = integrations::fields(section) {
         return fields.to_vec();
+    }
+    if *section == SectionName::Notifications {
+        return notifications::FIELDS.to_vec();
     }
     let table = table_name(section);
     if let SectionName::Upstream(_) = section {

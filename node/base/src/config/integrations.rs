@@ -3,15 +3,19 @@
 
 use hyper::Uri;
 use symbolon_core::fault::{Invalid, Message};
+use symbolon_core::provisioning::Preset;
 use symbolon_core::state::text::check_name;
-use symbolon_core::state::{SectionName, SectionSettings, SettingValue, Webhook, check_event_pattern};
+use symbolon_core::state::{
+    SectionName, SectionSettings, SettingValue, Webhook, WebhookOptions, check_event_pattern,
+};
 use symbolon_core::uri;
+use symbolon_core::wire::audit::REDACTED;
 
 use super::fields::{SectionField, UploadKind};
 use super::options::OptionKind::{self, Choice, Flag, List, Text};
 use super::upstreams::parse_group_mapping;
 
-const fn field(
+pub(super) const fn field(
     key: &'static str,
     kind: OptionKind,
     default: &'static str,
@@ -34,6 +38,7 @@ const PAUSED: SectionField = field("paused", Flag, "false", "Send nothing. Chang
 const TARGET_FIELDS: &[SectionField] = &[
     field("url", Text, "", "The app's SCIM base URL, such as `https://app.example/scim/v2`."),
     secret("token", "Bearer token that the app issued."),
+    field("preset", Choice(&Preset::NAMES), "standard", "Adapts the requests to a known app, such as open-webui."),
     field("user_name", Choice(&["username", "email"]), "username", "What to send as `userName`: username or email."),
     field("send_groups", Flag, "true", "Send groups and their members."),
     field("groups", List, "", "The groups to send. Defaults to those in the app's access rule."),
@@ -43,6 +48,14 @@ const TARGET_FIELDS: &[SectionField] = &[
 ];
 const WEBHOOK_FIELDS: &[SectionField] = &[
     field("url", Text, "", "The receiver's URL."),
+    field("send", Choice(&["events", "alarms", "both"]), "events", "What to send: events, alarms or both."),
+    field(
+        "format",
+        Choice(&["standard", "slack", "discord", "teams", "ntfy"]),
+        "standard",
+        "The format of messages: standard, slack, discord, teams or ntfy.",
+    ),
+    secret(WebhookOptions::HEADERS_KEY, "Headers for each request, such as `Authorization: Bearer …; X-Key: …`."),
     field("events", List, "", "The events to send, such as `user.disabled` or `group.*`. Defaults to all."),
     secret(
         Webhook::SECRET_KEY,
@@ -74,6 +87,9 @@ pub(super) fn fields(section: &SectionName) -> Option<&'static [SectionField]> {
 pub(super) fn normalize(section: &SectionName, settings: &mut SectionSettings) -> Result<(), Invalid> {
     // A secret from a file usually ends with a newline.
     settings.secrets.values_mut().for_each(|secret| *secret = secret.trim().to_owned());
+    if let Some(headers) = settings.secrets.get_mut(WebhookOptions::HEADERS_KEY) {
+        *headers = Vec::from_iter(headers.lines()).join("; ");
+    }
     for (key, value) in &mut settings.values {
         match (section, key.as_str(), value) {
             (SectionName::Provisioning(_), "url", SettingValue::Text(url)) => {
@@ -124,6 +140,14 @@ fn check_target(settings: &SectionSettings) -> Result<(), Invalid> {
         );
         return Err(Invalid::with_message("token", problem));
     }
+    if Preset::named(settings.text("preset")).requires_email_names && settings.text("user_name") != "email" {
+        let problem = Message::new(
+            "preset_requires_email",
+            "must be email, because the preset's app names its accounts by email address",
+            &[],
+        );
+        return Err(Invalid::with_message("user_name", problem));
+    }
     if settings.flag("send_groups") == Some(false) && !settings.list("groups").is_empty() {
         let problem = Message::new("provisioned_groups_unused", "must be empty while send_groups is off", &[]);
         return Err(Invalid::with_message("groups", problem));
@@ -132,7 +156,21 @@ fn check_target(settings: &SectionSettings) -> Result<(), Invalid> {
 }
 
 fn check_webhook(settings: &SectionSettings) -> Result<(), Invalid> {
+    if settings.text("url").ends_with(REDACTED) {
+        let problem =
+            Message::new("webhook_url_redacted", "was hidden when it was exported: enter the whole URL", &[]);
+        return Err(Invalid::with_message("url", problem));
+    }
     parse_url(settings)?;
+    if settings.secrets.get(WebhookOptions::HEADERS_KEY).is_some_and(|it| WebhookOptions::parse_headers(it).is_none())
+    {
+        let problem = Message::new(
+            "webhook_headers_malformed",
+            "must be up to 8 ASCII headers such as `X-Key: abc`, separated by semicolons, and none that the node sets itself",
+            &[],
+        );
+        return Err(Invalid::with_message(WebhookOptions::HEADERS_KEY, problem));
+    }
     if settings.secrets.get(Webhook::SECRET_KEY).is_some_and(|secret| Webhook::decode_secret(secret).is_none()) {
         let problem = Message::new(
             "signing_secret_malformed",

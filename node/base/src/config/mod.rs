@@ -15,6 +15,7 @@ mod ldap;
 mod limits;
 mod link;
 mod mail;
+mod notifications;
 pub mod options;
 mod pages;
 mod policies;

@@ -12,7 +12,7 @@ use super::fields::{SectionField, fields};
 use super::options::{self, OptionValue};
 use super::suspect_characters::{self, CharSeverity};
 use super::upstreams::{self, GITHUB_URL, UpstreamDraft};
-use super::{ProblemLocation, Settings, directory, integrations};
+use super::{ProblemLocation, Settings, directory, integrations, notifications};
 
 impl From<SettingValue> for OptionValue {
     fn from(value: SettingValue) -> OptionValue {
@@ -73,6 +73,12 @@ pub fn normalize(section: &SectionName, settings: &mut SectionSettings) -> Resul
         }
         SectionName::Provisioning(_) | SectionName::Webhook(_) | SectionName::ScimSource(_) => {
             integrations::normalize(section, settings)?
+        }
+        SectionName::Notifications => {
+            if let Some(SettingValue::List(emails)) = settings.values.get_mut("emails") {
+                emails.sort();
+                emails.dedup();
+            }
         }
         SectionName::Mail | SectionName::Pages | SectionName::General(_) => {}
     }
@@ -143,6 +149,7 @@ pub(super) fn table_name(section: &SectionName) -> &'static str {
         SectionName::Directory => "directory",
         SectionName::Pages => "pages",
         SectionName::Keycloak => "keycloak",
+        SectionName::Notifications => "notifications",
         SectionName::General(section) => section.name(),
         SectionName::Upstream(_) => upstreams::SECTION,
         SectionName::Provisioning(_) => "provisioning",
@@ -162,6 +169,9 @@ pub fn parse(section: &SectionName, settings: &SectionSettings) -> Result<Settin
     }
     if *section == SectionName::Keycloak {
         return settings.check_keycloak().map(|()| parsed);
+    }
+    if *section == SectionName::Notifications {
+        return notifications::check(settings).map(|()| parsed);
     }
     if section.is_integration() {
         return integrations::check(section, settings).map(|()| parsed);

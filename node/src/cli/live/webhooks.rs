@@ -22,7 +22,7 @@ const PATH: &str = "/api/admin/webhooks";
 #[derive(Subcommand)]
 pub(in crate::cli) enum WebhookCommand {
     /// Add a webhook, and print its signing secret. The secret is shown only once.
-    #[command(after_help = format!("Keys: url, events, ca, plain, paused, secret\n\nEvents: {}", WEBHOOK_EVENTS.join(", ")))]
+    #[command(after_help = format!("Keys: url, send, format, events, headers, ca, plain, paused, secret\n\nEvents: {}", WEBHOOK_EVENTS.join(", ")))]
     Add {
         #[command(flatten)]
         webhook: WebhookArgs,

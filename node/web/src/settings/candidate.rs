@@ -157,6 +157,11 @@ impl SectionCandidate {
         Some(Webhook::from_settings(name, &self.update.settings))
     }
 
+    /// The addresses that receive alarms; `None` for other sections.
+    pub(crate) fn alarm_emails(&self) -> Option<&[String]> {
+        (*self.section() == SectionName::Notifications).then(|| self.update.settings.list("emails"))
+    }
+
     /// The update that saves the candidate.
     pub fn into_update(self) -> SectionUpdate {
         self.update

@@ -84,6 +84,9 @@ impl OriginClient {
         for (name, value) in outbound.headers {
             request = request.header(name, value);
         }
+        for (name, value) in outbound.custom_headers {
+            request = request.header(name, value);
+        }
         let request = request
             .body(Full::new(Bytes::from(outbound.body)))
             .map_err(|_| "the URL or the token contains invalid characters")?;

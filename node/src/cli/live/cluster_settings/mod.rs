@@ -24,7 +24,7 @@ use crate::cli::{Failure, confirm};
 
 const PATH: &str = "/api/admin/settings";
 const SECTION_HELP: &str = "The section: mail, directory, pages, policies, accounts, lifetimes, backups, audit, keycloak, \
-                            provisioning.APP, webhook.NAME, scim.NAME, or upstream.NAME for a provider";
+                            notifications, provisioning.APP, webhook.NAME, scim.NAME, or upstream.NAME for a provider";
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum SettingsCommand {

@@ -168,8 +168,8 @@ impl SectionKeys {
             }
             Failure::Usage(format!(
                 "unknown section {section:?}: use mail, directory, pages, policies, accounts, lifetimes, backups, \
-                 audit, keycloak, provisioning.APP, webhook.NAME, scim.NAME or upstream.NAME, where NAME \
-                 consists of lowercase letters, digits and hyphens"
+                 audit, keycloak, notifications, provisioning.APP, webhook.NAME, scim.NAME or upstream.NAME, where \
+                 NAME consists of lowercase letters, digits and hyphens"
             ))
         })
     }

@@ -35,6 +35,7 @@ const SECTIONS: &[&str] = &[
     "backups",
     "audit",
     "keycloak",
+    "notifications",
     "upstream.NAME",
     "provisioning.APP",
     "webhook.NAME",

@@ -17,11 +17,12 @@ use symbolon_core::admin::apply::{
 };
 use symbolon_core::fault::Invalid;
 use symbolon_core::request::{Actor, Context, Refusal, Unavailable, WorkResults};
-use symbolon_core::state::{ObjectKind, SectionName, View};
+use symbolon_core::state::{ObjectKind, SectionName, View, WebhookOptions};
 use symbolon_server_base::crypto::password::{MAX_PASSWORD_BYTES, validate_hash};
 
 use super::groups::delete_group_in_batches;
 use super::routing::{Requirement, Routes, SETTINGS_REAUTH_MESSAGE};
+use super::webhooks::redact_urls;
 use super::{Admin, commit_change, deletions, require_current_view, with_receipt};
 use crate::http::middleware::error::to_api_reason;
 use crate::http::middleware::read::{self, Params, WaitParams};
@@ -31,8 +32,9 @@ use crate::http::{ApiError, App};
 use crate::settings::{SectionCandidate, UpdateMode, fields};
 
 /// Stands in for a secret without a value while its section is validated. The core never stores it.
-/// It is valid for every secret, including that of a webhook.
+/// It is valid for every secret except the headers of a webhook.
 const SECRET_PLACEHOLDER: &str = "whsec_AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
+const HEADERS_PLACEHOLDER: &str = "Authorization: placeholder";
 
 pub(super) fn routes() -> Routes {
     let example = || json!({ "kind": "group", "name": "staff", "fields": { "description": "All employees" } });
@@ -68,12 +70,13 @@ pub(super) fn routes() -> Routes {
 
 async fn export(
     State(app): State<Arc<App>>,
-    _: Admin,
+    admin: Admin,
     Params(query): Params<ExportQuery>,
 ) -> Result<Response, ApiError> {
     let view = require_current_view(&app)?;
     let read = move || {
-        let render = |(kind, name, fields): (ObjectKind, String, _)| {
+        let render = |(kind, name, mut fields): (ObjectKind, String, apply::Fields)| {
+            redact_urls(&view, &admin.0, &name, fields.get_mut("url").filter(|_| kind == ObjectKind::Settings));
             let current = match kind {
                 ObjectKind::User => view.user_name(&name),
                 ObjectKind::Group => view.group_name(&name),
@@ -114,6 +117,7 @@ async fn plan(State(app): State<Arc<App>>, admin: Admin, request: Request) -> Re
     };
     let mut plan = app.blocking_pool.compute(compute).await.ok_or(Unavailable::Busy)??;
     for step in plan.steps.iter_mut().filter(|step| step.kind == ObjectKind::Settings.name()) {
+        redact_urls(&app.handle.view(), &admin.0, &step.name, step.changes.get_mut("url").into_iter().flatten());
         note_deletion(&app, step).await?;
     }
     let response = app.blocking_pool.compute(move || to_json(plan).into_response()).await;
@@ -224,7 +228,8 @@ fn section_update(view: &View, object: &DesiredObject) -> Result<Option<SectionU
         }
     }
     for (key, secret) in &object.secrets {
-        values.insert(key.clone(), secret.as_ref().map_or(SECRET_PLACEHOLDER, |secret| secret.as_str()).into());
+        let placeholder = if key == WebhookOptions::HEADERS_KEY { HEADERS_PLACEHOLDER } else { SECRET_PLACEHOLDER };
+        values.insert(key.clone(), secret.as_ref().map_or(placeholder, |secret| secret.as_str()).into());
     }
     Ok(Some(SectionCandidate::resolve(view, &name, &values, UpdateMode::Replace)?.into_update()))
 }

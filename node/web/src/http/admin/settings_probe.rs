@@ -15,6 +15,7 @@ use symbolon_server_base::net::fetch;
 use symbolon_server_base::ports::{ProbeReport, Workload};
 use zeroize::{Zeroize, Zeroizing};
 
+use crate::http::delivery::alarms::test_notifications;
 use crate::http::delivery::{provisioning, webhooks};
 use crate::http::pages::mails::{MailKind, Recipient};
 use crate::http::{App, ops};
@@ -85,6 +86,9 @@ async fn check_with_timeout(
         }
         if let Some(webhook) = candidate.webhook() {
             return Ok(single_result(webhooks::send_test(app, webhook).await));
+        }
+        if let Some(emails) = candidate.alarm_emails() {
+            return Ok(test_notifications(app, emails).await);
         }
         match (candidate.mail(), candidate.directory(), candidate.upstream()) {
             (Some(mail), _, _) => check_mail(app, mail, to).await,

@@ -4,11 +4,14 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
+use serde_json::Value;
 use symbolon_api::settings::SettingsBody;
 use symbolon_api::webhooks::{WebhookDeliveries, WebhookDelivery, WebhookList, WebhookSecret, WebhookStatus};
 use symbolon_core::fault::Message;
-use symbolon_core::request::Receipt;
+use symbolon_core::request::{Actor, Receipt};
 use symbolon_core::state::{SectionName, View, Webhook, WebhookAttempt};
+use symbolon_core::uri;
+use symbolon_core::wire::audit::REDACTED;
 
 use super::routing::{Requirement, Routes};
 use super::{Admin, not_found, require_current_view, settings, with_receipt};
@@ -49,6 +52,32 @@ fn section(name: &str) -> String {
 
 fn find(view: &View, name: &str) -> Result<Webhook, ApiError> {
     view.webhook(name).ok_or_else(|| not_found("section", &section(name)))
+}
+
+/// Whether the URL in this section must be hidden. That of a chat service is a credential.
+fn hides_url(view: &View, actor: &Actor, section: &str) -> bool {
+    let Actor::ApiToken(token) = actor else { return false };
+    matches!(SectionName::parse(section), Some(SectionName::Webhook(_)))
+        && view.policies().hide_webhook_urls == Some(true)
+        && view.section_permissions(section).iter().any(|permission| token.check(*permission).is_err())
+}
+
+fn redacted_url(url: &str) -> String {
+    format!("{}://{}/{REDACTED}", url.split(':').next().unwrap_or_default(), uri::authority(url))
+}
+
+/// Reduces a webhook's URLs to their host, for an API token that cannot change its section.
+pub(super) fn redact_urls<'a>(
+    view: &View,
+    actor: &Actor,
+    section: &str,
+    urls: impl IntoIterator<Item = &'a mut Value>,
+) {
+    for value in urls.into_iter().filter(|_| hides_url(view, actor, section)) {
+        if let Value::String(url) = value {
+            *url = redacted_url(url);
+        }
+    }
 }
 
 fn unavailable(problem: String) -> ApiError {
@@ -114,11 +143,15 @@ fn describe(WebhookAttempt { id, event, at, node, status, problem, .. }: Webhook
     WebhookDelivery { id, event, at_ms: at.0, node, delivered: problem.is_none(), status, problem }
 }
 
-async fn list(State(app): State<Arc<App>>, _: Admin) -> Result<Response, ApiError> {
+async fn list(State(app): State<Arc<App>>, admin: Admin) -> Result<Response, ApiError> {
     let view = Arc::clone(&app.handle.view());
     let (configured, mut webhooks) = (Vec::from_iter(view.webhooks()), Vec::new());
     for webhook in &configured {
-        webhooks.push(status(&app, &view, webhook).await?);
+        let mut status = status(&app, &view, webhook).await?;
+        if hides_url(&view, &admin.0, &section(&webhook.name)) {
+            status.url = redacted_url(&status.url);
+        }
+        webhooks.push(status);
     }
     Ok(to_json(WebhookList { webhooks }).into_response())
 }

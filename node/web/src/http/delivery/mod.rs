@@ -10,6 +10,7 @@
 //!
 //! The simulator replaces the port `Connector::deliver`, and `node/tests/common/receiver.rs` has a mock receiver.
 
+pub(super) mod alarms;
 mod cluster;
 mod health;
 mod logout;
@@ -75,11 +76,12 @@ fn all_destinations(view: &View) -> BTreeMap<Destination, &'static DestinationKi
 }
 
 impl Responder {
-    /// Delivers logout tokens, SCIM requests and webhooks, for as long as the node runs.
+    /// Delivers logout tokens, SCIM requests, webhooks and alarms, for as long as the node runs.
     pub async fn run_deliveries(self) {
         // The caller shares its task with the driver. Dropping the set stops all deliveries.
         let mut tasks = JoinSet::new();
         tasks.spawn(supervise(self.app.clone()));
+        tasks.spawn(alarms::run(self.app.clone()));
         self.keep_notifying_apps().await;
     }
 }

@@ -36,7 +36,7 @@ pub(super) fn obsolete_records(view: &View, limit: usize) -> Vec<Change> {
 
 /// The time of the oldest entry to deliver. The progress of expired entries is deleted before they are.
 fn deliverable_since(view: &View, webhook: &Webhook) -> Wall {
-    webhook.created.max(expired_before(view))
+    webhook::first_deliverable(view, webhook).max(expired_before(view))
 }
 
 pub(super) async fn run(mut cx: Delivery) {
@@ -143,7 +143,7 @@ fn read_message(log: &dyn AuditLog, key: AuditKey) -> Result<Option<WebhookMessa
     Ok(log.entry(key)?.and_then(|entry| WebhookMessage::from_entry(&entry, &timestamp(Wall(key.0 as u64)))))
 }
 
-fn timestamp(at: Wall) -> String {
+pub(super) fn timestamp(at: Wall) -> String {
     format!("{}T{}.{:03}Z", iso_date(at), time_of_day(at), at.0 % 1000)
 }
 

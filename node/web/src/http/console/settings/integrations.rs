@@ -84,7 +84,7 @@ fn existing_form(console: &Console, kind: Integration, name: &str) -> Result<Set
 async fn list(console: Console, kind: Integration, query: String) -> PageResult {
     if let Some(name) = query_param(&query, "add") {
         console.require_recent_sign_in()?;
-        return show_form(console, kind.form(&name, true), None).await;
+        return show_form(console, kind.form(&name, true), Some(query)).await;
     }
     let (view, prefix) = (console.view(), kind.form("", false).section());
     let rows = view.sections().filter_map(|(name, section)| {

@@ -1,0 +1,239 @@
+//! Decides when a node notifies administrators of an alarm, and of its end.
+//!
+//! The state is in memory, so that a node with a full disk can report it. The node that has reported an alarm also
+//! reports its end. A restart or a partition can therefore repeat a message.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::{Backoff, RetryState};
+use crate::compact::CollectTree;
+use crate::crdt::NodeId;
+use crate::state::{Capability, SectionName, SettingValue, View};
+use crate::time::{Now, Tick, Wall};
+
+/// An alarm has cleared once it has been absent this long, or for the configured delay if that is shorter.
+const CLEAR_DELAY: Duration = Duration::from_secs(60);
+/// An alarm that is raised this often, without a pause of [`QUIET_PERIOD`], is flapping.
+const MAX_RAISES: u32 = 3;
+/// A flapping alarm stays raised until it has been absent this long. Delaying the raise instead could hide an outage.
+const QUIET_PERIOD: Duration = Duration::from_secs(3600);
+/// The longest time between two observations.
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(15);
+/// The alarm about a member that does not respond.
+const NODE_UNREACHABLE: &str = "node_unreachable";
+/// The prefixes of the alarms about the whole cluster. Any other alarm is about the node that raises it.
+const SHARED_ALARMS: &[&str] = &[
+    "certificate_ca_",
+    "changes_missing",
+    "delivery_",
+    "directory_",
+    "edit_conflict",
+    "invitation_used_twice",
+    "name_conflict",
+    "no_administrator",
+    "offboarding_unsupported",
+    "outdated_node",
+    "removal_",
+    "renames_unsupported",
+    "role_groups",
+    "saml_",
+    "scim_",
+];
+
+/// Where alarms are sent.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum AlarmRecipient {
+    /// An email address.
+    Email(String),
+    /// The name of a webhook.
+    Webhook(String),
+}
+
+/// The section `notifications`, and the webhooks that receive alarms.
+#[derive(Clone, Debug)]
+pub struct NotificationSettings {
+    /// All recipients, including paused webhooks.
+    pub recipients: Vec<AlarmRecipient>,
+    /// How long an alarm must last before it is reported.
+    pub delay: Duration,
+}
+
+impl NotificationSettings {
+    /// The settings in this state.
+    pub fn from_view(view: &View) -> NotificationSettings {
+        let section = view.section(&SectionName::Notifications).map(|section| &section.settings);
+        let emails = section.into_iter().flat_map(|it| it.list("emails")).cloned().map(AlarmRecipient::Email);
+        let webhooks =
+            view.webhooks().filter(|it| it.options.sends_alarms).map(|it| AlarmRecipient::Webhook(it.name));
+        let delay_s = match section.and_then(|it| it.values.get("delay_seconds")) {
+            Some(SettingValue::Number(seconds)) => (*seconds).max(1),
+            _ => 120,
+        };
+        let recipients = emails.chain(webhooks).filter(|_| view.supports(Capability::NOTIFICATIONS)).collect();
+        NotificationSettings { recipients, delay: Duration::from_secs(delay_s) }
+    }
+
+    /// The time between two observations.
+    pub fn poll_interval(&self) -> Duration {
+        (self.delay / 4).min(MAX_POLL_INTERVAL)
+    }
+}
+
+/// What a node has just learned about another member.
+#[derive(Clone, Debug)]
+pub struct PeerObservation {
+    /// The member.
+    pub node: NodeId,
+    /// Its name.
+    pub name: String,
+    /// Whether its build sends notifications.
+    pub can_notify: bool,
+    /// The names of its alarms; `None` if it is unreachable.
+    pub alarms: Option<Vec<String>>,
+}
+
+/// The start or the end of an alarm.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AlarmNotice {
+    /// The name of the alarm, or of the reason why the node is not ready.
+    pub name: String,
+    /// Its latest descriptions, which can name users.
+    pub details: Vec<String>,
+    /// When it was raised.
+    pub raised_at: Wall,
+    /// Whether it has ended.
+    pub is_cleared: bool,
+    /// Whether its next interruptions will not be reported.
+    pub is_flapping: bool,
+    peer: Option<NodeId>,
+}
+
+/// An alarm's name, and the unreachable member if it is about one.
+type AlarmKey = (String, Option<NodeId>);
+
+#[derive(Debug, Default)]
+struct TrackedAlarm {
+    /// The start of the current occurrence, which short interruptions do not end.
+    since: Option<Tick>,
+    absent_since: Option<Tick>,
+    raises: u32,
+    raised: Option<AlarmNotice>,
+}
+
+#[derive(Debug, Default)]
+struct RecipientState {
+    /// The alarms that the recipient knows to be raised.
+    reported: BTreeMap<AlarmKey, AlarmNotice>,
+    retry: RetryState,
+}
+
+/// One node's alarms, and what each recipient knows of them. There is no queue: a message is the difference.
+#[derive(Debug, Default)]
+pub struct AlarmMonitor {
+    alarms: BTreeMap<AlarmKey, TrackedAlarm>,
+    recipients: BTreeMap<AlarmRecipient, RecipientState>,
+}
+
+impl AlarmMonitor {
+    /// Records the names and descriptions of this node's alarms and unready reasons, and the state of its peers.
+    pub fn observe(
+        &mut self,
+        settings: &NotificationSettings,
+        (own, alarms): (NodeId, &[(String, String)]),
+        peers: &[PeerObservation],
+        now: Now,
+    ) {
+        self.recipients.retain(|recipient, _| settings.recipients.contains(recipient));
+        let lower = peers.iter().filter(|peer| peer.can_notify && peer.node < own);
+        let lower = Vec::from_iter(lower.filter_map(|peer| peer.alarms.as_ref()));
+        let lost = peers.iter().filter(|peer| peer.alarms.is_none()).map(|peer| {
+            let detail = format!("{} is unreachable: start it, or check the network", peer.name);
+            ((NODE_UNREACHABLE.to_owned(), Some(peer.node)), detail, lower.is_empty())
+        });
+        let local = alarms.iter().map(|(name, detail)| {
+            // Some shared alarms are visible only on some nodes, so a lower member must have the alarm too.
+            let is_shared = SHARED_ALARMS.iter().any(|prefix| name.starts_with(prefix));
+            ((name.clone(), None), detail.clone(), !is_shared || lower.iter().all(|theirs| !theirs.contains(name)))
+        });
+        let mut present = BTreeMap::<AlarmKey, Vec<String>>::new();
+        for (key, detail, is_responsible) in lost.chain(local) {
+            // An alarm does not clear merely because a lower member has returned.
+            if is_responsible || self.alarms.get(&key).is_some_and(|alarm| alarm.raised.is_some()) {
+                self.alarms.entry(key.clone()).or_default();
+                present.entry(key).or_default().push(detail);
+            }
+        }
+        self.alarms.retain(|key, alarm| match present.remove(key) {
+            Some(details) => {
+                alarm.record_presence(key, details, settings.delay, now);
+                true
+            }
+            None => alarm.record_absence(settings.delay, now.tick) < QUIET_PERIOD,
+        });
+    }
+
+    /// What to send to a recipient now, in one message. It is empty while a failed attempt backs off.
+    pub fn pending(&mut self, recipient: &AlarmRecipient, now: Tick) -> Vec<AlarmNotice> {
+        let state = self.recipients.entry(recipient.clone()).or_default();
+        if now < state.retry.not_before {
+            return Vec::new();
+        }
+        let raised =
+            Vec::from_iter(self.alarms.iter().filter_map(|(key, alarm)| Some((key, alarm.raised.as_ref()?))));
+        let keys = raised.iter().map(|(key, _)| *key).collect_tree::<BTreeSet<_>>();
+        let new = raised.iter().filter(|(key, _)| !state.reported.contains_key(*key)).map(|(_, it)| (*it).clone());
+        let ended = state.reported.iter().filter(|(key, _)| !keys.contains(key));
+        new.chain(ended.map(|(_, it)| AlarmNotice { is_cleared: true, is_flapping: false, ..it.clone() })).collect()
+    }
+
+    /// Records that a recipient has accepted these notices.
+    pub fn record_delivery(&mut self, recipient: &AlarmRecipient, notices: Vec<AlarmNotice>) {
+        let state = self.recipients.entry(recipient.clone()).or_default();
+        state.retry = RetryState::default();
+        for notice in notices {
+            let key = (notice.name.clone(), notice.peer);
+            if notice.is_cleared {
+                state.reported.remove(&key);
+            } else {
+                state.reported.insert(key, notice);
+            }
+        }
+    }
+
+    /// Postpones the next message to a recipient, by at least the time that it has asked for.
+    pub fn record_failure(&mut self, recipient: &AlarmRecipient, retry_after: Option<Duration>, now: Tick) {
+        let retry = &mut self.recipients.entry(recipient.clone()).or_default().retry;
+        retry.record_failure(Backoff::WEBHOOK, now);
+        retry.not_before = retry.not_before.max(now.after(retry_after.unwrap_or_default()));
+    }
+}
+
+impl TrackedAlarm {
+    fn record_presence(&mut self, (name, peer): &AlarmKey, details: Vec<String>, delay: Duration, now: Now) {
+        self.absent_since = None;
+        let has_lasted = now.tick.since(*self.since.get_or_insert(now.tick)) >= delay;
+        if let Some(notice) = &mut self.raised {
+            notice.details = details;
+        } else if has_lasted {
+            self.raises += 1;
+            self.raised = Some(AlarmNotice {
+                name: name.clone(),
+                details,
+                raised_at: now.wall,
+                is_cleared: false,
+                is_flapping: self.raises >= MAX_RAISES,
+                peer: *peer,
+            });
+        }
+    }
+
+    /// Returns how long the alarm has been absent.
+    fn record_absence(&mut self, delay: Duration, now: Tick) -> Duration {
+        let absence = now.since(*self.absent_since.get_or_insert(now));
+        if absence >= delay.min(CLEAR_DELAY) && self.raises < MAX_RAISES {
+            (self.since, self.raised) = (None, None);
+        }
+        absence
+    }
+}
