@@ -37,7 +37,7 @@ impl Summary {
             actions,
             is_in_doubt: !matches!(account.record.active, Presence::Absent | Presence::Present),
             is_unverified: account.record.unverified == Some(true),
-            awaits_adoption: account.desired.is_some() && account.record.awaits_adoption == Some(true),
+            awaits_adoption: account.record.awaits_adoption == Some(true),
             ..Summary::default()
         };
         if let Some((desired, (user, _))) = account.desired.as_ref().zip(ProvisionedUser::parse_id(id)) {
