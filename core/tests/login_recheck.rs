@@ -14,7 +14,7 @@ use crate::common::cluster::{Cluster, Write};
 use crate::login_app_passwords::{add_ldap_app, request};
 
 /// A question whose directory lookup has this answer.
-struct WithDirectoryResponse<Q>(Q, DirectoryResponse);
+pub struct WithDirectoryResponse<Q>(pub Q, pub DirectoryResponse);
 
 impl<Q: Question> Question for WithDirectoryResponse<Q> {
     type Answer = Q::Answer;
@@ -206,6 +206,28 @@ fn restored_user_signs_in_again_and_can_be_revoked_again_before_the_next_recheck
     fixture.directory.insert(username(0), DirectoryAccount::Locked);
     assert_eq!(fixture.recheck(0), [RecheckOutcome::Revoked]);
     assert!(!fixture.is_session_valid(&cookie));
+}
+
+#[test]
+fn webhooks_report_the_end_and_the_return_of_a_directory_account() {
+    use symbolon_core::delivery::webhook::WebhookMessage;
+    let mut fixture = Fixture::new(1, 2);
+    let webhook = symbolon_core::state::Webhook::from_settings("hr", &Default::default());
+    let latest_event = |fixture: &Fixture| {
+        let rows =
+            fixture.cluster.nodes[0].disk.iter().filter(|(key, _)| key.0 == symbolon_core::replica::Table::Audit);
+        let message = Vec::from_iter(rows.filter_map(|(_, row)| WebhookMessage::from_entry(row, ""))).pop().unwrap();
+        serde_json::from_slice::<Value>(&message.to_request(&webhook, Wall(0)).body).unwrap()["data"]["events"][0]
+            .take()
+    };
+    let sub = fixture.cluster.nodes[0].view.user("user0").unwrap().sub.to_string();
+    fixture.cluster.run_ms(1000);
+    fixture.directory.insert(username(0), DirectoryAccount::Locked);
+    fixture.recheck(0);
+    assert_eq!(latest_event(&fixture), json!({ "type": "user.disabled", "subject": "user0", "sub": sub }));
+    fixture.cluster.run_ms(1000);
+    fixture.restore_and_sign_in(0);
+    assert_eq!(latest_event(&fixture), json!({ "type": "user.enabled", "subject": "user0", "sub": sub }));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! concurrent changes.
 
 use serde_json::json;
-use symbolon_core::admin::{DeleteGroup, EditGroup, SetMembership, SetRoleGroups};
+use symbolon_core::admin::{AddUser, DeleteGroup, EditGroup, SetMembership, SetRoleGroups};
 use symbolon_core::config::Config;
 use symbolon_core::state::{Capability, RoleGroups};
 use symbolon_core::testkit::USER;
@@ -162,8 +162,36 @@ fn administrator_group_that_is_deleted_or_emptied_concurrently_is_reported() {
         cluster.set_partitioned(0, 1, false);
         cluster.run_ms(60_000);
         assert_eq!(reports(&cluster), (is_deleted, !is_deleted));
+        assert!(cluster.alarms(0).contains(&"no_administrator"));
         cluster.ask(0, choose("admins")).expect("it has a member");
         cluster.run_ms(2_000);
         assert_eq!(reports(&cluster), (false, false));
+    }
+}
+
+#[test]
+fn missing_administrator_is_reported_only_after_the_group_has_existed() {
+    let mut cluster = Cluster::with_nodes(1);
+    let add = |name: &str, groups: &[&str]| {
+        let groups = groups.iter().map(|group| (*group).to_owned()).collect();
+        AddUser { name: name.into(), profile: json!({}), groups, password: None }
+    };
+    let is_raised = |cluster: &Cluster| cluster.alarms(0).contains(&"no_administrator");
+    configure(&mut cluster, 0, |config| config.admin_group = "owners".into());
+    assert!(is_raised(&cluster), "the option names another group than that of the users file");
+
+    cluster.kill(0);
+    cluster.nodes[0].disk.clear();
+    cluster.nodes[0].config = Config { users: Vec::new(), ..Config::clone(&cluster.nodes[0].config) }.into();
+    cluster.boot(0).expect("an empty disk");
+    cluster.run_ms(20_000);
+    cluster.ask(0, add("eva", &[])).expect("a new user");
+    assert!(!is_raised(&cluster));
+    for name in ["ada", "ben"] {
+        cluster.ask(0, EditGroup { name: "owners".into(), fields: json!({}) }).expect("a new group");
+        cluster.ask(0, add(name, &["owners"])).expect("a new user");
+        assert!(!is_raised(&cluster));
+        cluster.ask(0, DeleteGroup { name: "owners".into() }).expect("an unprotected group");
+        assert!(is_raised(&cluster));
     }
 }

@@ -19,7 +19,7 @@ pub struct AcceptDatabase;
 /// What an operator must review after accepting a database, because a removal may have been lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecoveryReview {
-    /// The login names of the administrators who are not disabled.
+    /// The login names of the active administrators.
     pub administrators: Vec<String>,
     /// The names of the upstream providers and of the directory.
     pub providers: Vec<String>,
@@ -28,7 +28,7 @@ pub struct RecoveryReview {
 impl RecoveryReview {
     /// The administrators and providers of this state.
     pub fn from_view(state: &View) -> RecoveryReview {
-        let is_active = |name: &str| state.is_admin(name) && state.user(name).is_some_and(|user| !user.is_disabled);
+        let is_active = |name: &str| state.is_admin(name) && state.is_active_user(name);
         let administrators = state.members_after(state.admin_group(), "").filter(|name| is_active(name));
         let providers = state.upstreams().chain(state.directory());
         RecoveryReview {

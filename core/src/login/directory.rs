@@ -11,7 +11,7 @@ pub use self::recheck::{
 };
 use super::upstream::ExternalIdentity;
 use crate::request::{Change, Context, DirectoryQuery, DirectoryResponse, Outcome, Question, Work};
-use crate::state::{Credential, DenialReason, Sub, UpstreamIdentity, View};
+use crate::state::{Credential, DenialReason, View};
 
 /// What the directory reports about a user who signs in without their password.
 pub(crate) enum DirectoryStatus {
@@ -53,21 +53,12 @@ pub(crate) fn directory_status(on: &Context<'_>, user: &str) -> DirectoryStatus 
 
 /// Checks a user against the result of the last recheck, without asking the directory.
 pub(super) fn check_cached_directory_status(state: &View, user: &str) -> Result<(), DenialReason> {
-    let Some(subject) = state.credential(user).and_then(Credential::directory_subject) else { return Ok(()) };
-    // Without a directory, no recheck would notice that the account has ended.
-    let directory = state.directory().ok_or(DenialReason::DirectorySilent)?;
-    let revocation = state.get::<UpstreamIdentity>(&recheck::revocation_id(directory, subject));
-    // Compare subject IDs, so that the record does not apply to a later user with the same name.
-    let is_inactive = revocation.is_some_and(|record| state.get::<Sub>(user) == Some(&record.sub));
-    if is_inactive { Err(DenialReason::Ended) } else { Ok(()) }
-}
-
-impl View {
-    /// Whether the last recheck found the user's directory account locked or removed.
-    pub(crate) fn is_inactive_in_directory(&self, user: &str) -> bool {
-        // Without a directory, a listing need not decode every user's credential.
-        self.directory().is_some() && check_cached_directory_status(self, user) == Err(DenialReason::Ended)
+    if state.credential(user).and_then(Credential::directory_subject).is_none() {
+        return Ok(());
     }
+    // Without a directory, no recheck would notice that the account has ended.
+    state.directory().ok_or(DenialReason::DirectorySilent)?;
+    if state.is_inactive_in_directory(user) { Err(DenialReason::Ended) } else { Ok(()) }
 }
 
 /// Checks whether a directory user's account has been locked or removed.

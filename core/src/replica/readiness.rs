@@ -42,6 +42,7 @@ pub fn condition_message(name: &str) -> Option<Message> {
     match name {
         "cloned" => Some(cloned_message()),
         "rolled_back" => Some(rolled_back_message()),
+        "no_administrator" => Some(no_administrator_message()),
         _ => None,
     }
 }
@@ -62,6 +63,16 @@ fn rolled_back_message() -> Message {
         "the database was replaced with an older copy, so revoked sessions and tokens may work again, and \
          provisioning activates no accounts: restore a newer backup, or revoke them with `symbolon node \
          accept-database`",
+        &[],
+    )
+}
+
+fn no_administrator_message() -> Message {
+    Message::new(
+        "alarm_no_administrator",
+        "no active administrator remains: on a node's host, run `symbolon user add NAME --group GROUP`, where GROUP \
+         is the administrator group that `symbolon group roles` shows. If it was deleted, first run \
+         `symbolon group add GROUP`",
         &[],
     )
 }
@@ -90,6 +101,7 @@ pub(super) struct HealthFlags {
     rolled_back: bool,
     invitation_reused: bool,
     role_groups: Option<RoleGroupConflict>,
+    no_administrator: bool,
     /// The names of the peers that lack a capability that is in use.
     outdated_peers: String,
     /// The names of the members that would ignore a pending offboarding.
@@ -183,6 +195,7 @@ impl HealthFlags {
         let without_offboarding =
             format!("these nodes run a version that ignores scheduled offboardings: {nodes}. Upgrade them");
         let (cloned, rolled_back) = (cloned_message().text, rolled_back_message().text);
+        let no_administrator = no_administrator_message().text;
         let all = [
             (self.cloned, "cloned", cloned.as_str()),
             (self.impersonated, "impersonated", copied),
@@ -199,6 +212,7 @@ impl HealthFlags {
             (self.role_groups == Some(RoleGroupConflict::IgnoredOption), "role_groups", IGNORED_ROLE_OPTION_ALARM),
             (self.role_groups == Some(RoleGroupConflict::EmptiedOption), "role_groups", EMPTY_ROLE_OPTION_ALARM),
             (self.role_groups == Some(RoleGroupConflict::DeletedGroup), "role_groups", DELETED_ROLE_GROUP_ALARM),
+            (self.no_administrator, "no_administrator", no_administrator.as_str()),
         ];
         all.into_iter().filter(|(applies, _, _)| *applies).map(|(_, name, text)| (name, text.to_owned())).collect()
     }
@@ -268,6 +282,8 @@ impl Replica {
             impersonated: self.gossip.stats.impersonations > 0,
             invitation_reused: self.journal.head().roster.duplicate_invitees().is_some(),
             role_groups: view.role_group_conflict(),
+            // A node that is missing changes may have the group without its members.
+            no_administrator: view.is_caught_up && !self.is_recovering() && view.lacks_administrator(),
             outdated_peers: self.peer_names(self.journal.head().outdated_peers().map(|record| record.node)),
             without_offboarding: view.members_ignoring_offboardings().join(", "),
             awaited_peers: self.peer_names(self.peers_pending_verification()),

@@ -191,6 +191,7 @@ impl View {
     /// # Errors
     /// The first reason why the user may not use the app.
     pub fn may_use(&self, user: &str, client: &str) -> Result<(), DenialReason> {
+        self.require_active_user(user)?;
         // Under a policy, every sign-in has two factors.
         self.may_use_after(user, client, self.requires_two_factors(user))
     }
@@ -230,7 +231,7 @@ impl View {
 
     /// Checks for many apps whether a user may use them. What depends on the user alone is checked once.
     pub fn may_use_each<'a>(&'a self, user: &'a str) -> impl Fn(&str) -> Result<(), DenialReason> + use<'a> {
-        let sub = self.require_enabled_user(user);
+        let sub = self.require_active_user(user);
         let is_denied = sub.as_ref().is_ok_and(|sub| self.denied_clients(*sub).next().is_some());
         let is_mfa = self.requires_two_factors(user);
         move |client| {
@@ -252,6 +253,12 @@ impl View {
     fn require_enabled_user(&self, user: &str) -> Result<Sub, DenialReason> {
         let known = self.user(user).ok_or(DenialReason::Unknown)?;
         if known.is_disabled { Err(DenialReason::Disabled) } else { Ok(known.sub) }
+    }
+
+    /// Also consults the last recheck. A sign-in asks the directory instead, so that a returning user need not wait.
+    fn require_active_user(&self, user: &str) -> Result<Sub, DenialReason> {
+        let sub = self.require_enabled_user(user)?;
+        if self.is_inactive_in_directory(user) { Err(DenialReason::Ended) } else { Ok(sub) }
     }
 
     fn check_access_rules(&self, user: &str, client: &str, is_mfa: bool) -> Result<(), DenialReason> {

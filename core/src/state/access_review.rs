@@ -26,7 +26,7 @@ pub enum RoleStatus {
     Active,
     /// The user has an exposed credential.
     Withheld,
-    /// The user is disabled.
+    /// The user is disabled, or has left the directory.
     Disabled,
     /// The API token's owner lacks the role.
     Limited,
@@ -75,7 +75,7 @@ impl View {
         let groups = [(TokenRole::Admin, self.admin_group()), (TokenRole::HelpDesk, self.helper_group())];
         let own = groups.into_iter().filter(|(_, group)| self.is_member(user, group));
         Vec::from_iter(own.filter_map(|(role, group)| {
-            let status = match self.user(user)?.is_disabled {
+            let status = match self.user(user).map(|_| !self.is_active_user(user))? {
                 true => RoleStatus::Disabled,
                 false if self.is_admin(user) || role == TokenRole::HelpDesk && self.is_helper(user) => {
                     RoleStatus::Active

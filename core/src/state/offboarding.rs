@@ -196,13 +196,11 @@ impl View {
         apps
     }
 
-    /// Whether this user is an administrator, and all others are disabled or have a pending offboarding. `members` are
+    /// Whether this user is an administrator, and all others are inactive or have a pending offboarding. `members` are
     /// those of the administrator group.
     pub fn is_last_administrator<'a>(&self, user: &str, mut members: impl Iterator<Item = &'a str>) -> bool {
         let remains = |other: &str| {
-            self.is_admin(other)
-                && self.user(other).is_some_and(|known| !known.is_disabled)
-                && self.offboarding_schedule(other).is_none()
+            self.is_admin(other) && self.is_active_user(other) && self.offboarding_schedule(other).is_none()
         };
         self.is_admin(user) && !members.any(|other| other != user && remains(other))
     }

@@ -1,15 +1,40 @@
-//! Reads users for listings. [`View::user`] keeps every profile that it decodes in memory, so a listing of all users
-//! would multiply a node's memory use.
+//! Defines whether a user is active, and reads such users for listings. [`View::user`] keeps every profile that it
+//! decodes in memory, so a listing of all users would multiply a node's memory use.
 
 use std::borrow::Cow;
 
-use super::{CollectionValue, Profile, Sub, View, status};
+use super::settings_merge::DIRECTORY_SOURCE_NAME;
+use super::{CollectionValue, Credential, Profile, Sub, UpstreamIdentity, View, status};
 use crate::codec;
+use crate::mutants::{Mutant, trigger};
 
 impl View {
-    /// The subject identifier and the profile that [`View::user`] returns, unless the user is disabled.
+    /// Whether a user exists, is not disabled, and has not left the directory.
+    pub fn is_active_user(&self, name: &str) -> bool {
+        self.peek_enabled_user(name).is_some()
+    }
+
+    /// Whether the last recheck found the user's directory account locked or removed. The next successful lookup or
+    /// sign-in ends this. It does not depend on the settings, so removing the directory activates no former user.
+    pub(crate) fn is_inactive_in_directory(&self, user: &str) -> bool {
+        // Without any record, a listing need not decode every user's credential.
+        let prefix = UpstreamIdentity::revocation_cell_id("");
+        if !self.ids(UpstreamIdentity::COLLECTION, &prefix).next().is_some_and(|id| id.starts_with(&prefix)) {
+            return false;
+        }
+        let Some(subject) = self.credential(user).and_then(Credential::directory_subject) else { return false };
+        let id = UpstreamIdentity::revocation_cell_id(&UpstreamIdentity::id(DIRECTORY_SOURCE_NAME, subject));
+        // Compare subject IDs, so that the record does not apply to a later user with the same name.
+        self.get::<UpstreamIdentity>(&id).is_some_and(|record| self.get::<Sub>(user) == Some(&record.sub))
+    }
+
+    /// The subject identifier and the profile that [`View::user`] returns, if the user is
+    /// [active](View::is_active_user).
     pub(crate) fn peek_enabled_user(&self, name: &str) -> Option<(Sub, Box<Cow<'_, Profile>>)> {
         let sub = *self.get::<Sub>(name).filter(|_| !self.is_denied(status::USERS, name))?;
+        if trigger(Mutant::LdapListsEndedAccounts, self.is_inactive_in_directory(name)) {
+            return None;
+        }
         if self.contested_subject(name, sub).is_some() {
             return None;
         }

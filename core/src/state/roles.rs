@@ -7,7 +7,7 @@
 use minicbor::{Decode, Encode};
 
 use super::text::check_name;
-use super::{Capability, Collection, CollectionValue, Group, Membership, NodeRecord, Sub, View};
+use super::{Capability, Collection, CollectionValue, CutoffSubject, Group, NodeRecord, Sub, View};
 use crate::crdt::Cell;
 use crate::fault::Invalid;
 
@@ -161,11 +161,18 @@ impl View {
 
     /// Whether a member of this group could act in its role.
     pub(crate) fn has_effective_member(&self, group: &str) -> bool {
-        self.memberships_in(&[group]).filter_map(Membership::parse).any(|(user, _)| {
-            self.is_member(user, group)
-                && !self.withholds_role(user, group)
-                && self.user(user).is_some_and(|user| !user.is_disabled)
-        })
+        self.members_after(group, "").any(|user| self.is_active_user(user) && !self.withholds_role(user, group))
+    }
+
+    /// Whether no active administrator remains. This reads the administrator group only up to its first active member.
+    pub(crate) fn lacks_administrator(&self) -> bool {
+        let group = self.admin_group();
+        // A cluster that is managed only from its hosts has never had an administrator group.
+        let expects_one = self.get::<Group>(group).is_some()
+            || self.role_revision(0).is_some()
+            || !self.cutoffs(&[CutoffSubject::Group(group)]).is_empty()
+            || self.get::<Group>(DEFAULT_ADMIN_GROUP).is_some_and(|former| former.protected == Some(true));
+        expects_one && !self.has_effective_member(group)
     }
 
     /// Whether the chosen administrator group exists, but has no member who can act.

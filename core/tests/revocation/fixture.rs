@@ -8,7 +8,7 @@ use symbolon_core::apps::forward_auth::{self, Callback, CallbackResult, ForwardA
 use symbolon_core::crypto::Crypto;
 use symbolon_core::login::{IssuedSession, session};
 use symbolon_core::oauth::{Authorization, Authorize, GrantConsent, IssueToken, TokenReply, pkce_challenge};
-use symbolon_core::request::{Actor, Context, Outcome, Question, WorkResults};
+use symbolon_core::request::{Actor, Context, DirectoryResponse, Outcome, Question, Work, WorkResult, WorkResults};
 use symbolon_core::state::{Sub, TokenGrant, TokenRole, View};
 use symbolon_core::testkit::{self, ADMINS};
 use symbolon_core::time::Now;
@@ -36,6 +36,8 @@ pub struct ViewProbe {
     pub view: View,
     pub now: Now,
     pub crypto: Crypto,
+    /// The response to every directory lookup.
+    pub directory: DirectoryResponse,
 }
 
 impl ViewProbe {
@@ -45,6 +47,9 @@ impl ViewProbe {
             match question.decide(&Context { state: &self.view, known: &known, now: self.now, crypto: &self.crypto })
             {
                 Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => return answer,
+                Outcome::Work(Work::AskDirectory(_)) => {
+                    known.record_result(WorkResult::Attested(self.directory.clone()))
+                }
                 Outcome::Work(work) => known.record_result(testkit::perform_work(work)),
             }
         }
@@ -77,7 +82,12 @@ impl Fixture {
 
     pub fn probe(&self, index: usize) -> ViewProbe {
         let (node, now) = (&self.world.cluster.nodes[index], self.world.cluster.now(index));
-        ViewProbe { view: View::clone(&node.view), now, crypto: node.crypto.clone() }
+        ViewProbe {
+            view: View::clone(&node.view),
+            now,
+            crypto: node.crypto.clone(),
+            directory: DirectoryResponse::Silent,
+        }
     }
 
     pub fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {

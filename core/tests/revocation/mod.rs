@@ -3,5 +3,6 @@
 mod credentials;
 mod events;
 mod fixture;
+mod leavers;
 mod regressions;
 mod table;

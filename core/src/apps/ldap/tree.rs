@@ -10,7 +10,7 @@ use super::entry::{Entry, GroupEntry, UserEntry};
 use super::index::{IndexTerm, IndexedField, LdapIndex};
 use super::{LdapResult, ResultCode, check_available, subschema};
 use crate::apps::AppIdentity;
-use crate::mutants::{Mutant, enforce, mutate, trigger};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::state::name::normalize_name;
 use crate::state::{AppRule, Client, Group, Namespace, View};
 use crate::time::Now;
@@ -133,9 +133,6 @@ impl<'a> Tree<'a> {
         let (sub, profile) = view.peek_enabled_user(&key)?;
         let is_assigned = enforce(Mutant::LdapListsAllUsers, view.is_assigned(&key, sub, binding.app(), &self.rules));
         if !is_assigned || self.bound_user_key().is_some_and(|only| *only != key) {
-            return None;
-        }
-        if trigger(Mutant::LdapListsEndedAccounts, view.is_inactive_in_directory(&key)) {
             return None;
         }
         let name = view.name_for_app(Some(client), Namespace::Users, &key);
