@@ -196,3 +196,21 @@ fn due_or_completed_offboarding_cannot_be_canceled_or_postponed() {
     cluster.ask(0, SetDisabled { name: "eva".into(), disabled: false }).unwrap();
     cluster.ask(0, offboard_in_s(&cluster, 600)).unwrap();
 }
+
+#[test]
+fn revoked_token_lists_only_its_own_pending_offboardings() {
+    let mut cluster = cluster_with_schedule(1);
+    let (name, lifetime, owner) = ("hr".into(), Duration::from_secs(3600), Some(USER.into()));
+    let token =
+        CreateApiToken { name, role: TokenRole::Admin, grants: [].into(), lifetime, owner, creator: Actor::Operator };
+    let id = cluster.ask(0, token).expect("a new token").id;
+    let listed =
+        |cluster: &Cluster| leftovers::token_offboardings(&cluster.nodes[0].view, &id).map(|it| it.args[0].1.clone());
+    assert_eq!(listed(&cluster), None);
+    let by = Actor::ApiToken(cluster.nodes[0].view.token_access(&id).expect("it exists").into());
+    cluster.ask(0, ScheduleOffboarding { by, ..offboard_in_s(&cluster, 600) }).expect("a future time");
+    cluster.ask(0, RevokeApiToken { id: id.clone() }).expect("it exists");
+    assert_eq!(listed(&cluster).as_deref(), Some("eva"));
+    cluster.ask(0, cancel()).expect("it is pending");
+    assert_eq!(listed(&cluster), None);
+}

@@ -390,3 +390,19 @@ fn another_source_of_user_ids_requires_confirmation_once_a_provider_has_users() 
         save(&mut cluster, 0, provider(json!({})));
     }
 }
+
+#[test]
+fn new_provider_reports_the_linked_accounts_of_its_issuer() {
+    let mut cluster = with_provider();
+    sign_in(&mut cluster, 0, "bob").expect("the provider applies");
+    let inherited = |cluster: &Cluster, issuer: &str| {
+        let save = request(cluster, 0, work_section(), provider(json!({ "issuer": issuer })));
+        let message =
+            symbolon_core::admin::leftovers::inherited_by_provider(&cluster.nodes[0].view, &save.updates[0]);
+        message.map(|message| message.args[0].1.clone())
+    };
+    assert_eq!(inherited(&cluster, "https://work.example"), None, "an edit inherits nothing");
+    cluster.ask(0, RemoveSettings { section: work_section() }).expect("it exists");
+    assert_eq!(inherited(&cluster, "https://work.example").as_deref(), Some("bob"));
+    assert_eq!(inherited(&cluster, "https://other.example"), None);
+}

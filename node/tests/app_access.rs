@@ -319,3 +319,24 @@ async fn console_keeps_the_rule_of_a_deleted_app_and_lifts_a_denial_for_all_clie
     alice.post("/ui/people/bob/why", &[("app", "argo-cd")]).await.expect(303);
     assert!(may_use("argo-cd").await && may_use("argo-cd-cli").await);
 }
+
+#[tokio::test]
+async fn recreated_group_or_app_reports_what_it_inherits() {
+    let world = start_node().await;
+    register_notes_app(&world, json!({ "for": ["crew"] })).await;
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await.expect(200);
+    let save_group = async || world.json("PUT", "/api/admin/groups/crew", Some(json!({}))).await.expect(200).json();
+    assert!(save_group().await["warning"].is_null(), "an edit inherits nothing");
+    world.json("DELETE", "/api/admin/groups/crew", None).await.expect(204);
+    assert!(save_group().await["warning"].as_str().is_some_and(|warning| warning.ends_with("notes")));
+    world.json("DELETE", "/api/admin/groups/crew", None).await.expect(204);
+    assert!(html(&alice.post("/ui/groups", &[("name", "crew")]).await.expect(400)).contains("confirm_inherited"));
+    world.json("GET", "/api/admin/groups/crew", None).await.expect(404);
+    alice.post("/ui/groups", &[("name", "crew"), ("confirm_inherited", "crew")]).await.expect(303);
+
+    alice.post("/ui/apps/notes/access/denied", &[("user", "bob")]).await.expect(303);
+    world.json("DELETE", "/api/admin/clients/notes", None).await.expect(204);
+    let form = [("kind", "web"), ("name", "Notes"), ("redirect_uris", APP), ("for", "")];
+    assert!(html(&alice.post("/ui/apps/new", &form).await.expect(200)).contains("still denied access: bob"));
+}

@@ -17,6 +17,7 @@ pub mod import;
 mod invitations;
 mod key_set;
 mod keys;
+pub mod leftovers;
 mod logos;
 mod members;
 mod node_invitations;

@@ -70,6 +70,10 @@ pub struct UserResponse {
     /// The reason and the remedy, if the user belongs to a role group but does not have its role.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role_withheld: Option<String>,
+    /// Present if the help desk or a restricted API token could have chosen the user's credentials. Adding the user to
+    /// a role group accepts them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exposed_credentials: Option<bool>,
     /// The profile fields.
     #[serde(flatten)]
     pub profile: Map<String, Value>,

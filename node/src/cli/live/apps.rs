@@ -294,6 +294,7 @@ pub(super) async fn register_client(
         show::line(&format!("registered {id}{}", replication_note(node, &applied.receipt).await))?;
     }
     let client = applied.reply.decode()?;
+    clients::warn_of_inherited_denials(&client);
     clients::print_warnings(node, &client).await;
     Ok((client, applied))
 }

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use symbolon_api::access::AccessVerdict;
 use symbolon_api::clients::{ClientResponse, ClientSecret};
+use symbolon_core::admin::leftovers;
 use symbolon_core::apps::is_foreign_field;
 use symbolon_core::state::{AppProtocol, AppRule, Client, schema_of};
 
@@ -148,12 +149,21 @@ impl ClientCommand {
         if profile.get("fapi2") != Some(&json!(true)) && protocol_from_fields(&profile).is_none() {
             profile.entry("id_token_claims").or_insert(json!(true));
         }
+        let has_rule = ACCESS_RULE_FIELDS.iter().any(|field| profile.contains_key(*field));
         let done = format!("registered client {name}");
         let applied =
             submit_change(node, ("POST", "/api/admin/clients"), Some(&Value::Object(profile)), &wait).await?;
         show_secret(node, &applied, &done).await?;
         applied.receipt.warning.iter().for_each(|it| eprintln!("symbolon: warning: {}", show::printable(it)));
-        print_warnings(node, &applied.reply.decode()?).await;
+        let client: ClientResponse = applied.reply.decode()?;
+        if !has_rule && (client.groups.is_some() || client.second_factor.is_some()) {
+            eprintln!(
+                "symbolon: warning: a deleted app had the same client ID, and its access rule now applies to this \
+                 app; review it with `symbolon client show`"
+            );
+        }
+        warn_of_inherited_denials(&client);
+        print_warnings(node, &client).await;
         applied.replicated
     }
 }
@@ -334,6 +344,13 @@ async fn show_secret(node: &RemoteNode, applied: &AppliedChange, done: &str) -> 
     show::line(&format!("{done}{}", replication_note(node, &applied.receipt).await))?;
     show::line(&format!("client_id      {client_id}"))?;
     client_secret.map_or(Ok(()), |secret| show::line(&format!("client_secret  {}", *secret)))
+}
+
+/// Warns if a client that was just registered already has denials.
+pub(super) fn warn_of_inherited_denials(client: &ClientResponse) {
+    if let Some(denials) = leftovers::inherited_denials(client.denied.iter().map(String::as_str)) {
+        eprintln!("symbolon: warning: {}", show::printable(&denials.text));
+    }
 }
 
 /// Warns about concurrent rules, and about scopes and groups that do not exist. These may be added later, or be misspelt.

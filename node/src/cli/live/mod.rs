@@ -31,6 +31,7 @@ pub(super) mod members;
 mod names;
 mod offboarding;
 mod password;
+mod promotion;
 mod protocol_apps;
 mod provisioning;
 mod recipes;

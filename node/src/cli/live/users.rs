@@ -14,6 +14,7 @@ use super::bulk::{BulkCommand, UserListArgs};
 use super::connection::{RemoteNode, path_segment};
 use super::edit::ReadMode;
 use super::fields::FieldSchema;
+use super::promotion::PromotionArgs;
 use super::show::{self, column, field};
 use super::{
     WaitArgs, apply_bodyless_change, apply_change, fetch_all, fields, names, query_string, replication_note,
@@ -98,6 +99,8 @@ pub(in crate::cli) enum UserCommand {
         /// Read a new password from standard input.
         #[arg(long)]
         password: bool,
+        #[command(flatten)]
+        promotion: PromotionArgs,
         #[command(flatten)]
         wait: WaitArgs,
     },
@@ -231,6 +234,7 @@ async fn set_groups(
     path: &str,
     known: Option<Vec<String>>,
     groups: &[String],
+    promotion: &PromotionArgs,
     wait: &WaitArgs,
 ) -> Result<bool, Failure> {
     let known = match known {
@@ -238,7 +242,9 @@ async fn set_groups(
         None => node.get::<UserResponse>(path).await?.groups,
     };
     let groups = names::group_keys(node, groups, &known).await?;
-    let new = groups.iter().filter(|group| !known.contains(group)).map(|group| ("PUT", group, "added the user to"));
+    let added = Vec::from_iter(groups.iter().filter(|group| !known.contains(group)).cloned());
+    promotion.confirm(node, path, &added).await?;
+    let new = added.iter().map(|group| ("PUT", group, "added the user to"));
     let old =
         known.iter().filter(|group| !groups.contains(group)).map(|group| ("DELETE", group, "removed the user from"));
     let steps: Vec<_> = new.chain(old).collect();
@@ -402,8 +408,8 @@ impl UserCommand {
             UserCommand::Link { name } => {
                 print_link(node, &format!("{}/enrollment-link", path(&name)), "", false).await
             }
-            UserCommand::Set { name, fields, profile, password, wait } => {
-                update_user(node, &path(&name), &name, &profile.merge(fields)?, password, &wait).await
+            UserCommand::Set { name, fields, profile, password, promotion, wait } => {
+                update_user(node, &path(&name), &name, &profile.merge(fields)?, password, &promotion, &wait).await
             }
             UserCommand::Rename { name, new_name, wait } => {
                 let new_name = new_login_name(&new_name).unwrap_or(new_name);
@@ -447,6 +453,7 @@ async fn update_user(
     name: &str,
     fields: &[String],
     password: bool,
+    promotion: &PromotionArgs,
     wait: &WaitArgs,
 ) -> Result<(), Failure> {
     let (mut profile, known) = read_changes(node, path, fields).await?;
@@ -456,7 +463,7 @@ async fn update_user(
         prompt_password(&mut body, name)?;
     }
     if let Some(groups) = groups
-        && set_groups(node, path, known, &groups, wait).await?
+        && set_groups(node, path, known, &groups, promotion, wait).await?
         && body.profile.is_empty()
         && !password
     {

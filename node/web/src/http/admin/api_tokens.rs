@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use serde_json::json;
 use symbolon_api::api_tokens::{ApiTokenInfo, CreatedApiToken, NewApiToken, NewOwner};
-use symbolon_core::admin::{CreateApiToken, DEFAULT_TOKEN_LIFETIME, RevokeApiToken, TransferApiToken};
+use symbolon_core::admin::{CreateApiToken, DEFAULT_TOKEN_LIFETIME, RevokeApiToken, TransferApiToken, leftovers};
 use symbolon_core::login::LoginFault;
 use symbolon_core::request::{Actor, Receipt, Refusal};
 use symbolon_core::state::{ApiToken, TokenGrant, TokenRole, View};
@@ -17,7 +17,7 @@ use symbolon_core::time::Wall;
 use super::page::Page;
 use super::routing::{Requirement, Routes, describe_action};
 use super::users::resolve_user;
-use super::{Admin, apply_change, commit_change, not_found, with_receipt};
+use super::{Admin, apply_change, commit_change, not_found, receipt_response, with_receipt};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
@@ -131,7 +131,10 @@ async fn revoke(
     PathParams(id): PathParams,
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
-    apply_change(&app, admin, RevokeApiToken { id }, &wait.or_brief_wait()).await
+    let wait = wait.or_brief_wait();
+    let ((), receipt) = commit_change(&app, admin, RevokeApiToken { id: id.clone() }, &wait).await?;
+    let warning = leftovers::token_offboardings(&app.handle.view(), &id);
+    Ok(receipt_response(&receipt, &wait, warning.map(|it| it.text)))
 }
 
 async fn transfer(

@@ -8,11 +8,11 @@ use axum::response::Response;
 use serde_json::{Map, Value, json};
 use symbolon_api::groups::{GroupResponse, RoleGroupNames};
 use symbolon_core::admin::{
-    AddGroup, DeleteGroup, EditGroup, EditTarget, FinishGroupDeletion, PrepareGroupDeletion, SetRoleGroups,
+    AddGroup, DeleteGroup, EditGroup, EditTarget, FinishGroupDeletion, PrepareGroupDeletion, SetRoleGroups, leftovers,
 };
 use symbolon_core::fault::Message;
 use symbolon_core::request::{Question, Receipt, Refusal, Unavailable};
-use symbolon_core::state::{Client, Group, Namespace, View};
+use symbolon_core::state::{Group, Namespace, View};
 use symbolon_server_base::runtime::task;
 use tokio::sync::oneshot;
 
@@ -21,7 +21,7 @@ use super::names::{aliases, current_name, group_key};
 use super::page::{Page, render_users};
 use super::read_only::ReadOnlyFields;
 use super::routing::{Requirement, Routes};
-use super::{Admin, apply_change, commit_change, not_found, receipt_response, users, with_receipt};
+use super::{Admin, apply_change, commit_change, not_found, receipt_response, users, with_warning};
 use crate::http::middleware::read::{Json, Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_fields;
 use crate::http::openapi::schema_ref;
@@ -140,12 +140,13 @@ async fn edit(
         current.insert("members".into(), app.handle.view().members_after(&name, "").collect());
     }
     READ_ONLY.strip_from(&mut fields, Some(&current))?;
+    let warning = leftovers::inherited_by_group(&app.handle.view(), &name).map(|it| it.text);
     let question = EditGroup { name: name.clone(), fields: fields.into() };
     let (group, receipt) = match headers.contains_key(header::IF_NONE_MATCH) {
         true => commit_change(&app, admin, AddGroup(question), &wait).await?,
         false => commit_change(&app, admin, question, &wait).await?,
     };
-    Ok(with_receipt(render(&app.handle.view(), &name, &group), &receipt))
+    Ok(with_warning(render(&app.handle.view(), &name, &group), &receipt, warning))
 }
 
 async fn delete(
@@ -217,16 +218,10 @@ fn explain_partial_deletion(mut error: ApiError) -> ApiError {
 
 /// A warning about the access rules that name a deleted group.
 fn rules_warning(view: &View, group: &str) -> Option<String> {
-    let names_group = |client: &&str| {
-        let rules = view.app_rules(client);
-        rules.into_iter().flatten().any(|rule| rule.groups.as_ref().is_some_and(|groups| groups.contains(group)))
-    };
-    let apps: Vec<&str> = view.all::<Client>("").map(|(id, _)| &**id).filter(names_group).collect();
-    (!apps.is_empty()).then(|| {
+    leftovers::apps_naming_group(view, group).map(|apps| {
         format!(
-            "the access rules of these apps still name the deleted group: {}. It no longer grants access, but a new \
-             group with the same name would. To update a rule, run: symbolon app set APP for-={group}",
-            apps.join(", ")
+            "the access rules of these apps still name the deleted group: {apps}. It no longer grants access, but a new \
+             group with the same name would. To update a rule, run: symbolon app set APP for-={group}"
         )
     })
 }

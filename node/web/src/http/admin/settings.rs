@@ -9,14 +9,15 @@ use hyper::Method;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsSection};
-use symbolon_core::admin::{EditTarget, RemoveSettings, SaveSettings, SectionUpdate};
-use symbolon_core::fault::Invalid;
+use symbolon_core::admin::{EditTarget, RemoveSettings, SaveSettings, SectionUpdate, leftovers};
+use symbolon_core::fault::{Invalid, Message};
 use symbolon_core::request::{Receipt, Refusal, Unavailable};
 use symbolon_core::state::{GeneralSection, SectionName, View};
 use symbolon_server_base::ports::Workload;
 
 use super::conditional::{atomically, with_etag};
 use super::routing::{Requirement, Routes};
+use super::webhooks::redact_urls;
 use super::{Admin, commit_change, deletions, not_found, policies, receipt_response, with_receipt, with_warning};
 use crate::http::middleware::read::{self, Params, PathParams, WaitParams};
 use crate::http::middleware::reply::to_json;
@@ -87,14 +88,15 @@ pub(in crate::http) fn sections(app: &App) -> Vec<SettingsSection> {
     let describe = |name: SectionName| app.settings.describe_section(&name);
     let fixed = [SectionName::Mail, SectionName::Directory, SectionName::Pages].into_iter().filter_map(describe);
     let providers = app.settings.provider_sections().into_iter().filter_map(describe);
-    let keycloak = describe(SectionName::Keycloak).filter(|section| section.source == "cluster");
+    let optional = [SectionName::Keycloak, SectionName::Notifications].into_iter().filter_map(describe);
+    let optional = optional.filter(|section| section.source == "cluster");
     let general = GeneralSection::ALL.map(SectionName::General).into_iter().filter_map(describe);
     let view = app.handle.view();
     let integrations =
         view.sections().map(|(name, _)| name.clone()).filter(SectionName::is_integration).filter_map(describe);
     fixed
         .chain([policies::section(&view)])
-        .chain(keycloak)
+        .chain(optional)
         .chain(providers)
         .chain(general)
         .chain(integrations)
@@ -132,6 +134,18 @@ pub(in crate::http) fn resolve_update(
     mode: UpdateMode,
 ) -> Result<SectionCandidate, ApiError> {
     Ok(SectionCandidate::resolve(&app.handle.view(), &section_name(name)?, values, mode).map_err(Refusal::from)?)
+}
+
+/// The linked accounts that saving these values would give to a new provider or directory. Saving reports any error.
+pub(in crate::http) fn inherited_accounts(
+    app: &App,
+    name: &str,
+    values: &BTreeMap<String, Value>,
+) -> Option<Message> {
+    let view = app.handle.view();
+    let section = SectionName::parse(name).filter(|it| it.is_user_source() && view.section(it).is_none())?;
+    let candidate = SectionCandidate::resolve(&view, &section, values, UpdateMode::Patch).ok()?;
+    leftovers::inherited_by_provider(&view, &candidate.into_update())
 }
 
 /// Validates and saves a section, and returns its new state.
@@ -207,14 +221,19 @@ fn overridden_error() -> ApiError {
     ApiError::new(409, "overridden", problem)
 }
 
-async fn list(State(app): State<Arc<App>>, _: Admin) -> Response {
-    to_json(SettingsList { sections: sections(&app), cluster_secrets: app.settings.cluster_secrets() })
-        .into_response()
+async fn list(State(app): State<Arc<App>>, admin: Admin) -> Response {
+    let mut sections = sections(&app);
+    for section in &mut sections {
+        redact_urls(&app.handle.view(), &admin.0, &section.section, section.values.get_mut("url"));
+    }
+    to_json(SettingsList { sections, cluster_secrets: app.settings.cluster_secrets() }).into_response()
 }
 
-async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParams) -> Result<Response, ApiError> {
+async fn show(State(app): State<Arc<App>>, admin: Admin, PathParams(name): PathParams) -> Result<Response, ApiError> {
     let view = app.handle.view();
-    Ok(with_etag(&view, &edit_target(&name)?, section_from_view(&app, &view, &name)?))
+    let mut section = section_from_view(&app, &view, &name)?;
+    redact_urls(&view, &admin.0, &name, section.values.get_mut("url"));
+    Ok(with_etag(&view, &edit_target(&name)?, section))
 }
 
 async fn write(
@@ -227,8 +246,9 @@ async fn write(
 ) -> Result<Response, ApiError> {
     let mode = if method == Method::PUT { UpdateMode::Replace } else { UpdateMode::Patch };
     let deletion = deletions::preview(&app, &name, &body.values, mode).await?;
+    let inherited = inherited_accounts(&app, &name, &body.values).map(|it| it.text);
     let (section, receipt) = save(&app, admin, &name, &body, mode, &wait).await?;
-    Ok(with_warning(section, &receipt, deletion.map(|deletion| deletion.message)))
+    Ok(with_warning(section, &receipt, deletion.map(|deletion| deletion.message).or(inherited)))
 }
 
 async fn delete(

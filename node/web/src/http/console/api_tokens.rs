@@ -5,7 +5,7 @@ use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use symbolon_api::api_tokens::NewApiToken;
-use symbolon_core::admin::{RevokeApiToken, TransferApiToken};
+use symbolon_core::admin::{RevokeApiToken, TransferApiToken, leftovers};
 use symbolon_core::request::Actor;
 use symbolon_core::state::{ApiToken, RoleStatus, TokenGrant, TokenRole, TokenStatus, View};
 
@@ -209,8 +209,9 @@ fn find_token(console: &Console, id: &str) -> Result<ApiToken, Response> {
 
 fn revocation_page<'a>(console: &'a Console, id: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
     let (token, text, site) = (find_token(console, id)?, &console.app.text.api_tokens, console.app.site());
+    let offboardings = leftovers::token_offboardings(&console.view(), id);
     Ok(ConfirmActionPage {
-        warning: None,
+        warning: offboardings.map(|it| SafeHtml::with_code(&console.app.text.localize(&it))),
         basis: FormBaseline::default(),
         frame: console.frame(MenuItem::Settings, ""),
         headline: text.revoke_question(&token.name),

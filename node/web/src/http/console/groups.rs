@@ -6,7 +6,7 @@ use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
-use symbolon_core::admin::{AddGroup, EditGroup, EditTarget};
+use symbolon_core::admin::{AddGroup, EditGroup, EditTarget, leftovers};
 use symbolon_core::request::Refusal;
 use symbolon_core::state::{Group, View};
 
@@ -18,6 +18,7 @@ use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::edit_form::{self, SaveAttempt};
 use crate::http::middleware::read;
 use crate::http::pages::response::{reject_form, render};
+use crate::i18n::SafeHtml;
 
 /// Groups on one page.
 const PAGE_SIZE: usize = 50;
@@ -38,6 +39,8 @@ struct GroupsPage<'a> {
     description: &'a str,
     name_error: &'a str,
     description_error: &'a str,
+    /// The access that a new group with the entered name would grant. Submitting the form accepts it.
+    inherited: Option<SafeHtml<'static>>,
 }
 
 struct GroupRow<'a> {
@@ -52,7 +55,15 @@ struct GroupRow<'a> {
 async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
     let (view, name) = (console.view(), query_param(&query, "name").unwrap_or_default());
-    render(&GroupsPage { name: &name, ..build_page(&console, &view, &query) })
+    render(&GroupsPage {
+        name: &name,
+        inherited: inherited_access(&console, &view, &name),
+        ..build_page(&console, &view, &query)
+    })
+}
+
+fn inherited_access(console: &Console, view: &View, name: &str) -> Option<SafeHtml<'static>> {
+    leftovers::inherited_by_group(view, name).map(|it| SafeHtml::with_code(&console.app.text.localize(&it)))
 }
 
 fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<'a> {
@@ -71,7 +82,16 @@ fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<
     groups.truncate(PAGE_SIZE);
     let next = groups.last().map(|last| last.name).filter(|_| has_more);
     let frame = console.frame(MenuItem::Groups, query);
-    GroupsPage { frame, groups, next, name: "", description: "", name_error: "", description_error: "" }
+    GroupsPage {
+        frame,
+        groups,
+        next,
+        name: "",
+        description: "",
+        name_error: "",
+        description_error: "",
+        inherited: None,
+    }
 }
 
 async fn create(console: Console, request: Request) -> Result<Response, ApiError> {
@@ -84,6 +104,11 @@ async fn save_new(console: &Console, edit: Arc<SaveAttempt>) -> Response {
     let form = &edit.form;
     let (name, description) = (form.get("name").unwrap_or_default(), form.get("description").unwrap_or_default());
     let fields = json!({ "description": Some(description).filter(|text| !text.is_empty()) });
+    let inherited = inherited_access(console, &edit.view, name);
+    if inherited.is_some() && form.get("confirm_inherited") != Some(name) {
+        let page = GroupsPage { name, description, inherited, ..build_page(console, &edit.view, "") };
+        return reject_form(&page).into_response();
+    }
     // `EditGroup` would edit an existing group of this name.
     let exists = edit.view.get::<Group>(name).is_some();
     let result = match exists {
@@ -100,8 +125,14 @@ async fn save_new(console: &Console, edit: Arc<SaveAttempt>) -> Response {
                 Some(problem) => ("", problem),
                 None => (error.message.as_str(), ""),
             };
-            let page =
-                GroupsPage { name, description, name_error, description_error, ..build_page(console, &view, "") };
+            let page = GroupsPage {
+                name,
+                description,
+                name_error,
+                description_error,
+                inherited,
+                ..build_page(console, &view, "")
+            };
             reject_form(&page).into_response()
         }
     }

@@ -7,7 +7,9 @@ use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::{Map, Value, json};
-use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, EditGroup, NewClientCredentials, new_client};
+use symbolon_core::admin::{
+    ClientOptions, CreateClientWithOptions, EditGroup, NewClientCredentials, leftovers, new_client,
+};
 use symbolon_core::request::{Receipt, Refusal};
 use symbolon_core::state::{Client, Group, NameClaimant, Namespace};
 use zeroize::Zeroizing;
@@ -408,12 +410,13 @@ pub(super) fn connected_page(
     let has_inherited_rule = access_rule_fields(console, form).is_empty()
         && !view.app_rules(id).is_empty()
         && !AccessSummary::for_app(&view, id).is_recipe_default();
+    let denials = leftovers::inherited_denials(view.denied_users(id).into_iter().map(|user| view.user_name(user)));
     let shown = SettingsSource {
         id,
         client,
         values,
         reason: DisplayReason::JustRegistered,
-        notes: Vec::new(),
+        notes: Vec::from_iter(denials.map(|it| SafeHtml::with_code(&console.app.text.localize(&it)))),
         has_inherited_rule,
     };
     show(console, &view, shown, &replication_query(&view, receipt))

@@ -28,6 +28,7 @@ use crate::http::admin::{self, Admin};
 use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::edit_form::{self, SaveAttempt};
 use crate::http::middleware::read::{self, Files, FormFields, WaitParams};
+use crate::i18n::SafeHtml;
 use crate::settings::UpdateMode;
 use crate::setup::branding::Logo;
 
@@ -41,6 +42,7 @@ pub(super) fn routes() -> Routes {
         SettingsArea::Directory,
         SettingsArea::Policies,
         SettingsArea::Keycloak,
+        SettingsArea::Notifications,
     ];
     let areas = areas.into_iter().chain(GeneralSection::ALL.map(SettingsArea::General));
     let routes = areas.fold(Routes::new(), |routes, area| {
@@ -98,6 +100,9 @@ async fn show_form(console: Console, form: SettingsForm, query: Option<String>) 
     draft.basis = page::snapshot(&console.app.text, &form, &section).baseline();
     if let Some(Ok(values)) = form.preset.map(|preset| presets::preset_values(preset, &query)) {
         draft.values.extend(values);
+    }
+    if form.is_new && query_param(&query, "send").as_deref() == Some("alarms") {
+        draft.values.insert("send".to_owned(), "alarms".into());
     }
     Ok(page::render(&console, &form, &section, &draft, SubmitOutcome::None, &query))
 }
@@ -186,6 +191,13 @@ async fn save(
     if let Some(deletion) = deletion.filter(|it| it.needs_confirmation() && confirmed_count < Some(it.count)) {
         let page = page::render(console, form, section, draft, SubmitOutcome::Unconfirmed(deletion), "");
         return Ok((StatusCode::CONFLICT, page).into_response());
+    }
+    if edit.form.get("confirm_inherited").is_none()
+        && !body.same_users
+        && let Some(accounts) = admin::settings::inherited_accounts(&console.app, &form.section(), &body.values)
+    {
+        let outcome = SubmitOutcome::Inherits(SafeHtml::with_code(&console.app.text.localize(&accounts)));
+        return Ok((StatusCode::CONFLICT, page::render(console, form, section, draft, outcome, "")).into_response());
     }
     // A stored secret is never shown, so that of a new webhook is generated here.
     let needs_secret = form.is_new

@@ -6,7 +6,7 @@ use serde_json::Value;
 use symbolon_api::settings::{NodeTestResult, PendingDeletion, SettingsSection, SettingsTestResult};
 
 use super::draft::{SettingsDraft, TEST_INPUT};
-use super::form::{Control, FieldSpec, SettingsArea, SettingsForm};
+use super::form::{Control, FieldSpec, Integration, SettingsArea, SettingsForm};
 use super::presets::{self, PresetCard};
 use super::{labels, providers};
 use crate::http::console::Console;
@@ -23,6 +23,8 @@ pub(super) enum SubmitOutcome {
     SignInAgain,
     /// Saving would delete backups or audit entries.
     Unconfirmed(PendingDeletion),
+    /// A new provider or directory would take over linked accounts.
+    Inherits(SafeHtml<'static>),
     Tested(SettingsTestResult),
 }
 
@@ -41,6 +43,8 @@ struct FormPage<'a> {
     can_remove: bool,
     presets: Vec<PresetCard<'a>>,
     hints: Vec<SafeHtml<'a>>,
+    /// The names of the webhooks that receive alarms.
+    alarm_webhooks: Vec<String>,
     /// A provider's redirect URI, up to its name.
     redirect_base: String,
     common: Vec<FormInput<'a>>,
@@ -117,6 +121,15 @@ impl FormPage<'_> {
 
     fn has_status_page(&self) -> bool {
         matches!(self.form.area, SettingsArea::Integration(_)) && !self.form.is_new
+    }
+
+    fn test_label(&self) -> SafeHtml<'_> {
+        match self.form.area {
+            SettingsArea::Notifications | SettingsArea::Integration(Integration::Webhook) => {
+                self.frame.text.settings_notifications.send_test()
+            }
+            _ => self.frame.text.settings.test(),
+        }
     }
 
     fn general_problem(&self) -> &str {
@@ -230,6 +243,7 @@ pub(super) fn render(
                 form.area,
                 SettingsArea::Mail | SettingsArea::Directory | SettingsArea::Provider | SettingsArea::Integration(_)
             ),
+        alarm_webhooks: console.view().webhooks().filter(|it| it.options.sends_alarms).map(|it| it.name).collect(),
         redirect_base: providers::redirect_base(console),
         common: name.into_iter().chain(specs.iter().filter(|spec| !spec.is_advanced).map(input)).collect(),
         advanced: specs.iter().filter(|spec| spec.is_advanced).map(input).collect(),
