@@ -91,7 +91,7 @@ pub(crate) enum ScimFact {
     /// The upstream account with the mark's key has signed in with this value of the link claim.
     Account,
     /// An administrator decided who the user with this normalized `userName` is. The mark's key is the subject and the
-    /// key of an existing user, or empty for a new one.
+    /// key of an existing user, or `separate` for a new one.
     Approved,
 }
 

@@ -10,6 +10,9 @@ use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Re
 use crate::state::text::check_text;
 use crate::state::{NameCollision, Namespace, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, View};
 
+/// The key of an approval that links no existing user.
+const SEPARATE: &str = "separate";
+
 /// Decides who a user is that a source has yet to create. It replaces an earlier decision for that `userName`.
 #[derive(Debug)]
 pub struct ApproveScimLink {
@@ -53,7 +56,7 @@ impl<'a> Transaction<'a> {
         let (state, name) = (self.on.state, record.name(Namespace::Users));
         let user =
             state.unprovisioned_user(&self.source, record).or_else(|| approved_user(state, &self.source, record));
-        let is_decided = user.is_some() || approvals(state, &self.source, &name) == [""];
+        let is_decided = user.is_some() || approvals(state, &self.source, &name) == [SEPARATE];
         if !is_decided && let Some(user) = self.possible_duplicate(record) {
             return Err(Refusal::Collision(NameCollision::UnlinkedUser(state.user_name(&user).to_owned())).into());
         }
@@ -121,7 +124,7 @@ impl Decision for ApproveScimLink {
         let key = match self.user.as_deref() {
             Some(user) if state.scim_source_of(Namespace::Users, user).is_some() => return Err(taken(user).into()),
             Some(user) => format!("{} {user}", state.user(user).ok_or_else(|| Refusal::not_found("user", user))?.sub),
-            None => String::new(),
+            None => SEPARATE.to_owned(),
         };
         if approvals(state, &source, name) == [key.as_str()] {
             return Ok(((), Vec::new()));
