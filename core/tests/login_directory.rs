@@ -12,7 +12,7 @@ use symbolon_core::request::{
     Change, Context, DirectoryQuery, DirectoryResponse, Outcome, Question, Work, WorkResult, WorkResults,
 };
 use symbolon_core::state::{
-    AppRule, CellId, CollectionValue, Credential, DenialReason, Group, Membership, Profile, Sub, status,
+    AppRule, CellId, CollectionValue, Credential, DenialReason, Group, Membership, Profile, ScimMark, Sub, status,
 };
 
 #[cfg(feature = "mutants")]
@@ -90,6 +90,7 @@ impl Fixture {
                 Change::Remove(CellId { collection: Membership::COLLECTION, id }) => {
                     self.world.remove::<Membership>(&id);
                 }
+                Change::Remove(CellId { collection: ScimMark::COLLECTION, id }) => self.world.remove::<ScimMark>(&id),
                 Change::Void { .. } | Change::CutOff(..) => {}
                 other => panic!("{other:?}"),
             }

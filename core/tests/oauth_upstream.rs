@@ -12,8 +12,8 @@ use symbolon_core::login::{
 use symbolon_core::oauth::*;
 use symbolon_core::request::{Change, Context, Outcome, Question, UpstreamRequest, Work, WorkResult, WorkResults};
 use symbolon_core::state::{
-    AUTHENTICATOR_SECRET_BYTES, Authenticator, CellId, Collection, CollectionValue, Group, Membership, Profile, Sub,
-    UpstreamIdentity, status,
+    AUTHENTICATOR_SECRET_BYTES, Authenticator, CellId, Collection, CollectionValue, Group, Membership, Profile,
+    ScimMark, Sub, UpstreamIdentity, status,
 };
 use symbolon_core::time::Wall;
 
@@ -156,6 +156,7 @@ impl Fixture {
                 Change::Remove(CellId { collection: Membership::COLLECTION, id }) => {
                     self.world.remove::<Membership>(&id);
                 }
+                Change::Remove(CellId { collection: ScimMark::COLLECTION, id }) => self.world.remove::<ScimMark>(&id),
                 other => panic!("{other:?}"),
             }
         }

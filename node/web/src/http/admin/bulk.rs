@@ -264,7 +264,12 @@ async fn edit_user(
         }
         true => BulkResult::new("skipped", "no change was needed"),
         false if !app.handle.view().overridden_mapped_groups(name).is_disjoint(&edit.remove_groups) => {
-            BulkResult::new("changed", "a group mapping manages this membership: remove the user at its source too")
+            let message = fault::Message::new(
+                "bulk_mapping_overridden",
+                "a group mapping manages this membership: remove the user at its source too",
+                &[],
+            );
+            BulkResult { reason: to_api_reason(&message), ..BulkResult::new("changed", &message.text) }
         }
         false => BulkResult::new("changed", ""),
     };
