@@ -14,6 +14,7 @@ const MAX_PAGE_SIZE: usize = 100;
 /// A status and a body, or an error's status and description.
 type Reply<T = (u16, Value)> = Result<T, (u16, &'static str)>;
 const NOT_FOUND: (u16, &str) = (404, "no such resource");
+const UNSUPPORTED_PATH: &str = "the filtered path is not supported";
 
 pub(crate) struct ScimApp {
     pub users: Resources,
@@ -138,7 +139,12 @@ impl ScimApp {
     pub fn respond(&mut self, request: &OutboundRequest) -> OutboundResponse {
         let (status, body) = self.route(request).unwrap_or_else(|(status, detail)| {
             let schemas = ["urn:ietf:params:scim:api:messages:2.0:Error"];
-            (status, json!({ "schemas": schemas, "status": status.to_string(), "detail": detail }))
+            let mut error = json!({ "schemas": schemas, "status": status.to_string(), "detail": detail });
+            // RFC 7644, section 3.12. The dialect of AWS, which hides members, omits the type.
+            if (status, detail) == (400, UNSUPPORTED_PATH) && self.shows_members {
+                error["scimType"] = json!("invalidPath");
+            }
+            (status, error)
         });
         let body = if status == 204 { Vec::new() } else { body.to_string().into_bytes() };
         OutboundResponse { status, retry_after: None, body }
@@ -224,7 +230,7 @@ impl ScimApp {
             if path.contains('[') {
                 let member = path.strip_prefix("members[value eq \"").and_then(|it| it.strip_suffix("\"]"));
                 let member = member.filter(|_| is_group && op == "remove" && self.filtered_path_error.is_none());
-                let error = (self.filtered_path_error.unwrap_or(400), "the filtered path is not supported");
+                let error = (self.filtered_path_error.unwrap_or(400), UNSUPPORTED_PATH);
                 members.push((member.ok_or(error)?, false));
             } else if path == "members" {
                 require(is_group && op != "replace" && !value[0].is_null(), "members cannot be replaced")?;
