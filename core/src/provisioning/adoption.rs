@@ -64,7 +64,8 @@ impl AccountSearch {
     ) -> Result<Option<Found>, ScimError> {
         let list = match (&self.query, result) {
             // Not every app can filter by external ID.
-            (Query::ExternalId | Query::FilterTest(_), Err(ScimError { status: 400.., .. })) => {
+            (Query::ExternalId | Query::FilterTest(_), Err(error @ ScimError { status: 400.., .. })) => {
+                self.is_inconclusive = !error.is_refusal();
                 return Ok(self.continue_with(Query::Name));
             }
             (Query::Name | Query::Address, Err(error)) if is_removal && error.is_refusal() => {
