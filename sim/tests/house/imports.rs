@@ -56,7 +56,7 @@ const CORE: &[(&str, &[&str])] = &[
             "mutants",
         ],
     ),
-    ("provisioning", &["apps", "delivery", "request", "state", "crdt", "time", "uri", "mutants"]),
+    ("provisioning", &["apps", "delivery", "request", "state", "crdt", "fault", "time", "uri", "mutants"]),
     ("query", &["admission", "envelope", "wire", "state", "crdt", "config", "crypto", "fault", "time"]),
     (
         "admin",
