@@ -14,7 +14,9 @@ const HBAC_GROUP: &str = "hbac-users";
 const REDIRECT_URI: &str = "https://portal.example/back";
 
 pub(super) fn directory_settings() -> Upstream {
-    Upstream { kerberos_realm: REALM.into(), ..providers::upstream_settings(providers::DIRECTORY) }
+    // As on a real node, the directory's issuer is its name.
+    let issuer = providers::DIRECTORY.into();
+    Upstream { issuer, kerberos_realm: REALM.into(), ..providers::upstream_settings(providers::DIRECTORY) }
         .with_hbac_group(HBAC_GROUP)
 }
 
