@@ -32,7 +32,7 @@ MUTANTS = --features mutants
 RAFT = --manifest-path sim/engine/examples/raft/Cargo.toml
 
 # The suites of `make e2e` and of the nightly `e2e` workflow. Each is a script in node/e2e.
-SUITES = acme alerts apps availability browser clients company debugger docker forward-auth forward-auth-apps helm kerberos keycloak keycloak-claims ldap ldap-server lifecycle mcp migrate openapi packages porcupine proxies saml scim upgrade
+SUITES = acme alerts apps availability browser clients company debugger docker forward-auth forward-auth-apps helm kerberos keycloak keycloak-claims ldap ldap-server lifecycle mcp migrate notifications openapi packages porcupine proxies saml scim upgrade
 
 SIM = $(TARGET)/$(PROFILE:dev=debug)/symbolon-sim
 flag = $(if $(2),--$(1) $(2))

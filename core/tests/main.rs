@@ -6,6 +6,7 @@
 mod common;
 mod crdt_common;
 mod members_common;
+mod notifications;
 mod oauth_fixture;
 mod software_key;
 
@@ -38,6 +39,7 @@ mod envelope_replay;
 mod forward_auth;
 mod gossip_compression;
 mod gossip_rounds;
+mod group_mappings;
 mod imported_factors;
 mod imported_hashes;
 mod imported_subjects;
@@ -102,6 +104,7 @@ mod oauth_upstream_variants;
 mod oauth_urls;
 mod offboarding;
 mod policies;
+mod provisioning_tracker;
 mod released_names;
 mod renames;
 mod replica_admission;

@@ -317,6 +317,7 @@ impl CreateApiToken {
             owner,
             former_owners,
             creator: mutate!(ApiTokenOutlivesCreator, creator, { None }),
+            outlives_owner: source.as_ref().map(|_| true),
             source,
             resets: state.token_resets(),
             cutoffs: state.cutoffs(&[CutoffSubject::Everybody]).to_text(),

@@ -37,6 +37,9 @@ impl Capability {
 
     /// The node enforces the cluster's policies.
     pub const POLICIES: Capability = Capability(7);
+    /// The node enforces the policies `protect_backups`, `protect_admin_addresses`, `guard_removal_series` and
+    /// `hide_webhook_urls`.
+    pub const SAFEGUARD_POLICIES: Capability = Capability(31);
 
     /// The node accepts API tokens, and revokes them when a backup is accepted. If a node without it accepts a backup
     /// or revokes all sessions, tokens end permanently only if a current node receives that within 30 days.
@@ -99,6 +102,9 @@ impl Capability {
     /// without it counts as unreachable.
     pub const PROVISIONING: Capability = Capability(50);
 
+    /// The node sends alarms by email and webhook, and applies the keys `send`, `format` and `headers` of webhooks.
+    pub const NOTIFICATIONS: Capability = Capability(55);
+
     /// All capabilities of this build.
     pub const ALL: &[Capability] = &[
         Self::RECOVERY_MARK,
@@ -110,6 +116,7 @@ impl Capability {
         Self::SETTINGS,
         Self::GENERAL_SETTINGS,
         Self::POLICIES,
+        Self::SAFEGUARD_POLICIES,
         Self::API_TOKENS,
         Self::RENAMES,
         Self::USER_INVITATIONS,
@@ -130,6 +137,7 @@ impl Capability {
         Self::AUDIT_LOG,
         Self::COMPRESSION,
         Self::PROVISIONING,
+        Self::NOTIFICATIONS,
     ];
 }
 

@@ -199,7 +199,10 @@ pub use validity::CredentialKind;
 pub(crate) use validity::{CredentialRejection, Requirements, Revocable, Validity};
 pub use value::Value;
 pub use view::{Identity, JwsSigner, Readiness, Signer, View};
-pub use webhooks::{WEBHOOK_EVENTS, WebhookAttempt, WebhookLog, WebhookProgress, check_event_pattern};
+pub(crate) use webhooks::WebhookFormat;
+pub use webhooks::{
+    WEBHOOK_EVENTS, WebhookAttempt, WebhookLog, WebhookOptions, WebhookProgress, check_event_pattern,
+};
 pub use wrapping::{WrappingKey, WrappingKeyId, WrappingKeyMeta, WrappingKeys};
 
 // Released names.

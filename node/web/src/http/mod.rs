@@ -123,6 +123,7 @@ struct App {
     /// Limits the rejected API tokens of one address.
     token_failures: limit::Limiter<IpAddr>,
     refusals: audit_log::RefusalLogLimits,
+    scim_refusals: scim::RefusedRequests,
     request_log: RequestLog,
     startup_hold: StartupHold,
     uploads: uploads::UploadTracker,
@@ -235,6 +236,7 @@ impl Responder {
             operator_replay_cache: operator::OperatorReplayCache::default(),
             token_failures: limit::Limiter::new(bearer::FAILURE_BURST, key),
             refusals: audit_log::RefusalLogLimits::new(key),
+            scim_refusals: scim::RefusedRequests::default(),
             request_log: RequestLog::new(key),
             startup_hold: StartupHold::starting_now(),
             uploads: uploads::UploadTracker::default(),

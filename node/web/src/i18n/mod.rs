@@ -268,6 +268,7 @@ texts! {
     }
     console: Console {
         skip, menu, overview, apps, people, groups, nodes, audit, advanced, my_apps, on_node(node), saved, deleted,
+        mapping_overridden, submit_to_accept,
         held_by_all(count), held_by(count, total), not_yet(names), everywhere(count), not_everywhere(names), not_yours,
         revocation_unreplicated, revocation_unreplicated_lead,
         not_yours_lead(link)
@@ -386,8 +387,10 @@ texts! {
         activate, update, deactivate, create_group, rename_group, add_member, remove_member, url, active_accounts,
         compared, comparison, sync_lead, sync_requested, sync, accounts, account, active, deactivated,
         activation_pending, deactivation_pending, confirmed(time), offboarding_effect, accounts_remain,
+        name_id_differs, adoption(name), approve_adoptions,
         restored_lead, audit_approved(app), audit_sync(app), audit_refused(app), session,
-        unknown_group(name), withheld_emails(count), withheld_renames(count)
+        unknown_group(name), withheld_emails(count), withheld_renames(count),
+        unverified_removals(count), waiting_adoptions(count)
     }
     offboarding: Offboarding {
         button, title(name), lead, now, later, time, time_help(zone), invalid_time, schedule, scheduled(time,
@@ -440,7 +443,7 @@ texts! {
     }
     settings_tabs: SettingsTabs {
         title, all, site, mail, providers, directory, policies,
-        accounts, lifetimes, backups, audit, keycloak, tokens, scim_sources, provisioning, webhooks
+        accounts, lifetimes, backups, audit, keycloak, tokens, scim_sources, provisioning, webhooks, notifications
     }
     settings: SettingsTexts {
         test, advanced, remove, remove_final, not_saved, sign_in_again(link), test_passed, test_failed, results,
@@ -453,9 +456,14 @@ texts! {
         webhook_remove(name), webhook_remove_effect, source_lead, source_add, source_remove(name),
         source_remove_effect, source_paused_help, title(name), none, edit, status, name, name_help, name_taken, app,
         app_help, app_unknown, base_url, base_url_help, token, token_help, user_name, user_name_help, username, email,
+        preset, preset_help,
         send_groups, send_groups_help, groups, groups_help, paused, paused_help, plain_help, url, url_help, events,
         events_help, secret, secret_help, provider, provider_help, link_claim, link_claim_help, change_email,
         change_email_help
+    }
+    settings_notifications: SettingsNotifications {
+        lead, emails, emails_help, delay, delay_help, chat, chat_help(link), send_test, send, send_help, send_events,
+        send_alarms, send_both, format, format_help, headers, headers_help
     }
     settings_keycloak: SettingsKeycloak {
         lead, realms, realms_help, base_url, base_url_help
@@ -504,7 +512,9 @@ texts! {
         lead, two_factor, two_factor_help, off, administrators, everyone, two_factor_groups, two_factor_groups_help,
         two_factor_grace_days, two_factor_grace_days_help, check_passwords, check_passwords_help,
         suspend_app_passwords, suspend_app_passwords_help, require_recent_sign_in, require_recent_sign_in_help,
-        min_password_length, min_password_length_help, protect_backups, protect_backups_help
+        min_password_length, min_password_length_help, protect_backups, protect_backups_help,
+        protect_admin_addresses, protect_admin_addresses_help, guard_removal_series, guard_removal_series_help,
+        hide_webhook_urls, hide_webhook_urls_help
     }
     public_address: PublicAddress {
         title, lead, differ, needs, tokens, apps(count), passkeys(host), links, providers(names), places, place,
@@ -570,7 +580,8 @@ texts! {
     }
     scim_source: ScimSourcePage {
         title(name), counts(users, groups), edit, paused, no_token, url, role, role_help, managed(name), deactivated,
-        created(name), updated(name), deleted(name), merged, withdrawn, refused(name), token_expiring
+        created(name), updated(name), deleted(name), merged, withdrawn, refused(name), token_expiring,
+        linked(name, user), separated(name)
     }
     api_tokens: ApiTokens {
         lead, none, none_lead, name, name_help, owned_by(user), role, expires, status, active, limited, expired,
