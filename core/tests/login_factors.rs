@@ -326,14 +326,8 @@ fn a_passkey_signs_its_owner_in() {
         &options,
         "origin does not match",
     );
-    refused(
-        &mut cluster,
-        0,
-        "a browser",
-        &broken(|key| key.site = "evil.example".into()),
-        &options,
-        "different site",
-    );
+    let foreign = broken(|key| key.site = "evil.example".into());
+    refused(&mut cluster, 0, "a browser", &foreign, &options, "different site");
     refused(&mut cluster, 0, "a browser", &broken(|key| key.verifies = false), &options, "verify your identity");
     refused(
         &mut cluster,
