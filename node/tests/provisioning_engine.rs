@@ -568,3 +568,64 @@ async fn chosen_name_adopts_an_account_only_after_an_approval() {
     assert_eq!(it.synchronized_accounts().await, ["boss", "eva+"]);
     assert!(it.api("GET", "audit", Value::Null).await.to_string().contains(r#""adoptions":["eva"]"#));
 }
+
+#[tokio::test]
+async fn account_that_reuses_a_remote_id_is_left_alone() {
+    let it = Fixture::start(&["ada", "eva", "tom"]).await;
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    it.app().members.clear();
+    for (name, other) in [("ada", "x"), ("eva", "y"), ("tom", "z")] {
+        let mut app = it.app();
+        let user = app.user(name);
+        (user["userName"], user["externalId"]) = (json!(other), json!(other));
+    }
+    it.api("DELETE", "users/ada", Value::Null).await;
+    it.api("PATCH", "users/eva", json!({ "name": "Eva Example" })).await;
+    it.request("sync").await;
+    assert_eq!(it.synchronized_accounts().await, ["eva+", "tom+", "x", "y", "z"]);
+}
+
+#[tokio::test]
+async fn account_created_at_sign_in_is_deactivated_even_after_a_new_url() {
+    let it = Fixture::start(&[]).await;
+    let configure =
+        |url: String, paused: bool| json!({ "values": { "url": url, "token": "s3cret", "paused": paused } });
+    it.api("PUT", "settings/provisioning.crm", configure(format!("{}/old", it.server.url), false)).await;
+    it.request("approve").await;
+    it.api("PUT", "settings/provisioning.crm", configure(format!("{}/old", it.server.url), true)).await;
+    it.hire("eva").await;
+    it.wait_for(|status| status["plan"]["create"] == 1).await;
+    it.app().create("/Users", json!({ "userName": "eva", "active": true }));
+    it.api("DELETE", "users/eva", Value::Null).await;
+    it.wait_for(|status| status["plan"]["deactivate"] == 1).await;
+
+    it.api("PUT", "settings/provisioning.crm", configure(it.server.url.to_string(), false)).await;
+    it.wait_for(|status| status["plan"]["deactivate"] == 1).await;
+    it.request("approve").await;
+    assert!(it.synchronized_accounts().await.is_empty());
+}
+
+#[tokio::test]
+async fn comparison_with_failed_reads_is_reported_until_one_succeeds() {
+    let it = Fixture::start(&["eva"]).await;
+    it.app().quirk = Some(|_, request| request.target.starts_with("/Users?count").then(|| Reply::status(500)));
+    it.request("approve").await;
+    let status = it.wait_for(|status| status["error"].is_string()).await;
+    assert!(status["state"] == "failing" && status["compared_at"].is_null(), "{status}");
+    it.app().quirk = None;
+    it.request("sync").await;
+    assert_eq!(it.synchronized_accounts().await, ["eva+"]);
+}
+
+#[tokio::test]
+async fn group_that_the_search_misses_is_adopted_after_a_conflict() {
+    let it = Fixture::start(&["eva"]).await;
+    it.app().create("/Groups", json!({ "displayName": "sales" }));
+    it.app().quirk = Some(|_, request| match request.target.as_str() {
+        "/Groups" => Some(Reply::status(409)),
+        target => target.contains("displayName").then(|| Reply::json(200, &json!({ "totalResults": 0 }))),
+    });
+    it.request("approve").await;
+    assert_eq!(it.synchronized_accounts().await, ["eva+"]);
+}

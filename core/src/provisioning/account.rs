@@ -12,7 +12,7 @@ use super::scim::{self, ScimError, ScimRequest, ScimResult, USERS};
 use super::{Planner, Preset};
 use crate::crdt::{Cell, Dot};
 use crate::request::Change;
-use crate::state::provisioning::Presence;
+use crate::state::provisioning::{Presence, check_remote_id};
 use crate::state::{CellId, ProvisionedUser, View};
 use crate::time::Wall;
 
@@ -60,6 +60,7 @@ fn record_writes(view: &View, id: &Arc<str>) -> Vec<Dot> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Task {
     FindOrCreate,
+    Identify,
     Update,
     SetActive(bool),
     RemoveMember(String),
@@ -70,6 +71,8 @@ enum Task {
 enum Step {
     Search(AccountSearch),
     Create,
+    /// Reads the account, to check that its remote ID has not passed to another person.
+    Identify,
     Update(AttributeSync),
     SetActive {
         is_active: bool,
@@ -84,6 +87,7 @@ impl Step {
     fn task(&self) -> Task {
         match self {
             Step::Search(_) | Step::Create => Task::FindOrCreate,
+            Step::Identify => Task::Identify,
             Step::Update(_) => Task::Update,
             Step::SetActive { is_active, .. } | Step::ReadActive(is_active) => Task::SetActive(*is_active),
             Step::RemoveMember(removal) => Task::RemoveMember(removal.group().to_owned()),
@@ -107,6 +111,8 @@ pub struct AccountSync {
     rejected: Vec<Task>,
     /// Whether adopting an account under the user's name requires an approval.
     has_chosen_name: bool,
+    /// Whether this attempt has checked whose account the remote ID names.
+    is_identified: bool,
     /// The app's response to a creation, while the search is repeated.
     conflict: Option<ScimError>,
     pub(super) problem: Option<String>,
@@ -128,6 +134,7 @@ impl AccountSync {
             preset: Preset::of(planner.target()),
             rejected: Vec::new(),
             has_chosen_name: false,
+            is_identified: false,
             conflict: None,
             problem: None,
             has_intent: false,
@@ -138,6 +145,7 @@ impl AccountSync {
         sync.has_chosen_name = record.remote_id.is_none()
             && desired.as_ref().is_some_and(|desired| desired.user_name != desired.email)
             && has_unreviewed_name(view, planner.target(), id);
+        sync.is_identified = record.remote_id.is_none();
         sync.has_intent = sync.intent().is_none();
         sync.step = sync.next_step();
         sync
@@ -167,6 +175,9 @@ impl AccountSync {
                 _ => record.active = record.active.doubted(),
             }
             if let (PendingAction::Create | PendingAction::Update, Some(desired)) = (action, &self.account.desired) {
+                if record.remote_id.is_some() && record.external_id != desired.external_id {
+                    record.former_external_id.get_or_insert_with(|| record.external_id.clone());
+                }
                 record.external_id.clone_from(&desired.external_id);
                 record.has_email |= desired.email.is_some();
                 if action == PendingAction::Create {
@@ -203,6 +214,11 @@ impl AccountSync {
         let mut steps =
             self.differences().into_iter().filter_map(|difference| match (difference.action, remote_id) {
                 (_, None) => Some(Step::Search(AccountSearch::default())),
+                (PendingAction::Deactivate | PendingAction::RemoveMember | PendingAction::Activate, _)
+                    if !self.is_identified =>
+                {
+                    Some(Step::Identify)
+                }
                 (PendingAction::Deactivate, _) => Some(Step::SetActive { is_active: false, has_path: true }),
                 (PendingAction::RemoveMember, Some(id)) => {
                     Some(Step::RemoveMember(MemberRemoval::new(self.preset, &difference.group, id)))
@@ -229,7 +245,7 @@ impl AccountSync {
             Step::Update(update) => update.request(id?, desired?),
             Step::SetActive { is_active, has_path: true } => ScimRequest::set_active(id?, *is_active),
             Step::SetActive { is_active, .. } => ScimRequest::set_active_without_path(id?, *is_active),
-            Step::ReadActive(_) => ScimRequest::read(USERS, id?),
+            Step::Identify | Step::ReadActive(_) => ScimRequest::read(USERS, id?),
             Step::RemoveMember(removal) => removal.request(),
         })
     }
@@ -246,8 +262,25 @@ impl AccountSync {
     }
 
     fn advance(&mut self, planner: &Planner, view: &View, step: Step, result: ScimResult, now: Wall) -> NextStep {
+        // An update also starts by reading the account.
+        if !self.is_identified
+            && let Ok(user) = &result
+        {
+            if scim::is_other_account(user, &self.account.record) {
+                self.account.record.forget_account();
+                return Ok(None);
+            }
+            self.is_identified = true;
+        }
         let Account { record, desired, .. } = &mut self.account;
         match step {
+            Step::Identify => match result {
+                Err(error) if !error.is_refusal() && error.status != 404 => Err(error),
+                _ => {
+                    self.is_identified = true;
+                    Ok(self.next_step())
+                }
+            },
             Step::Search(mut search) => match search.receive(record, self.lane < Lane::Add, result)? {
                 Some(found) => self.adopt(planner, view, found, now),
                 None => Ok(Some(Step::Search(search))),
@@ -338,6 +371,9 @@ impl AccountSync {
         match (found, obstacle) {
             (Found::Linked(user) | Found::Account(user), None) => {
                 (record.remote_id, record.digest) = (Some(scim::remote_id(&user, "id")?), None);
+                record.former_external_id = scim::text(&user, "externalId")
+                    .filter(|id| *id != record.external_id && check_remote_id(id).is_ok())
+                    .map(str::to_owned);
                 record.end_search();
                 match scim::is_active(&user).filter(|_| is_adding) {
                     Some(true) => record.confirm(Presence::Present, now),

@@ -35,6 +35,8 @@ use crate::time::{Now, Tick, Wall};
 const INTERVAL: Duration = Duration::from_secs(3600);
 /// An app can apply a request after its sender has given up. The second comparison finds very late ones.
 const FOLLOW_UP_DELAYS: [Duration; 2] = [Duration::from_secs(30), Duration::from_secs(150)];
+/// The pause before a comparison is repeated because the app failed to return something.
+const RETRY_DELAY: Duration = Duration::from_secs(60);
 /// How many accounts are searched for their groups in an app that has never revealed a member.
 const MAX_BLIND_SEARCHES: usize = 20;
 /// The number of attempts at a request that fails although the app is up.
@@ -66,6 +68,11 @@ impl ComparisonSchedule {
 
     /// Whether a comparison should run. One that any node started late enough counts.
     pub fn is_due(&mut self, view: &View, target: &ProvisioningTarget, now: Now) -> bool {
+        if let Some(failure) = TargetMark::ComparisonFailed.get(view, target) {
+            let has = |mark: TargetMark| mark.get(view, target).is_some();
+            return failure.at.distance(now.wall) >= RETRY_DELAY
+                || has(TargetMark::SyncRequested) && !has(TargetMark::ActivationsHeld);
+        }
         let age = comparison_age(view, target, now.wall);
         self.follow_ups.retain(|due| *due > now.tick || now.tick.since(*due) < age);
         age >= INTERVAL
@@ -135,11 +142,13 @@ pub struct Comparison {
     /// A stack, whose top is being sent.
     queries: Vec<Query>,
     attempts: u32,
+    /// Whether a read has failed with a server error, so that the comparison is incomplete.
+    has_failed: bool,
     /// The hashes of the managed members of each group.
     members: BTreeMap<String, BTreeSet<u64>>,
     /// Whether to query each account's groups, because the app returns groups without members, as AWS does.
     queries_memberships: bool,
-    /// The managed accounts in the pages, by the hash of their remote ID.
+    /// The managed accounts in the pages, by the hash of their remote ID and ledger ID.
     listed: BTreeMap<u64, Observation>,
     pager: Pager,
     /// Whether the app has never revealed a member, so that a missing one is not lost.
@@ -239,7 +248,7 @@ impl Comparison {
                 }
             }
             // Pages can skip accounts, so only a direct read shows that an account is gone.
-            match self.listed.remove(&hash).filter(|_| is_old) {
+            match self.listed.remove(&digest(&[remote_id.as_str(), &**id])).filter(|_| is_old) {
                 Some(observation) => correct_account(&mut record, observation),
                 None => self.queries.push(Query::Account(remote_id.clone())),
             }
@@ -268,6 +277,8 @@ impl Comparison {
         }
         self.attempts = 0;
         let Some(query) = self.queries.pop() else { return };
+        self.has_failed |=
+            matches!(status, 500 | 502..) && !matches!(query, Query::Duplicate(..) | Query::FilterTest);
         match (query, result) {
             (Query::Group(id, remote_id), result) => self.receive_group(planner, view, &id, remote_id, result),
             (Query::FilterTest, Ok(list)) => self.queries_memberships = scim::items(&list, "Resources").is_empty(),
@@ -316,7 +327,10 @@ impl Comparison {
         for user in scim::items(page, "Resources") {
             let Ok(remote_id) = scim::remote_id(user, "id") else { continue };
             if let Some(id) = planner.owner(view, &remote_id) {
-                self.listed.insert(digest(&[&remote_id]), observe(planner, view, id, user));
+                // Without an entry, the review reads the account, and forgets it if it is another person's.
+                if view.provisioned_user(id).is_some_and(|record| !scim::is_other_account(user, &record)) {
+                    self.listed.insert(digest(&[remote_id.as_str(), &**id]), observe(planner, view, id, user));
+                }
             } else if scim::is_active(user) == Some(true) && planner.is_duplicate(view, &remote_id, user) {
                 let external_id = scim::text(user, "externalId").unwrap_or_default();
                 self.queries.push(Query::Duplicate(remote_id, external_id.to_owned()));
@@ -333,10 +347,10 @@ impl Comparison {
     fn receive_for_review(&mut self, planner: &Planner, view: &View, query: &Query, result: ScimResult) {
         let Some(Review { record, .. }) = &mut self.review else { return };
         match (query, result) {
-            (Query::Account(_), Ok(user)) => {
+            (Query::Account(_), Ok(user)) if !scim::is_other_account(&user, record) => {
                 correct_account(record, observe(planner, view, &self.last_record, &user))
             }
-            (Query::Account(_), Err(ScimError { status: 404, .. })) => {
+            (Query::Account(_), Ok(_) | Err(ScimError { status: 404, .. })) => {
                 record.forget_account();
                 self.queries.clear();
             }
@@ -374,10 +388,18 @@ impl Comparison {
     /// The changes that record the end of the comparison.
     pub fn completion(&self, planner: &Planner, view: &View) -> Vec<Change> {
         let target = planner.target();
-        let mut changes = Vec::from_iter(TargetMark::Compared.set(view, target, self.started, 0));
-        if TargetMark::SyncRequested.get(view, target) == self.request.as_ref() {
+        let mut changes = Vec::new();
+        // Held activations can be approved once the request is cleared, which requires a complete plan.
+        let keeps_request = self.has_failed && TargetMark::ActivationsHeld.get(view, target).is_some();
+        if !keeps_request && TargetMark::SyncRequested.get(view, target) == self.request.as_ref() {
             changes.extend(TargetMark::SyncRequested.clear(view, target));
         }
+        if self.has_failed {
+            changes.extend(TargetMark::ComparisonFailed.set(view, target, view.read.wall, 0));
+            return changes;
+        }
+        changes.extend(TargetMark::Compared.set(view, target, self.started, 0));
+        changes.extend(TargetMark::ComparisonFailed.clear(view, target));
         // A group that is no longer sent was kept until now, to detect members that late requests have added.
         let sent =
             planner.scope.groups.keys().map(|key| ledger_id(target.generation, key)).collect_tree::<BTreeSet<_>>();

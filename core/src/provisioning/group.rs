@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::adoption::CONFLICT;
 use super::desired::{Lane, PendingAction, SentGroup};
 use super::listing::{Pager, Paging};
 use super::membership::{Evidence, MembershipCheck, shows_members};
@@ -20,6 +21,8 @@ pub struct GroupSync {
     has_searched: bool,
     /// Whether the app has rejected `excludedAttributes`, which AWS does not document.
     needs_plain_search: bool,
+    /// The app's rejection of the creation, while all groups are listed because its search may have missed one.
+    conflict: Option<ScimError>,
     is_finished: bool,
 }
 
@@ -36,6 +39,7 @@ impl GroupSync {
             pager: Pager::default(),
             has_searched: false,
             needs_plain_search: false,
+            conflict: None,
             is_finished: false,
         })
     }
@@ -46,6 +50,7 @@ impl GroupSync {
         (!self.is_finished).then(|| match &record.remote_id {
             Some(id) => ScimRequest::rename_group(id, name),
             None if self.has_searched => ScimRequest::create_group(name, &self.id),
+            None if self.conflict.is_some() => self.pager.request(ScimRequest::list_groups()),
             None if self.needs_plain_search => self.pager.request(ScimRequest::search(GROUPS, "displayName", name)),
             None => self.pager.request(ScimRequest::find_group(name)),
         })
@@ -80,14 +85,23 @@ impl GroupSync {
             self.needs_plain_search = true;
             return Ok(None);
         }
-        let body = result?;
+        let body = match result {
+            Err(error) if error.status == CONFLICT && self.has_searched => {
+                (self.conflict, self.has_searched, self.pager) = (Some(error), false, Pager::default());
+                return Ok(None);
+            }
+            other => other?,
+        };
         if self.has_searched {
             return scim::remote_id(&body, "id").map(Some);
         }
         let id = scim::find(&body, "displayName", name)?.map(|found| scim::remote_id(found, "id")).transpose()?;
         match if id.is_some() { Paging::Complete } else { self.pager.advance(&body) } {
             Paging::More => return Ok(None),
-            Paging::Complete => self.has_searched = true,
+            Paging::Complete => match self.conflict.take() {
+                Some(error) if id.is_none() => return Err(error),
+                _ => self.has_searched = true,
+            },
             Paging::Incomplete => {
                 return Err(ScimError::new(
                     "the app neither searches nor lists all its groups, so a new one could be a duplicate; set \

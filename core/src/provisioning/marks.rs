@@ -39,6 +39,8 @@ pub enum TargetMark {
     SeriesHeld,
     /// A user lost access before the first comparison, and may have an account that the ledger lacks.
     RemovalUnchecked,
+    /// The end of a comparison that server errors left incomplete. A complete one removes it.
+    ComparisonFailed,
 }
 
 impl TargetMark {
@@ -56,6 +58,7 @@ impl TargetMark {
             TargetMark::SeriesApproved => "series",
             TargetMark::SeriesHeld => "series-held",
             TargetMark::RemovalUnchecked => "unchecked",
+            TargetMark::ComparisonFailed => "comparison-failed",
         }
     }
 

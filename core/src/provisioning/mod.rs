@@ -19,6 +19,7 @@ mod account;
 mod adoption;
 mod attributes;
 mod comparison;
+mod departures;
 mod desired;
 mod group;
 mod guard;

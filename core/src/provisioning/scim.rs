@@ -108,6 +108,10 @@ impl ScimRequest {
         ScimRequest::list(USERS, &format!("count={PAGE_SIZE}"))
     }
 
+    pub(super) fn list_groups() -> ScimRequest {
+        ScimRequest::list(GROUPS, &format!("count={PAGE_SIZE}"))
+    }
+
     fn list(endpoint: &str, query: &str) -> ScimRequest {
         ScimRequest { method: "GET", path: format!("{endpoint}?{query}"), body: None }
     }
@@ -278,6 +282,13 @@ pub(super) fn addresses(user: &Json) -> impl Iterator<Item = &str> {
 pub(super) fn is_account_of(user: &Json, record: &ProvisionedUser) -> bool {
     let has_name = text(user, "userName").is_some_and(|name| is_same_name(name, &record.user_name));
     text(user, "externalId").is_some_and(|id| id == record.external_id && (has_name || Sub::parse(id).is_some()))
+}
+
+/// Whether the account at a record's remote ID is another person's. A restored app assigns its IDs again.
+pub(super) fn is_other_account(user: &Json, record: &ProvisionedUser) -> bool {
+    let is_foreign = |id: &str| id != record.external_id && record.former_external_id.as_deref() != Some(id);
+    text(user, "externalId").is_some_and(is_foreign)
+        && text(user, "userName").is_some_and(|name| !is_same_name(name, &record.user_name))
 }
 
 pub(super) fn is_active(user: &Json) -> Option<bool> {

@@ -12,6 +12,8 @@ use crate::time::{Tick, Wall};
 /// The maximum number of items that a status lists.
 pub const MAX_STATUS_ITEMS: usize = 100;
 const NO_EMAIL: &str = "the user has no verified, unique email address, which this app uses as the username";
+const COMPARISON_FAILED: &str =
+    "the last comparison is incomplete, because the app returned server errors for reads; check the app's log";
 
 /// The summary of a target. The first state that applies is reported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -161,6 +163,7 @@ impl ProvisioningStatus {
         status.held_removals = held.into_iter().map(|lane| sizes[lane as usize]).sum();
         status.compared_at = TargetMark::Compared.get(view, target).map(|mark| mark.at);
         status.is_sync_requested = has(TargetMark::SyncRequested);
+        status.error = has(TargetMark::ComparisonFailed).then(|| COMPARISON_FAILED.to_owned());
         if let Some(failure) = view.delivery_failure(&destination(target)) {
             status.error = Some(failure.problem.clone());
             status.retry_at = Some(Wall(failure.not_before_ms)).filter(|at| *at > view.read.wall);

@@ -6,10 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::departures::Departures;
 use super::desired::{Account, PendingAction, TargetScope};
 use super::removals::{Removals, UnconfirmedRemoval};
 use super::status::{account_problem, shown_name};
-use super::{MAX_STATUS_ITEMS, PendingItem, Planner, ProvisioningStatus};
+use super::{MAX_STATUS_ITEMS, PendingItem, Planner, ProvisioningStatus, RecordUpdate};
 use crate::request::Change;
 use crate::state::provisioning::Presence;
 use crate::state::{ProvisionedUser, ProvisioningTarget, UserNameSource, View};
@@ -105,6 +106,7 @@ pub struct StatusTracker {
     planner: Planner,
     tally: Tally,
     removals: Removals,
+    departures: Departures,
 }
 
 impl StatusTracker {
@@ -114,6 +116,7 @@ impl StatusTracker {
             planner: Planner::observer(view, target),
             tally: Tally::default(),
             removals: Removals::default(),
+            departures: Departures::default(),
         }
     }
 
@@ -123,6 +126,7 @@ impl StatusTracker {
         if target.generation != self.planner.target().generation {
             let former = std::mem::replace(&mut self.planner, Planner::observer(view, target.clone()));
             self.removals.change_ledger(&former, &mut self.planner);
+            self.departures.change_ledger(&former, &mut self.planner);
             self.tally = Tally::default();
         }
         self.planner.begin_update(view, target, now);
@@ -134,6 +138,7 @@ impl StatusTracker {
         self.planner.advance_with(view, now, &mut |scope, id, account| {
             self.tally.replace(id, Summary::new(scope, view, id, account));
             self.removals.note(view, id, account, now);
+            self.departures.note(view, &scope.target, id, account);
         })
     }
 
@@ -151,6 +156,11 @@ impl StatusTracker {
     /// The oldest removals that the app has not confirmed, given the view of the last complete update.
     pub fn unconfirmed_removals(&self, view: &View) -> Vec<UnconfirmedRemoval> {
         self.removals.oldest(&self.planner, view)
+    }
+
+    /// The records to commit for users who have lost access, and may have an account that the ledger lacks.
+    pub fn departures(&self, view: &View) -> Vec<RecordUpdate> {
+        self.departures.updates(view)
     }
 
     /// The progress record to commit after an update, so that the alarm is raised again after a restart.

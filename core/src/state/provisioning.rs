@@ -79,6 +79,9 @@ pub struct ProvisionedUser {
     /// The fingerprints of the attributes that the app does not return as they were sent.
     #[n(14)]
     pub(crate) tolerated: Option<Vec<u64>>,
+    /// The external ID that the account had before Symbolon's. Some apps keep it.
+    #[n(15)]
+    pub(crate) former_external_id: Option<String>,
 }
 
 /// A group in one app.
@@ -171,7 +174,7 @@ impl ProvisionedUser {
 
     /// Records that the app no longer has the account.
     pub(crate) fn forget_account(&mut self) {
-        (self.remote_id, self.digest, self.tolerated) = (None, None, None);
+        (self.remote_id, self.digest, self.tolerated, self.former_external_id) = (None, None, None, None);
         self.groups.clear();
         if self.active == Presence::Present {
             self.active = Presence::Lost;
@@ -195,6 +198,7 @@ impl ProvisionedUser {
             creation_status: self.creation_status.max(other.creation_status).filter(|_| is_unknown),
             conflict_email: self.conflict_email.max(other.conflict_email).filter(|_| is_unknown),
             tolerated: self.tolerated.max(other.tolerated),
+            former_external_id: self.former_external_id.max(other.former_external_id),
             has_email: self.has_email || other.has_email,
             confirmed_at: self.confirmed_at.max(other.confirmed_at),
             remote_id: self.remote_id.max(other.remote_id),
@@ -259,13 +263,17 @@ impl View {
         let records = siblings.filter_map(|sibling| codec::from_cbor::<ProvisionedUser>(sibling.value.raw()).ok());
         let record = records.filter(|record| record.check().is_ok()).reduce(ProvisionedUser::merge)?;
         // After two copies of one person were merged, the remaining user must be able to adopt the other's account.
-        let was_merged = |(user, sub): (&str, Sub)| {
+        let is_settled = record.active == Presence::Absent && record.groups.is_empty();
+        let is_released = is_settled && self.is_merged_user(id);
+        (!is_released).then_some(record)
+    }
+
+    /// Whether the user of this ledger ID was merged into another.
+    pub(crate) fn is_merged_user(&self, id: &str) -> bool {
+        ProvisionedUser::parse_id(id).is_some_and(|(user, sub)| {
             self.get::<Sub>(user) != Some(&sub)
                 && matches!(self.subject_ownership(&sub.to_string()), Some(SubjectOwnership::User(_)))
-        };
-        let is_settled = record.active == Presence::Absent && record.groups.is_empty();
-        let is_released = is_settled && ProvisionedUser::parse_id(id).is_some_and(was_merged);
-        (!is_released).then_some(record)
+        })
     }
 
     /// The merged record with this ID, or an empty one.

@@ -60,8 +60,10 @@ async fn track_removals(app: Arc<App>, section: SectionName) {
     let mut was_overdue = false;
     loop {
         let vector = app.handle.view().cells.vector().clone();
-        let read = |it: &StatusTracker, view: &View| (it.unconfirmed_removals(view), it.progress(view, app.now()));
-        if let Some((removals, progress)) = with_current_tracker(&app, &id, read).await {
+        let read = |it: &StatusTracker, view: &View| {
+            (it.unconfirmed_removals(view), it.progress(view, app.now()), it.departures(view))
+        };
+        if let Some((removals, progress, departures)) = with_current_tracker(&app, &id, read).await {
             let overdue = removals.iter().find(|removal| removal.is_overdue(app.clock.now().tick));
             if let Some(removal) = overdue.filter(|_| !was_overdue) {
                 tracing::warn!(problem = removal.message.text, "a removal is unconfirmed");
@@ -70,12 +72,19 @@ async fn track_removals(app: Arc<App>, section: SectionName) {
             app.deliveries.report_removals(&id, removals);
             if app.handle.view().may_deliver() {
                 app.commit_progress(Vec::from_iter(progress), None).await;
+                commit_records(&app, departures, None).await;
             }
         }
         tokio::time::sleep(TRACKING_DELAY).await;
         let changed = app.handle.wait_for_view(|view| *view.cells.vector() != vector);
         tokio::time::timeout(IDLE_INTERVAL, changed).await.unwrap_or_default();
     }
+}
+
+async fn commit_records(app: &App, updates: Vec<RecordUpdate>, acks: Option<RequiredAcks>) -> bool {
+    let is_needless = updates.is_empty() && acks.is_none();
+    let changes = move |view: &View| Vec::from_iter(updates.iter().filter_map(|update| update.change(view)));
+    is_needless || app.commit_progress_with(changes, acks).await
 }
 
 /// Checks a target's URL and token, without changing anything in the app.
@@ -250,9 +259,7 @@ impl Provisioner {
     }
 
     async fn commit(&self, updates: Vec<RecordUpdate>, acks: Option<RequiredAcks>) -> bool {
-        let is_needless = updates.is_empty() && acks.is_none();
-        let changes = move |view: &View| Vec::from_iter(updates.iter().filter_map(|update| update.change(view)));
-        is_needless || self.cx.app.commit_progress_with(changes, acks).await
+        commit_records(&self.cx.app, updates, acks).await
     }
 
     async fn sync_groups(&mut self, batch: &Batch) -> Result<(), Interruption> {
