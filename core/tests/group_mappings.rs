@@ -213,6 +213,8 @@ fn plan_shows_demotions_and_refuses_the_last_one() {
         assert_eq!(plan.steps[0].1.notes, [("role_withdrawn", "eva".to_owned())]);
         f.run(SetMembership { user: USER.into(), group: ADMINS.into(), belongs: false });
         assert_eq!(f.plan(section.clone(), &["I T = admins"]).problems.len(), 1);
+        let edit = f.settings(section.clone(), &["I T = admins"]);
+        assert!(f.0.ask(0, edit).is_err() && f.view().is_admin("eva"));
         assert!(f.plan(section, &["IT = admins", "Sales = staff"]).problems.is_empty());
     }
 }

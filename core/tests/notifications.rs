@@ -110,6 +110,17 @@ fn shared_alarm_comes_from_the_lowest_member_that_has_it_and_others_from_each() 
 }
 
 #[test]
+fn further_cause_is_reported_but_changed_wording_is_not() {
+    let mut members = Members::new();
+    members.set(&[0], Some("removal_unconfirmed"));
+    assert_eq!(members.run(10), ["0+removal_unconfirmed"]);
+    members.alarms[0][0].1 = "reworded".into();
+    assert_eq!(members.run(10), [""; 0]);
+    members.alarms[0].push(("removal_unconfirmed".into(), "another user".into()));
+    assert_eq!(members.run(10), ["0+removal_unconfirmed"]);
+}
+
+#[test]
 fn return_of_a_lower_member_does_not_clear_an_alarm() {
     let mut members = Members::new();
     members.monitors[0] = None;

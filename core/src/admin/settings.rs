@@ -8,6 +8,7 @@ use serde_json::json;
 
 use crate::compact::CollectTree;
 use crate::fault::{Invalid, Message};
+use crate::login::provisioned::derive_mapped_changes;
 use crate::mutants::{Mutant, trigger};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
 use crate::state::{
@@ -106,7 +107,22 @@ impl Decision for SaveSettings {
                 }
             }
         }
+        check_administrator_remains(on.state, &changes)?;
         Ok(((), changes))
+    }
+}
+
+/// Refuses an edit of group mappings that would withdraw the last administrator's role.
+fn check_administrator_remains(before: &View, changes: &[Change]) -> Result<(), Refusal> {
+    let (derived, group) = (derive_mapped_changes(before, changes), before.admin_group());
+    if derived.is_empty() || !before.has_effective_member(group) {
+        return Ok(());
+    }
+    let mut after = before.clone();
+    changes.iter().chain(&derived).for_each(|change| change.preview(&mut after));
+    match after.has_effective_member(group) {
+        true => Ok(()),
+        false => Err(Refusal::invalid("groups", "this change would leave no administrator: add another one first")),
     }
 }
 

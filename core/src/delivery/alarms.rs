@@ -182,7 +182,11 @@ impl AlarmMonitor {
         let raised =
             Vec::from_iter(self.alarms.iter().filter_map(|(key, alarm)| Some((key, alarm.raised.as_ref()?))));
         let keys = raised.iter().map(|(key, _)| *key).collect_tree::<BTreeSet<_>>();
-        let new = raised.iter().filter(|(key, _)| !state.reported.contains_key(*key)).map(|(_, it)| (*it).clone());
+        // A further cause, such as a second leaver, is reported too. Changed wording alone is not.
+        let new = raised
+            .iter()
+            .filter(|(key, it)| state.reported.get(*key).is_none_or(|sent| sent.details.len() < it.details.len()))
+            .map(|(_, it)| (*it).clone());
         let ended = state.reported.iter().filter(|(key, _)| !keys.contains(key));
         new.chain(ended.map(|(_, it)| AlarmNotice { is_cleared: true, is_flapping: false, ..it.clone() })).collect()
     }

@@ -427,6 +427,13 @@ impl View {
         self.linked_user(source, record).filter(|user| self.is_adoptable_by_id(source, user))
     }
 
+    /// The local user with a role who is the same person as a source's user, and whom that source cannot disable.
+    pub fn unmanaged_duplicate(&self, source: &str, id: &str) -> Option<String> {
+        let (_, record) = *self.scim_matches(source, Namespace::Users, ScimLookup::Id, id).first()?;
+        let source = self.scim_source(source)?;
+        self.linked_user(&source, record).filter(|user| !self.is_adoptable_by_id(&source, user)).map(str::to_owned)
+    }
+
     /// Whether the source can compare an `externalId` with this account.
     pub(crate) fn knows_link_claim(&self, source: &ScimSource, account: &str) -> bool {
         let prefix = ScimFact::Account.prefix(&source.name);

@@ -44,7 +44,7 @@ impl WebhookMessage {
             event
         };
         let lines = events.iter().map(|(kind, subject)| format!("{kind}: {subject}"));
-        let text = TextMessage::new(&format!("{} by {}", entry.action, entry.actor), lines);
+        let text = TextMessage::with_lines(&format!("{} by {}", entry.action, entry.actor), lines);
         let mut data = json!(entry);
         data["events"] = events.iter().map(describe).collect();
         let types = events.iter().map(|(kind, _)| *kind).collect();

@@ -25,7 +25,7 @@ pub struct TextMessage {
 }
 
 impl TextMessage {
-    pub(super) fn new(title: &str, lines: impl IntoIterator<Item = String>) -> TextMessage {
+    pub(super) fn with_lines(title: &str, lines: impl IntoIterator<Item = String>) -> TextMessage {
         let lines = Vec::from_iter(lines.into_iter().map(|line| inert_line(&line)));
         TextMessage { title: inert_line(title), body: lines.join("\n") }
     }
@@ -48,12 +48,15 @@ impl TextMessage {
             let flapping = "This alarm keeps recurring, so it clears only after an hour without it.";
             lines.extend(notice.is_flapping.then(|| flapping.to_owned()));
         }
-        TextMessage::new(&format!("[{host}] {}", titles.join("; ")), lines)
+        TextMessage::with_lines(&format!("[{host}] {}", titles.join("; ")), lines)
     }
 
     /// The message of a test.
     pub fn test() -> TextMessage {
-        TextMessage::new("Symbolon test message", ["Messages from Symbolon reach this destination.".to_owned()])
+        TextMessage::with_lines(
+            "Symbolon test message",
+            ["Messages from Symbolon reach this destination.".to_owned()],
+        )
     }
 
     /// The media type and the body for a chat service; `None` for the standard format.

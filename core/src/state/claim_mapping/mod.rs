@@ -319,14 +319,18 @@ impl ClaimMapping {
         let splits_url = path.split_last().is_some_and(|(_, outer)| outer.iter().any(|it| it.contains("://")));
         let nested = splits_url.then(|| {
             let escaped = path.join(".").replace('.', "\\.");
-            let english =
-                "Mapping {name} nests its claim at each dot of the URL. To send one claim, name it `{claim}`.";
-            Message::new("mapping_splits_url", english, &[&name, &escaped])
+            Message::new(
+                "mapping_splits_url",
+                "Mapping {name} nests its claim at each dot of the URL. To send one claim, name it `{claim}`.",
+                &[&name, &escaped],
+            )
         });
         let single = (self.aggregate == Some(true) && self.multivalued.is_none()).then(|| {
-            let english =
-                "Mapping {name} combines values, but sends only the first. To send all, set multivalued=true.";
-            Message::new("mapping_sends_one_value", english, &[&name])
+            Message::new(
+                "mapping_sends_one_value",
+                "Mapping {name} combines values, but sends only the first. To send all, set multivalued=true.",
+                &[&name],
+            )
         });
         nested.into_iter().chain(single)
     }

@@ -409,7 +409,7 @@ impl UserCommand {
                 print_link(node, &format!("{}/enrollment-link", path(&name)), "", false).await
             }
             UserCommand::Set { name, fields, profile, password, promotion, wait } => {
-                update_user(node, &path(&name), &name, &profile.merge(fields)?, password, &promotion, &wait).await
+                update_user(node, (&path(&name), &name), &profile.merge(fields)?, password, &promotion, &wait).await
             }
             UserCommand::Rename { name, new_name, wait } => {
                 let new_name = new_login_name(&new_name).unwrap_or(new_name);
@@ -449,8 +449,7 @@ impl UserCommand {
 
 async fn update_user(
     node: &RemoteNode,
-    path: &str,
-    name: &str,
+    (path, name): (&str, &str),
     fields: &[String],
     password: bool,
     promotion: &PromotionArgs,

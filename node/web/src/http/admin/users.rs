@@ -456,10 +456,13 @@ where
     });
     let overridden = &view.overridden_mapped_groups(user) - &overridden;
     let warning = warning.into_iter().chain(overridden.iter().map(|group| {
-        format!(
+        let message = symbolon_core::fault::Message::new(
+            "membership_mapping_overridden",
             "a group mapping manages {group}. The removal lasts until the identity provider, directory or SCIM source \
-             adds {user} to its group again, so remove the user there too"
-        )
+             adds {user} to its group again, so remove the user there too",
+            &[group, &user],
+        );
+        message.text
     }));
     Ok((receipt, warning.reduce(|first, second| format!("{first}. Also, {second}"))))
 }

@@ -9,6 +9,7 @@ use symbolon_core::delivery::webhook::{TextMessage, WebhookMessage};
 use symbolon_core::delivery::{
     AlarmMonitor, AlarmNotice, AlarmRecipient, Failure, NotificationSettings, PeerObservation, Verdict,
 };
+use symbolon_core::fault;
 use symbolon_core::state::{Capability, View};
 use symbolon_core::uri;
 use symbolon_server_base::cluster::members::PeerQueryError;
@@ -118,7 +119,7 @@ async fn send(app: &App, recipient: &AlarmRecipient, notices: &[AlarmNotice]) ->
 
 async fn send_email(app: &App, address: &str, TextMessage { title, body }: TextMessage) -> Result<(), String> {
     if !app.mailer.is_configured() {
-        return Err("no mail server is configured: set one up in the section mail".to_owned());
+        return Err(no_mail_server().text);
     }
     let console = format!("{}/ui/overview", app.members.view().config.issuer.trim_end_matches('/'));
     let html = format!(
@@ -140,7 +141,7 @@ async fn send_email(app: &App, address: &str, TextMessage { title, body }: TextM
         // An unconfirmed email has probably arrived, and a retry would repeat it.
         Ok(Err(error)) if !error.is_unconfirmed => Err(error.problem),
         Ok(_) => Ok(()),
-        Err(_) => Err("the mail server did not respond".to_owned()),
+        Err(_) => Err(mail_timeout().text),
     }
 }
 
@@ -160,7 +161,7 @@ pub(in crate::http) async fn test_notifications(app: &App, emails: &[String]) ->
         for webhook in webhooks {
             let section = format!("webhook.{}", webhook.name);
             let result = match webhook.is_paused || view.is_webhook_disabled(&webhook) {
-                true => Err("the webhook is paused or disabled: resume it".to_owned()),
+                true => Err(webhook_paused().text),
                 false => send_test(app, webhook).await.map(drop),
             };
             results.push((section, result));
@@ -173,7 +174,36 @@ pub(in crate::http) async fn test_notifications(app: &App, emails: &[String]) ->
         report.add(result.map(|()| format!("{recipient}: OK")).map_err(|problem| format!("{recipient}: {problem}")));
     }
     if report.lines.is_empty() {
-        report.add(Err("alarms have no recipient: add an email address, or a webhook that sends alarms".to_owned()));
+        report.add(Err(no_recipient().text));
     }
     report
+}
+
+fn no_mail_server() -> fault::Message {
+    fault::Message::new(
+        "notification_no_mail_server",
+        "no mail server is configured: set one up in the section mail",
+        &[],
+    )
+}
+
+fn mail_timeout() -> fault::Message {
+    fault::Message::new("notification_mail_timeout", "the mail server did not respond", &[])
+}
+
+fn webhook_paused() -> fault::Message {
+    fault::Message::new("notification_webhook_paused", "the webhook is paused or disabled: resume it", &[])
+}
+
+fn no_recipient() -> fault::Message {
+    fault::Message::new(
+        "notification_no_recipient",
+        "alarms have no recipient: add an email address, or a webhook that sends alarms",
+        &[],
+    )
+}
+
+/// The problems that a test can report, for translation.
+pub(in crate::http) fn test_problems() -> [fault::Message; 4] {
+    [no_mail_server(), mail_timeout(), webhook_paused(), no_recipient()]
 }

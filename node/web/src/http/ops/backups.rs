@@ -61,12 +61,14 @@ fn paused() -> Message {
     )
 }
 
-/// Translates a warning or a line of a test. They travel as text, without the IDs of the messages about backups.
+/// Translates a warning or a line of a test. They travel as text, without the IDs of their messages.
 pub(in crate::http) fn localize_line(text: &Texts, line: &str) -> SafeHtml<'static> {
     let messages =
         [cannot_rebuild(), same_disk(), default_directory(), paused(), replacement_due(), destination_changed()];
-    match messages.iter().find(|message| message.text == line) {
-        Some(message) => SafeHtml::with_code(&text.localize(message)),
+    // A line about a notification starts with its recipient.
+    let mut messages = messages.into_iter().chain(crate::http::delivery::alarms::test_problems());
+    match messages.find_map(|message| Some((line.strip_suffix(&message.text)?, message))) {
+        Some((prefix, message)) => SafeHtml::with_code(&format!("{prefix}{}", text.localize(&message))),
         None => SafeHtml::with_code(&text.localize_text(line)),
     }
 }

@@ -32,6 +32,8 @@ pub(super) enum Target {
     New(Namespace, String),
     /// The resource with this `id`.
     Existing(Namespace, String),
+    /// The deactivation of a person who is also this local user, whom the source cannot disable.
+    Leaver(String),
 }
 
 struct RefusedRequest {
@@ -55,10 +57,18 @@ impl RefusedRequests {
 
     /// Replaces the previous outcome for this target. `None` is a success.
     pub(super) fn record(&self, source: &str, target: Target, refusal: Option<&ApiError>, at: Wall) {
+        self.replace(source, target, refusal.map(|error| truncate(&error.message)), at);
+    }
+
+    pub(super) fn record_leaver(&self, source: &str, user: String, at: Wall) {
+        self.replace(source, Target::Leaver(user), Some(String::new()), at);
+    }
+
+    fn replace(&self, source: &str, target: Target, cause: Option<String>, at: Wall) {
         let mut all = self.lock();
         let refused = all.entry(source.to_owned()).or_default();
         refused.retain(|request| request.target != target);
-        refused.extend(refusal.map(|error| RefusedRequest { target, at, cause: truncate(&error.message) }));
+        refused.extend(cause.map(|cause| RefusedRequest { target, at, cause }));
         if refused.len() > MAX_REFUSALS {
             refused.pop_front();
         }
@@ -80,14 +90,16 @@ impl RefusedRequest {
     /// source's settings lets an administrator dismiss the refusals on all nodes.
     fn is_unresolved(&self, view: &View, source: &str, now: Wall) -> bool {
         let section = SectionName::ScimSource(source.to_owned()).to_string();
+        let is_dismissed = view.written(StoredSection::COLLECTION, &section) > Some(self.at);
         let is_resolved = match &self.target {
             Target::Access => false,
+            // The source has had its success, and will not repeat the request.
+            Target::Leaver(user) => return view.is_active_user(user) && !is_dismissed,
             Target::New(kind, name) => !view.scim_find(source, *kind, ScimLookup::Name, name).is_empty(),
             Target::Existing(kind, id) => {
                 view.scim_resource(source, *kind, id).is_none_or(|it| it.modified > self.at)
             }
         };
-        let is_dismissed = view.written(StoredSection::COLLECTION, &section) > Some(self.at);
         !is_resolved && !is_dismissed && now < self.at.after(REFUSAL_TTL)
     }
 
@@ -98,6 +110,14 @@ impl RefusedRequest {
                     "scim_source_refused",
                     "the requests of the SCIM source {source} are refused: {cause}",
                     &[&source, &self.cause],
+                );
+            }
+            Target::Leaver(user) => {
+                return Message::new(
+                    "scim_leaver_has_role",
+                    "the SCIM source {source} deactivated the person who is also the local user {user:?}, but cannot \
+                     disable a local user with a role: disable this user",
+                    &[&source, &view.user_name(user)],
                 );
             }
             Target::New(_, name) => truncate(name),

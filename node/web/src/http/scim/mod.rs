@@ -137,7 +137,14 @@ impl ScimCall {
         request: impl Question<Answer = Result<T, Refusal>>,
     ) -> Result<T, ApiError> {
         let wait = WaitParams::default().or_page_default();
-        Ok(commit_change(&self.app, self.admin.clone(), request, &wait).await?.0)
+        let duplicate = self.app.handle.view().unmanaged_duplicate(&self.source, &self.id);
+        let (value, _) = commit_change(&self.app, self.admin.clone(), request, &wait).await?;
+        if let Some(user) = duplicate
+            && self.app.handle.view().scim_resource(&self.source, USERS.kind, &self.id).is_none_or(|it| !it.active)
+        {
+            self.app.scim_refusals.record_leaver(&self.source, user, self.app.now());
+        }
+        Ok(value)
     }
 
     async fn update(&self, edit: ScimEdit) -> Result<ScimResource, ApiError> {
