@@ -117,7 +117,8 @@ async fn measure_node(config: &BenchConfig, users: u64) -> Result<(Duration, Vec
     let _unanswered = tokio::time::timeout(STALL_TIMEOUT, dead.accept()).await??;
     let beside = measure_steady_state(config, &node.api, &receiver, &tokens, CHANGES).await?;
     figures.extend([
-        Figure::new("change.requests", alone.requests_per_change, "").with_goal(Goal::AtMost(4.0)),
+        // Most are reads, which confirm the removal in an app that hides the members of its groups.
+        Figure::new("change.requests", alone.requests_per_change, "").with_goal(Goal::AtMost(9.0)),
         Figure::new("change.time", alone.change_ms, "ms").with_goal(Goal::AtMost(5000.0)),
         Figure::new("dead_app.change.time", beside.change_ms, "ms")
             .with_baseline("before", alone.change_ms)
