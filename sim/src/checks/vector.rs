@@ -60,11 +60,9 @@ impl Check for MonotonicityCheck {
             ensure!(record.version >= *known, "the record of {} reverted to an older version", record.name);
             *known = record.version;
         }
-        let is_gone = |(expiry, id): &&(Wall, EntryId)| {
-            !view.entries.contains(id) && !view.entries.is_permanently_expired(*expiry)
-        };
-        if let Some((_, id)) = previous.revoked.iter().find(is_gone) {
-            bail!("the revocation of {id:?} was lost");
+        // Purged entries are forgotten at once: a new entry may replace one, which leaves the number unchanged.
+        for (expiry, id) in previous.revoked.extract_if(.., |(_, id)| !view.entries.contains(id)) {
+            ensure!(view.entries.is_permanently_expired(expiry), "the revocation of {id:?} was lost");
         }
         if previous.revoked.len() != view.entries.len() {
             // A build may drop entries of kinds that it does not support, so only supported kinds have to stay.
