@@ -7,11 +7,11 @@ use symbolon_core::admin::apply::{self, ApplyRun, ApplySteps, DesiredObject};
 use symbolon_core::admin::scim::*;
 use symbolon_core::admin::*;
 use symbolon_core::config::Upstream;
-use symbolon_core::login::{ExternalIdentity, LogInFromUpstream, UpstreamFault};
+use symbolon_core::login::{ExternalIdentity, LinkUpstream, LogIn, LogInFromUpstream, UpstreamFault};
 use symbolon_core::request::{Actor, Context, Question, Refusal, WorkResults};
 use symbolon_core::state::Namespace::{self, Groups, Users};
 use symbolon_core::state::{ObjectKind, SectionName, SectionSettings, SettingValue, TokenDenial, TokenRole, View};
-use symbolon_core::testkit::{ADMINS, USER};
+use symbolon_core::testkit::{ADMINS, PASSWORD, USER};
 
 use crate::common::cluster::Cluster;
 use crate::oauth_fixture::World;
@@ -187,6 +187,37 @@ fn user_who_signed_in_before_provisioning_keeps_their_subject() {
     assert_eq!(f.view().scim_ids(SOURCE, Users), [id.as_str()]);
     f.set_active(&id, false).unwrap();
     assert!(f.view().user("eva").unwrap().is_disabled);
+}
+
+#[test]
+fn leavers_local_duplicate_is_disabled_unless_it_has_a_role_and_is_reported() {
+    for has_role in [false, true] {
+        let mut f = Fixture::new(1);
+        let (id, password) = (f.hire().id, || PASSWORD.to_owned().into());
+        let user = AddUser {
+            name: "local".into(),
+            profile: json!({}),
+            groups: [].into(),
+            password: Some(Password::Plain(password())),
+        };
+        f.ask(user).unwrap();
+        f.ask(SetMembership { user: "local".into(), group: ADMINS.into(), belongs: has_role }).unwrap();
+        assert_eq!(f.view().unmanaged_duplicate(SOURCE, &id), None);
+
+        let session =
+            f.ask(LogIn { username: "local".into(), password: password() }).unwrap().signed_in().unwrap().session;
+        let who = ExternalIdentity {
+            upstream: "work".into(),
+            subject: "s1".into(),
+            claims: Default::default(),
+            authenticated: None,
+        };
+        f.ask(LinkUpstream { who, session }).unwrap();
+        assert_eq!(f.sign_in("s1", "e1").unwrap(), "local");
+        assert_eq!(f.set_active(&id, false), Ok(false));
+        assert_eq!(f.view().is_active_user("local"), has_role);
+        assert_eq!(f.view().unmanaged_duplicate(SOURCE, &id).as_deref(), has_role.then_some("local"));
+    }
 }
 
 #[test]

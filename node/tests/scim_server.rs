@@ -7,8 +7,11 @@ use std::time::Duration;
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::{Value, json};
+use symbolon_core::admin::{AddUser, Password, SetDisabled};
+use symbolon_core::login::{ExternalIdentity, LinkUpstream, LogIn};
+use symbolon_core::request::{Actor, Question};
 
-use crate::common::{TEST_TIMEOUT, TestNode, TestResponse};
+use crate::common::{TEST_TIMEOUT, TestNode, TestResponse, free_address};
 
 const USER: &str = "urn:ietf:params:scim:schemas:core:2.0:User";
 const GROUP: &str = "urn:ietf:params:scim:schemas:core:2.0:Group";
@@ -335,6 +338,57 @@ async fn token_outlives_its_owner_and_alarms_ask_for_a_new_one() {
         source.token = created["token"].as_str().unwrap().to_owned();
         source.get("Users").await;
         assert_eq!(source.alarms().await, alarms);
+    }
+}
+
+/// Adds the administrator `local`, and links them to this subject at the provider `work`.
+async fn add_linked_administrator(node: &TestNode, subject: &str) {
+    let secret = || "quiet maple harbor lantern".to_owned().into();
+    let (groups, password) = (["admins".to_owned()].into(), Some(Password::Plain(secret())));
+    ask(node, AddUser { name: "local".into(), profile: json!({}), groups, password }).await.expect("a new user");
+    let login = ask(node, LogIn { username: "local".into(), password: secret() }).await.expect("the right password");
+    let who = ExternalIdentity {
+        upstream: "work".into(),
+        subject: subject.into(),
+        claims: Default::default(),
+        authenticated: None,
+    };
+    ask(node, LinkUpstream { who, session: login.signed_in().expect("one factor").session }).await.expect("a link");
+}
+
+async fn ask<Q: Question>(node: &TestNode, question: Q) -> Q::Answer {
+    node.node.handle.request(Actor::Operator, question, None).await.expect("the node is ready").0
+}
+
+#[tokio::test]
+async fn leavers_duplicate_with_a_role_raises_an_alarm_until_it_is_disabled() {
+    let mut source = Source::start().await;
+    let node = &source.nodes[0];
+    let provider = json!({ "issuer": format!("https://{}", free_address()), "client_id": "a", "client_secret": "b" });
+    for (section, values) in [("upstream.work", provider), ("scim.other", json!({ "provider": "work" }))] {
+        node.json("PUT", &format!("/api/admin/settings/{section}"), Some(json!({ "values": values })))
+            .await
+            .expect(200);
+    }
+    let created = node.json("POST", "/api/admin/scim-sources/other/tokens", Some(json!({}))).await.expect(201).json();
+    source.token = created["token"].as_str().unwrap().to_owned();
+    let (_, eva) = source.create("Users", employee("Eva")).await;
+    add_linked_administrator(node, "object-Eva").await;
+    source.patch(&eva, &[op("replace", "title", "Engineer")]).await.expect(200);
+    assert!(source.alarms().await.is_empty());
+
+    for is_deleted in [false, true] {
+        match is_deleted {
+            false => source.patch(&eva, &[op("replace", "active", false)]).await.expect(200),
+            true => source.send("DELETE", &eva, "").await.expect(204),
+        };
+        assert_eq!(source.alarms().await, ["scim_requests_refused"]);
+        let status = node.json("GET", "/api/admin/status", None).await.expect(200).json();
+        assert!(status["alarm_details"].to_string().contains(r#"\"local\""#), "{status}");
+        for disabled in [true, false] {
+            ask(node, SetDisabled { name: "local".into(), disabled }).await.unwrap();
+            assert!(source.alarms().await.is_empty());
+        }
     }
 }
 
