@@ -104,6 +104,7 @@ mod oauth_upstream_variants;
 mod oauth_urls;
 mod offboarding;
 mod policies;
+mod provisioning_sender;
 mod provisioning_tracker;
 mod released_names;
 mod renames;

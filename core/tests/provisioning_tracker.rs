@@ -17,15 +17,15 @@ use symbolon_core::state::{ProvisioningTarget, View};
 use crate::common::cluster::Cluster;
 use crate::settings_general::save_section;
 
-struct Fixture {
-    cluster: Cluster,
+pub(crate) struct Fixture {
+    pub cluster: Cluster,
     app: String,
     tracker: StatusTracker,
 }
 
 impl Fixture {
     /// A target that is not approved yet, with the users `u0`, `u1` and so on.
-    fn new(users: usize) -> Fixture {
+    pub fn new(users: usize) -> Fixture {
         let mut cluster = Cluster::with_nodes(1);
         let app = cluster.create_client(0);
         for name in (0..users).map(|number| format!("u{number}")) {
@@ -49,24 +49,24 @@ impl Fixture {
         it
     }
 
-    fn view(&self) -> &View {
+    pub fn view(&self) -> &View {
         &self.cluster.nodes[0].view
     }
 
-    fn target(&self) -> ProvisioningTarget {
+    pub fn target(&self) -> ProvisioningTarget {
         self.view().provisioning_target(&self.app).expect("a target")
     }
 
-    fn commit(&mut self, changes: impl IntoIterator<Item = Change>) {
+    pub fn commit(&mut self, changes: impl IntoIterator<Item = Change>) {
         let changes = Vec::from_iter(changes);
         assert!(self.cluster.ask(0, CommitProgress(Box::new(move |_| changes.clone()))));
     }
 
-    fn configure(&mut self, values: Value) {
+    pub fn configure(&mut self, values: Value) {
         save_section(&mut self.cluster, 0, &format!("provisioning.{}", self.app), values);
     }
 
-    fn approve(&mut self, removals: usize) {
+    pub fn approve(&mut self, removals: usize) {
         let approval = ApproveProvisioning { app: self.app.clone(), removals, adoptions: Vec::new() };
         self.cluster.ask(0, approval).expect("a target");
     }
@@ -77,11 +77,11 @@ impl Fixture {
         self.update();
     }
 
-    fn set_disabled(&mut self, name: &str, disabled: bool) {
+    pub fn set_disabled(&mut self, name: &str, disabled: bool) {
         self.cluster.ask(0, SetDisabled { name: name.into(), disabled }).expect("a user");
     }
 
-    fn planner(&self) -> Planner {
+    pub fn planner(&self) -> Planner {
         let mut planner = Planner::new(self.view(), self.target());
         while planner.advance(self.view(), self.cluster.now(0).tick) {}
         planner

@@ -462,8 +462,11 @@ async fn removal_stays_pending_until_the_app_shows_it() {
     it.app().quirk = Some(|_, request| {
         (request.method == "GET" && request.target.starts_with("/Users/")).then(|| Reply::status(405))
     });
-    it.api("DELETE", "users/u4", Value::Null).await;
+    it.api("PUT", "users/u4/offboarding", json!({})).await;
     it.wait_for(|status| status["state"] == "in_sync" && status["unverified_removals"] == 1).await;
+    let offboarding = it.api("GET", "users/u4/offboarding", Value::Null).await;
+    let crm = offboarding["apps"].as_array().unwrap().iter().find(|app| app["client_id"] == "crm").unwrap();
+    assert!(crm["provisioning"]["state"] == "deactivated" && crm["provisioning"]["unverified"] == true, "{crm}");
 }
 
 #[tokio::test]

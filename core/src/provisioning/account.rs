@@ -112,7 +112,7 @@ pub struct AccountSync {
     /// Whether adopting an account under the user's name requires an approval.
     has_chosen_name: bool,
     /// Whether this attempt has checked whose account the remote ID names.
-    is_identified: bool,
+    pub(super) is_identified: bool,
     /// The app's response to a creation, while the search is repeated.
     conflict: Option<ScimError>,
     pub(super) problem: Option<String>,
@@ -210,20 +210,17 @@ impl AccountSync {
     }
 
     fn next_step(&self) -> Option<Step> {
-        let remote_id = self.account.record.remote_id.as_deref();
+        let record = &self.account.record;
+        let remote_id = record.remote_id.as_deref();
         let mut steps =
             self.differences().into_iter().filter_map(|difference| match (difference.action, remote_id) {
                 (_, None) => Some(Step::Search(AccountSearch::default())),
-                (PendingAction::Deactivate | PendingAction::RemoveMember | PendingAction::Activate, _)
-                    if !self.is_identified =>
-                {
-                    Some(Step::Identify)
-                }
+                (PendingAction::Update, _) => Some(Step::Update(AttributeSync::new(self.preset))),
+                _ if !self.is_identified => Some(Step::Identify),
                 (PendingAction::Deactivate, _) => Some(Step::SetActive { is_active: false, has_path: true }),
                 (PendingAction::RemoveMember, Some(id)) => {
-                    Some(Step::RemoveMember(MemberRemoval::new(self.preset, &difference.group, id)))
+                    Some(Step::RemoveMember(MemberRemoval::new(self.preset, record, &difference.group, id)))
                 }
-                (PendingAction::Update, _) => Some(Step::Update(AttributeSync::new(self.preset))),
                 (PendingAction::Activate, _) => Some(Step::SetActive { is_active: true, has_path: true }),
                 _ => None,
             });
@@ -312,9 +309,9 @@ impl AccountSync {
                 Err(error) => self.after_rejection(error),
             },
             Step::RemoveMember(mut removal) => {
-                let Some(removed) = removal.receive(planner, view, result)? else {
-                    return Ok(Some(Step::RemoveMember(removal)));
-                };
+                let progress = removal.receive(planner, view, result);
+                record.set_restoration(removal.group(), &removal.others);
+                let Some(removed) = progress? else { return Ok(Some(Step::RemoveMember(removal))) };
                 record.set_membership(removal.group(), Presence::Absent);
                 record.unverified = record.unverified.or((removed == Removed::Unverified).then_some(true));
                 Ok(self.next_step())

@@ -140,10 +140,10 @@ pub struct MemberAdditions {
 }
 
 impl MemberAdditions {
-    /// Collects the memberships of the accounts that are active.
+    /// Collects the memberships of the accounts that are active, and whose remote IDs were checked.
     pub fn new(accounts: &[AccountSync]) -> MemberAdditions {
         let mut by_group: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-        for (position, sync) in accounts.iter().enumerate() {
+        for (position, sync) in accounts.iter().enumerate().filter(|(_, sync)| sync.is_identified) {
             for difference in sync.differences() {
                 if difference.action == PendingAction::AddMember && sync.account.record.active == Presence::Present {
                     by_group.entry(difference.group).or_default().push(position);

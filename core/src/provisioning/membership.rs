@@ -3,13 +3,16 @@
 //! An empty list of members proves nothing by itself, because some apps never return members. Those of AWS can be
 //! found with a filter, which other apps ignore or answer with an empty list.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value as Json;
 
 use super::listing::{Pager, Paging};
 use super::scim::{self, GROUPS, NO_SUCH_ID, ScimError, ScimRequest, ScimResult};
 use super::{Planner, Preset, TargetMark};
-use crate::state::provisioning::Presence;
-use crate::state::{ProvisioningTarget, View};
+use crate::compact::CollectTree;
+use crate::state::provisioning::{Presence, Restoration};
+use crate::state::{ProvisionedUser, ProvisioningTarget, View};
 
 /// AWS limits the members that one request adds.
 const MAX_RESTORED_PER_REQUEST: usize = 100;
@@ -146,19 +149,23 @@ pub(super) struct MemberRemoval {
     has_sent_list: bool,
     /// The app's rejection of the last removal.
     rejection: Option<ScimError>,
-    /// The other members before the list was sent.
-    others: Vec<String>,
+    /// The other members before the list was sent. The ledger stores them, because any request can end the attempt.
+    pub others: Restoration,
+    /// Whether `others` is from an earlier attempt, so that this one starts by reading the group.
+    is_resumed: bool,
 }
 
 impl MemberRemoval {
-    pub fn new(preset: &Preset, group: &str, member: &str) -> MemberRemoval {
+    pub fn new(preset: &Preset, record: &ProvisionedUser, group: &str, member: &str) -> MemberRemoval {
+        let others = record.restorations.as_ref().and_then(|all| all.get(group));
         MemberRemoval {
-            step: if preset.removes_by_list { Step::Check } else { Step::RemoveByPath },
+            step: if preset.removes_by_list || others.is_some() { Step::Check } else { Step::RemoveByPath },
             check: MembershipCheck::new(group, member),
             prefers_list: preset.removes_by_list,
             has_sent_list: false,
             rejection: None,
-            others: Vec::new(),
+            others: others.cloned().unwrap_or_default(),
+            is_resumed: others.is_some(),
         }
     }
 
@@ -173,7 +180,7 @@ impl MemberRemoval {
             Step::RemoveByList => ScimRequest::change_members(group, "remove", &[member]),
             Step::Check => self.check.request(),
             Step::Restore => {
-                let members = self.others.iter().take(MAX_RESTORED_PER_REQUEST).map(String::as_str);
+                let members = self.others.members.iter().take(MAX_RESTORED_PER_REQUEST).map(String::as_str);
                 ScimRequest::change_members(group, "add", &Vec::from_iter(members))
             }
         }
@@ -188,10 +195,15 @@ impl MemberRemoval {
     ) -> Result<Option<Removed>, ScimError> {
         let result = match (self.step, result) {
             (Step::Restore, Ok(_)) => {
-                self.others.drain(..self.others.len().min(MAX_RESTORED_PER_REQUEST));
-                return Ok(self.others.is_empty().then_some(Removed::Confirmed));
+                let members = &mut self.others.members;
+                members.drain(..members.len().min(MAX_RESTORED_PER_REQUEST));
+                return Ok(members.is_empty().then_some(Removed::Confirmed));
             }
             (Step::Restore, Err(error)) => {
+                // Repeating a definite rejection would keep the removal unconfirmed forever.
+                if !matches!(error.status, 0 | 500) {
+                    self.others.members.clear();
+                }
                 let problem = "the app removed all members of the group, and did not restore them";
                 return Err(ScimError::new(&format!("{problem}: {}", error.problem)));
             }
@@ -208,21 +220,41 @@ impl MemberRemoval {
             }
         };
         let evidence = self.check.receive(result)?;
-        if self.check.listed.as_ref().is_some_and(Vec::is_empty) {
-            // A member whose own removal is under way must not return.
-            self.others.retain(|other| {
-                let record = planner.owner(view, other).and_then(|id| view.provisioned_user(id));
-                record.is_none_or(|record| record.membership(&self.check.group) == Presence::Present)
-            });
-            if !self.others.is_empty() {
+        if !self.others.members.is_empty() {
+            // Only the group itself shows who is missing.
+            self.check.error.take().map_or(Ok(()), Err)?;
+            self.retain_displaced(planner, view, evidence);
+            if !self.others.members.is_empty() {
                 self.step = Step::Restore;
                 return Ok(None);
             }
         }
-        evidence.map_or(Ok(None), |evidence| self.conclude(evidence, shows_members(view, planner.target())))
+        // The earlier attempt may have ended before the app applied its list.
+        if std::mem::take(&mut self.is_resumed) && !self.prefers_list {
+            self.step = Step::RemoveByPath;
+            return Ok(None);
+        }
+        evidence.map_or(Ok(None), |evidence| self.conclude(planner, view, evidence))
     }
 
-    fn conclude(&mut self, evidence: Evidence, shows_members: Option<bool>) -> Result<Option<Removed>, ScimError> {
+    /// Reduces `others` to the members that the app has removed by mistake, given the group that was just read.
+    fn retain_displaced(&mut self, planner: &Planner, view: &View, evidence: Option<Evidence>) {
+        let Restoration { members, is_emptied } = &mut self.others;
+        let listed = self.check.listed.iter().flatten().collect_tree::<BTreeSet<_>>();
+        *is_emptied = self.check.listed.is_some()
+            && evidence != Some(Evidence::Member)
+            && (*is_emptied || members.iter().all(|other| !listed.contains(other)));
+        members.retain(|other| {
+            // A member whose own removal is under way must not return.
+            let is_wanted = || {
+                let record = planner.owner(view, other).and_then(|id| view.provisioned_user(id));
+                record.is_none_or(|record| record.membership(&self.check.group) == Presence::Present)
+            };
+            *is_emptied && !listed.contains(other) && is_wanted()
+        });
+    }
+
+    fn conclude(&mut self, planner: &Planner, view: &View, evidence: Evidence) -> Result<Option<Removed>, ScimError> {
         let is_list_safe = |error: &ScimError| match &self.check.listed {
             Some(members) => error.is_invalid_path || error.status != 400 || members.is_empty(),
             None => false,
@@ -230,7 +262,7 @@ impl MemberRemoval {
         let is_list_next = !self.has_sent_list
             && (self.prefers_list
                 || self.rejection.as_ref().is_some_and(|it| it.suggests_alternative() && is_list_safe(it)));
-        let is_gone = match (evidence, shows_members) {
+        let is_gone = match (evidence, shows_members(view, planner.target())) {
             (Evidence::NotMember, _) | (Evidence::NotFound | Evidence::NotShown, Some(true)) => true,
             (Evidence::NotFound, None) => !is_list_next && self.rejection.as_ref().is_none_or(|it| it.status == 400),
             _ => false,
@@ -239,8 +271,11 @@ impl MemberRemoval {
             return Ok(Some(Removed::Confirmed));
         }
         if is_list_next {
-            self.others = self.check.listed.take().unwrap_or_default();
-            self.others.retain(|other| *other != self.check.member);
+            // Unmanaged members come first: the ledger may not store all, and a comparison restores the managed ones.
+            let others = self.check.listed.take().into_iter().flatten().filter(|other| *other != self.check.member);
+            let (mut members, managed): (Vec<_>, Vec<_>) = others.partition(|id| planner.owner(view, id).is_none());
+            members.extend(managed);
+            self.others = Restoration { members, is_emptied: false };
             self.step = Step::RemoveByList;
             return Ok(None);
         }

@@ -71,6 +71,8 @@ pub(super) struct Queue {
     entries: BTreeMap<Arc<str>, QueueEntry>,
     pub by_time: BTreeSet<(Tick, Arc<str>)>,
     burst: Burst,
+    /// Replaces [`MAX_BATCH_ITEMS`] after an interruption.
+    batch_limit: Option<usize>,
 }
 
 /// The latest series of new items in a queue. Bulk actions commit their users separately, so the removal guard must
@@ -417,8 +419,12 @@ impl Planner {
     /// The most urgent items that are due.
     pub fn next_batch(&self, view: &View, now: Now) -> Option<Batch> {
         let (lane, _) = self.open_lanes(view, now.wall).into_iter().find(|(_, due)| *due <= now.tick)?;
-        let due = self.queues[lane as usize].by_time.iter().take_while(|(due, _)| *due <= now.tick);
-        Some(Batch { lane, ids: due.take(MAX_BATCH_ITEMS).map(|(_, id)| id.clone()).collect() })
+        let Queue { by_time, batch_limit, .. } = &self.queues[lane as usize];
+        let due = by_time.iter().take_while(|(due, _)| *due <= now.tick);
+        Some(Batch {
+            lane,
+            ids: due.take(batch_limit.unwrap_or(MAX_BATCH_ITEMS)).map(|(_, id)| id.clone()).collect(),
+        })
     }
 
     /// The time until another lane becomes due.
@@ -432,6 +438,11 @@ impl Planner {
     pub fn note_attempt(&mut self, lane: Lane, id: &Arc<str>, is_complete: bool, now: Tick) {
         let queue = &mut self.queues[lane as usize];
         let Some(mut entry) = queue.entries.get(id).copied() else { return };
+        if lane >= Lane::Add {
+            // Members are added only after all accounts of the batch were read, so it must fit the app's rate limit.
+            let limit = queue.batch_limit.unwrap_or(MAX_BATCH_ITEMS);
+            queue.batch_limit = Some(if is_complete { limit + 1 } else { limit / 2 }.clamp(1, MAX_BATCH_ITEMS));
+        }
         let mut delay = Duration::ZERO;
         if is_complete {
             delay = Backoff::PROVISIONING.delay(entry.attempts);

@@ -261,8 +261,11 @@ pub struct AccountStatus {
     pub app: String,
     /// The account's state.
     pub state: AccountState,
-    /// When the app confirmed that state.
+    /// When the app confirmed that state, or accepted an unverified removal.
     pub confirmed_at: Option<Wall>,
+    /// Whether the state is `Deactivated`, but the app refuses the reads that would confirm the deactivation or a
+    /// removal from a group.
+    pub is_unverified: bool,
     /// Why a pending state is not confirmed.
     pub error: Option<String>,
 }
@@ -281,6 +284,7 @@ pub fn user_accounts(view: &View, user: &str) -> Vec<AccountStatus> {
         };
         let failure = view.delivery_failure(&destination(&scope.target)).map(|failure| failure.problem.clone());
         let error = failure.or_else(|| account_problem(&account)).filter(|_| confirmed_at.is_none());
-        Some(AccountStatus { app: scope.target.app, state, confirmed_at, error })
+        let is_unverified = state == AccountState::Deactivated && account.record.unverified == Some(true);
+        Some(AccountStatus { app: scope.target.app, state, confirmed_at, is_unverified, error })
     }))
 }

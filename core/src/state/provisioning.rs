@@ -14,6 +14,8 @@ use crate::time::Wall;
 
 /// The maximum length of an ID that an app assigns.
 const MAX_REMOTE_ID_BYTES: usize = 256;
+/// The space for a record's unfinished restorations, which is enough for about 1,200 UUIDs.
+const MAX_RESTORATION_BYTES: usize = 48 << 10;
 const SEPARATOR: char = '\u{1f}';
 
 /// Whether an account is active in the app, or is a member of a group there.
@@ -82,6 +84,21 @@ pub struct ProvisionedUser {
     /// The external ID that the account had before Symbolon's. Some apps keep it.
     #[n(15)]
     pub(crate) former_external_id: Option<String>,
+    /// What interrupted removals of this account must still restore, by the group's remote ID.
+    #[n(16)]
+    pub(crate) restorations: Option<BTreeMap<String, Restoration>>,
+}
+
+/// The other members of a group, which some apps remove together with the requested one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[cbor(map)]
+pub(crate) struct Restoration {
+    /// The remote IDs that were not added again yet.
+    #[n(0)]
+    pub members: Vec<String>,
+    /// Whether a read has shown that the app removed them.
+    #[n(1)]
+    pub is_emptied: bool,
 }
 
 /// A group in one app.
@@ -160,6 +177,27 @@ impl ProvisionedUser {
             Presence::Absent => self.groups.remove(group),
             _ => self.groups.insert(group.to_owned(), presence),
         };
+        if matches!(presence, Presence::Absent | Presence::Present) {
+            self.set_restoration(group, &Restoration::default());
+        }
+    }
+
+    /// Stores as many of the members as fit, starting with the first. Without members, it removes the entry.
+    pub(crate) fn set_restoration(&mut self, group: &str, restoration: &Restoration) {
+        let mut all = self.restorations.take().unwrap_or_default();
+        all.retain(|other, _| other != group && self.groups.contains_key(other));
+        // The header of a CBOR string has up to three bytes.
+        let size = |id: &String| id.len() + 3;
+        let mut bytes: usize = all.values().flat_map(|other| &other.members).map(size).sum();
+        let fitting = restoration.members.iter().take_while(|id| {
+            bytes += size(id);
+            bytes <= MAX_RESTORATION_BYTES
+        });
+        let members = Vec::from_iter(fitting.cloned());
+        if !members.is_empty() {
+            all.insert(group.to_owned(), Restoration { members, is_emptied: restoration.is_emptied });
+        }
+        self.restorations = Some(all).filter(|all| !all.is_empty());
     }
 
     /// Records the status that the app has shown for the account.
@@ -176,6 +214,7 @@ impl ProvisionedUser {
     pub(crate) fn forget_account(&mut self) {
         (self.remote_id, self.digest, self.tolerated, self.former_external_id) = (None, None, None, None);
         self.groups.clear();
+        self.restorations = None;
         if self.active == Presence::Present {
             self.active = Presence::Lost;
         }
@@ -199,6 +238,7 @@ impl ProvisionedUser {
             conflict_email: self.conflict_email.max(other.conflict_email).filter(|_| is_unknown),
             tolerated: self.tolerated.max(other.tolerated),
             former_external_id: self.former_external_id.max(other.former_external_id),
+            restorations: self.restorations.max(other.restorations),
             has_email: self.has_email || other.has_email,
             confirmed_at: self.confirmed_at.max(other.confirmed_at),
             remote_id: self.remote_id.max(other.remote_id),

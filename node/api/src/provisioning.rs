@@ -120,9 +120,13 @@ pub struct ProvisioningApproval {
 pub struct ProvisionedAccount {
     /// `active`, `deactivated`, `activation_pending` or `deactivation_pending`.
     pub state: String,
-    /// When the app confirmed that state, in Unix seconds.
+    /// When the app confirmed that state, or accepted an unverified removal, in Unix seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub confirmed_at: Option<u64>,
+    /// Whether the state is `deactivated`, but the app refuses the reads that would confirm the deactivation or a
+    /// removal from a group.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unverified: bool,
     /// Whether provisioning is paused for the app.
     pub paused: bool,
     /// Why a pending change fails.

@@ -82,6 +82,7 @@ fn describe_account(account: &ProvisionedAccount) -> String {
     match (account.state.ends_with("_pending"), &account.error, account.confirmed_at) {
         (true, _, _) if account.paused => format!("{state}: provisioning is paused"),
         (_, Some(error), _) => format!("{state}: {error}"),
+        _ if account.unverified => "removal accepted, but unverified: check the account in the app".to_owned(),
         (false, _, Some(at)) => format!("{state}, confirmed on {}", date_time(Wall::from_seconds(at))),
         _ => state,
     }

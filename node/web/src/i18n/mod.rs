@@ -390,7 +390,7 @@ texts! {
         name_id_differs, adoption(name), approve_adoptions,
         restored_lead, audit_approved(app), audit_sync(app), audit_refused(app), session,
         unknown_group(name), withheld_emails(count), withheld_renames(count),
-        unverified_removals(count), waiting_adoptions(count)
+        unverified, unverified_help, unverified_removals(count), waiting_adoptions(count)
     }
     offboarding: Offboarding {
         button, title(name), lead, now, later, time, time_help(zone), invalid_time, schedule, scheduled(time,

@@ -72,6 +72,7 @@ async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParam
         provisioning: accounts.iter().find(|account| account.app == app.id).map(|account| ProvisionedAccount {
             state: account.state.name().to_owned(),
             confirmed_at: account.confirmed_at.map(Wall::seconds),
+            unverified: account.is_unverified,
             paused: view.provisioning_target(app.id).is_some_and(|target| target.is_paused),
             error: account.error.clone(),
         }),

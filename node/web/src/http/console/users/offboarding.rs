@@ -75,6 +75,9 @@ impl<'a> AccountRow<'a> {
         let paused = view.provisioning_target(&account.app)?.is_paused.then(|| text.paused_lead());
         let (tone, label, note) = match account.state {
             AccountState::Active => ("ok", text.active(), confirmed),
+            AccountState::Deactivated if account.is_unverified => {
+                ("warn", text.unverified(), Some(text.unverified_help()))
+            }
             AccountState::Deactivated => ("off", text.deactivated(), confirmed),
             AccountState::ActivationPending => ("warn", text.activation_pending(), paused),
             AccountState::DeactivationPending => ("bad", text.deactivation_pending(), paused),
@@ -89,8 +92,9 @@ impl<'a> OffboardingSummary<'a> {
         let is_disabled = view.user(user).is_some_and(|known| known.is_disabled);
         let apps = if is_disabled { view.apps_to_clean_up(user) } else { Vec::new() };
         let accounts = user_accounts(view, user);
-        let is_deactivated =
-            |id: &str| accounts.iter().any(|it| it.app == id && it.state == AccountState::Deactivated);
+        let is_deactivated = |id: &str| {
+            accounts.iter().any(|it| it.app == id && it.state == AccountState::Deactivated && !it.is_unverified)
+        };
         let is_pending = accounts
             .iter()
             .any(|it| matches!(it.state, AccountState::ActivationPending | AccountState::DeactivationPending));
