@@ -214,7 +214,8 @@ fn plan_shows_demotions_and_refuses_the_last_one() {
         f.run(SetMembership { user: USER.into(), group: ADMINS.into(), belongs: false });
         assert_eq!(f.plan(section.clone(), &["I T = admins"]).problems.len(), 1);
         let edit = f.settings(section.clone(), &["I T = admins"]);
-        assert!(f.0.ask(0, edit).is_err() && f.view().is_admin("eva"));
+        assert!(matches!(f.0.ask(0, edit), Err(Refusal::Invalid(invalid)) if invalid.field == "groups"));
+        assert!(f.view().is_admin("eva"));
         assert!(f.plan(section, &["IT = admins", "Sales = staff"]).problems.is_empty());
     }
 }

@@ -65,6 +65,16 @@ impl Decision for SetRoleGroups {
     }
 }
 
+/// Refuses a change that leaves no active administrator where there was one. `after` must include the memberships that
+/// the change grants or withdraws through group mappings.
+pub(super) fn check_administrator_remains(field: &'static str, before: &View, after: &View) -> Result<(), Refusal> {
+    let has_administrator = |state: &View| state.has_effective_member(state.admin_group());
+    if !has_administrator(after) && has_administrator(before) {
+        return Err(Refusal::invalid(field, "this change would leave no administrator: add another one first"));
+    }
+    Ok(())
+}
+
 fn check_role_groups(state: &View, admin: &str, helper: &str) -> Result<(), Refusal> {
     let is_missing =
         |group: &&str| !group.is_empty() && !state.confers_role(group) && state.get::<Group>(group).is_none();

@@ -6,6 +6,7 @@ use std::mem::discriminant;
 
 use serde_json::json;
 
+use super::roles::check_administrator_remains;
 use crate::compact::CollectTree;
 use crate::fault::{Invalid, Message};
 use crate::login::provisioned::derive_mapped_changes;
@@ -107,22 +108,10 @@ impl Decision for SaveSettings {
                 }
             }
         }
-        check_administrator_remains(on.state, &changes)?;
+        let mut after = on.state.clone();
+        changes.iter().chain(&derive_mapped_changes(on.state, &changes)).for_each(|it| it.preview(&mut after));
+        check_administrator_remains("groups", on.state, &after)?;
         Ok(((), changes))
-    }
-}
-
-/// Refuses an edit of group mappings that would withdraw the last administrator's role.
-fn check_administrator_remains(before: &View, changes: &[Change]) -> Result<(), Refusal> {
-    let (derived, group) = (derive_mapped_changes(before, changes), before.admin_group());
-    if derived.is_empty() || !before.has_effective_member(group) {
-        return Ok(());
-    }
-    let mut after = before.clone();
-    changes.iter().chain(&derived).for_each(|change| change.preview(&mut after));
-    match after.has_effective_member(group) {
-        true => Ok(()),
-        false => Err(Refusal::invalid("groups", "this change would leave no administrator: add another one first")),
     }
 }
 

@@ -11,6 +11,7 @@ use super::{
     Action, ApplyRun, DENIED_APPS_FIELD, DesiredObject, FieldChange, Fields, PlanStep, apps, settings, users,
 };
 use crate::admin::authorize::caller_permissions;
+use crate::admin::roles::check_administrator_remains;
 use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, PutItem, RemoveItem};
 use crate::compact::CollectTree;
 use crate::config::MAX_ID_BYTES;
@@ -74,7 +75,8 @@ pub(super) fn compute_step(
         changes.extend(users::write_app_denials_early(&mut draft)?);
     }
     let role_changes = draft.follow_group_mappings()?;
-    draft.check_lockout()?;
+    draft.check_caller_keeps_access()?;
+    check_administrator_remains("lockout", on.state, &draft.state)?;
     draft.check_token_permissions(&draft.changes)?;
     let digest = digest_step(kind, &key, identity.as_deref(), action, &[&changes[..], &role_changes].concat());
     let step = PlanStep { kind, name: key.clone(), action, changes, notes: draft.notes, digest };
@@ -325,23 +327,15 @@ impl Draft<'_> {
         Ok(roles)
     }
 
-    /// Refuses a step that removes the caller's own access, or the last administrator's.
-    fn check_lockout(&self) -> Result<(), Invalid> {
+    /// Refuses a step that removes the caller's own access.
+    fn check_caller_keeps_access(&self) -> Result<(), Invalid> {
         let administers =
             |state: &View, name: &str| state.is_admin(name) && state.user(name).is_some_and(|user| !user.is_disabled);
         let is_demoted = |name: &str| administers(self.on.state, name) && !administers(&self.state, name);
-        if self.changes.is_empty() {
-            return Ok(());
-        }
         if self.run.can_write() && self.run.actor.user().is_some_and(is_demoted) {
             let problem = "this change would lock out the administrator who applies it, or who owns the API token: \
                            apply it as another administrator";
             return Err(Invalid::new("lockout", problem));
-        }
-        let group = self.state.admin_group();
-        let has_administrator = |state: &View| state.members_after(group, "").any(|name| administers(state, name));
-        if !has_administrator(&self.state) && has_administrator(self.on.state) {
-            return Err(Invalid::new("lockout", "this change would leave no administrator: add another one first"));
         }
         Ok(())
     }
