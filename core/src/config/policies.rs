@@ -42,8 +42,8 @@ pub struct Policies {
     #[n(7)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protect_backups: Option<bool>,
-    /// Whether an API token needs the `administrators` grant to give a user the verified email address of an
-    /// administrator. The default is true, unless the cluster was created by a version without this policy.
+    /// Whether an API token needs the `administrators` grant to give a user the email address of a user with a
+    /// role. The default is true, unless the cluster was created by a version without this policy.
     #[n(8)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub protect_admin_addresses: Option<bool>,

@@ -104,8 +104,8 @@ pub(super) const OPTIONS: &[ConfigOption] = &[
         key: "policies.protect_admin_addresses",
         kind: OptionKind::Flag,
         default: Some("false"),
-        meaning: "Whether this node requires an API token's `administrators` grant to give a user the verified \
-                  email address of an administrator, even if the cluster's policy is off.",
+        meaning: "Whether this node requires an API token's `administrators` grant to give a user the email \
+                  address of a user with a role, even if the cluster's policy is off.",
         set: |s, v| {
             s.policies.protect_admin_addresses = v.into_bool().then_some(true);
             Ok(())

@@ -127,7 +127,7 @@ const RECOMMENDED_POLICIES: &[RecommendedPolicy] = &[
         value: |policies| policies.protect_admin_addresses,
         capability: Capability::SAFEGUARD_POLICIES,
         is_relevant: has_api_tokens,
-        risk: "an API token without grants can give a user an administrator's verified address. To prevent this",
+        risk: "an API token without grants can give a user an administrator's email address. To prevent this",
     },
     RecommendedPolicy {
         key: "guard_removal_series",
