@@ -1,14 +1,20 @@
 //! Claim mappings: their values, their effect on default claims and audiences, their limits, and older members.
 
 use serde_json::{Value as Json, json};
-use symbolon_core::admin::{DeleteClient, EditClient, EditGroup};
+use symbolon_core::admin::scim::{CreateScimResource, ScimEdit, ScimInput, ScimResource, UpdateScimResource};
+use symbolon_core::admin::{
+    CreateApiToken, CreateScimToken, DEFAULT_TOKEN_LIFETIME, DeleteClient, EditClient, EditGroup, EditUser,
+    OnBehalfOf, SaveSettings,
+};
 use symbolon_core::config::Config;
 use symbolon_core::oauth::{LogoutOutcome, MAX_MAPPED_TOKEN_BYTES, SignOut, TokenReply};
-use symbolon_core::request::{Outcome, Refusal};
+use symbolon_core::request::{Actor, Change, Context, Decision, DecisionResult, Outcome, Refusal};
 use symbolon_core::state::{
-    AppRule, Capability, Client, CollectionInfo, CollectionValue, ExchangeRule, Group, MAX_CLAIM_MAPPINGS,
-    McpServerMark, Membership, ObjectKind, Ownership, Permission, Profile, Sub, TokenGrant, Value,
+    AppRule, Capability, Client, CollectionInfo, CollectionValue, ExchangeRule, Group, MAX_ATTRIBUTES,
+    MAX_CLAIM_MAPPINGS, McpServerMark, Membership, Namespace, ObjectKind, Ownership, Permission, Profile,
+    SectionName, Sub, TokenGrant, TokenRole, Value,
 };
+use symbolon_core::testkit::USER;
 
 use crate::common::cluster::Cluster;
 use crate::oauth_fixture::flow::{EVA, Flow};
@@ -346,4 +352,113 @@ fn unintended_mappings_get_a_warning_until_they_are_explicit() {
         let app = Client { claim_mappings: parse(json!({ "teams": mapping })), ..Client::default() };
         assert_eq!(app.mapping_warnings().first().and_then(|warning| warning.id), expected, "{mapping}");
     }
+}
+
+/// One node with an app, and with a SCIM source that provisions eva.
+struct Source {
+    cluster: Cluster,
+    token: Actor,
+    app: String,
+}
+
+impl Source {
+    fn new() -> Source {
+        let mut cluster = Cluster::with_nodes(1);
+        cluster.run_ms(5_000);
+        let section = SectionName::ScimSource("hr".into());
+        cluster.ask(0, SaveSettings::section(&cluster.nodes[0].view, section, Default::default())).expect("valid");
+        let (name, grants, owner) = ("hr".into(), [].into(), Some(USER.into()));
+        let (role, lifetime, creator) = (TokenRole::Scim, DEFAULT_TOKEN_LIFETIME, Actor::Operator);
+        let token = CreateApiToken { name, role, grants, lifetime, owner, creator };
+        let id = cluster.ask(0, CreateScimToken { source: "hr".into(), token }).expect("valid").id;
+        let token = Actor::ApiToken(cluster.nodes[0].view.token_access(&id).expect("it exists").into());
+        cluster.run_ms(2_000);
+        Source { app: cluster.create_client(0), cluster, token }
+    }
+
+    fn input(title: &str, active: bool) -> ScimInput {
+        let attributes = parse(json!({ "userName": "eva", "title": title, "userType": "Employee" }));
+        ScimInput { attributes, active: Some(active), ..ScimInput::default() }
+    }
+
+    fn create(&mut self, title: &str) -> String {
+        let input = Source::input(title, true);
+        let creation = CreateScimResource { source: "hr".into(), kind: Namespace::Users, input };
+        self.cluster.ask(0, OnBehalfOf(self.token.clone(), creation)).expect("a new user").id
+    }
+
+    fn replace(&mut self, id: &str, title: &'static str, active: bool) -> ScimResource {
+        let edit: ScimEdit = Box::new(move |_, _| Ok(Source::input(title, active)));
+        let update = UpdateScimResource { source: "hr".into(), kind: Namespace::Users, id: id.into(), edit };
+        self.cluster.ask(0, OnBehalfOf(self.token.clone(), update)).expect("a valid update")
+    }
+
+    fn attributes(&self) -> Json {
+        json!(self.cluster.nodes[0].view.user("eva").expect("she exists").profile.attributes)
+    }
+}
+
+fn title_mappings(claim: &str) -> Json {
+    json!({ "title": { "source": "attribute", "from": "scim_title", "claim": claim } })
+}
+
+#[test]
+fn identical_scim_update_fills_in_missing_attributes_and_keeps_edited_ones() {
+    let mut source = Source::new();
+    let id = source.create("Engineer");
+    let edit =
+        |attributes| EditUser { name: "eva".into(), profile: json!({ "attributes": attributes }), password: None };
+    // A build that did not copy attributes leaves the same state as this removal.
+    source.cluster.ask(0, edit(json!({ "scim_title": null, "scim_user_type": ["Contractor"] }))).unwrap();
+    source.replace(&id, "Engineer", true);
+    assert_eq!(source.attributes(), json!({ "scim_title": ["Engineer"], "scim_user_type": ["Contractor"] }));
+
+    let full = Json::from_iter((0..MAX_ATTRIBUTES).map(|it| (format!("a{it}"), json!(["x"]))));
+    source.cluster.ask(0, edit(Json::Null)).unwrap();
+    source.cluster.ask(0, edit(full.clone())).unwrap();
+    assert!(!source.replace(&id, "Engineer", false).active, "a full profile does not block a deactivation");
+    assert_eq!(source.attributes(), full);
+}
+
+#[test]
+fn identity_claim_from_a_scim_attribute_is_refused_when_saved() {
+    let mut source = Source::new();
+    let id = source.app.clone();
+    let map = |claim| EditClient { id: id.clone(), profile: json!({ "claim_mappings": title_mappings(claim) }) };
+    source.cluster.ask(0, map("job_title")).unwrap();
+    for claim in ["preferred_username", "email", "groups"] {
+        let Err(Refusal::Invalid(invalid)) = source.cluster.ask(0, map(claim)) else { panic!("{claim} is mapped") };
+        assert_eq!(invalid.field, "claim_mappings");
+        assert!(invalid.problem.contains("scim_title"), "{invalid}");
+    }
+    source.create("Engineer");
+    assert_eq!(source.attributes()["scim_title"], json!(["Engineer"]));
+}
+
+/// Stores an app without the checks of this build.
+struct StoreApp(String, Client);
+
+impl Decision for StoreApp {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "store_app";
+
+    fn judge(&self, _: &Context<'_>) -> DecisionResult {
+        Ok(((), vec![Change::put(self.0.as_str(), &self.1)?]))
+    }
+}
+
+#[test]
+fn stored_identity_mapping_neither_blocks_a_scim_source_nor_receives_its_values() {
+    let mut source = Source::new();
+    let mut app = source.cluster.nodes[0].view.get::<Client>(&source.app).unwrap().clone();
+    app.claim_mappings = parse(title_mappings("preferred_username"));
+    source.cluster.ask(0, StoreApp(source.app.clone(), app)).unwrap();
+    let rename = EditClient { id: source.app.clone(), profile: json!({ "client_name": "Renamed" }) };
+    source.cluster.ask(0, rename).unwrap();
+
+    let id = source.create("Engineer");
+    assert_eq!(source.replace(&id, USER, true).attributes["title"], USER);
+    assert_eq!(source.attributes(), json!({ "scim_user_type": ["Employee"] }));
 }

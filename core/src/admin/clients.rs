@@ -416,6 +416,7 @@ pub(super) fn replace_secret(
 /// again, because they were valid when they were saved.
 pub(super) fn validate_profile(client: &Client, stored: &Client) -> Result<(), Refusal> {
     client.check_keycloak_fields()?;
+    super::scim::check_identity_sources(client, stored)?;
     check_urls(client, stored)?;
     if client.access_token_claims == Some(true) && client.is_self_registered == Some(true) {
         return Err(Refusal::invalid("access_token_claims", "this setting is not available to self-registered apps"));

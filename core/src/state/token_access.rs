@@ -100,8 +100,6 @@ pub enum TokenDenial {
     PrivilegedUser,
     /// A SCIM source tried to add a member to one of its groups that is a role group.
     RoleGroup,
-    /// A SCIM source tried to change an attribute by which an app identifies users.
-    IdentityAttribute,
 }
 
 impl TokenDenial {
@@ -139,12 +137,6 @@ impl TokenDenial {
             TokenDenial::RoleGroup => Message::new(
                 "scim_role_group",
                 "a source cannot add members to a role group: choose a local role group, and map this group to it",
-                &[],
-            ),
-            TokenDenial::IdentityAttribute => Message::new(
-                "scim_identity_attribute",
-                "an app identifies users by one of these attributes, so a source cannot change it: map another \
-                 attribute in that app",
                 &[],
             ),
             TokenDenial::Never => Message::new(

@@ -25,7 +25,7 @@ impl Transaction<'_> {
             return Ok(());
         }
         let name = self.choose_group_name(new, NameClaimant::Rename(key))?;
-        self.try_rename(&RenameGroup { group: key.to_owned(), name })
+        self.try_run(&RenameGroup { group: key.to_owned(), name })
     }
 
     /// The group's own name, or that name with a suffix if it is too long or would gain what was meant for another group.

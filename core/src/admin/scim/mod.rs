@@ -14,6 +14,7 @@ use serde_json::json;
 pub(super) use self::confinement::check_confined;
 pub(crate) use self::copies::merge_next_copies;
 pub use self::links::ApproveScimLink;
+pub(super) use self::users::check_identity_sources;
 use super::{DeleteGroup, DeleteUser};
 use crate::compact::CollectTree;
 use crate::mutants::mutate;
@@ -147,9 +148,10 @@ impl<'a> Transaction<'a> {
         Ok(())
     }
 
-    /// Renames a user or a group if the local rules allow it. The record has the source's name in either case.
-    fn try_rename(&mut self, rename: &impl Decision<Fault = Refusal>) -> StepResult {
-        match rename.judge(&Context { state: &self.state, ..*self.on }) {
+    /// Makes a change that the request does not depend on, such as a rename, if the local rules allow it. The record has
+    /// the source's values in either case.
+    fn try_run(&mut self, decision: &impl Decision<Fault = Refusal>) -> StepResult {
+        match decision.judge(&Context { state: &self.state, ..*self.on }) {
             Ok((_, changes)) => self.write(changes),
             Err(EarlyExit::Refused(Refusal::Invalid(_))) => {}
             Err(exit) => return Err(exit),

@@ -6,11 +6,12 @@ use super::{StepResult, Transaction, forget_resource, name_stem};
 use crate::admin::users::{new_user_changes, patch_profile};
 use crate::admin::{EditUser, RenameUser, SetDisabled};
 use crate::compact::CollectTree;
+use crate::fault::{Invalid, Message};
 use crate::request::{Change, Refusal};
 use crate::state::name::{is_same_name, normalize_name};
 use crate::state::text::{MAX_NAME_BYTES, MAX_URI_BYTES};
 use crate::state::{
-    NameClaimant, Namespace, ObjectKind, Profile, ScimFact, ScimLookup, ScimMark, ScimRecord, Sub, TokenDenial, View,
+    Client, NameClaimant, Namespace, ObjectKind, Profile, ScimFact, ScimLookup, ScimMark, ScimRecord, Sub, View,
     status,
 };
 
@@ -31,7 +32,7 @@ impl Transaction<'_> {
                     name = format!("{}-{:.8}", name_stem(&normalize_name(&name)), record.id);
                 }
                 let key = claim_username(before, &name, NameClaimant::Automation)?;
-                let profile = patch_profile(&Profile::default(), &self.profile_patch(&key, None, record)?)?;
+                let profile = patch_profile(&Profile::default(), &self.profile_patch(&key, None, record))?;
                 self.write(new_user_changes(&key, profile, id, None, self.on.now.wall)?);
                 key
             }
@@ -54,9 +55,18 @@ impl Transaction<'_> {
         let name = new.name(self.kind);
         if !is_same_name(&old.name(self.kind), &name) && !self.needs_other_name(&name, key) {
             claim_username(&self.state, &name, NameClaimant::Rename(key))?;
-            self.try_rename(&RenameUser { user: key.to_owned(), name })?;
+            self.try_run(&RenameUser { user: key.to_owned(), name })?;
         }
-        if old == new { Ok(()) } else { self.edit_profile(key, Some(old), new) }
+        if old != new {
+            return self.edit_profile(key, Some(old), new);
+        }
+        // Earlier builds stored the record without copying its attributes. A deactivation also takes this path, so a
+        // profile that has no room for them must not fail the request.
+        let attributes = self.attribute_patch(key, old, new);
+        if attributes.is_empty() {
+            return Ok(());
+        }
+        self.try_run(&EditUser { name: key.to_owned(), profile: json!({ "attributes": attributes }), password: None })
     }
 
     /// Whether a `userName` that is unique at the source cannot be the username of the user `key`, for a reason that
@@ -75,11 +85,11 @@ impl Transaction<'_> {
     }
 
     fn edit_profile(&mut self, key: &str, old: Option<&ScimRecord>, new: &ScimRecord) -> StepResult {
-        self.run(&EditUser { name: key.to_owned(), profile: self.profile_patch(key, old, new)?, password: None })
+        self.run(&EditUser { name: key.to_owned(), profile: self.profile_patch(key, old, new), password: None })
     }
 
     /// The claims that the source changes. An administrator's edits of the others stay.
-    fn profile_patch(&self, key: &str, old: Option<&ScimRecord>, new: &ScimRecord) -> Result<Json, Refusal> {
+    fn profile_patch(&self, key: &str, old: Option<&ScimRecord>, new: &ScimRecord) -> Json {
         let absent = ScimRecord::default();
         let old = old.unwrap_or(&absent);
         let previous = standard_claims(old);
@@ -98,28 +108,24 @@ impl Transaction<'_> {
                 patch.insert("email_verified".to_owned(), is_trusted.into());
             }
         }
-        let attributes = self.attribute_patch(key, old, new)?;
+        let attributes = self.attribute_patch(key, old, new);
         patch.extend((!attributes.is_empty()).then(|| ("attributes".to_owned(), attributes.into())));
-        Ok(patch.into())
+        patch.into()
     }
 
     /// The mappable attributes that the source changes, and those that the profile still lacks.
-    fn attribute_patch(&self, key: &str, old: &ScimRecord, new: &ScimRecord) -> Result<Map<String, Json>, Refusal> {
+    fn attribute_patch(&self, key: &str, old: &ScimRecord, new: &ScimRecord) -> Map<String, Json> {
         let stored = self.state.user(key).and_then(|user| user.profile.attributes.as_ref());
         let mut patch = Map::new();
         for ((name, value), (_, previous)) in mappable_attributes(new).into_iter().zip(mappable_attributes(old)) {
             let current = stored.and_then(|all| all.get(name)).map_or(&[][..], Vec::as_slice);
-            let is_changed = value != previous;
-            if current == value.as_slice() || !is_changed && !current.is_empty() {
-                continue;
-            }
-            if !self.state.is_identity_attribute(name) {
+            let is_due = current != value.as_slice() && (value != previous || current.is_empty());
+            // An app that an earlier build saved may identify users by the attribute, which the source must not control.
+            if is_due && !self.state.is_identity_attribute(name) {
                 patch.insert(name.to_owned(), json!(value.map(|value| [value])));
-            } else if is_changed {
-                return Err(Refusal::Forbidden(TokenDenial::IdentityAttribute));
             }
         }
-        Ok(patch)
+        patch
     }
 
     pub(super) fn set_active(&mut self, key: &str, record: &ScimRecord, active: bool) -> StepResult {
@@ -152,6 +158,27 @@ impl Transaction<'_> {
         self.write(changes);
         Ok(())
     }
+}
+
+/// Refuses to make an app identify users by an attribute that sources set, because a source could then give any user
+/// an administrator's value. This does not depend on whether a source exists yet. What `stored` already uses may stay.
+pub(in crate::admin) fn check_identity_sources(app: &Client, stored: &Client) -> Result<(), Invalid> {
+    let field_using = |app: &Client, name: &str| match app.name_id_claim() == Some(name) {
+        true => Some("saml_name_id"),
+        false => app.identity_attributes().any(|it| it == name).then_some("claim_mappings"),
+    };
+    for (name, _) in mappable_attributes(&ScimRecord::default()) {
+        if let (Some(field), None) = (field_using(app, name), field_using(stored, name)) {
+            let message = Message::new(
+                "scim_identity_attribute",
+                "SCIM sources set the attribute {name}, so it cannot identify users or their groups: use another \
+                 attribute",
+                &[&name],
+            );
+            return Err(Invalid::with_message(field, message));
+        }
+    }
+    Ok(())
 }
 
 /// Claims a name that no configuration lists, because its next run would give the name's groups to this user.

@@ -48,7 +48,7 @@ impl ClaimMapping {
 
 impl Client {
     /// The attributes and custom claims by which this app identifies a user.
-    fn identity_attributes(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn identity_attributes(&self) -> impl Iterator<Item = &str> {
         let mappings = self.claim_mappings.values().filter(|it| it.redefines_identity());
         mappings.filter(|it| it.source == ClaimSource::Attribute).filter_map(|it| it.from.as_deref())
     }
