@@ -44,6 +44,11 @@ impl SafeHtml<'_> {
         SafeHtml(html.into())
     }
 
+    /// Escapes text for HTML, and renders all of it as code.
+    pub(crate) fn code(text: &str) -> SafeHtml<'static> {
+        SafeHtml(format!("<code>{}</code>", SafeHtml::escape(text)).into())
+    }
+
     /// An HTML link to `address` with this label.
     pub(crate) fn link(address: &str, label: &str) -> SafeHtml<'static> {
         let mut html = "<a href=\"".to_owned();

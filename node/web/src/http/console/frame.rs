@@ -60,6 +60,8 @@ pub(in crate::http) struct ActionNotice {
     pub(in crate::http) held: Option<ReplicationStatus>,
     /// Whether the change is a revocation that no peer has acknowledged.
     pub(in crate::http) is_unreplicated_revocation: bool,
+    /// Whether the change was saved, but needs a further step to last.
+    pub(in crate::http) is_warning: bool,
 }
 
 // Askama copies a layout into each page that extends it. Its large parts are templates of their own, compiled once.
@@ -172,6 +174,7 @@ impl Frame {
                 what: action.into_owned(),
                 held: replication,
                 is_unreplicated_revocation,
+                is_warning: query_param(query, "done").is_some_and(|done| done == "mapping-overridden"),
             }),
         }
     }

@@ -14,6 +14,7 @@ use super::audit_format::encode_path_segment;
 use super::frame::{Frame, MenuItem};
 use super::{Console, query_param};
 use crate::http::ApiError;
+use crate::http::console::message_html;
 use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::edit_form::{self, SaveAttempt};
 use crate::http::middleware::read;
@@ -63,7 +64,7 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
 }
 
 fn inherited_access(console: &Console, view: &View, name: &str) -> Option<SafeHtml<'static>> {
-    leftovers::inherited_by_group(view, name).map(|it| SafeHtml::with_code(&console.app.text.localize(&it)))
+    leftovers::inherited_by_group(view, name).map(|it| message_html::render_sentence(&console.app.text, &it))
 }
 
 fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<'a> {

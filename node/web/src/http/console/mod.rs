@@ -22,6 +22,7 @@ mod frame;
 mod group;
 mod groups;
 mod home;
+mod message_html;
 mod my_apps;
 mod rename;
 mod replication_status;

@@ -7,14 +7,15 @@ use symbolon_api::scim::{NewScimToken, ScimSourceInfo};
 use symbolon_core::request::{Actor, Refusal};
 use symbolon_core::state::{ApiToken, View};
 
-use super::Console;
 use super::api_tokens::{TokenRow, lifetime_s, token_row};
 use super::frame::{Frame, MenuItem};
-use crate::http::ApiError;
+use super::{Console, message_html};
 use crate::http::admin::scim_sources::{describe_source, token_request};
 use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::middleware::read::{self, PathParams, WaitParams};
 use crate::http::pages::response::{reject_form, render};
+use crate::http::{ApiError, scim};
+use crate::i18n::SafeHtml;
 
 pub(super) fn routes() -> Routes {
     Routes::new().route(
@@ -28,6 +29,8 @@ pub(super) fn routes() -> Routes {
 struct SourcePage<'a> {
     frame: Frame,
     source: ScimSourceInfo,
+    /// The causes of this node's alarms about the source, such as users who wait for a link.
+    warnings: Vec<SafeHtml<'static>>,
     tokens: Vec<TokenRow<'a>>,
     /// The token that this request created; otherwise empty.
     new_token: &'a str,
@@ -41,8 +44,16 @@ fn page<'a>(console: &'a Console, view: &'a View, name: &str, query: &str) -> Re
     let own = view.all::<ApiToken>("").filter(|(_, token)| token.source_name() == Some(name));
     let mut tokens = Vec::from_iter(own.filter_map(|(id, token)| token_row(console, view, id, token)));
     tokens.sort_by_key(|row| (!row.is_active, row.token.created));
+    // The page has its own warning about an expiring token.
+    let warnings = scim::alarm_details(&console.app, view)
+        .iter()
+        .filter(|(alarm, detail)| {
+            *alarm != "scim_token_expiring" && message_html::argument(detail, "source") == Some(name)
+        })
+        .map(|(_, detail)| message_html::render(&console.app.text, detail))
+        .collect();
     let frame = console.frame(MenuItem::Settings, query);
-    Ok(SourcePage { frame, source, tokens, new_token: "", days: "366", problem: "" })
+    Ok(SourcePage { frame, source, warnings, tokens, new_token: "", days: "366", problem: "" })
 }
 
 async fn show(

@@ -15,6 +15,7 @@ use super::settings::app_not_found;
 use super::{Console, Frame, MenuItem};
 use crate::http::ApiError;
 use crate::http::console::claims::{ClaimList, attribute_change};
+use crate::http::console::message_html;
 use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
 use crate::http::middleware::read::{self, PathParams};
@@ -45,7 +46,7 @@ struct ClaimsPage<'a> {
     base: String,
     client: &'a Client,
     rows: Vec<MappingRow<'a>>,
-    warnings: Vec<String>,
+    warnings: Vec<SafeHtml<'static>>,
     sources: Vec<(String, SafeHtml<'a>)>,
     is_only_mapped: bool,
     basis: FormBaseline,
@@ -92,7 +93,7 @@ fn build_page<'a>(console: &'a Console, id: &'a str, client: &'a Client, query: 
         id,
         client,
         rows: client.claim_mappings.iter().map(row).collect(),
-        warnings: client.mapping_warnings().iter().map(|warning| text.localize(warning).into_owned()).collect(),
+        warnings: client.mapping_warnings().iter().map(|warning| message_html::render(text, warning)).collect(),
         sources: ClaimSource::ALL.iter().map(|source| (wire_name(source), source_label(text, *source))).collect(),
         is_only_mapped: client.mapped_claims_only == Some(true),
         basis: form_snapshot(client).baseline(),

@@ -46,6 +46,19 @@ pub(super) struct StateSummary<'a> {
     pub(super) error: Option<String>,
 }
 
+/// Whether the item's error only asks for the approval of an adoption.
+fn awaits_adoption(item: &PendingItem) -> bool {
+    item.error.as_ref().is_some_and(|error| error.contains("the name that this user chose"))
+}
+
+/// Whether the state is `Failing` only because adoptions need approval, which no retry resolves.
+fn only_awaits_adoptions(status: &ProvisioningStatus) -> bool {
+    status.state == ProvisioningState::Failing
+        && status.error.is_none()
+        && status.failing <= status.waiting_adoptions
+        && status.items.iter().all(|item| item.error.is_none() || awaits_adoption(item))
+}
+
 impl<'a> StateSummary<'a> {
     pub(super) fn new(texts: &'a Texts, status: &ProvisioningStatus) -> StateSummary<'a> {
         let text = &texts.provisioning;
@@ -56,16 +69,23 @@ impl<'a> StateSummary<'a> {
                 ("bad", text.needs_approval(), text.removals_lead(status.held_removals))
             }
             ProvisioningState::ActivationsHeld => ("bad", text.needs_approval(), text.restored_lead()),
+            ProvisioningState::Failing if only_awaits_adoptions(status) => {
+                ("warn", text.needs_approval(), text.waiting_adoptions(status.waiting_adoptions))
+            }
             ProvisioningState::Failing => ("bad", text.failing(), text.failing_lead()),
             ProvisioningState::WaitingForPeers => ("warn", text.waiting(), text.waiting_lead()),
             ProvisioningState::Pending if status.pending == 0 => ("warn", text.pending(), text.sync_requested()),
             ProvisioningState::Pending => ("warn", text.pending(), text.pending_lead(status.pending)),
+            ProvisioningState::InSync if status.unverified_removals > 0 => {
+                ("warn", texts.node_status.needs_attention(), text.unverified_removals(status.unverified_removals))
+            }
             ProvisioningState::InSync => ("ok", text.in_sync(), text.in_sync_lead()),
         };
         let of_item =
             |item: &PendingItem| Some(format!("{}: {}", item.name, texts.localize_text(item.error.as_ref()?)));
         let error = status.error.as_ref().map(|error| texts.localize_text(error).into_owned());
-        StateSummary { tone, label, explanation, error: error.or_else(|| status.items.iter().find_map(of_item)) }
+        let error = error.or_else(|| status.items.iter().filter(|item| !awaits_adoption(item)).find_map(of_item));
+        StateSummary { tone, label, explanation, error }
     }
 }
 
@@ -82,6 +102,19 @@ impl ProvisioningPage<'_> {
             PendingAction::AddMember => text.add_member(),
             PendingAction::RemoveMember => text.remove_member(),
         }
+    }
+
+    /// The item's error, unless the approval form already covers it.
+    fn item_error<'i>(&self, item: &'i PendingItem) -> Option<&'i str> {
+        let offers_adoptions = self.report.as_ref().is_some_and(|(report, _)| !report.adoptions.is_empty());
+        item.error.as_deref().filter(|_| !(offers_adoptions && awaits_adoption(item)))
+    }
+
+    /// The number of waiting adoptions, unless the summary or the approval form already reports them.
+    fn unreported_adoptions(&self) -> Option<usize> {
+        let (ProvisioningReport { status, adoptions, .. }, _) = self.report.as_ref()?;
+        (status.waiting_adoptions > adoptions.len() && !only_awaits_adoptions(status))
+            .then_some(status.waiting_adoptions)
     }
 
     fn item_label(&self, item: &PendingItem) -> SafeHtml<'_> {

@@ -19,6 +19,7 @@ use super::history::{ClusterHistory, ClusterSample, ClusterSummary, NodeSample, 
 use super::mesh::{MAX_DIAGRAM_NODES, MeshDiagram};
 use super::status::StatusBadge;
 use crate::http::console::audit_format::AuditRow;
+use crate::http::console::message_html;
 use crate::http::console::replication_status::ReplicationStatus;
 use crate::i18n::{SafeHtml, Texts};
 
@@ -145,10 +146,21 @@ impl AdviceFragment<'_> {
         }
     }
 
-    /// The details contain names and other systems' errors, so they are plain text.
-    fn details_of(&self, problem: &Condition) -> Vec<String> {
+    /// Omits the reference to `symbolon status` if the details that it prints follow.
+    fn describe_own(&self, problem: &Condition) -> SafeHtml<'_> {
+        let description = self.describe(problem);
+        let has_details = self.details.iter().any(|(alarm, _)| *alarm == problem.name);
+        match description.to_plain_text().rsplit_once(':') {
+            Some((alarm, advice)) if has_details && advice.ends_with("symbolon status") => {
+                SafeHtml::escape(alarm.trim_end())
+            }
+            _ => description,
+        }
+    }
+
+    fn details_of(&self, problem: &Condition) -> Vec<SafeHtml<'static>> {
         let own = self.details.iter().filter(|(alarm, _)| *alarm == problem.name);
-        own.map(|(_, message)| self.around.text.localize(message).into_owned()).collect()
+        own.map(|(_, message)| message_html::render(&self.around.text, message)).collect()
     }
 
     /// The pages on which an administrator resolves the problem.

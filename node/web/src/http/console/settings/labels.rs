@@ -69,7 +69,7 @@ pub(super) fn field_texts<'a>(text: &'a Texts, area: SettingsArea, key: &str) ->
 }
 
 /// The label of an option in a list. Protocol values are not translated.
-pub(super) fn option_label<'a>(text: &'a Texts, value: &str) -> SafeHtml<'a> {
+pub(super) fn option_label<'a>(text: &'a Texts, key: &str, value: &str) -> SafeHtml<'a> {
     match value {
         "off" => text.settings_policies.off(),
         "administrators" => text.settings_policies.administrators(),
@@ -79,6 +79,8 @@ pub(super) fn option_label<'a>(text: &'a Texts, value: &str) -> SafeHtml<'a> {
         "events" => text.settings_notifications.send_events(),
         "alarms" => text.settings_notifications.send_alarms(),
         "both" => text.settings_notifications.send_both(),
+        // Presets keep the names that the documentation uses.
+        preset if key == "preset" => SafeHtml::escape(preset),
         "standard" => SafeHtml::escape("Standard Webhooks (JSON)"),
         "slack" => SafeHtml::escape("Slack"),
         "discord" => SafeHtml::escape("Discord"),

@@ -25,10 +25,10 @@ use self::page::SubmitOutcome;
 use super::{Console, query_param, webhooks};
 use crate::http::ApiError;
 use crate::http::admin::{self, Admin};
+use crate::http::console::message_html;
 use crate::http::console::routing::{Requirement, Routes, get};
 use crate::http::edit_form::{self, SaveAttempt};
 use crate::http::middleware::read::{self, Files, FormFields, WaitParams};
-use crate::i18n::SafeHtml;
 use crate::settings::UpdateMode;
 use crate::setup::branding::Logo;
 
@@ -196,7 +196,7 @@ async fn save(
         && !body.same_users
         && let Some(accounts) = admin::settings::inherited_accounts(&console.app, &form.section(), &body.values)
     {
-        let outcome = SubmitOutcome::Inherits(SafeHtml::with_code(&console.app.text.localize(&accounts)));
+        let outcome = SubmitOutcome::Inherits(message_html::render_sentence(&console.app.text, &accounts));
         return Ok((StatusCode::CONFLICT, page::render(console, form, section, draft, outcome, "")).into_response());
     }
     // A stored secret is never shown, so that of a new webhook is generated here.

@@ -109,7 +109,7 @@ impl<'a> FormInput<'a> {
         let Control::Select(choices) = self.control else { return Vec::new() };
         choices
             .iter()
-            .map(|choice| (*choice, labels::option_label(self.text, choice), *choice == self.value))
+            .map(|choice| (*choice, labels::option_label(self.text, self.key, choice), *choice == self.value))
             .collect()
     }
 }
