@@ -200,6 +200,7 @@ pub(super) fn create_client(
     };
     let client = with_group_keys(on.state, apps::check_profile(on.state, client, None)?, &Client::default())?;
     validate_profile(&client, &Client::default())?;
+    check_scim_attributes(on.state, &client, &Client::default())?;
     check_node_support(on, &client, &Client::default())?;
     let (id, mut changes) = match &supplied.id {
         Some(id) => (id.clone(), reserve_client_id(on, id)?),
@@ -312,6 +313,7 @@ impl Decision for EditClient {
         };
         let client = with_group_keys(on.state, apps::check_profile(on.state, client, Some(stored))?, stored)?;
         validate_profile(&client, stored)?;
+        check_scim_attributes(on.state, &client, stored)?;
         check_node_support(on, &client, stored)?;
         if client.auth_method.has_secret() && on.state.client_secret(&self.id).is_none() {
             let problem = "this method requires a client secret, and the app has none: create a new app instead";
@@ -416,7 +418,6 @@ pub(super) fn replace_secret(
 /// again, because they were valid when they were saved.
 pub(super) fn validate_profile(client: &Client, stored: &Client) -> Result<(), Refusal> {
     client.check_keycloak_fields()?;
-    super::scim::check_identity_sources(client, stored)?;
     check_urls(client, stored)?;
     if client.access_token_claims == Some(true) && client.is_self_registered == Some(true) {
         return Err(Refusal::invalid("access_token_claims", "this setting is not available to self-registered apps"));
@@ -462,6 +463,14 @@ pub(super) fn validate_profile(client: &Client, stored: &Client) -> Result<(), R
         }
         _ => Ok(()),
     }
+}
+
+/// Without a SCIM source, attributes that are named like a source's are ordinary ones.
+fn check_scim_attributes(state: &View, client: &Client, stored: &Client) -> Result<(), Refusal> {
+    if state.scim_sources().next().is_some() {
+        super::scim::check_identity_sources(client, stored)?;
+    }
+    Ok(())
 }
 
 fn check_urls(client: &Client, stored: &Client) -> Result<(), Invalid> {
