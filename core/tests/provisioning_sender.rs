@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use symbolon_core::admin::{EditGroup, SetMembership};
-use symbolon_core::delivery::OutboundRequest;
+use symbolon_core::delivery::{OutboundRequest, OutboundResponse};
 use symbolon_core::provisioning::{
-    AccountState, AccountSync, Batch, GroupSync, Lane, MemberAdditions, Planner, ScimError, ScimResult, user_accounts,
+    AccountState, AccountSync, ApproveProvisioning, Batch, Comparison, ComparisonStep, GroupSync, Lane,
+    MemberAdditions, PendingAdoption, Planner, ScimError, ScimResult, TargetMark, parse_response, user_accounts,
 };
 
 use crate::provisioning_tracker::Fixture;
@@ -28,7 +29,11 @@ struct App {
     read_error: Option<u16>,
     /// The status with which adding members fails.
     addition_error: Option<u16>,
+    quirk: Option<Quirk>,
 }
+
+/// Can respond instead of the app, given the method and the path.
+type Quirk = fn(&App, &str, &str) -> Option<ScimResult>;
 
 fn rejection(status: u16) -> ScimResult {
     Err(ScimError { status, problem: format!("HTTP {status}"), ..ScimError::default() })
@@ -39,6 +44,9 @@ impl App {
     fn respond(&mut self, request: &OutboundRequest) -> Option<ScimResult> {
         self.budget = self.budget.checked_sub(1)?;
         let path = request.url.strip_prefix("https://a.example/").expect("the target's URL");
+        if let Some(result) = self.quirk.and_then(|quirk| quirk(self, request.method, path)) {
+            return Some(result);
+        }
         let mut body: Value = serde_json::from_slice(&request.body).unwrap_or_default();
         let operation = body["Operations"][0].clone();
         Some(match (request.method, path.split_once('/')) {
@@ -72,6 +80,10 @@ impl App {
             }
         }
         Ok(Value::Null)
+    }
+
+    fn listing(&self) -> ScimResult {
+        Ok(json!({ "totalResults": self.users.len(), "Resources": Vec::from_iter(self.users.values()) }))
     }
 
     /// The members' usernames, or their IDs if they are unmanaged.
@@ -142,6 +154,29 @@ impl Sender {
     fn take_over(&mut self) {
         self.planner = self.it.planner();
         self.send(1, UNLIMITED);
+    }
+
+    fn compare(&mut self) {
+        self.app.budget = UNLIMITED;
+        let (view, target) = (self.it.view(), self.it.target());
+        let mut comparison = Comparison::new(view, &target, self.it.cluster.now(0).wall);
+        while let ComparisonStep::Send(request) = comparison.step(&self.planner, view) {
+            comparison.receive(
+                &self.planner,
+                view,
+                self.app.respond(&request.for_target(&target)).expect("no limit"),
+            );
+        }
+        let mut changes = comparison.completion(&self.planner, view);
+        changes.extend(comparison.updates.iter().filter_map(|update| update.change(view)));
+        self.it.commit(changes);
+    }
+
+    /// Checks that the deactivation of `u0` is pending, and returns its error.
+    fn removal_error(&self) -> String {
+        let account = user_accounts(self.it.view(), "u0").remove(0);
+        assert_eq!(account.state, AccountState::DeactivationPending);
+        account.error.expect("an error")
     }
 
     fn send_group(&mut self, key: &str) {
@@ -283,4 +318,108 @@ fn deactivation_is_reported_as_unverified_only_if_the_app_refuses_reads() {
             assert_eq!((account.state, account.is_unverified), (state, disabled && read_error.is_some()));
         }
     }
+}
+
+#[test]
+fn unlisted_account_fails_each_removal_until_an_approval_confirms_it() {
+    let mut it = Fixture::new(1);
+    it.approve(0);
+    let app = App { quirk: Some(|_, method, _| (method == "POST").then(|| rejection(409))), ..App::default() };
+    let mut sender = Sender { planner: it.planner(), it, app };
+    for _ in 0..2 {
+        sender.take_over();
+        assert!(PendingAdoption::list(sender.it.view(), &sender.it.target()).is_empty());
+        sender.it.set_disabled("u0", true);
+        for _ in 0..2 {
+            sender.take_over();
+            assert!(sender.removal_error().contains("does not list"));
+        }
+        let target = sender.it.target();
+        let adoptions = PendingAdoption::list(sender.it.view(), &target);
+        assert!(matches!(&adoptions[..], [only] if only.is_unlisted && only.name == "u0"));
+        sender.it.cluster.ask(0, ApproveProvisioning { app: target.app, removals: 0, adoptions }).unwrap();
+        sender.take_over();
+        assert_eq!(user_accounts(sender.it.view(), "u0")[0].state, AccountState::Deactivated);
+        sender.it.set_disabled("u0", false);
+    }
+}
+
+#[test]
+fn membership_that_the_app_hid_while_inactive_is_removed_after_reactivation() {
+    let mut sender = Sender::with_leaver([]);
+    sender.app.quirk = Some(|app, _, path| {
+        let active = app.members.iter().filter(|id| app.users[*id]["active"] == true);
+        let members = Vec::from_iter(active.map(|id| json!({ "value": id })));
+        path.starts_with("Groups/").then(|| Ok(json!({ "members": members })))
+    });
+    sender.take_over();
+    assert_eq!((sender.app.members.len(), sender.planner.pending()), (3, 0));
+    sender.app.quirk = None;
+    sender.it.cluster.ask(0, SetMembership { user: "u0".into(), group: "team".into(), belongs: false }).unwrap();
+    sender.it.set_disabled("u0", false);
+    sender.send(2, UNLIMITED);
+    assert_eq!((sender.app.member_names(), sender.planner.pending()), (vec!["u1", "u2"], 0));
+}
+
+#[test]
+fn success_without_a_resource_confirms_no_removal_and_no_comparison() {
+    let mut sender = Sender::with_leaver([]);
+    sender.app.quirk = Some(|_, _, path| path.starts_with("Groups").then(|| Ok(json!({}))));
+    sender.take_over();
+    assert_eq!(sender.planner.pending(), 1);
+    sender.app.quirk = Some(|_, _, _| Some(Ok(json!({ "ok": false }))));
+    sender.compare();
+    assert!(TargetMark::ComparisonFailed.get(sender.it.view(), &sender.it.target()).is_some());
+
+    let mut sender = Sender::new(1);
+    sender.app.quirk = Some(|_, _, _| Some(Ok(json!({ "ok": false }))));
+    sender.it.set_disabled("u0", true);
+    sender.take_over();
+    assert!(sender.removal_error().contains("not valid SCIM"));
+}
+
+#[test]
+fn error_schema_is_a_failure_despite_status_200() {
+    let it = Fixture::new(0);
+    for (schema, is_failure) in [("Error", true), ("ListResponse", false)] {
+        let body = json!({ "schemas": [format!("urn:ietf:params:scim:api:messages:2.0:{schema}")] });
+        let response = OutboundResponse { status: 200, retry_after: None, body: body.to_string().into_bytes() };
+        assert_eq!(parse_response(&it.target(), &Ok(response), it.cluster.now(0).wall).is_err(), is_failure);
+    }
+}
+
+#[test]
+fn contradicted_removal_stays_pending_until_the_listing_shows_it() {
+    let mut sender = Sender::new(1);
+    sender.app.read_error = Some(403);
+    sender.app.quirk = Some(|app, method, path| match method {
+        "PATCH" => Some(Ok(json!({}))),
+        _ => path.starts_with("Users?count").then(|| app.listing()),
+    });
+    sender.it.set_disabled("u0", true);
+    sender.take_over();
+    assert!(user_accounts(sender.it.view(), "u0")[0].is_unverified);
+    for _ in 0..2 {
+        sender.compare();
+        sender.take_over();
+        assert!(sender.removal_error().contains("did not change"));
+    }
+    sender.app.users.get_mut("0").unwrap()["active"] = json!(false);
+    sender.take_over();
+    let account = &user_accounts(sender.it.view(), "u0")[0];
+    assert_eq!((account.state, account.is_unverified), (AccountState::Deactivated, false));
+}
+
+#[test]
+fn listed_account_whose_deactivation_returns_404_has_an_error() {
+    let mut sender = Sender::new(1);
+    sender.app.quirk = Some(|app, method, path| match method {
+        "PATCH" => Some(rejection(404)),
+        _ => path.starts_with("Users?").then(|| app.listing()),
+    });
+    sender.it.set_disabled("u0", true);
+    sender.take_over();
+    assert_eq!(user_accounts(sender.it.view(), "u0")[0].error, None);
+    sender.take_over();
+    assert!(sender.removal_error().contains("404"));
 }

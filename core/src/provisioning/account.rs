@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
-use super::adoption::{AccountSearch, CONFLICT, Found, Obstacle, has_unreviewed_name};
+use super::adoption::{AccountSearch, CONFLICT, Found, Obstacle, UNLISTED, has_unreviewed_name};
 use super::attributes::{self, AttributeSync};
 use super::desired::{Account, Difference, Lane, PendingAction};
+use super::listing::{Pager, Paging};
 use super::membership::{MemberRemoval, Removed};
 use super::scim::{self, ScimError, ScimRequest, ScimResult, USERS};
 use super::{Planner, Preset};
@@ -80,6 +81,8 @@ enum Step {
     },
     /// Reads the account, because the response did not show whether it now has this status.
     ReadActive(bool),
+    /// Finds the account in the listing, because an earlier deactivation had no effect, and no read shows this one.
+    ListInactive(Pager),
     RemoveMember(MemberRemoval),
 }
 
@@ -90,6 +93,7 @@ impl Step {
             Step::Identify => Task::Identify,
             Step::Update(_) => Task::Update,
             Step::SetActive { is_active, .. } | Step::ReadActive(is_active) => Task::SetActive(*is_active),
+            Step::ListInactive(_) => Task::SetActive(false),
             Step::RemoveMember(removal) => Task::RemoveMember(removal.group().to_owned()),
         }
     }
@@ -113,6 +117,8 @@ pub struct AccountSync {
     has_chosen_name: bool,
     /// Whether this attempt has checked whose account the remote ID names.
     pub(super) is_identified: bool,
+    /// Whether this attempt's search has found the account.
+    is_found: bool,
     /// The app's response to a creation, while the search is repeated.
     conflict: Option<ScimError>,
     pub(super) problem: Option<String>,
@@ -135,6 +141,7 @@ impl AccountSync {
             rejected: Vec::new(),
             has_chosen_name: false,
             is_identified: false,
+            is_found: false,
             conflict: None,
             problem: None,
             has_intent: false,
@@ -243,6 +250,7 @@ impl AccountSync {
             Step::SetActive { is_active, has_path: true } => ScimRequest::set_active(id?, *is_active),
             Step::SetActive { is_active, .. } => ScimRequest::set_active_without_path(id?, *is_active),
             Step::Identify | Step::ReadActive(_) => ScimRequest::read(USERS, id?),
+            Step::ListInactive(pager) => pager.request(ScimRequest::list_users()),
             Step::RemoveMember(removal) => removal.request(),
         })
     }
@@ -297,25 +305,54 @@ impl AccountSync {
                 }
                 Err(error) => self.after_rejection(error),
             },
-            Step::ReadActive(is_active) => match result {
-                Ok(user) => self.confirm_status(is_active, &user, now),
-                Err(error) if error.is_refusal() => self.confirm_status(is_active, &Json::Null, now),
-                // Some apps delete an account when it is deactivated.
-                Err(error) if error.status == 404 && !is_active => {
-                    record.forget_account();
-                    record.confirm(Presence::Absent, now);
-                    Ok(None)
-                }
-                Err(error) => self.after_rejection(error),
-            },
+            Step::ReadActive(is_active) => self.after_read(is_active, result, now),
+            Step::ListInactive(pager) => self.after_page(pager, &result?, now),
             Step::RemoveMember(mut removal) => {
                 let progress = removal.receive(planner, view, result);
                 record.set_restoration(removal.group(), &removal.others);
                 let Some(removed) = progress? else { return Ok(Some(Step::RemoveMember(removal))) };
                 record.set_membership(removal.group(), Presence::Absent);
+                if removed == Removed::Confirmed && record.active != Presence::Present {
+                    record.groups_to_recheck.get_or_insert_default().insert(removal.group().to_owned());
+                }
                 record.unverified = record.unverified.or((removed == Removed::Unverified).then_some(true));
                 Ok(self.next_step())
             }
+        }
+    }
+
+    fn after_read(&mut self, is_active: bool, result: ScimResult, now: Wall) -> NextStep {
+        let record = &mut self.account.record;
+        let user = match result {
+            Ok(user) if scim::remote_id(&user, "id").is_err() => return Err(ScimError::not_scim()),
+            Ok(user) => user,
+            Err(error) if error.is_refusal() => Json::Null,
+            // Some apps delete an account when it is deactivated.
+            Err(error) if error.status == 404 && !is_active => {
+                record.forget_account();
+                record.confirm(Presence::Absent, now);
+                return Ok(None);
+            }
+            Err(error) => return self.after_rejection(error),
+        };
+        if !is_active && record.is_contradicted == Some(true) && scim::is_active(&user).is_none() {
+            return Ok(Some(Step::ListInactive(Pager::default())));
+        }
+        self.confirm_status(is_active, &user, now)
+    }
+
+    fn after_page(&mut self, mut pager: Pager, page: &Json, now: Wall) -> NextStep {
+        let is_own = |user: &&Json| scim::remote_id(user, "id").ok() == self.account.record.remote_id;
+        match (scim::resources(page)?.iter().find(is_own), pager.advance(page)) {
+            (Some(user), _) if scim::is_active(user).is_some() => self.confirm_status(false, user, now),
+            (None, Paging::More) => Ok(Some(Step::ListInactive(pager))),
+            (None, Paging::Complete) => {
+                self.account.record.confirm(Presence::Absent, now);
+                Ok(self.next_step())
+            }
+            _ => Err(ScimError::new(
+                "the account was active after an earlier deactivation, and the app does not show its status now",
+            )),
         }
     }
 
@@ -323,6 +360,10 @@ impl AccountSync {
     fn after_rejection(&mut self, error: ScimError) -> NextStep {
         if error.status != 404 {
             return Err(error);
+        }
+        if self.is_found {
+            let problem = format!("the app lists the account, but does not find it by its ID: {}", error.problem);
+            self.problem = Some(ScimError::new(&problem).problem);
         }
         self.account.record.forget_account();
         Ok(None)
@@ -364,7 +405,14 @@ impl AccountSync {
         let obstacle = Obstacle::find(planner, view, &self.id, record, &found);
         // Unless a creation was sent, an account that only has the chosen name is not the user's to deactivate.
         let is_waiting = obstacle == Some(Obstacle::ChosenName) && (is_adding || record.creation_status.is_some());
-        record.awaits_adoption = is_waiting.then_some(true);
+        let is_conflict = record.creation_status == Some(CONFLICT);
+        let is_unlisted = is_conflict && matches!(found, Found::Nothing) && self.account.desired.is_none();
+        record.awaits_adoption = (is_waiting || is_unlisted).then_some(true);
+        record.is_unlisted = is_unlisted.then_some(true);
+        if is_conflict && obstacle.is_some() {
+            // The listed account explains the conflict, so it is no evidence of an unlisted one.
+            record.creation_status = Some(0);
+        }
         match (found, obstacle) {
             (Found::Linked(user) | Found::Account(user), None) => {
                 (record.remote_id, record.digest) = (Some(scim::remote_id(&user, "id")?), None);
@@ -372,6 +420,7 @@ impl AccountSync {
                     .filter(|id| *id != record.external_id && check_remote_id(id).is_ok())
                     .map(str::to_owned);
                 record.end_search();
+                self.is_found = true;
                 match scim::is_active(&user).filter(|_| is_adding) {
                     Some(true) => record.confirm(Presence::Present, now),
                     // Accounts are created active, so another member may have deactivated this one.
@@ -382,6 +431,7 @@ impl AccountSync {
                 Ok(if is_adding { Some(Step::Update(AttributeSync::new(self.preset))) } else { self.next_step() })
             }
             (_, Some(obstacle)) if is_adding || is_waiting => Err(obstacle.error()),
+            _ if is_unlisted => Err(ScimError::new(UNLISTED)),
             _ if is_adding => self.conflict.take().map_or(Ok(Some(Step::Create)), Err),
             _ => {
                 record.groups.clear();

@@ -11,6 +11,9 @@ use crate::state::{CollectionValue, ProvisionedUser, ProvisioningMark, Provision
 
 /// The status with which an app rejects the creation of an account that exists.
 pub(super) const CONFLICT: u16 = 409;
+/// Why a removal fails if a conflict has shown an account that no search finds.
+pub(super) const UNLISTED: &str = "the app has an account for this user that it does not list; remove it by hand in \
+                                   the app, then approve the plan to confirm the removal";
 
 #[derive(Debug, Default)]
 enum Query {
@@ -206,28 +209,51 @@ fn is_approved(view: &View, target: &ProvisioningTarget, id: &str, record: &Prov
     view.get::<ProvisioningMark>(&approval_id(target, id, &record.user_name)).is_some()
 }
 
-/// An existing account that a user receives only after an approval.
+/// An existing account that a user receives only after an approval, or whose manual removal an approval confirms.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PendingAdoption {
     /// The ledger ID.
     pub(super) id: String,
     /// The account's name in the app.
     pub name: String,
+    /// Whether the app does not list the account, so that an approval confirms its manual removal.
+    pub is_unlisted: bool,
 }
 
 impl PendingAdoption {
-    /// The first [`MAX_STATUS_ITEMS`] of a target. This reads its whole ledger.
+    /// The first [`MAX_STATUS_ITEMS`] of a target, all of one kind, so that approving an adoption does not also end
+    /// an alarm. This reads the whole ledger.
     pub fn list(view: &View, target: &ProvisioningTarget) -> Vec<PendingAdoption> {
         let waiting = record_ids(view, ledger_id(target.generation, ""), "").filter_map(|id| {
             let record = view.provisioned_user(&id).filter(|record| record.awaits_adoption == Some(true))?;
-            (!is_approved(view, target, &id, &record))
-                .then(|| PendingAdoption { id: id.to_string(), name: record.user_name })
+            let is_unlisted = record.is_unlisted == Some(true);
+            (is_unlisted || !is_approved(view, target, &id, &record)).then(|| PendingAdoption {
+                id: id.to_string(),
+                name: record.user_name,
+                is_unlisted,
+            })
         });
-        waiting.take(MAX_STATUS_ITEMS).collect()
+        let (unlisted, adoptions): (Vec<_>, Vec<_>) = waiting.partition(|it| it.is_unlisted);
+        let mut list = if adoptions.is_empty() { unlisted } else { adoptions };
+        list.truncate(MAX_STATUS_ITEMS);
+        list
+    }
+
+    /// The record without the evidence of an unlisted account, so that the next search can confirm its absence.
+    pub(super) fn record_after_manual_removal(&self, view: &View) -> Option<ProvisionedUser> {
+        let record = view.provisioned_user(&self.id).filter(|record| record.is_unlisted == Some(true))?;
+        Some(ProvisionedUser {
+            creation_status: Some(0),
+            awaits_adoption: None,
+            is_unlisted: None,
+            problem: None,
+            ..record
+        })
     }
 
     /// Identifies a list, so that an approval covers only what the administrator has reviewed.
     pub fn fingerprint(list: &[PendingAdoption]) -> u64 {
-        digest(&Vec::from_iter(list.iter().flat_map(|adoption| [adoption.id.as_str(), adoption.name.as_str()])))
+        let kind = |it: &PendingAdoption| if it.is_unlisted { "unlisted" } else { "adoption" };
+        digest(&Vec::from_iter(list.iter().flat_map(|it| [it.id.as_str(), it.name.as_str(), kind(it)])))
     }
 }

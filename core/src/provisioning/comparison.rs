@@ -142,7 +142,7 @@ pub struct Comparison {
     /// A stack, whose top is being sent.
     queries: Vec<Query>,
     attempts: u32,
-    /// Whether a read has failed with a server error, so that the comparison is incomplete.
+    /// Whether a read has returned a server error or an invalid page, so that the comparison is incomplete.
     has_failed: bool,
     /// The hashes of the managed members of each group.
     members: BTreeMap<String, BTreeSet<u64>>,
@@ -321,10 +321,14 @@ impl Comparison {
     }
 
     fn receive_page(&mut self, planner: &Planner, view: &View, page: &Json) {
+        let Ok(users) = scim::resources(page) else {
+            self.has_failed = true;
+            return;
+        };
         if self.pager.advance(page) == Paging::More {
             self.queries.push(Query::Page);
         }
-        for user in scim::items(page, "Resources") {
+        for user in users {
             let Ok(remote_id) = scim::remote_id(user, "id") else { continue };
             if let Some(id) = planner.owner(view, &remote_id) {
                 // Without an entry, the review reads the account, and forgets it if it is another person's.
@@ -463,6 +467,9 @@ fn corrected(recorded: Presence, is_present: bool) -> Presence {
 }
 
 fn correct_account(record: &mut ProvisionedUser, observation: Observation) {
+    if record.active == Presence::Absent && observation.is_active == Some(true) {
+        record.is_contradicted = Some(true);
+    }
     record.active = observation.is_active.map_or(record.active, |is_active| corrected(record.active, is_active));
     record.digest = record.digest.filter(|_| !observation.has_other_attributes);
 }

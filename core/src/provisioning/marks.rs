@@ -104,7 +104,7 @@ pub(super) fn can_approve_activations(view: &View, target: &ProvisioningTarget) 
 }
 
 /// Approves what a target is waiting for: its first run, a large removal, activations after a restore, sending
-/// without enough members, or the adoption of existing accounts.
+/// without enough members, the adoption of existing accounts, or the manual removal of unlisted ones.
 #[derive(Clone, Debug)]
 pub struct ApproveProvisioning {
     /// The client ID.
@@ -138,9 +138,9 @@ impl Decision for ApproveProvisioning {
 
     fn details(&self, _: &View) -> AuditDetails {
         let mut details: AuditDetails = [("removals".to_owned(), json!(self.removals))].collect_tree();
-        if !self.adoptions.is_empty() {
+        if let Some(first) = self.adoptions.first() {
             let names = Vec::from_iter(self.adoptions.iter().map(|adoption| &adoption.name));
-            details.insert("adoptions".to_owned(), json!(names));
+            details.insert(if first.is_unlisted { "manual_removals" } else { "adoptions" }.to_owned(), json!(names));
         }
         details
     }
@@ -156,7 +156,11 @@ impl Decision for ApproveProvisioning {
             // The request for a comparison ends the backoff of the waiting users.
             let mut changes = Vec::from_iter(TargetMark::SyncRequested.set(view, &target, on.now.wall, 0));
             for adoption in &self.adoptions {
-                changes.push(Change::put(approval_id(&target, &adoption.id, &adoption.name), &approval)?);
+                if !adoption.is_unlisted {
+                    changes.push(Change::put(approval_id(&target, &adoption.id, &adoption.name), &approval)?);
+                } else if let Some(record) = adoption.record_after_manual_removal(view) {
+                    changes.push(Change::put(adoption.id.as_str(), &record)?);
+                }
             }
             return Ok(((), changes));
         } else if self.removals > 0 {

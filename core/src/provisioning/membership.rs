@@ -106,6 +106,10 @@ impl MembershipCheck {
         self.query = Query::GroupsOfMember;
         match result {
             Ok(group) if group.is_object() => {
+                if ["id", "members"].iter().all(|name| scim::attribute(&group, name).is_none()) {
+                    self.error = Some(ScimError::not_scim());
+                    return None;
+                }
                 let members = scim::items(&group, "members");
                 let ids = Vec::from_iter(members.iter().filter_map(|member| scim::remote_id(member, "value").ok()));
                 // A member without a usable ID could be this one.

@@ -21,6 +21,7 @@ pub(super) const GROUPS: &str = "Groups";
 /// An ID that no resource has. A search that returns a result for it ignores its filter.
 pub(super) const NO_SUCH_ID: &str = "00000000-0000-4000-8000-000000000000";
 const MEDIA_TYPE: &str = "application/scim+json";
+const ERROR_SCHEMA: &str = "urn:ietf:params:scim:api:messages:2.0:Error";
 
 /// A request to an app, without its address and token.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +52,11 @@ pub type ScimResult = Result<Json, ScimError>;
 impl ScimError {
     pub(super) fn new(problem: &str) -> ScimError {
         ScimError { problem: Failure::new(problem).problem, ..ScimError::default() }
+    }
+
+    /// A successful response whose body is not what was requested.
+    pub(super) fn not_scim() -> ScimError {
+        ScimError::new(&not_scim().problem)
     }
 
     /// Whether the app may accept the same change in another form.
@@ -215,6 +221,9 @@ pub fn parse_response(target: &ProvisioningTarget, result: &SendResult, now: Wal
     match Verdict::of(result, now) {
         // A proxy's sign-in page must not count as a confirmation.
         Verdict::Success if !body.is_object() && bytes.trim_ascii().starts_with(b"<") => Err(not_scim()),
+        Verdict::Success if items(&body, "schemas").iter().any(|schema| schema == ERROR_SCHEMA) => {
+            Err(Failure::new(&explain(&Failure::new(&format!("the app returned an error with status {status}")))))
+        }
         Verdict::Success => Ok(Ok(body)),
         Verdict::Retry(failure) => Err(Failure { problem: explain(&failure), ..failure }),
         Verdict::Rejected(failure) => {
@@ -308,7 +317,7 @@ pub(super) fn total_results(list: &Json) -> Option<usize> {
 pub(super) fn resources(list: &Json) -> Result<&[Json], ScimError> {
     match attribute(list, "totalResults").or_else(|| attribute(list, "Resources")) {
         Some(_) => Ok(items(list, "Resources")),
-        None => Err(ScimError::new(&not_scim().problem)),
+        None => Err(ScimError::not_scim()),
     }
 }
 

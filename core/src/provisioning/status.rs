@@ -13,7 +13,7 @@ use crate::time::{Tick, Wall};
 pub const MAX_STATUS_ITEMS: usize = 100;
 const NO_EMAIL: &str = "the user has no verified, unique email address, which this app uses as the username";
 const COMPARISON_FAILED: &str =
-    "the last comparison is incomplete, because the app returned server errors for reads; check the app's log";
+    "the last comparison is incomplete, because the app returned errors or invalid responses; check the app's log";
 
 /// The summary of a target. The first state that applies is reported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -112,7 +112,7 @@ pub struct ProvisioningStatus {
     pub held_removals: usize,
     /// The number of users whose removal the app accepted, but does not allow to be read back.
     pub unverified_removals: usize,
-    /// The number of users who need approval to adopt an existing account.
+    /// The number of users who need approval to adopt an existing account, or to confirm its manual removal.
     pub waiting_adoptions: usize,
     /// The number of users whose email address is not sent, because it is unverified or shared.
     pub withheld_emails: usize,

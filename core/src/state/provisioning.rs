@@ -1,6 +1,6 @@
 //! The ledger of outbound SCIM: what each app has confirmed. Every cell ID starts with its target's generation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use minicbor::{Decode, Encode};
 
@@ -87,6 +87,15 @@ pub struct ProvisionedUser {
     /// What interrupted removals of this account must still restore, by the group's remote ID.
     #[n(16)]
     pub(crate) restorations: Option<BTreeMap<String, Restoration>>,
+    /// Set with `awaits_adoption` if only a conflict has shown the account, so that it must be removed by hand.
+    #[n(17)]
+    pub(crate) is_unlisted: Option<bool>,
+    /// The groups that the account left while it may have been inactive. Some apps only hide such members.
+    #[n(18)]
+    pub(crate) groups_to_recheck: Option<BTreeSet<String>>,
+    /// Set if the app has shown the account as active after its deactivation, so that a new one must be verified.
+    #[n(19)]
+    pub(crate) is_contradicted: Option<bool>,
 }
 
 /// The other members of a group, which some apps remove together with the requested one.
@@ -203,18 +212,23 @@ impl ProvisionedUser {
     /// Records the status that the app has shown for the account.
     pub(crate) fn confirm(&mut self, active: Presence, now: Wall) {
         (self.active, self.confirmed_at, self.unverified) = (active, Some(now), None);
+        self.is_contradicted = None;
+        for group in self.groups_to_recheck.take_if(|_| active == Presence::Present).into_iter().flatten() {
+            self.groups.entry(group).or_insert(Presence::InDoubt);
+        }
     }
 
     /// Removes what was stored to find the account.
     pub(crate) fn end_search(&mut self) {
         (self.awaits_adoption, self.creation_status, self.conflict_email) = (None, None, None);
+        self.is_unlisted = None;
     }
 
     /// Records that the app no longer has the account.
     pub(crate) fn forget_account(&mut self) {
         (self.remote_id, self.digest, self.tolerated, self.former_external_id) = (None, None, None, None);
         self.groups.clear();
-        self.restorations = None;
+        (self.restorations, self.groups_to_recheck) = (None, None);
         if self.active == Presence::Present {
             self.active = Presence::Lost;
         }
@@ -233,6 +247,13 @@ impl ProvisionedUser {
             digest: self.digest.filter(|_| is_same && self.digest == other.digest),
             unverified: self.unverified.max(other.unverified),
             awaits_adoption: self.awaits_adoption.max(other.awaits_adoption).filter(|_| is_unknown),
+            is_unlisted: self.is_unlisted.max(other.is_unlisted).filter(|_| is_unknown),
+            groups_to_recheck: self
+                .groups_to_recheck
+                .into_iter()
+                .chain(other.groups_to_recheck)
+                .reduce(|a, b| &a | &b),
+            is_contradicted: self.is_contradicted.max(other.is_contradicted),
             has_chosen_name: self.has_chosen_name.max(other.has_chosen_name),
             creation_status: self.creation_status.max(other.creation_status).filter(|_| is_unknown),
             conflict_email: self.conflict_email.max(other.conflict_email).filter(|_| is_unknown),
@@ -267,7 +288,8 @@ impl CollectionValue for ProvisionedUser {
     const NAME: &'static str = "provisioned_users";
 
     fn check(&self) -> Result<(), Invalid> {
-        self.remote_id.iter().chain(self.groups.keys()).try_for_each(|id| check_remote_id(id))
+        let groups = self.groups.keys().chain(self.groups_to_recheck.iter().flatten());
+        self.remote_id.iter().chain(groups).try_for_each(|id| check_remote_id(id))
     }
 }
 
