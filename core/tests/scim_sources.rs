@@ -202,7 +202,7 @@ fn leavers_local_duplicate_is_disabled_unless_it_has_a_role_and_is_reported() {
         };
         f.ask(user).unwrap();
         f.ask(SetMembership { user: "local".into(), group: ADMINS.into(), belongs: has_role }).unwrap();
-        assert_eq!(f.view().unmanaged_duplicate(SOURCE, &id), None);
+        assert!(f.view().unmanaged_leavers(SOURCE).is_empty());
 
         let session =
             f.ask(LogIn { username: "local".into(), password: password() }).unwrap().signed_in().unwrap().session;
@@ -216,8 +216,49 @@ fn leavers_local_duplicate_is_disabled_unless_it_has_a_role_and_is_reported() {
         assert_eq!(f.sign_in("s1", "e1").unwrap(), "local");
         assert_eq!(f.set_active(&id, false), Ok(false));
         assert_eq!(f.view().is_active_user("local"), has_role);
-        assert_eq!(f.view().unmanaged_duplicate(SOURCE, &id).as_deref(), has_role.then_some("local"));
+        let reported = Vec::from_iter(has_role.then_some("local"));
+        assert_eq!(f.view().unmanaged_leavers(SOURCE), reported);
+        assert_eq!(f.set_active(&id, false), Ok(false), "the source may repeat its request");
+        f.set_active(&id, true).unwrap();
+        assert!(f.view().unmanaged_leavers(SOURCE).is_empty());
+
+        f.delete(Users, &id);
+        f.cluster.run_ms(1_000);
+        f.save_source(&[]);
+        f.ask(SetMembership { user: "local".into(), group: ADMINS.into(), belongs: false }).unwrap();
+        assert_eq!(f.view().unmanaged_leavers(SOURCE), reported, "the user is still active");
     }
+}
+
+#[test]
+fn active_user_whom_an_administrator_deleted_is_refused_until_provisioned_again() {
+    let mut f = Fixture::new(1);
+    f.hire();
+    f.sign_in("s1", "e1").unwrap();
+    f.ask(DeleteUser { name: "eva".into() }).unwrap();
+    assert_eq!(f.sign_in("s1", "e1"), Err(UpstreamFault::Disabled));
+    f.hire();
+    assert_eq!(f.sign_in("s1", "e1").unwrap(), "eva");
+}
+
+#[test]
+fn membership_whose_grants_end_on_both_sides_of_a_partition_is_withdrawn() {
+    let mut f = Fixture::new(2);
+    f.save_source(&["Sales = staff", "Support = staff"]);
+    // These users sort first, and fill the first batch of the check.
+    for index in 0..250 {
+        f.create(Users, json!({ "userName": format!("b{index}") })).unwrap();
+    }
+    let (eva, max) = (f.hire().id, f.create(Users, json!({ "userName": "max" })).unwrap().id);
+    let [sales, support] = ["Sales", "Support"]
+        .map(|name| f.create(Groups, json!({ "displayName": name, "members": [eva, max] })).unwrap().id);
+    f.cluster.run_ms(10_000);
+    let leave = |f: &mut Fixture, group: &str| {
+        f.patch(Groups, group, json!({ "members": [max] })).unwrap();
+        assert!(f.view().is_member("eva", "staff"));
+    };
+    f.concurrently([&|f| leave(f, &sales), &|f| leave(f, &support)]);
+    assert!(!f.view().is_member("eva", "staff") && f.view().is_member("max", "staff"));
 }
 
 #[test]

@@ -429,6 +429,22 @@ async fn refused_request_applies_only_its_net_deactivation_and_raises_an_alarm()
 }
 
 #[tokio::test]
+async fn alarm_for_an_unreadable_deactivation_lasts_until_active_is_written() {
+    let source = Source::start().await;
+    let (_, user) = source.create("Users", json!({ "userName": "eva" })).await;
+    for (refused, lasts) in [(op("replace", "active", "maybe"), true), (op("add", "shoeSize", "9"), false)] {
+        for active in [false, true] {
+            source.patch(&user, &[op("replace", "active", true)]).await.expect(200);
+            source.patch(&user, std::slice::from_ref(&refused)).await.expect(400);
+            source.patch(&user, &[op("replace", "title", format!("{lasts} {active}"))]).await.expect(200);
+            assert_eq!(source.alarms().await, Vec::from_iter(lasts.then_some("scim_requests_refused")));
+            source.patch(&user, &[op("replace", "active", active)]).await.expect(200);
+            assert!(source.alarms().await.is_empty());
+        }
+    }
+}
+
+#[tokio::test]
 async fn refused_request_removes_members_but_adds_none() {
     let source = Source::start().await;
     let mut ids = Vec::new();

@@ -174,13 +174,11 @@ const MAPPING_UPDATES: [fn(&View, &str) -> Vec<Change>; 2] = [
     },
 ];
 
-/// Removes the roles that no mapping grants any longer, because one node granted them while another node removed the
-/// mapping or the membership.
-pub(crate) fn withdraw_unmapped_roles(state: &View) -> Vec<Change> {
-    if state.ids(ScimMark::COLLECTION, "").next().is_none() {
-        return Vec::new();
-    }
+/// Removes the memberships that no mapping grants any longer, because nodes changed mappings or memberships
+/// concurrently. It checks these users and all users with a role.
+pub(crate) fn withdraw_unmapped_memberships(state: &View, users: &[&str]) -> Vec<Change> {
     let holders = [state.admin_group(), state.helper_group()].into_iter().flat_map(|it| state.members_after(it, ""));
-    let changes = holders.flat_map(|user| MAPPING_UPDATES.into_iter().flat_map(move |update| update(state, user)));
+    let users = holders.chain(users.iter().copied()).collect_tree::<BTreeSet<_>>().into_iter();
+    let changes = users.flat_map(|user| MAPPING_UPDATES.into_iter().flat_map(move |update| update(state, user)));
     changes.filter(|change| matches!(change, Change::Remove(_))).collect()
 }

@@ -5,18 +5,39 @@ use super::Replica;
 use super::implicit_audit::cell_name;
 use super::parts::ChangeScope;
 use crate::admin::scim::merge_next_copies;
-use crate::login::provisioned::{follow_group_mappings, withdraw_unmapped_roles};
+use crate::login::provisioned::{follow_group_mappings, withdraw_unmapped_memberships};
 use crate::request::{Change, Context, WorkResults};
+use crate::state::{CollectionValue, ScimMark, Sub};
 use crate::wire::audit::MAX_ENTRIES;
+
+/// The maximum number of users without a role whose mapped memberships one round of maintenance checks.
+const MAX_CHECKED_USERS: usize = 250;
 
 impl Replica {
     pub(super) fn repair_provisioned_users(&mut self) {
-        self.commit_scim_repair("scim_withdraw", withdraw_unmapped_roles(self.journal.head()));
+        let withdrawals = self.check_mapped_memberships();
+        self.commit_scim_repair("scim_withdraw", withdrawals);
         let state = self.journal.head();
         let on = Context { state, known: &WorkResults::default(), now: self.clock.now(), crypto: &self.crypto };
         let mut changes = merge_next_copies(&on);
         follow_group_mappings(state, &mut changes);
         self.commit_scim_repair("scim_merge", changes);
+    }
+
+    /// Checks the users with a role and the next batch of the others, and returns the necessary removals.
+    fn check_mapped_memberships(&mut self) -> Vec<Change> {
+        let state = self.journal.head();
+        if state.ids(ScimMark::COLLECTION, "").next().is_none() {
+            return Vec::new();
+        }
+        let mut users: Vec<&str> = Vec::new();
+        if state.knows(ScimMark::COLLECTION)
+            && let Some(after) = self.upkeep.take_mapping_cursor(state.cells.vector())
+        {
+            users.extend(state.ids(Sub::COLLECTION, &after).take(MAX_CHECKED_USERS).map(|user| &**user));
+            self.upkeep.set_mapping_cursor(users.get(MAX_CHECKED_USERS - 1).map(|user| (*user).to_owned()));
+        }
+        withdraw_unmapped_memberships(state, &users)
     }
 
     fn commit_scim_repair(&mut self, action: &'static str, changes: Vec<Change>) {

@@ -93,6 +93,9 @@ pub(crate) enum ScimFact {
     /// An administrator decided who the user with this normalized `userName` is. The mark's key is the subject and the
     /// key of an existing user, or `separate` for a new one.
     Approved,
+    /// The source deactivated or deleted a person who is also a local user, and may not disable that user. The value
+    /// is empty, and the mark's key is the subject and the key of that user.
+    Leaver,
 }
 
 impl CollectionValue for ScimRecord {
@@ -137,6 +140,7 @@ impl ScimFact {
             ScimFact::Granted => ("", "granted"),
             ScimFact::Account => ("", "account"),
             ScimFact::Approved => ("", "approved"),
+            ScimFact::Leaver => ("", "leaver"),
         };
         format!("{source}/{kind}{tag}/")
     }
@@ -427,11 +431,21 @@ impl View {
         self.linked_user(source, record).filter(|user| self.is_adoptable_by_id(source, user))
     }
 
-    /// The local user with a role who is the same person as a source's user, and whom that source cannot disable.
-    pub fn unmanaged_duplicate(&self, source: &str, id: &str) -> Option<String> {
-        let (_, record) = *self.scim_matches(source, Namespace::Users, ScimLookup::Id, id).first()?;
-        let source = self.scim_source(source)?;
-        self.linked_user(&source, record).filter(|user| !self.is_adoptable_by_id(&source, user)).map(str::to_owned)
+    /// The ID of a user's [`ScimFact::Leaver`] mark. `None` if the user does not exist.
+    pub(crate) fn leaver_mark(&self, source: &str, user: &str) -> Option<String> {
+        Some(ScimFact::Leaver.id(source, "", &format!("{} {user}", self.get::<Sub>(user)?)))
+    }
+
+    /// The keys of the active local users who had a role when this source deactivated or deleted the same person. A
+    /// user whom an administrator has enabled since then is not listed.
+    pub fn unmanaged_leavers(&self, source: &str) -> Vec<&str> {
+        let marked = self.scim_marks(ScimFact::Leaver, source, "").into_iter().filter_map(|key| {
+            let (sub, user) = key.split_once(' ')?;
+            let left = self.written(ScimMark::COLLECTION, &ScimFact::Leaver.id(source, "", key));
+            let is_same_user = self.get::<Sub>(user) == Some(&Sub::parse(sub)?);
+            (is_same_user && self.written(status::USERS, user) <= left).then_some(user)
+        });
+        marked.filter(|user| self.is_active_user(user)).collect()
     }
 
     /// Whether the source can compare an `externalId` with this account.

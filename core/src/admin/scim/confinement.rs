@@ -5,7 +5,7 @@ use crate::admin::authorize::permissions_for;
 use crate::request::{Change, is_revocation};
 use crate::state::{
     Alias, AliasOwner, ApiToken, CellId, CollectionValue, Group, Membership, Namespace, Permission, Profile,
-    ScimMark, ScimRecord, ScimSource, Sub, SubjectOwner, TokenDenial, Value, View, status,
+    ScimFact, ScimMark, ScimRecord, ScimSource, Sub, SubjectOwner, TokenDenial, Value, View, status,
 };
 
 struct Confinement<'a> {
@@ -103,6 +103,8 @@ impl Confinement<'_> {
             Alias::COLLECTION => owner_of(id)
                 .is_some_and(|(kind, key)| self.manages(kind, key) && (kind == Namespace::Users || !needs_grant())),
             ScimRecord::COLLECTION => self.may_write_record(id, value.and_then(Value::read))?,
+            // A repeated deactivation may change nothing else.
+            ScimMark::COLLECTION if id.starts_with(&ScimFact::Leaver.id(&self.source.name, "", "")) => true,
             ScimMark::COLLECTION
             | AliasOwner::COLLECTION
             | SubjectOwner::COLLECTION

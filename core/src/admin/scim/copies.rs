@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use super::{StepResult, Transaction, not_found};
+use super::{StepResult, Transaction, deletion_mark, not_found};
 use crate::admin::{EditGroup, EditUser, SetDisabled};
 use crate::request::{Change, Context};
 use crate::state::{
@@ -47,7 +47,8 @@ impl<'a> Transaction<'a> {
             }
             // The resource still exists, so the marks about its ID stay. They also lead `settle` to the copy's key.
             let facts = [ScimFact::Granted, ScimFact::Retired, ScimFact::Attribute(self.kind, ScimLookup::Id)];
-            let kept = facts.map(|fact| fact.id(&record.source, id, ""));
+            let mut kept = Vec::from(facts.map(|fact| fact.id(&record.source, id, "")));
+            kept.extend(before.scim_record(self.kind, copy).and_then(deletion_mark));
             let mut deletion = self.deletion(copy)?;
             deletion
                 .retain(|it| it.cell().is_none_or(|cell| !kept.iter().any(|id| cell.id.starts_with(id.as_str()))));

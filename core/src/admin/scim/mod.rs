@@ -20,7 +20,7 @@ use crate::compact::CollectTree;
 use crate::mutants::mutate;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
 use crate::state::text::{check_name, check_text};
-use crate::state::{DataKey, Namespace, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, View, status};
+use crate::state::{DataKey, Namespace, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, View};
 pub use crate::state::{ScimAttributes, ScimLookup, ScimResource};
 
 /// The maximum length of a `userName`, or of a group's `displayName`. Entra ID allows 256 characters.
@@ -260,6 +260,10 @@ fn audit_details(before: &View, source: &str, kind: Namespace, id: &str) -> Audi
 /// The changes that end the claims of sources to a user or a group that is being deleted, or whose key is reused.
 pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<Change> {
     let mut changes = Vec::new();
+    if kind == Namespace::Users {
+        let marks = state.scim_sources().filter_map(|source| state.leaver_mark(&source.name, key));
+        changes.extend(marks.filter_map(|mark| Change::remove_if_present::<ScimMark>(state, &mark)));
+    }
     for record in state.stored_scim_records(kind, key) {
         changes.push(Change::remove::<ScimRecord>(&record.cell_id(kind, key)));
         // A leftover record may belong to a resource that exists under another key.
@@ -272,8 +276,8 @@ pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<C
         marks.extend(granted.map(|group| ScimFact::Granted.id(source, id, group)));
         if kind == Namespace::Users {
             marks.insert(ScimMark::disabling_id(key));
-            // Cleaning up a deactivated user must not let them sign in again as a new one.
-            changes.extend(deletion_mark(record).filter(|_| state.is_denied(status::USERS, key)));
+            // A sign-in would otherwise create a new user, whom the source could not deactivate.
+            changes.extend(deletion_mark(record).map(Change::scim_mark));
         }
         changes.extend(marks.iter().map(|mark| Change::remove::<ScimMark>(mark)));
         changes.push(Change::scim_mark(ScimFact::Retired.id(source, id, "")));
@@ -281,8 +285,8 @@ pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<C
     changes
 }
 
-fn deletion_mark(user: &ScimRecord) -> Option<Change> {
-    Some(Change::scim_mark(ScimFact::Deleted.id(&user.source, &user.external_id()?, "")))
+fn deletion_mark(user: &ScimRecord) -> Option<String> {
+    Some(ScimFact::Deleted.id(&user.source, &user.external_id()?, ""))
 }
 
 impl Decision for CreateScimResource {
@@ -367,8 +371,7 @@ impl Decision for DeleteScimResource {
             // Deleting a user and creating them again must not undo an administrator's disabling or offboarding.
             let blocked = ScimFact::Blocked.id(&self.source, &record.identity(self.kind), "");
             let is_restricted = on.state.is_disabled_locally(key) || on.state.offboarding_schedule(key).is_some();
-            let blocked = is_restricted.then(|| Change::scim_mark(blocked));
-            transaction.write(deletion_mark(record).into_iter().chain(blocked).collect());
+            transaction.write(Vec::from_iter(is_restricted.then(|| Change::scim_mark(blocked))));
             transaction.set_unprovisioned_active(record, false)?;
         }
         Ok(((), transaction.changes))

@@ -135,10 +135,16 @@ impl Transaction<'_> {
 
     /// A sign-in on a node that lacked the record may have created a second user, whose access must end as well.
     pub(super) fn set_unprovisioned_active(&mut self, record: &ScimRecord, active: bool) -> StepResult {
-        match self.state.unprovisioned_user(&self.source, record).map(str::to_owned) {
-            Some(user) if !self.state.is_disabled_locally(&user) => self.set_status(&user, active),
-            _ => Ok(()),
-        }
+        let Some(user) = self.state.linked_user(&self.source, record).map(str::to_owned) else { return Ok(()) };
+        let is_adoptable = self.state.is_adoptable_by_id(&self.source, &user);
+        // The source cannot disable a local user with a role, and will not repeat its request, so the alarm must last.
+        let mark = self.state.leaver_mark(&self.source.name, &user);
+        let change = match active || is_adoptable {
+            true => mark.and_then(|mark| Change::remove_if_present::<ScimMark>(&self.state, &mark)),
+            false => mark.map(Change::scim_mark),
+        };
+        self.write(Vec::from_iter(change));
+        if is_adoptable && !self.state.is_disabled_locally(&user) { self.set_status(&user, active) } else { Ok(()) }
     }
 
     pub(super) fn set_status(&mut self, key: &str, active: bool) -> StepResult {

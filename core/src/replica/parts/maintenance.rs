@@ -22,6 +22,10 @@ pub struct MaintenanceSchedule {
     sweep_cursor: Option<String>,
     /// The hour in which cutoffs were last renewed.
     renewed_hour: Option<u64>,
+    /// The ops that this node had when the latest check of mapped memberships began.
+    mapping_check_vector: Option<VersionVector>,
+    /// The user after whom an unfinished check of mapped memberships continues.
+    mapping_cursor: Option<String>,
 }
 
 impl MaintenanceSchedule {
@@ -35,6 +39,8 @@ impl MaintenanceSchedule {
             swept_hour: None,
             sweep_cursor: None,
             renewed_hour: None,
+            mapping_check_vector: None,
+            mapping_cursor: None,
         }
     }
 
@@ -72,6 +78,21 @@ impl MaintenanceSchedule {
     /// Returns true once in each hour. The caller then renews the cutoffs that a peer may lack.
     pub fn try_start_cutoff_renewal(&mut self, now: Wall) -> bool {
         self.renewed_hour.replace(now.0 / HOUR_MS) != Some(now.0 / HOUR_MS)
+    }
+
+    /// The user after whom the check of mapped memberships continues. After a complete check, the next one begins only
+    /// when the state has changed.
+    pub fn take_mapping_cursor(&mut self, vector: &VersionVector) -> Option<String> {
+        if self.mapping_cursor.is_none() && self.mapping_check_vector.as_ref() != Some(vector) {
+            self.mapping_check_vector = Some(vector.clone());
+            return Some(String::new());
+        }
+        self.mapping_cursor.take()
+    }
+
+    /// Records where the check of mapped memberships continues. `None` completes it.
+    pub fn set_mapping_cursor(&mut self, cursor: Option<String>) {
+        self.mapping_cursor = cursor;
     }
 
     /// A removed cell was merged.

@@ -168,6 +168,19 @@ pub(super) async fn restriction_in_patch(resource_type: &ResourceType, id: &str,
     (deactivates || members.replace || !members.remove.is_empty()).then_some(members)
 }
 
+/// The last value that a PUT or a PATCH gives `active`, even if the value or the request is invalid.
+pub(super) fn stated_active(body: &Value) -> Option<&Value> {
+    let in_operations = values_of(field(body, "Operations")).iter().filter_map(|operation| {
+        let value = field(operation, "value");
+        match field(operation, "path").as_str() {
+            // The path may begin with the schema's URN.
+            Some(path) => path.rsplit(':').next()?.eq_ignore_ascii_case("active").then_some(value),
+            None => Some(field(value, "active")),
+        }
+    });
+    [field(body, "active")].into_iter().chain(in_operations).rfind(|value| !value.is_null())
+}
+
 fn parse_path(schema: &Attribute, text: &str) -> Result<(AttributePath, Option<Condition>), ApiError> {
     let unknown = || unknown_attribute(INVALID_PATH, text);
     if text.len() > MAX_FILTER_BYTES {

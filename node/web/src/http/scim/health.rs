@@ -6,7 +6,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use symbolon_core::fault::Message;
-use symbolon_core::state::{ApiToken, CollectionValue, Namespace, ScimLookup, SectionName, StoredSection, View};
+use symbolon_core::state::{
+    ApiToken, CollectionValue, Namespace, ScimLookup, SectionName, StoredSection, View, status,
+};
 use symbolon_core::time::Wall;
 
 use crate::http::admin::scim_sources::needs_token;
@@ -32,8 +34,8 @@ pub(super) enum Target {
     New(Namespace, String),
     /// The resource with this `id`.
     Existing(Namespace, String),
-    /// The deactivation of a person who is also this local user, whom the source cannot disable.
-    Leaver(String),
+    /// The user with this `id`, who is still active although the request may have been meant to deactivate them.
+    Deactivation(String),
 }
 
 struct RefusedRequest {
@@ -57,14 +59,7 @@ impl RefusedRequests {
 
     /// Replaces the previous outcome for this target. `None` is a success.
     pub(super) fn record(&self, source: &str, target: Target, refusal: Option<&ApiError>, at: Wall) {
-        self.replace(source, target, refusal.map(|error| truncate(&error.message)), at);
-    }
-
-    pub(super) fn record_leaver(&self, source: &str, user: String, at: Wall) {
-        self.replace(source, Target::Leaver(user), Some(String::new()), at);
-    }
-
-    fn replace(&self, source: &str, target: Target, cause: Option<String>, at: Wall) {
+        let cause = refusal.map(|error| truncate(&error.message));
         let mut all = self.lock();
         let refused = all.entry(source.to_owned()).or_default();
         refused.retain(|request| request.target != target);
@@ -93,8 +88,9 @@ impl RefusedRequest {
         let is_dismissed = view.written(StoredSection::COLLECTION, &section) > Some(self.at);
         let is_resolved = match &self.target {
             Target::Access => false,
-            // The source has had its success, and will not repeat the request.
-            Target::Leaver(user) => return view.is_active_user(user) && !is_dismissed,
+            Target::Deactivation(id) => view
+                .scim_resource(source, Namespace::Users, id)
+                .is_none_or(|it| !it.active || view.written(status::USERS, &it.key) > Some(self.at)),
             Target::New(kind, name) => !view.scim_find(source, *kind, ScimLookup::Name, name).is_empty(),
             Target::Existing(kind, id) => {
                 view.scim_resource(source, *kind, id).is_none_or(|it| it.modified > self.at)
@@ -104,6 +100,10 @@ impl RefusedRequest {
     }
 
     fn describe(&self, view: &View, source: &str) -> Message {
+        let local_name = |kind: Namespace, id: &str| {
+            let resource = view.scim_resource(source, kind, id);
+            resource.map_or_else(|| truncate(id), |it| view.current_name(kind, &it.key).to_owned())
+        };
         let name = match &self.target {
             Target::Access => {
                 return Message::new(
@@ -112,19 +112,9 @@ impl RefusedRequest {
                     &[&source, &self.cause],
                 );
             }
-            Target::Leaver(user) => {
-                return Message::new(
-                    "scim_leaver_has_role",
-                    "the SCIM source {source} deactivated the person who is also the local user {user:?}, but cannot \
-                     disable a local user with a role: disable this user",
-                    &[&source, &view.user_name(user)],
-                );
-            }
             Target::New(_, name) => truncate(name),
-            Target::Existing(kind, id) => {
-                let resource = view.scim_resource(source, *kind, id);
-                resource.map_or_else(|| truncate(id), |it| view.current_name(*kind, &it.key).to_owned())
-            }
+            Target::Existing(kind, id) => local_name(*kind, id),
+            Target::Deactivation(id) => local_name(Namespace::Users, id),
         };
         Message::new(
             "scim_request_refused",
@@ -169,6 +159,15 @@ pub(in crate::http) fn alarm_details(app: &App, view: &View) -> Vec<(&'static st
     let mut details = app.scim_refusals.details(view, now);
     for source in view.scim_sources() {
         let name = source.name.as_str();
+        for user in view.unmanaged_leavers(name) {
+            let message = Message::new(
+                "scim_leaver_has_role",
+                "the SCIM source {source} deactivated the person who is also the local user {user:?}, but cannot \
+                 disable a local user with a role: disable this user",
+                &[&name, &view.user_name(user)],
+            );
+            details.push((REFUSED, message));
+        }
         let is_own = |token: &ApiToken| token.source_name() == Some(name);
         // A source that is still being set up has neither tokens nor users.
         let is_connected = || {

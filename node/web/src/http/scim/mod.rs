@@ -28,7 +28,7 @@ use symbolon_core::state::{ApiToken, View};
 pub(super) use self::error::render_error;
 pub(super) use self::health::{RefusedRequests, alarm_details, alarms};
 
-use self::edit::{Patch, parse_resource, restriction_in_patch, restriction_in_put};
+use self::edit::{Patch, parse_resource, restriction_in_patch, restriction_in_put, stated_active};
 use self::health::Target;
 use self::query::{Query, Resources};
 use self::schema::{GROUPS, ResourceType, USERS};
@@ -137,13 +137,7 @@ impl ScimCall {
         request: impl Question<Answer = Result<T, Refusal>>,
     ) -> Result<T, ApiError> {
         let wait = WaitParams::default().or_page_default();
-        let duplicate = self.app.handle.view().unmanaged_duplicate(&self.source, &self.id);
         let (value, _) = commit_change(&self.app, self.admin.clone(), request, &wait).await?;
-        if let Some(user) = duplicate
-            && self.app.handle.view().scim_resource(&self.source, USERS.kind, &self.id).is_none_or(|it| !it.active)
-        {
-            self.app.scim_refusals.record_leaver(&self.source, user, self.app.now());
-        }
         Ok(value)
     }
 
@@ -160,6 +154,7 @@ impl ScimCall {
     async fn conclude<T>(
         &self,
         result: Result<T, ApiError>,
+        body: &Value,
         restriction: impl Future<Output = Option<MemberEdit>>,
     ) -> Result<T, ApiError> {
         let (kind, mut result) = (self.resource_type.kind, result);
@@ -177,6 +172,17 @@ impl ScimCall {
                 // The source must repeat the request.
                 Err(error) if error.status == 503 => return Err(error),
                 Err(_) => {}
+            }
+        }
+        if let Some(active) = stated_active(body).filter(|_| kind == USERS.kind) {
+            // A write that omits `active` must not clear the alarm for a lost deactivation.
+            let target = Target::Deactivation(self.id.clone());
+            let enables = *active == true || active.as_str().is_some_and(|text| text.eq_ignore_ascii_case("true"));
+            let user = self.app.handle.view().scim_resource(&self.source, kind, &self.id);
+            if result.is_ok() {
+                result = self.record(target, result);
+            } else if !enables && user.is_some_and(|user| user.active) {
+                return self.record(target, result);
             }
         }
         self.record(Target::Existing(kind, self.id.clone()), result)
@@ -263,7 +269,8 @@ async fn replace(call: ScimCall, request: Request) -> Result<Response, ApiError>
         });
         call.update(edit).await
     };
-    let resource = call.conclude(update.await, async { restriction_in_put(call.resource_type, &body) }).await?;
+    let resource =
+        call.conclude(update.await, &body, async { restriction_in_put(call.resource_type, &body) }).await?;
     Ok(call.respond_with(&resource))
 }
 
@@ -274,7 +281,8 @@ async fn modify(call: ScimCall, request: Request) -> Result<Response, ApiError> 
         let edit: ScimEdit = Box::new(move |_, current| patch.apply(current).map_err(error::to_refusal));
         call.update(edit).await
     };
-    let resource = call.conclude(update.await, restriction_in_patch(call.resource_type, &call.id, &body)).await?;
+    let resource =
+        call.conclude(update.await, &body, restriction_in_patch(call.resource_type, &call.id, &body)).await?;
     // Listing the members after each addition would make filling a group quadratic.
     if call.resource_type.kind == GROUPS.kind && !call.query.selects_attributes() {
         return Ok(StatusCode::NO_CONTENT.into_response());
@@ -286,5 +294,5 @@ async fn delete(call: ScimCall) -> Result<StatusCode, ApiError> {
     let kind = call.resource_type.kind;
     let result = call.commit(DeleteScimResource { source: call.source.clone(), kind, id: call.id.clone() }).await;
     let members = MemberEdit { replace: kind == GROUPS.kind, ..MemberEdit::default() };
-    call.conclude(result, async { Some(members) }).await.map(|()| StatusCode::NO_CONTENT)
+    call.conclude(result, &Value::Null, async { Some(members) }).await.map(|()| StatusCode::NO_CONTENT)
 }
