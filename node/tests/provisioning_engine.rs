@@ -632,3 +632,27 @@ async fn group_that_the_search_misses_is_adopted_after_a_conflict() {
     it.request("approve").await;
     assert_eq!(it.synchronized_accounts().await, ["eva+"]);
 }
+
+#[tokio::test]
+async fn token_that_cannot_read_still_deactivates() {
+    let it = Fixture::start(&["eva", "tom"]).await;
+    it.request("approve").await;
+    it.synchronized_accounts().await;
+    it.app().quirk = Some(|_, request| (request.method == "GET").then(|| Reply::status(403)));
+    it.api("PUT", "users/eva/offboarding", json!({})).await;
+    it.wait_for(|status| status["unverified_removals"] == 1).await;
+    assert_eq!(it.app().active(), ["tom+"]);
+}
+
+#[tokio::test]
+async fn removal_of_an_unlisted_account_fails_until_an_administrator_confirms_it() {
+    let it = Fixture::start(&["eva"]).await;
+    it.app().quirk = Some(|_, request| (request.target == "/Users").then(|| Reply::status(409)));
+    it.request("approve").await;
+    it.wait_for(|status| status["failing"] == 1).await;
+    it.api("DELETE", "users/eva", Value::Null).await;
+    let status = it.wait_for(|status| status["manual_removals"] == json!(["eva"])).await;
+    assert_eq!((&status["state"], &status["adoptions"]), (&json!("failing"), &Value::Null));
+    it.request("approve").await;
+    assert!(it.synchronized_accounts().await.is_empty());
+}

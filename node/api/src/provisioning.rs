@@ -38,12 +38,16 @@ pub struct AppProvisioning {
     /// The number of users whose removal the app accepted, but does not allow to be read back.
     #[serde(default)]
     pub unverified_removals: usize,
-    /// The number of users who need approval to adopt an existing account.
+    /// The number of existing accounts that need approval: adoptions, and removals by hand.
     #[serde(default)]
     pub waiting_adoptions: usize,
     /// The names of up to 100 existing accounts that approving `plan_id` gives to the users who chose these names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub adoptions: Vec<String>,
+    /// The names of up to 100 accounts that the app does not list. Approving `plan_id` confirms that they were removed
+    /// by hand.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub manual_removals: Vec<String>,
     /// Whether the app's SAML `NameID` is not the `userName`. Reported until the first approval, and always with the
     /// preset `github`.
     #[serde(default)]

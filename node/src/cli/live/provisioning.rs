@@ -150,7 +150,7 @@ fn print_status(status: &AppProvisioning) -> Result<(), Failure> {
         ("Groups to create or adopt", plan.create_groups),
         ("Groups to rename", plan.rename_groups),
         ("Memberships to add", plan.add_members),
-        ("Adoptions that need approval", status.waiting_adoptions),
+        ("Existing accounts that need approval", status.waiting_adoptions),
         ("Removals that the app accepted, but that cannot be verified", status.unverified_removals),
     ];
     lines.extend(counts.iter().filter(|(_, count)| *count > 0).map(|(label, count)| format!("  {label}: {count}")));
@@ -170,6 +170,9 @@ fn print_status(status: &AppProvisioning) -> Result<(), Failure> {
     }
     for name in &status.adoptions {
         lines.push(format!("An approval gives the app's existing account {name:?} to the user who chose that name."));
+    }
+    for name in &status.manual_removals {
+        lines.push(format!("The app does not list the account {name:?}. Remove it by hand, then approve the plan."));
     }
     for name in &status.unknown_groups {
         lines.push(format!("The group {name:?} does not exist. Create it, or correct the groups setting."));

@@ -387,7 +387,7 @@ texts! {
         activate, update, deactivate, create_group, rename_group, add_member, remove_member, url, active_accounts,
         compared, comparison, sync_lead, sync_requested, sync, accounts, account, active, deactivated,
         activation_pending, deactivation_pending, confirmed(time), offboarding_effect, accounts_remain,
-        name_id_differs, adoption(name), approve_adoptions,
+        name_id_differs, adoption(name), approve_adoptions, manual_removal(name), confirm_manual_removals,
         restored_lead, audit_approved(app), audit_sync(app), audit_refused(app), session,
         unknown_group(name), withheld_emails(count), withheld_renames(count),
         unverified, unverified_help, unverified_removals(count), waiting_adoptions(count)

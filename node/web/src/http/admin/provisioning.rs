@@ -133,6 +133,9 @@ impl ProvisioningReport {
 
     fn into_body(self, client_id: String) -> AppProvisioning {
         let ProvisioningReport { url, status, plan_id, adoptions, name_id_differs } = self;
+        let names = |is_unlisted: bool| {
+            adoptions.iter().filter(|it| it.is_unlisted == is_unlisted).map(|it| it.name.clone()).collect()
+        };
         let items = status.items.into_iter().map(|item| ProvisioningItem {
             kind: if item.action.is_for_group() { "group" } else { "user" }.to_owned(),
             name: item.name,
@@ -161,7 +164,8 @@ impl ProvisioningReport {
             held_removals: status.held_removals,
             unverified_removals: status.unverified_removals,
             waiting_adoptions: status.waiting_adoptions,
-            adoptions: adoptions.into_iter().map(|adoption| adoption.name).collect(),
+            adoptions: names(false),
+            manual_removals: names(true),
             name_id_differs,
             withheld_emails: status.withheld_emails,
             withheld_renames: status.withheld_renames,

@@ -124,6 +124,7 @@ async fn provision(mut cx: Delivery) {
         peers: None,
         confirmed_until: Tick::default(),
         has_response: false,
+        is_removing: false,
     };
     loop {
         let view = task.cx.next_view().await;
@@ -158,6 +159,8 @@ struct Provisioner {
     confirmed_until: Tick,
     /// Whether the app has responded during this batch.
     has_response: bool,
+    /// Whether this batch sends removals.
+    is_removing: bool,
 }
 
 impl Provisioner {
@@ -201,6 +204,7 @@ impl Provisioner {
             return;
         }
         (self.confirmed_until, self.has_response) = (Tick::default(), false);
+        self.is_removing = batch.as_ref().is_some_and(|batch| batch.lane <= Lane::Unassign);
         let result = match batch {
             Some(batch) if batch.lane == Lane::Groups => self.sync_groups(&batch).await,
             Some(batch) => self.sync_accounts(&batch).await,
@@ -246,8 +250,11 @@ impl Provisioner {
         }
         let mut parsed = parse_response(target, &result, now.wall);
         if may_concern_one_item(&result) && self.cx.view().is_some() {
-            let test = self.cx.send(ScimRequest::connection_test().for_target(target)).await;
-            check_connection(target, &test, self.cx.app.now()).map_err(Interruption::AppFailed)?;
+            // The test is a read too. A token that can only write must still deliver removals.
+            if !(self.is_removing && status == 403 && !request.is_write()) {
+                let test = self.cx.send(ScimRequest::connection_test().for_target(target)).await;
+                check_connection(target, &test, self.cx.app.now()).map_err(Interruption::AppFailed)?;
+            }
             parsed =
                 Ok(parsed
                     .unwrap_or_else(|it| Err(ScimError { status, problem: it.problem, ..ScimError::default() })));
