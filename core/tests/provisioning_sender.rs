@@ -230,7 +230,9 @@ fn account_that_reuses_a_remote_id_is_not_added_to_a_group() {
     sender.join(2);
     sender.send(1, UNLIMITED);
     assert_eq!(sender.app.member_names(), ["u1"]);
-    sender.send(1, UNLIMITED);
+    // One batch creates a new account, and the next adds it.
+    sender.take_over();
+    sender.take_over();
     assert_eq!((sender.app.member_names(), sender.planner.pending()), (vec!["u1", "u0"], 0));
 }
 
@@ -404,7 +406,7 @@ fn contradicted_removal_stays_pending_until_the_listing_shows_it() {
         sender.take_over();
         assert!(sender.removal_error().contains("did not change"));
     }
-    sender.app.users.get_mut("0").unwrap()["active"] = json!(false);
+    sender.app.users.values_mut().find(|user| user["userName"] == "u0").unwrap()["active"] = json!(false);
     sender.take_over();
     let account = &user_accounts(sender.it.view(), "u0")[0];
     assert_eq!((account.state, account.is_unverified), (AccountState::Deactivated, false));
