@@ -364,6 +364,28 @@ fn membership_that_the_app_hid_while_inactive_is_removed_after_reactivation() {
 }
 
 #[test]
+fn removal_is_repeated_after_reactivating_an_account_that_the_app_had_deactivated() {
+    let mut sender = Sender::new(2);
+    sender.join(2);
+    sender.send(1, UNLIMITED);
+    sender.app.users.values_mut().find(|user| user["userName"] == "u0").unwrap()["active"] = json!(false);
+    sender.app.quirk = Some(|app, _, path| {
+        let active = app.members.iter().filter(|id| app.users[*id]["active"] == true);
+        let members = Vec::from_iter(active.map(|id| json!({ "value": id })));
+        let group = path.starts_with("Groups/").then(|| Ok(json!({ "members": members })));
+        group.or_else(|| path.starts_with("Users?count").then(|| app.listing()))
+    });
+    sender.it.cluster.ask(0, SetMembership { user: "u0".into(), group: "team".into(), belongs: false }).unwrap();
+    sender.take_over();
+    assert_eq!((sender.app.members.len(), sender.planner.pending()), (2, 0));
+    sender.compare();
+    sender.app.quirk = None;
+    sender.take_over();
+    sender.take_over();
+    assert_eq!((sender.app.member_names(), sender.planner.pending()), (vec!["u1"], 0));
+}
+
+#[test]
 fn success_without_a_resource_confirms_no_removal_and_no_comparison() {
     let mut sender = Sender::with_leaver([]);
     sender.app.quirk = Some(|_, _, path| path.starts_with("Groups").then(|| Ok(json!({}))));

@@ -189,31 +189,52 @@ fn user_who_signed_in_before_provisioning_keeps_their_subject() {
     assert!(f.view().user("eva").unwrap().is_disabled);
 }
 
+/// Provisions eva, who is also the user `local`, and returns her SCIM ID.
+fn hire_with_local_duplicate(f: &mut Fixture, has_role: bool) -> String {
+    let (id, password) = (f.hire().id, || PASSWORD.to_owned().into());
+    let user = AddUser {
+        name: "local".into(),
+        profile: json!({}),
+        groups: [].into(),
+        password: Some(Password::Plain(password())),
+    };
+    f.ask(user).expect("a user");
+    f.ask(SetMembership { user: "local".into(), group: ADMINS.into(), belongs: has_role }).expect("a user");
+    assert!(f.view().unmanaged_leavers(SOURCE).is_empty());
+    let session = f
+        .ask(LogIn { username: "local".into(), password: password() })
+        .expect("a user")
+        .signed_in()
+        .expect("a session")
+        .session;
+    let who = ExternalIdentity {
+        upstream: "work".into(),
+        subject: "s1".into(),
+        claims: Default::default(),
+        authenticated: None,
+    };
+    f.ask(LinkUpstream { who, session }).expect("a link");
+    assert_eq!(f.sign_in("s1", "e1").as_deref(), Ok("local"));
+    id
+}
+
+#[test]
+fn local_user_whose_provisioned_duplicate_was_deleted_is_reported_until_provisioned_again() {
+    let mut f = Fixture::new(1);
+    hire_with_local_duplicate(&mut f, false);
+    f.ask(DeleteUser { name: "eva".into() }).unwrap();
+    assert_eq!(f.view().orphaned_users(SOURCE), ["local"]);
+    let id = f.hire().id;
+    assert!(f.view().orphaned_users(SOURCE).is_empty());
+    assert_eq!(f.set_active(&id, false), Ok(false));
+    assert!(!f.view().is_active_user("local"));
+}
+
 #[test]
 fn leavers_local_duplicate_is_disabled_unless_it_has_a_role_and_is_reported() {
     for has_role in [false, true] {
         let mut f = Fixture::new(1);
-        let (id, password) = (f.hire().id, || PASSWORD.to_owned().into());
-        let user = AddUser {
-            name: "local".into(),
-            profile: json!({}),
-            groups: [].into(),
-            password: Some(Password::Plain(password())),
-        };
-        f.ask(user).unwrap();
-        f.ask(SetMembership { user: "local".into(), group: ADMINS.into(), belongs: has_role }).unwrap();
-        assert!(f.view().unmanaged_leavers(SOURCE).is_empty());
-
-        let session =
-            f.ask(LogIn { username: "local".into(), password: password() }).unwrap().signed_in().unwrap().session;
-        let who = ExternalIdentity {
-            upstream: "work".into(),
-            subject: "s1".into(),
-            claims: Default::default(),
-            authenticated: None,
-        };
-        f.ask(LinkUpstream { who, session }).unwrap();
-        assert_eq!(f.sign_in("s1", "e1").unwrap(), "local");
+        let id = hire_with_local_duplicate(&mut f, has_role);
         assert_eq!(f.set_active(&id, false), Ok(false));
         assert_eq!(f.view().is_active_user("local"), has_role);
         let reported = Vec::from_iter(has_role.then_some("local"));
@@ -227,6 +248,7 @@ fn leavers_local_duplicate_is_disabled_unless_it_has_a_role_and_is_reported() {
         f.save_source(&[]);
         f.ask(SetMembership { user: "local".into(), group: ADMINS.into(), belongs: false }).unwrap();
         assert_eq!(f.view().unmanaged_leavers(SOURCE), reported, "the user is still active");
+        assert!(f.view().orphaned_users(SOURCE).is_empty(), "the source itself deleted the duplicate");
     }
 }
 

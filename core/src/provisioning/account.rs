@@ -119,6 +119,8 @@ pub struct AccountSync {
     pub(super) is_identified: bool,
     /// Whether this attempt's search has found the account.
     is_found: bool,
+    /// Whether the app has shown the account as inactive, which the ledger may not know yet.
+    appears_inactive: bool,
     /// The app's response to a creation, while the search is repeated.
     conflict: Option<ScimError>,
     pub(super) problem: Option<String>,
@@ -142,6 +144,7 @@ impl AccountSync {
             has_chosen_name: false,
             is_identified: false,
             is_found: false,
+            appears_inactive: false,
             conflict: None,
             problem: None,
             has_intent: false,
@@ -276,6 +279,7 @@ impl AccountSync {
                 return Ok(None);
             }
             self.is_identified = true;
+            self.appears_inactive = scim::is_active(user) == Some(false);
         }
         let Account { record, desired, .. } = &mut self.account;
         match step {
@@ -312,7 +316,8 @@ impl AccountSync {
                 record.set_restoration(removal.group(), &removal.others);
                 let Some(removed) = progress? else { return Ok(Some(Step::RemoveMember(removal))) };
                 record.set_membership(removal.group(), Presence::Absent);
-                if removed == Removed::Confirmed && record.active != Presence::Present {
+                // Some apps hide the memberships of an inactive account, and ignore their removal.
+                if removed == Removed::Confirmed && (self.appears_inactive || record.active != Presence::Present) {
                     record.groups_to_recheck.get_or_insert_default().insert(removal.group().to_owned());
                 }
                 record.unverified = record.unverified.or((removed == Removed::Unverified).then_some(true));
@@ -420,7 +425,7 @@ impl AccountSync {
                     .filter(|id| *id != record.external_id && check_remote_id(id).is_ok())
                     .map(str::to_owned);
                 record.end_search();
-                self.is_found = true;
+                (self.is_found, self.appears_inactive) = (true, scim::is_active(&user) == Some(false));
                 match scim::is_active(&user).filter(|_| is_adding) {
                     Some(true) => record.confirm(Presence::Present, now),
                     // Accounts are created active, so another member may have deactivated this one.

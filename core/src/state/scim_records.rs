@@ -96,6 +96,9 @@ pub(crate) enum ScimFact {
     /// The source deactivated or deleted a person who is also a local user, and may not disable that user. The value
     /// is empty, and the mark's key is the subject and the key of that user.
     Leaver,
+    /// The provisioned duplicate of a local user was deleted, so the source can no longer deactivate that person. The
+    /// value and the key are those of a `Leaver` mark.
+    Orphan,
 }
 
 impl CollectionValue for ScimRecord {
@@ -141,6 +144,7 @@ impl ScimFact {
             ScimFact::Account => ("", "account"),
             ScimFact::Approved => ("", "approved"),
             ScimFact::Leaver => ("", "leaver"),
+            ScimFact::Orphan => ("", "orphan"),
         };
         format!("{source}/{kind}{tag}/")
     }
@@ -431,21 +435,31 @@ impl View {
         self.linked_user(source, record).filter(|user| self.is_adoptable_by_id(source, user))
     }
 
-    /// The ID of a user's [`ScimFact::Leaver`] mark. `None` if the user does not exist.
-    pub(crate) fn leaver_mark(&self, source: &str, user: &str) -> Option<String> {
-        Some(ScimFact::Leaver.id(source, "", &format!("{} {user}", self.get::<Sub>(user)?)))
+    /// The ID of a user's [`ScimFact::Leaver`] or [`ScimFact::Orphan`] mark. `None` if the user does not exist.
+    pub(crate) fn local_user_mark(&self, fact: ScimFact, source: &str, user: &str) -> Option<String> {
+        Some(fact.id(source, "", &format!("{} {user}", self.get::<Sub>(user)?)))
+    }
+
+    /// The keys of the active users who have a [`View::local_user_mark`].
+    fn marked_local_users(&self, fact: ScimFact, source: &str) -> impl Iterator<Item = &str> {
+        self.scim_marks(fact, source, "").into_iter().filter_map(|key| {
+            let (sub, user) = key.split_once(' ')?;
+            (self.get::<Sub>(user) == Some(&Sub::parse(sub)?) && self.is_active_user(user)).then_some(user)
+        })
     }
 
     /// The keys of the active local users who had a role when this source deactivated or deleted the same person. A
     /// user whom an administrator has enabled since then is not listed.
     pub fn unmanaged_leavers(&self, source: &str) -> Vec<&str> {
-        let marked = self.scim_marks(ScimFact::Leaver, source, "").into_iter().filter_map(|key| {
-            let (sub, user) = key.split_once(' ')?;
-            let left = self.written(ScimMark::COLLECTION, &ScimFact::Leaver.id(source, "", key));
-            let is_same_user = self.get::<Sub>(user) == Some(&Sub::parse(sub)?);
-            (is_same_user && self.written(status::USERS, user) <= left).then_some(user)
-        });
-        marked.filter(|user| self.is_active_user(user)).collect()
+        let left = |user| self.written(ScimMark::COLLECTION, &self.local_user_mark(ScimFact::Leaver, source, user)?);
+        let marked = self.marked_local_users(ScimFact::Leaver, source);
+        marked.filter(|user| self.written(status::USERS, user) <= left(user)).collect()
+    }
+
+    /// The keys of the active users whose provisioned duplicate was deleted, and whom no source has taken over since.
+    pub fn orphaned_users(&self, source: &str) -> Vec<&str> {
+        let marked = self.marked_local_users(ScimFact::Orphan, source);
+        marked.filter(|user| self.scim_source_of(Namespace::Users, user).is_none()).collect()
     }
 
     /// Whether the source can compare an `externalId` with this account.

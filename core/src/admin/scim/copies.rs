@@ -49,6 +49,7 @@ impl<'a> Transaction<'a> {
             let facts = [ScimFact::Granted, ScimFact::Retired, ScimFact::Attribute(self.kind, ScimLookup::Id)];
             let mut kept = Vec::from(facts.map(|fact| fact.id(&record.source, id, "")));
             kept.extend(before.scim_record(self.kind, copy).and_then(deletion_mark));
+            kept.push(ScimFact::Orphan.id(&record.source, "", ""));
             let mut deletion = self.deletion(copy)?;
             deletion
                 .retain(|it| it.cell().is_none_or(|cell| !kept.iter().any(|id| cell.id.starts_with(id.as_str()))));

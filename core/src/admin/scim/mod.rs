@@ -261,8 +261,10 @@ fn audit_details(before: &View, source: &str, kind: Namespace, id: &str) -> Audi
 pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<Change> {
     let mut changes = Vec::new();
     if kind == Namespace::Users {
-        let marks = state.scim_sources().filter_map(|source| state.leaver_mark(&source.name, key));
-        changes.extend(marks.filter_map(|mark| Change::remove_if_present::<ScimMark>(state, &mark)));
+        let marks = state.scim_sources().flat_map(|source| {
+            [ScimFact::Leaver, ScimFact::Orphan].map(|fact| state.local_user_mark(fact, &source.name, key))
+        });
+        changes.extend(marks.filter_map(|mark| Change::remove_if_present::<ScimMark>(state, &mark?)));
     }
     for record in state.stored_scim_records(kind, key) {
         changes.push(Change::remove::<ScimRecord>(&record.cell_id(kind, key)));
@@ -278,11 +280,18 @@ pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<C
             marks.insert(ScimMark::disabling_id(key));
             // A sign-in would otherwise create a new user, whom the source could not deactivate.
             changes.extend(deletion_mark(record).map(Change::scim_mark));
+            changes.extend(orphan_mark(state, record).map(Change::scim_mark));
         }
         changes.extend(marks.iter().map(|mark| Change::remove::<ScimMark>(mark)));
         changes.push(Change::scim_mark(ScimFact::Retired.id(source, id, "")));
     }
     changes
+}
+
+/// The mark for the local user who is the same person as this provisioned user, if there is one.
+fn orphan_mark(state: &View, user: &ScimRecord) -> Option<String> {
+    let local = state.linked_user(&state.scim_source(&user.source)?, user)?;
+    state.local_user_mark(ScimFact::Orphan, &user.source, local)
 }
 
 fn deletion_mark(user: &ScimRecord) -> Option<String> {

@@ -138,12 +138,14 @@ impl Transaction<'_> {
         let Some(user) = self.state.linked_user(&self.source, record).map(str::to_owned) else { return Ok(()) };
         let is_adoptable = self.state.is_adoptable_by_id(&self.source, &user);
         // The source cannot disable a local user with a role, and will not repeat its request, so the alarm must last.
-        let mark = self.state.leaver_mark(&self.source.name, &user);
+        let mark = self.state.local_user_mark(ScimFact::Leaver, &self.source.name, &user);
         let change = match active || is_adoptable {
             true => mark.and_then(|mark| Change::remove_if_present::<ScimMark>(&self.state, &mark)),
             false => mark.map(Change::scim_mark),
         };
-        self.write(Vec::from_iter(change));
+        let orphan = self.state.local_user_mark(ScimFact::Orphan, &self.source.name, &user);
+        let orphan = orphan.and_then(|mark| Change::remove_if_present::<ScimMark>(&self.state, &mark));
+        self.write(change.into_iter().chain(orphan).collect());
         if is_adoptable && !self.state.is_disabled_locally(&user) { self.set_status(&user, active) } else { Ok(()) }
     }
 

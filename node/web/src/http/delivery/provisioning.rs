@@ -250,8 +250,8 @@ impl Provisioner {
         }
         let mut parsed = parse_response(target, &result, now.wall);
         if may_concern_one_item(&result) && self.cx.view().is_some() {
-            // The test is a read too. A token that can only write must still deliver removals.
-            if !(self.is_removing && status == 403 && !request.is_write()) {
+            // A token that lacks some permissions would fail the test, but must still deliver the other removals.
+            if !(self.is_removing && status == 403) {
                 let test = self.cx.send(ScimRequest::connection_test().for_target(target)).await;
                 check_connection(target, &test, self.cx.app.now()).map_err(Interruption::AppFailed)?;
             }

@@ -168,6 +168,15 @@ pub(in crate::http) fn alarm_details(app: &App, view: &View) -> Vec<(&'static st
             );
             details.push((REFUSED, message));
         }
+        for user in view.orphaned_users(name) {
+            let message = Message::new(
+                "scim_user_orphaned",
+                "the SCIM source {source} can no longer deactivate the local user {user:?}, because their \
+                 provisioned duplicate was deleted: provision this person again from the source",
+                &[&name, &view.user_name(user)],
+            );
+            details.push((REFUSED, message));
+        }
         let is_own = |token: &ApiToken| token.source_name() == Some(name);
         // A source that is still being set up has neither tokens nor users.
         let is_connected = || {
