@@ -159,7 +159,8 @@ pub(in crate::http) fn alarm_details(app: &App, view: &View) -> Vec<(&'static st
     let mut details = app.scim_refusals.details(view, now);
     for source in view.scim_sources() {
         let name = source.name.as_str();
-        for user in view.unmanaged_leavers(name) {
+        let leavers = view.unmanaged_leavers(name);
+        for user in &leavers {
             let message = Message::new(
                 "scim_leaver_has_role",
                 "the SCIM source {source} deactivated the person who is also the local user {user:?}, but cannot \
@@ -168,7 +169,7 @@ pub(in crate::http) fn alarm_details(app: &App, view: &View) -> Vec<(&'static st
             );
             details.push((REFUSED, message));
         }
-        for user in view.orphaned_users(name) {
+        for user in view.orphaned_users(name).into_iter().filter(|user| !leavers.contains(user)) {
             let message = Message::new(
                 "scim_user_orphaned",
                 "the SCIM source {source} can no longer deactivate the local user {user:?}, because their \
