@@ -19,6 +19,7 @@ use super::figure::{Figure, Goal};
 use super::population::{self, ALL_USERS_GROUP, login_name};
 use super::tokens::{LoadTarget, LoadTotals, node_target};
 use crate::client::api::Api;
+use crate::client::http::TimeoutError;
 use crate::environment::scim_app::{SCIM_TOKEN, ScimApp};
 use crate::modes::live::cluster::{ClockTrust, PASSWORD, USER};
 use crate::modes::live::{Cluster, ClusterLayout, proc};
@@ -111,7 +112,7 @@ async fn measure_node(config: &BenchConfig, users: u64) -> Result<(Duration, Vec
     ];
 
     let alone = measure_steady_state(config, &node.api, &receiver, &tokens, 0).await?;
-    let costs = measure_costs(&node.api, &receiver, &app, &cpu).await?;
+    let costs = measure_costs(&node.api, &receiver, &app, &cpu).await.context("cannot measure the costs")?;
     let dead = TcpListener::bind("127.0.0.1:0").await?;
     add_target(&node.api, "dead", &dead).await?;
     let _unanswered = tokio::time::timeout(STALL_TIMEOUT, dead.accept()).await??;
@@ -139,8 +140,14 @@ async fn add_target(api: &Api, name: &str, listener: &TcpListener) -> Result<Str
     let url = format!("http://{}/v2", listener.local_addr()?);
     let body = json!({ "values": { "url": url, "token": SCIM_TOKEN, "groups": [ALL_USERS_GROUP] } });
     api.put(&admin, "settings", &format!("provisioning.{id}"), &body).await?;
-    let path = format!("/api/admin/clients/{id}/provisioning/approve");
-    api.send_json(&admin, Method::POST, &path, Value::Null).await?;
+    // The first status waits until all users were read once, which can outlast the client's timeout.
+    let (path, started) = (format!("/api/admin/clients/{id}/provisioning"), Instant::now());
+    while let Err(error) = api.send_json(&admin, Method::GET, &path, Value::Null).await {
+        if !error.is::<TimeoutError>() || started.elapsed() > STALL_TIMEOUT {
+            return Err(error.context("cannot read the first provisioning status"));
+        }
+    }
+    api.send_json(&admin, Method::POST, &format!("{path}/approve"), Value::Null).await?;
     Ok(id)
 }
 
