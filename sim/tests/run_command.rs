@@ -224,3 +224,45 @@ fn the_refusal_of_a_timed_step_is_shown() {
         stdout_of(&Workspace::new().run(&format!("[[step]]\nat = \"1s\"\n{WRONG_PASSWORD}"), &["--world", "quick"]));
     assert!(text.contains("rejected (the run did not wait for this step): incorrect username or password"), "{text}");
 }
+
+#[test]
+fn new_scenario_passes_on_real_nodes_and_replaces_no_file() {
+    let workspace = Workspace::new();
+    let file = workspace.0.path().join("mine.toml").display().to_string();
+    let new = || Command::new(env!("CARGO_BIN_EXE_symbolon-sim")).args(["new", &file]).output().unwrap();
+    assert_eq!(new().status.code(), Some(0));
+    assert_usage_error(&new(), "already exists");
+    let output = run(&file, &[]);
+    assert_eq!(output.status.code(), Some(0), "{}", stdout_of(&output));
+}
+
+#[test]
+fn user_expectation_fails_for_other_groups_and_for_a_change_during_its_period() {
+    let plan = |expectation: &str| {
+        format!(
+            r#"[[step]]
+on = "n1"
+do = {{ add-user = "eva", password = "correct horse battery", admin = true }}
+[[step]]
+on = "n1"
+do = {{ partition = [["n1", "n2"], ["n3"]], for = "2s" }}
+[[step]]
+on = "n1"
+do = {{ add-user = "tom" }}
+[[expect]]
+{expectation}
+"#
+        )
+    };
+    for (expectation, failure) in [
+        (r#"on = "n1"; user = { id = "eva", is = "enabled", groups = ["admins"] }"#, None),
+        (r#"on = "n1"; user = { id = "eva", is = "enabled", groups = [] }"#, Some("the user is in admins")),
+        (r#"on = "n3"; for = "1s"; user = { id = "tom", is = "gone" }"#, None),
+        (r#"on = "n3"; for = "2m"; user = { id = "tom", is = "gone" }"#, Some("ms into the period")),
+    ] {
+        let output = Workspace::new().run(&plan(&expectation.replace("; ", "\n")), &CORE_MODE);
+        let text = stdout_of(&output);
+        assert_eq!(output.status.code(), Some(i32::from(failure.is_some())), "{expectation}: {text}");
+        assert!(text.contains(failure.unwrap_or("PASS")), "{expectation}: {text}");
+    }
+}

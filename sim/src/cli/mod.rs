@@ -7,6 +7,7 @@
 mod compare;
 mod coverage;
 mod mutants;
+mod new;
 mod recording;
 mod run;
 mod values;
@@ -34,6 +35,8 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum SimCommand {
+    /// Writes a commented scenario to start from.
+    New(new::NewOptions),
     /// Runs a plan, on real processes unless `--world` selects a simulated mode.
     Run(run::RunOptions),
     /// Runs many seeds, with generated plans or one scenario, and prints the command that reproduces each failure.
@@ -103,6 +106,7 @@ impl<A: Args> WithMode<A> {
 pub fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let done = match arguments.verb {
+        SimCommand::New(options) => new::write_scenario(&options),
         SimCommand::Run(run) => run::run(&run),
         SimCommand::Fuzz(fuzz) => fuzz.run(FuzzCommand::run_and_confirm),
         SimCommand::Search(search) => search.run(SearchCommand::run_and_confirm),

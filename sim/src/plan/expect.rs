@@ -1,6 +1,8 @@
 //! Expectations in a plan: conditions that must become true on given nodes within a time limit. An expectation only
 //! observes and changes nothing.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::{IntrospectingClient, NodeSelector, Span};
@@ -13,6 +15,9 @@ pub struct Expect {
     pub scene: Option<String>,
     /// How long the expectation may take to hold; if absent, it must hold at once.
     pub within: Option<Span>,
+    /// How long the expectation must stay true on all its nodes, once it is.
+    #[serde(rename = "for")]
+    pub period: Option<Span>,
     #[serde(default)]
     pub on: NodeSelector,
     /// If `true`, the nodes must hold the same state.
@@ -22,6 +27,66 @@ pub struct Expect {
     pub scope: Option<ScopeExpectation>,
     pub token: Option<TokenExpectation>,
     pub session: Option<SessionExpectation>,
+    pub user: Option<UserExpectation>,
+}
+
+/// A user's status and memberships on a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct UserExpectation {
+    /// The name with which the user was created.
+    pub id: String,
+    pub is: UserStatus,
+    /// All of the user's groups, if they matter.
+    pub groups: Option<BTreeSet<String>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum UserStatus {
+    Enabled,
+    Disabled,
+    /// The user never arrived, or was deleted.
+    Gone,
+}
+
+impl UserStatus {
+    /// `is_disabled` is `None` for a user who does not exist.
+    pub(crate) fn of(is_disabled: Option<bool>) -> UserStatus {
+        match is_disabled {
+            Some(false) => UserStatus::Enabled,
+            Some(true) => UserStatus::Disabled,
+            None => UserStatus::Gone,
+        }
+    }
+
+    fn as_str(self) -> &'static str {
+        match self {
+            UserStatus::Enabled => "enabled",
+            UserStatus::Disabled => "disabled",
+            UserStatus::Gone => "gone",
+        }
+    }
+}
+
+impl UserExpectation {
+    /// Compares what a node shows with this expectation. The error describes the mismatch.
+    pub(crate) fn check(&self, status: UserStatus, groups: &BTreeSet<String>) -> Result<(), String> {
+        if status != self.is {
+            return Err(format!("the user is {}", status.as_str()));
+        }
+        match &self.groups {
+            Some(expected) if expected != groups => Err(format!("the user is {}", describe_groups(groups))),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn describe_groups(groups: &BTreeSet<String>) -> String {
+    if groups.is_empty() {
+        return "in no group".into();
+    }
+    format!("in {}", Vec::from_iter(groups.iter().map(String::as_str)).join(" and "))
 }
 
 /// Whether administrators see a client or a scope on a node.
@@ -101,13 +166,18 @@ impl Expect {
             let is = if session.is == SessionLiveness::Alive { "alive" } else { "dead" };
             parts.push(format!("session {} is {is}", session.id));
         }
+        if let Some(user) = &self.user {
+            let groups = user.groups.as_ref().map(|it| format!(" and {}", describe_groups(it))).unwrap_or_default();
+            parts.push(format!("user {} is {}{groups}", user.id, user.is.as_str()));
+        }
         if let Some(ready) = self.ready {
             parts.push(if ready { "ready" } else { "not ready" }.into());
         }
         if self.converged.is_some() {
             parts.push("nodes have converged".into());
         }
-        parts.join(", ")
+        let period = self.period.filter(|_| !parts.is_empty()).map(|period| format!(" for {period}"));
+        parts.join(", ") + &period.unwrap_or_default()
     }
 }
 

@@ -25,7 +25,7 @@ pub use symbolon_engine::{ClockShift, KeyedRng, Span};
 pub use action::StepAction;
 pub use expect::{
     ClientExpectation, Expect, Presence, ScopeExpectation, SessionExpectation, SessionLiveness, TokenActivity,
-    TokenExpectation,
+    TokenExpectation, UserExpectation, UserStatus,
 };
 pub use fault_profile::{ClockError, DurationRange, FaultProfile, SlowMessages};
 pub use names::{IntrospectingClient, NodeSelector};

@@ -14,6 +14,8 @@ use crate::plan::action::StepAction;
 use crate::plan::{Expect, PlanEntry, PlanItem, Step};
 
 const POLL_MS: u64 = 5;
+/// The period of an expectation is sampled at most this often, so that a long one stays cheap.
+const MAX_PERIOD_POLLS: u64 = 2_000;
 /// A step that needs longer than this has failed.
 const STEP_TIMEOUT_MS: u64 = 30_000;
 
@@ -59,6 +61,8 @@ enum WaitCondition {
     Responses,
     Ready(Vec<usize>),
     Expectation,
+    /// The expectation has been true since this time, and must stay true for its period.
+    Period(u64),
     Time(u64),
 }
 
@@ -93,10 +97,13 @@ fn has_entry_ended(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry) -> boo
         (None, PlanItem::Step(step)) => begin_step(cluster, entry, step),
         (None, PlanItem::Expect(expect)) => {
             record_scene(cluster, entry);
-            poll_expectation(cluster, entry, expect, now_ms)
+            poll_expectation(cluster, entry, expect, now_ms, None)
         }
         (Some((WaitCondition::Expectation, since_ms)), PlanItem::Expect(expect)) => {
-            poll_expectation(cluster, entry, expect, since_ms)
+            poll_expectation(cluster, entry, expect, since_ms, None)
+        }
+        (Some((WaitCondition::Period(met_ms), since_ms)), PlanItem::Expect(expect)) => {
+            poll_expectation(cluster, entry, expect, since_ms, Some(met_ms))
         }
         (Some((WaitCondition::Responses, since_ms)), _) => {
             cluster.run().script.calls.is_empty()
@@ -111,7 +118,7 @@ fn has_entry_ended(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry) -> boo
             StepAction::SkipTime(_) if step.at.is_none() => true,
             _ => begin_step(cluster, entry, step),
         },
-        (awaits @ Some((WaitCondition::Time(_) | WaitCondition::Expectation, _)), _) => {
+        (awaits @ Some((WaitCondition::Time(_) | WaitCondition::Expectation | WaitCondition::Period(_), _)), _) => {
             cluster.run_mut().script.waiting_for = awaits;
             false
         }
@@ -210,17 +217,35 @@ fn wait_for_condition(
 }
 
 /// Whether an expectation holds on all its nodes. If it does not and its time is over, the run has failed.
-fn poll_expectation(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry, expect: &Expect, since_ms: u64) -> bool {
+/// `met_ms` is the start of its period, if that has begun.
+fn poll_expectation(
+    cluster: &mut dyn SimulatedCluster,
+    entry: &PlanEntry,
+    expect: &Expect,
+    since_ms: u64,
+    met_ms: Option<u64>,
+) -> bool {
     let now_ms = cluster.at_ms();
     cluster.run_mut().script.began_ms = Some(since_ms);
     let nodes = expect.on.resolve(&cluster.plan().nodes).unwrap_or_default();
     let Err(seen) = check_expectation(cluster, expect, &nodes) else {
-        let took_ms = now_ms - since_ms;
+        let (met_ms, period_ms) = (met_ms.unwrap_or(now_ms), expect.period.map_or(0, |period| period.ms()));
+        if now_ms < met_ms + period_ms {
+            cluster.run_mut().script.waiting_for = Some((WaitCondition::Period(met_ms), since_ms));
+            cluster.wake((now_ms + POLL_MS.max(period_ms / MAX_PERIOD_POLLS)).min(met_ms + period_ms));
+            return false;
+        }
+        let took_ms = met_ms - since_ms;
         let after = if took_ms == 0 { String::new() } else { format!(", after {took_ms} ms") };
         let title = format!("on {}{after}: {}", expect.on.label(), expect.title());
         cluster.with_recorder(|recorder| recorder.add_entry(None, HistoryEvent::Expected { title, held: true }));
         return true;
     };
+    if let Some(met_ms) = met_ms {
+        let problem = format!("{}: {seen}, {} ms into the period", expect.title(), now_ms - met_ms);
+        record_failure(cluster, entry.line, "expectation", problem);
+        return false;
+    }
     let within_ms = expect.within.map_or(0, |within| within.ms());
     if now_ms >= since_ms + within_ms {
         record_failure(

@@ -15,7 +15,7 @@ use crate::checks::MintedToken;
 use crate::client::api::Session;
 use crate::model::{LogicalClient, LogicalState};
 use crate::plan::action::StepAction;
-use crate::plan::{Expect, Presence, SessionLiveness, TokenActivity};
+use crate::plan::{Expect, Presence, SessionLiveness, TokenActivity, UserStatus};
 
 /// A node's published view and its clocks at one moment: enough to decide which tokens and sessions it accepts.
 pub struct ViewSnapshot<'a> {
@@ -63,6 +63,10 @@ impl ViewSnapshot<'_> {
             if alive != (expected.is == SessionLiveness::Alive) {
                 return Err(if alive { "still valid".into() } else { "not valid".into() });
             }
+        }
+        if let Some(expected) = &expect.user {
+            let status = UserStatus::of(self.view.user(&expected.id).map(|user| user.is_disabled));
+            expected.check(status, &self.view.groups_of(&expected.id).map(str::to_owned).collect())?;
         }
         Ok(())
     }

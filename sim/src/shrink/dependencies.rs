@@ -86,7 +86,7 @@ fn find_dependencies<'a>(plan: &Plan, earlier: &'a [PlanEntry], failed: &PlanEnt
     let Some(last) = earlier.iter().rposition(decides) else { return Vec::new() };
     let waits = earlier[last..].iter().filter(|act| match &act.what {
         PlanItem::Step(step) => matches!(step.verb, StepAction::Wait(_)),
-        PlanItem::Expect(expect) => expect.within.is_some(),
+        PlanItem::Expect(expect) => expect.within.or(expect.period).is_some(),
     });
     earlier.iter().filter(|act| decides(act)).chain(waits).collect()
 }
@@ -141,6 +141,7 @@ fn expected_objects(expect: &Expect) -> Objects {
         expect.scope.as_ref().map(|scope| ("scope", &scope.id)),
         expect.token.as_ref().map(|token| ("token", &token.id)),
         expect.session.as_ref().map(|session| ("session", &session.id)),
+        expect.user.as_ref().map(|user| ("user", &user.id)),
     ];
     objects.into_iter().flatten().map(|(kind, name)| format!("{kind} {name}")).collect()
 }
@@ -191,7 +192,7 @@ pub(super) fn control_plans(plan: &Plan, failure: &Failure) -> Vec<Plan> {
 fn without_faults(act: &PlanEntry) -> Option<PlanEntry> {
     match &act.what {
         PlanItem::Step(step) => (!step.verb.is_fault() && !step.refused).then(|| act.clone()),
-        PlanItem::Expect(expect) => expect.within.map(wait_step),
+        PlanItem::Expect(expect) => expect.within.max(expect.period).map(wait_step),
     }
 }
 

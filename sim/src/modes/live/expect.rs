@@ -6,7 +6,9 @@ use anyhow::{Context, Result, bail};
 
 use super::context::LiveContext;
 use crate::client::api::StatusError;
-use crate::plan::{Expect, NodeSelector, Presence, SessionLiveness, Span, TokenActivity, TokenExpectation};
+use crate::plan::{
+    Expect, NodeSelector, Presence, SessionLiveness, Span, TokenActivity, TokenExpectation, UserStatus,
+};
 
 /// The pause between two polls of an expectation that does not hold yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -48,6 +50,9 @@ impl LiveContext {
                 Some(_) => tokio::time::sleep((begin.elapsed() / 10).clamp(POLL_INTERVAL, MAX_POLL_INTERVAL)).await,
             }
         }
+        if let Some(period) = expect.period {
+            self.require_throughout(expect, &nodes, period.0).await?;
+        }
         let label = |(index, met_after): (&usize, &Option<Duration>)| {
             Some(format!("{} {:.1} ms", self.node(*index).name, crate::numbers::milliseconds((*met_after)?)))
         };
@@ -56,6 +61,26 @@ impl LiveContext {
             (_, None) => Ok("immediately".into()),
             (_, Some(_)) => Ok(nodes.iter().zip(&met_after).filter_map(label).collect::<Vec<_>>().join(" · ")),
         }
+    }
+
+    /// Polls all nodes until the period ends, and fails at the first mismatch.
+    async fn require_throughout(&self, expect: &Expect, nodes: &[usize], period: Duration) -> Result<()> {
+        let begin = Instant::now();
+        while begin.elapsed() < period {
+            tokio::time::sleep(MAX_POLL_INTERVAL.min(period.saturating_sub(begin.elapsed()))).await;
+            let elapsed_ms = begin.elapsed().as_millis();
+            for index in nodes {
+                if let Err(seen) = self.poll_node(expect, *index).await {
+                    bail!("{}: {seen}, {elapsed_ms} ms into the period", self.node(*index).name);
+                }
+            }
+            if expect.converged == Some(true)
+                && let Err(seen) = self.compare_digests(nodes).await
+            {
+                bail!("{seen}, {elapsed_ms} ms into the period");
+            }
+        }
+        Ok(())
     }
 
     /// Asks a node once for everything that is expected of it.
@@ -100,6 +125,12 @@ impl LiveContext {
             if alive != (expected.is == SessionLiveness::Alive) {
                 return Ok(Err(if alive { "still valid".into() } else { "not valid".into() }));
             }
+        }
+        if let Some(expected) = &expect.user {
+            let user = api.get_collection_item(&self.admin_session(index)?, "users", &expected.id).await?;
+            let groups = user.as_ref().map(|user| serde_json::from_value(user["groups"].clone())).transpose()?;
+            let status = UserStatus::of(user.map(|user| user["disabled"] == true));
+            return Ok(expected.check(status, &groups.unwrap_or_default()));
         }
         Ok(Ok(()))
     }
