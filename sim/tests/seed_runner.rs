@@ -67,8 +67,35 @@ fn scratch() -> tempfile::TempDir {
 fn fuzz_prints_a_summary() {
     let text = expect_exit(0, &["fuzz", "--seeds", "0..4", "--jobs", "2"]);
     assert!(text.starts_with("4 of 4 seeds in 0..4, core mode: 4 passed, 0 failed\n"), "{text}");
-    for figure in ["per CPU-second", "frames delivered", "convergence after the heal: p50", "coverage", "commit"] {
-        assert!(text.contains(figure), "no {figure} in {text}");
+    for sentence in ["Ran 4 generated plans", "Injected ", "converged in 4 runs", "No check failed.", "commit"] {
+        assert!(text.contains(sentence), "no {sentence} in {text}");
+    }
+    assert!(text.lines().count() <= 7 && !text.contains("pull-on-miss"), "{text}");
+}
+
+#[test]
+fn search_prints_a_summary_that_names_the_failed_check() {
+    let dir = scratch();
+    let keep = dir.path().to_str().unwrap();
+    let search = ["search", "--jobs", "1", "--shrink-runs", "2", "--keep", keep];
+    let text = expect_exit(0, &[&search[..], &["--runs", "2"]].concat());
+    assert!(text.starts_with("2 runs of guided search, core mode: 2 passed, 0 failed\n"), "{text}");
+    assert!(text.ends_with("No check failed.\n") && !text.contains("pull-on-miss"), "{text}");
+    let text = expect_exit(1, &[&search[..], &["--runs", "30", "--bug", "lose-writes"]].concat());
+    assert!(text.starts_with("symbolon-sim replay ") && text.contains("Failed checks: "), "{text}");
+    assert!(!text.contains("No check failed"), "{text}");
+}
+
+#[test]
+fn counters_are_printed_on_request() {
+    let dir = scratch();
+    let (keep, shard) = (dir.path().to_str().unwrap(), run_shard(dir.path(), "shard", &["--seeds", "0..1"]));
+    for command in [&["fuzz", "--seeds", "0..1"][..], &["merge", &shard], &["search", "--runs", "1", "--keep", keep]]
+    {
+        let text = expect_exit(0, &[command, &["--counters"]].concat());
+        for figure in ["per CPU-second", "frames delivered", "convergence after the heal: p50", "pull-on-miss"] {
+            assert!(text.contains(figure), "no {figure} in {text}");
+        }
     }
 }
 
@@ -109,7 +136,7 @@ fn skipped_steps_are_reported_and_merged() {
         steps(&expect_exit(0, &["merge", "--json", &parts[0], &parts[1]])),
         [total, missing, 1000 * missing / total]
     );
-    let text = expect_exit(0, &["merge", &parts[0], &parts[1]]);
+    let text = expect_exit(0, &["merge", "--counters", &parts[0], &parts[1]]);
     assert!(text.contains(&format!("{missing} of {total} steps (")) && !text.contains("steps:"), "{text}");
 }
 

@@ -51,6 +51,9 @@ pub struct FuzzCommand {
     /// Prints the results as JSON lines, which `merge` can combine.
     #[arg(long)]
     json: bool,
+    /// Also prints rates, averages and the table of coverage counters. JSON output always includes the counters.
+    #[arg(long)]
+    counters: bool,
 }
 
 pub(super) fn parse_jobs(text: &str) -> Result<NonZeroUsize, String> {
@@ -123,7 +126,7 @@ impl FuzzCommand {
             // Threads finish in any order, so sorting keeps the summary reproducible.
             all_failed.sort();
             let header = Header { world: config.world.mode_name().to_owned(), ..header };
-            write!(out(), "{}", format_summary(&header, &all_failed, &totals))?;
+            write!(out(), "{}", format_summary(&header, &all_failed, &totals, self.counters))?;
         }
         require_all_reproduced(&all_failed)?;
         Ok(status)

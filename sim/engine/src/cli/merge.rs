@@ -21,6 +21,9 @@ pub struct MergeCommand {
     /// Prints the combined results as JSON lines, as if one machine had run all seeds.
     #[arg(long)]
     json: bool,
+    /// Also prints rates, averages and the table of coverage counters. JSON output always includes the counters.
+    #[arg(long)]
+    counters: bool,
 }
 
 impl MergeCommand {
@@ -44,7 +47,7 @@ impl MergeCommand {
             print_json_line(&OutputLine::Sum(sum))?;
         } else {
             let head = Header { world: mode_name(&head.world).to_owned(), ..head };
-            write!(out(), "{}", format_summary(&head, &failed, &sum))?;
+            write!(out(), "{}", format_summary(&head, &failed, &sum, self.counters))?;
         }
         match missing {
             // Incomplete results must not count as a pass. A failure is valid even if other shards are missing.

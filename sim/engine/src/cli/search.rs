@@ -23,7 +23,8 @@ use crate::report::{out, print_note};
 use crate::rng::KeyedRng;
 use crate::search::Explorer;
 use crate::seed_runner::{
-    Confirmation, Interrupt, Run, Scenario, confirm_file, replay_file, run_plan, without_panic_output,
+    Confirmation, Interrupt, Run, RunTotals, Scenario, confirm_file, count, describe_runs, replay_file, run_plan,
+    without_panic_output,
 };
 use crate::shrink::{ShrinkLimits, shrink};
 use crate::span::Span;
@@ -63,6 +64,9 @@ pub struct SearchCommand {
     /// Prints the results as JSON lines.
     #[arg(long)]
     json: bool,
+    /// Also prints rates, averages and the table of coverage counters.
+    #[arg(long, conflicts_with = "json")]
+    counters: bool,
 }
 
 /// A line of the JSON output.
@@ -101,11 +105,13 @@ struct SearchState<'a, W> {
     /// The text of the scenario. Plans cannot be shared between threads.
     scenario: Option<String>,
     confirms_failures: bool,
+    started: Instant,
     deadline: Option<Instant>,
     interrupt: Interrupt,
     stop: AtomicBool,
     runs: AtomicU64,
-    failed_runs: AtomicU64,
+    /// The totals of the finished runs, without times.
+    totals: Mutex<RunTotals>,
     /// The most coverage points that one thread has reached.
     coverage_points: AtomicU64,
     /// The CPU time of the search, without shrinking and replays.
@@ -139,11 +145,12 @@ impl SearchCommand {
             world,
             scenario,
             confirms_failures: confirms,
+            started: Instant::now(),
             deadline: budget.map(|budget| Instant::now() + budget),
             interrupt: Interrupt::listen()?,
             stop: AtomicBool::default(),
             runs: AtomicU64::default(),
-            failed_runs: AtomicU64::default(),
+            totals: Mutex::new(RunTotals::new(0, &world.situations())),
             coverage_points: AtomicU64::default(),
             cpu_us: AtomicU64::default(),
             failed_checks: Mutex::default(),
@@ -193,7 +200,7 @@ impl<W: World> SearchState<'_, W> {
                         // The scope waits for its threads, so they must be told to stop before an error is returned.
                         all.push(printed.inspect_err(|_| self.stop.store(true, Relaxed))?);
                     }
-                    Err(RecvTimeoutError::Timeout) => print_note(&self.format_totals()),
+                    Err(RecvTimeoutError::Timeout) => print_note(&self.format_progress()),
                     Err(RecvTimeoutError::Disconnected) => return Ok(all),
                 }
             }
@@ -212,6 +219,7 @@ impl<W: World> SearchState<'_, W> {
             let (plan, verdict) = explorer.run_next();
             self.cpu_us.fetch_add(thread_cpu_time().saturating_sub(before).as_micros() as u64, Relaxed);
             self.coverage_points.fetch_max(explorer.points(), Relaxed);
+            self.totals.lock().unwrap_or_else(PoisonError::into_inner).merge(&RunTotals::from_verdict(&verdict));
             if let Some(check) = verdict.failure.as_ref().map(|failure| failure.check)
                 && self.register_failure(check)
                 && results.send(self.save_failure(check, plan, verdict, started.elapsed())).is_err()
@@ -229,9 +237,8 @@ impl<W: World> SearchState<'_, W> {
             && self.runs.fetch_update(Relaxed, Relaxed, next).is_ok()
     }
 
-    /// Counts a failed run. Returns whether it is to be saved.
+    /// Records that a check failed. Returns whether the run is to be saved.
     fn register_failure(&self, check: &'static str) -> bool {
-        self.failed_runs.fetch_add(1, Relaxed);
         let mut checks = self.failed_checks.lock().unwrap_or_else(PoisonError::into_inner);
         let is_new = (checks.len() as u64) < self.options.failures && checks.insert(check);
         self.stop.fetch_or(checks.len() as u64 >= self.options.failures, Relaxed);
@@ -302,25 +309,49 @@ impl<W: World> SearchState<'_, W> {
         Ok(self.confirms_failures.then(|| confirm_file(self.world, file, run, elapsed)))
     }
 
-    fn format_totals(&self) -> String {
-        let [runs, failed, points, cpu_us] =
-            [&self.runs, &self.failed_runs, &self.coverage_points, &self.cpu_us].map(|count| count.load(Relaxed));
-        format!("{runs} runs in {:.1} CPU-s, {points} coverage points, {failed} failed", cpu_us as f64 / 1e6)
+    fn current_totals(&self) -> RunTotals {
+        let totals = self.totals.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let (wall_ms, cpu_ms) = (self.started.elapsed().as_millis() as u64, self.cpu_us.load(Relaxed) / 1000);
+        RunTotals { wall_ms, cpu_ms, ..totals }
+    }
+
+    fn format_progress(&self) -> String {
+        let RunTotals { seeds, failed, .. } = self.current_totals();
+        let limit = self.options.runs.map_or(String::new(), |limit| format!("/{limit}"));
+        let left = self.deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
+        let left = left.map_or(String::new(), |left| format!("{:.0} s left  ", left.as_secs_f64()));
+        format!("{seeds}{limit} runs  {} coverage points  {left}{failed} failed", self.coverage_points.load(Relaxed))
+    }
+
+    fn format_summary(&self, totals: &RunTotals, interrupted: bool) -> String {
+        let (runs, failed, passed) = (count(totals.seeds, "run"), totals.failed, totals.seeds - totals.failed);
+        let (scenario, plans) = match &self.options.scenario {
+            Some(file) => (format!(" for {}", file.display()), "variation"),
+            None => (String::new(), "generated plan"),
+        };
+        let (mode, stop_note) = (self.world.mode_name(), if interrupted { "; interrupted" } else { "" });
+        let checks = self.failed_checks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut text = format!("{runs} of guided search{scenario}, {mode} mode: ");
+        text += &format!("{passed} passed, {failed} failed{stop_note}\n");
+        text += &describe_runs(totals, plans, &checks, self.options.counters);
+        if self.options.counters {
+            text += &format!("  {}\n", count(self.coverage_points.load(Relaxed), "coverage point"));
+        }
+        text
     }
 
     fn print_totals(&self) -> Result<()> {
-        let interrupted = self.interrupt.is_set();
+        let (totals, interrupted) = (self.current_totals(), self.interrupt.is_set());
         if !self.options.json {
-            let suffix = if interrupted { " (interrupted)" } else { "" };
-            return Ok(writeln!(out(), "{} mode: {}{suffix}", self.world.mode_name(), self.format_totals())?);
+            return Ok(write!(out(), "{}", self.format_summary(&totals, interrupted))?);
         }
         let line = JsonLine::Searched {
             world: self.world.name(),
             from: self.options.from,
             runs: self.runs.load(Relaxed),
-            failed_runs: self.failed_runs.load(Relaxed),
+            failed_runs: totals.failed,
             points: self.coverage_points.load(Relaxed),
-            cpu_ms: self.cpu_us.load(Relaxed) / 1000,
+            cpu_ms: totals.cpu_ms,
             interrupted,
         };
         Ok(writeln!(out(), "{}", serde_json::to_string(&line)?)?)

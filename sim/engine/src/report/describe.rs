@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::skipped;
-use crate::history::{DeliveryOutcome, Entry, History, HistoryEvent, LossReason, Message};
+use crate::history::{DeliveryOutcome, Entry, History, HistoryEvent, Index, LossReason, Message};
 
 /// Describes an entry in words, without its time and its node.
 pub fn entry(history: &History, entry: &Entry) -> String {
@@ -23,7 +23,7 @@ pub fn entry(history: &History, entry: &Entry) -> String {
         HistoryEvent::Resumed => "resumed".into(),
         HistoryEvent::Merged { from, what, full, way: _ } => {
             let all = if *full { " (full sync)" } else { "" };
-            format!("{what} from {}{all}{}", node(*from), subject_suffix(history, entry))
+            format!("{what} from {}{all}{}", node(*from), subject_suffix(history, &entry.about))
         }
         HistoryEvent::Refused { from, reason } => {
             let sender = from.map_or("an unknown sender", node);
@@ -50,9 +50,9 @@ pub fn entry(history: &History, entry: &Entry) -> String {
     }
 }
 
-/// The names of an entry's subjects, as a suffix for its text. Empty unless the entry has one or two subjects.
-fn subject_suffix(history: &History, entry: &Entry) -> String {
-    let names = entry.about.iter().filter_map(|index| Some(history.subjects.get(*index)?.as_str()));
+/// The names of subjects, as a suffix for a text. Empty unless there are one or two.
+pub(super) fn subject_suffix<'a>(history: &History, subjects: impl IntoIterator<Item = &'a Index>) -> String {
+    let names = subjects.into_iter().filter_map(|index| Some(history.subjects.get(*index)?.as_str()));
     let names: Vec<&str> = names.collect();
     match names.len() {
         1 | 2 => format!(": {}", names.join(", ")),

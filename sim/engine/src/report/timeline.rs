@@ -1,9 +1,12 @@
 //! Renders a run as a text timeline. Each event has one line, followed by a letter for each node's state, so that
 //! convergence is visible. It prints no raw bytes or random IDs, so identical runs have identical timelines.
 
+mod replication;
+
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use self::replication::{MergeRole, Replication, merge_roles};
 use super::{describe, skipped};
 use crate::history::{Entry, History, HistoryEvent, Index, Severity};
 
@@ -12,24 +15,36 @@ use crate::history::{Entry, History, HistoryEvent, Index, Severity};
 pub enum DetailLevel {
     /// The same as `Usual`, without refused messages and steps that had no effect.
     Brief,
-    /// Everything except messages, failed gossip rounds and routine events. Many skipped steps become one line.
+    /// Everything except messages, failed gossip rounds and routine events. Routine replication, repeated
+    /// events and many skipped steps are folded into one line each.
     Usual,
-    /// Everything that the history holds, with every message.
+    /// Every entry and every message of the history, without folding.
     All,
 }
 
 /// A text is wrapped if it is wider than this, in characters.
 const MAX_TEXT_WIDTH: usize = 64;
+/// A folded row shows its duration if it covers at least this much time.
+const MIN_SHOWN_DURATION_MS: u64 = 100;
+/// Merges that are further apart than this get separate rows, so that slow replication remains visible.
+const MAX_REPLICATION_ROW_MS: u64 = 1_000;
+/// The reason for a rejection that its name does not explain, and the explanation that its first row gets.
+const STALE: &str = "stale";
+const STALE_EXPLANATION: &str = " (dated before the receiver's start, or outside its clock window)";
 
-/// One line of the timeline, before equal lines are folded into one.
+/// One line of the timeline. A folded line has the time and the states of its last event.
 #[derive(Default)]
 struct TimelineRow {
     at_ms: u64,
+    /// The time from the first event of a folded line to its last.
+    duration_ms: u64,
     node: Option<usize>,
     text: String,
     states: Vec<String>,
     /// The reasons of the refusals, if the line is about refused messages.
     rejection_reasons: Option<Vec<&'static str>>,
+    /// The merges, if the line is about routine replication.
+    replication: Option<Replication>,
     repeat_count: usize,
     /// The step of the plan that led to this line.
     step: Option<Index>,
@@ -47,11 +62,18 @@ pub fn timeline(history: &History, detail: DetailLevel) -> String {
         let is_omitted = is_folded || is_minor && detail == DetailLevel::Brief;
         is_all || is_shown_by_default(&entry.kind) && !hidden.contains(index) && !is_omitted
     };
+    let beginning = if is_all { 0 } else { startup_entry_count(history) };
+    let mut roles = if is_all { BTreeMap::new() } else { merge_roles(history, beginning) };
     let entries = history.entries.iter().enumerate().filter(is_wanted).map(|(index, entry)| {
         let mut line = entry_row(history, entry);
         let is_request = matches!(entry.kind, HistoryEvent::Step { asked: true, .. }) && entry.node.is_some();
         if is_request && !hidden.contains(&index) {
             line.text += "  (no response)";
+        }
+        match roles.remove(&index) {
+            Some(MergeRole::Routine(merge)) => (line.node, line.replication) = (merge.sender(), Some(merge)),
+            Some(MergeRole::FirstSince(event)) => line.text += &format!(" (first since {event})"),
+            None => {}
         }
         (index, line)
     });
@@ -71,10 +93,11 @@ pub fn timeline(history: &History, detail: DetailLevel) -> String {
     });
     let mut lines: Vec<(Index, TimelineRow)> = messages.chain(entries).collect();
     lines.sort_by_key(|(index, _)| *index);
-    let beginning = if is_all { 0 } else { startup_entry_count(history) };
     let later = lines.split_off(lines.partition_point(|(index, _)| *index < beginning));
     let later = later.into_iter().map(|(_, line)| line);
-    let table = render(history, &collapse_repeats(startup_line(lines).into_iter().chain(later)));
+    let rows = startup_line(lines).into_iter().chain(later);
+    let rows: Vec<TimelineRow> = if is_all { rows.collect() } else { fold_rows(rows) };
+    let table = render(history, &rows);
     match folded.filter(|_| detail == DetailLevel::Usual) {
         Some(folded) => format!("{table}\n{folded}. --all lists them.\n"),
         None => table,
@@ -169,46 +192,74 @@ fn entry_row(history: &History, entry: &Entry) -> TimelineRow {
     line
 }
 
-/// Joins equal lines that follow each other into one with a count, and refusals that follow each other into one with the reasons.
-fn collapse_repeats(lines: impl Iterator<Item = TimelineRow>) -> Vec<TimelineRow> {
+/// Folds consecutive lines into one if they are all rejections, all routine replication, or equal.
+fn fold_rows(lines: impl Iterator<Item = TimelineRow>) -> Vec<TimelineRow> {
     let mut folded: Vec<TimelineRow> = Vec::new();
     for line in lines {
         match folded.last_mut() {
-            Some(previous) if previous.rejection_reasons.is_some() && line.rejection_reasons.is_some() => {
-                previous.node = previous.node.filter(|node| Some(*node) == line.node);
-                previous
-                    .rejection_reasons
-                    .as_mut()
-                    .into_iter()
-                    .for_each(|previous| previous.extend(line.rejection_reasons.iter().flatten()));
-                previous.states = line.states;
-            }
-            Some(previous) if previous.node == line.node && previous.text == line.text => {
-                // Several changes from one step count as a single occurrence.
-                previous.repeat_count += usize::from(previous.step.is_none() || previous.step != line.step);
-                previous.states = line.states;
-            }
+            Some(previous) if previous.can_absorb(&line) => previous.absorb(line),
             Some(_) | None => folded.push(line),
         }
     }
     folded
 }
 
-fn row_text(line: &TimelineRow) -> String {
-    match (&line.rejection_reasons, line.repeat_count) {
-        (Some(reasons), _) if reasons.len() > 1 => {
+impl TimelineRow {
+    fn can_absorb(&self, next: &TimelineRow) -> bool {
+        match (&self.replication, &next.replication) {
+            (Some(_), Some(_)) => self.duration_until(next) <= MAX_REPLICATION_ROW_MS,
+            (None, None) if self.rejection_reasons.is_some() => next.rejection_reasons.is_some(),
+            (None, None) => self.node == next.node && self.text == next.text,
+            _ => false,
+        }
+    }
+
+    fn duration_until(&self, next: &TimelineRow) -> u64 {
+        self.duration_ms + next.at_ms.saturating_sub(self.at_ms)
+    }
+
+    fn absorb(&mut self, next: TimelineRow) {
+        (self.duration_ms, self.at_ms) = (self.duration_until(&next), next.at_ms);
+        self.states = next.states;
+        self.node = self.node.filter(|node| Some(*node) == next.node);
+        if let (Some(merges), Some(later)) = (&mut self.replication, next.replication) {
+            merges.append(later);
+        } else if let (Some(reasons), Some(later)) = (&mut self.rejection_reasons, next.rejection_reasons) {
+            reasons.extend(later);
+        } else {
+            // Several changes from one step count as a single occurrence.
+            self.repeat_count += usize::from(self.step.is_none() || self.step != next.step);
+        }
+    }
+}
+
+/// The text of each line.
+fn row_texts(history: &History, lines: &[TimelineRow]) -> Vec<String> {
+    let first_stale = lines.iter().position(|line| line.rejection_reasons.iter().flatten().any(|why| *why == STALE));
+    let explanation = |index| if Some(index) == first_stale { STALE_EXPLANATION } else { "" };
+    lines.iter().enumerate().map(|(index, line)| row_text(history, line, explanation(index))).collect()
+}
+
+fn row_text(history: &History, line: &TimelineRow, stale_explanation: &str) -> String {
+    let duration = match line.duration_ms {
+        0..MIN_SHOWN_DURATION_MS => String::new(),
+        ms => format!(" over {}", describe::span(ms)),
+    };
+    match (&line.replication, &line.rejection_reasons, line.repeat_count) {
+        (Some(merges), ..) => merges.describe(history, &duration),
+        (_, Some(reasons), _) if reasons.len() > 1 => {
             let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
             reasons.iter().for_each(|reason| *counts.entry(reason).or_default() += 1);
-            let has_one_reason = counts.len() == 1;
-            let one = |(reason, count): (&&str, &usize)| match has_one_reason {
-                true => reason.replace('_', " "),
-                false => format!("{count} {}", reason.replace('_', " ")),
+            let one = |(reason, count): (&&str, &usize)| {
+                let count = if counts.len() == 1 { String::new() } else { format!("{count} ") };
+                let explanation = if *reason == STALE { stale_explanation } else { "" };
+                format!("{count}{}{explanation}", reason.replace('_', " "))
             };
             let texts: Vec<String> = counts.iter().map(one).collect();
-            format!("reject {} messages: {}", reasons.len(), texts.join(", "))
+            format!("reject {} messages{duration}: {}", reasons.len(), texts.join(", "))
         }
-        (_, 1) => line.text.clone(),
-        (_, times) => format!("{}  ×{times}", line.text),
+        (.., 1) => format!("{}{stale_explanation}{duration}", line.text),
+        (.., times) => format!("{}  ×{times}{duration}", line.text),
     }
 }
 
@@ -229,7 +280,7 @@ fn wrap_words(text: &str, width: usize) -> Vec<String> {
 }
 
 fn render(history: &History, lines: &[TimelineRow]) -> String {
-    let texts: Vec<String> = lines.iter().map(row_text).collect();
+    let texts = row_texts(history, lines);
     let ordinary = |text: &String| Some(text.chars().count()).filter(|width| *width <= MAX_TEXT_WIDTH);
     let fact = texts.iter().filter_map(ordinary).max().unwrap_or(0).max(4);
     let names = history.nodes.iter().map(|name| name.chars().count()).max().unwrap_or(0).max(4);

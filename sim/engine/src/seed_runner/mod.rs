@@ -19,7 +19,7 @@ pub(crate) use confirm::{Confirmation, ReplayOutcome, confirm_file};
 pub(crate) use determinism::Program;
 pub(crate) use interrupt::{INTERRUPTED, Interrupt};
 pub use json_lines::command_line;
-pub(crate) use json_lines::{FailedSeed, Header, OutputLine, StopReason, replay_command};
+pub(crate) use json_lines::{FailedSeed, Header, OutputLine, RunTotals, StopReason, replay_command};
 pub(crate) use merge::{MergedResults, merge, read};
 pub(crate) use progress::Progress;
 pub(crate) use save::SavedPlan;
@@ -28,7 +28,7 @@ pub use scenario::replay_file;
 pub use seeds::Seeds;
 pub(crate) use seeds::Shard;
 pub use steps::{STEPS_MISSING_TARGET, STEPS_TOTAL};
-pub(crate) use summary::format_summary;
+pub(crate) use summary::{count, describe_runs, format_summary};
 pub use workers::resolve_names;
 pub(crate) use workers::{Run, RunnerConfig, SeedResult, run, run_one, run_plan};
 

@@ -1,23 +1,31 @@
 //! Formats the seed runner's results as human-readable text. It contains no information beyond the JSON output.
 
+use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
 
 use super::json_lines::{FailedSeed, Header, HitCounts, RunTotals, StopReason};
 use super::progress::format_rate;
 use super::seeds::Seeds;
 use super::steps::StepTotals;
+use crate::report::describe::span;
 use crate::world::Build;
 
 /// Formats the results of one machine, or the merged results of several.
-pub fn format_summary(header: &Header, failed: &[FailedSeed], totals: &RunTotals) -> String {
+pub fn format_summary(header: &Header, failed: &[FailedSeed], totals: &RunTotals, with_counters: bool) -> String {
     let mut text = String::new();
     // Writing to a string cannot fail.
-    let _ = write(&mut text, header, failed, totals);
+    let _ = write(&mut text, header, failed, totals, with_counters);
     text
 }
 
-fn write(text: &mut String, header: &Header, failed: &[FailedSeed], totals: &RunTotals) -> fmt::Result {
-    let RunTotals { planned, seeds, wall_ms, cpu_ms, counts, converged_ms, .. } = totals;
+fn write(
+    text: &mut String,
+    header: &Header,
+    failed: &[FailedSeed],
+    totals: &RunTotals,
+    with_counters: bool,
+) -> fmt::Result {
+    let RunTotals { planned, seeds, .. } = totals;
     let share = if header.shard.of == 1 { String::new() } else { format!(", shard {}", header.shard) };
     let stop_note = match totals.ended {
         StopReason::All => "",
@@ -29,9 +37,60 @@ fn write(text: &mut String, header: &Header, failed: &[FailedSeed], totals: &Run
     let scenario = header.scenario.as_ref().map_or(String::new(), |scenario| format!(" for {}", scenario.file));
     write!(text, "{seeds} of {planned} seeds in {ranges}{share}{scenario}, {} mode: ", header.world)?;
     writeln!(text, "{passed} passed, {} failed{stop_note}", totals.failed)?;
+    let plans = if header.scenario.is_some() { "variation" } else { "generated plan" };
+    let checks = failed.iter().map(|failed| failed.check.as_str()).collect();
+    text.push_str(&describe_runs(totals, plans, &checks, with_counters));
+    if header.build != Build::default() {
+        writeln!(text, "  {}", header.build)?;
+    }
+    write_failures(text, failed, *seeds)
+}
+
+/// Describes in indented sentences what was run, the faults and the result. `plans` is the noun for one run's plan,
+/// and `checks` are the names of the checks that failed.
+pub fn describe_runs(totals: &RunTotals, plans: &str, checks: &BTreeSet<&str>, with_counters: bool) -> String {
+    let RunTotals { seeds, wall_ms, counts, converged_ms, coverage, .. } = totals;
+    let (plans, requests) = (count(*seeds, plans), count(counts.calls, "client request"));
+    let mut lines = vec![format!("Ran {plans} with {requests} in {}.", span(*wall_ms))];
+    lines.push(match counts.faults {
+        0 => "No step injected a fault.".into(),
+        faults => {
+            let mean = faults as f64 / (*seeds).max(1) as f64;
+            format!("Injected {}, {mean:.1} per run on average.", count(faults, "fault"))
+        }
+    });
+    if let (Some(median), Some(max)) = (converged_ms.quantile(500), converged_ms.quantile(1000)) {
+        let (runs, median, max) = (count(converged_ms.count(), "run"), span(median), span(max));
+        lines.push(format!("The nodes converged in {runs}: typically {median} after the heal, at most {max}."));
+    }
+    if !coverage.is_empty() && !with_counters {
+        let reached = coverage.values().filter(|hits| hits.runs > 0).count();
+        lines.push(format!("Reached {reached} of {} rare situations; --counters lists them.", coverage.len()));
+    }
+    if !checks.is_empty() {
+        lines.push(format!("Failed checks: {}.", checks.iter().copied().collect::<Vec<_>>().join(", ")));
+    } else if *seeds > 0 && totals.failed == 0 {
+        lines.push("No check failed.".into());
+    }
+    let mut text: String = lines.iter().map(|line| format!("  {line}\n")).collect();
+    if with_counters {
+        // Writing to a string cannot fail.
+        let _ = write_counters(&mut text, totals);
+    }
+    text
+}
+
+/// A number with its noun, as in `1 run` or `2 runs`.
+pub fn count(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Writes the rates, the averages and the table of coverage counters.
+fn write_counters(text: &mut String, totals: &RunTotals) -> fmt::Result {
+    let RunTotals { seeds, wall_ms, cpu_ms, counts, converged_ms, .. } = totals;
     let (wall_s, cpu_s) = (*wall_ms as f64 / 1000.0, *cpu_ms as f64 / 1000.0);
     let (wall, cpu) = (format_rate(*seeds, *wall_ms), format_rate(*seeds, *cpu_ms));
-    writeln!(text, "  {wall_s:.1} s, {wall} seeds per second; {cpu_s:.1} CPU-s, {cpu} seeds per CPU-second")?;
+    writeln!(text, "\n  {wall_s:.1} s, {wall} runs per second; {cpu_s:.1} CPU-s, {cpu} runs per CPU-second")?;
     let mean = |total: u64| total / (*seeds).max(1);
     let (calls, faults, delivered) = (mean(counts.calls), mean(counts.faults), mean(counts.delivered));
     write!(text, "  average per run: {calls} calls, {faults} faults, {delivered} frames delivered, ")?;
@@ -56,10 +115,7 @@ fn write(text: &mut String, header: &Header, failed: &[FailedSeed], totals: &Run
         }
         writeln!(text)?;
     }
-    if header.build != Build::default() {
-        writeln!(text, "  {}", header.build)?;
-    }
-    write_failures(text, failed, *seeds)
+    Ok(())
 }
 
 /// Lists the failures, each with its cause and then the command that replays it.
