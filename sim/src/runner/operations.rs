@@ -45,3 +45,31 @@ pub fn response_json(recorder: &Recorder, response: &Result<CallResult, String>)
     };
     json!({ "ok": true, "result": result })
 }
+
+/// The reason for a rejection, with the JSON body of an HTTP error reduced to its description. For reports only:
+/// invariants and scenarios match the complete text.
+pub(super) fn plain_reason(reason: &str) -> String {
+    let reduce = || {
+        let (prefix, rest) = reason.split_at(reason.find("{\"")?);
+        let mut values = serde_json::Deserializer::from_str(rest).into_iter::<Value>();
+        let body = values.next()?.ok()?;
+        let description = ["error_description", "message", "error"].iter().find_map(|key| body[key].as_str())?;
+        Some(format!("{prefix}{description}{}", &rest[values.byte_offset()..]))
+    };
+    reduce().unwrap_or_else(|| reason.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::plain_reason;
+
+    #[test]
+    fn plain_reason_reduces_only_json_error_bodies() {
+        assert_eq!(plain_reason(r#"503: {"error":"busy","error_description":"not ready"}"#), "503: not ready");
+        assert_eq!(plain_reason(r#"401: {"message":"wrong","reason":{"id":"x"}} (twice)"#), "401: wrong (twice)");
+        assert_eq!(plain_reason(r#"400: {"error":"slow_down"}"#), "400: slow_down");
+        for unchanged in ["no response", r#"400: {"error":"trunc"#, r#"got {"active":true}"#] {
+            assert_eq!(plain_reason(unchanged), unchanged);
+        }
+    }
+}

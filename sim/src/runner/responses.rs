@@ -16,6 +16,7 @@ use crate::client::{Call, CallResult, PasswordLinkCall};
 use crate::coverage::Situation;
 use crate::model::IntrospectionResult;
 use crate::plan::action::{Introspect, StepAction};
+use crate::workload::SharedTitle;
 
 /// A call that is under way.
 pub struct PendingCall {
@@ -24,6 +25,8 @@ pub struct PendingCall {
     /// The index of the call's step among the acts of the plan, and in the history.
     entry_index: usize,
     step: Option<usize>,
+    /// For a workload operation, the title that it refines while it runs.
+    title: Option<SharedTitle>,
     call: Call,
     bind_names: Option<BindNamesFn>,
     asked_ms: u64,
@@ -55,12 +58,17 @@ impl PendingCall {
             StepAction::Introspect(introspect) => introspection_target(cluster, introspect),
             _ => None,
         };
+        let title = match verb {
+            StepAction::Perform(step) => Some(cluster.run().names.workload.watch_title(node, step)),
+            _ => None,
+        };
         let asked = cluster.shown(node).map(|view| (view, cluster.now(node).wall));
         PendingCall {
             node,
             verb: verb.clone(),
             entry_index: cluster.run().script.next,
             step: cluster.recorder().and_then(|recorder| recorder.last_requested()),
+            title,
             call,
             bind_names: Some(learn),
             asked_ms: cluster.at_ms(),
@@ -95,8 +103,19 @@ pub fn track_call(cluster: &mut dyn SimulatedCluster, pending: PendingCall) -> u
     number
 }
 
+/// Gives the steps of all pending workload operations the titles that these have reported so far.
+pub(crate) fn retitle_pending_steps(cluster: &mut dyn SimulatedCluster) {
+    if cluster.recorder().is_none() {
+        return;
+    }
+    let titles =
+        Vec::from_iter(cluster.run().open.values().filter_map(|it| Some((it.step, it.title.as_ref()?.get()))));
+    cluster.with_recorder(|recorder| titles.into_iter().for_each(|(step, title)| recorder.retitle_step(step, title)));
+}
+
 /// Handles the result of a call, or the reason why it was refused.
 pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Result<CallResult, String>) {
+    retitle_pending_steps(cluster);
     let is_awaited = scheduler::complete_call(cluster, number);
     let Some(mut pending) = cluster.run_mut().open.remove(&number) else { return };
     cluster.with_recorder(|recorder| {
@@ -124,13 +143,17 @@ pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Re
             learn.into_iter().for_each(|learn| learn(&mut cluster.run_mut().names, result));
         }
         Err(why) if is_awaited && pending.went_to_excluded_node() && !scheduler::must_be_refused(cluster) => {
-            cluster.with_recorder(|recorder| recorder.last_request_failed(why));
+            cluster.with_recorder(|recorder| recorder.last_request_failed(&operations::plain_reason(why)));
         }
-        Err(why) if is_awaited => cluster.refuse(why),
+        Err(why) if is_awaited => {
+            // The history keeps the first reason for a step, and the scheduler needs the complete one.
+            cluster.with_recorder(|recorder| recorder.last_request_failed(&operations::plain_reason(why)));
+            cluster.refuse(why);
+        }
         Err(why) => {
             cluster.with_recorder(|recorder| {
                 recorder.resume_step(pending.step);
-                recorder.record_no_effect(why);
+                recorder.record_no_effect(&operations::plain_reason(why));
             });
             cluster.run_mut().script.refused_unawaited.insert(pending.entry_index, why.clone());
         }
@@ -154,13 +177,17 @@ pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Re
     if succeeded {
         cluster.with_recorder(|recorder| {
             recorder.resume_step(pending.step);
-            recorder.record_success(pending.node);
+            match &pending.title {
+                Some(title) => recorder.record_result(pending.node, format!("{}: ok", title.get()), &[]),
+                None => recorder.record_success(pending.node),
+            }
         });
     }
 }
 
 /// Drops the pending calls to a node whose process has exited, because they will get no response.
 pub fn cancel_calls(cluster: &mut dyn SimulatedCluster, node: usize) {
+    retitle_pending_steps(cluster);
     let of_node = cluster.run().open.iter().filter(|(_, pending)| pending.node == node);
     for number in of_node.map(|(number, _)| *number).collect::<Vec<_>>() {
         cluster.run_mut().open.remove(&number);

@@ -21,6 +21,7 @@ use symbolon_core::time::Now;
 
 use super::credential::{Condition, Credential, CredentialType};
 use super::model::{RejectionCause, Verdict};
+use super::title::{SharedTitle, variant_in_words};
 use super::{APPS, CALLERS, USERS, Workload};
 use crate::client::http::HttpRequest;
 use crate::client::{Gateway, ReplicaClient};
@@ -62,7 +63,7 @@ pub(crate) enum Connection {
 pub(super) struct Client {
     pub workload: Workload,
     pub node: usize,
-    pub title: String,
+    pub title: SharedTitle,
     pub user: &'static str,
     pub app: &'static str,
     /// The sender of administrative requests.
@@ -81,17 +82,17 @@ pub(super) trait ToOperationError {
 }
 
 macro_rules! faults {
-    ($format:literal, $($fault:ty: $unavailable:pat $(if $guard:expr)?,)*) => {$(
+    ($describe:expr, $($fault:ty: $unavailable:pat $(if $guard:expr)?,)*) => {$(
         impl ToOperationError for $fault {
             fn to_operation_error(&self) -> OperationError {
-                let text = format!($format, self);
+                let text = $describe(self);
                 if matches!(self, $unavailable $(if $guard)?) { OperationError::Unavailable(text) } else { OperationError::Refused(text) }
             }
         }
     )*};
 }
 
-faults! { "{}",
+faults! { ToString::to_string,
     Refusal: Self::Unavailable,
     LoginFault: Self::NotReady,
     SessionFault: Self::NotYet,
@@ -103,14 +104,32 @@ faults! { "{}",
     UpstreamFault: Self::NotReady,
     KerberosFault: Self::NotReady,
     OAuthError: Self { status: 503, .. },
+    BearerError: Self::NotYet,
+    DeviceFault: _ if false,
 }
 
-faults! { "{:?}",
-    BearerError: Self::NotYet,
-    CheckResult: Self::Unavailable,
-    DeviceFault: _ if false,
-    LdapResult: result if *result == LdapResult::UNAVAILABLE,
-    BindFault: fault if fault.result() == LdapResult::UNAVAILABLE,
+faults! { variant_in_words, CheckResult: Self::Unavailable, }
+faults! { describe_ldap_result, LdapResult: result if *result == LdapResult::UNAVAILABLE, }
+faults! { describe_bind_fault, BindFault: fault if fault.result() == LdapResult::UNAVAILABLE, }
+
+fn describe_ldap_result(result: &LdapResult) -> String {
+    if result.message.is_empty() { variant_in_words(result.code) } else { result.message.to_owned() }
+}
+
+/// The cause of a failed bind, which the LDAP result hides from the client.
+fn describe_bind_fault(fault: &BindFault) -> String {
+    match fault {
+        BindFault::Unavailable => "the node may be stale".to_owned(),
+        BindFault::UnknownName => "the DN names no user of an LDAP app".to_owned(),
+        BindFault::EmptyPassword => "the password is empty".to_owned(),
+        BindFault::WrongSecret => "the password is not the app's secret".to_owned(),
+        BindFault::Login(fault) => fault.to_string(),
+        BindFault::NeedsAppPassword => "a user with two-factor authentication needs an app password".to_owned(),
+        BindFault::AppPassword(denial) => {
+            format!("the app password is not accepted ({})", denial.name().replace('_', " "))
+        }
+        BindFault::Denied(..) => "the user may not use the app".to_owned(),
+    }
 }
 
 impl OperationError {
@@ -147,7 +166,7 @@ impl Client {
     pub fn new(workload: Workload, connection: Connection, node: usize, step: &Perform) -> Client {
         let find = |all: &[&'static str], name: &str| all.iter().copied().find(|it| *it == name).unwrap_or_default();
         let (user, app, caller) = (find(USERS, &step.user), find(APPS, &step.app), find(CALLERS, &step.by));
-        let (title, rng) = (step.title(), Cell::new(KeyedRng::new(step.variant, 0)));
+        let (title, rng) = (workload.claim_title(node, step), Cell::new(KeyedRng::new(step.variant, 0)));
         Client {
             workload,
             node,
@@ -166,7 +185,7 @@ impl Client {
     pub fn for_probe(workload: Workload, node: usize, view: Arc<View>, now: Now) -> Client {
         let connection =
             Connection::Probe(Probe::new(view, now, fake_crypto(Arc::new(SeededRandom::new(now.tick.0)))));
-        let (title, rng) = (String::new(), Cell::new(KeyedRng::new(now.tick.0, 0)));
+        let (title, rng) = (SharedTitle::default(), Cell::new(KeyedRng::new(now.tick.0, 0)));
         Client {
             workload,
             node,

@@ -19,6 +19,7 @@ mod model;
 mod operations;
 mod population;
 mod request;
+mod title;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -32,6 +33,7 @@ pub(crate) use self::invariants::{ProbedNode, check};
 use self::model::Model;
 pub(crate) use self::operations::Operation;
 pub(crate) use self::population::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, USERS};
+pub(crate) use self::title::SharedTitle;
 use crate::checks::{Check, KindSet, Moment, Observation};
 use crate::client::CallResult;
 use crate::coverage::NamedCounters;
@@ -75,7 +77,7 @@ impl Workload {
             let label = outcome.as_ref().map_or_else(OperationError::label, |()| "succeeded");
             model.tally.increment("outcome", &format!("{} {label}", step.name));
             if let Err(OperationError::Malformed(problem)) = &outcome {
-                model.malformed.get_or_insert((node, format!("{}: {problem}", client.title)));
+                model.malformed.get_or_insert((node, format!("{}: {problem}", client.title.get())));
             }
         }
         outcome.map(|()| CallResult::Done).map_err(|stop| anyhow::anyhow!("{stop}"))
@@ -104,13 +106,5 @@ pub(crate) fn configure(config: &mut Config) {
 impl Perform {
     pub(crate) fn operation(&self) -> &'static Operation {
         Operation::find_by_name(&self.name).expect("the plan was checked")
-    }
-
-    pub(crate) fn title(&self) -> String {
-        let title = Operation::find_by_name(&self.name).map_or(&*self.name, |operation| operation.title);
-        let caller = if self.by.is_empty() { "the operator" } else { &self.by };
-        let title = title.replace("USER", &self.user).replace("APP", &self.app).replace("CALLER", caller);
-        let times = self.times.map(|times| format!(", {times} times")).unwrap_or_default();
-        title + &times
     }
 }

@@ -13,6 +13,7 @@ use super::fields::Edit;
 use super::integrations::Integrations;
 use super::invariants::{Exchange, ProbeProgress};
 use super::knowledge::{DeliveryStatus, RequestEffects};
+use super::title::UnclaimedTitle;
 use crate::checks::{DiskContinuity, Moment, Observation};
 use crate::coverage::NamedCounters;
 use crate::environment::conditions::FaultConditions;
@@ -126,6 +127,7 @@ pub(super) struct Model {
     /// The responses since the last tick.
     pub unchecked: Vec<Exchange>,
     pub malformed: Option<(usize, String)>,
+    pub titles: Vec<UnclaimedTitle>,
     /// The injected faults, as of the last tick.
     pub conditions: FaultConditions,
     /// The largest difference so far between a node's clock and the true time.

@@ -201,7 +201,7 @@ impl<'a> Request<'a> {
     fn begin(self) -> InFlightRequest<'a> {
         let (client, mut model) = (self.client, self.client.workload.model());
         let (at, epoch) = (model.knowledge_at(client.node, client.now()), model.nodes[client.node].epoch);
-        let event = model.begin_request(client.title.clone(), client.node, client.now());
+        let event = model.begin_request(client.title.get(), client.node, client.now());
         for (scope, extent) in &self.revocations {
             model.revocations.entry(scope.clone()).or_default().push((event, *extent));
         }

@@ -76,6 +76,7 @@ pub(super) async fn create_with_grants(
 
 async fn revoke_token(cx: &Client) -> Outcome {
     let (admin, token) = (cx.admin().await?, cx.pick_of_type(&API_TOKEN)?);
+    cx.retitle(format!("CALLER revokes {}", token.title()));
     let id = token.secret.split('_').nth(2).unwrap_or_default();
     let route =
         api_route(format!("DELETE tokens/{id}"), Value::Null).or_console_page(format!("settings/tokens/{id}/revoke"));

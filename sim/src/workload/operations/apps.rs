@@ -21,7 +21,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .for_apps(APPS),
     operation("limit-scopes", 1, "CALLER changes the scopes of APP", |cx| Box::pin(limit_scopes(cx)))
         .for_apps(&[MCP_SERVER, AGENT, PHONE]),
-    operation("deny-app", 2, "CALLER denies or restores USER's access to APP", |cx| Box::pin(toggle_denial(cx)))
+    operation("deny-app", 2, "CALLER toggles USER's access to APP", |cx| Box::pin(toggle_denial(cx)))
         .for_users(USERS)
         .for_apps(APPS),
     operation("revoke-access", 3, "CALLER revokes APP's access to USER", |cx| Box::pin(revoke_access(cx)))
@@ -91,6 +91,9 @@ async fn delete(cx: &Client) -> Outcome {
 async fn set_access_rule(cx: &Client) -> Outcome {
     let (admin, app, for_staff, with_factor) = (cx.admin().await?, cx.app, cx.one_in(2), cx.one_in(5));
     let factor = with_factor.then_some("required");
+    let (audience, suffix) =
+        (if for_staff { "staff" } else { "all users" }, if with_factor { " with two factors" } else { "" });
+    cx.retitle(format!("CALLER sets the access rule of APP to {audience}{suffix}"));
     let profile = json!({ "for": for_staff.then_some([STAFF]), "second_factor": factor });
     let who = if for_staff { "who=groups&groups=staff" } else { "who=all" };
     let form = format!("{who}{}", if with_factor { "&second_factor=required" } else { "" });
@@ -101,7 +104,9 @@ async fn set_access_rule(cx: &Client) -> Outcome {
 }
 
 async fn limit_scopes(cx: &Client) -> Outcome {
-    let (admin, app, is_limited) = (cx.admin().await?, cx.app, cx.toggled_value(is_read_only(cx.app)));
+    let (app, titles) =
+        (cx.app, ["CALLER limits APP to the scope read", "CALLER allows APP the scopes read and write"]);
+    let (admin, is_limited) = cx.begin_toggle(is_read_only(app), titles).await?;
     let profile = json!({ "scope": if is_limited { "read" } else { "read write" } });
     let route = api_route(format!("PATCH clients/{app}"), profile.clone());
     admin
@@ -112,8 +117,9 @@ async fn limit_scopes(cx: &Client) -> Outcome {
 }
 
 async fn toggle_denial(cx: &Client) -> Outcome {
-    let (admin, user, app) = (cx.admin().await?, cx.user, cx.app);
-    let denied = cx.toggled_value(is_denied(user, app));
+    let (user, app) = (cx.user, cx.app);
+    let titles = ["CALLER denies USER access to APP", "CALLER restores USER's access to APP"];
+    let (admin, denied) = cx.begin_toggle(is_denied(user, app), titles).await?;
     let (method, button) = if denied { ("PUT", "denied") } else { ("DELETE", "allowed") };
     let route = api_route(format!("{method} clients/{app}/denied/{user}"), Value::Null);
     let route = route.or_console_button(format!("apps/{app}/access/{button}"), format!("user={user}"));

@@ -16,7 +16,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("end-everything", 1, "CALLER revokes all sessions in the cluster", |cx| {
         Box::pin(revoke_everything(cx))
     }),
-    operation("rotate-key", 1, "CALLER rotates a signing or wrapping key", |cx| Box::pin(rotate_key(cx))),
+    operation("rotate-key", 1, "CALLER rotates a key", |cx| Box::pin(rotate_key(cx))),
     operation("withdraw-key", 1, "CALLER withdraws a signing key", |cx| Box::pin(withdraw_key(cx)))
         .after(&["authorize"]),
     operation("invite-node", 2, "CALLER invites a node", |cx| Box::pin(invite_node(cx))).routine(),
@@ -64,11 +64,13 @@ async fn revoke_everything(cx: &Client) -> Outcome {
 async fn rotate_key(cx: &Client) -> Outcome {
     let (admin, key) = (cx.admin().await?, cx.snapshot().crypto.bytes::<32>());
     if cx.one_in(2) {
+        cx.retitle("CALLER rotates the signing key");
         return admin
             .request()
             .send(admin.send_change(RotateSigningKey, api_route("POST keys/rotate", Value::Null)))
             .await;
     }
+    cx.retitle("CALLER rotates the wrapping key");
     let route = api_route("PUT keys/wrapping", json!({ "key": base64url(*key) }));
     admin.request().send(admin.send_change(SetWrappingKey { key }, route)).await
 }

@@ -16,19 +16,13 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("edit-user", 1, "CALLER edits USER", |cx| Box::pin(edit_object(cx, User(cx.user))))
         .for_users(EDITED_USERS),
     operation("edit-policies", 1, "CALLER edits the policies", |cx| Box::pin(edit_object(cx, Policies))),
-    operation("edit-group", 1, "CALLER adds, edits or deletes a group", |cx| Box::pin(edit_object(cx, Group))),
-    operation("edit-issuer", 1, "CALLER adds, edits or deletes a trusted issuer", |cx| {
-        Box::pin(edit_object(cx, TRUSTED_ISSUER))
-    }),
-    operation("edit-rule", 1, "CALLER adds, edits or deletes an exchange rule", |cx| {
-        Box::pin(edit_object(cx, EXCHANGE_RULE))
-    }),
-    operation("edit-scope", 1, "CALLER adds, edits or deletes a scope", |cx| Box::pin(edit_object(cx, SCOPE))),
+    operation("edit-group", 1, "CALLER changes a group", |cx| Box::pin(edit_object(cx, Group))),
+    operation("edit-issuer", 1, "CALLER changes a trusted issuer", |cx| Box::pin(edit_object(cx, TRUSTED_ISSUER))),
+    operation("edit-rule", 1, "CALLER changes an exchange rule", |cx| Box::pin(edit_object(cx, EXCHANGE_RULE))),
+    operation("edit-scope", 1, "CALLER changes a scope", |cx| Box::pin(edit_object(cx, SCOPE))),
     operation("edit-pages", 1, "CALLER edits the site settings", |cx| Box::pin(edit_object(cx, PAGES_SECTION))),
-    operation("edit-provider", 1, "CALLER adds, edits or removes a provider", |cx| {
-        Box::pin(edit_object(cx, PROVIDER))
-    }),
-    operation("edit-role", 1, "CALLER promotes or demotes USER", |cx| Box::pin(edit_role(cx)))
+    operation("edit-provider", 1, "CALLER changes a provider", |cx| Box::pin(edit_object(cx, PROVIDER))),
+    operation("edit-role", 1, "CALLER toggles USER's membership in admins", |cx| Box::pin(edit_role(cx)))
         .for_users(EDITED_USERS),
     operation("apply-app", 1, "CALLER applies the file for APP", |cx| Box::pin(apply(cx, App(cx.app))))
         .for_apps(EDITED_APPS),
@@ -73,6 +67,18 @@ impl EditedObject {
             App(name) | User(name) | Section(name) | CrudItem(_, name) => name,
             Policies => "policies",
             Group => "visitors",
+        }
+    }
+
+    /// The object's kind and name, for titles.
+    fn label(self) -> String {
+        match self {
+            App(name) | User(name) => name.to_owned(),
+            Policies => "the policies".to_owned(),
+            PAGES_SECTION => "the site settings".to_owned(),
+            Section(name) => format!("provider {}", name.trim_start_matches("upstream.")),
+            Group => format!("group {}", self.name()),
+            CrudItem(kind, id) => format!("{} {id}", kind.trim_end_matches('s').replace('_', " ")),
         }
     }
 
@@ -253,6 +259,14 @@ async fn edit_object(cx: &Client, target: EditedObject) -> Outcome {
     let shown = shown.ok_or_else(|| OperationError::Skipped(format!("{} does not exist", target.name())))?;
     let patch = json!({ key: difference.toggle_patch(&shown[key], &target.original()[key]) });
     let value = !difference.is_present_in(&shown[key]);
+    let field = format!("the {} of {}", key.replace('_', " "), target.label());
+    cx.retitle(match (&difference, &patch[key]) {
+        (FieldEdit::WithoutItem(item), _) if value => format!("CALLER removes {item} from {field}"),
+        (FieldEdit::WithoutItem(item), _) => format!("CALLER adds {item} to {field}"),
+        (_, Value::Null) => format!("CALLER clears {field}"),
+        (_, Value::Object(_)) => format!("CALLER sets {field}"),
+        (_, new) => format!("CALLER sets {field} to {new}"),
+    });
     let mut request = admin.request().may_revoke((key == "email").then(|| address(cx.user)));
     if is_created_by_edit {
         request = request.sets(is_restated(exists(target.name()).name()), true);
@@ -266,6 +280,7 @@ async fn edit_object(cx: &Client, target: EditedObject) -> Outcome {
 }
 
 async fn add_or_delete(admin: &Admin<'_>, target: EditedObject, adds: bool) -> Outcome {
+    admin.cx.retitle(format!("CALLER {} {}", if adds { "adds" } else { "deletes" }, target.label()));
     let (object, read) = (target.name(), Arc::new(move |view: &View| Some(target.read(view).is_some())));
     let request = admin.request().edits(Field { object, fact: exists(object), stricter: Some(false), read }, adds);
     let route = |kind| api_route(format!("DELETE {kind}/{object}"), Value::Null);
@@ -283,9 +298,14 @@ async fn add_or_delete(admin: &Admin<'_>, target: EditedObject, adds: bool) -> O
 }
 
 async fn edit_role(cx: &Client) -> Outcome {
-    let (admin, user) = (cx.admin().await?, cx.user);
+    let user = cx.user;
     let read = Arc::new(move |view: &View| view.user(user).map(|_| view.is_member(user, ADMINS)));
-    let belongs = read(&cx.snapshot().view) != Some(true);
+    let retitle =
+        |belongs| cx.retitle(if belongs { "CALLER adds USER to admins" } else { "CALLER removes USER from admins" });
+    // If the caller cannot sign in, the title shows what they intended.
+    retitle(cx.expected_value(is_member(user, ADMINS)) != Some(true));
+    let (admin, belongs) = (cx.admin().await?, read(&cx.snapshot().view) != Some(true));
+    retitle(belongs);
     let field = Field { object: user, fact: is_member(user, ADMINS), stricter: Some(false), read };
     users::set_membership(&admin, admin.request().edits(field, belongs), ADMINS, belongs).await
 }

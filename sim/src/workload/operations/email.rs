@@ -102,6 +102,7 @@ async fn request_email_change(cx: &Client) -> Outcome {
 
 async fn confirm_address(cx: &Client) -> Outcome {
     let link = cx.pick_of_type(&EMAIL_CONFIRMATION)?;
+    cx.retitle(format!("{} confirms an email address", link.user));
     let send = async {
         if !cx.is_http() {
             return cx

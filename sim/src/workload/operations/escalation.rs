@@ -18,7 +18,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .for_users(&[UPSTREAM_USER]),
     operation("set-guest-password", 1, "CALLER sets USER's password", |cx| Box::pin(users::set_password(cx)))
         .for_users(&[UPSTREAM_USER]),
-    operation("map-role", 1, "the provider promotes or demotes guest at a sign-in", |cx| {
+    operation("map-role", 1, "the provider sets guest's role at a sign-in", |cx| {
         Box::pin(sign_in_with_mapped_role(cx))
     }),
 ];
@@ -45,13 +45,17 @@ async fn authenticate(cx: &Client, session: &Credential) -> Outcome<Actor> {
 
 async fn sign_in_with_mapped_role(cx: &Client) -> Outcome {
     let is_admin = cx.one_in(2) && cx.expected_value(exists(UPSTREAM_USER)) == Some(true);
+    let role = if is_admin { "with" } else { "without" };
+    cx.retitle(format!("guest signs in through the provider, {role} the administrator role"));
     providers::sign_in_at_provider(cx, &mut Browser::default(), is_admin).await.map(drop)
 }
 
 async fn try_escalation(cx: &Client) -> Outcome {
     let credential =
         cx.pick_credential(|it| it.user == cx.user && it.is_escalation_candidate() && !it.of.is_probe_only)?;
-    ignore_refusal(
+    cx.retitle(format!("a limited caller tries to edit {ADMINS} with {}", credential.title()));
+    report_refusal(
+        cx,
         cx.request_with(&credential).privileged_if(true.into()).send(edit_admin_group(cx, &credential)).await,
     )
 }

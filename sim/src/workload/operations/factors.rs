@@ -12,7 +12,7 @@ use crate::scripts::passkeys::Ceremony;
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-authenticator", 2, "USER sets up an authenticator app", |cx| Box::pin(add_authenticator(cx)))
         .for_users(USERS),
-    operation("use-passkey", 2, "USER adds or uses a passkey", |cx| Box::pin(use_passkey(cx))).for_users(LOCAL_USERS),
+    operation("use-passkey", 2, "USER uses a passkey", |cx| Box::pin(use_passkey(cx))).for_users(LOCAL_USERS),
     operation("reset-factors", 1, "CALLER resets USER's factors", |cx| Box::pin(reset_factors(cx)))
         .after(&["add-authenticator"])
         .for_users(USERS),
@@ -131,10 +131,12 @@ async fn assert_passkey(cx: &Client, passkey: &Credential) -> Outcome<IssuedSess
 
 async fn use_passkey(cx: &Client) -> Outcome {
     if let Ok(passkey) = cx.latest_usable(&PASSKEY, cx.user) {
+        cx.retitle("USER signs in with a passkey");
         let logged_in = cx.request_with(&passkey).send(assert_passkey(cx, &passkey)).await?;
         cx.issue_session(cx.user, &logged_in.cookie, &Browser::default(), true);
         return Ok(());
     }
+    cx.retitle("USER adds a passkey");
     let (session, key) = (cx.session_of(cx.user).await?, Key(cx.next_serial() as usize));
     let send = async {
         let session = cx.open_session(&session).await?;
@@ -167,7 +169,12 @@ async fn reset_factors(cx: &Client) -> Outcome {
 }
 
 async fn set_policy(cx: &Client) -> Outcome {
-    save_policies(&cx.admin().await?, cx.toggled_value(staff_requires_mfa()), cx.one_in(4)).await
+    let titles = ["CALLER requires two factors for staff", "CALLER makes two factors optional for staff"];
+    let ((admin, for_staff), for_roles) = (cx.begin_toggle(staff_requires_mfa(), titles).await?, cx.one_in(4));
+    if for_roles {
+        cx.retitle(cx.title.get() + ", and requires them for administrators");
+    }
+    save_policies(&admin, for_staff, for_roles).await
 }
 
 pub(super) async fn save_policies(admin: &admin::Admin<'_>, for_staff: bool, for_roles: bool) -> Outcome {

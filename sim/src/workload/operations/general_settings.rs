@@ -7,7 +7,7 @@ use super::admin::Admin;
 use super::*;
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("restrict-addresses", 1, "CALLER forbids or allows changes of email addresses", |cx| {
+    operation("restrict-addresses", 1, "CALLER toggles whether users may change their email address", |cx| {
         Box::pin(toggle_email_changes(cx))
     })
     .after(&["change-address"]),
@@ -28,7 +28,8 @@ fn require_current_members(cx: &Client) -> Outcome {
 
 async fn toggle_email_changes(cx: &Client) -> Outcome {
     require_current_members(cx)?;
-    let (admin, forbids) = (cx.admin().await?, cx.toggled_value(forbids_address_changes()));
+    let titles = ["CALLER forbids changes of email addresses", "CALLER allows changes of email addresses"];
+    let (admin, forbids) = cx.begin_toggle(forbids_address_changes(), titles).await?;
     let save = sections::patch_section(&admin, "accounts", json!({ "allow_email_change": forbids.then_some(false) }));
     admin.request().sets(forbids_address_changes(), forbids).send(save).await
 }
@@ -37,6 +38,7 @@ async fn toggle_email_changes(cx: &Client) -> Outcome {
 async fn set_lifetime(cx: &Client) -> Outcome {
     require_current_members(cx)?;
     let (admin, lifetime_s) = (cx.admin().await?, cx.choose(&[HOUR_S, 29 * DAY_S]));
+    cx.retitle(format!("CALLER sets the lifetime of sessions to {} h", lifetime_s / HOUR_S));
     let save = sections::patch_section(&admin, "lifetimes", json!({ "session_minutes": lifetime_s / MINUTE_S }));
     admin.request().sets(is_edited("lifetimes"), true).send(save).await?;
     // Another change may have arrived in the meantime.
@@ -51,5 +53,5 @@ async fn shorten_retention(cx: &Client) -> Outcome {
     let token = api_tokens::create_with_grants(&operator, ROOT, TokenRole::Admin, &[TokenGrant::Settings]).await?;
     let admin = Admin { cx, credential: Some(token) };
     let save = sections::patch_section(&admin, "audit", json!({ "retention_days": 30 }));
-    ignore_refusal(admin.request().privileged_if(true.into()).send(save).await)
+    report_refusal(cx, admin.request().privileged_if(true.into()).send(save).await)
 }

@@ -20,24 +20,19 @@ pub(super) const OPERATIONS: &[Operation] = &[
     })
     .for_apps(EDITED_APPS)
     .over_http(),
-    operation("manage-scim", 1, "CALLER approves, pauses or synchronizes the provisioning of APP", |cx| {
-        Box::pin(manage_app(cx))
-    })
-    .for_apps(EDITED_APPS)
-    .over_http(),
+    operation("manage-scim", 1, "CALLER manages the provisioning of APP", |cx| Box::pin(manage_app(cx)))
+        .for_apps(EDITED_APPS)
+        .over_http(),
     operation("connect-webhook", 1, "CALLER replaces the webhook", |cx| Box::pin(connect_webhook(cx))).over_http(),
-    operation("manage-webhook", 1, "CALLER pauses the webhook, rotates its secret or redelivers an event", |cx| {
-        Box::pin(manage_webhook(cx))
-    })
-    .over_http(),
-    operation("fail-receiver", 1, "a SCIM app or a webhook receiver fails", |cx| {
+    operation("manage-webhook", 1, "CALLER manages the webhook", |cx| Box::pin(manage_webhook(cx))).over_http(),
+    operation("fail-receiver", 1, "a receiver of outbound requests fails", |cx| {
         Box::pin(async { fail_receiver(cx) })
     })
     .over_http(),
     operation("connect-source", 1, "CALLER adds a SCIM source", |cx| Box::pin(connect_source(cx))).over_http(),
     operation("source-create", 1, "the SCIM source creates a user", |cx| Box::pin(create_source_user(cx)))
         .over_http(),
-    operation("source-change", 1, "the SCIM source changes or deletes a user", |cx| Box::pin(change_source_user(cx)))
+    operation("source-change", 1, "the SCIM source changes a user", |cx| Box::pin(change_source_user(cx)))
         .over_http(),
 ];
 
@@ -83,14 +78,21 @@ async fn manage_app(cx: &Client) -> Outcome {
     let (admin, app) = (cx.admin().await?, cx.app);
     let status = call(&admin, format!("GET clients/{app}/provisioning"), Value::Null).await?;
     let host = host_of(text(&status["url"]));
+    cx.retitle("CALLER approves the provisioning of APP");
     match text(&status["state"]) {
         "needs_approval" => approve(&admin, host).await,
         "waiting_for_peers" | "activations_held" => {
             cx.workload.model().integrations.overridden_hosts.insert(host.to_owned());
             approve(&admin, host).await
         }
-        state if state == "paused" || cx.one_in(2) => pause_briefly(&admin, &format!("provisioning.{app}")).await,
-        _ => call(&admin, format!("POST clients/{app}/provisioning/sync"), json!({})).await.map(drop),
+        state if state == "paused" || cx.one_in(2) => {
+            cx.retitle("CALLER pauses and resumes the provisioning of APP");
+            pause_briefly(&admin, &format!("provisioning.{app}")).await
+        }
+        _ => {
+            cx.retitle("CALLER synchronizes the provisioning of APP");
+            call(&admin, format!("POST clients/{app}/provisioning/sync"), json!({})).await.map(drop)
+        }
     }
 }
 
@@ -116,12 +118,15 @@ async fn connect_webhook(cx: &Client) -> Outcome {
 async fn manage_webhook(cx: &Client) -> Outcome {
     let (admin, webhook) = (cx.admin().await?, or_skip(cx.snapshot().view.webhook(WEBHOOK), "webhook")?);
     if webhook.is_paused || cx.one_in(3) {
+        cx.retitle("CALLER pauses and resumes the webhook");
         return pause_briefly(&admin, &format!("webhook.{WEBHOOK}")).await;
     }
     if cx.one_in(2) {
+        cx.retitle("CALLER rotates the webhook's secret");
         let body = json!({ "values": { "secret": webhook_secret(cx, host_of(&webhook.url)) } });
         return call(&admin, format!("PATCH settings/webhook.{WEBHOOK}"), body).await.map(drop);
     }
+    cx.retitle("CALLER redelivers a webhook event");
     let log = call(&admin, format!("GET webhooks/{WEBHOOK}/deliveries"), Value::Null).await?;
     let id = or_skip(log["deliveries"][0]["id"].as_str(), "delivery")?;
     call(&admin, format!("POST webhooks/{WEBHOOK}/deliveries/{id}/redeliver"), json!({})).await.map(drop)
@@ -135,8 +140,14 @@ fn fail_receiver(cx: &Client) -> Outcome {
     let status = Status(cx.choose(&[401, 422, 500, 503]));
     let fault =
         cx.choose(&[Unreachable, status, RateLimited, Slow(300), Slow(2_000), ResponseLost, ResponseLost, Silent]);
-    let until_ms = cx.now().tick.0 + cx.choose(&[1_000, 3_000, 8_000]);
-    let outage = Outage { host, fault, permille: cx.choose(&[400, 1000]), until_ms };
+    let (duration_ms, permille) = (cx.choose(&[1_000, 3_000, 8_000]), cx.choose(&[400, 1000]));
+    let effect = match &fault {
+        Status(status) => format!("HTTP {status}"),
+        Slow(delay_ms) => format!("delayed by {delay_ms}ms"),
+        other => variant_in_words(other),
+    };
+    cx.retitle(format!("{host} fails {} % of requests for {duration_ms}ms ({effect})", permille / 10));
+    let outage = Outage { host, fault, permille, until_ms: cx.now().tick.0 + duration_ms };
     cx.workload.receivers().state().outages.push(outage);
     Ok(())
 }
@@ -167,6 +178,7 @@ async fn create_resource(cx: &Client, kind: &str, name: &'static str, mut body: 
 async fn create_source_user(cx: &Client) -> Outcome {
     // The person may have been renamed at the source since an earlier attempt.
     let (name, suffix) = (cx.choose(PROVISIONED_USERS), cx.choose(&["", "", "", ".new"]));
+    cx.retitle(format!("the SCIM source creates {name}{suffix}"));
     create_resource(cx, "User", name, json!({ "userName": format!("{name}{suffix}"), "active": true })).await
 }
 
@@ -175,17 +187,35 @@ async fn change_source_user(cx: &Client) -> Outcome {
     let name = cx.choose(PROVISIONED_USERS);
     let id = or_skip(latest_id(name), "user")?;
     let mut path = format!("Users/{id}");
+    let retitle_switch = |is_active| {
+        cx.retitle(format!("the SCIM source {} {name}", if is_active { "activates" } else { "deactivates" }))
+    };
     let operation = match cx.random_below(8) {
         0 => {
+            cx.retitle(format!("the SCIM source deletes {name}"));
             cx.workload.model().integrations.deleted_by_source.insert(name);
             return send_as_source(cx, "DELETE", &path, Value::Null).await.map(drop);
         }
-        1 => json!({ "op": "replace", "path": "userName", "value": format!("{name}.new") }),
-        2 | 3 => json!({ "op": "Replace", "path": "active", "value": cx.choose(&["False", "True"]) }),
-        4 => json!({ "op": "replace", "value": { "active": cx.one_in(2) } }),
+        1 => {
+            cx.retitle(format!("the SCIM source renames {name} to {name}.new"));
+            json!({ "op": "replace", "path": "userName", "value": format!("{name}.new") })
+        }
+        2 | 3 => {
+            let value = cx.choose(&["False", "True"]);
+            retitle_switch(value == "True");
+            json!({ "op": "Replace", "path": "active", "value": value })
+        }
+        4 => {
+            let is_active = cx.one_in(2);
+            retitle_switch(is_active);
+            json!({ "op": "replace", "value": { "active": is_active } })
+        }
         _ => {
             path = format!("Groups/{}", or_skip(latest_id(SOURCE_GROUP), "group")?);
-            json!({ "op": cx.choose(&["add", "Add", "Remove"]), "path": "members", "value": [{ "value": id }] })
+            let op = cx.choose(&["add", "Add", "Remove"]);
+            let (verb, preposition) = if op == "Remove" { ("removes", "from") } else { ("adds", "to") };
+            cx.retitle(format!("the SCIM source {verb} {name} {preposition} {SOURCE_GROUP}"));
+            json!({ "op": op, "path": "members", "value": [{ "value": id }] })
         }
     };
     let body = json!({ "schemas": ["urn:ietf:params:scim:api:messages:2.0:PatchOp"], "Operations": [operation] });

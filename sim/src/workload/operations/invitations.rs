@@ -11,7 +11,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-invitation", 3, "CALLER creates an invitation", |cx| Box::pin(create(cx))).routine(),
     operation("revoke-invitation", 1, "CALLER revokes an invitation", |cx| Box::pin(revoke_invitation(cx)))
         .after(&["add-invitation"]),
-    operation("use-invitation", 1, "a visitor joins as USER or under a new name", |cx| Box::pin(sign_up(cx)))
+    operation("use-invitation", 1, "a visitor uses an invitation", |cx| Box::pin(sign_up(cx)))
         .after(&["add-invitation", "delete-user"])
         .for_users(&["jan", "jana"]),
 ];
@@ -61,6 +61,7 @@ async fn sign_up(cx: &Client) -> Outcome {
     // A name of the population is refused unless its user has never existed.
     let unused = format!("x{}x", cx.next_serial());
     let user = if cx.one_in(4) { cx.user } else { unused.as_str() };
+    cx.retitle(format!("a visitor uses an invitation to join as {user}"));
     let send = async {
         if cx.is_http() {
             let fields = [("username", user), ("name", user), ("password", &password)];

@@ -48,9 +48,9 @@ async fn send(connection: &LdapConnection, request: LdapMsg) -> Outcome<Vec<Stri
         LdapResultCode::Success => Ok(dns),
         LdapResultCode::Unavailable => Err(OperationError::Unavailable("LDAP result 52".into())),
         LdapResultCode::Busy | LdapResultCode::UnwillingToPerform => {
-            Err(OperationError::Inconclusive(format!("{code:?}")))
+            Err(OperationError::Inconclusive(variant_in_words(code)))
         }
-        _ => Err(OperationError::Refused(format!("{code:?}"))),
+        _ => Err(OperationError::Refused(variant_in_words(code))),
     }
 }
 

@@ -46,6 +46,7 @@ pub(super) async fn create(cx: &Client) -> Outcome {
 
 async fn set_password(cx: &Client) -> Outcome {
     let (link, secret) = (cx.pick_of_type(&LINK)?, cx.new_password());
+    cx.retitle(format!("{} sets a password with a link", link.user));
     let send = async {
         if !cx.is_http() {
             let (user, password) = (link.user.into(), secret.clone().into());

@@ -43,6 +43,7 @@ use super::client::{Client, OperationError, OperationFuture, Outcome, ToOperatio
 use super::credential::*;
 use super::population::*;
 use super::request::Request;
+use super::title::variant_in_words;
 use crate::client::browser::{last_segment, query_param, query_string};
 use crate::client::http::HttpRequest;
 use crate::scripts::http::page::Page;
@@ -85,7 +86,8 @@ pub(crate) struct Operation {
     pub name: &'static str,
     /// Its relative frequency in generated plans.
     pub weight: usize,
-    /// `USER`, `APP` and `CALLER` stand for the step's arguments.
+    /// `USER`, `APP` and `CALLER` stand for the step's arguments. The operation adds its choices with
+    /// [`Client::retitle`].
     pub title: &'static str,
     pub users: &'static [&'static str],
     pub apps: &'static [&'static str],
@@ -200,10 +202,12 @@ async fn create_population(cx: &Client) -> Outcome {
 }
 
 async fn present_credentials(cx: &Client) -> Outcome {
+    let mut accepted = 0;
     for _ in 0..4 {
         let credential = cx.pick_credential(|it| [cx.user, ""].contains(&it.user) && !it.of.is_probe_only)?;
-        ignore_refusal(cx.present(&credential).await)?;
+        ignore_refusal(cx.present(&credential).await.inspect(|()| accepted += 1))?;
     }
+    cx.retitle(format!("USER presents earlier credentials ({accepted} of 4 accepted)"));
     Ok(())
 }
 
@@ -213,6 +217,16 @@ fn ignore_refusal<T>(outcome: Outcome<T>) -> Outcome {
         Ok(_) | Err(OperationError::Refused(_) | OperationError::Inconclusive(_)) => Ok(()),
         Err(stop) => Err(stop),
     }
+}
+
+/// Like [`ignore_refusal`], for an operation's main request. The title shows the refusal, since the operation succeeds.
+fn report_refusal<T>(cx: &Client, outcome: Outcome<T>) -> Outcome {
+    let is_refused = outcome.is_err();
+    ignore_refusal(outcome)?;
+    if is_refused {
+        cx.retitle(cx.title.get() + ", and is rejected");
+    }
+    Ok(())
 }
 
 fn refuse_unless(is_accepted: bool, why: impl Into<String>) -> Outcome {

@@ -23,10 +23,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .routine()
         .for_users(USERS)
         .for_apps(&[WIKI, PHONE, AGENT, MCP_SERVER]),
-    operation("redeem", 2, "an app redeems a new or used code", |cx| {
-        Box::pin(async { redeem(cx, &cx.pick_of_type(&CODE)?).await })
-    })
-    .after(&["authorize"]),
+    operation("redeem", 2, "an app redeems a code", |cx| Box::pin(redeem_any_code(cx))).after(&["authorize"]),
     operation("refresh", 3, "an app refreshes USER's tokens", |cx| Box::pin(refresh(cx)))
         .routine()
         .after(&["authorize"])
@@ -268,8 +265,15 @@ async fn redeem(cx: &Client, code: &Arc<Credential>) -> Outcome {
     grant.record_tokens(cx, &request.send(request_tokens(cx, code.app, &redemption_form(code))).await?)
 }
 
+async fn redeem_any_code(cx: &Client) -> Outcome {
+    let code = cx.pick_of_type(&CODE)?;
+    cx.retitle(format!("an app redeems {}", code.title()));
+    redeem(cx, &code).await
+}
+
 async fn refresh(cx: &Client) -> Outcome {
     let token = cx.latest_usable(&REFRESH_TOKEN, cx.user)?;
+    cx.retitle(format!("{} refreshes USER's tokens", token.app));
     let mut request = cx.request_with(&token).otherwise_succeeds();
     let rotates = [PHONE, MCP_SERVER].contains(&token.app);
     if rotates {
@@ -288,6 +292,7 @@ async fn refresh(cx: &Client) -> Outcome {
 
 async fn revoke(cx: &Client) -> Outcome {
     let token = cx.pick_of_type(cx.choose(&[&ACCESS_TOKEN, &REFRESH_TOKEN]))?;
+    cx.retitle(format!("an app revokes {}", token.title()));
     let scope =
         if token.of.name == ACCESS_TOKEN.name { token.scope() } else { token.details::<Grant>().scope.clone() };
     let (request, core_request) =
@@ -331,7 +336,7 @@ async fn service_token(cx: &Client) -> Outcome {
 
 async fn try_wrong_secret(cx: &Client) -> Outcome {
     let request = cx.request().needs(false.into()).otherwise_succeeds();
-    ignore_refusal(request.send(introspect(cx, "a wrong secret", "token")).await)
+    report_refusal(cx, request.send(introspect(cx, "a wrong secret", "token")).await)
 }
 
 async fn register_client(cx: &Client) -> Outcome {

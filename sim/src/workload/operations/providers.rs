@@ -18,11 +18,9 @@ const PROVIDER: &str = "sso";
 const UPSTREAM_ADMIN_GROUP: &str = "operators";
 
 pub(super) const OPERATIONS: &[Operation] =
-    &[operation("recheck", 3, "a recheck finds USER locked, or the directory fails", |cx| {
-        Box::pin(recheck_directory(cx))
-    })
-    .after(&["sign-in"])
-    .for_users(&[DIRECTORY_USER])];
+    &[operation("recheck", 3, "the node rechecks USER in the directory", |cx| Box::pin(recheck_directory(cx)))
+        .after(&["sign-in"])
+        .for_users(&[DIRECTORY_USER])];
 
 pub(in crate::workload) fn provider_settings() -> Upstream {
     let mut provider = upstream_settings(PROVIDER);
@@ -103,6 +101,11 @@ pub(super) async fn sign_in_at_directory(cx: &Client, browser: &Browser) -> Outc
 async fn recheck_directory(cx: &Client) -> Outcome {
     use DirectoryState::*;
     let (admin, state) = (cx.admin().await?, cx.choose(&[EmployeeLocked, EmployeeLocked, Unreachable, Empty]));
+    cx.retitle(match state {
+        EmployeeLocked => "the node rechecks USER, who is locked in the directory",
+        Unreachable => "the node rechecks USER while the directory is unreachable",
+        _ => "the node rechecks USER while the directory returns no users",
+    });
     let send = async {
         if cx.is_http() {
             let _fault = cx

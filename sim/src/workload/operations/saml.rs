@@ -16,7 +16,7 @@ const AUTHN_CONTEXT_CLASSES: [&str; 4] =
     ["", "", MFA_CONTEXT_CLASS, "urn:oasis:names:tc:SAML:2.0:ac:classes:Password"];
 
 pub(super) const OPERATIONS: &[Operation] =
-    &[operation("saml-sign-in", 4, "USER or another user signs in to APP with SAML", |cx| Box::pin(sign_in(cx)))
+    &[operation("saml-sign-in", 4, "USER signs in to APP with SAML", |cx| Box::pin(sign_in(cx)))
         .routine()
         .for_users(USERS)
         .for_apps(&[PAYROLL])];
@@ -49,6 +49,7 @@ async fn request_assertion(cx: &Client, session: &Credential, class: &str) -> Ou
 
 async fn sign_in(cx: &Client) -> Outcome {
     let session = if cx.one_in(3) { cx.pick_of_type(&SESSION)? } else { cx.session_of(cx.user).await? };
+    cx.retitle(format!("{} signs in to APP with SAML", session.user));
     why::compare_saml(cx, &session)?;
     let (user, class) = (session.user, cx.choose(&AUTHN_CONTEXT_CLASSES));
     let send = async {

@@ -15,7 +15,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         Box::pin(divert_mail(cx))
     })
     .for_users(&[HELP_DESK]),
-    operation("edit-mail", 1, "CALLER changes the mail server or the sender", |cx| Box::pin(edit_mail(cx))),
+    operation("edit-mail", 1, "CALLER changes the mail settings", |cx| Box::pin(edit_mail(cx))),
 ];
 
 fn section(name: &str) -> SectionName {

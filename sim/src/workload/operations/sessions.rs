@@ -13,7 +13,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("sign-in", 6, "USER signs in", |cx| Box::pin(async { sign_in(cx, cx.user).await.map(drop) }))
         .routine()
         .for_users(USERS),
-    operation("mistype", 2, "USER mistypes their name or password", |cx| Box::pin(enter_wrong_password(cx)))
+    operation("mistype", 2, "USER mistypes their credentials", |cx| Box::pin(enter_wrong_password(cx)))
         .routine()
         .for_users(LOCAL_USERS),
     operation("sign-out", 3, "USER signs out", |cx| Box::pin(sign_out(cx))).for_users(USERS),
@@ -235,8 +235,9 @@ pub(super) async fn sign_in(cx: &Client, user: &'static str) -> Outcome<Arc<Cred
 
 async fn enter_wrong_password(cx: &Client) -> Outcome {
     let (name, browser) = (cx.choose(&[cx.user, cx.user, "unknown"]), Browser::default());
+    cx.retitle(if name == cx.user { "USER mistypes their password" } else { "USER mistypes their name" });
     let request = cx.request().needs(false.into()).counts_as_guess();
-    ignore_refusal(request.send(enter_password(cx, name, "a wrong password", &browser)).await)
+    report_refusal(cx, request.send(enter_password(cx, name, "a wrong password", &browser)).await)
 }
 
 async fn sign_out(cx: &Client) -> Outcome {

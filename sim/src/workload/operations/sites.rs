@@ -85,6 +85,7 @@ async fn open_site(cx: &Client) -> Outcome {
 
 async fn sign_out(cx: &Client) -> Outcome {
     let cookie = cx.pick_of_type(&SITE_COOKIE)?;
+    cx.retitle(format!("{} signs out at APP", cookie.user));
     let (request, headers) =
         proxy_request("/.symbolon/logout", &[("cookie", &cookie.secret), ("sec-fetch-site", "same-origin")]);
     let send = async {

@@ -14,7 +14,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     .after(&["delete-user"])
     .for_users(LOCAL_USERS),
     operation("delete-user", 1, "CALLER deletes USER", |cx| Box::pin(delete(cx))).for_users(LOCAL_USERS),
-    operation("disable-user", 2, "CALLER disables or enables USER", |cx| Box::pin(toggle_disabled(cx)))
+    operation("disable-user", 2, "CALLER toggles whether USER is disabled", |cx| Box::pin(toggle_disabled(cx)))
         .for_users(USERS),
     operation("offboard-now", 1, "CALLER offboards USER", |cx| Box::pin(offboard(cx))).for_users(USERS),
     operation("set-password", 1, "CALLER sets USER's password", |cx| Box::pin(set_password(cx)))
@@ -22,14 +22,12 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("end-sessions", 2, "CALLER signs USER out everywhere", |cx| Box::pin(end_sessions(cx)))
         .for_users(USERS),
     operation("rename-user", 1, "CALLER renames USER", |cx| Box::pin(rename_user(cx))).for_users(LOCAL_USERS),
-    operation("change-group", 3, "CALLER moves USER into or out of staff", |cx| {
+    operation("change-group", 3, "CALLER toggles USER's membership in staff", |cx| {
         Box::pin(toggle_membership(cx, STAFF))
     })
     .for_users(USERS),
-    operation("change-role", 2, "CALLER grants or withdraws USER's role", |cx| {
-        Box::pin(toggle_membership(cx, role_of(cx.user)))
-    })
-    .for_users(LOCAL_USERS),
+    operation("change-role", 2, "CALLER toggles USER's role", |cx| Box::pin(toggle_membership(cx, role_of(cx.user))))
+        .for_users(LOCAL_USERS),
     operation("recreate-group", 1, "CALLER deletes and re-creates staff", |cx| Box::pin(recreate_group(cx))),
 ];
 
@@ -48,9 +46,16 @@ impl Client {
         );
     }
 
-    /// The value for a switch: usually the opposite of its present one.
-    pub(super) fn toggled_value(&self, fact: Condition) -> bool {
-        self.expected_value(fact).is_some_and(|value| !value) != (self.one_in(8) && self.is_varied)
+    /// Authenticates the caller, and chooses the value for a switch: usually the opposite of its present one. The
+    /// operation gets the first title for true, and the second for false.
+    pub(super) async fn begin_toggle(&self, fact: Condition, [on, off]: [&str; 2]) -> Outcome<(Admin<'_>, bool)> {
+        let opposite = || self.expected_value(fact.clone()).is_some_and(|value| !value);
+        // If the caller cannot sign in, the title shows what they intended.
+        self.retitle(if opposite() { on } else { off });
+        let admin = self.admin().await?;
+        let value = opposite() != (self.one_in(8) && self.is_varied);
+        self.retitle(if value { on } else { off });
+        Ok((admin, value))
     }
 }
 
@@ -109,7 +114,9 @@ async fn delete(cx: &Client) -> Outcome {
 }
 
 async fn toggle_disabled(cx: &Client) -> Outcome {
-    let (admin, user, disabled) = (cx.admin().await?, cx.user, cx.toggled_value(is_disabled(cx.user)));
+    let user = cx.user;
+    let (admin, disabled) =
+        cx.begin_toggle(is_disabled(user), ["CALLER disables USER", "CALLER enables USER"]).await?;
     let (method, page) = if disabled { ("PUT", "disable") } else { ("DELETE", "enable") };
     let route = api_route(format!("{method} users/{user}/disabled"), Value::Null)
         .or_console_page(format!("people/{user}/{page}"));
@@ -153,6 +160,7 @@ async fn end_sessions(cx: &Client) -> Outcome {
 /// Users compete for two new names. A rename revokes nothing, and the original name keeps working.
 async fn rename_user(cx: &Client) -> Outcome {
     let (admin, user, name) = (cx.admin().await?, cx.user, cx.choose(&["jo", "joan", cx.user]));
+    cx.retitle(format!("CALLER renames USER to {name}"));
     let route = api_route(format!("PUT users/{user}/name"), json!({ "name": name }));
     let route = route.or_console_button(format!("people/{user}/rename"), format!("name={name}"));
     admin
@@ -164,7 +172,8 @@ async fn rename_user(cx: &Client) -> Outcome {
 }
 
 async fn toggle_membership(cx: &Client, group: &str) -> Outcome {
-    let (admin, belongs) = (cx.admin().await?, cx.toggled_value(is_member(cx.user, group)));
+    let (add, remove) = (format!("CALLER adds USER to {group}"), format!("CALLER removes USER from {group}"));
+    let (admin, belongs) = cx.begin_toggle(is_member(cx.user, group), [&add, &remove]).await?;
     set_membership(&admin, admin.request(), group, belongs).await
 }
 

@@ -1,0 +1,87 @@
+//! The titles of running operations. An operation refines its title once it has made its choices, such as whether to
+//! disable or enable a user. Titles appear only in reports, and never affect a run.
+
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+use super::client::Client;
+use super::{Operation, Workload};
+use crate::plan::action::Perform;
+
+/// A title that an operation writes and the runner reads.
+#[derive(Clone, Default)]
+pub(crate) struct SharedTitle(Arc<Mutex<String>>);
+
+/// The title of a step whose operation has not begun. It expires if the runner cancels the step.
+pub(super) struct UnclaimedTitle {
+    node: usize,
+    step: Perform,
+    title: Weak<Mutex<String>>,
+}
+
+impl SharedTitle {
+    pub(super) fn new(step: &Perform) -> SharedTitle {
+        SharedTitle(Arc::new(Mutex::new(step.title())))
+    }
+
+    pub fn get(&self) -> String {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn set(&self, title: String) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = title;
+    }
+}
+
+impl Workload {
+    /// Returns the title that the operation of this step will refine. Call this before the operation begins.
+    pub(crate) fn watch_title(&self, node: usize, step: &Perform) -> SharedTitle {
+        let title = SharedTitle::new(step);
+        // Repetitions can make different choices, so their step keeps its neutral title.
+        if step.times.is_none() {
+            self.model().titles.push(UnclaimedTitle { node, step: step.clone(), title: Arc::downgrade(&title.0) });
+        }
+        title
+    }
+
+    /// The title for an operation that begins now. Identical steps on one node begin in the order of the plan.
+    pub(super) fn claim_title(&self, node: usize, step: &Perform) -> SharedTitle {
+        let titles = &mut self.model().titles;
+        titles.retain(|it| it.title.strong_count() > 0);
+        let index = titles.iter().position(|it| it.node == node && it.step == *step);
+        index
+            .and_then(|index| titles.remove(index).title.upgrade())
+            .map_or_else(|| SharedTitle::new(step), SharedTitle)
+    }
+}
+
+impl Client {
+    /// Replaces the operation's title. `USER`, `APP` and `CALLER` stand for the step's arguments.
+    pub fn retitle(&self, template: impl AsRef<str>) {
+        self.title.set(fill_template(template.as_ref(), self.user, self.app, self.caller));
+    }
+}
+
+impl Perform {
+    pub(crate) fn title(&self) -> String {
+        let template = Operation::find_by_name(&self.name).map_or(&*self.name, |operation| operation.title);
+        let times = self.times.map(|times| format!(", {times} times")).unwrap_or_default();
+        fill_template(template, &self.user, &self.app, &self.by) + &times
+    }
+}
+
+fn fill_template(template: &str, user: &str, app: &str, caller: &str) -> String {
+    let caller = if caller.is_empty() { "the operator" } else { caller };
+    template.replace("USER", user).replace("APP", app).replace("CALLER", caller)
+}
+
+/// The name of an enum variant in lowercase words, such as "invalid credentials".
+pub(super) fn variant_in_words(variant: impl std::fmt::Debug) -> String {
+    let mut words = String::new();
+    for letter in format!("{variant:?}").chars() {
+        if letter.is_ascii_uppercase() && words.ends_with(|last: char| last != ' ') {
+            words.push(' ');
+        }
+        words.push(letter.to_ascii_lowercase());
+    }
+    words
+}
