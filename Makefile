@@ -32,7 +32,7 @@ MUTANTS = --features mutants
 RAFT = --manifest-path sim/engine/examples/raft/Cargo.toml
 
 # The suites of `make e2e` and of the nightly `e2e` workflow. Each is a script in node/e2e.
-SUITES = acme alerts apps availability browser clients company debugger docker forward-auth forward-auth-apps helm kerberos keycloak keycloak-claims ldap ldap-server lifecycle mcp migrate notifications openapi packages porcupine proxies saml scim upgrade
+SUITES = acme alerts apps availability browser clients company debugger docker forward-auth forward-auth-apps helm kerberos keycloak keycloak-claims lab ldap ldap-server lifecycle mcp migrate notifications openapi packages porcupine proxies saml scim upgrade
 
 SIM = $(TARGET)/$(PROFILE:dev=debug)/symbolon-sim
 flag = $(if $(2),--$(1) $(2))
@@ -132,6 +132,11 @@ replay: HTML = $(TARGET)/replay.html
 replay: $(if $(SEED),tools,$(if $(filter replay,$(MAKECMDGOALS)),$(error a seed is missing, as in `make replay SEED=91`))) ## replay a seed or a scenario to get its timeline and debugger page: make replay SEED=91 [WORLD=] [HTML=] [PROFILE=release]
 	$(BUILD)
 	$(SIM) replay $(SEED) $(call flag,world,$(WORLD)) $(call flag,html,$(HTML))
+
+.PHONY: lab
+lab: tools ## inject faults into a simulated cluster from a browser, and save the result in target/lab: make lab [SEED=91] [PORT=]
+	$(BUILD)
+	$(SIM) lab $(SEED) --dir $(TARGET)/lab $(call flag,port,$(PORT))
 
 .PHONY: docs
 docs: ## build the manual as a searchable site in target/book; installs mdBook into target/mdbook if it is missing

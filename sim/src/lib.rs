@@ -16,6 +16,7 @@ pub mod environment;
 pub mod generators;
 mod guidance;
 pub mod history;
+mod lab;
 pub mod measure;
 pub mod model;
 pub mod modes;

@@ -1,5 +1,7 @@
-//! Tests the example scenarios in `scenarios/tour`, which fail on purpose. Each must fail as its description states,
-//! and only because of its expectation.
+//! Tests the example scenarios in `scenarios/tour`: the lab's scenario, and one that must fail as its description
+//! states, and only because of its expectation.
+
+mod lab;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -26,8 +28,10 @@ fn symbolon_sim(arguments: &[&str]) -> Output {
 #[test]
 fn every_scenario_of_the_tour_is_tested_here() {
     let files = std::fs::read_dir(Path::new(ROOT).join("scenarios/tour")).expect("the directory is there");
-    let files: Vec<PathBuf> = files.map(|entry| entry.expect("it can be read").path()).collect();
-    assert_eq!(files.len(), 1, "{files:?}");
+    let mut files: Vec<PathBuf> = files.map(|entry| entry.expect("it can be read").path()).collect();
+    files.sort();
+    assert_eq!(files.len(), 2, "{files:?}");
+    assert!(files[1].ends_with("lab.toml"));
     assert!(files[0].ends_with(Path::new(GONE_TOO_EARLY).file_name().expect("it has a name")));
 }
 

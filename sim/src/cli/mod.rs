@@ -6,6 +6,7 @@
 
 mod compare;
 mod coverage;
+mod lab;
 mod mutants;
 mod new;
 mod recording;
@@ -49,6 +50,8 @@ enum SimCommand {
     Merge(MergeCommand),
     /// Replays a seed or a plan, and prints its timeline and the events that led to a failure.
     Replay(WithMode<ReplayCommand>),
+    /// Serves the debugger on loopback, with controls that add faults and operations to a run in core mode.
+    Lab(lab::LabOptions),
     /// Prints only the timeline of a seed or a plan. Nodes with the same letter have the same state.
     Timeline(WithMode<TimelineCommand>),
     /// Exports the client operations of a seed or a plan for an independent checker, such as Porcupine or Knossos.
@@ -113,6 +116,7 @@ pub fn main() -> ExitCode {
         SimCommand::Coverage(options) => options.run(coverage::coverage),
         SimCommand::Merge(merge) => merge.run_with_mode_names(SimulationMode::cli_name_for),
         SimCommand::Replay(replay) => replay.run(ReplayCommand::run),
+        SimCommand::Lab(options) => lab::run(&options),
         SimCommand::Timeline(timeline) => timeline.run(TimelineCommand::run),
         SimCommand::History(history) => history.run(ExportHistory::run),
         SimCommand::Recording(arguments) => recording::recording(&arguments),

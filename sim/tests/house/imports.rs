@@ -117,7 +117,7 @@ const LAYERED: &[(&str, Layers)] = &[
 const TESTBED: Layers = &[
     &["compat"],
     &["cli"],
-    &["bench", "mutant_search", "measure"],
+    &["bench", "lab", "mutant_search", "measure"],
     &["report", "simulation"],
     &["generators", "guidance", "mutants", "shrink"],
     &["modes"],

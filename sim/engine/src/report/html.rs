@@ -1,5 +1,5 @@
 //! Renders a run as one self-contained HTML page: its events as text, a lane for each node, and a debugger that steps
-//! through the events. The page shows only what was recorded, and makes no network requests.
+//! through the events. The page shows only what was recorded, and by itself makes no network requests.
 
 mod data;
 mod events;
@@ -22,6 +22,7 @@ const SCRIPT: &str = concat!(
     include_str!("html/inspector.js"),
     include_str!("html/compare.js"),
     include_str!("html/legend.js"),
+    include_str!("html/search.js"),
     include_str!("html/page.js"),
 );
 
@@ -41,13 +42,15 @@ pub struct Page<'a> {
     pub story: &'a [Sentence],
 }
 
-/// The result of the search for a passing branch.
+/// The result of the search for a passing branch, or the run before a change to the plan.
 pub(crate) struct Comparison<'a> {
     /// How the branch differs from the failing run, or that there is none.
     pub summary: String,
     /// The text of the step that the branch lacks; may be empty.
     pub deleted: &'a str,
     pub passing: Option<(&'a History, &'a RunDetails)>,
+    /// Whether `passing` is the run before a change, which may also have failed.
+    pub is_previous: bool,
 }
 
 /// The JSON document that `model.js` reads.
@@ -75,7 +78,7 @@ pub fn render_page(page: &Page<'_>) -> String {
         }
         _ => None,
     };
-    render(page, &RunDetails::default(), failure.as_ref(), None)
+    render(page, &RunDetails::default(), failure.as_ref(), None, "")
 }
 
 /// `failure` is passed separately because a history that reached its size limit lacks the failure's entry.
@@ -84,6 +87,7 @@ pub(crate) fn render(
     details: &RunDetails,
     failure: Option<&Failure>,
     comparison: Option<&Comparison<'_>>,
+    extra_script: &str,
 ) -> String {
     let Page { title, about, replay, weather: faults, history, story } = *page;
     let title = if title.is_empty() { "Simulated run" } else { title };
@@ -94,14 +98,23 @@ pub(crate) fn render(
     let failure = failure.map(|Failure { check, at_ms, node, what }| {
         json!({ "check": check, "what": what, "t": at_ms, "node": node.map(|node| history.node(node)) })
     });
-    let comparison = comparison.map(|found| json!({ "summary": found.summary, "deleted": found.deleted }));
+    let comparison = comparison
+        .map(|found| json!({ "summary": found.summary, "deleted": found.deleted, "isPrevious": found.is_previous }));
     let (nodes, since, texts) = (&history.nodes[..], history.since_ms, texts.into_list());
     let data = PageData { title, about, replay, weather: faults, nodes, since, failure, comparison, runs, texts };
     // Inside a script element, both `</script` and `<!--` change how the rest of the file is parsed.
     let data = serde_json::to_string(&data).expect("all keys are strings").replace('<', "\\u003c");
+    let connect = if extra_script.is_empty() { "" } else { "; connect-src 'self'" };
+    let script = [SCRIPT, extra_script].concat();
     fill_template(
         TEMPLATE,
-        &[("{{title}}", &escape_html(title)), ("{{style}}", STYLE), ("{{data}}", &data), ("{{script}}", SCRIPT)],
+        &[
+            ("{{connect}}", connect),
+            ("{{title}}", &escape_html(title)),
+            ("{{style}}", STYLE),
+            ("{{data}}", &data),
+            ("{{script}}", &script),
+        ],
     )
 }
 

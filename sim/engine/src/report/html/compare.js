@@ -4,7 +4,8 @@
 // differences that are listed.
 const PAGE_ROWS = 60, CONTEXT_ROWS = 3, MAX_DIFFERENCES = 200;
 
-const runName = (run) => (run === runs[0] ? "failing run" : "passing branch");
+const RUN_TITLES = data.comparison?.isPrevious ? ["New run", "Previous run"] : ["Failing run", "Passing branch"];
+const runName = (run) => RUN_TITLES[run === runs[0] ? 0 : 1].toLowerCase();
 const eventKey = (run, at) => `${run.events[at].t} ${run.events[at].node} ${run.describe(run.events[at])}`;
 
 // The number of events that both runs share, which is the position of the first that differs.
@@ -93,7 +94,7 @@ function renderPair(pair, index) {
 
 function renderPairs(from, to) {
   renderedPairs = [Math.max(0, from), Math.min(pairs.length, to)];
-  const head = html("thead", "", html("tr", "", ...["Time", "Failing run", "Passing branch"].map((title) => html("th", "", title))));
+  const head = html("thead", "", html("tr", "", ...["Time", ...RUN_TITLES].map((title) => html("th", "", title))));
   const rows = pairs.slice(...renderedPairs).flatMap((pair, index) => renderPair(pair, renderedPairs[0] + index));
   $("continuations").replaceChildren(html("table", "", head, html("tbody", "", ...rows)));
   markCurrentPair();
@@ -157,7 +158,7 @@ function renderDifferences() {
     "tr", "", html("td", "", name), html("td", "", field),
     html("td", "", ...markItems(failing, passing, "mark")), html("td", "", ...markItems(passing, failing, "mark")),
   ));
-  const head = html("thead", "", html("tr", "", ...["Node", "Field", "Failing run", "Passing branch"].map((title) => html("th", "", title))));
+  const head = html("thead", "", html("tr", "", ...["Node", "Field", ...RUN_TITLES].map((title) => html("th", "", title))));
   $("different").replaceChildren(rows.length ? html("table", "", head, html("tbody", "", ...rows)) : html("p", "quiet", "The recorded states are equal."));
   if (all.length > rows.length) $("different").append(html("p", "quiet", `and ${all.length - rows.length} more; select a node to list its differences first`));
 }

@@ -241,7 +241,7 @@ class Run {
 const runs = data.runs.splice(0).map((raw) => new Run(raw));
 
 // What the user has selected. `focus` contains the highlighted events and messages, and `shown` the state of each filter.
-const view = { run: runs[0], position: 0, node: -1, comparing: false, allFields: false, focus: null, shown: {} };
+const view = { run: runs[0], position: 0, node: -1, comparing: false, allFields: false, focus: null, shown: {}, followed: "" };
 
 function isMessageShown(run, message) {
   return run.inStory.messages.has(message) || (!view.shown.storyOnly && view.shown[message.purpose]);
@@ -251,10 +251,12 @@ function isMessageShown(run, message) {
 function isShown(run, at) {
   const event = run.events[at], { shown } = view, kind = run.rowKind(event);
   if (run.isRedundant(at)) return false;
+  if (view.followed && !isFollowed(run, at)) return false;
   if (run.inStory.events.has(at)) return true;
   const messages = run.messagesOf(event);
   if (at < run.startup && !shown.startup) return messages.some((message) => run.inStory.messages.has(message));
   if (messages.some((message) => isMessageShown(run, message))) return true;
+  if (view.followed && event.changes !== null) return true;
   if (shown.storyOnly) return ["scene", "fault", "heal", "failed", "alarm", "bad-write"].includes(kind);
   if (kind) return shown[ENTRY_FILTERS[kind]] ?? true;
   return (event.changes !== null && shown.state) || (messages.length === 0 && event.type !== STATE && shown.write);

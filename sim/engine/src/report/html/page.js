@@ -43,7 +43,7 @@ function renderControls() {
   const { run, position } = view, event = run.events[position], { stops } = layout;
   const count = `${thousands(position + 1)} of ${thousands(run.events.length)}`;
   const text = event ? [html("b", "", nodeName(event.node)), " ", html("span", "", clip(run.describe(event), 300))] : [];
-  const place = event ? `${when(event.t)} · event ${count}${run === runs[0] ? "" : " in the passing branch"}` : "No events were recorded.";
+  const place = event ? `${when(event.t)} · event ${count}${run === runs[0] ? "" : ` in the ${runName(run)}`}` : "No events were recorded.";
   $("current").replaceChildren(html("span", "quiet", place), " ", ...text);
   $("current").className = `k-${event ? run.rowKind(event) : ""}`;
   Object.assign($("slider"), { max: Math.max(0, stops.length - 1), value: Math.max(0, lastAtMost(stops, position)) });
@@ -143,22 +143,26 @@ function writeFragment() {
   if (view.run !== runs[0]) parameters.set("run", "passing");
   if (view.node >= 0) parameters.set("node", nodeName(view.node));
   if (view.comparing) parameters.set("view", "compare");
+  if (view.followed) parameters.set("follow", view.followed);
   history.replaceState(null, "", `#${parameters}`);
 }
 
-// Without a position, a failed run opens at its failure, and any other run after the startup.
+// Without a position, a comparison opens at the divergence, a failed run at its failure, and any other after the startup.
 function readFragment() {
   clearTimeout(fragmentTimer);
   const parameters = new URLSearchParams(location.hash.slice(1));
   const run = (parameters.get("run") === "passing" && runs[1]) || runs[0];
+  const followed = parameters.get("follow") ?? "";
+  if (followed !== view.followed) setFollowed(followed);
+  const comparing = parameters.get("view") === "compare" && data.comparison !== null;
   const first = () => run.events.findIndex((_, at) => at >= run.startup && isShown(run, at));
   const event = parameters.get("event") ?? "";
-  const position = /^\d+$/.test(event) ? Number(event) - 1 : data.failure && run === runs[0] ? run.failure : first();
+  const initial = () => (comparing && divergence !== null ? firstDifference(run) : data.failure && run === runs[0] ? run.failure : first());
+  const position = /^\d+$/.test(event) ? Number(event) - 1 : initial();
   if (position >= 0 && position < run.startup && !view.shown.startup) {
     view.shown.startup = $("filter-startup").checked = true;
     layout = pairs = null;
   }
-  const comparing = parameters.get("view") === "compare" && data.comparison !== null;
   update({ run, position, comparing, node: data.nodes.indexOf(parameters.get("node")), focus: null });
 }
 
@@ -178,6 +182,11 @@ function buildHeader() {
   $("failure").hidden = $("to-failure").hidden = !failure;
   if (failure) $("failure").append(html("b", "", `Check “${failure.check}” failed at ${when(failure.t)}${failure.node ? ` on ${failure.node}` : ""}:`), " ", failure.what);
   $("show-comparison").hidden = !comparison;
+  if (comparison?.isPrevious) {
+    document.body.classList.add("revised");
+    ["failing", "passing"].forEach((id, side) => Object.assign($(id), { textContent: RUN_TITLES[side], title: `Step through the ${runName(runs[side])} (B)` }));
+    $("show-comparison").title = "Compare with the previous run (C)";
+  }
   $("runs").hidden = $("to-divergence").hidden = $("continuations").hidden = divergence === null;
   if (comparison) $("branch-summary").append(comparison.summary, " ", html("code", "", comparison.deleted.replaceAll("\n", ", ")));
   if (divergence !== null) $("to-divergence").textContent = `Go to divergence at ${when(divergenceTime())}`;
@@ -200,13 +209,14 @@ function buildPanes() {
 
 function onKey(event) {
   const { key, target, shiftKey } = event;
-  if (event.ctrlKey || event.metaKey || event.altKey || target === $("node")) return;
+  if (event.ctrlKey || event.metaKey || event.altKey || target.matches?.("select, [type=search], [type=text]")) return;
   const node = shiftKey ? steppedNode() : -1;
   const action = {
     ArrowLeft: () => step(-1, node),
     ArrowRight: () => step(1, node),
     Home: goToStart,
     End: () => goTo(layout.stops.at(-1)),
+    "/": () => $("search").select(),
     f: goToFailure,
     w: () => navigate({ focus: view.focus?.of === view.position ? null : causesOf(view.position) }),
     c: toggleComparison,
@@ -275,4 +285,5 @@ buildHeader();
 buildPanes();
 buildLegend();
 listen();
+listenToSearch();
 readFragment();

@@ -1,0 +1,46 @@
+//! `symbolon-sim lab`: opens a plan in the lab.
+
+use std::path::PathBuf;
+
+use anyhow::{Result, bail};
+use clap::Args;
+use symbolon_engine::World as _;
+use symbolon_engine::cli::{CommandStatus, PlanSource, read_text};
+use symbolon_engine::seed_runner::{command_line, replay_file};
+
+use crate::lab::{Lab, SIMULATION, serve};
+use crate::plan::Plan;
+
+const DEFAULT_SCENARIO: &str = include_str!("../../../scenarios/tour/lab.toml");
+
+/// The plan to start from, and where to serve and save it.
+#[derive(Args)]
+pub(super) struct LabOptions {
+    /// A seed, such as 42, or a plan file. The default is a small scenario with suggested experiments.
+    plan: Option<PlanSource>,
+    /// The directory in which scenarios are saved.
+    #[arg(long, default_value = ".")]
+    dir: PathBuf,
+    /// The port on 127.0.0.1; 0 selects a free one.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    port: u16,
+}
+
+pub(super) fn run(options: &LabOptions) -> Result<CommandStatus> {
+    let (plan, replay) = match &options.plan {
+        None => (Plan::parse("lab.toml", DEFAULT_SCENARIO)?, String::new()),
+        Some(PlanSource::Seed(seed)) => {
+            (SIMULATION.draw(*seed), command_line(&SIMULATION, "replay", &seed.to_string()))
+        }
+        Some(PlanSource::File(file)) => {
+            let name = file.display().to_string();
+            let plan = Plan::parse(&name, &read_text(file)?)?;
+            if let Some(problem) = SIMULATION.unsupported(&name, &plan) {
+                bail!(problem);
+            }
+            (plan, replay_file(&SIMULATION, file, None))
+        }
+    };
+    serve(Lab::new(plan, replay, options.dir.clone()), options.port)?;
+    Ok(CommandStatus::Well)
+}
