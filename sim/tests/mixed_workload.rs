@@ -1,5 +1,6 @@
 //! Tests the `perform` step, and the verdicts of the mixed workload's model.
 
+use symbolon_engine::history::HistoryEvent;
 use symbolon_sim::generators::generate_mixed;
 use symbolon_sim::modes::{core_mode, turmoil_mode};
 use symbolon_sim::plan::Plan;
@@ -52,6 +53,32 @@ fn a_verdict_follows_what_the_node_has_received() {
         report.add(&verdict);
         let count = |name| report.verdicts.get(name).copied().unwrap_or(0);
         assert_eq!(["must-accept", "must-reject", "either"].map(count), [1, 1, 0]);
+    }
+}
+
+#[test]
+fn an_operation_reports_its_direction_and_outcome() {
+    let plan = plan(
+        "{ at = '1s', on = 'n1', do = { perform = 'populate' } },
+        { at = '3s', on = 'n1', do = { perform = 'disable-user', user = 'jan', by = 'root' } },
+        { at = '4s', on = 'n1', do = { perform = 'disable-user', user = 'jan' } },
+        { at = '5s', on = 'n1', do = { perform = 'mistype', user = 'jan' } },
+        { at = '6s', on = 'n1', do = { perform = 'disable-user', user = 'root' } },
+        { at = '7s', on = 'n1', do = { perform = 'disable-user', user = 'jana', by = 'root' } },",
+    )
+    .unwrap();
+    let turmoil = turmoil_mode::inspect(&plan, None, None);
+    for verdict in [core_mode::run_with_history(&plan), turmoil] {
+        assert_eq!(verdict.failure, None);
+        let results = verdict.history.unwrap().entries.into_iter().filter_map(|entry| match entry.kind {
+            HistoryEvent::Answer { what, .. } | HistoryEvent::Vain { what, .. } => Some(what),
+            _ => None,
+        });
+        let results = Vec::from_iter(results);
+        assert_eq!(results[1..3], ["root disables jan: ok", "the operator enables jan: ok"]);
+        assert!(results[3].ends_with("and is rejected: ok"), "{results:?}");
+        // The caller cannot sign in, so the operation ends before its request.
+        assert_eq!(results[5], "root disables jana");
     }
 }
 
