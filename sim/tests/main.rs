@@ -19,6 +19,7 @@ mod mutant_catalog;
 mod nightly;
 mod page;
 mod plan_language;
+mod readable_timelines;
 mod recording;
 mod recording_live;
 mod recording_scenario;

@@ -154,6 +154,11 @@ impl NameTable {
         index
     }
 
+    /// Makes a further id refer to a subject.
+    pub(super) fn add_alias(&mut self, id: &str, subject: Index) {
+        self.ids.insert(id.to_owned(), subject);
+    }
+
     /// The subject of a random id. An unknown id gets a name that consists of its kind and a number.
     pub fn intern_id(&mut self, kind: &str, id: &str) -> Index {
         self.lookup_id(id).unwrap_or_else(|| {

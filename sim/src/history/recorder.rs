@@ -1,7 +1,7 @@
 //! Builds a history from what the simulator observes of its nodes: log events, rows, views and frames. Recording
 //! changes none of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use symbolon_core::crdt::{NodeId, ReplicaId};
@@ -22,6 +22,7 @@ use crate::plan::StepAction;
 mod details;
 mod facts;
 mod items;
+mod objects;
 mod rows;
 mod state;
 
@@ -39,12 +40,19 @@ pub struct Recorder {
     step: Option<Index>,
     /// The last step that sent a request or a command to a node.
     last_request: Option<Index>,
+    /// The step whose response is being processed, and the time of that response.
+    responding: Option<(Index, u64)>,
+    /// The steps whose row is their response, so that the writes attributed to them are routine.
+    response_steps: BTreeSet<Index>,
+    /// The `perform` and `operation` steps that await their response.
+    open_operations: BTreeSet<Index>,
     attribution_ms: u64,
     /// The message that is being delivered.
     arriving_message: Option<Index>,
     items_by_id: BTreeMap<ItemId, Index>,
     /// The subject of each cell that was written. It is kept only while details are recorded.
     cell_subjects: BTreeMap<CellId, Index>,
+    catalog: objects::ObjectCatalog,
     nodes: Vec<RecordedNode>,
     /// Present if details are recorded.
     inspector: Option<details::Inspector>,
@@ -86,19 +94,32 @@ impl Recorder {
             ids,
             step: None,
             last_request: None,
+            responding: None,
+            response_steps: BTreeSet::new(),
+            open_operations: BTreeSet::new(),
             attribution_ms: 0,
             arriving_message: None,
             items_by_id: BTreeMap::new(),
             cell_subjects: BTreeMap::new(),
+            catalog: objects::ObjectCatalog::default(),
             inspector: None,
         }
     }
 
     /// Sets the true time of the next event. Events are no longer attributed to the previous step or message.
+    ///
+    /// A time before the last entry or message is raised to it. Turmoil runs its hosts one after the other within a
+    /// step of time, so their timestamps overlap.
     pub fn set_time(&mut self, now_ms: u64) {
-        self.writer.now_ms = now_ms;
+        self.writer.now_ms = now_ms.max(self.latest_ms());
         self.step = None;
         self.arriving_message = None;
+    }
+
+    /// The time of the last entry or message.
+    fn latest_ms(&self) -> u64 {
+        let History { entries, messages, .. } = &self.writer.history;
+        entries.last().map_or(0, |entry| entry.at_ms).max(messages.last().map_or(0, |message| message.sent_ms))
     }
 
     /// Sets how long after a step the writes of its node are attributed to it. This is needed in modes where calls
@@ -138,12 +159,26 @@ impl Recorder {
         let (fault, asked) = (action.is_fault(), action.can_be_refused());
         self.step = asked.then_some(self.writer.history.entries.len());
         self.last_request = self.step.or(self.last_request);
+        self.responding = None;
+        let is_operation = matches!(action, StepAction::Perform(_) | StepAction::Errand(_));
+        self.open_operations.extend(self.step.filter(|_| is_operation));
+        if is_operation || matches!(action, StepAction::Token(_) | StepAction::Introspect(_)) {
+            self.response_steps.extend(self.step);
+        }
         // An operation can make several writes and still be refused, so only its result gets its title.
         self.step.take_if(|_| matches!(action, StepAction::Perform(_)));
-        if let (Some(node), Some(step)) = (node, self.step) {
-            self.nodes[node].recent_step = Some((step, self.writer.now_ms + self.attribution_ms));
+        if let Some(node) = node.filter(|_| asked) {
+            self.nodes[node].recent_step = self.step.map(|step| (step, self.writer.now_ms + self.attribution_ms));
         }
         self.writer.record(node, HistoryEvent::Step { title, fault, asked }, about);
+    }
+
+    /// Replaces the title of a step, once more is known about what it did.
+    pub(crate) fn retitle_step(&mut self, step: Option<Index>, title: String) {
+        let entry = step.and_then(|step| self.writer.history.entries.get_mut(step));
+        if let Some(Entry { kind: HistoryEvent::Step { title: known, .. }, .. }) = entry {
+            *known = title;
+        }
     }
 
     /// The last step that sent a request or a command to a node.
@@ -154,10 +189,13 @@ impl Recorder {
     /// Marks that the response to this step has arrived. Results that are recorded now belong to the step.
     pub fn resume_step(&mut self, step: Option<Index>) {
         self.step = step;
+        self.responding = step.map(|step| (step, self.writer.now_ms));
+        self.open_operations.retain(|open| Some(*open) != step);
     }
 
     /// Records that the current step succeeded, unless its result already has an entry.
     pub fn record_success(&mut self, node: usize) {
+        self.responding = None;
         let Some(step) = self.step else { return };
         let is_result = |entry: &Entry| match &entry.kind {
             HistoryEvent::Changed { step: of, .. } | HistoryEvent::Answer { step: of, .. } => *of == Some(step),
@@ -172,11 +210,10 @@ impl Recorder {
     /// Records the result of a step, and its subjects.
     pub fn record_result(&mut self, node: usize, description: String, about: &[String]) {
         let about = about.iter().map(|name| self.names.intern_subject(name)).collect();
-        self.writer.record(
-            Some(node),
-            HistoryEvent::Answer { what: description, step: self.step.or(self.recent_step(node)) },
-            about,
-        );
+        let responding =
+            self.responding.take().filter(|(_, at_ms)| *at_ms == self.writer.now_ms).map(|(step, _)| step);
+        let step = responding.or(self.step).or(self.recent_step(node));
+        self.writer.record(Some(node), HistoryEvent::Answer { what: description, step }, about);
     }
 
     /// Records that a process started, and the view that it read from its disk.
@@ -214,6 +251,8 @@ impl Recorder {
     /// Records that a process ended. Nothing is recorded if the node was down already.
     pub fn record_stop(&mut self, node: usize) {
         self.inspect_end(node);
+        let entries = &self.writer.history.entries;
+        self.open_operations.retain(|step| entries.get(*step).is_some_and(|entry| entry.node != Some(node)));
         if self.writer.set_state(node, None) {
             self.add_entry(Some(node), HistoryEvent::Down);
         }
@@ -330,6 +369,8 @@ impl Recorder {
         else {
             return;
         };
+        self.responding = None;
+        self.open_operations.remove(&step);
         let again = |last: &Entry| matches!(&last.kind, HistoryEvent::Vain { step: known, .. } if *known == step);
         if self.writer.history.entries.last().is_some_and(again) {
             return;
@@ -375,6 +416,7 @@ impl Recorder {
         if about.is_empty() {
             self.writer.history.failed = self.partly_replicated();
         }
+        self.writer.now_ms = failure.at_ms.max(self.latest_ms());
         self.writer.record(failure.node, HistoryEvent::Failed { check: failure.check, what: description }, about);
     }
 

@@ -2,17 +2,14 @@
 //! history, so it is the same with and without details.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
 
 use serde_json::Value;
 use symbolon_core::crdt::{NodeId, ReplicaId};
 use symbolon_core::replica::{Fact, Row};
-use symbolon_core::state::{Client, CollectionValue};
 use symbolon_engine::history::{HistoryPosition, RunDetails, WriteOutcome};
 
 use super::Recorder;
 use crate::history::Index;
-use crate::model::batch;
 
 /// The maximum length in characters of a field of a node's state, and of the description of a write.
 pub const MAX_TEXT_CHARS: usize = 320;
@@ -26,9 +23,6 @@ pub(super) struct Inspector {
     pub nodes: Vec<InspectedNode>,
     /// The node of each incarnation, and the number of the incarnation on that node, counted from 1.
     pub incarnations: BTreeMap<ReplicaId, (usize, usize)>,
-    /// The name with which each client was first written, by the client's id. It is kept only where the history
-    /// attributes writes to steps by their time, and may therefore give a client the name from a concurrent step.
-    pub clients: BTreeMap<Arc<str>, String>,
     /// The operations that await a response, by the number of their call.
     operations: BTreeMap<u64, Index>,
 }
@@ -101,13 +95,6 @@ impl Recorder {
     }
 
     pub(super) fn inspect_write(&mut self, node: usize, rows: &[Row]) {
-        if let Some(inspector) = self.inspector.as_mut().filter(|_| self.attribution_ms > 0) {
-            for (key, cell) in batch::cells(rows).filter(|(key, _)| key.collection == Client::COLLECTION) {
-                if let Some(client) = cell.siblings().find_map(|sibling| sibling.value.read::<Client>()) {
-                    inspector.clients.entry(key.id).or_insert_with(|| format!("client {}", client.name));
-                }
-            }
-        }
         let Some(write) = self.begin_write(node, rows, super::rows::describe_write) else { return };
         let Some((inspector, now)) = self.active_inspector() else { return };
         match inspector.nodes[node].has_failed_write {

@@ -117,11 +117,18 @@ impl Recorder {
             fresh.into_iter().partition(|item| self.writer.history.items[*item].author == node);
         self.nodes[node].new_items = others;
         let step = mine.iter().find_map(|item| self.writer.history.items[*item].step);
+        // An operation has one row, for its result. Its writes must not replace that row.
+        let is_internal = step.map_or(!self.open_operations.is_empty(), |step| self.response_steps.contains(&step));
+        let step = step.filter(|_| !is_internal);
+        let is_answered = step.is_some_and(|step| {
+            let mut later = self.writer.history.entries.iter().skip(step);
+            later.any(|entry| matches!(entry.kind, HistoryEvent::Answer { step: of, .. } if of == Some(step)))
+        });
         let what = match step.and_then(|step| self.writer.history.entries.get(step)).map(|entry| &entry.kind) {
             Some(HistoryEvent::Step { title, .. }) => title.clone(),
             _ => request.replace('_', " "),
         };
-        let (about, routine) = (self.subjects_of(&mine), what == "seed node");
+        let (about, routine) = (self.subjects_of(&mine), is_internal || is_answered || what == "seed node");
         self.writer.record(Some(node), HistoryEvent::Changed { what, step, routine }, about);
     }
 

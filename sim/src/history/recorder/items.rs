@@ -5,20 +5,27 @@ use std::sync::Arc;
 use symbolon_core::crdt::{Dot, MAX_SEQ};
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::state::{
-    AppRule, CellId, Client, ClientSecret, Collection, CollectionValue, CutoffSubject, EntryId, EntryKind,
-    ExchangeRule, Group, KeyStage, NodeRecord, Scope, Value, View, WrappingKeyMeta, status,
+    AppRule, CellId, Client, ClientSecret, Collection, CollectionValue, EntryId, EntryKind, ExchangeRule, Group,
+    KeyStage, NodeRecord, Scope, Value, View, WrappingKeyMeta, status,
 };
 use symbolon_core::wire::row;
 
 use super::Recorder;
 use super::facts::{CELL_CHANNEL, ENTRY_CHANNEL};
+use super::objects::is_chosen_client_id;
 use crate::history::frames::{ItemId, entry_items};
 use crate::history::{HistoryEvent, Index, ReplicatedItem, names};
 use crate::model::batch;
 
 pub(super) fn record_write(recorder: &mut Recorder, node: usize, rows: &[Row]) {
     let id = recorder.ids[node];
-    for (key, cell) in batch::cells(rows) {
+    let cells: Vec<_> = batch::cells(rows).collect();
+    for (key, cell) in &cells {
+        for op in cell.ops().iter().filter(|op| op.dot.replica.node == id) {
+            recorder.catalog_cell(key, op.value.as_ref());
+        }
+    }
+    for (key, cell) in cells {
         for op in cell.ops().iter().filter(|op| op.dot.replica.node == id) {
             let about = recorder.cell_subject(&key);
             if recorder.inspector.is_some() {
@@ -167,12 +174,12 @@ impl Recorder {
     }
 
     /// The subject of the current step that is of this kind.
-    fn step_subject(&self, kind: &str) -> Option<String> {
+    pub(super) fn step_subject(&self, kind: &str) -> Option<String> {
         let entry = self.writer.history.entries.get(self.step?)?;
         entry.about.iter().map(|index| self.names.name(*index)).find(|name| name.starts_with(kind)).map(str::to_owned)
     }
 
-    fn cell_subject(&mut self, key: &CellId) -> Index {
+    pub(super) fn cell_subject(&mut self, key: &CellId) -> Index {
         if let Some(user) = names::cell_owner(key) {
             return self.names.bind(&format!("users/{user}"), &format!("user {user}"));
         }
@@ -183,10 +190,8 @@ impl Recorder {
             ExchangeRule::COLLECTION,
             status::CLIENTS,
         ];
-        let is_named = key.id.bytes().all(|byte| byte.is_ascii_lowercase());
         match key.collection {
-            // An id that an administrator chose is its own name.
-            _ if is_named && CLIENT_COLLECTIONS.contains(&key.collection) => {
+            _ if is_chosen_client_id(&key.id) && CLIENT_COLLECTIONS.contains(&key.collection) => {
                 self.names.intern_subject(&format!("client {}", key.id))
             }
             Client::COLLECTION | ClientSecret::COLLECTION | status::CLIENTS => self.subject_for_id("client", &key.id),
@@ -194,11 +199,7 @@ impl Recorder {
             Group::COLLECTION => self.names.bind(&format!("groups/{}", key.id), &format!("group {}", key.id)),
             WrappingKeyMeta::COLLECTION => self.names.intern_id("wrapping key", &key.id),
             status::KEYS => self.names.intern_id("key", &key.id),
-            // The ID may be an ordinary word, such as `all`, which must not be replaced in messages.
-            _ => self
-                .names
-                .lookup_id(&key.id)
-                .unwrap_or_else(|| self.names.intern_id("cell", &format!("cell {}", key.id))),
+            _ => self.names.lookup_id(&key.id).unwrap_or_else(|| self.collection_subject(key)),
         }
     }
 
@@ -206,22 +207,8 @@ impl Recorder {
         let kind = match id.kind {
             EntryKind::TOKEN => "token",
             EntryKind::SESSION => "session",
-            EntryKind::REDEMPTION => return self.names.intern_subject("a redeemed code"),
-            EntryKind::ROTATION => return self.names.intern_subject("a used refresh token"),
-            EntryKind::USER_CODE => return self.names.intern_subject("a device code"),
-            EntryKind::SESSION_CLIENTS => return self.names.intern_subject("the apps of a session"),
-            EntryKind::RETIRED_KEY => return self.names.intern_subject("a retired signing key"),
-            EntryKind::PUSHED => return self.names.intern_subject("a pushed request"),
-            EntryKind::USED_FACTOR => return self.names.intern_subject("a used factor"),
-            EntryKind::LISTED => return self.names.intern_subject("a list of sessions"),
-            _ if id == CutoffSubject::Everybody.entry() => return self.names.intern_subject("all users"),
-            _ => {
-                let ends = |known: &str| match known.strip_prefix("users/") {
-                    Some(user) => CutoffSubject::User(user).entry() == id,
-                    None => CutoffSubject::Client(known).entry() == id,
-                };
-                return self.names.find(ends).unwrap_or_else(|| self.names.intern_subject("an unnamed object"));
-            }
+            EntryKind::CUTOFF => return self.cutoff_subject(id),
+            kind => return self.names.intern_subject(describe_entry_kind(kind)),
         };
         self.subject_for_id(kind, &format!("{id:?}"))
     }
@@ -250,6 +237,26 @@ impl Recorder {
             _ => format!("publish a record with {}", labels.join(", ")),
         };
         self.add_item(node, name, what, keys.into_iter().map(|(index, _)| index).collect());
+    }
+}
+
+/// Describes an expiring entry by its kind alone.
+pub(super) fn describe_entry_kind(kind: EntryKind) -> &'static str {
+    match kind {
+        EntryKind::TOKEN => "a token",
+        EntryKind::SESSION => "a session",
+        EntryKind::CUTOFF => "revoked credentials",
+        EntryKind::REDEMPTION => "a redeemed code",
+        EntryKind::ROTATION => "a used refresh token",
+        EntryKind::USER_CODE => "a device code",
+        EntryKind::SESSION_CLIENTS => "the apps of a session",
+        EntryKind::RETIRED_KEY => "a retired signing key",
+        EntryKind::PUSHED => "a pushed request",
+        EntryKind::USED_FACTOR => "a used factor",
+        EntryKind::LISTED => "a list of sessions",
+        EntryKind::STATEMENT => "a membership statement",
+        EntryKind::INVITATION => "a node invitation",
+        _ => "an entry of an unknown kind",
     }
 }
 

@@ -9,7 +9,7 @@ use symbolon_core::wire::row;
 
 use super::Recorder;
 use super::details::join_bounded;
-use super::items::describe_op;
+use super::items::{describe_entry_kind, describe_op};
 use crate::history::frames::{ItemId, entry_items};
 use crate::history::{Index, ReplicatedItem, names};
 
@@ -176,23 +176,12 @@ impl Recorder {
 
     /// The name of the user, client or other object that a cell belongs to.
     pub(super) fn object_name(&self, key: &CellId) -> &str {
-        let name = self.known_subject(key).map_or("replicated data", |subject| self.names.name(subject));
-        let client = self.inspector.as_ref().and_then(|inspector| inspector.clients.get(&key.id));
-        client.filter(|_| name.starts_with("client ")).map_or(name, String::as_str)
+        self.known_subject(key).map_or("replicated data", |subject| self.names.name(subject))
     }
 
     /// The name of what an expiring entry is about. `item` is the entry in the history.
     pub(super) fn entry_name(&self, kind: EntryKind, item: Option<&ReplicatedItem>) -> &str {
-        match (kind, item.and_then(|item| item.about.first())) {
-            (EntryKind::STATEMENT, _) => "a membership statement",
-            (EntryKind::INVITATION, _) => "a node invitation",
-            (_, None) => "an unnamed object",
-            (_, Some(subject)) => {
-                let mut clients = self.inspector.iter().flat_map(|inspector| &inspector.clients);
-                let client =
-                    clients.find(|(id, _)| kind == EntryKind::CUTOFF && self.names.lookup_id(id) == Some(*subject));
-                client.map_or(self.names.name(*subject), |(_, name)| name)
-            }
-        }
+        item.and_then(|item| item.about.first())
+            .map_or(describe_entry_kind(kind), |subject| self.names.name(*subject))
     }
 }

@@ -33,7 +33,7 @@ pub(super) fn fields(recorder: &Recorder, inspector: &Inspector, node: usize, vi
         ("groups", state.list(&objects, "group ", |object| presence_label(view.get::<Group>(object.id).is_some()))),
         ("clients", state.list(&objects, "client ", |object| state.format_client(object))),
         ("scopes", state.list(&objects, "scope ", |object| presence_label(view.get::<Scope>(object.id).is_some()))),
-        ("other cells", state.list(&objects, "cell ", |object| presence_label(object.is_live))),
+        ("other cells", state.list(&objects, "", |object| presence_label(object.is_live))),
         ("revocations", revocations),
         ("other entries", other_entries),
         ("cells", format!("{live} live, {} deleted", all - live)),
@@ -58,6 +58,8 @@ struct ObjectSummary<'a> {
     has_conflict: bool,
     /// Whether one of the cells has a value.
     is_live: bool,
+    /// Whether the object is named after its collection. Such a name may begin like that of a user or client.
+    is_other: bool,
 }
 
 fn presence_label(is_present: bool) -> String {
@@ -165,6 +167,7 @@ impl<'a> StateFormatter<'a> {
                 latest,
                 has_conflict: false,
                 is_live: false,
+                is_other: self.recorder.catalog.other_subjects.contains(&subject),
             });
             object.latest = object.latest.max(latest);
             object.is_live |= cell.is_live();
@@ -176,15 +179,18 @@ impl<'a> StateFormatter<'a> {
         objects
     }
 
-    /// Lists the objects of one kind, each with its state and the dot of its latest change.
+    /// Lists the objects of one kind, each with its state and the dot of its latest change. The empty kind
+    /// selects the objects that are named after their collection.
     fn list(
         &self,
         objects: &[ObjectSummary<'_>],
         kind: &str,
         state: impl Fn(&ObjectSummary<'_>) -> String,
     ) -> String {
-        let objects: Vec<&ObjectSummary<'_>> =
-            objects.iter().filter(|object| object.name.starts_with(kind)).collect();
+        let objects: Vec<&ObjectSummary<'_>> = objects
+            .iter()
+            .filter(|object| object.is_other == kind.is_empty() && object.name.starts_with(kind))
+            .collect();
         let parts = objects.into_iter().map(|object| {
             let (name, Dot { replica, seq }) = (&object.name[kind.len()..], object.latest.1);
             let conflict = if object.has_conflict { ", concurrent values" } else { "" };

@@ -1,0 +1,161 @@
+//! Names the objects whose IDs are composite or hashed, such as consents and cutoffs, after the users, apps and groups
+//! that they refer to.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use symbolon_core::state::{CellId, Client, CollectionValue, CutoffSubject, EntryId, Group, Sub, Value};
+
+use super::Recorder;
+use crate::history::{Index, names};
+use crate::model::names::collection_name;
+
+/// The longest part of an ID that is shown as it is. Longer ones are assumed to be random.
+const MAX_WORD_BYTES: usize = 20;
+
+/// What the cells that were written so far reveal about the IDs of other objects.
+#[derive(Default)]
+pub(super) struct ObjectCatalog {
+    /// Login names.
+    users: BTreeSet<String>,
+    groups: BTreeSet<String>,
+    /// The subject of each client, by its ID.
+    clients: BTreeMap<String, Index>,
+    /// The login name for each subject identifier.
+    users_by_sub: BTreeMap<String, String>,
+    /// The objects with a random ID, by that ID. An object and its status have the same ID.
+    numbered: BTreeMap<String, Index>,
+    /// The number of objects with a random ID, by their noun.
+    counts: BTreeMap<String, usize>,
+    /// The subjects that are named after their collection.
+    pub other_subjects: BTreeSet<Index>,
+}
+
+impl Recorder {
+    /// Adds the user, group or client of a written cell to the catalog.
+    pub(super) fn catalog_cell(&mut self, key: &CellId, value: Option<&Value>) {
+        if let Some(user) = names::cell_owner(key) {
+            self.catalog.users.insert(user.to_owned());
+        }
+        match key.collection {
+            Sub::COLLECTION => {
+                if let Some(sub) = value.and_then(|value| value.read::<Sub>()) {
+                    self.catalog.users_by_sub.insert(sub.to_string(), key.id.to_string());
+                }
+            }
+            Group::COLLECTION => drop(self.catalog.groups.insert(key.id.to_string())),
+            Client::COLLECTION => {
+                // Where writes are attributed to steps by their time, the step may be about another client.
+                let has_step_name = self.attribution_ms == 0 && self.step_subject("client").is_some();
+                if let Some(client) = value.and_then(|value| value.read::<Client>())
+                    && !has_step_name
+                    && !is_chosen_client_id(&key.id)
+                {
+                    self.names.bind(&key.id, &format!("client {}", client.name));
+                }
+                let subject = self.cell_subject(key);
+                self.catalog.clients.insert(key.id.to_string(), subject);
+            }
+            _ => {}
+        }
+    }
+
+    /// The subject of a cell of any collection, such as `consent (jan, wiki)` or `API token 2`.
+    pub(super) fn collection_subject(&mut self, key: &CellId) -> Index {
+        let collection = collection_name(key.collection);
+        // Failure messages refer to the cell by this text. The ID alone may be an ordinary word, such as `all`.
+        let id = format!("cell {} in {collection}", key.id);
+        if let Some(subject) = self.names.lookup_id(&id) {
+            return subject;
+        }
+        if let Some(subject) = self.catalog.numbered.get(&*key.id).copied() {
+            self.names.add_alias(&id, subject);
+            return subject;
+        }
+        let (mut name, (words, is_random)) = (singular_noun(collection), self.readable_parts(&key.id));
+        if is_random {
+            let count = self.catalog.counts.entry(name.clone()).or_default();
+            *count += 1;
+            name = format!("{name} {count}");
+        }
+        if !words.is_empty() {
+            name = format!("{name} ({})", words.join(", "));
+        }
+        let subject = self.names.bind(&id, &name);
+        self.catalog.other_subjects.insert(subject);
+        if is_random {
+            self.catalog.numbered.insert(key.id.to_string(), subject);
+        }
+        subject
+    }
+
+    /// The names in a composite ID, and whether the ID also has a random part.
+    fn readable_parts(&self, id: &str) -> (Vec<String>, bool) {
+        let (mut words, mut is_random) = (Vec::<String>::new(), false);
+        for part in id.split(|next: char| next.is_control() || next == '/').filter(|part| !part.is_empty()) {
+            let owner = self.catalog.users_by_sub.iter().find(|(sub, _)| part.starts_with(sub.as_str()));
+            let word = if let Some(client) = self.catalog.clients.get(part) {
+                Some(self.names.name(*client).trim_start_matches("client "))
+            } else if let Some((sub, user)) = owner {
+                is_random |= sub != part;
+                Some(user.as_str())
+            } else {
+                Some(part).filter(|part| self.catalog.users.contains(*part) || is_word(part))
+            };
+            is_random |= word.is_none();
+            if let Some(word) = word.filter(|word| !words.iter().any(|known| known == word)) {
+                words.push(word.to_owned());
+            }
+        }
+        (words, is_random)
+    }
+
+    /// The subject of a cutoff. Its ID is a hash, so it is compared with the cutoff of every known object.
+    pub(super) fn cutoff_subject(&mut self, id: EntryId) -> Index {
+        let ObjectCatalog { users, groups, clients, .. } = &self.catalog;
+        let is_match = |subject: CutoffSubject<'_>| subject.entry() == id;
+        if let Some((_, subject)) = clients.iter().find(|(client, _)| is_match(CutoffSubject::Client(client))) {
+            return *subject;
+        }
+        let of_user = |user: &String| {
+            if is_match(CutoffSubject::User(user)) {
+                return Some(format!("user {user}"));
+            } else if is_match(CutoffSubject::Mailbox(user)) {
+                return Some(format!("the links mailed to {user}"));
+            }
+            let (_, client) = clients.iter().find(|(client, _)| is_match(CutoffSubject::Access { user, client }))?;
+            Some(format!("{user}'s access to {}", self.names.name(*client).trim_start_matches("client ")))
+        };
+        let name = if is_match(CutoffSubject::Everybody) {
+            "all users".to_owned()
+        } else if is_match(CutoffSubject::Acceptance) {
+            "the open node invitations".to_owned()
+        } else if let Some(group) = groups.iter().find(|group| is_match(CutoffSubject::Group(group))) {
+            format!("group {group}")
+        } else {
+            users.iter().find_map(of_user).unwrap_or_else(|| "revoked credentials".to_owned())
+        };
+        self.names.intern_subject(&name)
+    }
+}
+
+/// Whether an administrator chose this client ID, which is then its own name.
+pub(super) fn is_chosen_client_id(id: &str) -> bool {
+    id.bytes().all(|byte| byte.is_ascii_lowercase())
+}
+
+/// Whether a part of an ID looks like a chosen name, as opposed to a number, a hash or random bytes.
+fn is_word(part: &str) -> bool {
+    part.len() <= MAX_WORD_BYTES
+        && part.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_.@".contains(&byte))
+        && !part.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// The noun for one member of a collection, such as `API token` for `api_tokens`.
+fn singular_noun(collection: &str) -> String {
+    const ACRONYMS: [&str; 5] = ["api", "mcp", "saml", "scim", "totp"];
+    const ENDINGS: [(&str, &str); 5] = [("ies", "y"), ("tuses", "tus"), ("iases", "ias"), ("ss", "ss"), ("s", "")];
+    let replace = |(plural, singular): &(&str, &str)| Some(format!("{}{singular}", collection.strip_suffix(plural)?));
+    let noun = ENDINGS.iter().find_map(replace).unwrap_or_else(|| collection.to_owned());
+    let words = noun.split('_').map(|word| if ACRONYMS.contains(&word) { word.to_uppercase() } else { word.into() });
+    words.collect::<Vec<String>>().join(" ")
+}

@@ -1,0 +1,77 @@
+//! Tests that the timelines of generated plans name every object, have one row per operation, and are in time order.
+
+use symbolon_engine::RunMode;
+use symbolon_engine::history::{History, HistoryEvent};
+use symbolon_engine::report::timeline::{DetailLevel, timeline};
+use symbolon_sim::generators::{generate, generate_mixed, generate_race, generate_scripted, generate_with_load};
+use symbolon_sim::modes::core_mode;
+use symbolon_sim::modes::turmoil_mode;
+use symbolon_sim::plan::Plan;
+
+fn core_history(plan: &Plan) -> History {
+    *core_mode::run_with_history(plan).history.expect("the history was requested")
+}
+
+fn turmoil_history(plan: &Plan) -> History {
+    *turmoil_mode::run_in_mode(plan, None, RunMode::WithHistory).verdict.history.expect("the history was requested")
+}
+
+fn is_unnamed(text: &str) -> bool {
+    let is_numbered =
+        |(at, word): (usize, &str)| text[at + word.len()..].starts_with(|next: char| next.is_ascii_digit());
+    text.contains("unnamed") || text.match_indices("cell ").any(is_numbered)
+}
+
+#[track_caller]
+fn assert_readable(label: &str, history: &History) {
+    let text = timeline(history, DetailLevel::All);
+    let mut previous = 0.0;
+    for row in text.lines().chain(history.subjects.iter().map(String::as_str)) {
+        assert!(!is_unnamed(row), "{label}: an object has no name: {row}");
+        // A continuation line has no time, and is indented beyond that column.
+        let Some(Ok(time)) = row.get(..8).map(|column| column.trim().parse::<f64>()) else { continue };
+        assert!(time >= previous, "{label}: time runs backward from {previous}: {row}");
+        previous = time;
+    }
+    assert!(previous > 0.0, "{label}: the timeline has no times");
+    assert!(history.entries.is_sorted_by_key(|entry| entry.at_ms), "{label}: the entries are not in time order");
+}
+
+#[test]
+fn core_timelines_name_objects_in_time_order() {
+    assert_readable("steps", &core_history(&generate(0)));
+    assert_readable("race", &core_history(&generate_race(1, false)));
+    assert_readable("scripted", &core_history(&generate_scripted(1)));
+}
+
+#[test]
+fn operations_hide_their_internal_writes() {
+    let history = core_history(&generate_mixed(91, false));
+    assert_readable("mixed", &history);
+    let count = |is_routine: bool| {
+        let changes = history.entries.iter().filter_map(|entry| match &entry.kind {
+            HistoryEvent::Changed { what, routine, .. } if *routine == is_routine => Some(what.as_str()),
+            _ => None,
+        });
+        changes.filter(|what| ["put", "add user", "create client"].contains(what)).count()
+    };
+    assert!(count(true) > 0);
+    assert_eq!(count(false), 0);
+    assert!(timeline(&history, DetailLevel::Usual).contains("the operator creates"));
+}
+
+#[test]
+fn turmoil_timelines_are_in_time_order_with_one_row_per_issued_token() {
+    let history = turmoil_history(&generate_with_load(3));
+    assert_readable("load", &history);
+    let issued = history.entries.iter().filter_map(|entry| match &entry.kind {
+        HistoryEvent::Answer { what, .. } | HistoryEvent::Changed { what, routine: false, .. } => {
+            Some(what).filter(|what| what.starts_with("issue token "))
+        }
+        _ => None,
+    });
+    // The response names the client as "client NAME". The step's title, which would be a second row, does not.
+    let (responses, titles): (Vec<_>, Vec<_>) = issued.partition(|what| what.contains(" to client "));
+    assert!(!responses.is_empty());
+    assert_eq!(titles, Vec::<&String>::new());
+}
