@@ -67,8 +67,7 @@ fn an_operation_reports_its_direction_and_outcome() {
         { at = '7s', on = 'n1', do = { perform = 'disable-user', user = 'jana', by = 'root' } },",
     )
     .unwrap();
-    let turmoil = turmoil_mode::inspect(&plan, None, None);
-    for verdict in [core_mode::run_with_history(&plan), turmoil] {
+    for verdict in [core_mode::run_with_history(&plan), turmoil_mode::inspect(&plan, None, None)] {
         assert_eq!(verdict.failure, None);
         let results = verdict.history.unwrap().entries.into_iter().filter_map(|entry| match entry.kind {
             HistoryEvent::Answer { what, .. } | HistoryEvent::Vain { what, .. } => Some(what),
