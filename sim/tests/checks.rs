@@ -1,5 +1,7 @@
 //! Tests that the simulator's invariant checks accept valid observations and reject invalid ones.
 
+mod replay_report;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;

@@ -93,8 +93,10 @@ fn assert_caught(entries: impl Iterator<Item = &'static CatalogueEntry>) {
 /// Long error codes, such as `temporarily_unavailable`, are not ids.
 fn is_human_readable(sentence: &str) -> bool {
     let words = sentence.split(|other: char| !other.is_ascii_alphanumeric() && other != '_' && other != '-');
-    let is_error_code = |word: &str| word.contains('_') && word.chars().all(|c| c.is_ascii_lowercase() || c == '_');
-    !sentence.contains("([") && words.into_iter().all(|word| word.len() < 20 || is_error_code(word))
+    // Error codes, field names and path segments can be long.
+    let is_name =
+        |word: &str| word.split(['_', '-']).all(|part| part.len() < 20 && part.chars().all(char::is_lowercase));
+    !sentence.contains("([") && words.into_iter().all(|word| word.len() < 20 || is_name(word))
 }
 
 #[test]

@@ -56,6 +56,32 @@ pub trait World: Clone + Send + Sync {
         Vec::new()
     }
 
+    /// What the named check requires, in one sentence. `replay` prints it under a failure of that check.
+    fn invariant(&self, check: &str) -> Option<&'static str> {
+        let _ = check;
+        None
+    }
+
+    /// The names of the main checks that applied to a passing run. `replay` lists each with its [`World::invariant`].
+    fn checked_invariants(&self, plan: &Self::Plan, verdict: &Verdict) -> Vec<&'static str> {
+        let _ = (plan, verdict);
+        Vec::new()
+    }
+
+    /// The kind of a plan in a few words, unless its story names it.
+    fn plan_kind(&self, plan: &Self::Plan) -> Option<&'static str> {
+        let _ = plan;
+        None
+    }
+
+    /// The kind of the plan's fault that has this title in the history. `replay` counts the faults of each kind.
+    ///
+    /// The default is the first word of the title.
+    fn fault_kind<'a>(&self, plan: &Self::Plan, title: &'a str) -> &'a str {
+        let _ = plan;
+        title.split([' ', ':', ',']).next().unwrap_or(title)
+    }
+
     /// The limits on runs and time for shrinking one plan.
     fn bound(&self) -> ShrinkLimits {
         ShrinkLimits::QUICK

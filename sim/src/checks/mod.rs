@@ -42,6 +42,7 @@ mod second_factors;
 mod secrets;
 mod sessions;
 mod stages;
+mod statements;
 mod tokens;
 mod uninvited_nodes;
 mod used_links;
@@ -61,6 +62,7 @@ pub use observation::{
     Detectability, DiskContinuity, ForgedChange, LinkSecretState, MintedToken, Moment, Observation, PeerChannel,
     RecoveryStep,
 };
+pub(crate) use statements::statement;
 pub(crate) use verdicts::is_missing_changes;
 
 use crate::client::Call;

@@ -1,5 +1,6 @@
 //! The commands `replay` and `timeline`: run one plan, and print what happened and why it failed.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::path::PathBuf;
 
@@ -9,7 +10,7 @@ use clap::Args;
 use super::CommandStatus;
 use super::source::PlanSelection;
 use crate::debugger;
-use crate::history::History;
+use crate::history::{DeliveryOutcome, History, HistoryEvent, LossReason};
 use crate::report::out;
 use crate::report::timeline::{DetailLevel, timeline};
 use crate::seed_runner::{ReplayOutcome, run_one, run_plan, without_panic_output};
@@ -62,20 +63,29 @@ impl ReplayCommand {
         }
         let mut out = out();
         if let Some(failure) = verdict.failure.clone() {
-            writeln!(out, "FAILED: {}\n", failure.with_plan_names(history).describe(plan.nodes()))?;
+            let invariant = world.invariant(failure.check);
+            writeln!(out, "FAILED: {}", failure.with_plan_names(history).describe(plan.nodes()))?;
+            invariant.iter().try_for_each(|invariant| writeln!(out, "Violated invariant: {invariant}"))?;
+            writeln!(out)?;
         }
         if !explanation.is_empty() {
             writeln!(out, "Events that led to the failure")?;
             explanation.iter().try_for_each(|sentence| writeln!(out, "  {}", sentence.text))?;
             writeln!(out)?;
         }
-        writeln!(out, "{line}\n\n{}\n{}", plan.story().trim_end(), plan.size())?;
+        writeln!(out, "{line}\n\n{}", plan.story().trim_end())?;
+        world.plan_kind(&plan).iter().try_for_each(|kind| writeln!(out, "Kind of plan: {kind}."))?;
+        writeln!(out, "{}", plan.size())?;
         plan.weather().iter().try_for_each(|line| writeln!(out, "{line}"))?;
+        writeln!(out, "{}", summarize_faults(world, &plan, history))?;
         if !self.story {
             write!(out, "\n{}", timeline(history, self.which.detail_level()))?;
         }
         if let Some(file) = &self.html {
             writeln!(out, "\nTo step through this run in the debugger, open {} in a browser.", file.display())?;
+        }
+        if verdict.failure.is_none() {
+            print_invariants(&mut out, world, &world.checked_invariants(&plan, verdict))?;
         }
         print_verdict(&mut out, &plan, verdict, history)
     }
@@ -93,6 +103,43 @@ impl ReplayCommand {
         writeln!(out(), "{}", serde_json::to_string(&outcome)?)?;
         Ok(if outcome.pass { CommandStatus::Well } else { CommandStatus::Badly })
     }
+}
+
+/// Counts the faults that occurred, by kind. Steps that had no effect or that the run did not reach are omitted.
+fn summarize_faults<W: World>(world: &W, plan: &W::Plan, history: &History) -> String {
+    let mut faults = BTreeMap::new();
+    for (index, entry) in history.entries.iter().enumerate() {
+        match &entry.kind {
+            HistoryEvent::Step { title, fault: true, .. } => drop(faults.insert(index, (entry.at_ms, title))),
+            HistoryEvent::Vain { step, .. } => drop(faults.remove(step)),
+            _ => {}
+        }
+    }
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    // A step on several nodes has an entry for each, but is one fault.
+    for (_, title) in BTreeSet::from_iter(faults.into_values()) {
+        *counts.entry(world.fault_kind(plan, title)).or_default() += 1;
+    }
+    for message in &history.messages {
+        let is_lost = message.fate == DeliveryOutcome::Lost(LossReason::Weather);
+        for (occurred, kind) in [(is_lost, "lost message"), (message.corrupt, "corrupted message")] {
+            *counts.entry(kind).or_default() += usize::from(occurred);
+        }
+    }
+    let occurred = counts.iter().filter(|(_, count)| **count > 0);
+    let kinds: Vec<String> = occurred.map(|(kind, count)| format!("{kind} ×{count}")).collect();
+    let scope = if history.left_out > 0 { " in the recorded part of the run" } else { "" };
+    format!("faults injected{scope}: {}", if kinds.is_empty() { "none".into() } else { kinds.join(", ") })
+}
+
+/// Prints what the named checks require.
+fn print_invariants(out: &mut impl Write, world: &impl World, checks: &[&str]) -> Result<()> {
+    let Some(width) = checks.iter().map(|check| check.len()).max() else { return Ok(()) };
+    writeln!(out, "\nMain invariants checked in {} mode", world.mode_name())?;
+    for check in checks {
+        writeln!(out, "  {check:width$}  {}", world.invariant(check).unwrap_or_default())?;
+    }
+    Ok(())
 }
 
 /// Prints the verdict. It is the last line, so that `tail -1` finds it.

@@ -73,9 +73,10 @@ pub(crate) fn explain_with_writes(history: &History, writes: &[DiskWrite]) -> Ve
     }
     builder.penalty = 0;
     builder.add_responses();
-    builder.add_faults(&items);
+    let unrelated = builder.unrelated_partitions(&items);
+    builder.add_faults(&items, &unrelated);
     if builder.candidates.len() < 3 {
-        builder.add_last_entries();
+        builder.add_last_entries(unrelated);
     }
     builder.add_write_incidents(writes);
     builder.finish()
@@ -165,13 +166,13 @@ impl FailureExplainer<'_> {
     }
 
     /// Describes what happened last at the nodes of the failure, if the explanation would otherwise be too short.
-    fn add_last_entries(&mut self) {
+    fn add_last_entries(&mut self, mut hidden: BTreeSet<Index>) {
         let history = self.history;
         let is_on_node = |entry: &Entry| match entry.node {
             Some(node) => self.nodes.is_empty() || self.nodes.contains(&node),
             None => true,
         };
-        let hidden = history.redundant_entries();
+        hidden.extend(history.redundant_entries());
         let entries = history.entries[..self.end].iter().enumerate().rev();
         let entries = entries.filter(|(index, entry)| is_on_node(entry) && !hidden.contains(index));
         let visible = entries.filter(|(_, entry)| super::timeline::is_shown_by_default(&entry.kind));

@@ -38,11 +38,16 @@ use crate::scripts::keys::{Jwt, Key, base64url, unverified_claims};
 use crate::scripts::passkeys::Ceremony;
 use crate::workload::client::TIMEOUT;
 
+/// The maximum length of a request in a failure report.
+const MAX_REQUEST_CHARS: usize = 80;
+
 macro_rules! procedures {
     ($list:ident: $($name:literal $title:literal,)*) => {
         pub(super) const $list: &[Operation] = &[$(
-            operation($name, 1, $title, |cx| Box::pin(run(cx, include_str!(concat!("procedures/", $name, ".txt")))))
-                .over_http(),
+            operation($name, 1, $title, |cx| {
+                Box::pin(run(cx, $name, include_str!(concat!("procedures/", $name, ".txt"))))
+            })
+            .over_http(),
         )*];
     };
 }
@@ -131,9 +136,11 @@ struct ProcedureRunner<'a> {
     headers: Vec<(&'static str, String)>,
     page: Option<Page>,
     ldap: Option<LdapConnection>,
+    /// The expected and the actual status of the latest command, if they differ.
+    wrong_status: Option<String>,
 }
 
-async fn run(cx: &Client, text: &'static str) -> Outcome {
+async fn run(cx: &Client, file: &str, text: &'static str) -> Outcome {
     let (key, (session, cookies, headers, page, ldap)) = (Key(cx.next_serial() as usize), Default::default());
     let variables =
         [("id", format!("x{}x", key.0)), ("key", key.jwk().to_string()), ("cose", base64url(key.to_cose()))];
@@ -149,24 +156,42 @@ async fn run(cx: &Client, text: &'static str) -> Outcome {
         headers,
         page,
         ldap,
+        wrong_status: None,
     };
     for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
         let alternatives = text_between(line, "<<", ">>").unwrap_or_default();
         for alternative in alternatives.split('|') {
-            let line = line.replace(&format!("<<{alternatives}>>"), alternative).replace("\\n", "\n");
+            let written = line.replace(&format!("<<{alternatives}>>"), alternative);
+            let line = written.replace("\\n", "\n");
             let line =
                 run.variables.iter().rfold(line, |line, (name, value)| line.replace(&format!("${name}"), value));
-            Box::pin(run.run_line(&line)).await.map_err(|stop| match stop {
-                OperationError::Malformed(why) => OperationError::Malformed(format!("line {number}: {why}")),
-                OperationError::Refused(why) if cx.workload.model().is_undisturbed() => {
-                    OperationError::Malformed(format!("line {number}: {why}"))
+            let why = match Box::pin(run.run_line(&line)).await {
+                Ok(()) => continue,
+                Err(OperationError::Malformed(why)) => why,
+                Err(OperationError::Refused(why)) if cx.workload.model().is_undisturbed() => why,
+                Err(OperationError::Refused(why)) => {
+                    return Err(OperationError::Refused(format!("line {number}: {why}")));
                 }
-                OperationError::Refused(why) => OperationError::Refused(format!("line {number}: {why}")),
-                other => other,
-            })?;
+                Err(other) => return Err(other),
+            };
+            // The returned error is part of the trace hash, so the report is stored separately.
+            let (request, problem) = (describe_request(&written), run.wrong_status.as_ref().unwrap_or(&why));
+            let report = format!("{}: procedures/{file}.txt:{number}: {request}: {problem}", cx.title.get());
+            cx.workload.model().malformed.get_or_insert((cx.node, report));
+            return Err(OperationError::Malformed(format!("line {number}: {why}")));
         }
     }
     Ok(())
+}
+
+/// A line's command without its expectations. Variables are not expanded, because shrinking compares the words of
+/// failures, and their values differ between runs.
+fn describe_request(line: &str) -> String {
+    let request = line.split(" ; ").next().unwrap_or(line);
+    match request.char_indices().nth(MAX_REQUEST_CHARS) {
+        Some((end, _)) => format!("{}…", &request[..end]),
+        None => request.to_owned(),
+    }
 }
 
 fn split_word(text: &str) -> (&str, &str) {
@@ -195,6 +220,12 @@ impl ProcedureRunner<'_> {
                 let next_url = self.page.as_ref().and_then(Page::next_url);
                 let is_signed_out = next_url.is_some_and(|url| url.contains("/ui/sign-in?"))
                     && self.cookies.keys().any(|(browser, _)| *browser == self.browser);
+                if failure.as_deref() != expected {
+                    let status = self.page.as_ref().filter(|_| command != "LDAP").map(|page| page.status.to_string());
+                    let actual = failure.clone().or(status).unwrap_or_else(|| "Success".into());
+                    let expected = expected.map_or("success".into(), |status| format!("status {status}"));
+                    self.wrong_status = Some(format!("expected {expected}, got status {actual}"));
+                }
                 verify(failure.is_some() || expected.is_none() || is_signed_out, "an invalid request succeeds")?;
                 refuse_unless(failure.as_deref() == expected, format!("status {}", failure.unwrap_or_default()))?;
                 parts.try_for_each(|(check, argument)| self.check_expectation(&text, check, argument))?;

@@ -1,16 +1,45 @@
 //! Adds injected faults to the explanation of a failure: those that affected the nodes involved, shortly before and
-//! while the relevant changes replicated.
+//! while the relevant changes replicated. A partition that healed without delaying those changes is omitted.
 
 use std::collections::BTreeSet;
 
 use super::FailureExplainer;
+use super::replication::first_receipt;
 use crate::history::{Entry, History, HistoryEvent, Index, Severity};
 
 /// The maximum number of faults in an explanation. If there are more, the latest are kept.
 const MAX_FAULTS: usize = 7;
 
 impl FailureExplainer<'_> {
-    pub(super) fn add_faults(&mut self, items: &[Index]) {
+    /// The entries of the partitions that healed before the failure and delayed none of these changes: the step, the
+    /// cut and its end.
+    pub(super) fn unrelated_partitions(&self, items: &[Index]) -> BTreeSet<Index> {
+        let entries = &self.history.entries;
+        let mut unrelated = BTreeSet::new();
+        for (index, entry) in entries[..self.end].iter().enumerate() {
+            let HistoryEvent::Cut { links, .. } = &entry.kind else { continue };
+            let Some(healed) = cut_end(self.history, index, self.end) else { continue };
+            let step = index.checked_sub(1).filter(|before| {
+                let before = &entries[*before];
+                before.at_ms == entry.at_ms && matches!(before.kind, HistoryEvent::Step { fault: true, .. })
+            });
+            let is_delayed = |item: &Index| {
+                let item = &self.history.items[*item];
+                let lacks = |node: usize| {
+                    first_receipt(&item.spread, node, self.end).is_none_or(|receipt| receipt.at_ms >= entry.at_ms)
+                };
+                item.at_ms <= entries[healed].at_ms && links.iter().any(|(_, to)| *to != item.author && lacks(*to))
+            };
+            // If the failure is about no change, as when a node is not ready, the plan's faults are the only lead.
+            let is_only_lead = items.is_empty() && step.is_some();
+            if !is_only_lead && !items.iter().any(is_delayed) {
+                unrelated.extend(step.into_iter().chain([index, healed]));
+            }
+        }
+        unrelated
+    }
+
+    pub(super) fn add_faults(&mut self, items: &[Index], unrelated: &BTreeSet<Index>) {
         let history = self.history;
         let since_ms = items.iter().map(|item| history.items[*item].at_ms).min().unwrap_or(0);
         let since_ms = if items.is_empty() { 0 } else { since_ms.saturating_sub(1_000) };
@@ -24,7 +53,7 @@ impl FailureExplainer<'_> {
             (_, Some(node)) => all_nodes || nodes.contains(&node),
             (_, None) => true,
         };
-        let hidden = history.redundant_entries();
+        let hidden = &history.redundant_entries() | unrelated;
         let mut indices: Vec<Index> = Vec::new();
         for (index, entry) in history.entries[..self.end].iter().enumerate() {
             let is_recent = entry.at_ms >= since_ms || is_active_cut(history, index, self.end, since_ms);
@@ -53,13 +82,15 @@ fn is_fault(kind: &HistoryEvent) -> bool {
 
 /// Whether an entry is a cut between nodes that was still there at `since_ms`.
 fn is_active_cut(history: &History, index: Index, end: Index, since_ms: u64) -> bool {
-    let HistoryEvent::Cut { cut, .. } = &history.entries[index].kind else {
-        return false;
-    };
-    let ends = |entry: &&Entry| match &entry.kind {
-        HistoryEvent::Mended { cut: Some(one) } => one == cut,
-        HistoryEvent::Mended { cut: None } => true,
+    matches!(history.entries[index].kind, HistoryEvent::Cut { .. })
+        && cut_end(history, index, end).is_none_or(|healed| history.entries[healed].at_ms >= since_ms)
+}
+
+/// The entry before `end` that heals the cut at `index`.
+fn cut_end(history: &History, index: Index, end: Index) -> Option<Index> {
+    let HistoryEvent::Cut { cut, .. } = history.entries[index].kind else { return None };
+    (index..end).find(|later| match history.entries[*later].kind {
+        HistoryEvent::Mended { cut: healed } => healed.is_none_or(|healed| healed == cut),
         _ => false,
-    };
-    history.entries[index..end].iter().find(ends).is_none_or(|entry| entry.at_ms >= since_ms)
+    })
 }

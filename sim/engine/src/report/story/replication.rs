@@ -146,7 +146,7 @@ impl FailureExplainer<'_> {
     }
 }
 
-fn first_receipt(spread: &[ItemEvent], node: usize, end: Index) -> Option<ItemEvent> {
+pub(super) fn first_receipt(spread: &[ItemEvent], node: usize, end: Index) -> Option<ItemEvent> {
     spread.iter().find(|event| event.node == node && event.held && event.after <= end).copied()
 }
 

@@ -1,0 +1,152 @@
+//! Tests what `replay` prints around the timeline: invariants, the kind of plan, faults, and the causes of a failure.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::Command;
+
+use symbolon_engine::World;
+use symbolon_engine::history::{HistoryEvent, HistoryWriter};
+use symbolon_engine::report::story::explain_failure;
+use symbolon_sim::plan::Plan;
+use symbolon_sim::simulation::SimulationMode;
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+
+fn replay(arguments: &[&str]) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon-sim"));
+    let output = command.current_dir(ROOT).arg("replay").args(arguments).arg("--story").output();
+    String::from_utf8(output.expect("the command runs").stdout).expect("the output is text")
+}
+
+/// The events that led to the failure of a plan with two nodes.
+fn story(plan: &str) -> String {
+    let plan = Plan::parse("plan.toml", &format!("story = 'Fails.'\nnodes = 2\n{plan}")).expect("the plan is valid");
+    let run = SimulationMode::Quick.with_mutant(None).inspect(&plan, None);
+    assert!(run.story.last().is_some_and(|sentence| sentence.text.contains("FAILS")), "{:#?}", run.story);
+    run.story.iter().map(|sentence| sentence.text.clone() + "\n").collect()
+}
+
+/// Collects the check names in the source below `path`: string literals between one of these prefixes and suffixes.
+fn collect_check_names(path: &Path, names: &mut BTreeSet<String>) {
+    const CONTEXTS: [(&str, &str); 9] = [
+        ("check: ", ","),
+        (" (", ", Box::new("),
+        (" (", ", check_"),
+        (" (", ", model.find_"),
+        ("Err((node, (", ","),
+        ("checks.add(", ","),
+        ("failed(", ", what"),
+        ("line, ", ", "),
+        ("CHECK_NAME: &str = ", ";"),
+    ];
+    if let Ok(files) = path.read_dir() {
+        return files.flatten().for_each(|file| collect_check_names(&file.path(), names));
+    }
+    let text = std::fs::read_to_string(path).expect("the source is text");
+    let liveness = path.ends_with("liveness/mod.rs").then_some((": &str = ", ";"));
+    for (prefix, suffix) in CONTEXTS.into_iter().chain(liveness) {
+        let start = format!("{prefix}\"");
+        let literals = text.split(&start).skip(1).filter_map(|rest| rest.split_once('"'));
+        names.extend(literals.filter(|(_, rest)| rest.starts_with(suffix)).map(|(name, _)| name.to_owned()));
+    }
+}
+
+#[test]
+fn every_check_name_has_a_statement() {
+    let mut names = BTreeSet::from(["expectation".to_owned()]);
+    for module in ["checks", "modes", "runner", "workload/invariants.rs", "workload/integrations.rs"] {
+        collect_check_names(&Path::new(ROOT).join("sim/src").join(module), &mut names);
+    }
+    assert!(names.len() >= 64, "the search no longer finds all checks: {names:?}");
+    let world = SimulationMode::Quick.with_mutant(None);
+    names.retain(|name| !world.invariant(name).is_some_and(|statement| statement.ends_with('.')));
+    assert!(names.is_empty(), "add {names:?} to sim/src/checks/statements.rs");
+    assert_eq!(world.invariant("no-such-check"), None);
+}
+
+#[test]
+fn a_failure_states_its_invariant_and_counts_the_faults() {
+    let report = replay(&["scenarios/tour/gone-too-early.toml"]);
+    let lines: Vec<&str> = report.lines().collect();
+    assert!(lines[1].starts_with("Violated invariant: Every expectation"), "{report}");
+    assert!(lines.contains(&"faults injected: partition ×1"), "{report}");
+    assert!(lines[lines.len() - 1].starts_with("FAIL expectation"), "{report}");
+    assert!(!report.contains("invariants checked") && !report.contains("Kind of plan"), "{report}");
+}
+
+#[test]
+fn a_passing_run_names_its_kind_and_the_invariants_of_its_mode() {
+    let report = replay(&["9"]);
+    assert!(report.contains("Kind of plan: a few operations race"), "{report}");
+    assert!(report.contains("\n  credentials ") && !report.contains("\n  readiness "), "{report}");
+    assert!(report.lines().last().is_some_and(|line| line.starts_with("PASS")), "{report}");
+}
+
+#[test]
+fn a_partition_is_listed_only_if_it_delayed_a_relevant_change() {
+    let plan = |created: &str| {
+        format!(
+            r#"step = [
+                {{ at = "2s", do = {{ partition = [["n1"], ["n2"]], for = "500ms" }} }},
+                {{ at = "{created}", on = "n1", do = {{ create-client = "shop" }} }},
+                {{ do = {{ wait = "5s" }} }},
+            ]
+            expect = [{{ on = "n2", client = {{ id = "shop", is = "gone" }} }}]"#
+        )
+    };
+    let (delayed, unaffected) = (story(&plan("2200ms")), story(&plan("2900ms")));
+    assert!(delayed.contains("partition n1 | n2"), "{delayed}");
+    assert!(!unaffected.contains("partition"), "{unaffected}");
+}
+
+#[test]
+fn a_scripted_partition_is_listed_only_while_it_lasts() {
+    for is_healed in [false, true] {
+        let mut writer = HistoryWriter::new(vec!["n1".into(), "n2".into()]);
+        let cut = writer.record_cut(None, vec![(0, 1), (1, 0)]);
+        if is_healed {
+            writer.record(None, HistoryEvent::Mended { cut: Some(cut) }, Vec::new());
+        }
+        writer.record(Some(0), HistoryEvent::Failed { check: "promises", what: "wrong".into() }, Vec::new());
+        let story = explain_failure(&writer.history);
+        assert_eq!(story.iter().any(|sentence| sentence.text.contains("partition")), !is_healed, "{story:#?}");
+    }
+}
+
+#[test]
+fn stale_messages_are_connected_to_clock_skew() {
+    let plan = |wait: &str| {
+        format!(
+            r#"clocks = {{ n1 = {{ offset = "+4s" }}, n2 = {{ offset = "-3s" }} }}
+            step = [{{ at = "1s", on = "n1", do = {{ create-client = "shop" }} }}, {{ do = {{ wait = "{wait}" }} }}]
+            expect = [{{ on = "n1", client = {{ id = "shop", is = "gone" }} }}]"#
+        )
+    };
+    let (soon, later) = (story(&plan("5s")), story(&plan("40s")));
+    assert!(soon.contains("rejected as stale, and the clocks start 7.0 s apart"), "{soon}");
+    assert!(!later.contains("skew"), "{later}");
+}
+
+#[test]
+fn a_failing_procedure_names_its_file_request_and_statuses() {
+    // The procedure requires a capability, so it fails on nodes that have none.
+    let text = format!(
+        r#"story = "Fails."
+        lenient = true
+        sqlite = true
+        nodes = 2
+        start = "acquainted"
+        cluster-key = true
+        without-capabilities = {:?}
+        step = [
+            {{ at = "2800ms", on = "n1", do = {{ perform = "populate" }} }},
+            {{ at = "4s", on = "n1", do = {{ perform = "use-realm" }} }},
+        ]"#,
+        Vec::from_iter(0..=40)
+    );
+    let plan = Plan::parse("plan.toml", &text).expect("the plan is valid");
+    let verdict = SimulationMode::Whole.with_mutant(None).run(&plan, symbolon_engine::RunMode::Plain);
+    let failure = verdict.failure.expect("the procedure fails").what;
+    assert!(failure.contains("procedures/use-realm.txt:2: PATCH settings/keycloak"), "{failure}");
+    assert!(failure.ends_with(": expected success, got status 409"), "{failure}");
+}
