@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use clap::Args;
 use symbolon_engine::World as _;
-use symbolon_engine::cli::{CommandStatus, PlanSource, read_text};
+use symbolon_engine::cli::{CommandStatus, PlanSource, UsageError, read_text};
 use symbolon_engine::seed_runner::{command_line, replay_file};
 
 use crate::lab::{Lab, SIMULATION, serve};
@@ -34,9 +34,9 @@ pub(super) fn run(options: &LabOptions) -> Result<CommandStatus> {
         }
         Some(PlanSource::File(file)) => {
             let name = file.display().to_string();
-            let plan = Plan::parse(&name, &read_text(file)?)?;
+            let plan = Plan::parse(&name, &read_text(file)?).map_err(|error| UsageError(error.to_string()))?;
             if let Some(problem) = SIMULATION.unsupported(&name, &plan) {
-                bail!(problem);
+                return Err(UsageError(problem).into());
             }
             (plan, replay_file(&SIMULATION, file, None))
         }

@@ -12,12 +12,12 @@ use anyhow::{Result, bail, ensure};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use symbolon_engine::debugger::{Baseline, render_interactive_page};
-use symbolon_engine::{Inspection, RunMode, World as _};
+use symbolon_engine::{Inspection, Verdict, World as _};
 
 pub(crate) use self::server::serve;
 use crate::modes::core_mode;
 use crate::plan::{NodeSelector, Plan};
-use crate::runner::PlanEntryResult;
+use crate::runner::{self, PlanEntryResult};
 use crate::simulation::{Simulation, SimulationMode};
 
 pub(crate) const SIMULATION: Simulation = Simulation { world: SimulationMode::Quick, planted: None };
@@ -53,9 +53,14 @@ struct Revision {
 
 impl Revision {
     fn run(plan: Plan) -> Revision {
-        // The engine's record of a run lacks the times and outcomes of the plan's entries.
-        let results = core_mode::run_plan(&plan, None, RunMode::Plain).0.acts;
-        Revision { run: SIMULATION.inspect(&plan, None), plan, results, summary: String::new() }
+        // `World::inspect` omits the times and outcomes of the plan's entries, but explains a failure more fully.
+        let runner::Verdict { failure, trace, history, details, acts: results, .. } =
+            core_mode::inspect_plan(&plan, None, None);
+        let run = match failure {
+            Some(_) => SIMULATION.inspect(&plan, None),
+            None => Inspection::new(Verdict { trace, history, ..Verdict::default() }, details),
+        };
+        Revision { run, plan, results, summary: String::new() }
     }
 
     /// The trace hash, abbreviated as `replay` prints it.
