@@ -176,7 +176,7 @@ impl Expect {
         if self.converged.is_some() {
             parts.push("nodes have converged".into());
         }
-        let period = self.period.filter(|_| !parts.is_empty()).map(|period| format!(" for {period}"));
+        let period = self.period.filter(|_| !parts.is_empty()).map(|period| format!(" (throughout {period})"));
         parts.join(", ") + &period.unwrap_or_default()
     }
 }

@@ -150,7 +150,9 @@ impl<'p> KnownNames<'p> {
             return Err("`converged` must be true; `false` is not supported".into());
         }
         if expect.title().is_empty() {
-            return Err("the expectation is empty; add client, scope, token, session, user, ready or converged".into());
+            return Err(
+                "the expectation is empty; add client, scope, token, session, user, ready or converged".into()
+            );
         }
         let client = expect.client.as_ref().map(|client| ("client", &client.id));
         let token = expect.token.as_ref().map(|token| ("token", &token.id));
