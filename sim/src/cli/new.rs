@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
-use symbolon_engine::cli::CommandStatus;
+use symbolon_engine::cli::{CommandStatus, UsageError};
 
 use crate::report::out;
 
@@ -24,7 +24,9 @@ pub(super) struct NewOptions {
 pub(super) fn write_scenario(options: &NewOptions) -> Result<CommandStatus> {
     let name = options.file.display();
     match File::create_new(&options.file).and_then(|mut file| file.write_all(TEMPLATE.as_bytes())) {
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => bail!("{name} already exists: choose another name"),
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+            bail!(UsageError(format!("{name} already exists: choose another name")))
+        }
         result => result.with_context(|| format!("cannot write {name}"))?,
     }
     writeln!(out(), "Wrote {name}. Edit it, then run it with `symbolon-sim replay`.")?;

@@ -6,6 +6,9 @@ use crate::i18n::{SafeHtml, Texts};
 use crate::recipes::quote::{QuoteContext, Syntax};
 
 const LINK_COMMAND: &str = "symbolon scim link";
+/// The core's message in full, so that the catalog's tests fail if it is reworded.
+const UNLINKED: &str =
+    "this may be the existing user {name:?}: an administrator can decide with `symbolon scim link`";
 
 /// The value of one of the message's placeholders.
 pub(super) fn argument<'a>(message: &'a Message, name: &str) -> Option<&'a str> {
@@ -42,7 +45,8 @@ fn to_html(localized: &str, message: &Message) -> SafeHtml<'static> {
 
 /// The commands that link or separate a user whom a SCIM source could not create, if the message reports one.
 fn link_commands(message: &Message) -> Option<[String; 2]> {
-    let (user, _) = argument(message, "cause")?.strip_prefix("this may be the existing user \"")?.rsplit_once('"')?;
+    let (before, _) = UNLINKED.split_once('{')?;
+    let (user, _) = argument(message, "cause")?.strip_prefix(before)?.strip_prefix('"')?.rsplit_once('"')?;
     // The source chooses the name, which must remain one argument and must not become an option.
     let word = |escaped: &str| {
         let name: String = serde_json::from_str(&format!("\"{escaped}\"")).ok()?;
@@ -59,8 +63,11 @@ mod tests {
     use super::*;
 
     fn html(source: &str, name: &str, cause: &str) -> String {
-        let english = "a request of the SCIM source {source} for {name:?} was refused: {cause}";
-        let message = Message::new("scim_request_refused", english, &[&source, &name, &cause]);
+        let message = Message::new(
+            "scim_request_refused",
+            "a request of the SCIM source {source} for {name:?} was refused: {cause}",
+            &[&source, &name, &cause],
+        );
         to_html(&message.text, &message).to_string()
     }
 

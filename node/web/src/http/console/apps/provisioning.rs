@@ -48,7 +48,10 @@ pub(super) struct StateSummary<'a> {
 
 /// Whether the item's error only asks for the approval of an adoption.
 fn awaits_adoption(item: &PendingItem) -> bool {
-    item.error.as_ref().is_some_and(|error| error.contains("the name that this user chose"))
+    // The core's message in full, so that the catalog's tests fail if it is reworded.
+    let message = "the app already has an account with the name that this user chose; approve the plan only if that \
+                   account is theirs";
+    item.error.as_ref().is_some_and(|error| error.contains(message))
 }
 
 /// Whether the state is `Failing` only because adoptions need approval, which no retry resolves.
