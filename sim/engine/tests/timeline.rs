@@ -54,7 +54,7 @@ fn merges_of_recordings_and_of_systems_without_items_do_not_fold() {
 fn a_full_sync_and_the_first_merge_after_a_fault_keep_their_rows() {
     let full = HistoryEvent::Merged { from: 0, what: "merge".into(), full: true, way: 0 };
     let cut = (0, 0, HistoryEvent::Cut { cut: 1, links: vec![(0, 1)] });
-    let mended = (2, 0, HistoryEvent::Mended { cut: Some(1) });
+    let healed = (2, 0, HistoryEvent::Mended { cut: Some(1) });
     for (events, expected) in [
         (vec![(0, 1, full), merge(1, 0, 2)], "n2 merge from n1 (full sync)"),
         (vec![(0, 1, HistoryEvent::Up { kept: true }), merge(1, 0, 1)], "(first since it started)"),
@@ -62,7 +62,7 @@ fn a_full_sync_and_the_first_merge_after_a_fault_keep_their_rows() {
         (vec![(0, 1, HistoryEvent::Heal), merge(1, 0, 1)], "(first since the heal)"),
         (vec![cut.clone(), merge(1, 2, 1)], "(first since the partition)"),
         // A merge from the same side of the partition does not count as the first across it.
-        (vec![cut, merge(1, 2, 1), mended, merge(3, 2, 1), merge(4, 0, 1)], "from n1 (first since the heal)"),
+        (vec![cut, merge(1, 2, 1), healed, merge(3, 2, 1), merge(4, 0, 1)], "from n1 (first since the heal)"),
     ] {
         let rows = rows(&history([events, vec![merge(5, 0, 1)]].concat()), DetailLevel::Usual);
         assert!(rows[..rows.len() - 1].iter().any(|row| row.contains(expected)), "{expected}: {rows:?}");
