@@ -9,6 +9,9 @@ use super::{MAX_STATUS_ITEMS, Planner, TargetMark, digest};
 use crate::state::provisioning::ledger_id;
 use crate::state::{CollectionValue, ProvisionedUser, ProvisioningMark, ProvisioningTarget, Sub, View};
 
+/// The error of a user whose adoption needs approval.
+pub(super) const CHOSEN_NAME: &str = "the app already has an account with the name that this user chose; approve the \
+                                      plan only if that account is theirs";
 /// The status with which an app rejects the creation of an account that exists.
 pub(super) const CONFLICT: u16 = 409;
 /// Why a removal fails if a conflict has shown an account that no search finds.
@@ -182,10 +185,7 @@ impl Obstacle {
             Obstacle::Deactivated => {
                 "a deactivated account already has this name; activate, rename or delete it in the app"
             }
-            Obstacle::ChosenName => {
-                "the app already has an account with the name that this user chose; approve the plan only if that \
-                 account is theirs"
-            }
+            Obstacle::ChosenName => CHOSEN_NAME,
         })
     }
 }

@@ -1,5 +1,6 @@
 //! Reports what is pending or failing. It reads only the replicated state, so every node reports the same.
 
+use super::adoption::CHOSEN_NAME;
 use super::desired::{Account, PendingAction, TargetScope};
 use super::marks::can_approve_activations;
 use super::planner::needs_more_than;
@@ -91,6 +92,13 @@ pub struct PendingItem {
     pub action: PendingAction,
     /// Why the last attempt failed.
     pub error: Option<String>,
+}
+
+impl PendingItem {
+    /// Whether the error only asks for the approval of an adoption.
+    pub fn awaits_adoption(&self) -> bool {
+        self.error.as_ref().is_some_and(|error| error.contains(CHOSEN_NAME))
+    }
 }
 
 /// The status of a target.

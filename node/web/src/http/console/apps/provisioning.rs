@@ -46,20 +46,12 @@ pub(super) struct StateSummary<'a> {
     pub(super) error: Option<String>,
 }
 
-/// Whether the item's error only asks for the approval of an adoption.
-fn awaits_adoption(item: &PendingItem) -> bool {
-    // The core's message in full, so that the catalog's tests fail if it is reworded.
-    let message = "the app already has an account with the name that this user chose; approve the plan only if that \
-                   account is theirs";
-    item.error.as_ref().is_some_and(|error| error.contains(message))
-}
-
 /// Whether the state is `Failing` only because adoptions need approval, which no retry resolves.
 fn only_awaits_adoptions(status: &ProvisioningStatus) -> bool {
     status.state == ProvisioningState::Failing
         && status.error.is_none()
         && status.failing <= status.waiting_adoptions
-        && status.items.iter().all(|item| item.error.is_none() || awaits_adoption(item))
+        && status.items.iter().all(|item| item.error.is_none() || item.awaits_adoption())
 }
 
 impl<'a> StateSummary<'a> {
@@ -87,7 +79,7 @@ impl<'a> StateSummary<'a> {
         let of_item =
             |item: &PendingItem| Some(format!("{}: {}", item.name, texts.localize_text(item.error.as_ref()?)));
         let error = status.error.as_ref().map(|error| texts.localize_text(error).into_owned());
-        let error = error.or_else(|| status.items.iter().filter(|item| !awaits_adoption(item)).find_map(of_item));
+        let error = error.or_else(|| status.items.iter().filter(|item| !item.awaits_adoption()).find_map(of_item));
         StateSummary { tone, label, explanation, error }
     }
 }
@@ -110,7 +102,7 @@ impl ProvisioningPage<'_> {
     /// The item's error, unless the approval form already covers it.
     fn item_error<'i>(&self, item: &'i PendingItem) -> Option<&'i str> {
         let offers_adoptions = self.report.as_ref().is_some_and(|(report, _)| !report.adoptions.is_empty());
-        item.error.as_deref().filter(|_| !(offers_adoptions && awaits_adoption(item)))
+        item.error.as_deref().filter(|_| !(offers_adoptions && item.awaits_adoption()))
     }
 
     /// The number of waiting adoptions, unless the summary or the approval form already reports them.
