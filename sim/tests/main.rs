@@ -7,6 +7,7 @@ mod common;
 mod checks;
 mod core_mode;
 mod coverage;
+mod expectations;
 mod history;
 mod history_export;
 mod inspect;

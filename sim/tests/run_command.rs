@@ -74,7 +74,7 @@ fn failing_plan_exits_with_1_and_reports_the_line() {
     let output = workspace.run(&late, &CORE_MODE);
     let stderr = stdout_of(&output);
     assert_eq!(output.status.code(), Some(1), "{stderr}");
-    assert!(stderr.contains("p.toml:9: client shop is gone: n1: still present"), "{stderr}");
+    assert!(stderr.contains("p.toml:9: expected client shop to be gone, but on n1 it is still present"), "{stderr}");
     assert!(
         stderr.trim_start().starts_with("FAILED: 1 of 1 expectation not met\n")
             && stderr.contains("symbolon-sim replay"),

@@ -80,7 +80,10 @@ fn run_prints_the_cause_first_and_a_command_with_its_mode_seed_and_bug() {
     let run = shell(&dir, "symbolon-sim run p.toml --world whole --seed 7 --bug pin-strangers", 1);
     let lines: Vec<&str> = run.trim().lines().map(str::trim).collect();
     assert_eq!(lines[0], "FAILED: 1 of 2 expectations not met, 1 not reached");
-    assert!(lines[1].starts_with("p.toml:10: client shop is visible: n2: not found"), "{run}");
+    assert!(
+        lines[1].starts_with("p.toml:10: expected client shop to be visible, but on n2 it is not found"),
+        "{run}"
+    );
     let command = lines[lines.len() - 1];
     assert!(command.ends_with("--bug pin-strangers"), "{command}");
     let replay = shell(&dir, command, 1);

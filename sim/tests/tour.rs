@@ -40,7 +40,11 @@ fn expecting_an_unreplicated_deletion_fails() {
     let outcome = core_mode::run_with_history(&read(GONE_TOO_EARLY));
     let failure = outcome.failure.expect("the scenario fails on purpose");
     assert_eq!(failure.check, "expectation");
-    assert!(failure.what.contains("client shop is gone: n3: still present"), "{}", failure.what);
+    assert!(
+        failure.what.contains("expected client shop to be gone, but on n3 it is still present"),
+        "{}",
+        failure.what
+    );
     let story = explain_failure(&outcome.history.expect("it was asked for"));
     let story: Vec<&str> = story.iter().map(|sentence| sentence.text.as_str()).collect();
     for words in ["partition n1 n2 | n3 n4", "n1: delete client shop", "n3 never receives", "dropped by a partition"]
@@ -66,7 +70,7 @@ fn tour_command_reports_and_renders_the_failure() {
     let outcome = String::from_utf8(output.stdout).expect("it prints text");
     assert_eq!(output.status.code(), Some(1), "{outcome}");
     let last = outcome.lines().last().expect("it prints something");
-    assert!(last.starts_with("FAIL expectation at 5.") && last.contains("n3: still present"), "{last}");
+    assert!(last.starts_with("FAIL expectation at 5.") && last.contains("on n3 it is still present"), "{last}");
     assert!(outcome.contains(&page.display().to_string()), "{outcome}");
     let page = std::fs::read_to_string(page).expect("the page was written");
     assert!(page.contains("still present, after 2000 ms"));
@@ -77,12 +81,16 @@ fn a_shrunk_plan_fails_at_the_expectation_that_failed_first() {
     let plan = read(GONE_TOO_EARLY);
     let shrunk = shrink(&SimulationMode::Quick.with_mutant(None), &plan, ShrinkLimits::QUICK)
         .expect("the scenario fails on purpose");
-    assert!(shrunk.failure.what.contains("client shop is gone: n3: still present"), "{}", shrunk.failure.what);
+    assert!(
+        shrunk.failure.what.contains("expected client shop to be gone, but on n3 it is still present"),
+        "{}",
+        shrunk.failure.what
+    );
     let acts: Vec<String> = shrunk.plan.acts.iter().map(title).collect();
     assert_eq!(acts, ["create public client shop", "partition n1 | n3", "delete client shop", "client shop is gone"]);
     let outcome = String::from_utf8(symbolon_sim(&["shrink", GONE_TOO_EARLY]).stderr).expect("it prints text");
     assert!(outcome.starts_with("shrunk from 5 to 4 steps in "), "{outcome}");
-    assert!(outcome.contains(": client shop is gone: n3: still present"), "{outcome}");
+    assert!(outcome.contains(": expected client shop to be gone, but on n3 it is still present"), "{outcome}");
 }
 
 fn title(act: &symbolon_sim::plan::PlanEntry) -> String {

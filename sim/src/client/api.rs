@@ -103,6 +103,11 @@ impl Api {
         self.call(Some(session), method, path, body).await?.json()
     }
 
+    /// Sends `GET`, and returns the response, whatever its status.
+    pub(crate) async fn get(&self, session: Option<&Session>, path: &str) -> Result<Reply> {
+        self.call(session, Method::GET, path, Value::Null).await
+    }
+
     /// Sends `GET` for a resource, and returns its JSON. Returns `None` if the status is 404.
     async fn get_optional(&self, session: &Session, path: &str) -> Result<Option<Value>> {
         let reply = self.call(Some(session), Method::GET, path, Value::Null).await?;

@@ -1,10 +1,17 @@
 //! Expectations in a plan: conditions that must become true on given nodes within a time limit. An expectation only
-//! observes and changes nothing.
+//! observes, except that the operator may sign in to use the admin API.
+
+mod alarm;
+mod api;
+mod mismatch;
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::alarm::{AlarmExpectation, AlarmState};
+pub use self::api::ApiExpectation;
+pub(crate) use self::mismatch::{Mismatch, UNMET_PREFIX, check_readiness, describe_divergence};
 use super::{IntrospectingClient, NodeSelector, Span};
 
 /// An expectation. All its conditions must become true within a time limit, which starts when the plan reaches it.
@@ -28,6 +35,8 @@ pub struct Expect {
     pub token: Option<TokenExpectation>,
     pub session: Option<SessionExpectation>,
     pub user: Option<UserExpectation>,
+    pub alarm: Option<AlarmExpectation>,
+    pub api: Option<Box<ApiExpectation>>,
 }
 
 /// A user's status and memberships on a node.
@@ -65,19 +74,6 @@ impl UserStatus {
             UserStatus::Enabled => "enabled",
             UserStatus::Disabled => "disabled",
             UserStatus::Gone => "gone",
-        }
-    }
-}
-
-impl UserExpectation {
-    /// Compares what a node shows with this expectation. The error describes the mismatch.
-    pub(crate) fn check(&self, status: UserStatus, groups: &BTreeSet<String>) -> Result<(), String> {
-        if status != self.is {
-            return Err(format!("the user is {}", status.as_str()));
-        }
-        match &self.groups {
-            Some(expected) if expected != groups => Err(format!("the user is {}", describe_groups(groups))),
-            _ => Ok(()),
         }
     }
 }
@@ -148,7 +144,24 @@ pub enum SessionLiveness {
     Dead,
 }
 
+impl TokenActivity {
+    fn as_str(self) -> &'static str {
+        if self == TokenActivity::Active { "active" } else { "inactive" }
+    }
+}
+
+impl SessionLiveness {
+    fn as_str(self) -> &'static str {
+        if self == SessionLiveness::Alive { "alive" } else { "dead" }
+    }
+}
+
 impl Expect {
+    /// Whether a part of the expectation is visible only through a node's HTTP server.
+    pub(crate) fn needs_http(&self) -> bool {
+        self.api.is_some() || self.alarm.as_ref().is_some_and(|alarm| !alarm.is_in_view())
+    }
+
     pub fn title(&self) -> String {
         let mut parts = Vec::new();
         if let Some(client) = &self.client {
@@ -159,17 +172,19 @@ impl Expect {
             parts.push(format!("scope {} is {}", scope.id, scope.is.as_str()));
         }
         if let Some(token) = &self.token {
-            let is = if token.is == TokenActivity::Active { "active" } else { "inactive" };
-            parts.push(format!("token {} is {is}", token.id));
+            parts.push(format!("token {} is {}", token.id, token.is.as_str()));
         }
         if let Some(session) = &self.session {
-            let is = if session.is == SessionLiveness::Alive { "alive" } else { "dead" };
-            parts.push(format!("session {} is {is}", session.id));
+            parts.push(format!("session {} is {}", session.id, session.is.as_str()));
         }
         if let Some(user) = &self.user {
             let groups = user.groups.as_ref().map(|it| format!(" and {}", describe_groups(it))).unwrap_or_default();
             parts.push(format!("user {} is {}{groups}", user.id, user.is.as_str()));
         }
+        if let Some(alarm) = &self.alarm {
+            parts.push(format!("alarm {} is {}", alarm.id, alarm.is.as_str()));
+        }
+        parts.extend(self.api.as_ref().map(|api| api.title()));
         if let Some(ready) = self.ready {
             parts.push(if ready { "ready" } else { "not ready" }.into());
         }

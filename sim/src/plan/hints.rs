@@ -47,7 +47,7 @@ pub(super) fn unknown_action_message(first: Option<&str>) -> String {
     }
 }
 
-fn closest_match<'a>(typed: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+pub(super) fn closest_match<'a>(typed: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let typed = typed.to_lowercase().replace('_', "-");
     let scored = known.map(|name| (strsim::jaro_winkler(&typed, name), name));
     scored.filter(|(score, _)| *score >= MIN_SIMILARITY).max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, name)| name)
@@ -94,6 +94,8 @@ fn expected_form<'a>(key: &str, expected: &'a str) -> &'a str {
         }
         (_, "struct TokenExpectation") => "a table such as { id = \"t\", is = \"active\" }",
         (_, "struct SessionExpectation") => "a table such as { id = \"s\", is = \"alive\" }",
+        (_, "struct AlarmExpectation") => "a table such as { id = \"cloned\", is = \"raised\" }",
+        (_, "struct ApiExpectation") => "a table such as { path = \"/api/admin/users/eva\", status = 404 }",
         (_, "u8" | "u16" | "u32" | "u64" | "usize") => "a non-negative integer without quotes",
         (_, "i64") => "an integer without quotes",
         (_, "a boolean") => "true or false, without quotes",

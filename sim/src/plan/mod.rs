@@ -7,7 +7,7 @@
 //! "shop"`), which the run maps to the real object.
 
 pub mod action;
-mod expect;
+pub(crate) mod expect;
 mod fault_profile;
 mod hints;
 pub(crate) mod names;
@@ -24,8 +24,8 @@ pub use symbolon_engine::{ClockShift, KeyedRng, Span};
 
 pub use action::StepAction;
 pub use expect::{
-    ClientExpectation, Expect, Presence, ScopeExpectation, SessionExpectation, SessionLiveness, TokenActivity,
-    TokenExpectation, UserExpectation, UserStatus,
+    AlarmExpectation, AlarmState, ApiExpectation, ClientExpectation, Expect, Presence, ScopeExpectation,
+    SessionExpectation, SessionLiveness, TokenActivity, TokenExpectation, UserExpectation, UserStatus,
 };
 pub use fault_profile::{ClockError, DurationRange, FaultProfile, SlowMessages};
 pub use names::{IntrospectingClient, NodeSelector};

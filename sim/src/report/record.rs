@@ -6,6 +6,7 @@ use symbolon_engine::report::skipped;
 use crate::client::api::GossipStats;
 use crate::modes::live::{ActOutcome, NodeTraffic};
 use crate::numbers::milliseconds;
+use crate::plan::expect::UNMET_PREFIX;
 use crate::plan::{Plan, PlanEntry, PlanItem};
 use crate::runner::PlanEntryResult;
 
@@ -130,8 +131,9 @@ impl RunReport {
     pub fn cause(&self) -> Option<String> {
         if let Some(act) = self.acts.iter().find(|act| !act.pass) {
             let line = if act.line == 0 { String::new() } else { format!(":{}", act.line) };
-            let saw = act.saw.strip_prefix(&format!("{}: ", act.title)).unwrap_or(&act.saw);
-            return Some(format!("{}{line}: {}: {saw}", self.plan, act.title));
+            // The title of an unmet expectation would read as a fact.
+            let title = if act.saw.starts_with(UNMET_PREFIX) { String::new() } else { format!("{}: ", act.title) };
+            return Some(format!("{}{line}: {title}{}", self.plan, act.saw));
         }
         let FailureRecord { check, at_ms, node, what } = self.simulated.as_ref()?.failed.as_ref()?;
         let location = node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();

@@ -8,6 +8,7 @@ pub(crate) mod conditions;
 mod coverage;
 mod deliveries;
 mod deprovisioning;
+mod expectations;
 mod logouts;
 mod names;
 mod newcomers;
@@ -28,7 +29,7 @@ pub(crate) mod targets;
 mod validate;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use symbolon_core::crypto::Crypto;
 use symbolon_core::link::Secrets;
@@ -38,6 +39,7 @@ use symbolon_core::wire::audit_copy::AuditKey;
 use symbolon_engine::WorkCounts;
 
 use self::byzantine::{ForgedFrame, ForgeryLog, MemberSecrets};
+pub use self::expectations::ReplySlot;
 pub use self::names::{IssuedCredential, NameBindings};
 pub use self::nodes::{FaultEnd, Links, Nodes};
 pub use self::outages::AppOutages;
@@ -158,6 +160,10 @@ pub trait SimulatedCluster: Nodes {
     /// Sends a call in the form that this mode uses. Its result goes to `responses::handle_result` under this number.
     /// With `repeats`, the call may be retried while the node is not ready.
     fn ask(&mut self, node: usize, number: u64, call: (CoreCall, HttpCall), repeats: bool);
+    /// Sends `GET` for an expectation. Requests to the admin API use the operator's session.
+    fn http_get(&mut self, _node: usize, _path: String) -> ReplySlot {
+        Arc::new(OnceLock::from(Err("this mode has no HTTP; use turmoil mode".into())))
+    }
     /// An attacker alters a token that was just introspected, and presents the forged copies to the same node.
     fn show_forgeries(&mut self, _node: usize, _token: &MintedToken, _view: &Arc<View>) {}
 }

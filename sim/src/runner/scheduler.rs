@@ -2,18 +2,19 @@
 //! execute them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use symbolon_core::state::View;
 use symbolon_engine::report::skipped;
 
-use super::{SimulatedCluster, conditions, node_snapshot, phases, steps, targets};
-use crate::checks::{Failure, describe_differences};
+use super::expectations::{self, HttpSample};
+use super::{SimulatedCluster, conditions, steps, targets};
+use crate::checks::Failure;
 use crate::history::HistoryEvent;
 use crate::plan::action::StepAction;
 use crate::plan::{Expect, PlanEntry, PlanItem, Step};
 
 const POLL_MS: u64 = 5;
+/// The pause between the HTTP requests of an expectation.
+const HTTP_POLL_MS: u64 = 50;
 /// The period of an expectation is sampled at most this often, so that a long one stays cheap.
 const MAX_PERIOD_POLLS: u64 = 2_000;
 /// A step that needs longer than this has failed.
@@ -24,6 +25,7 @@ pub struct PlanProgress {
     pub next: usize,
     /// The condition that the current act waits for, and the time at which it began to wait.
     waiting_for: Option<(WaitCondition, u64)>,
+    pub(super) sample: HttpSample,
     /// The numbers of the current step's calls that have not been answered yet.
     calls: BTreeSet<u64>,
     /// True while the step that is under way makes its calls.
@@ -96,6 +98,7 @@ fn has_entry_ended(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry) -> boo
     match (cluster.run_mut().script.waiting_for.take(), &entry.what) {
         (None, PlanItem::Step(step)) => begin_step(cluster, entry, step),
         (None, PlanItem::Expect(expect)) => {
+            cluster.run_mut().script.sample = HttpSample::default();
             record_scene(cluster, entry);
             poll_expectation(cluster, entry, expect, now_ms, None)
         }
@@ -228,12 +231,18 @@ fn poll_expectation(
     let now_ms = cluster.at_ms();
     cluster.run_mut().script.began_ms = Some(since_ms);
     let nodes = expect.on.resolve(&cluster.plan().nodes).unwrap_or_default();
-    let Err(seen) = check_expectation(cluster, expect, &nodes) else {
+    let Some(outcome) = expectations::sample(cluster, expect, &nodes) else {
+        let condition = met_ms.map_or(WaitCondition::Expectation, WaitCondition::Period);
+        cluster.run_mut().script.waiting_for = Some((condition, since_ms));
+        cluster.wake(now_ms + POLL_MS);
+        return false;
+    };
+    let poll_ms = if expect.needs_http() { HTTP_POLL_MS } else { POLL_MS };
+    let Err(unmet) = outcome else {
         let (met_ms, period_ms) = (met_ms.unwrap_or(now_ms), expect.period.map_or(0, |period| period.ms()));
         if now_ms < met_ms + period_ms {
-            cluster.run_mut().script.waiting_for = Some((WaitCondition::Period(met_ms), since_ms));
-            cluster.wake((now_ms + POLL_MS.max(period_ms / MAX_PERIOD_POLLS)).min(met_ms + period_ms));
-            return false;
+            let next_ms = (now_ms + poll_ms.max(period_ms / MAX_PERIOD_POLLS)).min(met_ms + period_ms);
+            return sample_again(cluster, (WaitCondition::Period(met_ms), since_ms), next_ms);
         }
         let took_ms = met_ms - since_ms;
         let after = if took_ms == 0 { String::new() } else { format!(", after {took_ms} ms") };
@@ -241,46 +250,25 @@ fn poll_expectation(
         cluster.with_recorder(|recorder| recorder.add_entry(None, HistoryEvent::Expected { title, held: true }));
         return true;
     };
-    if let Some(met_ms) = met_ms {
-        let problem = format!("{}: {seen}, {} ms into the period", expect.title(), now_ms - met_ms);
-        record_failure(cluster, entry.line, "expectation", problem);
-        return false;
-    }
     let within_ms = expect.within.map_or(0, |within| within.ms());
-    if now_ms >= since_ms + within_ms {
-        record_failure(
-            cluster,
-            entry.line,
-            "expectation",
-            format!("{}: {seen}, after {within_ms} ms", expect.title()),
-        );
-        return false;
-    }
-    cluster.run_mut().script.waiting_for = Some((WaitCondition::Expectation, since_ms));
-    cluster.wake((now_ms + POLL_MS).min(since_ms + within_ms));
+    let problem = match met_ms {
+        Some(met_ms) => format!("{unmet}, {} ms into the period", now_ms - met_ms),
+        None if within_ms == 0 => unmet,
+        None if now_ms >= since_ms + within_ms => format!("{unmet}, after {within_ms} ms"),
+        None => {
+            let next_ms = (now_ms + poll_ms).min(since_ms + within_ms);
+            return sample_again(cluster, (WaitCondition::Expectation, since_ms), next_ms);
+        }
+    };
+    record_failure(cluster, entry.line, "expectation", problem);
     false
 }
 
-/// Whether everything that is expected holds on these nodes now.
-fn check_expectation(cluster: &dyn SimulatedCluster, expect: &Expect, nodes: &[usize]) -> Result<(), String> {
-    let names = &cluster.plan().nodes;
-    let mut views: Vec<Arc<View>> = Vec::with_capacity(nodes.len());
-    for node in nodes {
-        let name = &names[*node];
-        let view = cluster.view(*node).ok_or_else(|| format!("{name} is down"))?;
-        node_snapshot(cluster, *node, &view)
-            .satisfies(expect, cluster.run())
-            .map_err(|seen| format!("{name}: {seen}"))?;
-        views.push(view);
-    }
-    if expect.converged == Some(true)
-        && let Some(at) = views.windows(2).position(|pair| !phases::same_state(&pair[0], &pair[1]))
-    {
-        let parts = Some(describe_differences(&views[at], &views[at + 1])).filter(|parts| !parts.is_empty());
-        let parts = parts.unwrap_or_else(|| "signing keys".into());
-        return Err(format!("{} and {} differ in {parts}", names[nodes[at]], names[nodes[at + 1]]));
-    }
-    Ok(())
+fn sample_again(cluster: &mut dyn SimulatedCluster, waiting_for: (WaitCondition, u64), at_ms: u64) -> bool {
+    let progress = &mut cluster.run_mut().script;
+    (progress.waiting_for, progress.sample.next_ms) = (Some(waiting_for), at_ms);
+    cluster.wake(at_ms);
+    false
 }
 
 /// Whether the step that is under way must be refused.

@@ -15,7 +15,8 @@ use crate::checks::MintedToken;
 use crate::client::api::Session;
 use crate::model::{LogicalClient, LogicalState};
 use crate::plan::action::StepAction;
-use crate::plan::{Expect, Presence, SessionLiveness, TokenActivity, UserStatus};
+use crate::plan::expect::{Mismatch, check_readiness};
+use crate::plan::{Expect, UserStatus};
 
 /// A node's published view and its clocks at one moment: enough to decide which tokens and sessions it accepts.
 pub struct ViewSnapshot<'a> {
@@ -30,39 +31,38 @@ impl ViewSnapshot<'_> {
         ViewSnapshot { now: Now { wall, ..self.now }, ..self }
     }
 
-    /// Whether the node meets all parts of an expectation.
+    /// Whether the node meets all parts of an expectation that its view shows.
     ///
     /// # Errors
     /// The error describes the first part of the expectation that the node does not meet.
     pub fn satisfies(&self, expect: &Expect, run: &RunState) -> Result<(), String> {
-        match (expect.ready, self.view.readiness.is_ready()) {
-            (Some(true), false) => return Err(format!("not ready: {:?}", self.view.readiness.reasons)),
-            (Some(false), true) => return Err("ready".into()),
-            _ => {}
+        self.check(expect, run).map_err(|mismatch| mismatch.describe("this node"))
+    }
+
+    pub(super) fn check(&self, expect: &Expect, run: &RunState) -> Result<(), Mismatch> {
+        let readiness = &self.view.readiness;
+        if let Some(expected) = expect.ready {
+            let reasons = Vec::from_iter(readiness.reasons.iter().map(|(name, text)| format!("{text} ({name})")));
+            check_readiness(expected, (!readiness.is_ready()).then(|| reasons.join("; ")))?;
         }
         if let Some(expected) = &expect.client {
             let client = run.names.client(&expected.id).and_then(|client| self.view.get::<Client>(&client.id));
-            check_presence(client.is_some(), expected.is)?;
-            let name = client.map(|client| client.name.clone());
-            if expected.name.is_some() && expected.name != name {
-                return Err(format!("its name is {name:?}"));
-            }
+            expected.check(client.map(|client| client.name.clone()).as_deref())?;
         }
         if let Some(expected) = &expect.scope {
-            check_presence(self.view.get::<Scope>(&expected.id).is_some(), expected.is)?;
+            expected.check(self.view.get::<Scope>(&expected.id).is_some())?;
         }
         if let Some(expected) = &expect.token {
-            let active = self.accepts_token(run.token(&expected.id).ok_or("the token was never issued")?);
-            if active != (expected.is == TokenActivity::Active) {
-                return Err(format!("active: {active}"));
-            }
+            let token = run.token(&expected.id).ok_or_else(|| expect.unchecked("the token was never issued"))?;
+            expected.check(self.accepts_token(token))?;
         }
         if let Some(expected) = &expect.session {
-            let alive =
-                self.accepts_session(run.names.sessions.get(&expected.id).ok_or("the session was never started")?);
-            if alive != (expected.is == SessionLiveness::Alive) {
-                return Err(if alive { "still valid".into() } else { "not valid".into() });
-            }
+            let session = run.names.sessions.get(&expected.id);
+            let session = session.ok_or_else(|| expect.unchecked("the session was never started"))?;
+            expected.check(self.accepts_session(session))?;
+        }
+        if let Some(expected) = expect.alarm.as_ref().filter(|alarm| alarm.is_in_view()) {
+            expected.check(&Vec::from_iter(readiness.alarms.iter().map(|(name, _)| *name)))?;
         }
         if let Some(expected) = &expect.user {
             let status = UserStatus::of(self.view.user(&expected.id).map(|user| user.is_disabled));
@@ -80,14 +80,6 @@ impl ViewSnapshot<'_> {
     pub fn accepts_session(&self, session: &Session) -> bool {
         let question = OpenSession { cookie: session.secret() };
         try_from_view(&question, self.view, self.now, self.crypto).is_some_and(|session| session.is_ok())
-    }
-}
-
-fn check_presence(found: bool, expected: Presence) -> Result<(), String> {
-    match (found, expected) {
-        (true, Presence::Visible) | (false, Presence::Gone) => Ok(()),
-        (true, Presence::Gone) => Err("still present".into()),
-        (false, Presence::Visible) => Err("not found".into()),
     }
 }
 

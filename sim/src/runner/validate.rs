@@ -151,8 +151,16 @@ impl<'p> KnownNames<'p> {
         }
         if expect.title().is_empty() {
             return Err(
-                "the expectation is empty; add client, scope, token, session, user, ready or converged".into()
+                "the expectation is empty; add client, scope, token, session, user, alarm, api, ready or converged"
+                    .into(),
             );
+        }
+        if let Some(alarm) = &expect.alarm {
+            alarm.validate()?;
+        }
+        if let Some(api) = &expect.api {
+            api.validate()?;
+            api.clients().try_for_each(|name| self.require_object("client", name))?;
         }
         let client = expect.client.as_ref().map(|client| ("client", &client.id));
         let token = expect.token.as_ref().map(|token| ("token", &token.id));

@@ -22,7 +22,7 @@ pub use run::{
 };
 
 use super::UnsupportedPlan;
-use crate::plan::{Plan, StepAction};
+use crate::plan::{Plan, PlanEntry, PlanItem, StepAction};
 
 /// The cluster name in core mode.
 const CLUSTER_NAME: &str = "quick";
@@ -38,6 +38,19 @@ pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
     super::first_unsupported(plan, "core", |action| {
         !matches!(action, StepAction::Traffic(_)) && !needs_http(action) && !action.needs_replica_link()
     })
+    .or_else(|| plan.acts.iter().find_map(unsupported_expectation))
+}
+
+fn unsupported_expectation(entry: &PlanEntry) -> Option<UnsupportedPlan> {
+    let PlanItem::Expect(expect) = &entry.what else { return None };
+    let subject = match (&expect.api, &expect.alarm) {
+        (Some(_), _) => "an `api` expectation".into(),
+        (None, Some(alarm)) if !alarm.is_in_view() => format!("the alarm `{}`", alarm.id),
+        _ => return None,
+    };
+    let problem =
+        format!("{subject} requires turmoil or live mode, because core mode has no HTTP; add `--world turmoil`");
+    Some(UnsupportedPlan { line: entry.line, problem })
 }
 
 // Released names.

@@ -6,9 +6,8 @@ use anyhow::{Context, Result, bail};
 
 use super::context::LiveContext;
 use crate::client::api::StatusError;
-use crate::plan::{
-    Expect, NodeSelector, Presence, SessionLiveness, Span, TokenActivity, TokenExpectation, UserStatus,
-};
+use crate::plan::expect::{Mismatch, check_readiness, describe_divergence};
+use crate::plan::{Expect, NodeSelector, Span, TokenExpectation, UserStatus};
 
 /// The pause between two polls of an expectation that does not hold yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -38,7 +37,7 @@ impl LiveContext {
                 }
                 match self.poll_node(expect, *index).await {
                     Ok(()) => *met_after = Some(begin.elapsed()),
-                    Err(seen) => missing = Some(format!("{}: {seen}", self.node(*index).name)),
+                    Err(seen) => missing = Some(seen),
                 }
             }
             if missing.is_none() && expect.converged == Some(true) {
@@ -71,7 +70,7 @@ impl LiveContext {
             let elapsed_ms = begin.elapsed().as_millis();
             for index in nodes {
                 if let Err(seen) = self.poll_node(expect, *index).await {
-                    bail!("{}: {seen}, {elapsed_ms} ms into the period", self.node(*index).name);
+                    bail!("{seen}, {elapsed_ms} ms into the period");
                 }
             }
             if expect.converged == Some(true)
@@ -85,54 +84,48 @@ impl LiveContext {
 
     /// Asks a node once for everything that is expected of it.
     async fn poll_node(&self, expect: &Expect, index: usize) -> PollResult {
-        self.try_poll_node(expect, index).await.unwrap_or_else(|error| Err(format!("{error:#}")))
+        let Err(error) = self.check_node(expect, index).await else { return Ok(()) };
+        let mismatch = error.downcast::<Mismatch>();
+        let mismatch = mismatch.unwrap_or_else(|error| expect.unchecked(format!("the request failed: {error:#}")));
+        Err(mismatch.describe(&self.node(index).name))
     }
 
-    async fn try_poll_node(&self, expect: &Expect, index: usize) -> Result<PollResult> {
+    /// The error is a [`Mismatch`], unless a request failed.
+    async fn check_node(&self, expect: &Expect, index: usize) -> Result<()> {
         let api = &self.node(index).api;
         if let Some(ready) = expect.ready {
-            match api.unready_reason().await? {
-                Some(why) if ready => return Ok(Err(why)),
-                None if !ready => return Ok(Err("ready".into())),
-                _ => {}
-            }
+            check_readiness(ready, api.unready_reason().await?)?;
         }
         if let Some(expected) = &expect.client {
             let id = self.client(&expected.id)?.id;
             let found = api.client(&self.admin_session(index)?, &id).await?;
-            if found.is_some() != (expected.is == Presence::Visible) {
-                return Ok(Err(describe_presence(found.is_some())));
-            }
-            let name = found.as_ref().and_then(|found| found["client_name"].as_str());
-            if expected.name.is_some() && expected.name.as_deref() != name {
-                return Ok(Err(format!("its name is {name:?}")));
-            }
+            expected.check(found.as_ref().map(|found| found["client_name"].as_str().unwrap_or_default()))?;
         }
         if let Some(expected) = &expect.scope {
-            let found = api.get_collection_item(&self.admin_session(index)?, "scopes", &expected.id).await?.is_some();
-            if found != (expected.is == Presence::Visible) {
-                return Ok(Err(describe_presence(found)));
-            }
+            let found = api.get_collection_item(&self.admin_session(index)?, "scopes", &expected.id).await?;
+            expected.check(found.is_some())?;
         }
         if let Some(expected) = &expect.token {
-            let active = self.is_token_active(expected, index).await?;
-            if active != (expected.is == TokenActivity::Active) {
-                return Ok(Err(format!("active: {active}")));
-            }
+            expected.check(self.is_token_active(expected, index).await?)?;
         }
         if let Some(expected) = &expect.session {
-            let alive = api.session_alive(&self.session(&expected.id)?).await?;
-            if alive != (expected.is == SessionLiveness::Alive) {
-                return Ok(Err(if alive { "still valid".into() } else { "not valid".into() }));
-            }
+            expected.check(api.session_alive(&self.session(&expected.id)?).await?)?;
         }
         if let Some(expected) = &expect.user {
             let user = api.get_collection_item(&self.admin_session(index)?, "users", &expected.id).await?;
             let groups = user.as_ref().map(|user| serde_json::from_value(user["groups"].clone())).transpose()?;
             let status = UserStatus::of(user.map(|user| user["disabled"] == true));
-            return Ok(expected.check(status, &groups.unwrap_or_default()));
+            expected.check(status, &groups.unwrap_or_default())?;
         }
-        Ok(Ok(()))
+        if let Some(expected) = &expect.alarm {
+            expected.check_readyz(&api.get(None, "/readyz").await?.body)?;
+        }
+        if let Some(expected) = &expect.api {
+            let path = expected.resolve_path(|name| Some(self.client(name).ok()?.id)).map_err(anyhow::Error::msg)?;
+            let reply = api.get(Some(&self.admin_session(index)?), &path).await?;
+            expected.check(reply.status.as_u16(), &reply.body)?;
+        }
+        Ok(())
     }
 
     /// Whether introspection says that a token is active. If the token's own client asks, but was deleted, the token is
@@ -157,17 +150,18 @@ impl LiveContext {
     async fn compare_digests(&self, nodes: &[usize]) -> PollResult {
         let mut digests = Vec::with_capacity(nodes.len());
         for index in nodes {
-            digests.push(self.node(*index).api.digest().await.map_err(|error| format!("{error:#}"))?);
+            let node = self.node(*index);
+            let failed = |error| describe_divergence(&format!("on {} the request failed: {error:#}", node.name));
+            digests.push(node.api.digest().await.map_err(failed)?);
         }
         match digests.windows(2).position(|pair| pair[0] != pair[1]) {
             None => Ok(()),
-            Some(at) => Err(format!("{} and {} differ", self.node(nodes[at]).name, self.node(nodes[at + 1]).name)),
+            Some(at) => {
+                let (one, other) = (&self.node(nodes[at]).name, &self.node(nodes[at + 1]).name);
+                Err(describe_divergence(&format!("{one} and {other} differ")))
+            }
         }
     }
-}
-
-fn describe_presence(found: bool) -> String {
-    if found { "still present".into() } else { "not found".into() }
 }
 
 fn timeout_suffix(within: Duration) -> String {

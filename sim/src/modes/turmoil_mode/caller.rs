@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use hyper::StatusCode;
 use symbolon_core::testkit::{PASSWORD, USER};
 use tokio::sync::Mutex;
 
 use crate::client::CallResult;
 use crate::client::api::{Api, Session, StatusError};
+use crate::client::http::Reply;
 use crate::runner::HttpCall;
 
 /// The time after which a caller asks a node again that is not ready. It is shorter than the node's `Retry-After`, so
@@ -54,6 +55,23 @@ impl HttpCaller {
             }
             outcome => outcome,
         }
+    }
+
+    /// Sends `GET`, as the administrator if the path belongs to the admin API.
+    pub(super) async fn get(&self, path: &str) -> Result<Reply> {
+        if !path.starts_with("/api/admin/") {
+            return self.api.get(None, path).await;
+        }
+        let send = || async move {
+            let admin = self.admin_session().await.context("the operator cannot sign in")?;
+            self.api.get(Some(&admin), path).await
+        };
+        let reply = send().await?;
+        if reply.status != StatusCode::UNAUTHORIZED {
+            return Ok(reply);
+        }
+        *self.operator.lock().await = None;
+        send().await
     }
 
     /// Pins the nodes behind `others` on this caller's node, as its administrator.

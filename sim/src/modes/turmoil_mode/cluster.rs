@@ -26,7 +26,7 @@ use crate::history::Recorder;
 use crate::plan::action::{LostSecret, TrustFile};
 use crate::plan::{KeyedRng, Plan, Span};
 use crate::runner::byzantine::{ForgedFrame, MemberSecrets};
-use crate::runner::{CoreCall, FaultEnd, HttpCall, Nodes, RunState, SimulatedCluster, scheduler};
+use crate::runner::{CoreCall, FaultEnd, HttpCall, Nodes, ReplySlot, RunState, SimulatedCluster, scheduler};
 
 impl TurmoilWorld {
     /// Whether the process runs, and was not asked to end.
@@ -517,6 +517,16 @@ impl SimulatedCluster for TurmoilWorld {
         self.with_recorder(|recorder| recorder.record_impersonation(node, id));
         self.see(node, &Observation::Cloned);
         true
+    }
+
+    fn http_get(&mut self, node: usize, path: String) -> ReplySlot {
+        let (slot, caller) = (ReplySlot::default(), self.callers[node].clone());
+        let result = slot.clone();
+        self.client_host.spawn(async move {
+            let reply = caller.get(&path).await.map_err(|error| format!("{error:#}"));
+            result.get_or_init(|| reply);
+        });
+        slot
     }
 
     fn ask(&mut self, node: usize, number: u64, (_, requests): (CoreCall, HttpCall), repeats: bool) {

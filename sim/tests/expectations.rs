@@ -1,0 +1,174 @@
+//! Expectations on the admin API and on alarms, and the wording of unmet expectations.
+
+use symbolon_sim::modes::{core_mode, turmoil_mode};
+use symbolon_sim::plan::{Plan, PlanError};
+
+const SETUP: &str = r#"story = "s"
+nodes = 1
+[[expect]]
+within = "10s"
+ready = true
+[[step]]
+do = { create-client = "shop", auth = "client_secret_post", name = "Shop" }
+[[step]]
+do = { add-user = "eva", password = "correct horse battery" }
+[[step]]
+do = { login = "eva", password = "correct horse battery", as = "s" }
+[[step]]
+do = { token = "t", client = "shop" }
+"#;
+
+fn parse(entries: &str) -> Result<Plan, PlanError> {
+    Plan::parse("p.toml", &format!("{SETUP}{entries}"))
+}
+
+/// A plan that ends in one expectation, whose keys are separated by semicolons.
+fn expecting(keys: &str) -> Plan {
+    parse(&format!("[[expect]]\n{}\n", keys.replace("; ", "\n"))).expect("the plan is valid")
+}
+
+fn turmoil_failure(plan: &Plan) -> String {
+    turmoil_mode::run(plan).verdict.failure.expect("the expectation is not met").what
+}
+
+#[test]
+fn unmet_expectation_of_each_kind_states_what_was_expected_and_found() {
+    for (keys, message) in [
+        ("ready = false", "the node not to be ready, but on n1 it is ready"),
+        (r#"client = { id = "shop", is = "gone" }"#, "client shop to be gone, but on n1 it is still present"),
+        (
+            r#"client = { id = "shop", is = "visible", name = "Mall" }"#,
+            r#"client shop to be named "Mall", but on n1 it is named "Shop""#,
+        ),
+        (r#"scope = { id = "x", is = "visible" }"#, "scope x to be visible, but on n1 it is not found"),
+        (r#"token = { id = "t", is = "inactive" }"#, "token t to be inactive, but on n1 it is active"),
+        (r#"session = { id = "s", is = "dead" }"#, "session s to be dead, but on n1 it is alive"),
+        (r#"user = { id = "eva", is = "gone" }"#, "user eva to be gone, but on n1 the user is enabled"),
+        (r#"alarm = { id = "cloned", is = "raised" }"#, "alarm cloned to be raised, but on n1 no alarm is raised"),
+    ] {
+        let failure = core_mode::run(&expecting(keys)).failure.unwrap();
+        assert_eq!(failure.what, format!("line 14: expected {message}"));
+    }
+}
+
+#[test]
+fn api_expectations_match_fields_lists_and_statuses_and_survive_serialization() {
+    let plan = parse(
+        r#"[[expect]]
+for = "200ms"
+alarm = { id = "edit_conflict", is = "clear" }
+api = { path = "/api/admin/clients/{shop}", fields = { client_name = "Shop" }, absent = ["client_secret"] }
+[[expect]]
+api.path = "/api/admin/status"
+api.fields = { "nodes.0.name" = "n1", "/nodes/0/self" = true, nodes.0.ready.reasons = [] }
+api.contains = { nodes = { name = "n1", "ready.ready" = true } }
+[[expect]]
+api = { path = "/api/admin/users/tom", status = 404 }
+"#,
+    )
+    .unwrap();
+    assert_eq!(turmoil_mode::run(&plan).verdict.failure, None);
+    let entries = |plan: &Plan| Vec::from_iter(plan.acts.iter().map(|entry| entry.what.clone()));
+    assert_eq!(entries(&Plan::parse("p.toml", &plan.to_toml()).unwrap()), entries(&plan));
+}
+
+#[test]
+fn unmet_api_expectation_names_the_node_the_field_and_both_values() {
+    for (keys, message) in [
+        (r#"users/tom""#, "to return status 200, but on n1 the status is 404"),
+        (r#"users/eva", fields = { disabled = true }"#, "to return disabled = true, but on n1 disabled is false"),
+        (r#"users/eva", fields = { disable = true }"#, "no field `disable`: the body is an object with the fields "),
+        (r#"users/eva", absent = ["groups"]"#, "to return no groups, but on n1 groups is []"),
+        (r#"status", contains = { nodes = { name = "n2" } }"#, r#"in the closest, nodes.0.name is "n1""#),
+    ] {
+        let failure = turmoil_failure(&expecting(&format!("api = {{ path = \"/api/admin/{keys} }}")));
+        assert!(failure.contains(message), "{failure}");
+    }
+}
+
+#[test]
+fn api_expectation_fails_when_the_response_changes_during_its_period() {
+    let plan = parse(
+        r#"[[step]]
+do = { slow-disk = "1s", for = "5s" }
+[[step]]
+at = "0s"
+do = { delete-user = "eva" }
+[[expect]]
+for = "5s"
+api = { path = "/api/admin/users/eva" }
+"#,
+    );
+    let failure = turmoil_failure(&plan.unwrap());
+    assert!(failure.contains("the status is 404, ") && failure.ends_with("ms into the period"), "{failure}");
+}
+
+#[test]
+fn unmet_api_expectation_prints_no_secret() {
+    for (keys, message) in [
+        (r#"clients/{shop}", fields = { client_secret = "hunter2" }"#, "client_secret = <redacted>,"),
+        (r#"clients/{shop}", fields = { headers = { x = "hunter2" } }"#, "headers = { x = <redacted> },"),
+        (r#"status", fields = { issuer = "https://a/hunter2hunter2hunter2" }"#, r#""https://a/<redacted>","#),
+        // A random value is hidden under any name, also when it is received.
+        (r#"status", fields = { "nodes.0.node_id" = "x" }"#, r#"node_id is "<redacted>""#),
+    ] {
+        let failure = turmoil_failure(&expecting(&format!("api = {{ path = \"/api/admin/{keys} }}")));
+        assert!(failure.contains(message) && !failure.contains("hunter2"), "{failure}");
+    }
+}
+
+#[test]
+fn core_mode_refuses_expectations_that_require_http() {
+    for keys in [r#"api = { path = "/api/admin/status" }"#, r#"alarm = { id = "edit_conflict", is = "clear" }"#] {
+        let unsupported = core_mode::find_unsupported(&expecting(keys)).unwrap();
+        assert!(unsupported.line == 14 && unsupported.problem.contains("`--world turmoil`"), "{unsupported:?}");
+    }
+}
+
+#[test]
+fn core_mode_sees_an_alarm_of_the_replica() {
+    let plan = |state: &str| {
+        let steps = "[[step]]\non = \"n1\"\ndo = { lose-disk = true, for = \"1s\" }\n\
+                     [[step]]\non = \"n2\"\ndo = { kill = true }";
+        let alarm =
+            format!("[[expect]]\nwithin = \"5s\"\non = \"n1\"\nalarm = {{ id = \"unconfirmed\", is = \"{state}\" }}");
+        let start = "story = \"s\"\nnodes = 2\n[[expect]]\nwithin = \"10s\"\nready = true\nconverged = true";
+        Plan::parse("p.toml", &format!("{start}\n{steps}\n{alarm}\n")).unwrap()
+    };
+    assert_eq!(core_mode::run(&plan("raised")).failure, None);
+    assert!(core_mode::run(&plan("clear")).failure.unwrap().what.contains("but on n1 it is raised"));
+}
+
+#[test]
+fn invalid_alarm_or_path_is_rejected_with_its_cause() {
+    for (keys, problem) in [
+        (r#"alarm = { id = "edit-conflict", is = "raised" }"#, "did you mean `edit_conflict`?"),
+        (r#"alarm = { id = "xyz", is = "clear" }"#, "unknown alarm `xyz`; the alarms are changes_missing, "),
+        (r#"api = { path = "/readyz" }"#, "`path` must start with /api/admin/"),
+        (r#"api = { path = "/api/admin/clients/{shop" }"#, "`path` is not a valid URL path"),
+        (r#"api = { path = "/api/admin/clients/{mall}" }"#, "no earlier step creates the client `mall`"),
+        (r#"api = { path = "/api/admin/status", status = 40 }"#, "`status` must be from 200 to 599"),
+    ] {
+        let error = parse(&format!("[[expect]]\n{keys}\n")).unwrap_err();
+        assert!(error.line == 14 && error.problem.contains(problem), "{error}");
+    }
+}
+
+/// The product exports no list of alarm codes, so the simulator's lists are compared with the manual and the core.
+#[test]
+fn alarm_codes_match_the_manual_and_core_mode_accepts_exactly_those_of_the_replica() {
+    let read = |file: &str| std::fs::read_to_string(format!("{}/../{file}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+    let (manual, source) = (read("docs/reference/readiness.md"), read("core/src/replica/readiness.rs"));
+    let replica = source.split_once("fn alarms(").unwrap().1.split_once("\n    }\n").unwrap().0;
+    let rows = manual.split_once("## Alarms").unwrap().1.lines().filter_map(|row| row.split('|').nth(1));
+    let mut codes = Vec::from_iter(rows.flat_map(|cell| cell.split('`').skip(1).step_by(2)));
+    for code in &codes {
+        let plan = expecting(&format!("alarm = {{ id = \"{code}\", is = \"clear\" }}"));
+        assert_eq!(core_mode::find_unsupported(&plan).is_none(), replica.contains(&format!("\"{code}\"")), "{code}");
+    }
+    let problem = parse("[[expect]]\nalarm = { id = \"xyz\", is = \"clear\" }\n").unwrap_err().problem;
+    let mut known = Vec::from_iter(problem.split_once("the alarms are ").unwrap().1.split(", "));
+    known.sort_unstable();
+    codes.sort_unstable();
+    assert_eq!(known, codes);
+}
