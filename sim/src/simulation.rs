@@ -22,7 +22,7 @@ use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
 use crate::mutants::CATALOGUE;
 use crate::plan::patterns::PlanOrigin;
-use crate::plan::{Plan, PlanItem, RECONNECT_MS};
+use crate::plan::{Plan, PlanItem, RECONNECT_MS, StepAction};
 use crate::runner::phases;
 
 /// The number of hash characters that reports show.
@@ -287,8 +287,11 @@ fn explain_skew(plan: &Plan, history: &History) -> Option<Sentence> {
 fn engine_verdict(verdict: phases::Verdict, steps: Vec<TraceStep>) -> symbolon_engine::Verdict {
     let reached = Situation::ALL.iter().map(|situation| (situation.name(), verdict.coverage.hit_count(*situation)));
     let counted = [(STEPS_TOTAL, verdict.steps.total), (STEPS_MISSING_TARGET, verdict.steps.missing_target)];
+    let injected = verdict.tally.group("injected");
+    let faults = StepAction::KEYS.iter().zip(StepAction::FAULT_COUNTERS);
+    let faults = faults.filter_map(|(key, counter)| Some((*counter, *injected.get(*key)? as u32)));
     symbolon_engine::Verdict {
-        reached: reached.chain(counted).collect(),
+        reached: reached.chain(counted).chain(faults).collect(),
         failure: verdict.failure,
         trace: verdict.trace,
         counts: verdict.counts,

@@ -70,7 +70,10 @@ fn fuzz_prints_a_summary() {
     for sentence in ["Ran 4 generated plans", "Injected ", "converged in 4 runs", "No check failed.", "commit"] {
         assert!(text.contains(sentence), "no {sentence} in {text}");
     }
-    assert!(text.lines().count() <= 7 && !text.contains("pull-on-miss"), "{text}");
+    let kinds = text.lines().find_map(|line| line.strip_prefix("  Kinds of fault: ")?.strip_suffix('.')).unwrap();
+    let faults: u64 = kinds.split(", ").map(|kind| kind.split_once('×').unwrap().1.parse::<u64>().unwrap()).sum();
+    assert!(text.contains(&format!("Injected {faults} faults")), "{text}");
+    assert!(text.lines().count() <= 8 && !text.contains("pull-on-miss"), "{text}");
 }
 
 #[test]

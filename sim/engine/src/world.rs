@@ -281,13 +281,17 @@ pub struct Verdict {
     pub counts: WorkCounts,
     /// The time from the end of all faults until the nodes agreed.
     pub converged_ms: Option<u64>,
-    /// How often each rare situation was reached. Those that were not may be left out.
+    /// How often each rare situation was reached. Those that were not may be left out. A name such as `faults:kill`
+    /// instead counts the injected faults of one kind, which summaries list.
     pub reached: Vec<(&'static str, u32)>,
     /// Everything that happened, if the run was made with [`RunMode::WithHistory`].
     pub history: Option<Box<History>>,
     /// Every step of the trace, if the run was made with [`RunMode::Stepwise`].
     pub steps: Vec<TraceStep>,
 }
+
+/// The prefix of the names in [`Verdict::reached`] that count injected faults.
+pub(crate) const FAULTS_PREFIX: &str = "faults:";
 
 /// A step of a trace.
 #[derive(Clone, Debug, PartialEq, Eq)]

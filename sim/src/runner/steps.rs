@@ -15,6 +15,7 @@ use crate::plan::action::{ActionKind, StepAction};
 pub fn start_step(cluster: &mut dyn SimulatedCluster, nodes: &[usize], step_action: &StepAction) {
     if step_action.is_fault() {
         cluster.run_mut().counts.faults += 1;
+        cluster.run().tally.increment("injected", step_action.key());
     }
     let action = step_action.describe().action();
     if action.is_once {

@@ -94,7 +94,8 @@ pub struct RunTotals {
     pub steps: StepTotals,
     /// The times from the heal to convergence, as pairs of milliseconds and count.
     pub converged_ms: Histogram,
-    /// How often each rare situation was reached. Those that were never reached are listed too.
+    /// How often each rare situation was reached. Those that were never reached are listed too. Names such as
+    /// `faults:kill` count the injected faults of one kind.
     pub coverage: BTreeMap<String, HitCounts>,
 }
 

@@ -1,5 +1,6 @@
 //! Formats the seed runner's results as human-readable text. It contains no information beyond the JSON output.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
 
@@ -8,7 +9,7 @@ use super::progress::format_rate;
 use super::seeds::Seeds;
 use super::steps::StepTotals;
 use crate::report::describe::span;
-use crate::world::Build;
+use crate::world::{Build, FAULTS_PREFIX};
 
 /// Formats the results of one machine, or the merged results of several.
 pub fn format_summary(header: &Header, failed: &[FailedSeed], totals: &RunTotals, with_counters: bool) -> String {
@@ -49,7 +50,7 @@ fn write(
 /// Describes in indented sentences what was run, the faults and the result. `plans` is the noun for one run's plan,
 /// and `checks` are the names of the checks that failed.
 pub fn describe_runs(totals: &RunTotals, plans: &str, checks: &BTreeSet<&str>, with_counters: bool) -> String {
-    let RunTotals { seeds, wall_ms, counts, converged_ms, coverage, .. } = totals;
+    let RunTotals { seeds, wall_ms, counts, converged_ms, .. } = totals;
     let (plans, requests) = (count(*seeds, plans), count(counts.calls, "client request"));
     let mut lines = vec![format!("Ran {plans} with {requests} in {}.", span(*wall_ms))];
     lines.push(match counts.faults {
@@ -59,12 +60,14 @@ pub fn describe_runs(totals: &RunTotals, plans: &str, checks: &BTreeSet<&str>, w
             format!("Injected {}, {mean:.1} per run on average.", count(faults, "fault"))
         }
     });
+    lines.extend(describe_fault_kinds(totals));
     if let (Some(median), Some(max)) = (converged_ms.quantile(500), converged_ms.quantile(1000)) {
         let (runs, median, max) = (count(converged_ms.count(), "run"), span(median), span(max));
         lines.push(format!("The nodes converged in {runs}: typically {median} after the heal, at most {max}."));
     }
+    let coverage = situations(totals);
     if !coverage.is_empty() && !with_counters {
-        let reached = coverage.values().filter(|hits| hits.runs > 0).count();
+        let reached = coverage.iter().filter(|(_, hits)| hits.runs > 0).count();
         lines.push(format!("Reached {reached} of {} rare situations; --counters lists them.", coverage.len()));
     }
     if !checks.is_empty() {
@@ -78,6 +81,21 @@ pub fn describe_runs(totals: &RunTotals, plans: &str, checks: &BTreeSet<&str>, w
         let _ = write_counters(&mut text, totals);
     }
     text
+}
+
+/// The counters of rare situations, without those of faults.
+fn situations(totals: &RunTotals) -> Vec<(&String, &HitCounts)> {
+    totals.coverage.iter().filter(|(name, _)| !name.starts_with(FAULTS_PREFIX)).collect()
+}
+
+/// Lists the kinds of injected faults, the most frequent first. `None` if the world reported none.
+fn describe_fault_kinds(totals: &RunTotals) -> Option<String> {
+    let kinds =
+        totals.coverage.iter().filter_map(|(name, hits)| Some((name.strip_prefix(FAULTS_PREFIX)?, hits.times)));
+    let mut kinds: Vec<(&str, u64)> = kinds.collect();
+    kinds.sort_by_key(|(_, times)| Reverse(*times));
+    let kinds: Vec<String> = kinds.iter().map(|(kind, times)| format!("{kind} ×{times}")).collect();
+    (!kinds.is_empty()).then(|| format!("Kinds of fault: {}.", kinds.join(", ")))
 }
 
 /// A number with its noun, as in `1 run` or `2 runs`.
@@ -107,9 +125,10 @@ fn write_counters(text: &mut String, totals: &RunTotals) -> fmt::Result {
     let (median, p99, max) = (at(500), at(990), at(1000));
     write!(text, "  convergence after the heal: p50 {median}, p99 {p99}, max {max}, ")?;
     writeln!(text, "over {} runs", converged_ms.count())?;
-    if !totals.coverage.is_empty() {
+    let coverage = situations(totals);
+    if !coverage.is_empty() {
         writeln!(text, "\n  {:<36} {:>9} {:>11}", "coverage", "runs", "hits")?;
-        for (situation, HitCounts { runs, times }) in &totals.coverage {
+        for (situation, HitCounts { runs, times }) in coverage {
             let runs = if *runs == 0 { "never".into() } else { runs.to_string() };
             writeln!(text, "  {situation:<36} {runs:>9} {times:>11}")?;
         }

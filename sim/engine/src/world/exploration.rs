@@ -40,7 +40,9 @@ impl Exploration {
     /// Derives coverage from a verdict alone: each rare situation, with the order of magnitude of its count.
     pub fn from_verdict(verdict: Verdict) -> Exploration {
         let mut exploration = Exploration::default();
-        for (name, times) in verdict.reached.iter().filter(|(_, times)| *times > 0) {
+        for (name, times) in
+            verdict.reached.iter().filter(|(name, times)| *times > 0 && !name.starts_with(super::FAULTS_PREFIX))
+        {
             exploration.record_point((name, times.ilog2()), 0);
         }
         Exploration { verdict, ..exploration }

@@ -92,6 +92,8 @@ macro_rules! declare_actions {
         impl StepAction {
             /// The names of all actions.
             pub const KEYS: &[&str] = &[$($key),*];
+            /// The same names, each after the engine's prefix for the counters of faults.
+            pub(crate) const FAULT_COUNTERS: &[&str] = &[$(concat!("faults:", $key)),*];
 
             /// Parses the named action from its table.
             pub(super) fn read(key: &str, table: ValueDeserializer<'_>) -> Result<StepAction, Error> {
