@@ -2,11 +2,13 @@
 
 use symbolon_engine::RunMode;
 use symbolon_engine::history::{History, HistoryEvent};
-use symbolon_engine::report::timeline::{DetailLevel, timeline};
+use symbolon_engine::report::describe;
+use symbolon_engine::report::timeline::{DetailLevel, is_shown_by_default, timeline};
 use symbolon_sim::generators::{generate, generate_mixed, generate_race, generate_scripted, generate_with_load};
 use symbolon_sim::modes::core_mode;
 use symbolon_sim::modes::turmoil_mode;
 use symbolon_sim::plan::Plan;
+use symbolon_sim::plan::action::Task;
 
 fn core_history(plan: &Plan) -> History {
     *core_mode::run_with_history(plan).history.expect("the history was requested")
@@ -33,6 +35,17 @@ fn assert_readable(label: &str, history: &History) {
         assert!(time >= previous, "{label}: time runs backward from {previous}: {row}");
         previous = time;
     }
+    for entry in history.entries.iter().filter(|entry| is_shown_by_default(&entry.kind)) {
+        let row = describe::entry(history, entry);
+        let is_id = |word: &str| word.len() >= 16 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
+        assert!(!row.split(|next: char| !next.is_alphanumeric()).any(is_id), "{label}: a random ID: {row}");
+        for noise in
+            ["unavailable: unavailable", "unavailable: HTTP", "{\"", " · ", "<", "\"client ", "answer device"]
+        {
+            assert!(!row.contains(noise), "{label}: {noise} in {row}");
+        }
+        assert!(!row.starts_with("not ready") || !row.contains('_'), "{label}: a code instead of words: {row}");
+    }
     assert!(previous > 0.0, "{label}: the timeline has no times");
     assert!(history.entries.is_sorted_by_key(|entry| entry.at_ms), "{label}: the entries are not in time order");
 }
@@ -41,7 +54,29 @@ fn assert_readable(label: &str, history: &History) {
 fn core_timelines_name_objects_in_time_order() {
     assert_readable("steps", &core_history(&generate(0)));
     assert_readable("race", &core_history(&generate_race(1, false)));
-    assert_readable("scripted", &core_history(&generate_scripted(1)));
+}
+
+/// The rows of the responses to steps.
+fn responses(history: &History) -> Vec<&str> {
+    let rows = history.entries.iter().filter_map(|entry| match &entry.kind {
+        HistoryEvent::Answer { what, step: Some(_) } => Some(what.as_str()),
+        _ => None,
+    });
+    rows.collect()
+}
+
+#[test]
+fn scripts_report_their_choices_and_outcomes() {
+    let history = core_history(&generate_scripted(1));
+    assert_readable("scripted", &history);
+    let rows = responses(&history);
+    for row in &rows {
+        assert!(row.ends_with(": ok") || row.contains(": skipped, ") || row.contains(": rejected, "), "{row}");
+        assert!(!row.contains("PERSON") && !row.contains("APP"), "{row}");
+    }
+    assert!(rows[0].contains(" is created; ") && rows[0].contains("[new: group "), "{}", rows[0]);
+    assert!(rows.iter().any(|row| !row.ends_with(": ok")), "{rows:#?}");
+    assert!(Task::ALL.iter().all(|(task, _)| !task.title().contains(" or ")));
 }
 
 #[test]

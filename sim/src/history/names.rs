@@ -78,6 +78,24 @@ pub fn without_ids(text: &str) -> String {
     output
 }
 
+fn is_random_hex(text: &str) -> bool {
+    text.len() >= 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// Tidies the quoted IDs in a translated error message: `client "client shop"` becomes `client shop`, and a random ID
+/// without a name is omitted.
+pub(super) fn tidy_quoted_ids(text: &str) -> String {
+    let mut output = text.to_owned();
+    for quoted in text.split('"').skip(1).step_by(2) {
+        if is_random_hex(quoted) {
+            output = output.replace(&format!(" \"{quoted}\""), "");
+        } else if let Some((kind, _)) = quoted.split_once(' ') {
+            output = output.replace(&format!("{kind} \"{quoted}\""), quoted);
+        }
+    }
+    output
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct NameTable {
     subjects: Vec<Subject>,
@@ -87,6 +105,8 @@ pub struct NameTable {
     replacements: Vec<(String, String)>,
     /// Texts that stand for items, each with the item and its description.
     items: BTreeMap<String, (Index, String)>,
+    /// The random names that scripts have given to users and groups, in order of appearance.
+    random_names: Vec<String>,
 }
 
 impl NameTable {
@@ -96,9 +116,27 @@ impl NameTable {
             return *index;
         }
         let index = self.subjects.len();
-        self.subjects.push(name.to_owned());
+        let readable = self.number_random_names(name);
+        self.subjects.push(readable);
         self.indices.insert(name.to_owned(), index);
         index
+    }
+
+    /// Replaces each name of the form `id-HEX` by `temp1`, `temp2` and so on.
+    fn number_random_names(&mut self, text: &str) -> String {
+        let mut output = text.to_owned();
+        for word in
+            text.split([' ', ',', '(', ')', '\'']).filter(|word| word.strip_prefix("id-").is_some_and(is_random_hex))
+        {
+            let index = self.random_names.iter().position(|known| known == word).unwrap_or(self.random_names.len());
+            let name = format!("temp{}", index + 1);
+            if index == self.random_names.len() {
+                self.random_names.push(word.to_owned());
+                self.add_replacement(word, &name);
+            }
+            output = output.replace(word, &name);
+        }
+        output
     }
 
     /// The subject whose id matches the predicate.

@@ -46,6 +46,8 @@ pub struct Recorder {
     response_steps: BTreeSet<Index>,
     /// The `perform` and `operation` steps that await their response.
     open_operations: BTreeSet<Index>,
+    /// All steps whose request awaits its response.
+    open_requests: BTreeSet<Index>,
     attribution_ms: u64,
     /// The message that is being delivered.
     arriving_message: Option<Index>,
@@ -97,6 +99,7 @@ impl Recorder {
             responding: None,
             response_steps: BTreeSet::new(),
             open_operations: BTreeSet::new(),
+            open_requests: BTreeSet::new(),
             attribution_ms: 0,
             arriving_message: None,
             items_by_id: BTreeMap::new(),
@@ -173,12 +176,27 @@ impl Recorder {
         self.writer.record(node, HistoryEvent::Step { title, fault, asked }, about);
     }
 
-    /// Replaces the title of a step, once more is known about what it did.
-    pub(crate) fn retitle_step(&mut self, step: Option<Index>, title: String) {
+    /// Marks that the request of this step has been sent.
+    pub(crate) fn await_response(&mut self, step: Option<Index>) {
+        self.open_requests.extend(step);
+    }
+
+    /// Those of these steps that run on a node.
+    fn steps_on(&self, node: usize, steps: &BTreeSet<Index>) -> Vec<Index> {
+        let is_on_node =
+            |step: &Index| self.writer.history.entries.get(*step).is_some_and(|it| it.node == Some(node));
+        steps.iter().copied().filter(is_on_node).collect()
+    }
+
+    /// Replaces the title of a step, once more is known about what it did. Returns the new title, which also lists the
+    /// objects that the step has created.
+    pub(crate) fn retitle_step(&mut self, step: Option<Index>, title: String) -> String {
+        let title = self.with_new_objects(step, title);
         let entry = step.and_then(|step| self.writer.history.entries.get_mut(step));
         if let Some(Entry { kind: HistoryEvent::Step { title: known, .. }, .. }) = entry {
-            *known = title;
+            known.clone_from(&title);
         }
+        title
     }
 
     /// The last step that sent a request or a command to a node.
@@ -191,6 +209,7 @@ impl Recorder {
         self.step = step;
         self.responding = step.map(|step| (step, self.writer.now_ms));
         self.open_operations.retain(|open| Some(*open) != step);
+        self.open_requests.retain(|open| Some(*open) != step);
     }
 
     /// Records that the current step succeeded, unless its result already has an entry.
@@ -251,8 +270,10 @@ impl Recorder {
     /// Records that a process ended. Nothing is recorded if the node was down already.
     pub fn record_stop(&mut self, node: usize) {
         self.inspect_end(node);
-        let entries = &self.writer.history.entries;
-        self.open_operations.retain(|step| entries.get(*step).is_some_and(|entry| entry.node != Some(node)));
+        let is_elsewhere =
+            |step: &Index| self.writer.history.entries.get(*step).is_some_and(|it| it.node != Some(node));
+        self.open_operations.retain(is_elsewhere);
+        self.open_requests.retain(is_elsewhere);
         if self.writer.set_state(node, None) {
             self.add_entry(Some(node), HistoryEvent::Down);
         }
@@ -377,7 +398,7 @@ impl Recorder {
         }
         let (node, about) = (entry.node, entry.about.clone());
         let description = self.step_title(step).unwrap_or_default().to_owned();
-        let reason = self.translate(reason);
+        let reason = names::tidy_quoted_ids(&self.translate(reason));
         self.writer.record(node, HistoryEvent::Vain { what: description, why: reason, step }, about);
     }
 

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::client::CallResult;
+use crate::client::browser::text_between;
 use crate::history::MAX_TEXT_CHARS;
 use crate::history::Recorder;
 use crate::plan::action::StepAction;
@@ -46,8 +47,17 @@ pub fn response_json(recorder: &Recorder, response: &Result<CallResult, String>)
     json!({ "ok": true, "result": result })
 }
 
-/// The reason for a rejection, with the JSON body of an HTTP error reduced to its description. For reports only:
-/// invariants and scenarios match the complete text.
+/// Parts of reasons that several layers repeat or that need explaining, each with its replacement.
+const REWORDINGS: [(&str, &str); 5] = [
+    ("unavailable: HTTP 503", "HTTP 503"),
+    ("unavailable: temporarily_unavailable:", "unavailable:"),
+    ("unavailable: unavailable:", "unavailable:"),
+    ("unavailable: planned", "unavailable: a disk write failed"),
+    ("nodes: these nodes", "these nodes"),
+];
+
+/// The reason for a rejection without repetitions, and with the body of an HTTP error reduced to its description.
+/// For reports only: invariants and scenarios match the complete text.
 pub(super) fn plain_reason(reason: &str) -> String {
     let reduce = || {
         let (prefix, rest) = reason.split_at(reason.find("{\"")?);
@@ -56,7 +66,14 @@ pub(super) fn plain_reason(reason: &str) -> String {
         let description = ["error_description", "message", "error"].iter().find_map(|key| body[key].as_str())?;
         Some(format!("{prefix}{description}{}", &rest[values.byte_offset()..]))
     };
-    reduce().unwrap_or_else(|| reason.to_owned())
+    // The client keeps only the beginning of a page, which ends before its error message.
+    let reduce_page = || {
+        let (prefix, page) = reason.split_once("<!doctype html>")?;
+        let title = text_between(page, "<title>", "<").and_then(|title| title.split(" · ").next());
+        Some(title.map_or(format!("{prefix}an error page"), |title| format!("{prefix}the page “{title}”")))
+    };
+    let reason = reduce_page().or_else(reduce).unwrap_or_else(|| reason.to_owned());
+    REWORDINGS.iter().fold(reason, |reason, (part, replacement)| reason.replace(part, replacement))
 }
 
 #[cfg(test)]
@@ -64,10 +81,12 @@ mod tests {
     use super::plain_reason;
 
     #[test]
-    fn plain_reason_reduces_only_json_error_bodies() {
+    fn plain_reason_reduces_only_error_bodies_and_repetitions() {
         assert_eq!(plain_reason(r#"503: {"error":"busy","error_description":"not ready"}"#), "503: not ready");
         assert_eq!(plain_reason(r#"401: {"message":"wrong","reason":{"id":"x"}} (twice)"#), "401: wrong (twice)");
         assert_eq!(plain_reason(r#"400: {"error":"slow_down"}"#), "400: slow_down");
+        assert_eq!(plain_reason("unavailable: unavailable: stale"), "unavailable: stale");
+        assert_eq!(plain_reason("410: <!doctype html><title>Expired · a</title><li"), "410: the page “Expired”");
         for unchanged in ["no response", r#"400: {"error":"trunc"#, r#"got {"active":true}"#] {
             assert_eq!(plain_reason(unchanged), unchanged);
         }

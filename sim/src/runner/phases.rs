@@ -13,7 +13,7 @@ use symbolon_engine::history::RunDetails;
 
 use super::scheduler::PlanEntryResult;
 use super::targets::StepCounts;
-use super::{RunState, SimulatedCluster, logouts, node_snapshot, recovery, serving};
+use super::{RunState, SimulatedCluster, logouts, node_snapshot, recovery, responses, serving};
 use crate::active_mutant::{ActiveMutant, activate_mutant};
 use crate::checks::{Failure, FinalState, IdleTraffic, RunEnd, same_entries};
 use crate::coverage::{Coverage, NamedCounters};
@@ -79,6 +79,7 @@ pub fn build_verdict(
     (converged_ms, failure): (Option<u64>, Option<Failure>),
     trace: [u8; 32],
 ) -> Verdict {
+    responses::retitle_pending_steps(run);
     let details = run.recorder.as_mut().map(|recorder| recorder.take_details()).unwrap_or_default();
     let history = run.recorder.take().map(|mut recorder| {
         if let Some(failure) = &failure {

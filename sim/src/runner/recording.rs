@@ -11,7 +11,9 @@ const SUBJECT_KINDS: [&str; 5] = ["client", "scope", "token", "session", "user"]
 pub fn record_step(recorder: &mut Recorder, node: Option<usize>, action: &StepAction) {
     let title = action.title();
     let words: Vec<&str> = title.split([' ', ':']).collect();
-    let named = words.windows(2).filter(|pair| SUBJECT_KINDS.contains(&pair[0]));
+    // The title of a script is a sentence, in which these words are not followed by names.
+    let is_script = matches!(action, StepAction::Errand(_));
+    let named = words.windows(2).filter(|pair| !is_script && SUBJECT_KINDS.contains(&pair[0]));
     let mut about: Vec<String> = named.map(|pair| pair.join(" ")).collect();
     about.extend(action.describe().action().subject);
     recorder.begin_step(node, action, title, &about);
@@ -28,6 +30,13 @@ pub fn token_introspected(recorder: &mut Recorder, node: usize, token: &MintedTo
     let client = recorder.lookup_name(&token.client).unwrap_or_default();
     let verdict = if active { "valid" } else { "not valid" };
     recorder.record_result(node, format!("{name} is {verdict}"), &[name, client]);
+}
+
+/// Records the response to a client that has no permission to introspect the token.
+pub(super) fn foreign_token_introspected(recorder: &mut Recorder, node: usize, token: &MintedToken, active: bool) {
+    let name = recorder.lookup_name(&format!("{:?}", token.id)).unwrap_or_default();
+    let outcome = if active { "reported as active" } else { "reported as inactive" };
+    recorder.record_result(node, format!("an unrelated client introspects {name}: {outcome}"), &[name]);
 }
 
 /// Records that a node notified an app that a session has ended.

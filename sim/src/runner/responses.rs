@@ -16,7 +16,7 @@ use crate::client::{Call, CallResult, PasswordLinkCall};
 use crate::coverage::Situation;
 use crate::model::IntrospectionResult;
 use crate::plan::action::{Introspect, StepAction};
-use crate::workload::SharedTitle;
+use crate::scripts::shared_title::SharedTitle;
 
 /// A call that is under way.
 pub struct PendingCall {
@@ -96,6 +96,7 @@ fn introspection_target(
 pub fn track_call(cluster: &mut dyn SimulatedCluster, pending: PendingCall) -> u64 {
     let number = cluster.run_mut().next_call_number();
     cluster.with_recorder(|recorder| {
+        recorder.await_response(pending.step);
         recorder.operation_began(number, pending.node, || operations::request_json(&pending.verb))
     });
     cluster.run_mut().open.insert(number, pending);
@@ -104,25 +105,41 @@ pub fn track_call(cluster: &mut dyn SimulatedCluster, pending: PendingCall) -> u
 }
 
 /// Gives the steps of all pending workload operations the titles that these have reported so far.
-pub(crate) fn retitle_pending_steps(cluster: &mut dyn SimulatedCluster) {
-    if cluster.recorder().is_none() {
-        return;
+pub(super) fn retitle_pending_steps(run: &mut RunState) {
+    let Some(recorder) = &mut run.recorder else { return };
+    for pending in run.open.values() {
+        if let Some(title) = &pending.title {
+            recorder.retitle_step(pending.step, title.get());
+        }
     }
-    let titles =
-        Vec::from_iter(cluster.run().open.values().filter_map(|it| Some((it.step, it.title.as_ref()?.get()))));
-    cluster.with_recorder(|recorder| titles.into_iter().for_each(|(step, title)| recorder.retitle_step(step, title)));
+}
+
+/// Records the row of a call that returned no error.
+fn record_completion(cluster: &mut dyn SimulatedCluster, pending: &PendingCall, is_violation: bool) {
+    let ledger = cluster.run().names.ledger.clone();
+    cluster.with_recorder(|recorder| {
+        recorder.resume_step(pending.step);
+        let title = match pending.verb {
+            StepAction::Errand(_) => ledger.try_lock().ok().map(|ledger| ledger.title.clone()),
+            _ => pending.title.clone(),
+        };
+        let Some(title) = title else { return recorder.record_success(pending.node) };
+        let outcome = if is_violation { "a check failed".into() } else { title.outcome() };
+        let title = recorder.retitle_step(pending.step, title.get());
+        recorder.record_result(pending.node, format!("{title}: {outcome}"), &[]);
+    });
 }
 
 /// Handles the result of a call, or the reason why it was refused.
 pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Result<CallResult, String>) {
-    retitle_pending_steps(cluster);
+    retitle_pending_steps(cluster.run_mut());
     let is_awaited = scheduler::complete_call(cluster, number);
     let Some(mut pending) = cluster.run_mut().open.remove(&number) else { return };
     cluster.with_recorder(|recorder| {
         recorder.operation_returned(number, |recorder| operations::response_json(recorder, &result))
     });
     cluster.with_recorder(|recorder| recorder.resume_step(pending.step));
-    let succeeded = result.is_ok();
+    let (succeeded, is_violation) = (result.is_ok(), matches!(result, Ok(CallResult::Errand(Err(_)))));
     if let Err(why) = &result {
         let (at_ms, RunState { plan, checks, .. }) = (cluster.at_ms(), cluster.run_mut());
         checks.observe_rejection(Moment { at_ms, node: pending.node, plan }, &pending.call, why);
@@ -175,19 +192,13 @@ pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Re
         _ => {}
     }
     if succeeded {
-        cluster.with_recorder(|recorder| {
-            recorder.resume_step(pending.step);
-            match &pending.title {
-                Some(title) => recorder.record_result(pending.node, format!("{}: ok", title.get()), &[]),
-                None => recorder.record_success(pending.node),
-            }
-        });
+        record_completion(cluster, &pending, is_violation);
     }
 }
 
 /// Drops the pending calls to a node whose process has exited, because they will get no response.
 pub fn cancel_calls(cluster: &mut dyn SimulatedCluster, node: usize) {
-    retitle_pending_steps(cluster);
+    retitle_pending_steps(cluster.run_mut());
     let of_node = cluster.run().open.iter().filter(|(_, pending)| pending.node == node);
     for number in of_node.map(|(number, _)| *number).collect::<Vec<_>>() {
         cluster.run_mut().open.remove(&number);
@@ -223,8 +234,10 @@ fn on_introspection(cluster: &mut dyn SimulatedCluster, pending: &PendingCall, n
     let (token, asked) = (cluster.run().tokens[at].clone(), *asked);
     cluster.run_mut().cover_introspection(&token, view);
     if !may_know {
+        cluster.with_recorder(|recorder| recording::foreign_token_introspected(recorder, node, &token, active));
         return cluster.see(node, &Observation::Overheard { token: &token, active });
     }
+    cluster.with_recorder(|recorder| recording::token_introspected(recorder, node, &token, active));
     if is_missing_changes(view) && pending.later.iter().any(|view| !is_missing_changes(view)) {
         return;
     }
@@ -243,7 +256,6 @@ fn on_introspection(cluster: &mut dyn SimulatedCluster, pending: &PendingCall, n
             return;
         }
     }
-    cluster.with_recorder(|recorder| recording::token_introspected(recorder, node, &token, active));
     cluster.see(node, &Observation::Judged { token: &token, active, view, wall: asked });
     cluster.show_forgeries(node, &token, view);
 }

@@ -9,6 +9,16 @@ use super::*;
 use crate::client::ADMINS;
 
 impl ExpectedRule {
+    /// The users whom the rule admits.
+    fn describe(&self) -> String {
+        let users = match self.groups.as_deref() {
+            None => "all users".to_owned(),
+            Some([]) => return "no user".to_owned(),
+            Some(groups) => format!("members of {}", groups.join(" and ")),
+        };
+        if self.wants_second_factor { format!("{users} with two factors") } else { users }
+    }
+
     pub fn edit_request(&self, app: App) -> EditClient {
         let profile = json!({ "for": self.groups, "second_factor": self.wants_second_factor.then_some("required") });
         EditClient { id: app.to_string(), profile }
@@ -36,6 +46,8 @@ impl ScriptRunner {
     pub async fn toggle_membership(&mut self) -> Result<()> {
         let group = self.one_of(&[GROUPS[0], GROUPS[1], HELP_DESK_GROUP, ADMINS]);
         let belongs = self.account().groups.insert(group);
+        let change = if belongs { "adds PERSON to" } else { "removes PERSON from" };
+        self.retitle(Task::Membership, format!("an administrator {change} {group}"));
         if !belongs {
             self.account().groups.remove(group);
             self.ledger
@@ -50,6 +62,7 @@ impl ScriptRunner {
             "the administrators' group can be deleted"
         );
         let group = self.one_of(&GROUPS);
+        self.retitle(Task::DeleteGroup, format!("an administrator deletes and re-creates group {group}"));
         self.request(DeleteGroup { name: group.into() }).await?;
         self.ledger.users.values_mut().for_each(|account| account.groups.retain(|other| *other != group));
         self.request(EditGroup { name: group.into(), fields: json!({}) }).await.map(drop)
@@ -58,6 +71,7 @@ impl ScriptRunner {
     pub async fn restrict_app(&mut self) -> Result<()> {
         let groups = self.once_in(2).then(|| GROUPS.into_iter().filter(|_| !self.once_in(3)).collect());
         let rule = ExpectedRule { groups, wants_second_factor: self.once_in(5) };
+        self.retitle(Task::Restrict, format!("an administrator allows {} to use APP", rule.describe()));
         self.request(rule.edit_request(self.app)).await?;
         // Editing one field of the client must leave the rest of its access rule unchanged.
         let profile = if self.once_in(2) { json!({ "for": rule.groups }) } else { json!({ "client_name": "new" }) };
@@ -73,6 +87,8 @@ impl ScriptRunner {
     pub async fn toggle_denial(&mut self) -> Result<()> {
         let app = self.app;
         let denied = self.account().denied.insert(app);
+        let change = if denied { "denies PERSON access" } else { "restores PERSON's access" };
+        self.retitle(Task::Deny, format!("an administrator {change} to APP"));
         if !denied {
             self.account().denied.remove(&app);
         }

@@ -11,10 +11,17 @@ use super::*;
 impl ScriptRunner {
     pub async fn account_conflict(&mut self) -> Result<()> {
         if !self.replica.has_peer() || self.account().is_disabled {
-            return Ok(());
+            return if self.replica.has_peer() { self.blocked() } else { self.skip(SINGLE_NODE) };
         }
         self.replica.await_agreement().await;
-        match self.random_below(3) {
+        let kind = self.random_below(3);
+        let title = match kind {
+            0 => "two nodes set PERSON's password concurrently, and an administrator then sets a third",
+            1 => "one node changes PERSON's email address while another edits the profile",
+            _ => "PERSON's second factors are reset while another node accepts a recovery code",
+        };
+        self.retitle(Task::AccountConflict, title);
+        match kind {
             0 => self.conflicting_passwords().await,
             1 => self.conflicting_addresses().await,
             _ => self.race_reset_with_recovery_code().await,
@@ -59,8 +66,12 @@ impl ScriptRunner {
             self.add_authenticator().await?;
             self.replica.await_agreement().await;
         }
-        let Some(ticket) = self.probe().second_factor_ticket(&self.ledger, self.who) else { return Ok(()) };
-        let Some((_, code)) = self.next_recovery_code()? else { return Ok(()) };
+        let Some(ticket) = self.probe().second_factor_ticket(&self.ledger, self.who) else {
+            return self.skip("PERSON cannot sign in with a second factor");
+        };
+        let Some((_, code)) = self.next_recovery_code()? else {
+            return self.skip("PERSON has too few recovery codes");
+        };
         self.replica.spawn_at_peer(VerifySecondFactor { ticket, proof: factors::code_proof(&code) });
         self.request(ResetFactors { name: self.name() }).await?;
         self.replica.await_agreement().await;

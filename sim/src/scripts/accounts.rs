@@ -26,8 +26,12 @@ impl ScriptRunner {
     /// Creates the script's user if necessary. A disabled user is re-enabled half of the time.
     pub async fn prepare_user(&mut self) -> Result<()> {
         match self.ledger.users.get(&self.who) {
-            None => self.create_user().await,
+            None => {
+                self.add_setup("PERSON is created");
+                self.create_user().await
+            }
             Some(account) if account.is_disabled && self.once_in(2) => {
+                self.add_setup("PERSON is enabled");
                 self.account().is_disabled = false;
                 self.request(SetDisabled { name: self.name(), disabled: false }).await
             }
@@ -112,6 +116,8 @@ impl ScriptRunner {
 
     pub async fn change_email(&mut self) -> Result<()> {
         let (email, is_verified) = (format!("{}@example.org", self.probe().unique_string()), self.once_in(2));
+        let kind = if is_verified { "a verified" } else { "an unverified" };
+        self.retitle(Task::ChangeAddress, format!("an administrator gives PERSON {kind} email address"));
         let profile = json!({ "email": email, "email_verified": is_verified });
         self.request(EditUser { name: self.name(), profile, password: None }).await?;
         self.account().email = email;
@@ -127,7 +133,7 @@ impl ScriptRunner {
     }
 
     pub async fn change_password(&mut self) -> Result<()> {
-        let Some(browser) = self.sign_in().await? else { return Ok(()) };
+        let Some(browser) = self.sign_in().await? else { return self.blocked() };
         let change = |password: &str| ChangePassword {
             session: browser.session.clone(),
             password: password.to_owned().into(),

@@ -102,7 +102,7 @@ impl ScriptRunner {
     /// A revocation is final, even if the other side of a partition transfers the token afterwards.
     pub async fn revoke_api_token(&mut self) -> Result<()> {
         if !self.supports_api_tokens() {
-            return Ok(());
+            return self.skip(OLDER_MEMBER);
         }
         let new_owner = self.add_token_owner("heir").await?;
         if self.replica.has_peer() {
@@ -125,7 +125,7 @@ impl ScriptRunner {
     /// Disabling or deleting a user ends their tokens permanently, except those that were transferred first.
     pub async fn remove_token_owner(&mut self) -> Result<()> {
         if !self.supports_api_tokens() {
-            return Ok(());
+            return self.skip(OLDER_MEMBER);
         }
         let (owner, new_owner) = (self.add_token_owner("owner").await?, self.add_token_owner("heir").await?);
         let (lost, kept) = (self.replicated_token(&owner).await?, self.replicated_token(&owner).await?);

@@ -150,9 +150,9 @@ impl ScriptRunner {
     /// The user creates a password that is valid for only one app. It stays in the ledger for later scripts.
     pub async fn add_app_password(&mut self) -> Result<()> {
         if !self.supports_app_passwords() {
-            return Ok(());
+            return self.skip(OLDER_MEMBER);
         }
-        let Some(browser) = self.sign_in().await? else { return Ok(()) };
+        let Some(browser) = self.sign_in().await? else { return self.blocked() };
         let [own, other] = ["inbox", "calendar"].map(|prefix| format!("{prefix}{}", self.ledger.script_count));
         for id in [&own, &other] {
             self.add_ldap_app(id).await?;
@@ -179,7 +179,7 @@ impl ScriptRunner {
     /// Each ending is final, even after it is undone, and even for a password that another node creates meanwhile.
     pub async fn end_app_passwords(&mut self) -> Result<()> {
         if !self.supports_app_passwords() {
-            return Ok(());
+            return self.skip(OLDER_MEMBER);
         }
         let [user, client] = ["mailer", "mailbox"].map(|prefix| format!("{prefix}{}", self.ledger.script_count));
         let mut owner = AppPasswordOwner { user, password: self.probe().unique_string(), client };

@@ -142,7 +142,7 @@ impl ScriptRunner {
 
     pub async fn rotate_secret(&mut self) -> Result<()> {
         let app = self.app;
-        let Some(former) = self.current_secret() else { return Ok(()) };
+        let Some(former) = self.current_secret() else { return self.skip("APP has no secret") };
         let secret = self
             .request(RotateSecret { id: app.to_string() })
             .await?

@@ -73,6 +73,7 @@ impl ScriptRunner {
                 let gives = self.probe().issues_code(&self.authorization_query(&request), &browser);
                 ensure!(!gives, "{app} received a code for {who}, who does not have access to the app");
             }
+            self.note_obstacle(format!("rejected, {NO_ACCESS}"));
             return Ok(None);
         }
         let answer = self.complete_authorization(&request, &terms).await?;
@@ -237,7 +238,7 @@ impl ScriptRunner {
         let Some(browser) =
             self.signed_in_browser().await?.filter(|browser| self.may_use(App::Wiki, browser.factors))
         else {
-            return Ok(());
+            return self.skip("PERSON cannot sign in to APP");
         };
         let (probe, plain) = (self.probe(), authorization_params(self.app, &self.app.url("back"), "openid"));
         let object =

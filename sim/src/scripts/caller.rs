@@ -24,6 +24,9 @@ pub(super) struct ScriptRunner {
     pub ledger: Ledger,
     pub who: ScriptUser,
     pub app: App,
+    pub task: Task,
+    /// The outcome to report if the task cannot continue, from the latest sign-in or authorization that failed.
+    pub obstacle: Cell<Option<String>>,
     rng: Cell<KeyedRng>,
     crypto: Crypto,
 }
@@ -41,7 +44,16 @@ impl ScriptRunner {
         ledger.script_count += 1;
         let crypto = fake_crypto(Arc::new(SeededRandom::new(ledger.script_count as u64)));
         let rng = Cell::new(KeyedRng::new(script.variant, 0));
-        ScriptRunner { replica, ledger, who: script.person, app: script.app, rng, crypto }
+        ScriptRunner {
+            replica,
+            ledger,
+            who: script.person,
+            app: script.app,
+            task: script.task,
+            obstacle: Cell::default(),
+            rng,
+            crypto,
+        }
     }
 
     pub async fn verify_ledger(&mut self) -> Result<()> {

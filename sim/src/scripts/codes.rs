@@ -107,7 +107,7 @@ impl ScriptRunner {
     }
 
     pub async fn replay_code(&mut self) -> Result<()> {
-        let Some(grant) = self.redeem().await? else { return Ok(()) };
+        let Some(grant) = self.redeem().await? else { return self.blocked() };
         let code = self.ledger.codes.iter().find(|code| code.number == grant.code).expect("it was just redeemed");
         let request = code.token_request(&self.probe(), &self.ledger, self.app);
         ensure!(self.request_tokens(&request).await.is_err(), "a code can be redeemed twice");

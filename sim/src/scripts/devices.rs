@@ -12,7 +12,7 @@ const DEVICE_CODE_TTL_S: u64 = 10 * MINUTE_S;
 
 impl ScriptRunner {
     pub async fn run_device_flow(&mut self) -> Result<()> {
-        let Some(browser) = self.signed_in_browser().await? else { return Ok(()) };
+        let Some(browser) = self.signed_in_browser().await? else { return self.blocked() };
         let (who, app, probe, terms) = (self.who, self.app, self.probe(), self.random_grant_terms(&browser));
         let request = Request::from_app(&probe, &self.ledger, app, "/device_authorization");
         let request = request.with("scope", format!("{} payroll", terms.scopes.join(" ")));
@@ -22,7 +22,7 @@ impl ScriptRunner {
                 probe.evaluate(begin).is_err(),
                 "{app} can start a device grant, which its profile does not allow"
             );
-            return Ok(());
+            return self.rejected("the profile of APP forbids the device grant");
         }
         let ((code, typed), probe) = (self.begin_device(&request).await?, self.probe());
         let poll = move |probe: &Probe, ledger: &Ledger, by| {
@@ -46,6 +46,7 @@ impl ScriptRunner {
             "an approval applies to an app other than the one shown on the page"
         );
         let allows = !self.once_in(4);
+        self.retitle(Task::Device, format!("PERSON {} a device of APP", if allows { "approves" } else { "denies" }));
         let is_answered = self.replica.request(answer(app, allows)).await?.is_ok();
         ensure!(
             !is_answered || self.probe().evaluate(answer(app, true)).is_err(),
@@ -56,7 +57,7 @@ impl ScriptRunner {
                 !self.probe().issues_tokens(&own),
                 "a device received tokens for {who}, who denied the request or has no access to {app}"
             );
-            return Ok(());
+            return if allows { self.rejected(NO_ACCESS) } else { Ok(()) };
         }
         ensure!(
             !self.probe().issues_tokens(&poll(&probe, &self.ledger, App::Stranger)),
@@ -76,7 +77,9 @@ impl ScriptRunner {
     /// must fail and must end the latest refresh token too.
     pub async fn password_login(&mut self) -> Result<()> {
         self.select_app(App::Wiki).await?;
-        let Some(browser) = self.sign_in().await?.filter(|browser| browser.factors == 1) else { return Ok(()) };
+        let Some(browser) = self.sign_in().await?.filter(|browser| browser.factors == 1) else {
+            return self.skip("PERSON cannot sign in with only a password");
+        };
         let (who, app) = (self.who, self.app);
         let issue = IssueForLogin { session: browser.session, wish: Default::default() };
         if !self.may_use(app, 1) {
@@ -84,7 +87,7 @@ impl ScriptRunner {
                 self.probe().evaluate(issue).is_err(),
                 "{who} obtained tokens for {app} with a password, despite having no access to it"
             );
-            return Ok(());
+            return self.rejected(NO_ACCESS);
         }
         let credentials = json!({ "username": who, "password": self.account().password });
         // Over HTTP the log-in opens a session of its own, so the renewal does not end with the browser's session.
@@ -106,6 +109,7 @@ impl ScriptRunner {
         let credential = credential.for_app(who, app, 1).revoked_with(session.map(Dependency::Credential));
         let number = self.track(credential.expires_at(self.now_s() + app.access_ttl_s()))?;
         if self.once_in(2) {
+            self.add_sequel("reuses an old refresh token, which revokes them");
             ensure!(self.renew_login(first).await.is_err(), "an old refresh token is accepted");
             self.ledger.revoke_dependents(Dependency::Credential(number), "an old refresh token was reused");
         }

@@ -68,7 +68,10 @@ impl ScriptRunner {
             Some(code) => Some((self.track_totp_code(&code)?, code)),
             None => self.next_recovery_code()?,
         };
-        let Some((number, code)) = unused else { return Ok(None) };
+        let Some((number, code)) = unused else {
+            self.note_obstacle("skipped, PERSON has no unused code for the second factor");
+            return Ok(None);
+        };
         let logged_in = self.request(VerifySecondFactor { ticket, proof: code_proof(&code) }).await?;
         self.ledger.revoke_dependents(Dependency::Credential(number), "it was already used");
         if self.replica.http().map_or_else(|| self.once_in(3), http::HttpNode::is_browser_trusted) {
@@ -138,10 +141,10 @@ impl ScriptRunner {
     }
 
     pub async fn add_authenticator(&mut self) -> Result<()> {
-        let Some(browser) = self.sign_in().await? else { return Ok(()) };
+        let Some(browser) = self.sign_in().await? else { return self.blocked() };
         let started = self.request(SetUpAuthenticator { session: browser.session.clone() }).await?;
         let secret = BASE32_NOPAD.decode(started.secret.as_bytes())?;
-        let Some(code) = self.next_totp_code(&secret) else { return Ok(()) };
+        let Some(code) = self.next_totp_code(&secret) else { return self.skip("all current TOTP codes are used") };
         let confirm = |code: &str| ConfirmAuthenticator {
             session: browser.session.clone(),
             hidden: started.hidden.clone(),
@@ -162,7 +165,9 @@ impl ScriptRunner {
     }
 
     pub async fn renew_recovery_codes(&mut self) -> Result<()> {
-        let Some(browser) = self.sign_in().await?.filter(|browser| browser.factors == 2) else { return Ok(()) };
+        let Some(browser) = self.sign_in().await?.filter(|browser| browser.factors == 2) else {
+            return self.skip("PERSON cannot sign in with a second factor");
+        };
         let codes = self.change_account(|| NewRecoveryCodes { session: browser.session.clone() }).await?;
         self.track_recovery_codes(&codes)
     }
@@ -170,9 +175,11 @@ impl ScriptRunner {
     /// The user turns off their second factor, or an administrator removes all their factors.
     pub async fn drop_factors(&mut self) -> Result<()> {
         if self.once_in(2) {
-            let Some(browser) = self.sign_in().await? else { return Ok(()) };
+            self.retitle(Task::DropFactors, "PERSON turns off two-factor authentication");
+            let Some(browser) = self.sign_in().await? else { return self.blocked() };
             self.change_account(|| DisableSecondFactor { session: browser.session.clone() }).await?;
         } else {
+            self.retitle(Task::DropFactors, "an administrator resets PERSON's second factors");
             self.request(ResetFactors { name: self.name() }).await?;
             self.account().passkey = None;
             for dependency in [Dependency::Sessions(self.who), Dependency::Passkey(self.who)] {

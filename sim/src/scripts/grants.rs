@@ -266,7 +266,7 @@ impl ScriptRunner {
     }
 
     pub async fn refresh_grant(&mut self) -> Result<()> {
-        let Some(Grant { code, terms, refresh, .. }) = self.pick_grant().await? else { return Ok(()) };
+        let Some(Grant { code, terms, refresh, .. }) = self.pick_grant().await? else { return self.blocked() };
         let ((number, token), older) = refresh.split_last().expect("a grant has a refresh token");
         let (app, probe) = (self.app, self.probe());
         let valid = refresh_request(&probe, &self.ledger, app, token);
@@ -297,13 +297,14 @@ impl ScriptRunner {
                 self.request_tokens(&valid.with("refresh_token", copy)).await.is_err(),
                 "an old refresh token is accepted"
             );
+            self.add_sequel("reuses an old refresh token, which revokes them");
             self.ledger.revoke_dependents(Dependency::Grant(code), "an old refresh token was reused");
         }
         Ok(())
     }
 
     pub async fn revoke(&mut self) -> Result<()> {
-        let Some(Grant { code, access, refresh, .. }) = self.pick_grant().await? else { return Ok(()) };
+        let Some(Grant { code, access, refresh, .. }) = self.pick_grant().await? else { return self.blocked() };
         match refresh.last().filter(|_| self.once_in(2)) {
             Some((_, token)) => self.revoke_token(token, Dependency::Grant(code)).await,
             None => self.revoke_token(&access.1, Dependency::Credential(access.0)).await,
@@ -314,6 +315,20 @@ impl ScriptRunner {
     pub async fn revoke_token(&mut self, token: &str, dependency: Dependency) -> Result<()> {
         let (by, probe) = (if self.once_in(4) { App::Stranger } else { self.app }, self.probe());
         let request = Request::from_app(&probe, &self.ledger, by, "/revoke").with("token", token);
+        let kind = if matches!(dependency, Dependency::Grant(_)) { "refresh" } else { "access" };
+        let (title, sequel) = if by == App::Stranger {
+            (
+                "another app tries to revoke a token of APP, which must stay valid".into(),
+                "another app fails to revoke a token".into(),
+            )
+        } else {
+            (format!("APP revokes PERSON's {kind} token"), format!("APP revokes the {kind} token"))
+        };
+        if self.task == Task::Revoke {
+            self.retitle(Task::Revoke, title)
+        } else {
+            self.add_sequel(sequel)
+        }
         if by == App::Stranger {
             return self.send_revocation(&request, false).await.map(drop);
         }

@@ -95,7 +95,7 @@ impl ScriptRunner {
             ["cohort", "first", "second", "third"].map(|name| format!("{name}{}", self.ledger.script_count));
         self.request(EditGroup { name: group.clone(), fields: json!({}) }).await?;
         let Some(invitation) = self.create_invitation(create_request(USER, 2, &[&group])).await? else {
-            return Ok(());
+            return self.skip(OLDER_MEMBER);
         };
         let flawed = [
             ("the name of another user", invitation.sign_up_request(&self.name().to_uppercase())),
@@ -172,10 +172,10 @@ impl ScriptRunner {
     pub async fn split_invitation(&mut self) -> Result<()> {
         const LIMIT: usize = 3;
         if !self.replica.has_peer() {
-            return Ok(());
+            return self.skip(SINGLE_NODE);
         }
         let Some(shared) = self.create_invitation(create_request(USER, LIMIT as u32, &[])).await? else {
-            return Ok(());
+            return self.skip(OLDER_MEMBER);
         };
         let Some(revoked) = self.create_invitation(create_request(USER, 5, &[])).await? else { return Ok(()) };
         let name = |side: &str, number: usize| format!("{side}{}-{number}", self.ledger.script_count);

@@ -17,7 +17,7 @@ impl ScriptRunner {
     /// the node has rejoined, it must accept both.
     pub async fn query_isolated_node(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
-            return Ok(());
+            return self.skip(SINGLE_NODE);
         }
         self.replica.await_agreement().await;
         self.replica.isolate();
@@ -33,7 +33,13 @@ impl ScriptRunner {
         let token = token.with("client_id", &name).with("client_secret", SECRET);
         let log_in = || LogIn { username: name.clone(), password: SECRET.to_owned().into() };
         let visit = authorization_params(&name, &App::Wiki.url("back"), "openid").query();
-        let is_rejected = match self.random_below(3) {
+        let kind = self.random_below(3);
+        let request = ["a sign-in", "an authorization request", "a token request"][kind as usize];
+        self.retitle(
+            Task::CutOff,
+            format!("{name}, created on a peer, sends {request} to this node during and after a partition"),
+        );
+        let is_rejected = match kind {
             0 => {
                 let is_refused = matches!(self.replica.request(log_in()).await, Ok(Err(_)));
                 ensure!(is_refused, "an isolated node does not refuse the sign-in of an unknown user");

@@ -41,6 +41,8 @@ pub struct Ledger {
     pub(super) has_imported: bool,
     /// The number of scripts so far.
     pub(super) script_count: usize,
+    /// The title and outcome of the latest script, for its row in the timeline.
+    pub(crate) title: SharedTitle,
     credentials: Vec<Credential>,
 }
 

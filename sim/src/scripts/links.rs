@@ -46,13 +46,20 @@ impl ScriptRunner {
             make(LinkPurpose::Invitation, Actor::Operator).is_none(),
             "an invitation link is created for {who}, who already has a password"
         );
-        let (link, condition, dependencies) = match self.random_below(4) {
+        let kind = self.random_below(4);
+        let title = match kind {
+            0 => "the operator creates a reset link for PERSON".to_owned(),
+            1 => "PERSON requests a reset link by email".to_owned(),
+            _ => format!("{} creates a reset link for PERSON", who.other()),
+        };
+        self.retitle(Task::MakeLink, title);
+        let (link, condition, dependencies) = match kind {
             0 => (make(LinkPurpose::Reset, Actor::Operator), Precondition::Enabled(who), Vec::new()),
             1 => {
                 let mailed = probe.evaluate(ForgotPassword { typed: self.name() });
                 if !account.is_email_verified {
                     ensure!(mailed.is_none(), "a link is emailed to an unverified address");
-                    return Ok(());
+                    return self.rejected("the email address is not verified");
                 }
                 ensure!(
                     mailed.iter().all(|mailed| mailed.email == account.email),
@@ -69,7 +76,7 @@ impl ScriptRunner {
             self.ledger.unmet_reason(Precondition::Enabled(who)).or(self.ledger.unmet_reason(condition))
         {
             ensure!(link.is_none(), "a link is created for {who}, although {why}");
-            return Ok(());
+            return self.rejected(why);
         }
         let link = link_secret(&link.context("no link was created")?);
         let tracked = link.clone();
@@ -85,9 +92,11 @@ impl ScriptRunner {
 
     pub async fn use_link(&mut self) -> Result<()> {
         self.make_link().await?;
+        // An earlier link may still be valid.
+        self.clear_outcome();
         let (who, probe) = (self.who, self.probe());
         let valid = self.ledger.links.iter().find(|(number, owner, _)| *owner == who && self.is_valid(*number));
-        let Some((_, _, link)) = valid.cloned() else { return Ok(()) };
+        let Some((_, _, link)) = valid.cloned() else { return self.skip("PERSON has no valid link") };
         let password = probe.unique_string();
         ensure!(
             probe.evaluate(use_link_request(&link, who.other(), None, &password)).is_err(),
@@ -105,7 +114,7 @@ impl ScriptRunner {
             }
             let read = self.request(ReadLink { link: link.clone().into(), session: None }).await?;
             let ticket = read.ticket.context("a link does not require the second factor")?;
-            let Some(logged_in) = self.submit_second_factor(ticket.0).await? else { return Ok(()) };
+            let Some(logged_in) = self.submit_second_factor(ticket.0).await? else { return self.blocked() };
             let opens = self.probe().evaluate(OpenSession { cookie: logged_in.cookie }).is_ok();
             ensure!(!opens, "a session was started with a link and a second factor, but the link was not consumed");
             session = Some(logged_in.session);

@@ -24,19 +24,24 @@ impl ScriptRunner {
     pub async fn mail_link(&mut self) -> Result<()> {
         let (user, account) = (self.who, self.account().clone());
         if account.is_disabled || !account.is_email_verified {
-            return Ok(());
+            return self.skip("PERSON is disabled or has no verified email address");
         }
         let like = MakeLink { user: self.name(), purpose: LinkPurpose::Reset, maker: Actor::Operator };
         let link = self.probe().evaluate(MakeMailedLink { like, address: account.email.clone() })?;
         let mailed = link_credential("an emailed link", user, &link.context("no link was created")?, self.now_s());
         self.track(mailed.revoked_with([Dependency::Address(user)]).requires(Precondition::NoAdministrator(user)))?;
         match self.random_below(4) {
-            0 => self.mistype_address().await,
+            0 => {
+                self.add_sequel("changes the address");
+                self.mistype_address().await
+            }
             1 => {
+                self.add_sequel("changes and restores the address");
                 self.mistype_address().await?;
                 self.restore_address(account.email).await
             }
             2 if self.account().groups.insert(ADMINS) => {
+                self.add_sequel("adds PERSON to admins");
                 self.request(SetMembership { user: self.name(), group: ADMINS.into(), belongs: true }).await?;
                 self.verify_ledger().await
             }
@@ -71,7 +76,7 @@ impl ScriptRunner {
     /// An administrator creates a link for the user, loses their access, and gets it back. The link must stay invalid.
     pub async fn restore_link_creator(&mut self) -> Result<()> {
         if self.account().is_disabled {
-            return Ok(());
+            return self.blocked();
         }
         let name = format!("creator{}", self.ledger.script_count);
         let mut creator = new_user(&name, &self.probe().unique_string(), json!({}));

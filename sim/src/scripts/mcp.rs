@@ -47,11 +47,11 @@ impl ScriptRunner {
     pub async fn use_mcp(&mut self) -> Result<()> {
         let view = self.replica.view().context("the node stopped during the operation")?;
         if !view.supports(Capability::MCP) || !view.members_without(Capability::MCP).is_empty() {
-            return Ok(());
+            return self.skip(OLDER_MEMBER);
         }
-        let Some(browser) = self.signed_in_browser().await? else { return Ok(()) };
+        let Some(browser) = self.signed_in_browser().await? else { return self.blocked() };
         if self.ledger.unmet_reason(Precondition::MeetsPolicy(self.who, browser.factors)).is_some() {
-            return Ok(());
+            return self.skip("PERSON lacks the second factor that a policy requires");
         }
         let endings = [
             RevocationCause::Denial,

@@ -61,6 +61,8 @@ mod renewals;
 mod request;
 mod services;
 mod sessions;
+pub(crate) mod shared_title;
+mod title;
 mod transport;
 
 use std::sync::Arc;
@@ -78,6 +80,8 @@ pub use transport::Transport;
 
 use self::caller::{Probe, ScriptRunner};
 use self::ledger::{Credential, Dependency, Precondition};
+use self::shared_title::SharedTitle;
+use self::title::{NO_ACCESS, OLDER_MEMBER, SINGLE_NODE, TaskResult};
 use crate::client::CallResult;
 pub use crate::environment::directory::{DirectoryState, directory_response};
 pub use crate::environment::kerberos::ticket_owner;
@@ -94,7 +98,7 @@ macro_rules! methods {
     ($($name:ident $method:ident,)*) => {
         impl Task {
             async fn run(self, caller: &mut ScriptRunner) -> Result<()> {
-                match self { $(Task::$name => Box::pin(caller.$method()).await.map(drop),)* }
+                match self { $(Task::$name => Box::pin(caller.$method()).await.map(|result| result.report(caller)),)* }
             }
         }
     };
@@ -204,7 +208,11 @@ pub fn configure(config: &mut Config) {
 pub async fn run(transport: Transport, script: Errand, shared: Arc<Mutex<Ledger>>) -> Result<CallResult> {
     let mut ledger = shared.try_lock().context("another model-checked operation is in progress")?;
     transport.await_agreement().await;
-    let outcome = run_script(transport.clone(), script, std::mem::take(&mut ledger)).await;
+    // A failed script loses its ledger, but its title must remain.
+    let title = SharedTitle::from(script.title());
+    let mut taken = std::mem::take(&mut *ledger);
+    (ledger.title, taken.title) = (title.clone(), title);
+    let outcome = run_script(transport.clone(), script, taken).await;
     let outcome = transport.http().map_or(Ok(()), http::HttpNode::check_violations).and(outcome);
     Ok(CallResult::Errand(outcome.map(|next| *ledger = next).map_err(|violation| format!("{violation:#}"))))
 }

@@ -32,7 +32,7 @@ impl ScriptRunner {
 
     pub async fn rename(&mut self) -> Result<()> {
         if !self.can_rename() {
-            return Ok(());
+            return self.skip(OLDER_MEMBER);
         }
         self.select_app(App::Wiki).await?;
         let (who, name, group) = (self.who, self.fresh_name(), self.fresh_name());
@@ -85,7 +85,7 @@ impl ScriptRunner {
     /// A peer renames a user while this node gives the name away, or deletes the user.
     pub async fn rename_conflict(&mut self) -> Result<()> {
         if !self.replica.has_peer() || !self.can_rename() {
-            return Ok(());
+            return self.skip(if self.replica.has_peer() { OLDER_MEMBER } else { SINGLE_NODE });
         }
         let [first, second, contested, key, inherited] = std::array::from_fn(|_| self.fresh_name());
         // Each user's password is their original name.

@@ -101,14 +101,15 @@ impl ScriptRunner {
     pub async fn passkey(&mut self) -> Result<()> {
         let account = self.account();
         match account.passkey {
-            _ if account.is_disabled => Ok(()),
+            _ if account.is_disabled => self.blocked(),
             None => self.add_passkey().await,
             Some(key) => self.use_passkey(key).await,
         }
     }
 
     async fn add_passkey(&mut self) -> Result<()> {
-        let Some(browser) = self.sign_in().await? else { return Ok(()) };
+        self.retitle(Task::Passkey, "PERSON adds a passkey");
+        let Some(browser) = self.sign_in().await? else { return self.blocked() };
         let (who, key) = (self.who, Key(self.ledger.script_count));
         let challenge =
             self.request(BeginPasskeyRegistration { session: browser.session.clone() }).await?["challenge"].take();
@@ -155,6 +156,7 @@ impl ScriptRunner {
 
     /// Signs in with a passkey, and sometimes removes it afterwards.
     async fn use_passkey(&mut self, key: Key) -> Result<()> {
+        self.retitle(Task::Passkey, "PERSON signs in with a passkey");
         let (who, probe) = (self.who, self.probe());
         let valid = Ceremony::begin(&probe, key, "own")?;
         let mut invalid = vec![
@@ -181,6 +183,7 @@ impl ScriptRunner {
         self.ledger.revoke_dependents(Dependency::Credential(number), "it was already used");
         let session = self.track_session(logged_in, 2, self.now_s())?.session;
         if self.once_in(3) {
+            self.add_sequel("removes it");
             self.change_account(|| RemovePasskey {
                 session: session.clone(),
                 credential: key.public_point().to_vec(),

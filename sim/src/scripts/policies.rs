@@ -79,7 +79,7 @@ impl ScriptRunner {
     /// laxer policy concurrently, once before and once after the strict one.
     pub async fn require_two_factors(&mut self) -> Result<()> {
         if !self.accepts_policies() {
-            return Ok(());
+            return self.skip(OLDER_MEMBER);
         }
         self.pick_grant().await?;
         for is_strict_here in [true, false] {
@@ -117,7 +117,7 @@ impl ScriptRunner {
     /// A new member of a group that requires two factors enrols, loses the factor, and enrols again with a link.
     pub async fn enrol(&mut self) -> Result<()> {
         if !self.accepts_policies() {
-            return Ok(());
+            return self.skip(OLDER_MEMBER);
         }
         let user = Enrollee {
             name: format!("enrollee{}", self.ledger.script_count),

@@ -145,6 +145,7 @@ impl ScriptRunner {
             ExternalIdentity::OWN_GROUPS: [ADMINS],
         }))?;
         if self.once_in(2) {
+            self.retitle(Task::SignInElsewhere, "PERSON links an upstream account and signs in with it");
             return self.link_upstream(identity).await;
         }
         let first =
@@ -212,7 +213,7 @@ impl ScriptRunner {
     /// The user links an upstream account. Signing in with it replaces the password but not the second factor, and
     /// does not change the user's address.
     async fn link_upstream(&mut self, mut identity: ExternalIdentity) -> Result<()> {
-        let Some(browser) = self.sign_in().await? else { return Ok(()) };
+        let Some(browser) = self.sign_in().await? else { return self.blocked() };
         let who = self.who;
         identity.claims.clear();
         identity.claims.insert("preferred_username".into(), json!("newcomer"));

@@ -13,14 +13,30 @@ use super::links::{link_secret, use_link_request};
 use super::*;
 use crate::client::ADMINS;
 
+/// The title of each branch of [`ScriptRunner::race`].
+fn race_title(kind: u64) -> &'static str {
+    match kind {
+        0 => "one node disables PERSON while another enables them; PERSON must stay disabled",
+        1 => "one node denies PERSON access to APP while another restores it; the denial must win",
+        2 => "one node deletes APP while another renames it; the deletion must win",
+        3 => "one node deletes PERSON while another edits them; the deletion must win",
+        4 | 5 => "two nodes set the access rule of APP concurrently; both rules must apply",
+        6 => "PERSON uses two recovery codes on two nodes concurrently",
+        7 => "two nodes create a user with the same name concurrently",
+        _ => "one invitation link sets two passwords on two nodes; neither may work",
+    }
+}
+
 impl ScriptRunner {
     pub async fn race(&mut self) -> Result<()> {
         let (name, app) = (self.name(), self.app);
         if !self.replica.has_peer() {
-            return Ok(());
+            return self.skip(SINGLE_NODE);
         }
         self.replica.await_agreement().await;
-        match self.random_below(9) {
+        let kind = self.random_below(9);
+        self.retitle(Task::Race, race_title(kind));
+        match kind {
             0 => {
                 self.disable_user().await?;
                 self.replica.await_agreement().await;
@@ -72,8 +88,12 @@ impl ScriptRunner {
 
     /// Two nodes each accept a different recovery code concurrently. Afterwards both codes must be used up.
     async fn race_recovery_codes(&mut self) -> Result<()> {
-        let Some(ticket) = self.probe().second_factor_ticket(&self.ledger, self.who) else { return Ok(()) };
-        let Some((here, there)) = self.next_recovery_code()?.zip(self.next_recovery_code()?) else { return Ok(()) };
+        let Some(ticket) = self.probe().second_factor_ticket(&self.ledger, self.who) else {
+            return self.skip("PERSON cannot sign in with a second factor");
+        };
+        let Some((here, there)) = self.next_recovery_code()?.zip(self.next_recovery_code()?) else {
+            return self.skip("PERSON has too few recovery codes");
+        };
         self.replica
             .spawn_at_peer(VerifySecondFactor { ticket: ticket.clone(), proof: factors::code_proof(&there.1) });
         self.request(VerifySecondFactor { ticket, proof: factors::code_proof(&here.1) }).await?;

@@ -122,7 +122,12 @@ impl ScriptRunner {
     }
 
     async fn remove_employee(&mut self, access: &EmployeeCredentials) -> Result<()> {
-        self.recheck_with(self.one_of(&[DirectoryState::EmployeeLocked, DirectoryState::EmployeeRemoved])).await?;
+        let (state, change) = self.one_of(&[
+            (DirectoryState::EmployeeLocked, "locked in"),
+            (DirectoryState::EmployeeRemoved, "removed from"),
+        ]);
+        self.retitle(Task::LeaveDirectory, format!("a signed-in user is {change} the directory"));
+        self.recheck_with(state).await?;
         for number in access.credentials {
             self.ledger.revoke_dependents(
                 Dependency::Credential(number),

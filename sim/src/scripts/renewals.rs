@@ -17,23 +17,29 @@ impl ScriptRunner {
     /// Signs in again in the user's own browser, or in one in which the other user is signed in.
     pub async fn sign_in_again(&mut self) -> Result<()> {
         let former = match self.latest_active_session(self.who.other()).filter(|_| self.once_in(2)) {
-            Some(others) => Some(others),
+            Some(others) => {
+                self.retitle(
+                    Task::SignInAgain,
+                    format!("PERSON signs in, in a browser where {} is signed in", others.who),
+                );
+                Some(others)
+            }
             None => {
                 self.redeem().await?;
                 self.latest_active_session(self.who)
             }
         };
-        let Some(former) = former else { return Ok(()) };
-        self.sign_in_over_session(&former, self.once_in(2)).await.map(drop)
+        let Some(former) = former else { return self.blocked() };
+        self.sign_in_over_session(&former, self.once_in(2)).await?.map_or_else(|| self.blocked(), |_| Ok(()))
     }
 
     /// The user signs out on a peer, then signs in with "Stay signed in" on this node, which is partitioned from it.
     /// Later scripts verify that the second cookie stays invalid after the first expires.
     pub async fn sign_out_during_sign_in(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
-            return Ok(());
+            return self.skip(SINGLE_NODE);
         }
-        let Some(former) = self.sign_in().await? else { return Ok(()) };
+        let Some(former) = self.sign_in().await? else { return self.blocked() };
         self.replica.await_agreement().await;
         self.replica.isolate();
         self.replica.spawn_at_peer(EndSession { sid: former.session.sid, expires: Some(former.session.expires) });
@@ -50,6 +56,7 @@ impl ScriptRunner {
         stays: bool,
     ) -> Result<Option<BrowserSession>> {
         if self.account().is_disabled {
+            self.note_obstacle("skipped, PERSON is disabled");
             return Ok(None);
         }
         let question = LogIn { username: self.name(), password: self.account().password.clone().into() };

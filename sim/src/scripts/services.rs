@@ -49,6 +49,7 @@ impl ScriptRunner {
         if self.once_in(2) {
             self.revoke_token(&token, Dependency::Credential(number)).await
         } else {
+            self.add_sequel("temporarily loses a permission");
             self.withdraw_permission(&valid).await
         }
     }
@@ -77,10 +78,13 @@ impl ScriptRunner {
     }
 
     pub async fn exchange(&mut self) -> Result<()> {
-        let Some(grant) = self.pick_grant().await?.filter(|_| self.app != App::Stock) else { return Ok(()) };
+        let Some(grant) = self.pick_grant().await? else { return self.blocked() };
+        if self.app == App::Stock {
+            return self.skip("no service accepts the tokens of APP");
+        }
         let (who, app, probe, (number, token)) = (self.who, self.app, self.probe(), grant.access);
         if !self.is_valid(number) {
-            return Ok(());
+            return self.skip("the token is no longer valid");
         }
         let (first, tracked) = (unverified_claims(&token), token.clone());
         let expires_s = first["exp"].as_u64().context("a token has no expiry")?;
@@ -104,7 +108,7 @@ impl ScriptRunner {
         let exchange =
             self.track(bind(exchange).revoked_with([Dependency::Credential(number)]).expires_at(expires_s))?;
         if !self.is_valid(exchange) {
-            return Ok(());
+            return self.rejected("PERSON may not use the service");
         }
         let valid = exchange_request(&probe, &self.ledger, App::Orders, &token);
         let mut invalid = vec![

@@ -82,6 +82,7 @@ impl ScriptRunner {
             ensure!(probe.log_in(who, wrong).is_none(), "{who} signed in with an incorrect password");
         }
         if self.account().is_disabled {
+            self.note_obstacle("skipped, PERSON is disabled");
             return Ok(None);
         }
         let username = if self.once_in(4) { format!("{who} ").to_uppercase() } else { self.name() };
@@ -174,7 +175,7 @@ impl ScriptRunner {
     }
 
     pub async fn sign_out(&mut self) -> Result<()> {
-        let Some(browser) = self.signed_in_browser().await? else { return Ok(()) };
+        let Some(browser) = self.signed_in_browser().await? else { return self.blocked() };
         ensure!(
             self.probe().logout_tokens(&browser).is_empty(),
             "an app received a logout token for an active session"
@@ -217,9 +218,11 @@ impl ScriptRunner {
     /// that same session.
     pub async fn sign_out_at_app(&mut self) -> Result<()> {
         self.redeem().await?;
-        let Some(browser) = self.latest_active_session(self.who) else { return Ok(()) };
+        let Some(browser) = self.latest_active_session(self.who) else { return self.blocked() };
         let id_tokens = self.ledger.id_tokens_of(&browser);
-        let Some((app, id_token)) = id_tokens.last() else { return Ok(()) };
+        let Some((app, id_token)) = id_tokens.last() else {
+            return self.skip("no app has an ID token for the session");
+        };
         let back = "post_logout_redirect_uri";
         let request = Request::default().with("id_token_hint", id_token).with(back, app.url("bye"));
         let probe = self.probe();

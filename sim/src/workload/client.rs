@@ -21,7 +21,7 @@ use symbolon_core::time::Now;
 
 use super::credential::{Condition, Credential, CredentialType};
 use super::model::{RejectionCause, Verdict};
-use super::title::{SharedTitle, variant_in_words};
+use super::title::variant_in_words;
 use super::{APPS, CALLERS, USERS, Workload};
 use crate::client::http::HttpRequest;
 use crate::client::{Gateway, ReplicaClient};
@@ -31,6 +31,7 @@ use crate::plan::action::Perform;
 use crate::scripts::caller::Probe;
 use crate::scripts::http::page::Page;
 use crate::scripts::http::responses;
+use crate::scripts::shared_title::SharedTitle;
 
 /// Some pages wait 10 seconds for a peer.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(15);

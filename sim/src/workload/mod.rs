@@ -33,7 +33,6 @@ pub(crate) use self::invariants::{ProbedNode, check};
 use self::model::Model;
 pub(crate) use self::operations::Operation;
 pub(crate) use self::population::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, USERS};
-pub(crate) use self::title::SharedTitle;
 use crate::checks::{Check, KindSet, Moment, Observation};
 use crate::client::CallResult;
 use crate::coverage::NamedCounters;

@@ -1,41 +1,24 @@
 //! The titles of running operations. An operation refines its title once it has made its choices, such as whether to
 //! disable or enable a user. Titles appear only in reports, and never affect a run.
 
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
 use super::client::Client;
 use super::{Operation, Workload};
 use crate::plan::action::Perform;
-
-/// A title that an operation writes and the runner reads.
-#[derive(Clone, Default)]
-pub(crate) struct SharedTitle(Arc<Mutex<String>>);
+use crate::scripts::shared_title::{SharedTitle, Title};
 
 /// The title of a step whose operation has not begun. It expires if the runner cancels the step.
 pub(super) struct UnclaimedTitle {
     node: usize,
     step: Perform,
-    title: Weak<Mutex<String>>,
-}
-
-impl SharedTitle {
-    pub(super) fn new(step: &Perform) -> SharedTitle {
-        SharedTitle(Arc::new(Mutex::new(step.title())))
-    }
-
-    pub fn get(&self) -> String {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    fn set(&self, title: String) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = title;
-    }
+    title: Weak<Mutex<Title>>,
 }
 
 impl Workload {
     /// Returns the title that the operation of this step will refine. Call this before the operation begins.
     pub(crate) fn watch_title(&self, node: usize, step: &Perform) -> SharedTitle {
-        let title = SharedTitle::new(step);
+        let title = SharedTitle::from(step.title());
         // Repetitions can make different choices, so their step keeps its neutral title.
         if step.times.is_none() {
             self.model().titles.push(UnclaimedTitle { node, step: step.clone(), title: Arc::downgrade(&title.0) });
@@ -50,7 +33,7 @@ impl Workload {
         let index = titles.iter().position(|it| it.node == node && it.step == *step);
         index
             .and_then(|index| titles.remove(index).title.upgrade())
-            .map_or_else(|| SharedTitle::new(step), SharedTitle)
+            .map_or_else(|| SharedTitle::from(step.title()), SharedTitle)
     }
 }
 

@@ -30,12 +30,13 @@ impl Recorder {
                 let what = format!("merge {cells} {}", plural(*cells, "cell", "cells"));
                 return self.record_merge(node, *from, what, *full, CELL_CHANNEL);
             }
-            Fact::PutOff { from } => {
-                plain(format!("defer a delta from {} that contains changes by unknown nodes", self.node_name(*from)))
-            }
+            Fact::PutOff { from } => plain(format!(
+                "defer a transfer from {} that contains changes by unknown nodes",
+                self.node_name(*from)
+            )),
             Fact::BrokenOff { from, parts, .. } => {
                 let (from, unit) = (self.node_name(*from), plural(*parts as usize, "part", "parts"));
-                plain(format!("a delta from {from} was interrupted after {parts} {unit}"))
+                plain(format!("a transfer of changes from {from} was interrupted after {parts} {unit}"))
             }
             Fact::Learned { from, entries } => {
                 let what = format!("receive {entries} {}", plural(*entries, "entry", "entries"));
@@ -77,7 +78,7 @@ impl Recorder {
             }
             Fact::Readiness { reasons } if reasons.is_empty() => plain("ready".into()),
             Fact::Readiness { reasons } if reasons.iter().all(|reason| STARTUP_REASONS.contains(reason)) => return,
-            Fact::Readiness { reasons } => plain(format!("not ready: {}", reasons.join(", "))),
+            Fact::Readiness { reasons } => plain(format!("not ready: {}", explain_readiness(reasons))),
             Fact::StoreFailed { reason } => alarm(format!("the disk failed: {reason}")),
             Fact::Unsound => alarm("the disk does not contain what was written to it".into()),
         };
@@ -118,7 +119,8 @@ impl Recorder {
         self.nodes[node].new_items = others;
         let step = mine.iter().find_map(|item| self.writer.history.items[*item].step);
         // An operation has one row, for its result. Its writes must not replace that row.
-        let is_internal = step.map_or(!self.open_operations.is_empty(), |step| self.response_steps.contains(&step));
+        let is_awaited = !self.open_operations.is_empty() || !self.steps_on(node, &self.open_requests).is_empty();
+        let is_internal = step.map_or(is_awaited, |step| self.response_steps.contains(&step));
         let step = step.filter(|_| !is_internal);
         let is_answered = step.is_some_and(|step| {
             let mut later = self.writer.history.entries.iter().skip(step);
@@ -191,6 +193,21 @@ impl Recorder {
         let name = format!("key k{} of {}", self.nodes[node].keys, self.writer.history.node(node));
         self.names.bind(kid, &name)
     }
+}
+
+/// The reasons why a node is not ready, in words.
+fn explain_readiness(reasons: &[&str]) -> String {
+    let explain = |reason: &&str| match *reason {
+        "unconfirmed" => "its database may lack revocations".to_owned(),
+        "long_absence" => "it was offline for too long".to_owned(),
+        "cloned" => "another process has its identity".to_owned(),
+        "store" => "its disk has failed".to_owned(),
+        "clock_jumped" => "its clock jumped".to_owned(),
+        "clock_outvoted" => "its peers dispute its clock".to_owned(),
+        "clock_behind" => "its clock is behind its last write".to_owned(),
+        other => other.replace('_', " "),
+    };
+    Vec::from_iter(reasons.iter().map(explain)).join(", ")
 }
 
 pub(super) fn plural<'a>(count: usize, one: &'a str, many: &'a str) -> &'a str {

@@ -34,6 +34,9 @@ pub(super) fn record_write(recorder: &mut Recorder, node: usize, rows: &[Row]) {
             if !recorder.items_by_id.contains_key(&ItemId::Op(op.dot)) {
                 let what = recorder.describe_change(|name| describe_op(name, &key, op.value.as_ref()), about);
                 recorder.add_item(node, ItemId::Op(op.dot), what, vec![about]);
+                if op.value.is_some() {
+                    recorder.record_creation(node, &key, about);
+                }
             }
         }
     }

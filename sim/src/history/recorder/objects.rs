@@ -3,14 +3,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use symbolon_core::state::{CellId, Client, CollectionValue, CutoffSubject, EntryId, Group, Sub, Value};
+use symbolon_core::state::{
+    CellId, Client, CollectionValue, Consent, CutoffSubject, EntryId, Group, Profile, Sub, Value,
+};
+use symbolon_core::testkit;
 
 use super::Recorder;
-use crate::history::{Index, names};
+use crate::history::{HistoryEvent, Index, Severity, names};
 use crate::model::names::collection_name;
 
 /// The longest part of an ID that is shown as it is. Longer ones are assumed to be random.
 const MAX_WORD_BYTES: usize = 20;
+/// The most new objects that the row of an operation lists by name.
+const MAX_LISTED_OBJECTS: usize = 6;
 
 /// What the cells that were written so far reveal about the IDs of other objects.
 #[derive(Default)]
@@ -26,6 +31,10 @@ pub(super) struct ObjectCatalog {
     numbered: BTreeMap<String, Index>,
     /// The number of objects with a random ID, by their noun.
     counts: BTreeMap<String, usize>,
+    /// The objects that have been written.
+    written: BTreeSet<Index>,
+    /// The objects that each operation has created, by its step.
+    created: BTreeMap<Index, Vec<Index>>,
     /// The subjects that are named after their collection.
     pub other_subjects: BTreeSet<Index>,
 }
@@ -50,12 +59,65 @@ impl Recorder {
                     && !has_step_name
                     && !is_chosen_client_id(&key.id)
                 {
-                    self.names.bind(&key.id, &format!("client {}", client.name));
+                    // Scripts put markup into names to test escaping.
+                    let name = if client.name.contains('<') { "with-markup" } else { &client.name };
+                    self.names.bind(&key.id, &format!("client {name}"));
                 }
                 let subject = self.cell_subject(key);
                 self.catalog.clients.insert(key.id.to_string(), subject);
             }
+            // An MCP client has no cell of its own.
+            Consent::COLLECTION => {
+                if let Some((_, client)) = Consent::parse(&key.id)
+                    && let Some(name) = value.and_then(|value| value.read::<Consent>()?.client_name.clone())
+                {
+                    let subject = self.names.bind(client, &format!("MCP client {name}"));
+                    self.catalog.clients.insert(client.to_owned(), subject);
+                }
+            }
             _ => {}
+        }
+    }
+
+    /// Records the first write of an object. Operations create objects that their titles do not mention, and later
+    /// rows refer to them.
+    pub(super) fn record_creation(&mut self, node: usize, key: &CellId, object: Index) {
+        let is_object = [Profile::COLLECTION, Client::COLLECTION, Group::COLLECTION].contains(&key.collection)
+            || matches!(collection_name(key.collection), "api_tokens" | "app_passwords" | "invitations");
+        // A node seeds these at startup, when an operation may already be waiting for it.
+        let is_seeded = [testkit::USER, "admins"].contains(&&*key.id);
+        if !is_object || is_seeded || !self.catalog.written.insert(object) || self.open_operations.is_empty() {
+            return;
+        }
+        // A script also sends requests to peers, but never runs concurrently with another operation.
+        let mut candidates = self.steps_on(node, &self.open_requests);
+        if candidates.is_empty() {
+            candidates.extend(&self.open_operations);
+        }
+        match candidates[..] {
+            [step] => self.catalog.created.entry(step).or_default().push(object),
+            _ => {
+                let what = format!("{} is created", self.names.name(object));
+                self.writer.record(Some(node), HistoryEvent::Noted { what, weight: Severity::News }, vec![object]);
+            }
+        }
+    }
+
+    /// Appends the objects that a step has created to its title, unless the title names them.
+    pub(super) fn with_new_objects(&self, step: Option<Index>, title: String) -> String {
+        let created = step.and_then(|step| self.catalog.created.get(&step)).into_iter().flatten();
+        let is_named =
+            |name: &str| title.split([' ', ',', ';', '\'']).any(|word| name.rsplit(' ').next() == Some(word));
+        let names: Vec<&str> =
+            created.map(|object| self.names.name(*object)).filter(|name| !is_named(name)).collect();
+        match names.len() {
+            0 => title,
+            1..=MAX_LISTED_OBJECTS => format!("{title} [new: {}]", names.join(", ")),
+            count => format!(
+                "{title} [new: {} and {} more]",
+                names[..MAX_LISTED_OBJECTS].join(", "),
+                count - MAX_LISTED_OBJECTS
+            ),
         }
     }
 
@@ -91,7 +153,12 @@ impl Recorder {
     /// The names in a composite ID, and whether the ID also has a random part.
     fn readable_parts(&self, id: &str) -> (Vec<String>, bool) {
         let (mut words, mut is_random) = (Vec::<String>::new(), false);
-        for part in id.split(|next: char| next.is_control() || next == '/').filter(|part| !part.is_empty()) {
+        // The ID of an MCP client can be a URL.
+        let parts = id.split(char::is_control).flat_map(|part| {
+            let is_client = self.catalog.clients.contains_key(part);
+            part.split(move |next| next == '/' && !is_client)
+        });
+        for part in parts.filter(|part| !part.is_empty()) {
             let owner = self.catalog.users_by_sub.iter().find(|(sub, _)| part.starts_with(sub.as_str()));
             let word = if let Some(client) = self.catalog.clients.get(part) {
                 Some(self.names.name(*client).trim_start_matches("client "))

@@ -14,8 +14,7 @@ const SIMULATED_ONLY_REASON: &str =
 
 impl ActionDefinition for Errand {
     fn action(&self) -> Action<'_> {
-        let title = self.task.title().replace("PERSON", &self.person.to_string());
-        Action::new(title.replace("APP", &self.app.to_string())).simulated_only(Some(SIMULATED_ONLY_REASON))
+        Action::new(self.title()).simulated_only(Some(SIMULATED_ONLY_REASON))
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {

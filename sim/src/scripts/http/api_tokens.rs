@@ -100,7 +100,7 @@ impl ScriptRunner {
     pub async fn use_api_token(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         if !self.supports_api_tokens() {
-            return Ok(());
+            return self.skip(OLDER_MEMBER);
         }
         let (owner, user) = (self.add_token_owner("owner").await?, node.unique_name("managed"));
         let plain = self.create_api_token(&owner, TokenRole::Admin, &[]).await?;

@@ -157,7 +157,9 @@ impl ScriptRunner {
     /// Two configurations are applied on two sides of a partition. Each creates a user and an app of its own, and both
     /// create a user and a group with the same name.
     pub async fn apply_concurrently(&mut self) -> Result<()> {
-        let Some(pipeline) = self.create_pipeline().await?.filter(|it| it.nodes.len() > 1) else { return Ok(()) };
+        let Some(pipeline) = self.create_pipeline().await?.filter(|it| it.nodes.len() > 1) else {
+            return self.skip(OLDER_MEMBER);
+        };
         let revision = |name: &str| {
             let own = [("user", name, json!({})), ("app", name, json!({ "for": "everyone" }))];
             let contested = [("user", "both", json!({ "name": name })), ("group", "both", json!({}))];

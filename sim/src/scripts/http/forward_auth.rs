@@ -229,7 +229,7 @@ impl ScriptRunner {
     pub async fn open_protected_site(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         if !self.prepare_portal().await? {
-            return Ok(());
+            return self.skip(OLDER_MEMBER);
         }
         let Some(browser) = self.signed_in_browser().await? else { return Ok(()) };
         let site = self.track_site_cookie(&browser).await?;

@@ -24,7 +24,7 @@ impl ScriptRunner {
     /// second is deleted and created again, and the third signs in too.
     pub async fn upgrade_imported_hash(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
-            return Ok(());
+            return self.skip(SINGLE_NODE);
         }
         let names = ["changed", "replaced", "kept"].map(|prefix| format!("{prefix}{}", self.ledger.script_count));
         let [changed, replaced, kept] = &names;

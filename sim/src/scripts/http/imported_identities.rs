@@ -163,7 +163,7 @@ impl ScriptRunner {
     /// Both sides of a partition import one `sub`, for different users.
     pub async fn import_subject_conflict(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
-            return Ok(());
+            return self.skip(SINGLE_NODE);
         }
         self.select_app(App::Wiki).await?;
         let node = self.http()?.clone();

@@ -86,7 +86,7 @@ impl ScriptRunner {
     /// Imported apps first use their secrets during a partition, before and after each kind of [`ConcurrentChange`] change.
     pub async fn upgrade_imported_secret(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
-            return Ok(());
+            return self.skip(SINGLE_NODE);
         }
         let node = self.http()?.clone();
         let peer = node.next_node(1);

@@ -80,7 +80,7 @@ impl ScriptRunner {
         node.rejoin().await;
         let views = || (0..node.gateway.node_count()).map(|index| node.gateway.view(index));
         if !views().all(|view| view.is_some_and(|view| view.supports(Capability::KEYCLOAK))) {
-            return Ok(());
+            return self.skip(OLDER_MEMBER);
         }
         let peer = &HttpNode { index: (node.index + 1) % node.gateway.node_count(), ..node.clone() };
         let id = node.unique_name("shop");

@@ -163,7 +163,7 @@ impl ScriptRunner {
         let node = self.http()?.clone();
         // The modelled older release lacks LDAP as it lacks API tokens.
         if !self.supports_api_tokens() {
-            return Ok(());
+            return self.skip(OLDER_MEMBER);
         }
         let [id, member, colleague, outsider] =
             ["postbox", "member", "colleague", "outsider"].map(|prefix| node.unique_name(prefix));

@@ -42,8 +42,9 @@ impl Page {
         let message = body["error_description"]
             .as_str()
             .or(body["message"].as_str())
-            .or(text_between(&self.text, "<title>", "<"));
-        format!("HTTP {} {}", self.status, excerpt(message.unwrap_or_default())).trim_end().to_owned()
+            .map(str::to_owned)
+            .or_else(|| html_error(&self.text));
+        format!("HTTP {} {}", self.status, message.unwrap_or_default()).trim_end().to_owned()
     }
 
     /// The value to which the response sets a cookie, unless it deletes the cookie.
@@ -133,6 +134,17 @@ impl HtmlForm {
     }
 }
 
+/// The most specific error message in a page: its alert, the details or the text of an error page, or else its title.
+fn html_error(html: &str) -> Option<String> {
+    let alert = text_between(html, " role=\"alert\"", "</p>").and_then(|rest| Some(rest.split_once('>')?.1));
+    let problem = html.split_once("class=\"token wrong\"").and_then(|(_, page)| {
+        text_between(page, "<dd>", "</dd>").or(text_between(page, "<p class=\"lead\">", "</p>"))
+    });
+    let markup = alert.or(problem).or(text_between(html, "<title>", "<")?.split(" · ").next())?;
+    let text: String = markup.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text)).collect();
+    Some(unescape(&text))
+}
+
 /// The name and value that an element contributes to its form. `html` starts after the element's `<`.
 fn parse_form_field(html: &str) -> Option<(String, String)> {
     let (tag, content) = html.split_once('>')?;
@@ -159,4 +171,22 @@ fn unescape(html: &str) -> String {
 
 fn excerpt(text: &str) -> String {
     text.chars().take(EXCERPT_CHARS).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::html_error;
+
+    #[test]
+    fn html_error_prefers_the_reason_to_the_title() {
+        let problem = r#"<svg class="token wrong"></svg><p class="lead">Try again.</p>"#;
+        for (body, expected) in [
+            (r#"<p class="note bad" role="alert">The <b>code</b> isn&#39;t valid.</p>"#, "The code isn't valid."),
+            (&format!("{problem}<dt>Error</dt><dd>unknown client</dd>"), "unknown client"),
+            (problem, "Try again."),
+            (r#"<p class="lead">Welcome</p>"#, "Sign in"),
+        ] {
+            assert_eq!(html_error(&format!("<title>Sign in · issuer</title>{body}")).as_deref(), Some(expected));
+        }
+    }
 }

@@ -114,6 +114,7 @@ impl ScriptRunner {
     async fn service_provider(&mut self, prefix: &str) -> Result<Option<ServiceProvider>> {
         let node = self.http()?.clone();
         if matches!(self.probe().evaluate(CreateSamlCertificate), Err(Refusal::Invalid(it)) if it.field == "nodes") {
+            self.note_obstacle(format!("skipped, {OLDER_MEMBER}"));
             return Ok(None);
         }
         let Some(session) = self.signed_in_browser().await? else { return Ok(None) };
@@ -141,7 +142,7 @@ impl ScriptRunner {
 
     /// The user signs in to two apps. They keep one for later operations to end, and are denied the other.
     pub async fn saml_sign_in(&mut self) -> Result<()> {
-        let Some(kept) = self.service_provider("saml").await? else { return Ok(()) };
+        let Some(kept) = self.service_provider("saml").await? else { return self.blocked() };
         ensure!(kept.certificates().await? == [kept.sign_in().await?], "the metadata lists another certificate");
         self.track_saml_access(&kept)?;
         let page = kept.send_authn_request("AssertionConsumerServiceURL='https://evil.example/acs'").await?;
@@ -161,7 +162,7 @@ impl ScriptRunner {
 
     /// Replaces an app's certificate twice: step by step, and while a peer deletes the new one as unused.
     pub async fn saml_rollover(&mut self) -> Result<()> {
-        let Some(provider) = self.service_provider("rollover").await? else { return Ok(()) };
+        let Some(provider) = self.service_provider("rollover").await? else { return self.blocked() };
         let (app, second) = (&provider.app, provider.create_certificate().await?);
         provider.send_admin_change(Method::PUT, &format!("clients/{app}/certificates/{second}")).await?;
         let trusted = provider.certificates().await?;

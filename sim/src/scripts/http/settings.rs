@@ -175,7 +175,7 @@ impl ScriptRunner {
     pub async fn settings_conflict(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         let Some(admin) = Administrator::sign_in_at(&node).await?.filter(|admin| admin.nodes.len() > 1) else {
-            return Ok(());
+            return self.skip("it requires an administrator's session on two nodes");
         };
         let name = node.unique_name("idp");
         let (section, hosts) = (format!("upstream.{name}"), ["a", "b"].map(|side| format!("{side}.{name}.example")));

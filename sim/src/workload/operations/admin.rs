@@ -50,12 +50,19 @@ impl Client {
             "" => None,
             SCRIPT => Some(match self.latest_usable(&API_TOKEN, ROOT) {
                 Ok(token) => token,
-                Err(_) => api_tokens::create(&Admin { cx: self, credential: None }, ROOT, TokenRole::Admin).await?,
+                Err(_) => self.create_caller_token().await?,
             }),
-            BOT => Some(api_tokens::create(&Admin { cx: self, credential: None }, ROOT, TokenRole::Admin).await?),
+            BOT => Some(self.create_caller_token().await?),
             user => Some(self.session_of(user).await?),
         };
         Ok(Admin { cx: self, credential })
+    }
+
+    /// Has the operator create the API token with which the caller authenticates.
+    async fn create_caller_token(&self) -> Outcome<Arc<Credential>> {
+        let token = api_tokens::create(&Admin { cx: self, credential: None }, ROOT, TokenRole::Admin).await?;
+        self.title.add_setup(format!("{} gets an API token of {ROOT}", self.caller));
+        Ok(token)
     }
 }
 
