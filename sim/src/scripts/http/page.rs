@@ -182,7 +182,7 @@ mod tests {
         let problem = r#"<svg class="token wrong"></svg><p class="lead">Try again.</p>"#;
         for (body, expected) in [
             (r#"<p class="note bad" role="alert">The <b>code</b> isn&#39;t valid.</p>"#, "The code isn't valid."),
-            (&format!("{problem}<dt>Error</dt><dd>unknown client</dd>"), "unknown client"),
+            (format!("{problem}<dt>Error</dt><dd>unknown client</dd>").as_str(), "unknown client"),
             (problem, "Try again."),
             (r#"<p class="lead">Welcome</p>"#, "Sign in"),
         ] {
