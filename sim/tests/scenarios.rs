@@ -18,11 +18,16 @@ use crate::sample::sample_every;
 /// The legend that explains a timeline to its reader.
 const LEGEND: &str = "Nodes with the same letter have the same state. A dot means that the node is down.";
 
+/// The workspace root. Like the snapshots, the scenarios are read from `INSTA_WORKSPACE_ROOT` if that is set.
+fn root() -> PathBuf {
+    let checkout = || Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    std::env::var_os("INSTA_WORKSPACE_ROOT").map_or_else(checkout, PathBuf::from)
+}
+
 /// The files of a directory under the workspace root, in order. A missing directory has no files, since a fresh clone
 /// lacks empty directories.
 fn files(of: &str, extension: &str) -> Vec<PathBuf> {
-    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(of);
-    let entries = std::fs::read_dir(dir).into_iter().flatten();
+    let entries = std::fs::read_dir(root().join(of)).into_iter().flatten();
     let mut files: Vec<PathBuf> = entries.map(|entry| entry.expect("it can be read").path()).collect();
     // A link is the released name of a scenario.
     files.retain(|file| !file.is_symlink() && file.extension().is_some_and(|end| end == extension));
@@ -196,7 +201,7 @@ fn plans_of_open_bugs_still_fail() {
 
 #[test]
 fn released_scenario_names_still_open() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
+    let root = root().join("scenarios");
     let entries = [root.join("regressions"), root].into_iter().flat_map(|dir| std::fs::read_dir(dir).unwrap());
     let links: Vec<_> = entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_symlink()).collect();
     assert_eq!(links.len(), 33);

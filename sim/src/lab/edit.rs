@@ -4,17 +4,19 @@ use anyhow::{Result, anyhow, bail, ensure};
 use symbolon_engine::history::HistoryEvent;
 use symbolon_engine::report::{describe, skipped};
 
-use super::Revision;
+use super::{Intervention, Revision};
 use crate::modes::core_mode;
 use crate::plan::{NodeSelector, Plan, PlanEntry, PlanItem, Span, Step, StepAction, read};
 
-/// Runs the plan of `base` with one more step, which starts in the millisecond after `at_ms`. If the plan is then
-/// waiting for a response or an expectation, the step starts when that wait ends.
-pub(super) fn intervene(base: &Revision, at_ms: u64, on: NodeSelector, action: &str) -> Result<Revision> {
-    let verb = parse_action(action)?;
+/// Runs the plan of `base` with one more step, which starts in the millisecond after the event. If the plan is
+/// then waiting for a response or an expectation, the step starts when that wait ends.
+pub(super) fn intervene(base: &Revision, intervention: &Intervention) -> Result<Revision> {
+    let (at_ms, on) = (intervention.at_ms, intervention.on.clone());
+    let verb = parse_action(&intervention.action)?;
     let end_ms = end_of_plan_ms(base);
     ensure!(at_ms < end_ms, "the plan ends at {}: select an earlier event", describe::seconds(end_ms));
-    let title = format!("{} (on {})", verb.title(), on.label());
+    let place = if on == NodeSelector::default() { String::new() } else { format!(" (on {})", on.label()) };
+    let title = format!("{}{place}", verb.title());
 
     let mut plan = base.plan.clone();
     let last_ms = base.results.last().map_or(0, |result| result.ended_ms);

@@ -1,20 +1,23 @@
 // The lab's controls. This script runs in the scope of the debugger's scripts, after `lab` is defined.
 
+// How long a choice must stay unchanged before the server runs it in advance.
+const PREPARE_DELAY_MS = 100;
+
 const quote = JSON.stringify;
 const otherNodes = (nodes) => data.nodes.filter((node) => !nodes.includes(node));
 
-// `field` is the label, default and suggestions of the text field. `step` returns the `do` table, and the step's nodes
-// if they are not the selected ones.
+// `field` returns the label, default and suggestions of the text field. `step` returns the `do` table, and the step's
+// nodes if they are not the selected ones.
 const INTERVENTIONS = {
   "Partition": { nodes: "Isolate", step: partitionStep },
   "Heal": { step: () => ["heal = true", "all"] },
-  "Delay messages": { nodes: "To", field: ["For", "2s"], step: delayStep },
+  "Delay messages": { nodes: "To", field: () => ["For", "2s"], step: delayStep },
   "Kill": { nodes: "On", step: () => ["kill = true"] },
   "Restart": { nodes: "On", step: () => ["restart = true"] },
-  "Skew clock": { nodes: "On", field: ["By", "+1h"], step: (_, shift) => [`step-clock = ${quote(shift)}`] },
-  "Revoke token": { nodes: "On", field: ["Token", ...lab.tokens], step: (_, token) => [`revoke = ${quote(token)}`] },
-  "Disable user": { nodes: "On", field: ["User", ...lab.users], step: (_, user) => [`disable-user = ${quote(user)}`] },
-  "Other action": { nodes: "On", field: ["do =", '{ create-client = "blog" }'], step: (_, table) => [table] },
+  "Skew clock": { nodes: "On", field: () => ["By", "+1h"], step: (_, shift) => [`step-clock = ${quote(shift)}`] },
+  "Revoke token": { nodes: "On", field: () => ["Token", ...lab.tokens], step: (_, token) => [`revoke = ${quote(token)}`] },
+  "Disable user": { nodes: "On", field: () => ["User", ...lab.users], step: (_, user) => [`disable-user = ${quote(user)}`] },
+  "Other action": { nodes: "On", field: () => ["do =", '{ create-client = "blog" }'], step: (_, table) => [table] },
 };
 
 function partitionStep(nodes) {
@@ -32,40 +35,87 @@ function showStatus(text, isError = false) {
   $("lab-status").classList.toggle("error", isError);
 }
 
-// Sends the command that `build` returns. With a fragment, the page then reloads there to show the new run.
-async function send(build, fragment) {
+async function request(command) {
+  const options = command && { method: "POST", body: quote(command) };
+  const response = await fetch(location.pathname, options).catch(() => {
+    throw new Error("the lab's server is not running");
+  });
+  if (!response.ok) throw new Error(await response.text());
+  return response;
+}
+
+// Shows the server's current run, at the position that the fragment describes.
+async function showRun(fragment) {
+  const page = new DOMParser().parseFromString(await (await request()).text(), "text/html");
+  clearTimeout(fragmentTimer);
+  const parameters = new URLSearchParams(view.followed ? { ...fragment, follow: view.followed } : fragment);
+  history.replaceState(null, "", `#${parameters}`);
+  replaceData(page.getElementById("data").textContent);
+  showState();
+}
+
+// Sends the command that `build` returns. With a fragment, the page then shows the new run.
+async function send(progress, build, fragment) {
   if ($("lab").ariaBusy === "true") return;
   $("lab").ariaBusy = "true";
-  showStatus("Running…");
+  showStatus(progress);
   try {
-    const response = await fetch(location.pathname, { method: "POST", body: JSON.stringify(build()) }).catch(() => {
-      throw new Error("the lab's server is not running");
-    });
-    if (!response.ok) throw new Error(await response.text());
-    const { message } = await response.json();
-    if (fragment) {
-      clearTimeout(fragmentTimer);
-      const parameters = new URLSearchParams(view.followed ? { ...fragment, follow: view.followed } : fragment);
-      history.replaceState(null, "", `#${parameters}`);
-      return location.reload();
-    }
-    showStatus(message);
+    lab = await (await request(await build())).json();
+    if (fragment) await showRun(fragment);
+    else showStatus(lab.message);
   } catch (error) {
     showStatus(`Error: ${error.message}`, true);
   }
   $("lab").ariaBusy = "false";
 }
 
-function interventionCommand() {
+function chosenIntervention() {
   const kind = INTERVENTIONS[$("lab-kind").value];
   const nodes = [...$("lab-nodes").querySelectorAll(":checked")].map((box) => box.value);
   if (kind.nodes && !nodes.length) throw new Error("select at least one node");
   const [action, on = nodes] = kind.step(nodes, $("lab-value").value.trim());
-  return { command: "intervene", at_ms: view.run.timeAt(view.position), on, action };
+  return { at_ms: view.run.timeAt(view.position), on, action };
+}
+
+// The latest intervention that the server was asked to run in advance.
+let prepared = { key: null, done: null }, prepareTimer = null;
+const preparedKey = (intervention) => quote([lab.trace, intervention]);
+
+// Starts the chosen intervention's run before the user applies it. At most one such run is in progress.
+async function prepare() {
+  const previous = prepared;
+  await previous.done;
+  if (prepared !== previous || $("lab").ariaBusy === "true") return;
+  try {
+    const intervention = chosenIntervention(), key = preparedKey(intervention);
+    if (key === prepared.key) return;
+    prepared = { key, done: request({ command: "prepare", ...intervention }).catch(() => null) };
+  } catch {
+    // The choice is incomplete, which Apply reports.
+  }
+}
+
+function schedulePrepare() {
+  clearTimeout(prepareTimer);
+  prepareTimer = setTimeout(prepare, PREPARE_DELAY_MS);
+}
+
+async function interventionCommand() {
+  clearTimeout(prepareTimer);
+  const intervention = chosenIntervention();
+  if (prepared.key === preparedKey(intervention)) await prepared.done;
+  prepared = { ...prepared, key: null };
+  return { command: "intervene", ...intervention };
+}
+
+function showState() {
+  $("lab-undo").hidden = lab.interventions === 0;
+  $("lab-branch").hidden = !data.failure;
+  showStatus(`${plural(lab.interventions, "intervention")} · trace ${lab.trace}`);
 }
 
 function showFields() {
-  const { nodes, field = [] } = INTERVENTIONS[$("lab-kind").value], [label, ...values] = field;
+  const { nodes, field } = INTERVENTIONS[$("lab-kind").value], [label, ...values] = field?.() ?? [];
   $("lab-nodes").hidden = !nodes;
   $("lab-nodes-label").textContent = nodes ?? "";
   $("lab-field").hidden = !label;
@@ -82,12 +132,11 @@ function buildLab() {
         <span id="lab-nodes" role="group" aria-labelledby="lab-nodes-label"><span id="lab-nodes-label" class="quiet"></span></span>
         <label id="lab-field"><span id="lab-label" class="quiet"></span> <input id="lab-value" type="text" list="lab-values" spellcheck="false"></label>
         <datalist id="lab-values"></datalist>
-        <button id="lab-apply">Apply</button>
-        <button id="lab-undo" type="button">Undo</button>
+        <span id="lab-buttons"><button id="lab-apply">Apply</button><button id="lab-undo" type="button">Undo</button></span>
         <button id="lab-branch" type="button">Find passing branch</button>
       </form>
       <form id="lab-save" class="bar" autocomplete="off">
-        <input id="lab-name" type="text" aria-label="File name" value="experiment" size="12" spellcheck="false">
+        <label><span class="quiet">File name</span> <input id="lab-name" type="text" value="experiment" size="12" spellcheck="false"></label>
         <button>Save</button>
       </form>
       <p id="lab-status" role="status"></p>
@@ -95,24 +144,22 @@ function buildLab() {
   $("lab-kind").append(...Object.keys(INTERVENTIONS).map((name) => new Option(name)));
   $("lab-nodes").append(...data.nodes.map((value, node) => (
     html("label", "", Object.assign(html("input"), { type: "checkbox", value, checked: node === 0 }), value))));
-  $("lab-undo").hidden = lab.interventions === 0;
-  $("lab-branch").hidden = !data.failure;
   if ($("description") && lab.interventions === 0) $("description").open = true;
-  showStatus(`${plural(lab.interventions, "intervention")} · trace ${lab.trace}`);
+  showState();
   showFields();
 
   const onSubmit = (id, action) => $(id).addEventListener("submit", (event) => {
     event.preventDefault();
     action();
   });
-  onSubmit("lab-intervene", () => send(interventionCommand, { view: "compare" }));
-  onSubmit("lab-save", () => send(() => ({ command: "save", name: $("lab-name").value.trim() })));
+  onSubmit("lab-intervene", () => send("Running…", interventionCommand, { view: "compare" }));
+  onSubmit("lab-save", () => send("Saving: running the scenario to confirm its expectations…", () => ({ command: "save", name: $("lab-name").value.trim() })));
   $("lab-kind").addEventListener("change", showFields);
-  $("lab-undo").addEventListener("click", () => send(() => ({ command: "undo" }), { event: divergence ?? view.position + 1 }));
-  $("lab-branch").addEventListener("click", () => send(() => ({ command: "find-passing-branch" }), { view: "compare" }));
+  $("lab-undo").addEventListener("click", () => send("Undoing…", () => ({ command: "undo" }), { event: divergence ?? view.position + 1 }));
+  $("lab-branch").addEventListener("click", () => send("Searching…", () => ({ command: "find-passing-branch" }), { view: "compare" }));
+  for (const type of ["input", "pointerenter", "focusin"]) $("lab-intervene").addEventListener(type, schedulePrepare);
   // The controls took space from the timeline.
   rebuild();
-  update({});
 }
 
 buildLab();

@@ -3,10 +3,12 @@
 //! An intervention only edits the plan, so every run in the lab is an ordinary run that `replay` reproduces.
 
 mod edit;
+mod expectations;
 mod save;
 mod server;
 
 use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Result, bail, ensure};
 use serde::Deserialize;
@@ -25,16 +27,24 @@ pub(crate) const SIMULATION: Simulation = Simulation { world: SimulationMode::Qu
 /// Each intervention keeps a whole run in memory, for Undo.
 const MAX_INTERVENTIONS: usize = 64;
 
+const USER_ACTIONS: &[&str] = &["add-user", "disable-user", "enable-user", "delete-user"];
+
+/// A step to add after the event at `at_ms`.
+#[derive(Deserialize, PartialEq)]
+struct Intervention {
+    at_ms: u64,
+    on: NodeSelector,
+    /// The step's `do` table.
+    action: String,
+}
+
 /// A request of the page.
 #[derive(Deserialize)]
 #[serde(tag = "command", rename_all = "kebab-case")]
 enum Command {
-    /// Adds a step after the event at `at_ms`. `action` is the step's `do` table.
-    Intervene {
-        at_ms: u64,
-        on: NodeSelector,
-        action: String,
-    },
+    Intervene(Intervention),
+    /// Runs an intervention while the user is still choosing it, so that `Intervene` need not wait for the run.
+    Prepare(Intervention),
     Undo,
     FindPassingBranch,
     Save {
@@ -69,10 +79,18 @@ impl Revision {
     }
 }
 
+/// An intervention that has been run on `base`, but not applied.
+struct Prepared {
+    base: Arc<Revision>,
+    intervention: Intervention,
+    result: Result<Revision>,
+}
+
 /// The state of one lab. A command that fails leaves it unchanged.
 pub(crate) struct Lab {
-    current: Revision,
-    earlier: Vec<Revision>,
+    current: Arc<Revision>,
+    earlier: Vec<Arc<Revision>>,
+    prepared: Option<Prepared>,
     /// The command that replays the original plan.
     replay: String,
     /// The only directory that the lab writes to.
@@ -83,34 +101,67 @@ pub(crate) struct Lab {
 
 impl Lab {
     pub(crate) fn new(plan: Plan, replay: String, directory: PathBuf) -> Lab {
-        Lab { current: Revision::run(plan), earlier: Vec::new(), replay, directory, branch_page: None }
+        let current = Arc::new(Revision::run(plan));
+        Lab { current, earlier: Vec::new(), prepared: None, replay, directory, branch_page: None }
     }
 
-    fn execute(&mut self, command: Command) -> Result<Value> {
+    /// Runs a command, and returns the new state for the page.
+    fn execute(shared: &Mutex<Lab>, command: Command) -> Result<Value> {
+        let mut lab = Lab::lock(shared);
+        let mut message = None;
         match command {
-            Command::Intervene { at_ms, on, action } => {
-                ensure!(
-                    self.earlier.len() < MAX_INTERVENTIONS,
-                    "the limit is {MAX_INTERVENTIONS} interventions: save the scenario, and open it in a new lab"
-                );
-                let next = edit::intervene(&self.current, at_ms, on, &action)?;
-                self.earlier.push(std::mem::replace(&mut self.current, next));
-                self.branch_page = None;
+            Command::Intervene(intervention) => lab.intervene(&intervention)?,
+            Command::Prepare(intervention) => {
+                // Other commands must not wait for a run that may never be used.
+                let base = Arc::clone(&lab.current);
+                drop(lab);
+                let result = edit::intervene(&base, &intervention);
+                lab = Lab::lock(shared);
+                lab.prepared = Some(Prepared { base, intervention, result });
             }
             Command::Undo => {
-                let Some(previous) = self.earlier.pop() else { bail!("there is no intervention to undo") };
-                (self.current, self.branch_page) = (previous, None);
+                let Some(previous) = lab.earlier.pop() else { bail!("there is no intervention to undo") };
+                lab.current = previous;
+                lab.branch_page = None;
             }
             Command::FindPassingBranch => {
-                ensure!(self.current.run.verdict.failure.is_some(), "this run already passes");
-                self.branch_page = Some(self.render(Baseline::PassingBranch));
+                ensure!(lab.current.run.verdict.failure.is_some(), "this run already passes");
+                lab.branch_page = Some(lab.render(Baseline::PassingBranch));
             }
-            Command::Save { name } => {
-                let message = save::save(&self.current, &self.directory, &name)?;
-                return Ok(json!({ "trace": self.current.trace(), "message": message }));
-            }
+            Command::Save { name } => message = Some(save::save(&lab.current, &lab.directory, &name)?),
         }
-        Ok(json!({ "trace": self.current.trace() }))
+        let mut state = lab.state();
+        state["message"] = message.into();
+        Ok(state)
+    }
+
+    fn lock(shared: &Mutex<Lab>) -> MutexGuard<'_, Lab> {
+        // A command changes the lab only after its run has ended, so a panic leaves the lab consistent.
+        shared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn intervene(&mut self, intervention: &Intervention) -> Result<()> {
+        ensure!(
+            self.earlier.len() < MAX_INTERVENTIONS,
+            "the limit is {MAX_INTERVENTIONS} interventions: save the scenario, and open it in a new lab"
+        );
+        let next = match self.prepared.take() {
+            Some(one) if Arc::ptr_eq(&one.base, &self.current) && one.intervention == *intervention => one.result?,
+            _ => edit::intervene(&self.current, intervention)?,
+        };
+        self.earlier.push(std::mem::replace(&mut self.current, Arc::new(next)));
+        self.branch_page = None;
+        Ok(())
+    }
+
+    /// The variable `lab` of the page's script.
+    fn state(&self) -> Value {
+        json!({
+            "trace": self.current.trace(),
+            "interventions": self.earlier.len(),
+            "tokens": object_names(&self.current.plan, &["token"]),
+            "users": object_names(&self.current.plan, USER_ACTIONS),
+        })
     }
 
     fn page(&self) -> String {
@@ -120,17 +171,24 @@ impl Lab {
     }
 
     fn render(&self, baseline: Baseline<'_>) -> String {
-        let Revision { plan, run, .. } = &self.current;
-        let state = json!({
-            "trace": self.current.trace(),
-            "interventions": self.earlier.len(),
-            "tokens": save::object_names(plan, &["token"]),
-            "users": save::object_names(plan, save::USER_ACTIONS),
-        });
+        let Revision { plan, run, .. } = &*self.current;
         // A `<` in a name could end the script element.
-        let script =
-            format!("const lab = {};\n{}", state.to_string().replace('<', "\\u003c"), include_str!("lab.js"));
+        let state = self.state().to_string().replace('<', "\\u003c");
+        let script = format!("let lab = {state};\n{}", include_str!("lab.js"));
         let replay = if self.earlier.is_empty() { self.replay.as_str() } else { "" };
         render_interactive_page(&SIMULATION, plan, run, replay, baseline, &script)
     }
+}
+
+/// The distinct names that steps with these actions give or refer to, the latest first.
+fn object_names(plan: &Plan, actions: &[&str]) -> Vec<String> {
+    let mut names: Vec<String> = Vec::new();
+    for step in plan.steps().filter(|step| actions.contains(&step.verb.key())) {
+        let table = serde_json::to_value(&step.verb).unwrap_or_default();
+        if let Some(name) = table[step.verb.key()].as_str().filter(|name| !name.contains(['*', '|'])) {
+            names.retain(|other| other != name);
+            names.insert(0, name.to_owned());
+        }
+    }
+    names
 }

@@ -2,7 +2,7 @@
 
 use std::io::Write as _;
 use std::net::Ipv4Addr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use anyhow::{Context as _, Result, anyhow};
 use axum::body::Bytes;
@@ -92,12 +92,11 @@ impl Server {
     }
 
     fn respond(&self, method: &Method, body: &[u8]) -> Response {
-        // A command changes the lab only after its run has ended, so a panic leaves the lab consistent.
-        let mut lab = self.lab.lock().unwrap_or_else(PoisonError::into_inner);
         if *method == Method::GET {
-            return Html(lab.page()).into_response();
+            return Html(Lab::lock(&self.lab).page()).into_response();
         }
-        match serde_json::from_slice(body).context("invalid command").and_then(|command| lab.execute(command)) {
+        let command = serde_json::from_slice(body).context("invalid command");
+        match command.and_then(|command| Lab::execute(&self.lab, command)) {
             Ok(result) => Json(result).into_response(),
             Err(error) => (StatusCode::BAD_REQUEST, format!("{error:#}")).into_response(),
         }

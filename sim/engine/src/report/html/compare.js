@@ -4,14 +4,15 @@
 // differences that are listed.
 const PAGE_ROWS = 60, CONTEXT_ROWS = 3, MAX_DIFFERENCES = 200;
 
-const RUN_TITLES = data.comparison?.isPrevious ? ["New run", "Previous run"] : ["Failing run", "Passing branch"];
-const runName = (run) => RUN_TITLES[run === runs[0] ? 0 : 1].toLowerCase();
+const runTitles = () => (data.comparison?.isPrevious ? ["New run", "Previous run"] : ["Failing run", "Passing branch"]);
+const runName = (run) => runTitles()[run === runs[0] ? 0 : 1].toLowerCase();
 const eventKey = (run, at) => `${run.events[at].t} ${run.events[at].node} ${run.describe(run.events[at])}`;
 
 // The number of events that both runs share, which is the position of the first that differs.
-const divergence = runs.length < 2 ? null : findDivergence(...runs);
+let divergence = findDivergence(...runs);
 
 function findDivergence(one, other) {
+  if (!other) return null;
   // Texts are compared by index, which is much faster than describing every event.
   const isSame = (at) => {
     const left = one.events[at], right = other.events[at], { type, index, count } = left;
@@ -94,7 +95,7 @@ function renderPair(pair, index) {
 
 function renderPairs(from, to) {
   renderedPairs = [Math.max(0, from), Math.min(pairs.length, to)];
-  const head = html("thead", "", html("tr", "", ...["Time", ...RUN_TITLES].map((title) => html("th", "", title))));
+  const head = html("thead", "", html("tr", "", ...["Time", ...runTitles()].map((title) => html("th", "", title))));
   const rows = pairs.slice(...renderedPairs).flatMap((pair, index) => renderPair(pair, renderedPairs[0] + index));
   $("continuations").replaceChildren(html("table", "", head, html("tbody", "", ...rows)));
   markCurrentPair();
@@ -131,7 +132,12 @@ function renderContinuations() {
   const current = markCurrentPair();
   if (view.position !== firstDifference(view.run)) return reveal(pane, current);
   const fork = pane.querySelector(".fork");
-  if (fork) pane.scrollTop = fork.offsetTop - (CONTEXT_ROWS + 1) * (LINE + ROW_PADDING);
+  if (fork) {
+    // The pane starts at a row boundary, so that the header hides no part of a row.
+    let first = fork;
+    while (first.previousSibling && fork.offsetTop - first.previousSibling.offsetTop <= CONTEXT_ROWS * (LINE + ROW_PADDING)) first = first.previousSibling;
+    pane.scrollTop = first.offsetTop - pane.querySelector("thead").offsetHeight;
+  }
   reveal(pane, current);
 }
 
@@ -158,7 +164,7 @@ function renderDifferences() {
     "tr", "", html("td", "", name), html("td", "", field),
     html("td", "", ...markItems(failing, passing, "mark")), html("td", "", ...markItems(passing, failing, "mark")),
   ));
-  const head = html("thead", "", html("tr", "", ...["Node", "Field", ...RUN_TITLES].map((title) => html("th", "", title))));
+  const head = html("thead", "", html("tr", "", ...["Node", "Field", ...runTitles()].map((title) => html("th", "", title))));
   $("different").replaceChildren(rows.length ? html("table", "", head, html("tbody", "", ...rows)) : html("p", "quiet", "The recorded states are equal."));
   if (all.length > rows.length) $("different").append(html("p", "quiet", `and ${all.length - rows.length} more; select a node to list its differences first`));
 }

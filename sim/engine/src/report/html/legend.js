@@ -52,12 +52,15 @@ function signs() {
   ];
 }
 
+// The filters that the user has changed. They outlast a replacement of the run.
+const chosenFilters = {};
+
 function buildLegend() {
   for (const [key, label, isEnabled, isPresent, shapes] of filters()) {
-    view.shown[key] = isEnabled;
+    view.shown[key] = chosenFilters[key] ?? isEnabled;
     if (!isPresent) continue;
-    const box = Object.assign(html("input", ""), { type: "checkbox", id: `filter-${key}`, checked: isEnabled });
-    box.addEventListener("change", () => setFilter(key, box.checked));
+    const box = Object.assign(html("input", ""), { type: "checkbox", id: `filter-${key}`, checked: view.shown[key] });
+    box.addEventListener("change", () => setFilter(key, (chosenFilters[key] = box.checked)));
     $("filters").append(html("label", "", box, sign(shapes), label));
   }
   for (const [isPresent, shapes, text] of signs()) if (isPresent) $("signs").append(sign(shapes), html("span", "", text));

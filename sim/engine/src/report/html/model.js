@@ -3,8 +3,9 @@
 // event, and the state at a position is the state after that event. Recorded text reaches the page only as text nodes.
 
 const $ = (id) => document.getElementById(id);
-const data = JSON.parse($("data").textContent);
-const TEXT = data.texts, N = data.nodes.length;
+// A served page may replace these with another run of the same nodes: see `replaceData`.
+let data = JSON.parse($("data").textContent), TEXT = data.texts;
+const N = data.nodes.length;
 
 // The event types of events.rs.
 const DELIVERY = 0, WRITE_END = 1, STATE = 2, WRITE_START = 3, SEND = 4, ENTRY = 5;
@@ -238,7 +239,8 @@ class Run {
   }
 }
 
-const runs = data.runs.splice(0).map((raw) => new Run(raw));
+const decodeRuns = () => data.runs.splice(0).map((raw) => new Run(raw));
+let runs = decodeRuns();
 
 // What the user has selected. `focus` contains the highlighted events and messages, and `shown` the state of each filter.
 const view = { run: runs[0], position: 0, node: -1, comparing: false, allFields: false, focus: null, shown: {}, followed: "" };

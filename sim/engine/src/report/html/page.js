@@ -182,9 +182,9 @@ function buildHeader() {
   $("failure").hidden = $("to-failure").hidden = !failure;
   if (failure) $("failure").append(html("b", "", `Check “${failure.check}” failed at ${when(failure.t)}${failure.node ? ` on ${failure.node}` : ""}:`), " ", failure.what);
   $("show-comparison").hidden = !comparison;
+  document.body.classList.toggle("revised", comparison?.isPrevious === true);
   if (comparison?.isPrevious) {
-    document.body.classList.add("revised");
-    ["failing", "passing"].forEach((id, side) => Object.assign($(id), { textContent: RUN_TITLES[side], title: `Step through the ${runName(runs[side])} (B)` }));
+    ["failing", "passing"].forEach((id, side) => Object.assign($(id), { textContent: runTitles()[side], title: `Step through the ${runName(runs[side])} (B)` }));
     $("show-comparison").title = "Compare with the previous run (C)";
   }
   $("runs").hidden = $("to-divergence").hidden = $("continuations").hidden = divergence === null;
@@ -267,7 +267,6 @@ function listen() {
   onClick("story", "li", (item) => selectSentence([...$("story").children].indexOf(item)));
   onClick("causes", "[data-event]", ({ dataset }) => navigate({ position: Number(dataset.event) }));
   onClick("continuations", "[data-event]", ({ dataset }) => goTo(Number(dataset.event), { run: runs[dataset.run] }));
-  startupRow.addEventListener("click", () => setFilter("startup", !view.shown.startup));
   $("slider").addEventListener("input", () => goTo(layout.stops[$("slider").valueAsNumber]));
   $("node").addEventListener("change", () => navigate({ node: $("node").selectedIndex - 1 }));
   $("canvas").addEventListener("click", onTimelineClick);
@@ -275,15 +274,36 @@ function listen() {
   $("canvas").addEventListener("mouseleave", showTooltip);
   $("run").addEventListener("scroll", renderIfScrolledAway);
   $("continuations").addEventListener("scroll", renderMorePairs);
-  addEventListener("pointerdown", ({ target }) => $("legend").contains(target) || ($("legend").open = false));
-  addEventListener("keydown", onKey);
-  addEventListener("hashchange", readFragment);
-  addEventListener("resize", rebuild);
 }
 
-buildHeader();
-buildPanes();
-buildLegend();
-listen();
-listenToSearch();
-readFragment();
+// The markup of the parts that `start` fills.
+const blankParts = [...document.querySelectorAll("header, #controls, main")].map((part) => [part, part.innerHTML]);
+
+function start() {
+  buildHeader();
+  buildPanes();
+  buildLegend();
+  listen();
+  listenToSearch();
+  readFragment();
+}
+
+// Shows the data of another page with the same nodes. Unlike a reload, this keeps the elements that other scripts added.
+function replaceData(json) {
+  data = JSON.parse(json);
+  TEXT = data.texts;
+  runs = decodeRuns();
+  divergence = findDivergence(...runs);
+  layout = pairs = null;
+  Object.assign(view, { run: runs[0], followed: "" });
+  for (const card of cards) card.content = null;
+  for (const [part, markup] of blankParts) part.innerHTML = markup;
+  start();
+}
+
+startupRow.addEventListener("click", () => setFilter("startup", !view.shown.startup));
+addEventListener("pointerdown", ({ target }) => $("legend").contains(target) || ($("legend").open = false));
+addEventListener("keydown", onKey);
+addEventListener("hashchange", readFragment);
+addEventListener("resize", rebuild);
+start();
