@@ -34,6 +34,10 @@ RAFT = --manifest-path sim/engine/examples/raft/Cargo.toml
 # The suites of `make e2e` and of the nightly `e2e` workflow. Each is a script in node/e2e.
 SUITES = acme alerts apps availability browser clients company debugger docker forward-auth forward-auth-apps helm kerberos keycloak keycloak-claims lab ldap ldap-server lifecycle mcp migrate notifications openapi packages porcupine proxies saml scim upgrade
 
+# The scenarios whose debugger pages the manual includes, each with the exit code of its replay. In the built site, links
+# to these scenarios lead to their pages.
+EXAMPLES = split-and-heal:0 power-cut:0 tour/gone-too-early:1
+
 SIM = $(TARGET)/$(PROFILE:dev=debug)/symbolon-sim
 flag = $(if $(2),--$(1) $(2))
 # What `make sim SEEDS=…` passes on.
@@ -139,10 +143,17 @@ lab: tools ## inject faults into a simulated cluster from a browser, and save th
 	$(SIM) lab $(SEED) --dir $(TARGET)/lab $(call flag,port,$(PORT))
 
 .PHONY: docs
-docs: ## build the manual as a searchable site in target/book; installs mdBook into target/mdbook if it is missing
+docs: tools ## build the manual as a searchable site in target/book, with example debugger pages; installs mdBook into target/mdbook if it is missing
+	$(BUILD)
 	@export PATH="$$PATH:$(CURDIR)/target/mdbook/bin"; \
 	command -v mdbook >/dev/null || $(CARGO) install --locked --root target/mdbook --version $(MDBOOK_VERSION) mdbook; \
 	mdbook build
+	@for example in $(EXAMPLES); do \
+	    name=$${example%:*}; page=examples/$$name.html; mkdir -p "$$(dirname target/book/$$page)"; status=0; \
+	    $(SIM) replay scenarios/$$name.toml --html target/book/$$page >/dev/null || status=$$?; \
+	    [ $$status = $${example#*:} ] && [ -s target/book/$$page ] || { echo "scenarios/$$name.toml: unexpected exit code $$status, or no page" >&2; exit 1; }; \
+	    grep -rlF --include='*.html' "../scenarios/$$name.toml\"" target/book | xargs sed -i.bak "s|\.\./scenarios/$$name\.toml\"|$$page\"|g"; \
+	done; find target/book -name '*.bak' -delete
 	@echo 'open target/book/index.html'
 
 .PHONY: clean
