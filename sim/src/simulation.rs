@@ -171,6 +171,11 @@ impl symbolon_engine::World for Simulation {
         }
     }
 
+    fn refusal(&self, file: &str, plan: &Plan) -> Option<String> {
+        let UnsupportedPlan { line, problem } = plan.acts.iter().find_map(core_mode::unsupported_expectation)?;
+        (self.world == SimulationMode::Quick).then(|| format!("{file}:{line}: {problem}"))
+    }
+
     fn unsupported(&self, file: &str, plan: &Plan) -> Option<String> {
         let UnsupportedPlan { line, problem } = match self.world {
             SimulationMode::Quick => core_mode::find_unsupported(plan),

@@ -1,5 +1,7 @@
 //! Expectations on the admin API and on alarms, and the wording of unmet expectations.
 
+use std::process::Command;
+
 use symbolon_sim::modes::{core_mode, turmoil_mode};
 use symbolon_sim::plan::{Plan, PlanError};
 
@@ -122,6 +124,13 @@ fn core_mode_refuses_expectations_that_require_http() {
     for keys in [r#"api = { path = "/api/admin/status" }"#, r#"alarm = { id = "edit_conflict", is = "clear" }"#] {
         let unsupported = core_mode::find_unsupported(&expecting(keys)).unwrap();
         assert!(unsupported.line == 14 && unsupported.problem.contains("`--world turmoil`"), "{unsupported:?}");
+    }
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/concurrent-edits.toml");
+    for command in ["run", "replay"] {
+        let arguments = [command, file, "--world", "core"];
+        let output = Command::new(env!("CARGO_BIN_EXE_symbolon-sim")).args(arguments).output().unwrap();
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.code() == Some(2) && stderr.contains("`--world turmoil`"), "{command}: {stderr}");
     }
 }
 

@@ -90,6 +90,13 @@ pub trait World: Clone + Send + Sync {
     /// Generates the plan for a seed.
     fn draw(&self, seed: u64) -> Self::Plan;
 
+    /// The reason why a plan could only fail in this world, if there is one. Commands refuse such a plan, whereas
+    /// those that replay a plan only warn about [`World::unsupported`].
+    fn refusal(&self, file: &str, plan: &Self::Plan) -> Option<String> {
+        let _ = (file, plan);
+        None
+    }
+
     /// The reason why this world cannot run a plan as it is written, if there is one. `file` is used only in the
     /// message.
     fn unsupported(&self, file: &str, plan: &Self::Plan) -> Option<String> {

@@ -60,6 +60,9 @@ impl PlanSelection {
             PlanSource::File(file) => {
                 let name = file.display().to_string();
                 let plan = W::Plan::read(&name, &read_text(file)?).map_err(UsageError)?;
+                if let Some(problem) = world.refusal(&name, &plan) {
+                    return Err(UsageError(problem));
+                }
                 world.unsupported(&name, &plan).iter().for_each(|problem| print_note(&format!("warning: {problem}")));
                 plan
             }

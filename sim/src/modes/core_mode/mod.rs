@@ -41,7 +41,7 @@ pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
     .or_else(|| plan.acts.iter().find_map(unsupported_expectation))
 }
 
-fn unsupported_expectation(entry: &PlanEntry) -> Option<UnsupportedPlan> {
+pub(crate) fn unsupported_expectation(entry: &PlanEntry) -> Option<UnsupportedPlan> {
     let PlanItem::Expect(expect) = &entry.what else { return None };
     let subject = match (&expect.api, &expect.alarm) {
         (Some(_), _) => "an `api` expectation".into(),
