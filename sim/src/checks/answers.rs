@@ -41,7 +41,7 @@ impl Check for ResponseCheck {
             self.pending_calls.iter().filter(|(_, since)| **since + RESPONSE_TIMEOUT_MS < end.at_ms)
         {
             if let Some(here) = end.find_node(|one| one.node == *node) {
-                bail!("call {}, sent to {here} at {since} ms, never received a response", call.0);
+                bail!("the request that {here} received at {since} ms (call {}) never got a response", call.0);
             }
         }
         Ok(())

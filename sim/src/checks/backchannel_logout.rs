@@ -16,7 +16,7 @@ pub(super) struct BackchannelLogoutCheck {
     /// The sessions for which a back-channel logout was sent: for each the client id of the app, and the `sid` in its
     /// ID tokens, with the nodes that sent it.
     notified: BTreeMap<(String, String), BTreeSet<usize>>,
-    /// The notifications that were pending at the end of the run, each with the node that ended the session.
+    /// The visits whose logout token is still due, each with a description of how its session ended.
     pending: BTreeMap<(String, String), String>,
 }
 
@@ -50,10 +50,13 @@ impl Check for BackchannelLogoutCheck {
             // A session that was ended on a node which did not heal may still be open on all others, though the app was
             // notified.
             let is_sender_here = self.notified.get(&visit).into_iter().flatten().any(|sender| has_healed(*sender));
+            let user = log.session_user(code.session).unwrap_or_default();
             let all_know = is_sender_here && ended.is_none_or(|logout| has_healed(logout.node));
             if let Some(node_name) = end.find_node(|one| is_notified && all_know && one.accepts_session(code.session))
             {
-                bail!("an app received a logout token for a session that {node_name} still accepts");
+                bail!(
+                    "an app received a logout token for a session of user {user}, but {node_name} still accepts it"
+                );
             }
             let ends_all = |logged: &&LoggedCall| {
                 let is_of_user =
@@ -66,19 +69,20 @@ impl Check for BackchannelLogoutCheck {
             };
             let is_known = || end.nodes.iter().any(|one| one.latest.get::<Client>(&visit.0).is_some());
             if !is_notified && is_known() {
-                let origin = end.name(logout.node);
+                let ended =
+                    format!("{} ended a session of user {user} at {} ms", end.name(logout.node), logout.asked_ms);
                 if !has_pending() {
-                    bail!("{origin} ended a session, but no node sends a logout token to the app that used it");
+                    bail!("{ended}, but no node sends a logout token to the app that used it");
                 }
-                self.pending.insert(visit, origin.to_owned());
+                self.pending.insert(visit, ended);
             }
         }
         Ok(())
     }
 
     fn outstanding(&self) -> Option<String> {
-        let (_, node) = self.pending.iter().find(|(visit, _)| !self.notified.contains_key(*visit))?;
-        Some(format!("{node} ended a session, but its app has not received a logout token"))
+        let (_, ended) = self.pending.iter().find(|(visit, _)| !self.notified.contains_key(*visit))?;
+        Some(format!("{ended}, but its app has not received a logout token"))
     }
 }
 

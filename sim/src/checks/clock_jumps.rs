@@ -47,9 +47,10 @@ impl Check for ClockJumpCheck {
         let may_be_accepted = || moment.plan.steps().any(|step| matches!(step.verb, StepAction::AcceptClock(_)));
         ensure!(
             is_plausible || may_be_accepted(),
-            "the wall clock of {} stepped {}, but the node does not report it",
+            "the wall clock of {} jumped {} by about {} ms, but the node does not report clock_jumped",
             moment.name(),
-            if *wall < previous_wall { "back" } else { "forward" }
+            if *wall < previous_wall { "back" } else { "forward" },
+            wall.0.abs_diff(previous_wall.0 + moment.at_ms.saturating_sub(previous_ms))
         );
         Ok(())
     }

@@ -38,7 +38,11 @@ impl Check for RedemptionCheck {
         match (grants.next(), grants.next()) {
             (Some(first), Some(_)) if is_strict => {
                 let first = &moment.plan.nodes[first.by];
-                bail!("a strict code was redeemed on this node after it had been redeemed on {first}")
+                bail!(
+                    "in strict mode, {} was redeemed on {first} and again on {}",
+                    describe_code(log, code),
+                    moment.name()
+                )
             }
             _ => Ok(()),
         }
@@ -52,14 +56,20 @@ impl Check for RedemptionCheck {
             let is_reused = grants.len() > 1 && grants.iter().all(|grant| log.is_replicated(end, grant.by))
                 || reuses.any(|(node, at_ms)| *at_ms < end.stood_ms && log.is_replicated(end, *node));
             let reason =
-                if is_reused { Some("a code was presented twice") } else { revocation_reason(end, log, code) };
+                if is_reused { Some("the code was presented twice") } else { revocation_reason(end, log, code) };
             for (grant, one) in grants.iter().flat_map(|grant| end.nodes.iter().map(move |one| (grant, one))) {
                 let (issuer, node_name) = (end.name(grant.by), end.name(one.node));
                 if is_reused && grant.userinfo_succeeds(one) {
-                    bail!("a code was presented twice, but {node_name} still accepts the token that {issuer} issued");
+                    bail!(
+                        "{} was presented twice, but {node_name} still accepts its access token from {issuer}",
+                        describe_code(log, code)
+                    );
                 }
                 if let Some(reason) = reason.filter(|_| grant.refresh_succeeds(one)) {
-                    bail!("{reason}, but {node_name} still accepts the refresh token that {issuer} issued");
+                    let code = describe_code(log, code);
+                    bail!(
+                        "{reason}, but {node_name} still accepts the refresh token that {issuer} issued for {code}"
+                    );
                 }
             }
         }
@@ -82,4 +92,10 @@ fn revocation_reason(end: &RunEnd<'_>, log: &CallLog, code: &str) -> Option<&'st
         revokes_consent(logged) && code.at_ms < logged.asked_ms && log.is_replicated(end, logged.node)
     };
     log.calls().any(is_revoked).then_some("the user revoked consent")
+}
+
+/// Identifies a code by its user and its time of issue.
+fn describe_code(log: &CallLog, code: &str) -> String {
+    let known = log.find_code(code).and_then(|code| Some((log.session_user(code.session)?, code.at_ms)));
+    known.map_or("a code".to_owned(), |(user, at_ms)| format!("the code that user {user} obtained at {at_ms} ms"))
 }

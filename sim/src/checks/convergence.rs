@@ -85,7 +85,7 @@ fn unreplicated_keys(end: &RunEnd<'_>) -> Vec<String> {
             let stage = names::stage_name(key.published.stage);
             problems.extend(other.map(|other| {
                 let (here, there) = (end.name(one.node), end.name(other.node));
-                format!("{here} has key {kid} ({stage}), but {there} does not")
+                format!("{here} has {kid} ({stage}), but {there} does not")
             }));
         }
     }

@@ -19,7 +19,7 @@ impl Check for DeletedClientCheck {
         for (id, origin) in deleted.collect::<BTreeMap<_, _>>() {
             let is_known = log.is_replicated(end, origin);
             if let Some(node_name) = end.find_node(|one| is_known && !one.view.is_denied(status::CLIENTS, id)) {
-                bail!("{} deleted client {id}, but {node_name} does not deny it", end.name(origin));
+                bail!("{} deleted {id}, but {node_name} does not treat it as deleted", end.name(origin));
             }
         }
         Ok(())

@@ -53,7 +53,7 @@ impl Check for UniqueDotCheck {
                 let incarnation = ReplicaId { node, incarnation: view.identity.incarnation };
                 ensure!(
                     self.incarnations.insert(incarnation),
-                    "{} started an incarnation with the ID of an earlier one",
+                    "{} restarted with the incarnation ID of an earlier start, so its changes can reuse IDs",
                     moment.name()
                 );
             }

@@ -78,9 +78,14 @@ fn describe_defect(fact: &Fact) -> String {
             format!("the node reports impersonation ({what} received from {from}), but its identity was never copied")
         }
         Fact::Rejected { from: Some(from), reason } => {
-            format!("a frame from {from} was rejected: {}", reason_text(*reason))
+            format!(
+                "a frame from {from} was rejected ({}), although no injected fault explains it",
+                reason_text(*reason)
+            )
         }
-        Fact::Rejected { from: None, reason } => format!("a frame was rejected: {}", reason_text(*reason)),
+        Fact::Rejected { from: None, reason } => {
+            format!("a frame was rejected ({}), although no injected fault explains it", reason_text(*reason))
+        }
         other => format!("{other:?}"),
     }
 }

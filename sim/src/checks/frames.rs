@@ -24,20 +24,24 @@ pub(super) struct FrameCheck {
 impl FrameCheck {
     fn check_accepted(&mut self, moment: Moment<'_>, frame_hash: u64, wall: Wall, booted: Wall) -> Result<()> {
         let Some((sent, sent_ms)) = self.sent.get(&frame_hash).copied() else {
-            bail!("the node accepted a frame that no node had sent")
+            bail!("the node accepted a forged or altered frame: no node had sent these bytes")
         };
-        ensure!(self.accepted.entry(moment.node).or_default().insert(frame_hash), "a frame was accepted twice");
+        ensure!(
+            self.accepted.entry(moment.node).or_default().insert(frame_hash),
+            "the node accepted a replayed copy of the frame that a peer sent at {sent_ms} ms"
+        );
         // After the node's clock was set back, its reading at boot no longer orders frames, and only true time does.
         let booted_ms = self.booted_ms.get(&moment.node).copied().unwrap_or_default();
         let is_set_back = wall.0 + MAX_SLEW_MS < booted.0 + moment.at_ms.saturating_sub(booted_ms);
         if sent <= booted && !(is_set_back && sent_ms > booted_ms) {
             let early_ms = booted.distance(sent).as_millis();
-            bail!("the node accepted a frame sent {early_ms} ms before this incarnation started");
+            bail!("the node accepted a frame sent {early_ms} ms before its process started");
         }
         let max_drift = moment.plan.gossip.config().max_clock_drift;
         if sent.distance(wall) > max_drift {
-            let side = if sent > wall { "ahead" } else { "ago" };
-            bail!("the node accepted a frame sent {} ms {side}", sent.distance(wall).as_millis());
+            let side = if sent > wall { "ahead of" } else { "behind" };
+            let (drift_ms, limit_ms) = (sent.distance(wall).as_millis(), max_drift.as_millis());
+            bail!("the node accepted a frame dated {drift_ms} ms {side} its clock; the limit is {limit_ms} ms");
         }
         Ok(())
     }

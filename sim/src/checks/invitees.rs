@@ -41,7 +41,10 @@ impl Check for InviteeCheck {
                 ensure!(!view.readiness.is_ready(), "{node_name} is ready, although its inviter was expelled");
                 continue;
             }
-            ensure!(!view.pinned.contains_key(invitee), "{node_name} still pins {name}, whose inviter was expelled");
+            ensure!(
+                !view.pinned.contains_key(invitee),
+                "{node_name} still trusts the identity key of {name}, whose inviter was expelled"
+            );
             ensure!(
                 !view.token_keys.values().any(|key| key.owner == *invitee),
                 "{node_name} still trusts the signing keys of {name}, whose inviter was expelled"

@@ -60,8 +60,7 @@ impl Check for SigningKeyCheck {
                     self.record_keys(moment, after);
                 }
                 let unknown = after.signer.as_ref().filter(|signer| !after.token_keys.contains_key(&signer.kid));
-                return unknown
-                    .map_or(Ok(()), |signer| bail!("key {} signs tokens but is not published", signer.kid));
+                return unknown.map_or(Ok(()), |signer| bail!("{} signs tokens but is not published", signer.kid));
             }
             Observation::Issued(token) => {
                 self.used.insert(token.kid.clone());

@@ -7,6 +7,7 @@ use symbolon_core::crdt::{Delta, DottedStore};
 use symbolon_core::state::{CellId, Value, View};
 
 use super::{CallLog, Check, KindSet, Moment, Observation, Result, RunEnd, anyhow, bail};
+use crate::model::names::describe_cell;
 use crate::plan::StepAction;
 
 /// The number of views that are kept until the end of the run.
@@ -60,7 +61,13 @@ fn check_laws(one: &Store, other: &Store) -> Result<()> {
         ("merging once and merging twice", again),
     ] {
         if left.root() != merged.root() || left.vector() != merged.vector() {
-            bail!("{law} produce different results");
+            let dots = |store: &Store, key: &CellId| {
+                Vec::from_iter(store.get(key).into_iter().flat_map(|cell| cell.siblings()).map(|sibling| sibling.dot))
+            };
+            let mut keys = left.iter().chain(merged.iter()).map(|(key, _)| key);
+            let differing = keys.find(|key| dots(&left, key) != dots(&merged, key));
+            let differing = differing.map_or("the version vector or the digest".to_owned(), describe_cell);
+            bail!("for two states that nodes had during the run, {law} disagree about {differing}");
         }
     }
     Ok(())

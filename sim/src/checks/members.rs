@@ -26,7 +26,11 @@ impl Check for ExpulsionCheck {
             after.entries.contains(statement) && *node != after.identity.node
         };
         for (_, node) in self.expulsions.iter().filter(is_known) {
-            ensure!(!after.pinned.contains_key(node), "{} still pins {node}, which was expelled", moment.name());
+            ensure!(
+                !after.pinned.contains_key(node),
+                "{} still trusts the identity key of {node}, which was expelled",
+                moment.name()
+            );
             ensure!(
                 !after.token_keys.values().any(|key| key.owner == *node),
                 "{} still trusts the signing keys of {node}, which was expelled",

@@ -176,7 +176,7 @@ impl NodeHistory {
         let Some((booted, published)) = self.booted.as_ref().zip(self.published.as_ref()) else { return Ok(()) };
         let mut restored = booted.nodes.values().flat_map(|record| &record.token_keys);
         if let Some(key) = restored.find(|key| published.token_keys.contains_key(&key.kid)) {
-            bail!("the database was accepted, but its signing key {} still verifies tokens", key.kid);
+            bail!("the database was accepted, but {} still verifies tokens", key.kid);
         }
         let is_kept = booted.wrapping_keys().any(|(id, _)| published.wrapping.get(id).is_some());
         ensure!(!is_kept, "the database was accepted, but one of its wrapping keys still decrypts sessions");

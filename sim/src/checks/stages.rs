@@ -72,7 +72,7 @@ impl KeyLifecycleCheck {
             );
             let is_activated = before.stage == KeyPhase::Upcoming && phase == KeyPhase::Active;
             if is_activated && takes_over && published_for_ms < tokens.jwks_max_age.as_millis() as u64 {
-                bail!("key {} signs tokens, but was published only {published_for_ms} ms ago", key.kid);
+                bail!("{} signs tokens, but was published only {published_for_ms} ms ago", key.kid);
             }
             let until = match key.stage {
                 KeyStage::Retiring(until) => Some(until),
@@ -83,7 +83,7 @@ impl KeyLifecycleCheck {
                 && let Some(early) = until.filter(|until| *until < last_token_expiry)
             {
                 let early_ms = last_token_expiry.distance(early).as_millis();
-                bail!("key {} is scheduled for removal {early_ms} ms before its last token expires", key.kid);
+                bail!("{} is scheduled for removal {early_ms} ms before its last token expires", key.kid);
             }
             known.insert(key.kid.clone(), KeyHistory { stage: phase, until, ..before });
         }
@@ -91,7 +91,7 @@ impl KeyLifecycleCheck {
         for (kid, history) in known.iter_mut().filter(|(kid, _)| !names(kid)) {
             let needed = history.stage == KeyPhase::Active || history.until.is_some_and(|until| until > wall);
             if needed && !view.key_is_withdrawn(kid) && !self.lost_disks.contains(&moment.node) {
-                bail!("key {} was removed before its last token expired", kid);
+                bail!("{} was removed before its last token expired", kid);
             }
             (history.stage, history.until) = (KeyPhase::Retired, None);
         }
@@ -140,7 +140,7 @@ impl Check for KeyLifecycleCheck {
             if let Some(other) =
                 end.find_node(|other| !self.lost_disks.contains(&other.node) && saw_retired(other.node))
             {
-                bail!("{} signs with key {signer}, which {other} knows to be retired", end.name(state.node));
+                bail!("{} signs with {signer}, which {other} knows to be retired", end.name(state.node));
             }
         }
         Ok(())

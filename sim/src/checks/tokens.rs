@@ -20,9 +20,15 @@ impl Check for TokenValidityCheck {
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
-            Observation::Issued(token) if !self.ids.insert(token.id) => bail!("a jti was issued twice"),
+            Observation::Issued(token) if !self.ids.insert(token.id) => {
+                bail!("token {} has the same ID (jti) as an earlier token", token.name)
+            }
             Observation::Judged { token, active: true, wall, .. } if *wall >= token.expires => {
-                bail!("token {} is accepted at {wall}, but expired at {}", token.name, token.expires)
+                bail!(
+                    "token {} is accepted {} ms after it expired",
+                    token.name,
+                    wall.distance(token.expires).as_millis()
+                )
             }
             Observation::Judged { token, active: true, view, .. }
                 if view.is_denied(status::CLIENTS, &token.client) =>

@@ -34,11 +34,11 @@ impl Check for UninvitedNodeCheck {
             {
                 ensure!(
                     !after.nodes.keys().any(|node| self.uninvited.contains(node)),
-                    "the node stores a record from an unknown node"
+                    "the node stores the node record of an uninvited node"
                 );
                 ensure!(
                     !after.cells.vector().iter().any(|(replica, _)| self.uninvited.contains(&replica.node)),
-                    "the node stores an operation from an unknown node"
+                    "the node stores a change from an uninvited node"
                 );
             }
             _ => {}

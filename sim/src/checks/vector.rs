@@ -43,7 +43,7 @@ impl Check for MonotonicityCheck {
         if !view.cells.vector().covers(&previous.vector) {
             let lost = previous.vector.changes_since(view.cells.vector());
             let lost: Vec<_> = lost.into_iter().map(|(replica, seq)| replica.dot(seq).to_string()).collect();
-            bail!("published changes were lost: {}", lost.join(", "));
+            bail!("the node lost changes that it had already made visible: {}", lost.join(", "));
         }
         previous.vector = view.cells.vector().clone();
         // When an operator confirms a clock that was far ahead, all sessions and tokens end, and the purge mark may go back.
@@ -52,7 +52,7 @@ impl Check for MonotonicityCheck {
         // A purge mark that is ahead of the node's clock comes from a time when that clock was wrong, and may go back too.
         let latest = view.read.wall.after(moment.plan.gossip.config().max_clock_drift);
         if view.entries.purge_mark() < previous.purge_mark && !is_new && previous.purge_mark <= latest {
-            bail!("the purge mark moved backward");
+            bail!("the purge mark, the time up to which expired revocations are deleted, moved backward");
         }
         previous.purge_mark = view.entries.purge_mark();
         for record in view.nodes.values().filter(|_| !same_records) {

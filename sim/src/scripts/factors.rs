@@ -94,7 +94,14 @@ impl ScriptRunner {
             // Much later, or with another secret, the same digits may be right again.
             let is_same = ledger.users.get(&who).is_some_and(|account| account.authenticator == secret);
             let is_soon = probe.now_s() < shown_s + 4 * MINUTE_S;
-            Ok(is_same && is_soon && probe.try_second_factor(ledger, who, code_proof(&code)).is_some())
+            let is_accepted = is_same && is_soon && probe.try_second_factor(ledger, who, code_proof(&code)).is_some();
+            // The code is used in the time step in which it is tracked.
+            let steps = (probe.now_s() / TOTP_STEP_S).saturating_sub(shown_s / TOTP_STEP_S);
+            ensure!(
+                !is_accepted || steps == 0,
+                "it is accepted, although it was already used in an earlier time step ({steps} before this one)"
+            );
+            Ok(is_accepted)
         }))
     }
 
