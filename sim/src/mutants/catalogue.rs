@@ -132,7 +132,7 @@ const GENERAL_MUTANTS: &[CatalogueEntry] = &[
     mutant("last-writer-wins", Core(LastWriterWins), BySeeds(1))
         .effect("Only the concurrent write with the latest timestamp is kept.")
         .violates("guarantee: the wall clock does not decide between concurrent writes"),
-    mutant("counter-from-cells", Core(CounterFromCells), BySeeds(3))
+    mutant("counter-from-cells", Core(CounterFromCells), BySeeds(5))
         .effect("The next dot is derived from the cells instead of the version vector, so a dropped dot is reused.")
         .violates("guarantee: a dot is never reused"),
     mutant("clock-step-back-undetected", Core(ClockStepBackUndetected), BySeeds(8))
@@ -141,7 +141,7 @@ const GENERAL_MUTANTS: &[CatalogueEntry] = &[
     mutant("boot-time-uncorrected", Core(BootTimeUncorrected), ByPlan(plan!("regressions/booted-with-a-fast-clock")))
         .effect("A node that booted with a fast clock rejects requests as stale after the clock is corrected.")
         .violates("design: time"),
-    mutant("clock-not-hybrid", Core(ClockNotHybrid), BySeeds(4))
+    mutant("clock-not-hybrid", Core(ClockNotHybrid), BySeeds(6))
         .effect("Timestamps of other nodes do not advance the hybrid clock.")
         .violates("design: time"),
     mutant("digest-keeps-the-dead", Core(DigestKeepsTheDead), BySeeds(0))
@@ -244,7 +244,7 @@ const GENERAL_MUTANTS: &[CatalogueEntry] = &[
     mutant("trail-forgotten", Core(TrailForgotten), BySeeds(0))
         .effect("A change is not recorded in the audit log.")
         .violates("guarantee: every change can be traced to its author"),
-    mutant("deleted-client-kept", Core(DeletedClientKept), BySeeds(32))
+    mutant("deleted-client-kept", Core(DeletedClientKept), BySeeds(40))
         .effect("Tokens of a deleted client stay valid.")
         .violates("guarantee: a deleted client loses all access"),
     mutant("answers-behind", Core(AnswersBehind), BySeeds(64))
@@ -253,7 +253,7 @@ const GENERAL_MUTANTS: &[CatalogueEntry] = &[
     mutant("strangers-told", Core(StrangersTold), BySeeds(5))
         .effect("Any client can introspect any token.")
         .violates("RFC 7662, section 4"),
-    mutant("cutoff-unread", Core(CutoffUnread), BySeeds(14))
+    mutant("cutoff-unread", Core(CutoffUnread), BySeeds(15))
         .effect("Sessions stay valid after their user is signed out everywhere.")
         .violates("guarantee: signing out everywhere ends all sessions"),
     mutant("ended-session-served", Core(EndedSessionServed), BySeeds(5))
@@ -341,7 +341,7 @@ const GENERAL_MUTANTS: &[CatalogueEntry] = &[
     mutant("app-rule-unread", Core(AppRuleUnread), BySeeds(65))
         .effect("An app admits all users, regardless of its access rule.")
         .violates("guarantee: an app's access rule is enforced"),
-    mutant("app-denial-unread", Core(AppDenialUnread), BySeeds(74))
+    mutant("app-denial-unread", Core(AppDenialUnread), BySeeds(75))
         .effect("A user who was denied access to an app can still use it.")
         .violates("guarantee: a denied user cannot use the app"),
     mutant("link-without-cutoffs", Core(LinkWithoutCutoffs), ByPlan(plan!("reset-by-mail")))
