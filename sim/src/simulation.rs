@@ -268,7 +268,11 @@ impl Simulation {
 /// Connects the plan's clock offsets with the messages that were rejected as stale shortly before a failure. Earlier
 /// rejections are omitted, because the nodes have had time to reconnect since.
 fn explain_skew(plan: &Plan, history: &History) -> Option<Sentence> {
-    let failed_ms = history.failure()?.at_ms;
+    // Late synchronization explains only the failures that are about waiting.
+    const DELAY_CHECKS: [&str; 6] = ["convergence", "expectation", "step", "serving", "readiness", "availability"];
+    let is_delay =
+        |kind: &HistoryEvent| matches!(kind, HistoryEvent::Failed { check, .. } if DELAY_CHECKS.contains(check));
+    let failed_ms = history.failure().filter(|failure| is_delay(&failure.kind))?.at_ms;
     let offset_ms = |node: &String| plan.clocks.get(node).map_or(0, |clock| clock.offset.0);
     let offsets_ms = || plan.nodes.iter().map(offset_ms);
     let (behind_ms, ahead_ms) = (offsets_ms().min()?, offsets_ms().max()?);

@@ -321,7 +321,7 @@ fn a_cell_id_is_not_replaced_in_ordinary_words() {
             ]
             expect = [{{ on = "n1", client = {{ id = "{name}", is = "gone" }} }}]"#
         ));
-        assert!(report.contains(&format!("client {name} is gone")), "{report}");
+        assert!(report.contains(&format!("client {name} to be gone")), "{report}");
     }
 }
 

@@ -136,6 +136,21 @@ fn a_replay_fails_at_the_same_event() {
 }
 
 #[test]
+fn a_report_states_what_exposed_the_failure() {
+    for (name, exposure) in [
+        ("sent-counts-as-held", "the step “redeem code g0"),
+        ("refresh-never-spent", "the final checks"),
+        ("audit-omits-users", "a continuous check of n1"),
+    ] {
+        let mut replay = Command::new(env!("CARGO_BIN_EXE_symbolon-sim"));
+        replay.args(["replay", &format!("sim/tests/shrunk/{name}.toml"), "--story", "--bug", name]).current_dir(ROOT);
+        let stdout =
+            String::from_utf8(replay.output().expect("the command runs").stdout).expect("the output is text");
+        assert!(stdout.contains(&format!("\nExposed by: {exposure}")), "{stdout}");
+    }
+}
+
+#[test]
 fn a_shrunk_plan_shows_the_same_bug_and_nothing_else() {
     for (entry, catch) in sample_detections() {
         let shrunk = catch.shrink(entry, QUICK_SHRINK_LIMITS).expect("the plan fails");

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use symbolon_engine::World;
-use symbolon_engine::history::{HistoryEvent, HistoryWriter};
+use symbolon_engine::history::{HistoryEvent, HistoryWriter, ReplicatedItem};
 use symbolon_engine::report::story::explain_failure;
 use symbolon_sim::plan::Plan;
 use symbolon_sim::simulation::SimulationMode;
@@ -69,6 +69,7 @@ fn a_failure_states_its_invariant_and_counts_the_faults() {
     let report = replay(&["scenarios/tour/gone-too-early.toml"]);
     let lines: Vec<&str> = report.lines().collect();
     assert!(lines[1].starts_with("Violated invariant: Every expectation"), "{report}");
+    assert!(lines[2].starts_with("Exposed by: the expectation at line "), "{report}");
     assert!(lines.contains(&"faults injected: partition ×1"), "{report}");
     assert!(lines[lines.len() - 1].starts_with("FAIL expectation"), "{report}");
     assert!(!report.contains("invariants checked") && !report.contains("Kind of plan"), "{report}");
@@ -111,6 +112,40 @@ fn a_scripted_partition_is_listed_only_while_it_lasts() {
         let story = explain_failure(&writer.history);
         assert_eq!(story.iter().any(|sentence| sentence.text.contains("partition")), !is_healed, "{story:#?}");
     }
+}
+
+#[test]
+fn a_failure_on_one_node_omits_repeated_rejections_and_events_elsewhere() {
+    let mut writer = HistoryWriter::new(vec!["n1".into(), "n2".into()]);
+    writer.now_ms = 1000;
+    for node in [0, 1] {
+        writer.record(Some(node), HistoryEvent::Down, Vec::new());
+    }
+    for at_ms in 2000..2008 {
+        writer.now_ms = at_ms;
+        writer.record(Some(0), HistoryEvent::Refused { from: Some(1), reason: "stale" }, Vec::new());
+    }
+    let (what, about, spread) = ("create client shop".into(), Vec::new(), Vec::new());
+    let item = ReplicatedItem { author: 1, at_ms: 900, step: None, what, is_record: false, way: 0, about, spread };
+    (writer.history.items, writer.history.failed) = (vec![item], vec![0]);
+    writer.record(Some(0), HistoryEvent::Failed { check: "dots", what: "wrong".into() }, Vec::new());
+    let story = Vec::from_iter(explain_failure(&writer.history).into_iter().map(|sentence| sentence.text));
+    let expected =
+        ["1.000 s  n1: down.", "2.007 s  n1: reject a message from n2: stale.", "2.007 s  n1: FAILS dots: wrong"];
+    assert_eq!(story, expected);
+}
+
+#[test]
+fn steps_are_listed_if_the_failure_cites_their_time_or_object() {
+    let mut writer = HistoryWriter::new(vec!["n1".into(), "n2".into()]);
+    for (at_ms, title) in [(1, "sign in"), (2, "redeem code g1"), (3, "redeem code g12"), (4, "refresh code g1")] {
+        writer.now_ms = at_ms;
+        writer.record(Some(1), HistoryEvent::Step { title: title.into(), fault: false, asked: true }, Vec::new());
+    }
+    let what = "n1 accepts code g1 of the session that began at 1 ms".into();
+    writer.record(None, HistoryEvent::Failed { check: "codes", what }, Vec::new());
+    let entries = Vec::from_iter(explain_failure(&writer.history).into_iter().flat_map(|sentence| sentence.entries));
+    assert_eq!(entries, [0, 1, 3, 4]);
 }
 
 #[test]

@@ -11,6 +11,7 @@ use super::CommandStatus;
 use super::source::PlanSelection;
 use crate::debugger;
 use crate::history::{DeliveryOutcome, History, HistoryEvent, LossReason};
+use crate::report::exposure::describe_exposure;
 use crate::report::out;
 use crate::report::timeline::{DetailLevel, timeline};
 use crate::seed_runner::{ReplayOutcome, run_one, run_plan, without_panic_output};
@@ -65,7 +66,12 @@ impl ReplayCommand {
         if let Some(failure) = verdict.failure.clone() {
             let invariant = world.invariant(failure.check);
             writeln!(out, "FAILED: {}", failure.with_plan_names(history).describe(plan.nodes()))?;
-            invariant.iter().try_for_each(|invariant| writeln!(out, "Violated invariant: {invariant}"))?;
+            if let Some(invariant) = invariant {
+                writeln!(out, "Violated invariant: {invariant}")?;
+                describe_exposure(history)
+                    .iter()
+                    .try_for_each(|exposure| writeln!(out, "Exposed by: {exposure}."))?;
+            }
             writeln!(out)?;
         }
         if !explanation.is_empty() {

@@ -3,6 +3,7 @@
 
 pub mod causes;
 pub mod describe;
+pub(crate) mod exposure;
 pub mod html;
 mod out;
 pub mod overview;

@@ -3,18 +3,21 @@
 //! received them. It uses only the recorded history.
 
 mod faults;
+mod mentions;
 mod replication;
 mod writes;
 
 use std::collections::BTreeSet;
 
-use super::{describe, skipped};
-use crate::history::{DiskWrite, Entry, History, HistoryEvent, Index};
+use super::{describe, exposure, skipped};
+use crate::history::{DiskWrite, Entry, History, HistoryEvent, Index, Severity};
 
 /// The maximum number of sentences in the explanation of a failure.
 const MAX_SENTENCES: usize = 20;
 /// The maximum number of changes that are traced from node to node.
 const MAX_TRACED_CHANGES: usize = 4;
+/// Merges and informative log events are listed as context only if they occurred this shortly before the failure.
+const RECENT_MS: u64 = 100;
 
 /// One sentence, with the entries and messages that it is about.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +43,8 @@ struct FailureExplainer<'a> {
     failure: &'a Entry,
     /// The index of the failure's entry, at which the explanation ends.
     end: Index,
+    /// The step whose response violated the invariant, if there is one.
+    step: Option<Index>,
     /// The clients, tokens and so on that the failure is about.
     subjects: BTreeSet<Index>,
     /// The node at which the run failed, or the nodes that the failure names.
@@ -64,7 +69,9 @@ pub(crate) fn explain_with_writes(history: &History, writes: &[DiskWrite]) -> Ve
     let failure = &history.entries[end];
     let subjects = related_subjects(history, &failure.about);
     let nodes = affected_nodes(history, failure);
-    let mut builder = FailureExplainer { history, failure, end, subjects, nodes, penalty: 0, candidates: Vec::new() };
+    let step = exposure::exposing_step(history, end);
+    let mut builder =
+        FailureExplainer { history, failure, end, step, subjects, nodes, penalty: 0, candidates: Vec::new() };
     let items = builder.relevant_changes();
     for item in &items {
         let named = history.failed.is_empty() || history.failed.contains(item);
@@ -73,7 +80,8 @@ pub(crate) fn explain_with_writes(history: &History, writes: &[DiskWrite]) -> Ve
     }
     builder.penalty = 0;
     builder.add_responses();
-    let unrelated = builder.unrelated_partitions(&items);
+    builder.add_mentioned_steps();
+    let unrelated = &builder.unrelated_partitions(&items) | &builder.faults_elsewhere(&items);
     builder.add_faults(&items, &unrelated);
     if builder.candidates.len() < 3 {
         builder.add_last_entries(unrelated);
@@ -108,6 +116,7 @@ impl FailureExplainer<'_> {
     fn relevant_changes(&self) -> Vec<Index> {
         let items = &self.history.items;
         let mut chosen: Vec<Index> = self.history.failed.clone();
+        chosen.retain(|index| self.may_explain_failure(*index));
         let about = |index: &Index| items[*index].about.iter().any(|subject| self.subjects.contains(subject));
         let mut others: Vec<Index> =
             (0..items.len()).filter(|index| about(index) && !chosen.contains(index)).collect();
@@ -116,6 +125,16 @@ impl FailureExplainer<'_> {
         chosen.extend(others.into_iter().take(MAX_TRACED_CHANGES.saturating_sub(chosen.len())));
         chosen.sort_by_key(|index| items[*index].at_ms);
         chosen
+    }
+
+    /// Whether one of [`History::failed`] is worth following. For a failure without subjects, a world may list every
+    /// change that is still being replicated. Those explain only a difference between the nodes that the failure names.
+    fn may_explain_failure(&self, index: Index) -> bool {
+        let item = &self.history.items[index];
+        let is_missing = self.nodes.iter().any(|node| !item.is_stored_on(*node, self.end));
+        self.failure.node.is_none() && is_missing
+            || !self.failure.about.is_empty()
+            || describe::entry(self.history, self.failure).contains(&item.what)
     }
 
     /// Adds a sentence about an event at this time, and returns it so that entries and messages can be attached.
@@ -173,11 +192,24 @@ impl FailureExplainer<'_> {
             None => true,
         };
         hidden.extend(history.redundant_entries());
+        hidden.extend(self.candidates.iter().flat_map(|candidate| &candidate.sentence.entries));
         let entries = history.entries[..self.end].iter().enumerate().rev();
         let entries = entries.filter(|(index, entry)| is_on_node(entry) && !hidden.contains(index));
         let visible = entries.filter(|(_, entry)| super::timeline::is_shown_by_default(&entry.kind));
         let visible = visible.filter(|(_, entry)| skipped::reason(&entry.kind).is_none());
-        let last: Vec<Index> = visible.take(8).map(|(index, _)| index).collect();
+        let visible = visible.filter(|(_, entry)| match entry.kind {
+            HistoryEvent::Merged { .. } | HistoryEvent::Noted { weight: Severity::News, .. } => {
+                entry.at_ms + RECENT_MS >= self.failure.at_ms
+            }
+            _ => true,
+        });
+        // Rejected messages and other repeated events appear once, at their last occurrence.
+        let mut seen = BTreeSet::new();
+        let distinct = visible.filter(|(_, entry)| match entry.kind {
+            HistoryEvent::Refused { reason, .. } => seen.insert((None, reason.to_owned())),
+            _ => seen.insert((entry.node, describe::entry(history, entry))),
+        });
+        let last: Vec<Index> = distinct.take(8).map(|(index, _)| index).collect();
         for index in last {
             self.add_entry(index, 4, &self.node_prefix(&history.entries[index]));
         }
@@ -191,8 +223,17 @@ impl FailureExplainer<'_> {
         self.candidates.sort_by_key(|candidate| candidate.at);
         let mut sentences: Vec<Sentence> = Vec::new();
         for candidate in self.candidates {
-            if !sentences.contains(&candidate.sentence) {
-                sentences.push(candidate.sentence);
+            // A step that changes many objects yields the same sentence for each.
+            match sentences.iter_mut().find(|known| known.text == candidate.sentence.text) {
+                Some(known) => {
+                    for (all, more) in [
+                        (&mut known.entries, candidate.sentence.entries),
+                        (&mut known.messages, candidate.sentence.messages),
+                    ] {
+                        *all = Vec::from_iter(BTreeSet::from_iter(all.iter().copied().chain(more)));
+                    }
+                }
+                None => sentences.push(candidate.sentence),
             }
         }
         let index = self.failure.node.map_or(String::new(), |node| format!("{}: ", self.history.node(node)));

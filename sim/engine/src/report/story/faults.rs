@@ -1,5 +1,5 @@
 //! Adds injected faults to the explanation of a failure: those that affected the nodes involved, shortly before and
-//! while the relevant changes replicated. A partition that healed without delaying those changes is omitted.
+//! while the relevant changes replicated. A fault that cannot have delayed those changes is omitted.
 
 use std::collections::BTreeSet;
 
@@ -9,6 +9,8 @@ use crate::history::{Entry, History, HistoryEvent, Index, Severity};
 
 /// The maximum number of faults in an explanation. If there are more, the latest are kept.
 const MAX_FAULTS: usize = 7;
+/// A fault may affect a change that is made up to this long after it.
+const LEAD_MS: u64 = 1_000;
 
 impl FailureExplainer<'_> {
     /// The entries of the partitions that healed before the failure and delayed none of these changes: the step, the
@@ -31,7 +33,7 @@ impl FailureExplainer<'_> {
                 item.at_ms <= entries[healed].at_ms && links.iter().any(|(_, to)| *to != item.author && lacks(*to))
             };
             // If the failure is about no change, as when a node is not ready, the plan's faults are the only lead.
-            let is_only_lead = items.is_empty() && step.is_some();
+            let is_only_lead = items.is_empty() && step.is_some() && self.step.is_none();
             if !is_only_lead && !items.iter().any(is_delayed) {
                 unrelated.extend(step.into_iter().chain([index, healed]));
             }
@@ -39,10 +41,31 @@ impl FailureExplainer<'_> {
         unrelated
     }
 
+    /// The faults on nodes other than those of the failure, except while one of these changes was on its way from
+    /// such a node.
+    pub(super) fn faults_elsewhere(&self, items: &[Index]) -> BTreeSet<Index> {
+        let is_unrelated = |entry: &Entry| {
+            let Some(node) = entry.node.filter(|node| !self.nodes.is_empty() && !self.nodes.contains(node)) else {
+                return false;
+            };
+            let is_in_transit = |index: &Index| {
+                let item = &self.history.items[*index];
+                let lacks = |to: &usize| {
+                    first_receipt(&item.spread, *to, self.end).is_none_or(|receipt| receipt.at_ms >= entry.at_ms)
+                };
+                item.author == node && item.at_ms <= entry.at_ms + LEAD_MS && self.nodes.iter().any(lacks)
+            };
+            is_fault(&entry.kind)
+                && !matches!(entry.kind, HistoryEvent::Cut { .. })
+                && !items.iter().any(is_in_transit)
+        };
+        (0..self.end).filter(|index| is_unrelated(&self.history.entries[*index])).collect()
+    }
+
     pub(super) fn add_faults(&mut self, items: &[Index], unrelated: &BTreeSet<Index>) {
         let history = self.history;
         let since_ms = items.iter().map(|item| history.items[*item].at_ms).min().unwrap_or(0);
-        let since_ms = if items.is_empty() { 0 } else { since_ms.saturating_sub(1_000) };
+        let since_ms = if items.is_empty() { 0 } else { since_ms.saturating_sub(LEAD_MS) };
         let mut nodes: BTreeSet<usize> = self.nodes.clone();
         nodes.extend(items.iter().map(|item| history.items[*item].author));
         let all_nodes = self.nodes.is_empty();
