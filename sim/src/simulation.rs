@@ -156,6 +156,10 @@ impl symbolon_engine::World for Simulation {
         (self.draw(seed).acts == plan.acts).then(|| self.family(seed).0)
     }
 
+    fn actors(&self, plan: &Plan) -> Option<&'static str> {
+        crate::workload::actors(plan)
+    }
+
     fn fault_kind<'a>(&self, plan: &Plan, title: &'a str) -> &'a str {
         let fault = plan.steps().find(|step| step.verb.is_fault() && step.verb.title() == title);
         // The title differs from the plan's if the step resolved a pattern.

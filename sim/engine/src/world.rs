@@ -74,6 +74,12 @@ pub trait World: Clone + Send + Sync {
         None
     }
 
+    /// Introduces the names that the plan's timeline uses, for the header of `replay`. The default is `None`.
+    fn actors(&self, plan: &Self::Plan) -> Option<&'static str> {
+        let _ = plan;
+        None
+    }
+
     /// The kind of the plan's fault that has this title in the history. `replay` counts the faults of each kind.
     ///
     /// The default is the first word of the title.

@@ -37,7 +37,7 @@ use crate::checks::{Check, KindSet, Moment, Observation};
 use crate::client::CallResult;
 use crate::coverage::NamedCounters;
 use crate::plan::Plan;
-use crate::plan::action::Perform;
+use crate::plan::action::{Perform, StepAction};
 
 /// The model of one run, which all its operations share.
 #[derive(Clone, Default)]
@@ -94,6 +94,15 @@ impl Check for Workload {
         operations::observe_recovery(&mut self.model(), moment, observation);
         Ok(())
     }
+}
+
+/// Introduces the names of [`population`], if the plan has workload operations.
+pub(crate) fn actors(plan: &Plan) -> Option<&'static str> {
+    plan.steps().any(|step| matches!(step.verb, StepAction::Perform(_))).then_some(
+        "Users: jan, jana, root (administrator), desk (help desk), guest (upstream provider), employee (directory).\n\
+         Other callers: the operator (CLI on a node), script (root's API token), bot (API token without grants).\n\
+         Apps: wiki, phone, agent (OAuth), tools (MCP), portal (forward auth), mail (LDAP), payroll (SAML).",
+    )
 }
 
 /// Turns on the options that operations use.

@@ -81,6 +81,7 @@ impl ReplayCommand {
         }
         writeln!(out, "{line}\n\n{}", plan.story().trim_end())?;
         world.plan_kind(&plan).iter().try_for_each(|kind| writeln!(out, "Kind of plan: {kind}."))?;
+        world.actors(&plan).iter().try_for_each(|actors| writeln!(out, "{actors}"))?;
         writeln!(out, "{}", plan.size())?;
         plan.weather().iter().try_for_each(|line| writeln!(out, "{line}"))?;
         writeln!(out, "{}", summarize_faults(world, &plan, history))?;
