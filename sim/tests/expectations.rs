@@ -46,6 +46,7 @@ fn unmet_expectation_of_each_kind_states_what_was_expected_and_found() {
         (r#"token = { id = "t", is = "inactive" }"#, "token t to be inactive, but on n1 it is active"),
         (r#"session = { id = "s", is = "dead" }"#, "session s to be dead, but on n1 it is alive"),
         (r#"user = { id = "eva", is = "gone" }"#, "user eva to be gone, but on n1 the user is enabled"),
+        (r#"user = { id = "Eva", is = "gone" }"#, "user Eva to be gone, but on n1 the user is enabled"),
         (r#"alarm = { id = "cloned", is = "raised" }"#, "alarm cloned to be raised, but on n1 no alarm is raised"),
     ] {
         let failure = core_mode::run(&expecting(keys)).failure.unwrap();
@@ -69,7 +70,9 @@ api = { path = "/api/admin/users/tom", status = 404 }
 "#,
     )
     .unwrap();
-    assert_eq!(turmoil_mode::run(&plan).verdict.failure, None);
+    let verdict = turmoil_mode::run(&plan).verdict;
+    assert_eq!(verdict.failure, None);
+    assert!(verdict.acts[5].saw.as_ref().unwrap().starts_with("sampled "), "{:?}", verdict.acts[5]);
     let entries = |plan: &Plan| Vec::from_iter(plan.acts.iter().map(|entry| entry.what.clone()));
     assert_eq!(entries(&Plan::parse("p.toml", &plan.to_toml()).unwrap()), entries(&plan));
 }
@@ -81,6 +84,11 @@ fn unmet_api_expectation_names_the_node_the_field_and_both_values() {
         (r#"users/eva", fields = { disabled = true }"#, "to return disabled = true, but on n1 disabled is false"),
         (r#"users/eva", fields = { disable = true }"#, "no field `disable`: the body is an object with the fields "),
         (r#"users/eva", absent = ["groups"]"#, "to return no groups, but on n1 groups is []"),
+        (r#"users/eva", absent = ["disabeld"]"#, "there is a similar field `disabled`"),
+        (
+            r#"users/eva", absent = ["/disable", "groups.0", "nope.x"]"#,
+            "no nope.x, but on n1 there is no field `nope`",
+        ),
         (r#"status", contains = { nodes = { name = "n2" } }"#, r#"in the closest, nodes.0.name is "n1""#),
     ] {
         let failure = turmoil_failure(&expecting(&format!("api = {{ path = \"/api/admin/{keys} }}")));
@@ -103,6 +111,56 @@ api = { path = "/api/admin/users/eva" }
     );
     let failure = turmoil_failure(&plan.unwrap());
     assert!(failure.contains("the status is 404, ") && failure.ends_with("ms into the period"), "{failure}");
+}
+
+#[test]
+fn long_period_detects_a_brief_violation() {
+    let text = r#"story = "s"
+nodes = 2
+faults.latency = { min = "300ms", max = "300ms" }
+expect = [{ within = "60s", ready = true }]
+step = [
+    { on = "n1", do = { add-user = "eva" } },
+    { do = { wait = "20s" } },
+    { on = "n1", do = { disable-user = "eva" } },
+    { do = { wait = "200ms" } },
+    { on = "n1", do = { enable-user = "eva" } },
+]
+"#;
+    let mut plan = Plan::parse("p.toml", text).unwrap();
+    plan.acts.extend(expecting(r#"for = "2h"; user = { id = "eva", is = "enabled" }"#).acts.pop());
+    let failure = core_mode::run(&plan).failure.unwrap().what;
+    assert!(failure.contains("on n2 the user is disabled") && failure.ends_with("into the period"), "{failure}");
+}
+
+#[test]
+fn late_step_or_paused_node_fails_the_run_with_its_location() {
+    let period = "[[expect]]\nfor = \"5s\"\nready = true\n[[step]]\ndo = { disable-user = \"eva\" }\nat =";
+    assert_eq!(core_mode::run(&parse(&format!("{period} \"6s\"")).unwrap()).failure, None);
+    let pause = "[[step]]\ndo = { pause = true }\n";
+    for (entries, message) in [
+        (format!("{period} \"3s\""), "line 14: the step on line 17 is due at 3s"),
+        (format!("{pause}[[expect]]\nuser = {{ id = \"eva\", is = \"enabled\" }}"), "on n1 the process is paused"),
+        (
+            format!("{pause}[[step]]\ndo = {{ delete-user = \"eva\" }}"),
+            "line 16: delete user eva (on n1): the node is",
+        ),
+    ] {
+        let failure = core_mode::run(&parse(&entries).unwrap()).failure.unwrap().what;
+        assert!(failure.contains(message), "{failure}");
+    }
+}
+
+#[test]
+fn released_expectations_that_cannot_fail_pass_with_a_warning() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let expect = "[[expect]]\non = \"n1\"\nconverged = true\nscope = { id = \"zz\", is = \"gone\" }";
+    std::fs::write(&file, format!("story = \"s\"\nnodes = 2\n{expect}")).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon-sim"));
+    let output = command.args(["run", "--world", "core"]).arg(file.path()).output().unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr}");
+    assert!(stderr.contains(":3: no earlier step creates the scope `zz`") && stderr.contains(":3: `converged`"));
 }
 
 #[test]
@@ -149,10 +207,12 @@ fn core_mode_sees_an_alarm_of_the_replica() {
 }
 
 #[test]
-fn invalid_alarm_or_path_is_rejected_with_its_cause() {
+fn invalid_alarm_user_or_path_is_rejected_with_its_cause() {
     for (keys, problem) in [
         (r#"alarm = { id = "edit-conflict", is = "raised" }"#, "did you mean `edit_conflict`?"),
         (r#"alarm = { id = "xyz", is = "clear" }"#, "unknown alarm `xyz`; the alarms are changes_missing, "),
+        (r#"user = { id = "evaa", is = "gone" }"#, "no earlier step creates the user `evaa`"),
+        (r#"api = { path = "/api/admin/user/eva", status = 404 }"#, "no route for /api/admin/user/eva"),
         (r#"api = { path = "/readyz" }"#, "`path` must start with /api/admin/"),
         (r#"api = { path = "/api/admin/clients/{shop" }"#, "`path` is not a valid URL path"),
         (r#"api = { path = "/api/admin/clients/{mall}" }"#, "no earlier step creates the client `mall`"),

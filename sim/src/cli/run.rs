@@ -18,7 +18,7 @@ use crate::modes::live::PortSelection;
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
 use crate::numbers::milliseconds;
 use crate::plan::Plan;
-use crate::report::{EntryRecord, FailureRecord, RunReport, SimulationRecord, TerminalReport, out};
+use crate::report::{EntryRecord, FailureRecord, RunReport, SimulationRecord, TerminalReport, out, print_note};
 use crate::runner::phases;
 use crate::simulation;
 
@@ -66,6 +66,7 @@ enum ModeChoice {
 pub(super) fn run(arguments: &RunOptions) -> Result<CommandStatus> {
     let file = arguments.file.display().to_string();
     let mut plan = Plan::parse(&file, &read_text(&arguments.file)?).map_err(|error| UsageError(error.to_string()))?;
+    plan.warnings(&file).iter().for_each(|warning| print_note(warning));
     plan.seed = arguments.seed.unwrap_or(plan.seed);
     let cannot = match arguments.world {
         ModeChoice::Quick => core_mode::find_unsupported(&plan),

@@ -32,7 +32,11 @@ pub(super) fn intervene(base: &Revision, intervention: &Intervention) -> Result<
         PlanItem::Step(step) => step.at.map(Span::ms),
         PlanItem::Expect(_) => None,
     });
-    let start = Span::from_ms(later.fold(at_ms + 1, u64::min));
+    // A step must not be due during the period of an expectation.
+    let has_period = |act: usize| matches!(&base.plan.acts[act].what, PlanItem::Expect(it) if it.period.is_some());
+    let periods = base.results.iter().filter(|result| result.act < index && has_period(result.act));
+    let earliest_ms = periods.map(|result| result.ended_ms).fold(at_ms + 1, u64::max);
+    let start = Span::from_ms(later.fold(earliest_ms, u64::min));
     plan.acts.insert(index, entry(Some(start), on, verb));
 
     let plan = Plan::parse("plan", &plan.to_toml()).map_err(|error| anyhow!(error.problem))?;
@@ -48,6 +52,8 @@ pub(super) fn intervene(base: &Revision, intervention: &Intervention) -> Result<
     if let Some(why) = outcome.strip_prefix(skipped::PREFIX) {
         bail!("cannot {title}: {why}");
     }
+    let has_no_effect = outcome.is_empty() && revision.run.verdict.trace == base.run.verdict.trace;
+    let outcome = if has_no_effect { "no effect on this run" } else { outcome };
     let separator = if outcome.is_empty() { "" } else { ": " };
     revision.summary = format!("Added at {}: {title}{separator}{outcome}.", describe::seconds(result.began_ms));
     Ok(revision)

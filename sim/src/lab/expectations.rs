@@ -10,7 +10,7 @@ use symbolon_core::oauth::{self, SignatureCache};
 use symbolon_core::state::{Client, View};
 use symbolon_core::time::Wall;
 
-use super::{Revision, USER_ACTIONS, object_names};
+use super::{Revision, object_names};
 use crate::checks::{Check, Moment, Observation};
 use crate::modes::core_mode;
 use crate::plan::Plan;
@@ -56,9 +56,9 @@ impl Check for EndState {
 }
 
 impl EndState {
-    /// One expectation if `condition` is the same on all nodes, and otherwise one for each running node.
-    fn describe(&self, plan: &Plan, condition: impl Fn(&View, Wall) -> String) -> Vec<String> {
-        let conditions = self.nodes.iter().map(|node| node.as_ref().map(|(view, wall)| condition(view, *wall)));
+    /// One expectation if `condition` is the same on all nodes, and otherwise one for each running node that has one.
+    fn describe(&self, plan: &Plan, condition: impl Fn(&View, Wall) -> Option<String>) -> Vec<String> {
+        let conditions = self.nodes.iter().map(|node| node.as_ref().and_then(|(view, wall)| condition(view, *wall)));
         let conditions: Vec<Option<String>> = conditions.collect();
         if conditions.windows(2).all(|pair| pair[0] == pair[1]) {
             return conditions.into_iter().take(1).flatten().collect();
@@ -70,17 +70,19 @@ impl EndState {
     fn expectations(&self, plan: &Plan) -> Vec<String> {
         let latest = |actions: &[&str]| object_names(plan, actions).into_iter().take(MAX_OBJECTS);
         let object = |kind: &str, name: &str, state: &str| {
-            format!("{kind} = {{ id = {}, is = \"{state}\" }}", toml::Value::String(name.into()))
+            Some(format!("{kind} = {{ id = {}, is = \"{state}\" }}", toml::Value::String(name.into())))
         };
-        let mut all = self.describe(plan, |view, _| format!("ready = {}", view.readiness.is_ready()));
+        let mut all = self.describe(plan, |view, _| Some(format!("ready = {}", view.readiness.is_ready())));
         for name in latest(&["token"]) {
             let Some(token) = self.tokens.get(&name) else { continue };
             all.extend(self.describe(plan, |view, wall| {
+                // A node that is not ready does not introspect tokens.
                 let is_active = oauth::verify(view, token, wall, &SignatureCache::default()).is_ok();
                 object("token", &name, if is_active { "active" } else { "inactive" })
+                    .filter(|_| view.readiness.is_ready())
             }));
         }
-        for name in latest(USER_ACTIONS) {
+        for name in latest(&["add-user"]) {
             all.extend(self.describe(plan, |view, _| {
                 let state = view.user(&name).map(|user| if user.is_disabled { "disabled" } else { "enabled" });
                 object("user", &name, state.unwrap_or("gone"))

@@ -36,7 +36,7 @@ function showStatus(text, isError = false) {
 }
 
 async function request(command) {
-  const options = command && { method: "POST", body: quote(command) };
+  const options = command && { method: "POST", body: quote({ ...command, run: lab.run }) };
   const response = await fetch(location.pathname, options).catch(() => {
     throw new Error("the lab's server is not running");
   });
@@ -50,7 +50,9 @@ async function showRun(fragment) {
   clearTimeout(fragmentTimer);
   const parameters = new URLSearchParams(view.followed ? { ...fragment, follow: view.followed } : fragment);
   history.replaceState(null, "", `#${parameters}`);
+  const isOpen = $("description")?.open;
   replaceData(page.getElementById("data").textContent);
+  if (isOpen && $("description")) $("description").open = true;
   showState();
 }
 
@@ -111,7 +113,7 @@ async function interventionCommand() {
 function showState() {
   $("lab-undo").hidden = lab.interventions === 0;
   $("lab-branch").hidden = !data.failure;
-  showStatus(`${plural(lab.interventions, "intervention")} · trace ${lab.trace}`);
+  showStatus(`${lab.message ?? ""} ${plural(lab.interventions, "intervention")} · trace ${lab.trace}`.trim());
 }
 
 function showFields() {

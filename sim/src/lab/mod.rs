@@ -40,6 +40,14 @@ struct Intervention {
 
 /// A request of the page.
 #[derive(Deserialize)]
+struct Request {
+    /// The [`Revision::id`] of the run that the page shows.
+    run: String,
+    #[serde(flatten)]
+    command: Command,
+}
+
+#[derive(Deserialize)]
 #[serde(tag = "command", rename_all = "kebab-case")]
 enum Command {
     Intervene(Intervention),
@@ -71,6 +79,11 @@ impl Revision {
             None => Inspection::new(Verdict { trace, history, ..Verdict::default() }, details),
         };
         Revision { run, plan, results, summary: String::new() }
+    }
+
+    /// Identifies the run by its plan, because different plans can have the same trace.
+    fn id(&self) -> String {
+        blake3::hash(self.plan.to_toml().as_bytes()).to_string()
     }
 
     /// The trace hash, abbreviated as `replay` prints it.
@@ -106,11 +119,15 @@ impl Lab {
     }
 
     /// Runs a command, and returns the new state for the page.
-    fn execute(shared: &Mutex<Lab>, command: Command) -> Result<Value> {
+    fn execute(shared: &Mutex<Lab>, Request { run, command }: Request) -> Result<Value> {
         let mut lab = Lab::lock(shared);
+        ensure!(run == lab.current.id(), "the run has changed; reload the page");
         let mut message = None;
         match command {
-            Command::Intervene(intervention) => lab.intervene(&intervention)?,
+            Command::Intervene(intervention) => {
+                lab.intervene(&intervention)?;
+                message = Some(lab.current.summary.clone());
+            }
             Command::Prepare(intervention) => {
                 // Other commands must not wait for a run that may never be used.
                 let base = Arc::clone(&lab.current);
@@ -157,6 +174,7 @@ impl Lab {
     /// The variable `lab` of the page's script.
     fn state(&self) -> Value {
         json!({
+            "run": self.current.id(),
             "trace": self.current.trace(),
             "interventions": self.earlier.len(),
             "tokens": object_names(&self.current.plan, &["token"]),

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub use self::alarm::{AlarmExpectation, AlarmState};
 pub use self::api::ApiExpectation;
 pub(crate) use self::mismatch::{Mismatch, UNMET_PREFIX, check_readiness, describe_divergence};
-use super::{IntrospectingClient, NodeSelector, Span};
+use super::{IntrospectingClient, NodeSelector, Plan, PlanItem, Span};
 
 /// An expectation. All its conditions must become true within a time limit, which starts when the plan reaches it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -43,7 +43,7 @@ pub struct Expect {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UserExpectation {
-    /// The name with which the user was created.
+    /// Any name with which the user can sign in.
     pub id: String,
     pub is: UserStatus,
     /// All of the user's groups, if they matter.
@@ -193,6 +193,26 @@ impl Expect {
         }
         let period = self.period.filter(|_| !parts.is_empty()).map(|period| format!(" (throughout {period})"));
         parts.join(", ") + &period.unwrap_or_default()
+    }
+}
+
+/// States how closely a period was observed, where changes between two samples go unnoticed.
+pub(crate) fn describe_sampling(period: Span, samples: u64) -> String {
+    format!("sampled {samples} times, about every {} ms", period.ms() / samples.saturating_sub(1).max(1))
+}
+
+impl Plan {
+    /// Rejects the period of the expectation on `line` if a later step is due before `end_ms`. That step would start
+    /// late, so the expectation would not observe its effect.
+    pub(crate) fn check_period_end(&self, line: usize, end_ms: u64) -> Result<(), String> {
+        self.acts.iter().filter(|entry| entry.line > line).try_for_each(|entry| match &entry.what {
+            PlanItem::Step(super::Step { at: Some(at), .. }) if at.ms() < end_ms => Err(format!(
+                "the step on line {} is due at {at}, but cannot start until the period on line {line} ends; \
+                 shorten `for`, or increase `at`",
+                entry.line
+            )),
+            _ => Ok(()),
+        })
     }
 }
 

@@ -27,6 +27,8 @@ pub(super) struct HttpSample {
     requests: Vec<NodeRequests>,
     /// The earliest time of the next requests.
     pub next_ms: u64,
+    /// The number of samples that have met the expectation.
+    pub passed: u64,
 }
 
 /// Whether the expectation is met on these nodes. `None` until a sample is complete.
@@ -86,14 +88,30 @@ fn check_replies(expect: &Expect, requests: &NodeRequests) -> Result<(), Mismatc
     Ok(())
 }
 
+/// Checks the parts of an expectation that one view shows.
+pub(super) fn check_view(
+    cluster: &dyn SimulatedCluster,
+    expect: &Expect,
+    node: usize,
+    view: &View,
+) -> Result<(), String> {
+    // Released scenarios may apply the other keys to the state of a paused node.
+    let must_respond = expect.user.is_some() || expect.alarm.is_some() || expect.period.is_some();
+    let outcome = match must_respond && cluster.faults(node).is_paused {
+        true => Err(expect.unchecked("the process is paused")),
+        false => node_snapshot(cluster, node, view).check(expect, cluster.run()),
+    };
+    outcome.map_err(|unmet| unmet.describe(&cluster.plan().nodes[node]))
+}
+
 /// Checks the parts of an expectation that the nodes' views show.
-fn check_views(cluster: &dyn SimulatedCluster, expect: &Expect, nodes: &[usize]) -> Result<(), String> {
+pub(super) fn check_views(cluster: &dyn SimulatedCluster, expect: &Expect, nodes: &[usize]) -> Result<(), String> {
     let names = &cluster.plan().nodes;
     let mut views: Vec<Arc<View>> = Vec::with_capacity(nodes.len());
     for node in nodes {
         let name = &names[*node];
         let view = cluster.view(*node).ok_or_else(|| expect.unchecked("the process is down").describe(name))?;
-        node_snapshot(cluster, *node, &view).check(expect, cluster.run()).map_err(|unmet| unmet.describe(name))?;
+        check_view(cluster, expect, *node, &view)?;
         views.push(view);
     }
     if expect.converged == Some(true)

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use symbolon_core::state::View;
 use symbolon_engine::report::skipped;
 
 use super::expectations::{self, HttpSample};
@@ -10,12 +11,13 @@ use super::{SimulatedCluster, conditions, steps, targets};
 use crate::checks::Failure;
 use crate::history::HistoryEvent;
 use crate::plan::action::StepAction;
+use crate::plan::expect::describe_sampling;
 use crate::plan::{Expect, PlanEntry, PlanItem, Step};
 
 const POLL_MS: u64 = 5;
 /// The pause between the HTTP requests of an expectation.
 const HTTP_POLL_MS: u64 = 50;
-/// The period of an expectation is sampled at most this often, so that a long one stays cheap.
+/// A period is polled at most this often, so that a long one stays cheap. [`check_period`] covers the time between.
 const MAX_PERIOD_POLLS: u64 = 2_000;
 /// A step that needs longer than this has failed.
 const STEP_TIMEOUT_MS: u64 = 30_000;
@@ -26,6 +28,8 @@ pub struct PlanProgress {
     /// The condition that the current act waits for, and the time at which it began to wait.
     waiting_for: Option<(WaitCondition, u64)>,
     pub(super) sample: HttpSample,
+    /// The node on which the current step is starting.
+    pub(super) node: Option<usize>,
     /// The numbers of the current step's calls that have not been answered yet.
     calls: BTreeSet<u64>,
     /// True while the step that is under way makes its calls.
@@ -146,7 +150,16 @@ fn finish_entry(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry) {
         None if must_fail => {
             record_failure(cluster, entry.line, "step", "the step succeeded, but was expected to be rejected".into())
         }
-        _ => record_result(cluster, Ok(skip.map_or(String::new(), |why| format!("{}{why}", skipped::PREFIX)))),
+        _ => {
+            let outcome = match &entry.what {
+                PlanItem::Step(_) => skip.map(|why| format!("{}{why}", skipped::PREFIX)),
+                PlanItem::Expect(expect) => {
+                    let period = expect.period.filter(|_| expect.needs_http());
+                    period.map(|period| describe_sampling(period, cluster.run().script.sample.passed))
+                }
+            };
+            record_result(cluster, Ok(outcome.unwrap_or_default()));
+        }
     }
 }
 
@@ -239,6 +252,13 @@ fn poll_expectation(
     };
     let poll_ms = if expect.needs_http() { HTTP_POLL_MS } else { POLL_MS };
     let Err(unmet) = outcome else {
+        cluster.run_mut().script.sample.passed += 1;
+        // Polling alone can delay the start of a period by this much.
+        let end_ms = expect.period.filter(|_| met_ms.is_none()).map(|it| (now_ms + it.ms()).saturating_sub(POLL_MS));
+        if let Some(Err(problem)) = end_ms.map(|end_ms| cluster.plan().check_period_end(entry.line, end_ms)) {
+            record_failure(cluster, entry.line, "step", problem);
+            return false;
+        }
         let (met_ms, period_ms) = (met_ms.unwrap_or(now_ms), expect.period.map_or(0, |period| period.ms()));
         if now_ms < met_ms + period_ms {
             let next_ms = (now_ms + poll_ms.max(period_ms / MAX_PERIOD_POLLS)).min(met_ms + period_ms);
@@ -262,6 +282,28 @@ fn poll_expectation(
     };
     record_failure(cluster, entry.line, "expectation", problem);
     false
+}
+
+/// Fails the run if a view that a node has just published violates the expectation whose period is in progress.
+pub(crate) fn check_period(cluster: &mut dyn SimulatedCluster, node: usize, view: &View) {
+    let Some((WaitCondition::Period(met_ms), _)) = cluster.run().script.waiting_for else { return };
+    let plan = cluster.run().plan.clone();
+    let Some(PlanEntry { line, what: PlanItem::Expect(expect), .. }) = plan.acts.get(cluster.run().script.next)
+    else {
+        return;
+    };
+    let nodes = expect.on.resolve(&plan.nodes).unwrap_or_default();
+    if !nodes.contains(&node) {
+        return;
+    }
+    let mut outcome = expectations::check_view(cluster, expect, node, view);
+    if expect.converged.is_some() {
+        outcome = outcome.and_then(|()| expectations::check_views(cluster, expect, &nodes));
+    }
+    if let Err(unmet) = outcome {
+        let problem = format!("{unmet}, {} ms into the period", cluster.at_ms() - met_ms);
+        record_failure(cluster, *line, "expectation", problem);
+    }
 }
 
 fn sample_again(cluster: &mut dyn SimulatedCluster, waiting_for: (WaitCondition, u64), at_ms: u64) -> bool {
@@ -319,7 +361,15 @@ fn record_failure(cluster: &mut dyn SimulatedCluster, line: usize, check: &'stat
         record_result(cluster, Err(message.clone()));
     }
     let at = if line == 0 { String::new() } else { format!("line {line}: ") };
-    let failure = Failure { check, at_ms: cluster.at_ms(), node: None, what: format!("{at}{message}") };
+    let (plan, progress) = (cluster.plan(), &cluster.run().script);
+    let step = match plan.acts.get(progress.next).map(|entry| &entry.what) {
+        Some(PlanItem::Step(step)) => {
+            let on = progress.node.map_or_else(|| step.on.label(), |node| plan.nodes[node].clone());
+            format!("{} (on {on}): ", step.verb.title())
+        }
+        _ => String::new(),
+    };
+    let failure = Failure { check, at_ms: cluster.at_ms(), node: None, what: format!("{at}{step}{message}") };
     cluster.run_mut().checks.record_failure(failure);
 }
 

@@ -1,7 +1,7 @@
 //! Checks an expectation against a node's published view, identically in all simulated modes. The product's own
 //! functions validate tokens and sessions. It has no side effects.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use symbolon_core::crypto::Crypto;
 use symbolon_core::login::OpenSession;
@@ -65,8 +65,14 @@ impl ViewSnapshot<'_> {
             expected.check(&Vec::from_iter(readiness.alarms.iter().map(|(name, _)| *name)))?;
         }
         if let Some(expected) = &expect.user {
-            let status = UserStatus::of(self.view.user(&expected.id).map(|user| user.is_disabled));
-            expected.check(status, &self.view.groups_of(&expected.id).map(str::to_owned).collect())?;
+            // These are the lookups of the admin API, which live mode uses.
+            let name = self.view.resolve_login_name(&expected.id);
+            let status = UserStatus::of(self.view.user(&name).map(|user| user.is_disabled));
+            let mut expected = expected.clone();
+            let keys =
+                |groups: BTreeSet<String>| groups.iter().map(|it| self.view.group_key(it).to_owned()).collect();
+            expected.groups = expected.groups.map(keys);
+            expected.check(status, &self.view.groups_of(&name).map(str::to_owned).collect())?;
         }
         Ok(())
     }

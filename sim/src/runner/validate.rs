@@ -4,10 +4,12 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use symbolon_core::state::name::normalize_name;
+
 use super::actions::NameRef;
 use crate::plan::action::StepAction;
 use crate::plan::read::{self, line_of_key};
-use crate::plan::{Expect, LinkSetting, Plan, PlanEntry, PlanError, PlanItem, Span, Step};
+use crate::plan::{Expect, LinkSetting, Plan, PlanEntry, PlanError, PlanItem, Presence, Span, Step, UserStatus};
 
 struct KnownNames<'p> {
     plan: &'p Plan,
@@ -78,7 +80,19 @@ impl<'p> KnownNames<'p> {
         }
         match &entry.what {
             PlanItem::Step(step) => self.check_step(step),
-            PlanItem::Expect(expect) => self.check_expectation(expect),
+            PlanItem::Expect(expect) => {
+                self.check_expectation(expect)?;
+                let Some(user) = expect.user.as_ref().filter(|user| user.is == UserStatus::Gone) else {
+                    return Ok(());
+                };
+                let name = normalize_name(&user.id);
+                require_creation(
+                    self.plan,
+                    entry,
+                    ("user", &user.id),
+                    |action| matches!(action, StepAction::AddUser(add) if normalize_name(&add.user) == name),
+                )
+            }
         }
     }
 
@@ -160,6 +174,7 @@ impl<'p> KnownNames<'p> {
         }
         if let Some(api) = &expect.api {
             api.validate()?;
+            api.require_route(crate::client::route_list().iter().map(|(_, pattern)| pattern.as_str()))?;
             api.clients().try_for_each(|name| self.require_object("client", name))?;
         }
         let client = expect.client.as_ref().map(|client| ("client", &client.id));
@@ -171,7 +186,51 @@ impl<'p> KnownNames<'p> {
     }
 }
 
+/// Requires that a step before `entry` can create a user or scope, which is otherwise always gone. Operations choose
+/// the names of their objects at run time, so they can create any.
+fn require_creation(
+    plan: &Plan,
+    entry: &PlanEntry,
+    (kind, name): (&str, &str),
+    creates: impl Fn(&StepAction) -> bool,
+) -> Result<(), String> {
+    let can_create =
+        |action: &StepAction| matches!(action, StepAction::Errand(_) | StepAction::Perform(_)) || creates(action);
+    let mut earlier = plan.acts.iter().take_while(|other| !std::ptr::eq(*other, entry));
+    match plan.forgiving || earlier.any(|other| matches!(&other.what, PlanItem::Step(step) if can_create(&step.verb)))
+    {
+        true => Ok(()),
+        false => Err(format!("no earlier step creates the {kind} `{name}`")),
+    }
+}
+
 impl Plan {
+    /// Describes the expectations that cannot fail. They are not errors, because released scenarios may have them.
+    pub(crate) fn warnings(&self, file: &str) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for entry in &self.acts {
+            let PlanItem::Expect(expect) = &entry.what else { continue };
+            let mut warn = |problem: String| warnings.push(format!("warning: {file}:{}: {problem}", entry.line));
+            if let Some(scope) = expect.scope.as_ref().filter(|scope| scope.is == Presence::Gone) {
+                let creates = |action: &StepAction| match action {
+                    StepAction::DefineScope(define) => define.scope == scope.id,
+                    StepAction::Equivocate(equivocate) => equivocate.scope == scope.id,
+                    StepAction::Put(put) => put.member.strip_prefix("scopes/") == Some(scope.id.as_str()),
+                    _ => false,
+                };
+                require_creation(self, entry, ("scope", &scope.id), creates).unwrap_or_else(&mut warn);
+            }
+            let selected = BTreeSet::from_iter(expect.on.resolve(&self.nodes).unwrap_or_default());
+            if expect.converged.is_some() && selected.len() == 1 && self.nodes.len() > 1 {
+                warn(
+                    "`converged` compares only the nodes in `on`, so it is always true here; list at least two"
+                        .into(),
+                );
+            }
+        }
+        warnings
+    }
+
     /// Reads and checks a plan. `file` is used only in error messages.
     ///
     /// # Errors

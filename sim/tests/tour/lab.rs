@@ -1,5 +1,6 @@
 //! Tests `symbolon-sim lab` on its default scenario, through HTTP.
 
+use std::cell::RefCell;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
@@ -14,6 +15,8 @@ struct Lab {
     host: String,
     path: String,
     directory: TempDir,
+    /// The latest response.
+    state: RefCell<Value>,
 }
 
 impl Lab {
@@ -25,13 +28,26 @@ impl Lab {
         let mut line = String::new();
         BufReader::new(process.stdout.as_mut().expect("a pipe")).read_line(&mut line).expect("the lab prints a line");
         let (host, token) = line.trim().trim_start_matches("Open http://").split_once('/').expect("a URL");
-        Lab { process, host: host.into(), path: format!("/{token}"), directory }
+        let lab = Lab { process, host: host.into(), path: format!("/{token}"), directory, state: RefCell::default() };
+        lab.state.replace(json!({ "run": lab.shown_run() }));
+        lab
     }
 
     fn post(&self, path: &str, headers: &str, body: &Value) -> (u16, String) {
+        self.request("POST", path, headers, body)
+    }
+
+    /// The identity of the run that a newly loaded page shows.
+    fn shown_run(&self) -> Value {
+        let page = self.request("GET", &self.path, &format!("Host: {}", self.host), &Value::Null).1;
+        let state = page.split_once("let lab = ").and_then(|(_, rest)| rest.split_once(";\n")).expect("a state").0;
+        serde_json::from_str::<Value>(state).expect("JSON")["run"].clone()
+    }
+
+    fn request(&self, method: &str, path: &str, headers: &str, body: &Value) -> (u16, String) {
         let (mut stream, body) = (TcpStream::connect(&self.host).expect("the lab listens"), body.to_string());
         let head =
-            format!("POST {path} HTTP/1.1\r\n{headers}\r\nConnection: close\r\nContent-Length: {}", body.len());
+            format!("{method} {path} HTTP/1.1\r\n{headers}\r\nConnection: close\r\nContent-Length: {}", body.len());
         stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).expect("the request is sent");
         let mut response = String::new();
         stream.read_to_string(&mut response).expect("the lab responds");
@@ -41,10 +57,12 @@ impl Lab {
 
     /// Returns the trace hash, or the error.
     fn send(&self, command: &Value) -> Result<String, String> {
-        match self.post(&self.path, &format!("Host: {0}\r\nOrigin: http://{0}", self.host), command) {
+        let mut command = command.clone();
+        command["run"] = self.state.borrow()["run"].clone();
+        match self.post(&self.path, &format!("Host: {0}\r\nOrigin: http://{0}", self.host), &command) {
             (200, body) => {
-                let result: Value = serde_json::from_str(&body).expect("JSON");
-                Ok(result["trace"].as_str().expect("a trace").into())
+                self.state.replace(serde_json::from_str(&body).expect("JSON"));
+                Ok(self.state.borrow()["trace"].as_str().expect("a trace").into())
             }
             (_, error) => Err(error),
         }
@@ -96,6 +114,26 @@ fn saved_interventions_replay_to_the_same_trace_despite_rejected_ones() {
     assert_eq!(verdict.failure, None);
     assert_eq!(data_encoding::HEXLOWER.encode(&verdict.trace[..8]), trace);
     assert!(lab.save("split").unwrap_err().contains("already exists"));
+}
+
+#[test]
+fn ineffective_interventions_are_reported_and_a_stale_page_changes_nothing() {
+    let lab = Lab::start();
+    let stale = lab.state.borrow().clone();
+    for (action, message) in [("restart = true", "no effect"), (r#"disable-user = "nope""#, "rejected")] {
+        lab.intervene(4000, "n1", action).unwrap();
+        let state = lab.state.borrow();
+        assert!(state["message"].as_str().unwrap().contains(message), "{state}");
+    }
+    lab.intervene(4000, "n2", r#"step-clock = "+1h""#).unwrap();
+    lab.save("skew").unwrap();
+    let text = std::fs::read_to_string(lab.directory.path().join("saved/skew.toml")).unwrap();
+    assert!(text.contains("on = \"n2\"\nready = false") && !text.contains("inactive"), "{text}");
+
+    lab.state.replace(stale);
+    for result in [lab.save("stale"), lab.send(&json!({ "command": "undo" }))] {
+        assert!(result.unwrap_err().contains("the run has changed; reload"));
+    }
 }
 
 #[test]

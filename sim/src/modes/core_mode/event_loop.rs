@@ -282,6 +282,7 @@ impl CoreWorld<'_> {
         let waiting = self.run.open.values_mut().filter(|open| open.node == node);
         waiting.for_each(|open| open.later.push(view.clone()));
         self.observe(node, &Observation::Published { before: &before, after: &view, wall });
+        scheduler::check_period(self, node, &view);
     }
 
     fn write(&mut self, node: usize, id: WriteId, batch: Vec<symbolon_core::replica::Row>) {

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail};
 
 use super::context::LiveContext;
 use crate::client::api::StatusError;
-use crate::plan::expect::{Mismatch, check_readiness, describe_divergence};
+use crate::plan::expect::{Mismatch, check_readiness, describe_divergence, describe_sampling};
 use crate::plan::{Expect, NodeSelector, Span, TokenExpectation, UserStatus};
 
 /// The pause between two polls of an expectation that does not hold yet.
@@ -50,7 +50,7 @@ impl LiveContext {
             }
         }
         if let Some(period) = expect.period {
-            self.require_throughout(expect, &nodes, period.0).await?;
+            return Ok(describe_sampling(period, self.require_throughout(expect, &nodes, period.0).await?));
         }
         let label = |(index, met_after): (&usize, &Option<Duration>)| {
             Some(format!("{} {:.1} ms", self.node(*index).name, crate::numbers::milliseconds((*met_after)?)))
@@ -62,10 +62,12 @@ impl LiveContext {
         }
     }
 
-    /// Polls all nodes until the period ends, and fails at the first mismatch.
-    async fn require_throughout(&self, expect: &Expect, nodes: &[usize], period: Duration) -> Result<()> {
-        let begin = Instant::now();
+    /// Polls all nodes until the period ends, and fails at the first mismatch. Returns the number of samples,
+    /// including the one that began the period.
+    async fn require_throughout(&self, expect: &Expect, nodes: &[usize], period: Duration) -> Result<u64> {
+        let (begin, mut samples) = (Instant::now(), 1);
         while begin.elapsed() < period {
+            samples += 1;
             tokio::time::sleep(MAX_POLL_INTERVAL.min(period.saturating_sub(begin.elapsed()))).await;
             let elapsed_ms = begin.elapsed().as_millis();
             for index in nodes {
@@ -79,7 +81,7 @@ impl LiveContext {
                 bail!("{seen}, {elapsed_ms} ms into the period");
             }
         }
-        Ok(())
+        Ok(samples)
     }
 
     /// Asks a node once for everything that is expected of it.

@@ -17,6 +17,8 @@ use crate::plan::{Expect, InitialMembership, NodeSelector, Plan, PlanEntry, Plan
 
 /// The nodes may take this much longer to agree after the heal, because the machine may be busy.
 const CONVERGENCE_MARGIN: Duration = Duration::from_secs(5);
+/// A period may overrun the start of the next step by this much, for the same reason.
+const PERIOD_MARGIN: Duration = Duration::from_millis(250);
 
 /// A plan that is being run. When it is dropped, everything that it started ends.
 pub struct LiveRun {
@@ -98,7 +100,15 @@ impl LiveRun {
                     Some(tokio::spawn(async move { context.do_step(line, &step, &NoProgress).await }));
             }
             PlanItem::Step(step) => ended.push(self.context.do_step(act.line, step, progress).await),
-            PlanItem::Expect(expect) => ended.push(self.context.do_expect(act.line, expect).await),
+            PlanItem::Expect(expect) => {
+                let mut outcome = self.context.do_expect(act.line, expect).await;
+                if expect.period.is_some() {
+                    let end_ms = Span(self.started_at.elapsed().saturating_sub(PERIOD_MARGIN)).ms();
+                    let on_time = self.context.plan.check_period_end(act.line, end_ms);
+                    outcome.saw = outcome.saw.and_then(|saw| on_time.map(|()| saw));
+                }
+                ended.push(outcome);
+            }
         }
         for at in (0..self.background.len()).rev().filter(|at| self.background[*at].is_finished()).collect::<Vec<_>>()
         {

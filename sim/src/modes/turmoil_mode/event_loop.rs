@@ -319,6 +319,9 @@ impl TurmoilWorld {
             self.run.counts.events += 1;
             self.run.record_coverage(at_ms, node, &observation, &self.cut);
             self.run.checks.observe(Moment { at_ms, node, plan: &self.run.plan }, &observation);
+            if let TraceEvent::Published { after, .. } = &what {
+                scheduler::check_period(self, node, after);
+            }
         }
     }
 

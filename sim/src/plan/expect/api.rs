@@ -10,6 +10,8 @@ const ADMIN_PREFIX: &str = "/api/admin/";
 const DEFAULT_STATUS: u16 = 200;
 /// A description lists at most this many elements of a list.
 const MAX_LISTED: usize = 10;
+/// Shorter field names, such as `n1` and `n2`, often differ in one character intentionally.
+const MIN_MISSPELLED_CHARS: usize = 4;
 const REDACTED: &str = "<redacted>";
 /// The text of a field is redacted if its name, or that of a field around it, ends in one of these words.
 const SECRET_WORDS: [&str; 13] = [
@@ -69,6 +71,22 @@ impl ApiExpectation {
         }
     }
 
+    /// Rejects a path that matches none of the node's route patterns, and would therefore always return 404.
+    pub(crate) fn require_route<'a>(&self, mut patterns: impl Iterator<Item = &'a str>) -> Result<(), String> {
+        let path = self.path.split('?').next().unwrap_or_default();
+        let matches = |pattern: &str| {
+            pattern.split('/').count() == path.split('/').count()
+                && pattern
+                    .split('/')
+                    .zip(path.split('/'))
+                    .all(|(part, segment)| part == segment || part.starts_with('{') && !segment.is_empty())
+        };
+        match patterns.any(matches) {
+            true => Ok(()),
+            false => Err(format!("the admin API has no route for {}", redact_random_words(path))),
+        }
+    }
+
     /// The names of the clients in the path.
     pub(crate) fn clients(&self) -> impl Iterator<Item = &str> {
         self.path.split('{').skip(1).filter_map(|rest| Some(rest.split_once('}')?.0))
@@ -118,11 +136,8 @@ impl ApiExpectation {
         let root = Field { name: String::new(), value: &body };
         root.check_fields(&self.fields)?;
         root.check_lists(&self.contains)?;
-        self.absent.iter().try_for_each(|path| match root.find(path) {
-            Ok(field) if !field.value.is_null() => {
-                Err(Mismatch::new(format!("no {}", label(path)), field.describe()))
-            }
-            _ => Ok(()),
+        self.absent.iter().try_for_each(|path| {
+            root.check_absent(path).map_err(|actual| Mismatch::new(format!("no {}", label(path)), actual))
         })
     }
 }
@@ -163,6 +178,33 @@ impl<'a> Field<'a> {
 
     fn describe(&self) -> String {
         format!("{} is {}", label(&self.name), outline(&self.name, self.value))
+    }
+
+    /// Requires a missing or null field. A path that looks misspelled is an error, because it would always be missing.
+    fn check_absent(&self, path: &str) -> Result<(), String> {
+        let missing = match self.find(path) {
+            Ok(field) if field.value.is_null() => return Ok(()),
+            Ok(field) => return Err(field.describe()),
+            Err(missing) => missing,
+        };
+        let is_pointer = path.starts_with('/');
+        let (parent, key) = path.rsplit_once(if is_pointer { '/' } else { '.' }).unwrap_or(("", path));
+        let is_similar = |name: &&String| {
+            !is_pointer
+                && key.len() >= MIN_MISSPELLED_CHARS
+                && strsim::osa_distance(&key.to_lowercase(), &name.to_lowercase()) <= 1
+        };
+        match self.find(parent)?.value {
+            Value::Object(object) => object.keys().find(is_similar).map_or(Ok(()), |name| {
+                Err(format!(
+                    "there is a similar field `{}`; correct the name, or write it as a JSON pointer",
+                    label(name)
+                ))
+            }),
+            Value::Array(_) if key.parse::<usize>().is_ok() => Ok(()),
+            Value::Null => Ok(()),
+            _ => Err(missing),
+        }
     }
 
     fn check_fields(&self, fields: &Fields) -> Result<(), Mismatch> {
