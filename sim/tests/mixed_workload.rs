@@ -75,9 +75,9 @@ fn an_operation_reports_its_direction_and_outcome() {
         });
         let results = Vec::from_iter(results);
         assert_eq!(results[1..3], ["root disables jan: ok", "the operator enables jan: ok"]);
-        assert!(results[3].ends_with("and is rejected: ok"), "{results:?}");
+        assert!(results[3].contains(": rejected, "), "{results:?}");
         // The caller cannot sign in, so the operation ends before its request.
-        assert_eq!(results[5], "root disables jana");
+        assert!(results[5].starts_with("root disables jana: not sent, the preparatory sign-in"), "{results:?}");
     }
 }
 

@@ -44,6 +44,9 @@ fn assert_readable(label: &str, history: &History) {
         {
             assert!(!row.contains(noise), "{label}: {noise} in {row}");
         }
+        if let HistoryEvent::Changed { step: Some(_), .. } | HistoryEvent::Answer { step: Some(_), .. } = entry.kind {
+            assert!(row.contains(": ") || row.ends_with(" valid"), "{label}: a request has no outcome: {row}");
+        }
         assert!(!row.starts_with("not ready") || !row.contains('_'), "{label}: a code instead of words: {row}");
     }
     assert!(previous > 0.0, "{label}: the timeline has no times");
@@ -54,6 +57,16 @@ fn assert_readable(label: &str, history: &History) {
 fn core_timelines_name_objects_in_time_order() {
     assert_readable("steps", &core_history(&generate(0)));
     assert_readable("race", &core_history(&generate_race(1, false)));
+}
+
+#[test]
+fn a_late_response_refers_to_the_row_of_its_pending_request() {
+    let history = turmoil_history(&symbolon_sim::generators::generate_code_redemptions(52533));
+    let pending =
+        history.entries.iter().filter(|entry| describe::entry(&history, entry).ends_with("response pending"));
+    let times: Vec<String> = pending.map(|entry| describe::timestamp(&history, entry.at_ms)).collect();
+    let text = timeline(&history, DetailLevel::Usual);
+    assert!(times.iter().any(|time| text.contains(&format!("response to {time}, redeem code"))), "{text}");
 }
 
 /// The rows of the responses to steps.

@@ -23,6 +23,7 @@ mod details;
 mod facts;
 mod items;
 mod objects;
+mod outcomes;
 mod rows;
 mod state;
 
@@ -48,6 +49,8 @@ pub struct Recorder {
     open_operations: BTreeSet<Index>,
     /// All steps whose request awaits its response.
     open_requests: BTreeSet<Index>,
+    /// All steps that have sent a request, and whether each has received its response.
+    requests: BTreeMap<Index, bool>,
     attribution_ms: u64,
     /// The message that is being delivered.
     arriving_message: Option<Index>,
@@ -100,6 +103,7 @@ impl Recorder {
             response_steps: BTreeSet::new(),
             open_operations: BTreeSet::new(),
             open_requests: BTreeSet::new(),
+            requests: BTreeMap::new(),
             attribution_ms: 0,
             arriving_message: None,
             items_by_id: BTreeMap::new(),
@@ -179,6 +183,7 @@ impl Recorder {
     /// Marks that the request of this step has been sent.
     pub(crate) fn await_response(&mut self, step: Option<Index>) {
         self.open_requests.extend(step);
+        self.requests.extend(step.map(|step| (step, false)));
     }
 
     /// Those of these steps that run on a node.
@@ -210,19 +215,26 @@ impl Recorder {
         self.responding = step.map(|step| (step, self.writer.now_ms));
         self.open_operations.retain(|open| Some(*open) != step);
         self.open_requests.retain(|open| Some(*open) != step);
+        if let Some(is_answered) = step.and_then(|step| self.requests.get_mut(&step)) {
+            *is_answered = true;
+        }
     }
 
     /// Records that the current step succeeded, unless its result already has an entry.
     pub fn record_success(&mut self, node: usize) {
         self.responding = None;
         let Some(step) = self.step else { return };
+        let is_request = self.requests.contains_key(&step);
+        let is_late = |entry: &Entry| entry.at_ms + outcomes::MAX_PROMPT_RESPONSE_MS < self.writer.now_ms;
         let is_result = |entry: &Entry| match &entry.kind {
+            HistoryEvent::Changed { .. } if is_request && is_late(entry) => false,
             HistoryEvent::Changed { step: of, .. } | HistoryEvent::Answer { step: of, .. } => *of == Some(step),
             _ => false,
         };
         let is_recorded = self.writer.history.entries.iter().skip(step).any(is_result);
-        if let Some(description) = self.step_title(step).filter(|_| !is_recorded).map(str::to_owned) {
-            self.writer.record(Some(node), HistoryEvent::Answer { what: description, step: Some(step) }, Vec::new());
+        if let Some(title) = self.step_title(step).filter(|_| !is_recorded) {
+            let what = if is_request { format!("{title}: ok") } else { title.to_owned() };
+            self.writer.record(Some(node), HistoryEvent::Answer { what, step: Some(step) }, Vec::new());
         }
     }
 
@@ -468,6 +480,7 @@ impl Recorder {
 
     pub fn finish(mut self) -> History {
         self.writer.history.subjects = self.names.into_subjects();
+        outcomes::add_outcomes(&mut self.writer.history, &self.requests);
         renumber_states(&mut self.writer.history);
         self.writer.history
     }

@@ -48,10 +48,11 @@ pub fn response_json(recorder: &Recorder, response: &Result<CallResult, String>)
 }
 
 /// Parts of reasons that several layers repeat or that need explaining, each with its replacement.
-const REWORDINGS: [(&str, &str); 5] = [
+const REWORDINGS: [(&str, &str); 6] = [
     ("unavailable: HTTP 503", "HTTP 503"),
     ("unavailable: temporarily_unavailable:", "unavailable:"),
     ("unavailable: unavailable:", "unavailable:"),
+    ("unavailable: unavailable", "unavailable: the node cannot check access now"),
     ("unavailable: planned", "unavailable: a disk write failed"),
     ("nodes: these nodes", "these nodes"),
 ];

@@ -22,7 +22,7 @@ pub fn record_step(recorder: &mut Recorder, node: Option<usize>, action: &StepAc
 pub fn token_issued(recorder: &mut Recorder, node: usize, token: &MintedToken) {
     let name = recorder.name(&format!("{:?}", token.id), &format!("token {}", token.name));
     let client = recorder.lookup_name(&token.client).unwrap_or_default();
-    recorder.record_result(node, format!("issue {name} to {client}"), &[name, client]);
+    recorder.record_result(node, format!("issue {name} to {client}: ok"), &[name, client]);
 }
 
 pub fn token_introspected(recorder: &mut Recorder, node: usize, token: &MintedToken, active: bool) {

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
 use symbolon_core::state::{EntryId, View};
 use symbolon_core::time::Wall;
+use symbolon_engine::report::skipped;
 
 use super::request::BindNamesFn;
 use super::{RunState, SimulatedCluster, newcomers, node_snapshot, operations, recording, scheduler};
@@ -45,6 +46,11 @@ impl PendingCall {
     fn went_to_excluded_node(&self) -> bool {
         let mut reasons = self.initial_state.iter().flat_map(|(view, _)| &view.readiness.reasons);
         reasons.any(|(reason, _)| matches!(*reason, "not_a_member" | "clock_outvoted"))
+    }
+
+    /// The text that the timeline shows for an error of this call.
+    fn reason(&self, error: &str) -> String {
+        operations::plain_reason(&self.title.as_ref().map_or_else(|| error.to_owned(), |title| title.explain(error)))
     }
 
     pub fn new(
@@ -109,7 +115,7 @@ pub(super) fn retitle_pending_steps(run: &mut RunState) {
     let Some(recorder) = &mut run.recorder else { return };
     for pending in run.open.values() {
         if let Some(title) = &pending.title {
-            recorder.retitle_step(pending.step, title.get());
+            recorder.retitle_step(pending.step, title.with_note());
         }
     }
 }
@@ -125,7 +131,11 @@ fn record_completion(cluster: &mut dyn SimulatedCluster, pending: &PendingCall, 
         };
         let Some(title) = title else { return recorder.record_success(pending.node) };
         let outcome = if is_violation { "a check failed".into() } else { title.outcome() };
-        let title = recorder.retitle_step(pending.step, title.get());
+        let outcome = recorder.translate(&operations::plain_reason(&outcome));
+        if pending.title.is_some() && outcome.starts_with(skipped::PREFIX) {
+            return recorder.record_no_effect(&outcome);
+        }
+        let title = recorder.retitle_step(pending.step, title.with_note());
         recorder.record_result(pending.node, format!("{title}: {outcome}"), &[]);
     });
 }
@@ -160,17 +170,17 @@ pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Re
             learn.into_iter().for_each(|learn| learn(&mut cluster.run_mut().names, result));
         }
         Err(why) if is_awaited && pending.went_to_excluded_node() && !scheduler::must_be_refused(cluster) => {
-            cluster.with_recorder(|recorder| recorder.last_request_failed(&operations::plain_reason(why)));
+            cluster.with_recorder(|recorder| recorder.last_request_failed(&pending.reason(why)));
         }
         Err(why) if is_awaited => {
             // The history keeps the first reason for a step, and the scheduler needs the complete one.
-            cluster.with_recorder(|recorder| recorder.last_request_failed(&operations::plain_reason(why)));
+            cluster.with_recorder(|recorder| recorder.last_request_failed(&pending.reason(why)));
             cluster.refuse(why);
         }
         Err(why) => {
             cluster.with_recorder(|recorder| {
                 recorder.resume_step(pending.step);
-                recorder.record_no_effect(&operations::plain_reason(why));
+                recorder.record_no_effect(&pending.reason(why));
             });
             cluster.run_mut().script.refused_unawaited.insert(pending.entry_index, why.clone());
         }

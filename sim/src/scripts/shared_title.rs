@@ -13,6 +13,10 @@ pub(crate) struct Title {
     text: String,
     /// How an operation ended that returns no error, but did not do what its title says.
     outcome: Option<String>,
+    /// The text of an error, and a clearer one. The error itself must not change, because it is part of the trace hash.
+    explanation: Option<(String, String)>,
+    /// A suffix that only the timeline shows, because it differs between the runs that shrinking compares.
+    note: String,
 }
 
 impl From<String> for SharedTitle {
@@ -29,6 +33,27 @@ impl SharedTitle {
     pub fn get(&self) -> String {
         let Title { setup, text, .. } = &*self.lock();
         setup.as_ref().map_or_else(|| text.clone(), |setup| format!("{setup}; {text}"))
+    }
+
+    /// The title in the timeline.
+    pub fn with_note(&self) -> String {
+        self.get() + &self.lock().note
+    }
+
+    pub fn set_note(&self, note: String) {
+        self.lock().note = note;
+    }
+
+    /// Sets the text that the timeline shows if the operation ends with this error.
+    pub fn set_explanation(&self, error: String, explanation: String) {
+        self.lock().explanation = Some((error, explanation));
+    }
+
+    pub fn explain(&self, error: &str) -> String {
+        let title = self.lock();
+        let explained = title.explanation.as_ref();
+        let explained = explained.and_then(|(known, text)| Some(format!("{}{text}", error.strip_suffix(known)?)));
+        explained.unwrap_or_else(|| error.to_owned())
     }
 
     pub fn set(&self, text: String) {

@@ -272,6 +272,9 @@ impl Client {
         if request.headers.iter().all(|(name, _)| *name != "x-forwarded-host") && page.status != 502 {
             responses::check_response(&request, &page, None).map_err(|error| error.context(page.summary()))?;
         }
+        if let Some(explanation) = page.explanation() {
+            self.title.set_explanation(page.redacted_summary(), explanation);
+        }
         match page.status {
             ..400 => Ok(page),
             // The sign-in pages show a lockout as an error in their form.

@@ -3,7 +3,7 @@
 
 use std::sync::{Arc, Mutex, Weak};
 
-use super::client::Client;
+use super::client::{Client, OperationError};
 use super::{Operation, Workload};
 use crate::plan::action::Perform;
 use crate::scripts::shared_title::{SharedTitle, Title};
@@ -41,6 +41,15 @@ impl Client {
     /// Replaces the operation's title. `USER`, `APP` and `CALLER` stand for the step's arguments.
     pub fn retitle(&self, template: impl AsRef<str>) {
         self.title.set(fill_template(template.as_ref(), self.user, self.app, self.caller));
+    }
+
+    /// Reports that the operation ends before its own request, because an earlier one failed.
+    pub fn report_failed_preparation(&self, request: &str, error: &OperationError) {
+        if !matches!(error, OperationError::Skipped(_)) {
+            let reason = self.title.explain(&error.to_string());
+            self.title
+                .set_explanation(error.to_string(), format!("not sent, the preparatory {request} failed: {reason}"));
+        }
     }
 }
 

@@ -89,6 +89,10 @@ impl Recorder {
         if !is_object || is_seeded || !self.catalog.written.insert(object) || self.open_operations.is_empty() {
             return;
         }
+        // A procedure's row names its scratch objects.
+        if is_scratch_name(self.names.name(object)) {
+            return;
+        }
         // A script also sends requests to peers, but never runs concurrently with another operation.
         let mut candidates = self.steps_on(node, &self.open_requests);
         if candidates.is_empty() {
@@ -208,6 +212,12 @@ impl Recorder {
 /// Whether an administrator chose this client ID, which is then its own name.
 pub(super) fn is_chosen_client_id(id: &str) -> bool {
     id.bytes().all(|byte| byte.is_ascii_lowercase())
+}
+
+/// Whether a name contains the unique ID of a procedure, such as `x74x`.
+fn is_scratch_name(name: &str) -> bool {
+    let parts: Vec<&str> = name.split('x').collect();
+    parts.windows(3).any(|parts| parts[1].parse::<u64>().is_ok())
 }
 
 /// Whether a part of an ID looks like a chosen name, as opposed to a number, a hash or random bytes.

@@ -47,6 +47,11 @@ impl Page {
         format!("HTTP {} {}", self.status, message.unwrap_or_default()).trim_end().to_owned()
     }
 
+    /// A replacement for [`Page::redacted_summary`] if that has only a heading or a fragment of the page.
+    pub fn explanation(&self) -> Option<String> {
+        Some(format!("HTTP {}{}", self.status, explain_page(&self.text)?))
+    }
+
     /// The value to which the response sets a cookie, unless it deletes the cookie.
     pub fn cookie(&self, name: &str) -> Option<String> {
         let mut pairs = self
@@ -141,8 +146,25 @@ fn html_error(html: &str) -> Option<String> {
         text_between(page, "<dd>", "</dd>").or(text_between(page, "<p class=\"lead\">", "</p>"))
     });
     let markup = alert.or(problem).or(text_between(html, "<title>", "<")?.split(" · ").next())?;
-    let text: String = markup.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text)).collect();
-    Some(unescape(&text))
+    Some(strip_tags(markup))
+}
+
+/// Describes a page that has neither an alert nor error details, by the error of a field or else by its title.
+fn explain_page(html: &str) -> Option<String> {
+    let title = strip_tags(text_between(html, "<title>", "<")?.split(" · ").next()?);
+    let is_error_page = html.contains("class=\"token wrong\"");
+    if html.contains(" role=\"alert\"") || is_error_page && html.contains("<dd>") {
+        return None;
+    }
+    Some(match text_between(html, "<p class=\"err\"", "</p>").and_then(|rest| rest.split_once('>')) {
+        Some((_, error)) => format!(" in the form “{title}”: {}", strip_tags(error)),
+        None if is_error_page => format!(" with the error page “{title}”"),
+        None => format!(" with the page “{title}”"),
+    })
+}
+
+fn strip_tags(html: &str) -> String {
+    unescape(&html.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text)).collect::<String>())
 }
 
 /// The name and value that an element contributes to its form. `html` starts after the element's `<`.
@@ -175,7 +197,19 @@ fn excerpt(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::html_error;
+    use super::{explain_page, html_error};
+
+    #[test]
+    fn a_page_title_is_never_presented_as_the_reason() {
+        for (body, expected) in [
+            (r#"<p class="err" id="name">It is taken.</p>"#, Some(" in the form “Rename”: It is taken.")),
+            (r#"<svg class="token wrong"></svg><p class="lead">Go back.</p>"#, Some(" with the error page “Rename”")),
+            ("<p>Welcome</p>", Some(" with the page “Rename”")),
+            (r#"<p role="alert">It is taken.</p>"#, None),
+        ] {
+            assert_eq!(explain_page(&format!("<title>Rename · issuer</title>{body}")).as_deref(), expected);
+        }
+    }
 
     #[test]
     fn html_error_prefers_the_reason_to_the_title() {

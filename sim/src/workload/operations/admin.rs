@@ -53,14 +53,19 @@ impl Client {
                 Err(_) => self.create_caller_token().await?,
             }),
             BOT => Some(self.create_caller_token().await?),
-            user => Some(self.session_of(user).await?),
+            user => {
+                let report = |error: &_| self.report_failed_preparation(&format!("sign-in of {user}"), error);
+                Some(self.session_of(user).await.inspect_err(report)?)
+            }
         };
         Ok(Admin { cx: self, credential })
     }
 
     /// Has the operator create the API token with which the caller authenticates.
     async fn create_caller_token(&self) -> Outcome<Arc<Credential>> {
-        let token = api_tokens::create(&Admin { cx: self, credential: None }, ROOT, TokenRole::Admin).await?;
+        let report = |error: &_| self.report_failed_preparation(&format!("request for {ROOT}'s API token"), error);
+        let operator = Admin { cx: self, credential: None };
+        let token = api_tokens::create(&operator, ROOT, TokenRole::Admin).await.inspect_err(report)?;
         self.title.add_setup(format!("{} gets an API token of {ROOT}", self.caller));
         Ok(token)
     }

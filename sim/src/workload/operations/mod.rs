@@ -30,10 +30,12 @@ mod sites;
 mod users;
 mod why;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
 use symbolon_core::state::CredentialKind;
+use symbolon_engine::report::skipped;
 
 use self::admin::api_route;
 pub(super) use self::cluster::observe_recovery;
@@ -179,15 +181,18 @@ impl Operation {
 }
 
 async fn create_population(cx: &Client) -> Outcome {
-    let admin = cx.admin().await?;
+    let (admin, mut created, mut rejected) = (cx.admin().await?, Vec::new(), Vec::new());
     if cx.expected_value(exists(INTROSPECTOR)) != Some(true) {
         apps::define_scopes(&admin).await?;
         for group in [STAFF, HELPERS] {
             users::add_group(&admin, group).await?;
         }
+        created.extend(["the scopes", STAFF, HELPERS]);
     }
     if cx.expected_value(suspends_app_passwords()) != Some(true) && !cx.has_older_member() {
-        ignore_refusal(factors::save_policies(&admin, false, false).await)?;
+        let outcome = factors::save_policies(&admin, false, false).await;
+        if outcome.is_ok() { &mut created } else { &mut rejected }.push("the initial policies");
+        ignore_refusal(outcome)?;
     }
     for name in [INTROSPECTOR].iter().chain(LOCAL_USERS).chain(APPS) {
         let outcome = match LOCAL_USERS.contains(name) {
@@ -195,19 +200,39 @@ async fn create_population(cx: &Client) -> Outcome {
             true => users::add_user(&admin, name).await,
             false => apps::add(&admin, name).await,
         };
+        if outcome.is_ok() { &mut created } else { &mut rejected }.push(*name);
         // Some apps are refused while a member runs an older release.
         ignore_refusal(outcome)?;
     }
+    if !created.is_empty() {
+        cx.retitle(format!("the operator creates {}", created.join(", ")));
+    }
+    cx.title.set_outcome(match (created.is_empty(), rejected.is_empty()) {
+        (true, true) => Some(format!("{}no user or app to create", skipped::PREFIX)),
+        (true, false) => Some(format!("rejected, cannot create {}", rejected.join(", "))),
+        (false, false) => Some(format!("ok, but cannot create {}", rejected.join(", "))),
+        (false, true) => None,
+    });
     Ok(())
 }
 
 async fn present_credentials(cx: &Client) -> Outcome {
-    let mut accepted = 0;
+    let mut by_result: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
     for _ in 0..4 {
         let credential = cx.pick_credential(|it| [cx.user, ""].contains(&it.user) && !it.of.is_probe_only)?;
-        ignore_refusal(cx.present(&credential).await.inspect(|()| accepted += 1))?;
+        let outcome = cx.present(&credential).await;
+        let result = match outcome {
+            Ok(()) => "accepted",
+            Err(OperationError::Refused(_)) => "rejected",
+            Err(_) => "no decision on",
+        };
+        let owner = if credential.user.is_empty() { " (not tied to a user)" } else { "" };
+        by_result.entry(result).or_default().insert(credential.title() + owner);
+        ignore_refusal(outcome)?;
     }
-    cx.retitle(format!("USER presents earlier credentials ({accepted} of 4 accepted)"));
+    let results = by_result.into_iter().map(|(result, all)| format!("{result} {}", Vec::from_iter(all).join(", ")));
+    cx.retitle("earlier credentials are presented again");
+    cx.title.set_outcome(Some(Vec::from_iter(results).join("; ")));
     Ok(())
 }
 
@@ -219,14 +244,11 @@ fn ignore_refusal<T>(outcome: Outcome<T>) -> Outcome {
     }
 }
 
-/// Like [`ignore_refusal`], for an operation's main request. The title shows the refusal, since the operation succeeds.
+/// Like [`ignore_refusal`], for an operation's main request. The timeline shows the refusal as the outcome.
 fn report_refusal<T>(cx: &Client, outcome: Outcome<T>) -> Outcome {
-    let is_refused = outcome.is_err();
-    ignore_refusal(outcome)?;
-    if is_refused {
-        cx.retitle(cx.title.get() + ", and is rejected");
-    }
-    Ok(())
+    let reason = outcome.as_ref().err().map(|error| cx.title.explain(&error.to_string()));
+    cx.title.set_outcome(reason.map(|reason| format!("rejected, {reason}")));
+    ignore_refusal(outcome)
 }
 
 fn refuse_unless(is_accepted: bool, why: impl Into<String>) -> Outcome {

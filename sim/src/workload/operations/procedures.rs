@@ -144,6 +144,9 @@ async fn run(cx: &Client, file: &str, text: &'static str) -> Outcome {
     let (key, (session, cookies, headers, page, ldap)) = (Key(cx.next_serial() as usize), Default::default());
     let variables =
         [("id", format!("x{}x", key.0)), ("key", key.jwk().to_string()), ("cose", base64url(key.to_cose()))];
+    if text.contains("$id") {
+        cx.title.set_note(format!(" [scratch name: {}]", variables[0].1));
+    }
     let variables = variables.map(|(name, value)| (name.to_owned(), value)).into();
     let mut run = ProcedureRunner {
         cx,
@@ -170,7 +173,11 @@ async fn run(cx: &Client, file: &str, text: &'static str) -> Outcome {
                 Err(OperationError::Malformed(why)) => why,
                 Err(OperationError::Refused(why)) if cx.workload.model().is_undisturbed() => why,
                 Err(OperationError::Refused(why)) => {
-                    return Err(OperationError::Refused(format!("line {number}: {why}")));
+                    let error = OperationError::Refused(format!("line {number}: {why}"));
+                    return Err(run.report_stop(&written, &why, error));
+                }
+                Err(error @ OperationError::Unavailable(_)) => {
+                    return Err(run.report_stop(&written, &error.to_string(), error));
                 }
                 Err(other) => return Err(other),
             };
@@ -203,6 +210,24 @@ fn require_present<T>(value: Option<T>, what: &str) -> Outcome<T> {
 }
 
 impl ProcedureRunner<'_> {
+    /// Reports the line at which a permitted refusal ends the procedure. Returns the error.
+    fn report_stop(&self, line: &str, reason: &str, error: OperationError) -> OperationError {
+        let (command, (target, _)) = (split_word(line).0, split_word(split_word(line).1));
+        let target = target.split('?').next().unwrap_or(target).replace("$id", "{name}");
+        let request = match command {
+            "as" => format!("the sign-in of {target}"),
+            "APPLY" => "POST configuration/apply".to_owned(),
+            "FOLLOW" => "a link or redirect".to_owned(),
+            "SUBMIT" | "UPLOAD" => format!("POST {target}"),
+            "TEXT" | "HEADERS" | "LOGOUTS" | "let" => "a check of the last response".to_owned(),
+            _ => format!("{command} {target}"),
+        };
+        let reason = self.cx.title.explain(self.wrong_status.as_deref().unwrap_or(reason));
+        let text = format!("stopped at {request}: {reason} (allowed after a fault or a concurrent change)");
+        self.cx.title.set_explanation(error.to_string(), text);
+        error
+    }
+
     async fn run_line(&mut self, line: &str) -> Outcome {
         let mut parts = line.split(" ; ").map(split_word).peekable();
         let (command, rest) = parts.next().unwrap_or_default();
